@@ -1,13 +1,13 @@
 import { JobGrid, type GridOptions } from './job-grid.ts'
 import { ALWAYS, FINALLY } from '../../../sim/jobs/index.ts'
 
-/** Short, so that many are over before the faults are. */
+/** A short lease, so that many leases expire during the faults. */
 const LEASE_MS = 4_000
 
-/** Long enough for graces, kills and the longest backoffs to pass. */
+/** Recovery time, long enough for grace periods, kills and the longest backoffs. */
 export const CALM_MS = 180_000
 
-/** Five machines on a network that loses and doubles, whose promises are looked at all the time. */
+/** Builds five machines on a network that loses and duplicates messages, with continuous invariant checks. */
 export function faultyGrid(seed: number, options: Partial<GridOptions>): JobGrid {
   const grid = new JobGrid({
     seed,
@@ -22,7 +22,7 @@ export function faultyGrid(seed: number, options: Partial<GridOptions>): JobGrid
   return grid
 }
 
-/** A minute of faults, then calm; rejects with the promise that was broken. */
+/** Injects faults for a minute, then lets the grid recover. Rejects if an invariant fails. */
 export async function runFaults(grid: JobGrid, seed: number, kinds = FAULT_KINDS): Promise<void> {
   const { rng } = grid.sim
   for (let fault = 0; fault < 20; fault++)
@@ -43,12 +43,12 @@ export function assertInvariants(grid: JobGrid, seed: number): void {
   if (broken.length > 0) throw new Error(`${broken.join('\n')} (seed ${seed})`)
 }
 
-/** Power cuts, crashes, pauses, clocks that jump, partitions. */
+/** Fault numbers: 0 is a power cut, 1 to 6 a crash, 7 a pause, 8 a clock jump, and 9 to 11 a partition. */
 export const FAULT_KINDS: readonly number[] = [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11]
-/** All but clocks that jump: what is reserved for a time is as good as the clocks that tell it. */
+/** All faults except clock jumps, because reservations rely on wall clocks. */
 export const TIMELY_FAULT_KINDS = FAULT_KINDS.filter((kind) => kind !== 8)
 
-/** Something that goes wrong now, and is over within three quarters of a minute. */
+/** Injects one fault. Outages end within 45 s. */
 function oneFault(grid: JobGrid, kind: number): void {
   const { rng } = grid.sim
   const victim = grid.ids[rng.below(grid.ids.length)]!
@@ -61,6 +61,6 @@ function oneFault(grid: JobGrid, kind: number): void {
     grid.sim.act(rng.below(rng.below(2) === 0 ? 12_000 : 45_000), () => grid.heal())
     return
   }
-  // Some come back within the grace, some within the lease, the others after it.
+  // Nodes return within the grace period, within the lease, or after it.
   grid.sim.act(rng.below(rng.below(2) === 0 ? 10_000 : 45_000), () => grid.restart(victim))
 }

@@ -24,13 +24,13 @@ import {
 import { DiskTimers, diskWire, type NodeHost, type Simulation } from '../../../sim/engine/index.ts'
 
 const MEMBERS_COUNT = 3
-/** A sync of a disk takes so long, and a half more by chance. */
+/** Minimum duration of a disk sync. Up to 50% is added at random. */
 const SYNC_MS = 2
 
 export interface LogBugs {
-  /** Who holds a board takes what it sends to the group for written. */
+  /** The leader treats an append as committed as soon as it is sent. */
   readonly acksBeforeCommit?: boolean
-  /** Who was chosen to hold a board once takes it for granted that he still is. */
+  /** A former leader assumes that it still leads. */
   readonly skipsLeaderCheck?: boolean
 }
 
@@ -40,12 +40,12 @@ interface Group {
   readonly members: readonly PeerId[]
 }
 
-/** One daemon's replicas; gone with its life. */
+/** The replicas of one daemon incarnation. */
 interface Life {
   readonly replicas: Replicas
   readonly env: GroupEnv
   readonly isReplicated: Map<string, ReplicatedJobLog>
-  /** Groups that it has led. */
+  /** Groups that this incarnation has led. */
   readonly led: Set<string>
 }
 
@@ -54,14 +54,14 @@ interface Applied {
   readonly jobLog: ReplicatedJobLog
 }
 
-/** The boards of a simulated grid: a replica group of three for every machine's jobs, on the disks of random machines. */
+/** The job log groups of a simulated grid. Each machine's jobs are replicated on it and on two random others. */
 export class GridLogGroups {
   readonly #sim: Simulation
   readonly #groups: Group[] = []
   readonly #disks = new Map<string, MemoryDisk>()
   readonly #lives = new Map<PeerId, Life>()
   readonly #waitForCreation = new Set<string>()
-  /** Of each group what had been applied when a member of it crashed last. */
+  /** The most advanced state of each group at the last crash, so that it stays readable while its replica is down. */
   readonly #fallen = new Map<string, Applied>()
   readonly #bugs: LogBugs
 
@@ -70,7 +70,7 @@ export class GridLogGroups {
     this.#bugs = bugs
   }
 
-  /** Chooses the members. Before this every machine has mounted once; after it, groups are made. */
+  /** Chooses the members and schedules the creation of the groups. Call it after every machine has been mounted. */
   place(ids: readonly PeerId[]): void {
     for (const [index, origin] of ids.entries()) {
       const others = sample(
@@ -108,7 +108,7 @@ export class GridLogGroups {
     }
   }
 
-  /** Has a service control what its node is chosen to, from now on. */
+  /** Makes the agent control the jobs of every group that its node leads from now on. */
   keep(node: NodeHost, agent: JobAgent, onError: (about: string) => void): void {
     const life = this.#lives.get(node.self)!
     const clients = new Map(this.#groups.map((group) => [group.name, this.#clientOf(group, life)]))
@@ -158,7 +158,7 @@ export class GridLogGroups {
     return this.#lives.get(origin)?.replicas.status(name)?.configuration.voters.length === MEMBERS_COUNT
   }
 
-  /** As the member has it that has applied most, be it dead by now: what was applied once was decided. */
+  /** Returns a job's log from the most advanced replica, even a crashed one, since applied entries are committed. */
   logOf(origin: PeerId, jobId: JobId): readonly JobEvent[] {
     const { name } = this.#groups.find((group) => group.home === origin)!
     return this.#furthest(name)?.jobLog.log(jobId, 1) ?? []

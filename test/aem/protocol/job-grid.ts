@@ -36,35 +36,35 @@ import { Simulation, uniformLatency, type NodeHost } from '../../../sim/engine/i
 import { GridLogGroups, type LogBugs } from './grid-log-groups.ts'
 import { Machine, type MachineBugs } from '../../../sim/jobs/index.ts'
 
-/** Planted mistakes, each of which one invariant must notice. */
+/** Bugs that can be injected. Each must be detected by an invariant. */
 export interface Bugs extends MachineBugs, LogBugs {
-  /** Nodes promise this many times what they have. */
+  /** Nodes overstate their cores by this factor. */
   readonly boast?: number
-  /** A controller takes every answer to `confirm` for a yes. */
+  /** Controllers treat a failed `confirm` call as a success. */
   readonly blindFaith?: boolean
-  /** Exit codes are changed on their way. */
+  /** Exit codes are altered in transit. */
   readonly garbledExits?: boolean
-  /** Only the first unit of a gang is told to start, the others to stop. */
+  /** Only the first unit of a gang is started, and the others are stopped. */
   readonly halfStarts?: boolean
-  /** Who has confirmed a unit that is to join a running job is told to start at once. */
+  /** A unit added to a running job is started as soon as its node confirms. */
   readonly rashness?: boolean
-  /** Units are not told of those that have left. */
+  /** Peer lists do not mark units that have left. */
   readonly ghosts?: boolean
-  /** Nodes do not say that they hold leases. */
+  /** Confirmations omit the node's lease. */
   readonly secretLeases?: boolean
-  /** Nodes are never told that a unit is not wanted, but for cancelled jobs. */
+  /** Unwanted units are never stopped, except in cancelled jobs. */
   readonly neverLetGo?: boolean
-  /** A controller takes a job that it cannot ask about at once for done. */
+  /** Controllers assume that remote dependencies have succeeded. */
   readonly impatience?: boolean
-  /** Controllers do not see the keys of jobs. */
+  /** Controllers ignore idempotency keys. */
   readonly keylessness?: boolean
-  /** A watcher's reads leave an event out. */
+  /** A watcher's reads skip an event. */
   readonly shortReads?: boolean
-  /** Nodes are not told of their maintenance. */
+  /** Nodes ignore their maintenance windows. */
   readonly deafNodes?: boolean
-  /** Nodes that restart have forgotten what is reserved of them. */
+  /** Nodes lose their reservations on restart. */
   readonly shortMemory?: boolean
-  /** Nobody hears that a node is gone. */
+  /** Controllers see every node as alive. */
   readonly deafControllers?: boolean
 }
 
@@ -75,43 +75,43 @@ export interface GridOptions {
   readonly lossShare?: number
   readonly duplicateShare?: number
   readonly bugs?: Bugs
-  /** Jobs are kept by replica groups of three, not by one node's disk. */
+  /** Whether job logs have three replicas instead of a single local copy. */
   readonly isReplicated?: boolean
   readonly leaseMs?: number
   readonly keepMs?: number
-  /** So many machines, the last ones, stop units for those of a higher priority. */
+  /** Number of machines, counted from the last, that have preemption enabled. */
   readonly preemptingCount?: number
-  /** Each machine speaks for a cluster. */
+  /** Whether each machine is the front end of a batch cluster. */
   readonly clusters?: boolean
-  /** Puts the outputs of a machine's units into volumes. */
+  /** Copies units' outputs to volumes. */
   readonly publish?: Publisher['publish']
-  /** Machines stand in so many sites, in turn. */
+  /** Number of sites, which are assigned to machines round-robin. */
   readonly sitesCount?: number
 }
 
-/** How a job is watched: from when on, and after which time its watcher breaks off and goes on with another feed, again and again. */
+/** Options for submitting and watching a job. The watcher starts after `lateMs` and reconnects every `cutMs`. */
 export interface Watching {
   readonly lateMs?: number
   readonly cutMs?: number
-  /** Who submits it. */
+  /** The submitting user. */
   readonly user?: string
   readonly key?: string
 }
 
-/** Who submits everything, unless it is said otherwise. */
+/** The default submitting user. */
 export const USER = '12D3KooWJ2sZ9LSRm3Hnkuser11111111111111111111111111'
 
-/** Of the volume that jobs with files use. */
+/** A grant for the volume used by jobs that stage files. */
 const LOAN = { volume: 'home', atMs: 0, nonce: new Uint8Array(16), signature: new Uint8Array(64) }
 
-/** A grid of machines on virtual time whose daemons can be killed while their processes run on, with all that they keep on disks. */
+/** A simulated grid for job tests. Daemons can crash while their processes keep running and their disks survive. */
 export class JobGrid {
   readonly sim: Simulation
   readonly machines = new Map<PeerId, Machine>()
   readonly services = new Map<PeerId, JobAgent>()
-  /** Submissions that were acknowledged, with the node that did. */
+  /** Acknowledged jobs and their submit nodes. */
   readonly acknowledged = new Map<JobId, PeerId>()
-  /** Under which key each was submitted. */
+  /** The idempotency key of each job. */
   readonly keys = new Map<JobId, string>()
   readonly feeds = new Map<JobId, JobEvent[]>()
   readonly errors: string[] = []
@@ -119,14 +119,14 @@ export class JobGrid {
   readonly #options: GridOptions
   readonly #logs: GridLogGroups | undefined
   readonly #watchers = new Map<PeerId, Set<(node: { id: PeerId; state: string }) => void>>()
-  /** What processes of a machine that stands still would tell its daemon. */
+  /** Exit notifications that are deferred while a daemon is paused. */
   readonly #paused = new Map<PeerId, (() => void)[]>()
-  /** When those nodes crashed that are down. */
+  /** The crash time of each node that is down. */
   readonly #downSinceMs = new Map<PeerId, number>()
-  /** By home who controls its jobs, and since when he could write anything down. */
+  /** For each submit node, the controller of its jobs and the time since which it has been able to write. */
   readonly #inCharge = new Map<PeerId, { readonly service: JobAgent; readonly sinceMs: number }>()
   readonly #feedsOpen = new Map<JobId, JobFeed>()
-  /** Where each job was submitted, whether it was taken or not. */
+  /** The submit node of every job, acknowledged or not. */
   readonly #origins = new Map<JobId, PeerId>()
   #watcherEnv!: CallEnv<unknown, unknown>
   #sides: readonly (readonly PeerId[])[] = []
@@ -175,7 +175,7 @@ export class JobGrid {
     this.#notifyOthers(id, 'alive', 300)
   }
 
-  /** The daemon stands still for a while, and goes on as if nothing had been. */
+  /** Pauses a daemon for `forMs`. */
   pause(id: PeerId, forMs: number): void {
     if (!this.sim.isUp(id) || this.#paused.has(id)) return
     const told: (() => void)[] = []
@@ -189,13 +189,13 @@ export class JobGrid {
     })
   }
 
-  /** The machine loses its power: daemon, processes and all. */
+  /** Cuts a machine's power, killing the daemon and all processes. */
   powerLoss(id: PeerId): void {
     this.crash(id)
     this.machines.get(id)!.loseProcesses()
   }
 
-  /** The owner of a machine has it take no units, now or from later on. */
+  /** Adds a maintenance window that starts after `inMs`. */
   drain(id: PeerId, { inMs = 0, forMs = Infinity, movesOut = false } = {}): void {
     const machine = this.machines.get(id)!
     const fromMs = Math.ceil(this.#watcherEnv.wallMs + inMs)
@@ -227,7 +227,7 @@ export class JobGrid {
     return { action, body, signer, nonce: this.#statementCount++ }
   }
 
-  /** A user submits at a node; what comes of it stands in `acknowledged`. Returns the id that the job will have. */
+  /** Submits a job at a node and returns its future id. The job appears in `acknowledged` if it is accepted. */
   submit(at: PeerId, description: Plain, { watched = false, ...how }: Watching & { watched?: boolean } = {}): JobId {
     const loans = (description as { stage?: Plain }).stage && [LOAN]
     const body = { controller: at, description, inputs: [], key: how.key, ...(loans && { loans }) }
@@ -248,7 +248,7 @@ export class JobGrid {
     return jobId
   }
 
-  /** A user reserves nodes from a time on, rounded up to a second; what is not said is one core of one node for a minute. */
+  /** Submits a reservation, rounding its start up to a whole second. Default: one core on one node for one minute. */
   reserve(
     at: PeerId,
     { inMs, forMs = 60_000, ...asked }: { inMs: number; forMs?: number; nodes?: number; cores?: number },
@@ -262,7 +262,7 @@ export class JobGrid {
     this.sign('cancel', jobId, at)
   }
 
-  /** The user's signed word about a job that was submitted at a node. */
+  /** Sends a signed job action to the controller of a job submitted at `at`, ignoring errors. */
   sign(action: JobAction, jobId: JobId, at: PeerId, more: Readonly<Record<string, Plain>> = {}): void {
     const statement = this.statement(`job.${action}`, { jobId, ...more })
     this.sim.act(0, () => {
@@ -276,18 +276,18 @@ export class JobGrid {
     return this.#findController(this.acknowledged.get(jobId)!)?.view(jobId)
   }
 
-  /** What the disks have of a job. */
+  /** Returns a job's log as stored on disk. */
   logOf(jobId: JobId): readonly JobEvent[] | undefined {
     const origin = this.#origins.get(jobId)!
     return this.#logs ? this.#logs.logOf(origin, jobId) : this.machines.get(origin)!.jobLogs.get(jobId)
   }
 
-  /** How long a node has been down. */
+  /** Returns how long a node has been down, or 0 if it is up. */
   awayMs(id: PeerId): number {
     return this.sim.nowMs - (this.#downSinceMs.get(id) ?? this.sim.nowMs)
   }
 
-  /** For how long somebody has controlled a job who could write down what happens, as far as was looked. */
+  /** Returns how long a job has had the same controller with a writable log, as observed by calls to this method. */
   inChargeMs(jobId: JobId): number {
     const origin = this.#origins.get(jobId)!
     const service = this.#findController(origin)
@@ -307,17 +307,17 @@ export class JobGrid {
     return this.services.get(node)?.leaderships.some((leadership) => leadership.origin === origin) === true
   }
 
-  /** Whether all members keep the jobs of a home, which this node controls itself. */
+  /** Returns whether a node controls its own jobs and its job log group has all its voters. */
   isFullyReplicated(origin: PeerId): boolean {
     return this.controls(origin, origin) && this.#logs!.isWhole(origin)
   }
 
-  /** Who may control the jobs of a home: always the same. */
+  /** Returns the nodes that may control a submit node's jobs. The set never changes in this grid. */
   replicasOf(origin: PeerId): readonly (readonly PeerId[])[] {
     return [this.#logs?.membersOf(origin) ?? [origin]]
   }
 
-  /** Who controls the jobs of a home at the moment. */
+  /** Returns the current controller of a submit node's jobs. */
   #findController(origin: PeerId): JobAgent | undefined {
     if (!this.#logs) return this.services.get(origin)
     let newest: { epoch: number; service: JobAgent } | undefined
@@ -387,7 +387,7 @@ export class JobGrid {
     this.#logs?.mount(node)
   }
 
-  /** Asks whoever controls the jobs of a home; that may fail at any time. */
+  /** Reads a job's log from its controller, with random delays and failures. */
   async #readLog(
     jobId: JobId,
     origin: PeerId,
@@ -396,14 +396,14 @@ export class JobGrid {
     await env.sleep(1 + env.rng.below(50))
     const service = this.#findController(origin)
     if (!service || env.rng.below(5) === 0) throw new RoostError('PEER_UNREACHABLE', 'not now')
-    // The node may die over the answer; a connection then breaks sooner or later.
+    // If the node crashes before replying, a real connection would eventually fail.
     const broken = env.sleep(2_000).then((): never => {
       throw new RoostError('CONNECTION_LOST', 'no answer')
     })
     return (await Promise.race([service.events(jobId, from), broken])).map(publicEvent)
   }
 
-  /** As a node hears of the end of a job that others control: by hints where they come, else by their log. */
+  /** Waits for the end of a remote job through a `JobFeed`, as a daemon does. */
   async #endOf(jobId: JobId, env: CallEnv<JobRequest, JobReply>): Promise<FinalState> {
     if (this.#bugs.impatience) return 'done'
     const controller = this.#origins.get(jobId)!
@@ -417,7 +417,7 @@ export class JobGrid {
     return state!
   }
 
-  /** As a node asks whoever controls a reservation; that may fail at any time. */
+  /** Fetches a reservation from its controller. Fails if the controller is unreachable. */
   async #reservationOf(jobId: JobId, env: CallEnv<JobRequest, JobReply>): Promise<JobView> {
     await env.sleep(1 + env.rng.below(50))
     const origin = this.#origins.get(jobId)!
@@ -433,7 +433,7 @@ export class JobGrid {
     return { owner: signed.signer, body: this.#bugs.keylessness ? keyless : signed.body }
   }
 
-  /** Membership as an oracle that is late; discovery as one whose live values may be stale. */
+  /** Returns oracles for membership (with delayed notifications) and discovery (with occasionally stale values). */
   #nodesFor(self: PeerId, env: CallEnv<JobRequest, JobReply>): NodesPort {
     return {
       get: (id) => ({
@@ -486,7 +486,7 @@ export class JobGrid {
     })
   }
 
-  /** Pub/sub that loses, doubles and reorders. */
+  /** Simulates pub/sub with loss, duplication and reordering. */
   #publish(controller: PeerId, jobId: JobId, event: JobEvent): void {
     const feed = this.#feedsOpen.get(jobId)
     for (let copy = feed ? this.sim.rng.below(3) : 0; copy > 0; copy--)
@@ -550,7 +550,7 @@ function garbled(request: JobRequest & { type: 'unit-report' }): JobRequest {
   return { ...request, events }
 }
 
-/** The watcher's machine answers nothing; it only lends its time. */
+/** A dummy protocol for the watcher's node, which only needs an environment for its timers. */
 const quietWire: CallWire<unknown, unknown> = {
   id: '/test/quiet/1',
   messageBytesMax: 1_024,

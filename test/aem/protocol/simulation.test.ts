@@ -6,41 +6,41 @@ import { ALWAYS, FINALLY } from '../../../sim/jobs/index.ts'
 import { SEED, seedsFrom } from '../../support/seed.ts'
 
 const SWEPT_SEEDS = seedsFrom(1_000, 8, 24)
-/** One, or on demand so many from there on. */
+/** `ROOST_SEEDS` consecutive seeds (default: 1), starting at `SEED`. */
 const SEEDS = Array.from({ length: Number(process.env['ROOST_SEEDS'] ?? 1) }, (_, index) => SEED + index)
 
 describe.each([
   ['on the disk of one node', { isReplicated: false }],
   ['on boards of three nodes', { isReplicated: true }],
-])('jobs %s under loss, doubling, crashes, power cuts, partitions, pauses and clocks that jump', (_where, options) => {
-  test.each(SWEPT_SEEDS)('seed %i keeps every promise', async (seed) => {
+])('jobs %s under loss, duplication, crashes, power cuts, partitions, pauses and clock jumps', (_where, options) => {
+  test.each(SWEPT_SEEDS)('seed %i satisfies all invariants', async (seed) => {
     const grid = await faultRun(seed, options)
     expect(grid.acknowledged.size).toBeGreaterThan(0)
   })
 
-  test.each(SEEDS)('a fresh seed keeps every promise (ROOST_SEED=%i replays it)', async (seed) => {
+  test.each(SEEDS)('ROOST_SEED=%i satisfies all invariants', async (seed) => {
     await faultRun(seed, options)
   })
 
-  test('the same seed is the same run', async () => {
+  test('run deterministically for a given seed', async () => {
     const hashes = [(await faultRun(7, options)).sim.traceHash, (await faultRun(7, options)).sim.traceHash]
     expect(hashes[0]).toBe(hashes[1])
   })
 })
 
-test('no unit fails as unstartable because its placing could not be written at once', async () => {
+test('a delayed placement write does not make a unit unstartable', async () => {
   const grid = await faultRun(500_919, { isReplicated: false })
   const ends = [...grid.acknowledged.keys()].map((id) => grid.view(id)!.exitCode)
   expect(ends).not.toContain(EXIT_CODES.unstartable)
 })
 
-describe('a gang of two whose nodes are killed once, at every moment of its life', () => {
+describe('a two-unit gang with one crash at every possible step', () => {
   const CONTROLLER = 0
   test.each([
     ['the controller', [CONTROLLER]],
     ['another node', [1]],
     ['all nodes at once', [0, 1, 2]],
-  ])('%s: it ends as it would have', async (_who, victims) => {
+  ])('has the same result if the crash hits %s', async (_who, victims) => {
     let moment = 0
     for (let isOver = false; !isOver; moment++) {
       const grid = new JobGrid({ seed: 5, machineCount: 3, cores: 2 })
@@ -56,7 +56,7 @@ describe('a gang of two whose nodes are killed once, at every moment of its life
       for (const victim of victims) grid.restart(grid.ids[victim]!)
       await grid.sim.run(CALM_MS)
       assertInvariants(grid, 5)
-      // Killed before it was written down, it was never acknowledged.
+      // A job that was not logged before the crash must not have been acknowledged.
       const view = grid.services.get(at!)!.view(jobId)
       if (view)
         expect({ moment, state: view.state, exitCode: view.exitCode }).toEqual({ moment, state: 'failed', exitCode: 7 })
@@ -66,13 +66,13 @@ describe('a gang of two whose nodes are killed once, at every moment of its life
   })
 })
 
-describe('a gang of two on a board of three, whose controller is killed once, at many moments of its life', () => {
-  /** Events between two moments that are tried: most are heartbeats. */
+describe('a two-unit gang with a replicated log, whose controller crashes at various steps', () => {
+  /** Number of simulator events between crash points. Most events are heartbeats. */
   const STEP = 31
   test.each([
     ['for good', undefined],
     ['and is back after others took over', 20_000],
-  ])('%s: no acknowledged job is lost, none runs twice, each ends', async (_how, backAfterMs) => {
+  ])('%s: an acknowledged job survives, runs once and ends', async (_how, backAfterMs) => {
     let [moment, takenOverCount] = [0, 0]
     for (let isOver = false; !isOver; moment += STEP) {
       const grid = new JobGrid({ seed: 5, machineCount: 5, cores: 2, isReplicated: true })
@@ -91,7 +91,7 @@ describe('a gang of two on a board of three, whose controller is killed once, at
       if (isPromised) expect({ moment, isThere: view !== undefined }).toEqual({ moment, isThere: true })
       if (view === undefined) continue
       if (view.state !== 'failed' || view.exitCode !== 7)
-        // Its processes run on, but nobody is there who could tell.
+        // A unit on the crashed node keeps running, but no daemon can report its exit.
         expect({ moment, state: view.state, atOrigin: view.units.some(({ node }) => node === origin) }).toEqual({
           moment,
           state: 'lost',
@@ -105,7 +105,7 @@ describe('a gang of two on a board of three, whose controller is killed once, at
   })
 })
 
-describe('each promise notices the mistake that breaks it', () => {
+describe('each invariant detects an injected bug', () => {
   const PLANTED: readonly (readonly [string, Bugs])[] = [
     ['no unit runs twice', { amnesia: true }],
     ['a job that lost a node begins anew as often as it may', { secretLeases: true }],
@@ -131,7 +131,7 @@ describe('each promise notices the mistake that breaks it', () => {
   })
 })
 
-/** A minute of faults over five machines and a dozen jobs, then calm; rejects with the promise that was broken. */
+/** Runs 12 jobs on five machines through a minute of faults and a recovery. Rejects if an invariant fails. */
 async function faultRun(seed: number, options: { bugs?: Bugs; isReplicated?: boolean } = {}): Promise<JobGrid> {
   const grid = faultyGrid(seed, options)
   const { rng } = grid.sim

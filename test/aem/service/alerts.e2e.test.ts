@@ -8,7 +8,7 @@ import type { Top } from '../../../aem/service/index.ts'
 import { temporaryDirectory } from '../execution/fixture.ts'
 import { Grid, terminalAt } from './grid.ts'
 
-test('what a program says of itself is seen, and where it passes a threshold a command is run', async () => {
+test('custom metrics appear in top, and an alert on them runs a command', async () => {
   const grid = new Grid()
   const node = await grid.add(0)
   const terminal = terminalAt(node)

@@ -13,7 +13,7 @@ import type { Job, JobList } from '../../../aem/service/index.ts'
 import { temporaryDirectory } from '../execution/fixture.ts'
 import { Grid, statusOf, terminalAt } from './grid.ts'
 
-test('an array runs once for each index, and is read, fetched and waited for whole or by element, from any node', async () => {
+test('an array runs once per index, and any node can inspect it as a whole or by element', async () => {
   const grid = new Grid()
   const nodes = [await grid.add(0), await grid.add(1)]
   const submitter = terminalAt(nodes[0]!)
@@ -55,7 +55,7 @@ test('an array runs once for each index, and is read, fetched and waited for who
   }
 })
 
-test('one element is cancelled, and then the rest', async () => {
+test('cancels single elements and then the whole array', async () => {
   const grid = new Grid()
   const node = await grid.add(0)
   const terminal = terminalAt(node)
@@ -75,7 +75,7 @@ test('one element is cancelled, and then the rest', async () => {
   expect(terminal.rows).toEqual([{ state: 'cancelled', count: 1000, elements: '0-999' }])
 })
 
-test('an element that fails begins anew alone, and what it wrote before can still be read', async () => {
+test('only the failed element is retried, and its earlier output stays readable', async () => {
   const grid = new Grid()
   const nodes = [await grid.add(0), await grid.add(1)]
   const submitter = terminalAt(nodes[0]!)

@@ -10,7 +10,7 @@ test.each([
   [{ system: 'slurm', directory: 'units' }, 'plugins.aem.batch.directory: '],
   ['slurm', 'plugins.aem.batch: '],
   [{}, "plugins.aem.batch.system: no batch system found on the daemon's PATH"],
-])('a batch system that is not described well is refused: %o', async (batch, message) => {
+])('rejects the invalid batch configuration %o', async (batch, message) => {
   const { PATH } = process.env
   process.env['PATH'] = ''
   onTestFinished(() => void (process.env['PATH'] = PATH))
@@ -22,7 +22,7 @@ test.each([
   })
 })
 
-test.each(['30s', 'for ever'])('a node does not start that is to keep output for %s', async (keep) => {
+test.each(['30s', 'for ever'])('a node refuses to start with keep: %s', async (keep) => {
   const grid = new Grid()
   grid.settings = { keep }
   await expect(grid.add(0)).rejects.toMatchObject({ code: 'CONFIG_MALFORMED' })

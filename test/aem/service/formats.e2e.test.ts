@@ -51,7 +51,7 @@ test('a dry run shows the job and what it would match, and submits nothing', asy
   expect(terminal.context.last.get('job')).toBeUndefined()
 })
 
-test('a description is as good without a daemon', async () => {
+test('a dry run validates a description without a daemon', async () => {
   const terminal = terminalAt({
     fetch: async () => {
       throw new RoostError('DAEMON_UNREACHABLE', 'no daemon')
@@ -64,7 +64,7 @@ test('a description is as good without a daemon', async () => {
   })
 })
 
-test('a job file is written in another format', async () => {
+test('converts a job file to another format', async () => {
   const terminal = terminalAt(await new Grid().add(0))
   await convert(terminal.context, fileOf('run: [date]\nisolate: true'), { to: 'jdl' })
   expect(terminal.lines.join('\n')).toContain('Executable = "date";')
@@ -74,7 +74,7 @@ test('a job file is written in another format', async () => {
   await expect(convert(terminal.context, fileOf('run: date'), { to: 'xml' })).rejects.toMatchObject({ code: 'USAGE' })
 })
 
-test('a job file may be UTF-16 that says so; another encoding is refused', async () => {
+test('accepts UTF-16 with a byte order mark and rejects Latin-1', async () => {
   const terminal = terminalAt(await new Grid().add(0))
   const text = 'run: echo café'
   await convert(terminal.context, fileOf(Buffer.from(`\ufeff${text}`, 'utf16le')), { to: 'yaml' })

@@ -22,8 +22,8 @@ function value(expression: string, attributes: Attributes): Value {
   return evaluate(parseExpression(expression), { my: scopeOf(attributes) })
 }
 
-describe('the table', () => {
-  test('has each name once, and an alias for known names only', () => {
+describe('known attributes', () => {
+  test('names are unique and aliases refer to known names', () => {
     const names = KNOWN_ATTRIBUTES.map(({ name }) => name.toLowerCase())
     expect(new Set(names).size).toBe(names.length)
     for (const { alias, name } of ATTRIBUTE_ALIASES) {
@@ -34,7 +34,7 @@ describe('the table', () => {
 })
 
 describe('attributeOf', () => {
-  test('does not look at case', () => {
+  test('ignores case', () => {
     expect(attributeOf({ Cores: 8, 'gpu.Driver': 550 }, 'cORES')).toBe(8)
     expect(attributeOf({ Cores: 8, 'gpu.Driver': 550 }, 'GPU.driver')).toBe(550)
   })
@@ -47,11 +47,11 @@ describe('attributeOf', () => {
     ['GlueCEStateStatus', { Production: true }, 'Production'],
     ['GlueCEStateStatus', { Production: false }, 'Draining'],
     ['GlueHostApplicationSoftwareRunTimeEnvironment', { Software: ['gcc/14'] }, ['gcc/14']],
-  ])('gives %s in the unit of its standard', (alias, attributes, expected) => {
+  ])('converts %s to the unit of its standard', (alias, attributes, expected) => {
     expect(attributeOf(attributes as Attributes, alias)).toEqual(expected)
   })
 
-  test('knows nothing of what is absent, nor of what objects have by nature', () => {
+  test('returns undefined for missing and inherited properties', () => {
     expect(attributeOf({}, 'Cores')).toBeUndefined()
     expect(attributeOf({}, 'constructor')).toBeUndefined()
     expect(attributeOf({}, '__proto__')).toBeUndefined()
@@ -59,7 +59,7 @@ describe('attributeOf', () => {
 })
 
 describe('scopeOf', () => {
-  test('gives integers, reals, texts and sets as expressions know them', () => {
+  test('converts integers, reals, strings and sets to ClassAd values', () => {
     const attributes = { Cores: 8, CpuSpeed: 2400, Os: 'LINUX', Software: ['python/3.12'], speed: 1.5, size: 3 }
     expect(value('Cores', attributes)).toBe(8n)
     expect(value('CpuSpeed', attributes)).toBe(2400)
@@ -70,14 +70,14 @@ describe('scopeOf', () => {
     expect(value('Missing > 1', attributes)).toBeUndefined()
   })
 
-  test('compares memory with size suffixes, under our name and the one of GLUE', () => {
+  test('exposes memory under both its roost and GLUE names', () => {
     const attributes = { Memory: 16 * 2 ** 30 }
     expect(value('Memory >= 16GiB', attributes)).toBe(true)
     expect(value('GlueHostMainMemoryRAMSize >= 16384', attributes)).toBe(true)
     expect(value('GlueHostMainMemoryRAMSize', attributes)).toBe(16_384n)
   })
 
-  test('reads dotted labels plainly and as quoted names', () => {
+  test('resolves dotted labels with and without quotes', () => {
     const attributes = { 'gpu.driver': 550, 'gpu.ecc': true, 'gpu.link.speed': 64, 'rack.tags': ['a', 'b'] }
     expect(value('gpu.driver >= 550', attributes)).toBe(true)
     expect(value("'gpu.driver' >= 550", attributes)).toBe(true)
@@ -88,7 +88,7 @@ describe('scopeOf', () => {
     expect(value('gpu.nothing', attributes)).toBeUndefined()
   })
 
-  test('lets a plain attribute hide the labels below its name, except when quoted', () => {
+  test('a plain attribute shadows dotted labels under its name, unless they are quoted', () => {
     const attributes = { gpu: 'A100', 'gpu.driver': 550 }
     expect(value('gpu', attributes)).toBe('A100')
     expect(value("'gpu.driver'", attributes)).toBe(550n)
@@ -105,7 +105,7 @@ describe('readAttributes', () => {
     return 'taken'
   }
 
-  test('takes what a node measures', () => {
+  test('accepts typical node attributes', () => {
     const attributes = { Cores: 8, Load: 0.25, Production: true, Software: ['a'], 'gpu.driver': 550, _x: 'y' }
     expect({ ...readAttributes(attributes, 'a') }).toEqual(attributes)
   })
@@ -131,7 +131,7 @@ describe('readAttributes', () => {
     expect(() => checkAttributes(entries)).toThrow(expect.objectContaining({ code: 'ATTRIBUTE_INVALID' }))
   })
 
-  test('law: anything gives attributes or a typed error', () => {
+  test('property: any input yields attributes or a typed error', () => {
     fc.assert(
       fc.property(fc.anything(), (anything) => {
         expect(['taken', 'MESSAGE_MALFORMED']).toContain(refused(anything))
@@ -139,7 +139,7 @@ describe('readAttributes', () => {
     )
   })
 
-  test('law: equality does not look at order', () => {
+  test('property: equality ignores key order', () => {
     const tables = fc.dictionary(fc.stringMatching(/^[a-z]{1,3}$/), fc.oneof(fc.integer(), fc.string(), fc.boolean()))
     fc.assert(
       fc.property(tables, (table) => {

@@ -11,10 +11,10 @@ test.each([
   ['\\*', ['*', 'a'], ['*']],
   ['a[', ['a[', 'a'], ['a[']],
   ['*a*b*', ['xaxb', 'ba', 'ab'], ['xaxb', 'ab']],
-])('%s of %j means %j', (pattern, names, meant) => {
+])('%s applied to %j matches %j', (pattern, names, meant) => {
   expect(names.filter((name) => matchesGlob(name, pattern))).toEqual(meant)
 })
 
-test('no pattern takes long', () => {
+test('a pattern with many stars does not backtrack exponentially', () => {
   expect(matchesGlob('a'.repeat(255), `${'*a'.repeat(100)}b`)).toBe(false)
 })

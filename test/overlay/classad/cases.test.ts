@@ -20,15 +20,15 @@ import { tokenize } from '../../../overlay/classad/lexer.ts'
 import { seededRng } from '../../../overlay/env/index.ts'
 
 /**
- * The expression and matchmaking tests of HTCondor, read in place. What is expected stands in each record; how a record
- * is run depends on its `form`.
+ * Runs HTCondor's expression and matchmaking tests from the cases directory. Each record contains its expected result,
+ * and its `form` selects how it is run.
  */
 const FOLDER = resolve(
   process.env['ROOST_CASES'] ?? resolve(import.meta.dirname, '../../../../shared/cases'),
   'classad',
 )
 
-/** Records that are left out on purpose, with the reason: at the moment none is. */
+/** Ids of deliberately skipped records, each with a reason. */
 const LEFT_OUT: ReadonlyMap<string, string> = new Map()
 
 interface Record {
@@ -75,7 +75,7 @@ const CHECKS: { readonly [form: string]: (record: Record) => void } = {
     const [first, second] = ads_old_syntax
       ? (ads_old_syntax as string[]).map((text) => parseOldAd(text))
       : [left, right].map((text) => parseAd(text as string))
-    // `left.matches(right)` asks for the requirements of the right ad alone.
+    // `left.matches(right)` checks only the requirements of the right ad.
     expect(fn === 'matches' ? isAcceptedBy(second!, first!) : symmetricMatch(first!, second!)).toBe(expected)
   },
   expr({ expr, expected_json }) {
@@ -103,7 +103,7 @@ const CHECKS: { readonly [form: string]: (record: Record) => void } = {
   },
 }
 
-/** What HTCondor's lexer calls the tokens, in our words. */
+/** Maps HTCondor's token names to ours. */
 const TOKENS: { readonly [name: string]: string } = {
   LEX_REAL_VALUE: 'real',
   LEX_INTEGER_VALUE: 'integer',
@@ -130,7 +130,7 @@ function expectBelow(value: Value, bound: number): void {
   expect(Number(value)).toBeLessThan(bound)
 }
 
-/** A variable stands for the text of another expression, which may have variables of its own. */
+/** Expands `$name` variables recursively. */
 function fill(text: string, variables: { readonly [name: string]: string }): string {
   const filled = text.replace(/\$([A-Za-z0-9_]+)/g, (_, name: string) => variables[name]!)
   return filled === text ? text : fill(filled, variables)
@@ -142,7 +142,7 @@ function asJson(value: Value): unknown {
   return Array.isArray(value) ? value.map(asJson) : value
 }
 
-/** As `condor_classad_eval` does: shows the ad unless told to be quiet, then the value of each expression. */
+/** Emulates `condor_classad_eval`: prints the ad (unless `-quiet` is given) and the value of each expression. */
 function runTool(args: readonly string[], contents: { readonly [name: string]: string }): string {
   const ads: { [side: string]: Ad } = {}
   let quiet = false
@@ -160,32 +160,29 @@ function runTool(args: readonly string[], contents: { readonly [name: string]: s
   return output
 }
 
-describe.skipIf(!present)('the expression cases of HTCondor (../shared/cases/classad, or ROOST_CASES)', () => {
-  test('are all there', () => {
+describe.skipIf(!present)("HTCondor's expression tests (../shared/cases/classad, or ROOST_CASES)", () => {
+  test('all records are loaded', () => {
     expect(records.length).toBeGreaterThanOrEqual(RECORD_COUNT_MIN)
   })
 
   for (const record of records) {
     if (LEFT_OUT.has(record.id)) continue
-    test(`${record.id} gives what is expected`, () => {
+    test(`${record.id} gives the expected result`, () => {
       CHECKS[record.form]!(record)
       checkedCount++
     })
   }
 
-  test.for(files.filter((file) => /\.ads?$/.test(file)))(
-    '%s parses, and what is formatted parses to the same',
-    (file) => {
-      const text = readFileSync(resolve(FOLDER, file), 'utf8')
-      const ads = text.trimStart().startsWith('[') ? parseAds(text) : parseOldAds(text)
-      expect(ads.length).toBeGreaterThan(0)
-      for (const ad of ads) {
-        expect(parseAd(formatValue(ad)).node).toEqual(ad.node)
-        // A real ad names what is not there, but has no mistake in it.
-        for (const { name } of ad.entries) expect(typeof formatValue(evaluateAttribute(ad, name))).toBe('string')
-      }
-    },
-  )
+  test.for(files.filter((file) => /\.ads?$/.test(file)))('%s round-trips through parsing and formatting', (file) => {
+    const text = readFileSync(resolve(FOLDER, file), 'utf8')
+    const ads = text.trimStart().startsWith('[') ? parseAds(text) : parseOldAds(text)
+    expect(ads.length).toBeGreaterThan(0)
+    for (const ad of ads) {
+      expect(parseAd(formatValue(ad)).node).toEqual(ad.node)
+      // Real ads refer to missing attributes, but every attribute must still evaluate.
+      for (const { name } of ad.entries) expect(typeof formatValue(evaluateAttribute(ad, name))).toBe('string')
+    }
+  })
 
   afterAll(() => {
     expect(checkedCount).toBe(records.length - LEFT_OUT.size)
@@ -193,5 +190,5 @@ describe.skipIf(!present)('the expression cases of HTCondor (../shared/cases/cla
   })
 })
 
-/** So many records there were when this was written: fewer would mean that they are not read. */
+/** The known number of records. Finding fewer means that some were not loaded. */
 const RECORD_COUNT_MIN = 247

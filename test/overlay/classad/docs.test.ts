@@ -16,7 +16,7 @@ const machine = parseAd(`[ ${/with `(Cores = .*?)`\./s.exec(page)![1]!} ]`)
 
 const LETTERS: { readonly [letter: string]: string } = { T: 'true', F: 'false', U: 'undefined', E: 'error' }
 
-/** The rows of a truth table: the left value, and the result for each right value in the order T, F, U, E. */
+/** Reads a truth table from the page. Each row has the left operand, then the results for T, F, U and E. */
 function truthTable(operator: string): string[][] {
   const start = page.indexOf(`| \`${operator}\` | T`)
   return page
@@ -33,18 +33,18 @@ function truthTable(operator: string): string[][] {
 }
 
 describe('docs/reference/expressions.md', () => {
-  test.each(examples)('$expression gives $value', ({ expression, value }) => {
+  test.each(examples)('$expression evaluates to $value', ({ expression, value }) => {
     expect(formatValue(evaluate(parseExpression(expression), { my: machine }))).toBe(value)
   })
 
-  test('its examples are found', () => {
+  test('contains examples', () => {
     expect(examples.length).toBeGreaterThan(50)
   })
 
   test.each([
     ['&&', '&&'],
     ['||', '\\|\\|'],
-  ])('the truth table of %s is that of the language', (operator, written) => {
+  ])('the truth table of %s matches the evaluator', (operator, written) => {
     for (const [left, ...results] of truthTable(written)) {
       const given = Object.values(LETTERS).map((right) =>
         formatValue(evaluate(parseExpression(`${left} ${operator} ${right}`))),
@@ -53,14 +53,14 @@ describe('docs/reference/expressions.md', () => {
     }
   })
 
-  test('it names every function', () => {
+  test('lists every function', () => {
     const words = new Set(page.toLowerCase().match(/[a-z_0-9]+/g))
     const families = [...functionNames()].filter((name) => !words.has(name))
-    // Families are written once: `versionEQ LT LE GT GE`, `stringListSize Sum Avg Min Max`.
+    // Function families are abbreviated: `versionEQ LT LE GT GE`, `stringListSize Sum Avg Min Max`.
     for (const name of families) expect(words).toContain(name.replace(/^(?:version|stringlist)/, ''))
   })
 
-  test('the bounds that it names are those of the code', () => {
+  test('the documented limits match the code', () => {
     const bounds = [
       classad.EXPRESSION_CHARS_MAX,
       classad.EXPRESSION_NODES_MAX,

@@ -29,38 +29,38 @@ function reasonOf(value: Value): string {
 }
 
 describe('names', () => {
-  test('a bare name is the own attribute first and the other one otherwise', () => {
+  test('an unqualified name resolves in MY first, then in TARGET', () => {
     expect(valueIn('{ x, y, z }', '[ x = 1 ]', '[ x = 2; y = 3 ]')).toBe('{ 1, 3, undefined }')
   })
 
-  test('MY and TARGET keep to their side', () => {
+  test('MY and TARGET resolve only in their own ad', () => {
     expect(valueIn('{ MY.x, TARGET.x, MY.y, other.y }', '[ x = 1 ]', '[ x = 2; y = 3 ]')).toBe('{ 1, 2, undefined, 3 }')
   })
 
-  test('an attribute of the target sees its own ad as MY and ours as its target', () => {
+  test('MY and TARGET are swapped inside an attribute of the target', () => {
     expect(valueIn('TARGET.k', '[ l = 5; x = 1 ]', '[ k = TARGET.l + x; x = 2 ]')).toBe('7')
   })
 
-  test('nested ads see what stands around them, through selection too', () => {
+  test('nested ads see their enclosing scopes, also when selected from outside', () => {
     const ad = '[ a = 1; inner = [ b = a + 1; deep = [ c = b + parent.b + .a ] ] ]'
     expect(valueIn('inner.deep.c', ad)).toBe('5')
     expect(valueIn('inner["DEEP"].c', ad)).toBe('5')
   })
 
-  test('scopes are values where they are ads', () => {
+  test('a scope that is an ad can be used as a value', () => {
     expect(valueIn('MY', '[ a = 1 ]')).toBe('[ a = 1 ]')
     expect(valueIn('TARGET')).toBe('undefined')
     expect(valueIn('parent')).toBe('undefined')
   })
 
-  test('a circle of references is an error, one that is not entered is none', () => {
+  test('a circular reference is an error only if it is evaluated', () => {
     expect(valueIn('a', '[ a = b + 1; b = a + 1 ]')).toBe('error')
     expect(valueIn('a', '[ a = true || a ]')).toBe('true')
     expect(valueIn('TARGET.a', '[ a = TARGET.a ]', '[ a = TARGET.a ]')).toBe('error')
     expect(valueIn('a + a', '[ a = 1 ]')).toBe('2')
   })
 
-  test('a host gives its attributes as values or expressions, and both scopes can be one', () => {
+  test('a custom scope can supply values or expressions, and serve as both MY and TARGET', () => {
     const attributes = new Map<string, Value | Expression>([
       ['cores', 8n],
       ['software', ['python']],
@@ -72,20 +72,20 @@ describe('names', () => {
     expect(isTrue(evaluate(where))).toBe(false)
   })
 
-  test('a scope that throws away an ad of an expression keeps where it stood', () => {
+  test('an ad returned by an expression keeps its enclosing scope', () => {
     const ad = evaluate(parseExpression('[ a = Cores + 1 ]'), { my: parseAd('[ Cores = 4 ]') })
     expect(ad).toBeInstanceOf(Ad)
     expect(evaluateAttribute(ad as Ad, 'A')).toBe(5n)
   })
 })
 
-describe('functions that look at the world', () => {
-  test('are errors without a clock and a source of chance', () => {
+describe('time and random functions', () => {
+  test('return error without a clock and a random source', () => {
     for (const call of ['time()', 'currentTime()', 'dayTime()', 'absTime()', 'formatTime()', 'random()', 'random(5)'])
       expect(valueIn(call)).toBe('error')
   })
 
-  test('take both from the context', () => {
+  test("use the context's clock and random source", () => {
     const context = { wallMs: 1_714_564_800_500, rng: seededRng(3) }
     expect(valueIn('time()', '[]', undefined, context)).toBe('1714564800')
     expect(valueIn('formatTime(absTime(), "%Y-%m-%dT%T%z")', '[]', undefined, context)).toBe(
@@ -152,7 +152,7 @@ describe('functions', () => {
     ['size(MY)', '2'],
     ['member()', 'error'],
     ['noSuchFunction(1)', 'error'],
-  ])('%s is %s', (text, expected) => {
+  ])('%s evaluates to %s', (text, expected) => {
     expect(valueIn(text, '[ m = 10; wish = m > Gpus && TARGET.x ]')).toBe(expected)
   })
 
@@ -167,12 +167,12 @@ describe('bounds', () => {
   const doubling = (count: number): string =>
     `[ a0 = "xxxxxxxx"; ${Array.from({ length: count }, (_, at) => `a${at + 1} = strcat(a${at}, a${at})`).join(';')} ]`
 
-  test('work that doubles with each attribute ends with an error', () => {
+  test('exponential work is cut off with an error', () => {
     expect(valueIn('size(a3)', doubling(60))).toBe('64')
     expect(valueIn('size(a60)', doubling(60))).toBe('error')
   })
 
-  test('a chain of attributes that is too long is an error, wherever it is asked from', () => {
+  test('an overlong chain of references is an error, also through nested calls', () => {
     const chain = Ad.of(Array.from({ length: 5_000 }, (_, at) => [`a${at}`, parseExpression(`a${at + 1}`)]))
     expect(reasonOf(evaluateAttribute(chain, 'a0'))).toMatch(/too deep/)
     const nested = Ad.of(
@@ -184,7 +184,7 @@ describe('bounds', () => {
     expect(reasonOf(evaluateAttribute(nested, 'a0'))).toMatch(/too deep/)
   })
 
-  test('a tree that was built higher than any text is an error', () => {
+  test('a constructed tree deeper than the parser allows is an error', () => {
     let high: Expression = { kind: 'literal', value: 1n }
     for (let level = 0; level < 20_000; level++) high = { kind: 'unary', operator: '-', operand: high }
     expect(evaluate(high)).toBeInstanceOf(ErrorValue)
@@ -194,7 +194,7 @@ describe('bounds', () => {
     }
   })
 
-  test('long texts, lists and patterns from a host are paid for', () => {
+  test('long strings, lists and patterns count against the step limit', () => {
     const host: Scope = { lookup: () => 'a'.repeat(100_000) }
     for (const text of ['(a*)*(a*)*(a*)*b', '[^b]*[^b]*[^b]*b'])
       expect(reasonOf(evaluate(parseExpression(`regexp("${text}", x)`), { my: host }))).toMatch(/steps/)
@@ -202,7 +202,7 @@ describe('bounds', () => {
     expect(reasonOf(evaluate(many, { my: host }))).toMatch(/steps/)
   })
 
-  test('texts that would keep a naive reader busy for minutes are read or refused', () => {
+  test('pathological strings are parsed or rejected without hanging', () => {
     const spaces = ' '.repeat(200_000)
     for (const [text, x] of [
       ['absTime(x)', `${spaces}x`],
@@ -216,7 +216,7 @@ describe('bounds', () => {
     expect(() => parseAd(`[ a = ${'9'.repeat(1_000_000)} ]`)).toThrow(/64-bit/)
   })
 
-  test('a context can allow less', () => {
+  test('the context can lower the step limit', () => {
     const where = parseExpression('a == 1 || a == 2')
     expect(evaluate(where, {}, { stepsMax: 3 })).toBeInstanceOf(ErrorValue)
     expect(evaluate(where, {}, { stepsMax: 2 * EVALUATION_STEPS_MAX })).toBeUndefined()
@@ -227,12 +227,12 @@ describe('matching', () => {
   const job = parseAd('[ Requirements = other.Memory >= 4000; Owner = "ann" ]')
   const machine = parseAd('[ Memory = 5000; Requirements = TARGET.Owner == "Ann" ]')
 
-  test('holds where each accepts the other', () => {
+  test('a symmetric match needs both ads to accept each other', () => {
     expect(symmetricMatch(job, machine)).toBe(true)
     expect(symmetricMatch(job, parseAd('[ Memory = 3000; Requirements = true ]'))).toBe(false)
   })
 
-  test('is one-sided where only one is asked, and needs Requirements', () => {
+  test('a one-sided match checks one ad, which must have Requirements', () => {
     const shy = parseAd('[ Memory = 5000 ]')
     expect(isAcceptedBy(job, shy)).toBe(true)
     expect(isAcceptedBy(shy, job)).toBe(false)
@@ -248,7 +248,7 @@ describe('referencedNames', () => {
     ['parent.e', []],
     ['[ a = b; c = TARGET.t ].a', ['b', 't']],
     ['"text" =?= undefined', []],
-  ])('%s reads %j', (text, names) => {
+  ])('%s references %j', (text, names) => {
     expect([...referencedNames(parseExpression(text))]).toEqual(names)
   })
 })

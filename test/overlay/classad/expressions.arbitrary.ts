@@ -11,7 +11,7 @@ import {
   type UnaryOperator,
 } from '../../../overlay/classad/index.ts'
 
-/** Random trees for laws: every kind of node, and names and texts that are awkward to write. */
+/** Generators of expression trees for property tests, with every node kind and with names that need escaping. */
 
 const NAMES = [
   'a',
@@ -49,7 +49,7 @@ export function literals(): fc.Arbitrary<LiteralValue> {
   )
 }
 
-/** Any text but with NUL, which the language cannot write. */
+/** Generates strings without NUL, which the language cannot represent. */
 export function texts(): fc.Arbitrary<string> {
   return fc
     .oneof(
@@ -111,7 +111,7 @@ export function expressions(): fc.Arbitrary<Expression> {
   return expression
 }
 
-/** The parser takes calls such as `absTime("2024-01-01")` for literals: a tree with such a call is none that it gives. */
+/** Adds an argument to calls such as `absTime("2024-01-01")`, which the parser would otherwise fold into literals. */
 function asParsed(expression: Expression): Expression {
   if (expression.kind !== 'call' || !['abstime', 'reltime', 'real'].includes(expression.name)) return expression
   return { ...expression, arguments: [...expression.arguments, { kind: 'literal', value: true }] }

@@ -20,8 +20,8 @@ const ads = () =>
     .array(fc.tuple(fc.constantFrom('a', 'b', 'Cores', 'my', 'odd name', '_x1'), expressions()), { maxLength: 5 })
     .map((attributes) => Ad.of(attributes))
 
-describe('laws of the expression language', () => {
-  test('what is formatted parses to the same tree', () => {
+describe('properties of the expression language', () => {
+  test('expressions round-trip through formatting and parsing', () => {
     fc.assert(
       fc.property(expressions(), (expression) => {
         const text = formatExpression(expression)
@@ -33,11 +33,11 @@ describe('laws of the expression language', () => {
     )
   })
 
-  test('an ad parses to itself', () => {
+  test('ads round-trip through formatting and parsing', () => {
     fc.assert(fc.property(ads(), (ad) => isExpressionEqual(parseAd(formatValue(ad)).node, ad.node)))
   })
 
-  test('evaluation never throws, ends, and gives the same again', () => {
+  test('evaluation terminates, never throws and is deterministic', () => {
     fc.assert(
       fc.property(expressions(), ads(), ads(), (expression, my, target) => {
         const context = () => ({ wallMs: 1_700_000_000_000, rng: seededRng(1) })
@@ -49,7 +49,7 @@ describe('laws of the expression language', () => {
     )
   })
 
-  test('a value that is neither ad nor list evaluates from its own text', () => {
+  test('a formatted scalar evaluates to itself', () => {
     fc.assert(
       fc.property(literals(), (value) => {
         const again = evaluate(parseExpression(formatValue(value)))
@@ -77,7 +77,7 @@ describe('laws of the expression language', () => {
     )
   })
 
-  test('any text parses or is refused with a place', () => {
+  test('any input parses or is rejected with a line and column', () => {
     const pieces = fc.constantFrom(
       ...['a', '1', '1.5', '"x"', "'q'", '(', ')', '[', ']', '{', '}', '=', ';', ',', '.'],
       ...['?', ':', '-', '!', '&&', '||', '==', '=?=', 'is', 'GiB', '//', '/*', '\\', '"', '\n', ' ', 'f('],

@@ -58,7 +58,7 @@ describe('parsing', () => {
     ['250MHz', '250.0'],
     ['500Hz', '5.0e-4'],
     ['10is 10', '10 =?= 10'],
-  ])('%s reads as %s', (text, expected) => {
+  ])('%s parses as %s', (text, expected) => {
     const formatted = formatExpression(parseExpression(text))
     expect(formatExpression(parseExpression(expected))).toBe(formatted)
     if (!expected.includes('e-')) expect(formatted).toBe(expected)
@@ -80,14 +80,14 @@ describe('parsing', () => {
     ['a @ b', 1, 3, 'an expression', '`@`'],
     ['[a = 1 b = 2]', 1, 8, '`;` or `]`', '`b`'],
     ['', 1, 1, 'an expression', 'the end'],
-  ])('%j is refused at line %i, column %i', (text, line, column, expected, found) => {
+  ])('%j is rejected at line %i, column %i', (text, line, column, expected, found) => {
     const error = refusal(() => parseExpression(text))
     expect(error).toMatchObject({ code: 'EXPRESSION_MALFORMED', line, column })
     expect(error.data?.['expected']).toContain(expected)
     expect(error.data?.['found']).toBe(found)
   })
 
-  test('a function that does not exist is refused where the known ones are given', () => {
+  test('rejects unknown functions if given a list of known ones', () => {
     const options = { functions: functionNames() }
     expect(refusal(() => parseExpression('Cores > 1 && membr("a", b)', options))).toMatchObject({ line: 1, column: 14 })
     expect(() => parseExpression('MEMBER("a", b)', options)).not.toThrow()
@@ -102,42 +102,42 @@ describe('parsing', () => {
     ['ads', () => '[a='.repeat(NESTING_DEPTH_MAX + 1)],
     ['a chain', () => `a${'+a'.repeat(EXPRESSION_HEIGHT_MAX)}`],
     ['selections', () => `a${'.a'.repeat(EXPRESSION_HEIGHT_MAX)}`],
-  ])('too many %s are refused', (_, text) => {
+  ])('enforces the limit on %s', (_, text) => {
     expect(refusal(() => parseExpression(text())).code).toBe('EXPRESSION_TOO_LARGE')
   })
 })
 
 describe('ads', () => {
-  test('the new syntax takes one ad, or several in a row', () => {
+  test('the new syntax accepts one ad or a sequence of ads', () => {
     expect(formatValue(parseAd('[ a = 1; A = 2 ]'))).toBe('[ A = 2 ]')
     expect(parseAds('[a=1] [b=2], [c=3]').map((ad) => formatValue(ad))).toEqual(['[ a = 1 ]', '[ b = 2 ]', '[ c = 3 ]'])
   })
 
-  test('brackets can be left out where that is asked for', () => {
+  test('brackets can be made optional', () => {
     expect(formatValue(parseAd('a = 1;\nb = "x";', { brackets: 'optional' }))).toBe('[ a = 1; b = "x" ]')
     expect(formatValue(parseAd('[ a = 1 ];', { brackets: 'optional' }))).toBe('[ a = 1 ]')
     expect(refusal(() => parseAd('a = 1')).code).toBe('EXPRESSION_MALFORMED')
   })
 
-  test('the old syntax has a line an attribute, and empty lines between ads', () => {
+  test('the old syntax has one attribute per line and blank lines between ads', () => {
     const text = '# of a machine\nA = 1\n\tB = A + 1\r\n\nA = 3\n'
     expect(parseOldAds(text).map((ad) => formatValue(ad))).toEqual(['[ A = 1; B = A + 1 ]', '[ A = 3 ]'])
   })
 
-  test('in the old syntax a backslash is itself but before a quote', () => {
+  test('in the old syntax, a backslash is literal except before a quote', () => {
     expect(parseOldAd('a = "c:\\dir\\new"').lookup('a')).toEqual({ kind: 'literal', value: 'c:\\dir\\new' })
     expect(parseOldAd('a = "say \\"hi\\" now"').lookup('a')).toEqual({ kind: 'literal', value: 'say "hi" now' })
     expect(parseOldAd('a = "c:\\"').lookup('a')).toEqual({ kind: 'literal', value: 'c:\\' })
   })
 
-  test('an error in the old syntax is placed in the whole text', () => {
+  test('error positions in the old syntax refer to the whole input', () => {
     expect(refusal(() => parseOldAd('a = 1\nb = 2 +\nc = 3'))).toMatchObject({ line: 2, column: 8 })
     expect(refusal(() => parseOldAd('a = 1\n  what is this'))).toMatchObject({ line: 2, column: 3 })
     expect(refusal(() => parseOldAd('a = 007'))).toMatchObject({ line: 1, column: 5 })
   })
 })
 
-test('tells where each attribute of an ad stands', () => {
+test('records the offset of each attribute in an ad', () => {
   const offsets = new WeakMap<Expression, number>()
   const ad = parseAd('[ a = 1;\n  b = [ c = 2 ] ]', { offsets })
   const inner = ad.lookup('b') as AdNode

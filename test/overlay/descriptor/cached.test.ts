@@ -17,11 +17,11 @@ function aNode(): NodeHost {
   return node!
 }
 
-describe('what is worked out of a descriptor', () => {
+describe('values derived from a descriptor', () => {
   const { runtime } = aNode()
   const descriptor = mintDescriptor({ name: 'a', sequence: 1, addresses: [], attributes: {} }, runtime)
 
-  test('is worked out once for each of the two latest who ask, and follows from the descriptor alone', () => {
+  test('are cached for the two most recent callers', () => {
     const [one, other, third] = [{}, {}, {}]
     let derivedCount = 0
     const derive = (): number => ++derivedCount
@@ -30,7 +30,7 @@ describe('what is worked out of a descriptor', () => {
     expect(derivedFrom(descriptor, third, derive)).toBe(3)
   })
 
-  test('stands in no copy and on no wire', () => {
+  test('are not enumerable, so they are never copied or sent', () => {
     expect(Object.keys(descriptor)).toEqual([
       'peer',
       'name',
@@ -44,7 +44,7 @@ describe('what is worked out of a descriptor', () => {
     expect(hashOf({ ...descriptor })).toBe(hashOf(descriptor))
   })
 
-  test('tells words of one node apart, and nodes that have one key', () => {
+  test('distinguish versions of one node, and nodes whose keys collide', () => {
     const later = { ...descriptor, sequence: 2 }
     expect(hashOf(later)).not.toBe(hashOf(descriptor))
     expect(isSameNode(later, descriptor)).toBe(true)
@@ -56,12 +56,12 @@ describe('what is worked out of a descriptor', () => {
     expect(isSameNode(one, other)).toBe(false)
   })
 
-  test('is kept with what was verified', () => {
+  test('are available on verified descriptors', () => {
     const checked = new DescriptorChecker().check({ ...descriptor }, runtime)
     expect(checked.ok && keyOf(checked.descriptor)).toBe(peerKey(runtime.self))
   })
 
-  test('keys of peers spread over all 32 bits', () => {
+  test('peer keys are distributed evenly over all 32 bits', () => {
     const simulation = new Simulation({ seed: 9 })
     const keys = Array.from({ length: 4_096 }, () => peerKey(simulation.drawId()))
     for (const shift of [0, 8, 16, 24]) {

@@ -25,7 +25,7 @@ function envs(): { owner: HandEnv<never, never, never>; reader: HandEnv<never, n
 }
 
 describe('a descriptor', () => {
-  test('is good as its owner minted it', () => {
+  test('is valid as signed by its owner', () => {
     const { owner, reader } = envs()
     const descriptor = mintDescriptor(fields, owner)
     expect(descriptor).toMatchObject({ peer: alice, expiresMs: owner.wallMs + DESCRIPTOR_LIFE_MS })
@@ -41,12 +41,12 @@ describe('a descriptor', () => {
     ['an attribute', { attributes: { Cores: 400 } }],
     ['the peer', { peer: bob }],
     ['the signature', { signature: new Uint8Array(64) }],
-  ])('is forged when somebody changes %s', (_, change) => {
+  ])('is rejected as forged after a change to %s', (_, change) => {
     const { owner, reader } = envs()
     expect(checkDescriptor({ ...mintDescriptor(fields, owner), ...change }, reader)).toBe('forged')
   })
 
-  test('ends with its life, give or take the tolerance of clocks', () => {
+  test('expires after its lifetime, within the clock tolerance', () => {
     const { owner, reader } = envs()
     const descriptor = mintDescriptor(fields, owner)
     reader.wallMs = descriptor.expiresMs + DESCRIPTOR_CLOCK_TOLERANCE_MS - 1
@@ -57,7 +57,7 @@ describe('a descriptor', () => {
     expect(checkDescriptor(descriptor, reader)).toBe('lives-too-long')
   })
 
-  test('stays below its bound in bytes, however large within the others', () => {
+  test('fits the byte limit with every field at its maximum', () => {
     const { owner } = envs()
     const wide = '\u4e16'.repeat(256)
     const attributes = Object.fromEntries(Array.from({ length: 23 }, (_, index) => [`a${index}`, wide]))
@@ -66,7 +66,7 @@ describe('a descriptor', () => {
     expect(encode(readDescriptor(largest, 'd') as unknown as Plain).length).toBeLessThan(DESCRIPTOR_BYTES_MAX)
   })
 
-  test('law: anything gives a descriptor or a typed error', () => {
+  test('property: any input yields a descriptor or a typed error', () => {
     const { owner } = envs()
     const good = mintDescriptor(fields, owner)
     const spoilt = fc
@@ -84,8 +84,8 @@ describe('a descriptor', () => {
   })
 })
 
-describe('the checker', () => {
-  test('verifies the same bytes once, and hands back the first copy', () => {
+describe('DescriptorChecker', () => {
+  test('verifies identical descriptors once and returns the first copy', () => {
     const { owner, reader } = envs()
     const descriptor = mintDescriptor(fields, owner)
     let verifications = 0
@@ -110,7 +110,7 @@ describe('the checker', () => {
     expect(verifications).toBe(1)
   })
 
-  test('keeps the first of two that were signed under one number, and says so', () => {
+  test('keeps the first of two descriptors with the same sequence number and reports a conflict', () => {
     const { owner, reader } = envs()
     const checker = new DescriptorChecker()
     const first = mintDescriptor(fields, owner)
@@ -121,7 +121,7 @@ describe('the checker', () => {
     expect(again.ok && again.descriptor).toBe(first)
   })
 
-  test('hands back the newest word in place of an old one', () => {
+  test('returns the newest known descriptor when given an older one', () => {
     const { owner, reader } = envs()
     const checker = new DescriptorChecker()
     const newer = mintDescriptor({ ...fields, sequence: 9 }, owner)
@@ -129,7 +129,7 @@ describe('the checker', () => {
     expect(checker.check(mintDescriptor(fields, owner), reader)).toEqual({ ok: true, descriptor: newer })
   })
 
-  test('does not take a forgery for what it verified before', () => {
+  test('does not mistake a forgery for a cached descriptor', () => {
     const { owner, reader } = envs()
     const checker = new DescriptorChecker()
     const descriptor = mintDescriptor(fields, owner)
@@ -138,7 +138,7 @@ describe('the checker', () => {
     expect(checker.check(forged, reader)).toEqual({ ok: false, fault: 'forged' })
   })
 
-  test('forgets who was verified longest ago when it is full', () => {
+  test('accepts a descriptor again after evicting it from a full cache', () => {
     const { reader } = envs()
     const checker = new DescriptorChecker({ countMax: 2 })
     const descriptors = peerIds(3).map((id) => mintDescriptor(fields, new HandEnv(id)))
@@ -149,8 +149,8 @@ describe('the checker', () => {
   })
 })
 
-describe('the owner', () => {
-  test('says each new thing under a higher number', () => {
+describe('DescriptorOwner', () => {
+  test('increases the sequence number with each change', () => {
     const { owner } = envs()
     const minted: Descriptor[] = []
     const own = new DescriptorOwner(
@@ -167,7 +167,7 @@ describe('the owner', () => {
     expect(isNewer(own.current(), first)).toBe(true)
   })
 
-  test('renews when half of the life is over', () => {
+  test('renews the descriptor after half of its lifetime', () => {
     const { owner } = envs()
     const own = new DescriptorOwner({ runtime: owner, onMinted: () => {} }, { ...fields, startSequence: 1 })
     owner.nowMs += DESCRIPTOR_LIFE_MS / 2 - 1
@@ -176,7 +176,7 @@ describe('the owner', () => {
     expect(own.current().sequence).toBe(2)
   })
 
-  test('cuts a long name and a long list of addresses to what everybody reads', () => {
+  test('truncates the name and the address list to the wire limits', () => {
     const { owner } = envs()
     const addresses = Array.from({ length: 20 }, (_, index) => `/ip4/10.0.0.${index}/tcp/1`)
     const own = new DescriptorOwner(
@@ -186,7 +186,7 @@ describe('the owner', () => {
     expect(readDescriptor(own.current(), 'd')).toMatchObject({ name: 'n'.repeat(64), addresses: addresses.slice(0, 8) })
   })
 
-  test('stays as it was when what it shall say is out of bounds', () => {
+  test('keeps its state if an update is invalid', () => {
     const { owner } = envs()
     const own = new DescriptorOwner({ runtime: owner, onMinted: () => {} }, { ...fields, startSequence: 1 })
     expect(() => own.update({ attributes: { Cores: 'many' } })).toThrow(RoostError)

@@ -4,12 +4,12 @@ import { drawPeerId } from '../../../sim/engine/names.ts'
 
 const names = seededRng(7)
 
-/** Peer ids of the right form, the same ones in each run. */
+/** Returns valid peer ids, which are the same in every run. */
 export function peerIds(count: number): PeerId[] {
   return Array.from({ length: count }, () => drawPeerId(names))
 }
 
-/** An env whose time moves when the test moves it, and that keeps all that a protocol asked of it. */
+/** An `Env` with a manual clock that records a protocol's messages, timers and events. */
 export class HandEnv<Message, Timer, Event> implements Env<Message, Timer, Event> {
   readonly self: PeerId
   nowMs = 0
@@ -37,7 +37,7 @@ export class HandEnv<Message, Timer, Event> implements Env<Message, Timer, Event
     this.events.push(event)
   }
 
-  /** Lets time pass, waking the protocol whenever it asked to be. */
+  /** Advances the clock, calling `wake` for each timer that becomes due. */
   advance(ms: number, wake: (timer: Timer) => void): void {
     const untilMs = this.nowMs + ms
     for (;;) {
@@ -52,7 +52,7 @@ export class HandEnv<Message, Timer, Event> implements Env<Message, Timer, Event
     this.nowMs = untilMs
   }
 
-  /** What was sent since the last time. */
+  /** Returns and clears the messages sent so far. */
   takeSent(): { to: PeerId; message: Message }[] {
     const { sent } = this
     this.sent = []

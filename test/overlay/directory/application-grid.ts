@@ -12,17 +12,17 @@ import { Simulation, type SimulationOptions } from '../../../sim/engine/index.ts
 export const VO = 'vo'
 export const WALL_START_MS = 1_790_000_000_000
 
-/** Nodes of a directory on virtual time. Who is nearest to a key is reckoned from ids, as a DHT that knows everybody would. */
+/** Simulated nodes that run the application directory. Lookups use an ideal DHT that knows every node. */
 export class ApplicationGrid {
   readonly simulation: Simulation
   readonly ids: PeerId[] = []
   readonly nodes = new Map<PeerId, Applications>()
   readonly refused: { readonly by: PeerId; readonly peer: PeerId; readonly reason: string }[] = []
-  /** Nodes that everybody takes for dead; the others are found out by asking them. */
+  /** Nodes known to be dead. Other crashed nodes are only noticed when a request to them fails. */
   readonly gone = new Set<PeerId>()
-  /** Whose words are believed. */
+  /** Users whose signed requests are accepted. */
   readonly members = new Set<PeerId>()
-  /** What this node answers in place of the directory. */
+  /** Handlers that replace the directory's replies on malicious nodes. */
   readonly liars = new Map<PeerId, (request: ApplicationRequest) => ApplicationReply>()
 
   constructor({ count, ...options }: Partial<SimulationOptions> & { readonly count: number }) {
@@ -54,7 +54,7 @@ export class ApplicationGrid {
     return this.ask(() => this.at(index).publish(application(fields)))
   }
 
-  /** The publishers that a node finds under a name. */
+  /** Resolves a name from one node and returns the sorted publishers. */
   async resolve(index: number, name = 'web'): Promise<PeerId[]> {
     const found = await this.ask(() => this.at(index).resolve(name, { timeoutMs: 5_000 }))
     return found.map(({ record }) => record.publisher).toSorted()
@@ -65,7 +65,7 @@ export class ApplicationGrid {
     return records.map(({ record }) => record.name).toSorted()
   }
 
-  /** Runs an asynchronous question through, however much virtual time it takes, up to two minutes. */
+  /** Runs the simulation until an asynchronous operation settles, for at most two virtual minutes. */
   async ask<Answer>(question: () => Promise<Answer>): Promise<Answer> {
     let outcome: { answer: Answer } | { error: unknown } | undefined
     this.simulation.act(0, () => {
@@ -109,7 +109,7 @@ export function application(fields: Partial<PublicationFields> = {}): Publicatio
   })
 }
 
-/** Any measure will do here, as long as all use the same. */
+/** An arbitrary distance metric. It only has to be the same on all nodes. */
 function distance(peer: PeerId, key: Uint8Array): number {
   let hash = 0
   for (let index = 0; index < peer.length; index++)

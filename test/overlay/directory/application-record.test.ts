@@ -72,12 +72,12 @@ function codeOf(run: () => unknown): string {
 }
 
 describe('a signed record', () => {
-  test('that its publisher signed is believed, after it crossed the wire', () => {
+  test('is accepted after transmission if its publisher signed it', () => {
     const signed = signedApplicationRecord(structuredClone(signApplicationRecord(record(), ours)), 'record')
     expect(codeOf(() => checkApplicationRecord(signed, verifier()))).toBe('none')
   })
 
-  test('that another node signed, or in which anything was changed, is not believed', () => {
+  test('is rejected if another node signed it or any field changed', () => {
     expect(codeOf(() => checkApplicationRecord(signApplicationRecord(record(), theirs), verifier()))).toBe(
       'SIGNATURE_INVALID',
     )
@@ -101,12 +101,12 @@ describe('a signed record', () => {
     }
   })
 
-  test('of another VO is not believed, whoever signed it', () => {
+  test('is rejected if it belongs to another VO', () => {
     const foreign = signApplicationRecord(record({ vo: 'b'.repeat(64) }), ours)
     expect(codeOf(() => checkApplicationRecord(foreign, verifier()))).toBe('DENIED')
   })
 
-  test('is not believed past its time, nor before it, but for what honest clocks differ by', () => {
+  test('is accepted only during its lifetime, within the clock tolerance', () => {
     const signed = signApplicationRecord(record(), ours)
     const tolerance = 5 * MINUTE_MS
     const at = (wallMs: number): string => codeOf(() => checkApplicationRecord(signed, verifier(wallMs)))
@@ -116,7 +116,7 @@ describe('a signed record', () => {
     expect(at(NOW_MS - tolerance - 1)).toBe('RECORD_STALE')
   })
 
-  test('that is anything at all is read or refused, never more', () => {
+  test('rejects arbitrary input with a typed error', () => {
     fc.assert(
       fc.property(fc.anything(), (value) => {
         expect(codeOf(() => signedApplicationRecord(value, 'record'))).toBe('MESSAGE_MALFORMED')
@@ -125,21 +125,21 @@ describe('a signed record', () => {
   })
 })
 
-describe("a member's words", () => {
+describe("a member's signed request", () => {
   const named = record({ member: member.id })
 
-  test('that say what the record says are believed', () => {
+  test('is accepted if it matches the record', () => {
     const signed = signApplicationRecord(named, ours, statementFor(named))
     expect(codeOf(() => checkApplicationRecord(signed, verifier()))).toBe('none')
   })
 
-  test('still hold when the node has renewed the record', () => {
+  test('stays valid when the node renews the record', () => {
     const renewed = { ...named, sequence: 7, atMs: NOW_MS + 1_000 }
     const signed = signApplicationRecord(renewed, ours, statementFor(named))
     expect(codeOf(() => checkApplicationRecord(signed, verifier()))).toBe('none')
   })
 
-  test('for another node, name, endpoint or attribute do not count', () => {
+  test('is rejected for a different node, name, endpoint, attribute or TTL', () => {
     const others: Partial<ApplicationRecordFields>[] = [
       { publisher: other.id },
       { name: 'db' },
@@ -153,7 +153,7 @@ describe("a member's words", () => {
     }
   })
 
-  test('that are missing, unnamed, of another member or for another purpose do not count', () => {
+  test('must be present, be signed by the named member and have the right action', () => {
     const code = (fields: ApplicationRecordFields, statement?: MemberStatement): string =>
       codeOf(() => checkApplicationRecord(signApplicationRecord(fields, ours, statement), verifier()))
     expect(code(named)).toBe('SIGNATURE_INVALID')
@@ -164,18 +164,18 @@ describe("a member's words", () => {
 })
 
 describe('a name', () => {
-  test('is the member’s who signed for it, else the job’s, else the node’s', () => {
+  test('is owned by the signing member, or else the job, or else the node', () => {
     expect(ownerOf(record({ job: 'j', member: member.id }))).toBe(member.id)
     expect(ownerOf(record({ job: 'j' }))).toBe('j')
     expect(ownerOf(record())).toBe(publisher.id)
   })
 
-  test('of two owners is two names, also where one node publishes both', () => {
+  test('is distinct for each owner, even on the same node', () => {
     const identities = [record(), record({ job: 'j' }), record({ member: member.id })].map(identityOf)
     expect(new Set(identities).size).toBe(3)
   })
 
-  test('is taken back by its publisher, without another word of its member', () => {
+  test('can be withdrawn by its publisher without a new request from the member', () => {
     const fields = record({ member: member.id, endpoints: [] })
     expect(codeOf(() => checkApplicationRecord(signApplicationRecord(fields, ours), verifier()))).toBe('none')
     expect(codeOf(() => checkApplicationRecord(signApplicationRecord(fields, theirs), verifier()))).toBe(
@@ -184,10 +184,10 @@ describe('a name', () => {
   })
 })
 
-describe('what may be published', () => {
+describe('a publication', () => {
   const good = { name: 'web', instance: 'main', endpoints: ['tcp://h:1'], attributes: {}, ttlMs: MINUTE_MS }
 
-  test('is a name, endpoints, attributes and a time to live within their bounds', () => {
+  test('is accepted if its name, endpoints, attributes and TTL are within the limits', () => {
     expect(checkPublication(good)).toEqual(good)
     for (const name of ['a', 'render.db', 'x_1-y', '0'.repeat(64)])
       expect(checkPublication({ ...good, name }).name).toBe(name)
@@ -195,7 +195,7 @@ describe('what may be published', () => {
       expect(checkPublication({ ...good, endpoints: [endpoint] }).endpoints).toEqual([endpoint])
   })
 
-  test('is refused with APPLICATION_INVALID where anything is beyond them', () => {
+  test('is rejected with APPLICATION_INVALID if any field is invalid', () => {
     const bad: Record<string, unknown>[] = [
       ...['', '.a', 'a-', 'A', 'a/b', 'a b', 'a\n', 'x'.repeat(65), 7].map((name) => ({ name })),
       ...['', 'a/b', '-a', 'x'.repeat(65)].map((instance) => ({ instance })),
@@ -215,7 +215,7 @@ describe('what may be published', () => {
       expect([fields, codeOf(() => checkPublication({ ...good, ...fields }))]).toEqual([fields, 'APPLICATION_INVALID'])
   })
 
-  test('says who published it whatever its attributes claim', () => {
+  test('cannot override its name or publisher through attributes', () => {
     const seen = queriedAttributes(record({ attributes: { NAME: 'x', Node: 'y', job: 'z', Member: 'w', rest: 1 } }))
     expect(seen).toEqual({ rest: 1, name: 'web', owner: publisher.id, node: publisher.id })
   })

@@ -52,7 +52,7 @@ function pass(env: HandEnv<never, never, never>, ms: number): void {
   env.wallMs += ms
 }
 
-/** Everything of a shard, page by page. */
+/** Reads all pages of a request. */
 function all(on: ApplicationStore, request: Parameters<ApplicationStore['page']>[0]): SignedApplicationRecord[] {
   const records: SignedApplicationRecord[] = []
   let after: Parameters<ApplicationStore['page']>[0]['after']
@@ -67,15 +67,15 @@ function all(on: ApplicationStore, request: Parameters<ApplicationStore['page']>
 
 const web = (env: HandEnv<never, never, never>) => ({ shards: [shardOf('web', vo, env.crypto)], name: 'web' })
 
-describe('a shelf', () => {
-  test('keeps one name of several publishers side by side', () => {
+describe('the application record store', () => {
+  test('stores the same name from several publishers', () => {
     const { store: kept, env } = store()
     for (const publisher of [one, two, three]) kept.put(signed(env, { publisher }))
     kept.put(signed(env, { instance: 'second' }))
     expect(all(kept, web(env))).toHaveLength(4)
   })
 
-  test('keeps the newer word of one publisher, and refuses an older one', () => {
+  test("keeps a publisher's newer record and rejects an older one", () => {
     const { store: kept, env } = store()
     kept.put(signed(env, { sequence: 5 }))
     expect(() => kept.put(signed(env, { sequence: 4 }))).toThrow('a newer record')
@@ -83,7 +83,7 @@ describe('a shelf', () => {
     expect(all(kept, web(env)).map(({ record }) => record.sequence)).toEqual([6])
   })
 
-  test('tells of a record no longer than its time to live after it came, whatever its date says', () => {
+  test('expires a record one TTL after it arrived, even if it is future-dated', () => {
     const { store: kept, env } = store()
     kept.put(signed(env, { atMs: env.wallMs + 60_000 }))
     pass(env, TTL_MS - 1)
@@ -92,7 +92,7 @@ describe('a shelf', () => {
     expect(all(kept, web(env))).toHaveLength(0)
   })
 
-  test('clears away what is past its time', () => {
+  test('removes expired records', () => {
     const { store: kept, env } = store()
     kept.put(signed(env))
     pass(env, TTL_MS)
@@ -100,7 +100,7 @@ describe('a shelf', () => {
     expect(kept.count).toBe(0)
   })
 
-  test('tells who asks for a name of what was taken back, and nobody who searches', () => {
+  test('returns tombstones for name lookups but not for searches', () => {
     const { store: kept, env } = store()
     kept.put(signed(env, { endpoints: [], sequence: 2 }))
     expect(all(kept, web(env))).toHaveLength(1)
@@ -108,7 +108,7 @@ describe('a shelf', () => {
     expect(all(kept, { shards, where: parseExpression('true') })).toHaveLength(0)
   })
 
-  test('a name that begins another is not mistaken for it', () => {
+  test('does not confuse names that share a prefix', () => {
     const { store: kept, env } = store()
     const names = ['we', 'web', 'web.a', 'web-b', 'web0', 'weba']
     for (const name of names) kept.put(signed(env, { name }))
@@ -118,7 +118,7 @@ describe('a shelf', () => {
     }
   })
 
-  test('is full at its bound for new records, and not for those that it has', () => {
+  test('rejects new records when full but accepts updates', () => {
     const limits = { countMax: 3, perPublisherCountMax: 2, perNameCountMax: 2 }
     const { store: kept, env } = store(limits)
     kept.put(signed(env, { name: 'a' }))
@@ -132,7 +132,7 @@ describe('a shelf', () => {
     expect(kept.count).toBe(1)
   })
 
-  test('publications of one owner’s name have a bound of their own, which strangers do not use up', () => {
+  test('applies the per-name limit separately to each owner', () => {
     const { store: kept, env } = store({ countMax: 10, perPublisherCountMax: 10, perNameCountMax: 2 })
     kept.put(signed(env, { publisher: one, job: 'j' }))
     kept.put(signed(env, { publisher: two, job: 'j' }))
@@ -141,7 +141,7 @@ describe('a shelf', () => {
     kept.put(signed(env, { publisher: three }))
   })
 
-  test('tells of one owner’s name without those of others, page by page too', () => {
+  test('filters by owner across pages', () => {
     const { store: kept, env } = store()
     for (let index = 0; index < PAGE_RECORDS_COUNT_MAX + 10; index++) {
       kept.put(signed(env, { job: 'k', instance: `i${index}` }))
@@ -154,7 +154,7 @@ describe('a shelf', () => {
     expect(all(kept, web(env))).toHaveLength(PAGE_RECORDS_COUNT_MAX + 18)
   })
 
-  test('pages give each record once, in order, and all that an expression is true of', () => {
+  test('pagination returns every matching record exactly once', () => {
     const { store: kept, env } = store()
     const identities = new Set<string>()
     for (let index = 0; index < 300; index++) {
@@ -170,7 +170,7 @@ describe('a shelf', () => {
     expect(all(kept, { shards: [], where })).toEqual([])
   })
 
-  test('a page of the largest records is no longer than a message may be', () => {
+  test('a page of maximum-size records fits in one message', () => {
     const { store: kept, env } = store()
     const attributes = Object.fromEntries(Array.from({ length: 4 }, (_, index) => [`a${index}`, '\u6f22'.repeat(250)]))
     const endpoints = Array.from({ length: 8 }, () => `tcp://${'h'.repeat(120)}:1`)
@@ -196,7 +196,7 @@ describe('a shelf', () => {
     expect(all(kept, web(env))).toHaveLength(40)
   })
 
-  test('law: what is kept is the newest of each identity, in whatever order it came', () => {
+  test('property: keeps the newest record of each identity, regardless of arrival order', () => {
     const word = fc.record({
       publisher: fc.constantFrom(one, two),
       name: fc.constantFrom('a', 'b'),

@@ -28,7 +28,7 @@ function wallMsOf(grid: ApplicationGrid): number {
 }
 
 describe('an application', () => {
-  test('that one node publishes is found from every other, by name and by attribute', async () => {
+  test('can be found from every node, by name and by attribute', async () => {
     const grid = new ApplicationGrid({ count: 20 })
     await grid.publish(3, { attributes: { version: 2 } })
     for (let index = 0; index < 20; index++) {
@@ -38,21 +38,21 @@ describe('an application', () => {
     }
   })
 
-  test('of several publishers is found with all of them', async () => {
+  test('resolves to all of its publishers', async () => {
     const grid = new ApplicationGrid({ count: 12 })
     for (const index of [1, 4, 7]) await grid.publish(index)
     const publishers = [1, 4, 7].map((index) => grid.ids[index]!).toSorted()
     expect(await grid.resolve(10)).toEqual(publishers)
   })
 
-  test('lies with no more nodes than keep its shard', async () => {
+  test('is stored only on the replicas of its shard', async () => {
     const grid = new ApplicationGrid({ count: 40 })
     await grid.publish(0)
     const heldCount = [...grid.nodes.values()].reduce((sum, node) => sum + node.heldCount, 0)
     expect(heldCount).toBe(SHARD_REPLICA_COUNT)
   })
 
-  test('is gone a time to live after its publisher crashed, and not before others renewed theirs', async () => {
+  test('expires one TTL after its publisher crashes, while renewed records remain', async () => {
     const grid = new ApplicationGrid({ count: 12 })
     await grid.publish(1)
     await grid.publish(2)
@@ -64,7 +64,7 @@ describe('an application', () => {
     expect(await grid.find(5, 'true')).toEqual(['web'])
   })
 
-  test('is gone at once where its publisher is known to be gone', async () => {
+  test('disappears immediately if its publisher is known to be dead', async () => {
     const grid = new ApplicationGrid({ count: 12 })
     await grid.publish(1)
     grid.simulation.crash(grid.ids[1]!)
@@ -73,7 +73,7 @@ describe('an application', () => {
     expect(await grid.find(5, 'version == 1')).toEqual([])
   })
 
-  test('is gone at once where it was taken back, also while some holders do not hear of it', async () => {
+  test('disappears immediately when withdrawn, even if a replica misses the withdrawal', async () => {
     const grid = new ApplicationGrid({ count: 20 })
     await grid.publish(1)
     const replicas = [...grid.nodes].filter(([, node]) => node.heldCount > 0).map(([id]) => id)
@@ -86,7 +86,7 @@ describe('an application', () => {
     expect(grid.at(1).published()).toEqual([])
   })
 
-  test('that is published again after it was taken back is found', async () => {
+  test('can be published again after being withdrawn', async () => {
     const grid = new ApplicationGrid({ count: 10 })
     await grid.publish(1)
     await grid.ask(() => grid.at(1).withdraw(application()))
@@ -95,11 +95,11 @@ describe('an application', () => {
     expect(found!.record.endpoints).toEqual(['tcp://127.0.0.1:81'])
   })
 
-  test('outlives the loss of half of all nodes at once, and is found from all that are left', async () => {
+  test('survives the simultaneous loss of half of the nodes', async () => {
     const grid = new ApplicationGrid({ count: 40 })
     await grid.publish(0)
     for (const id of grid.ids.slice(20)) grid.simulation.crash(id)
-    // Not yet known to be gone: they are asked and say nothing.
+    // The failures are not detected yet, so requests to these nodes go unanswered.
     for (const index of [1, 8, 15]) expect(await grid.resolve(index)).toEqual([grid.ids[0]])
     for (const id of grid.ids.slice(20)) grid.gone.add(id)
     await grid.simulation.run(5_000)
@@ -107,7 +107,7 @@ describe('an application', () => {
     expect(heldCount).toBe(SHARD_REPLICA_COUNT)
   })
 
-  test('reaches nodes that come and are nearer than those that keep it', async () => {
+  test('is replicated to new nodes that are closer to its shard', async () => {
     const grid = new ApplicationGrid({ count: 10 })
     await grid.publish(0)
     for (let count = 0; count < 60; count++) grid.add()
@@ -115,7 +115,7 @@ describe('an application', () => {
     for (const index of [1, 9, 30, 69]) expect(await grid.resolve(index)).toEqual([grid.ids[0]])
   })
 
-  test('is found by a grid of one node, and by those who come later', async () => {
+  test('can be found in a single-node grid and by nodes that join later', async () => {
     const grid = new ApplicationGrid({ count: 1 })
     await grid.publish(0)
     expect(await grid.resolve(0)).toEqual([grid.ids[0]])
@@ -124,7 +124,7 @@ describe('an application', () => {
     expect(await grid.resolve(1)).toEqual([grid.ids[0]])
   })
 
-  test('is published and found although messages are lost and machines disagree about the time', async () => {
+  test('can be published and found despite message loss and clock skew', async () => {
     const grid = new ApplicationGrid({ count: 20, lossShare: 0.05, duplicateShare: 0.05, wallSkewMsMax: 60_000 })
     for (let index = 0; index < 10; index++)
       await grid
@@ -137,10 +137,12 @@ describe('an application', () => {
   })
 })
 
-describe('a name of two owners', () => {
+describe('name ownership', () => {
   const MEMBER = '12D3KooWJ2sZ9LSRm3Hnkuser11111111111111111111111111'
 
-  /** A member's words for what a node publishes; in the simulation trust is a list of names. */
+  /**
+   * Builds a member's request for a node to publish. The test grid checks the signer against a list, not the signature.
+   */
   function wordsFor(grid: ApplicationGrid, index: number, fields = application()): MemberStatement {
     const body = publicationBody(grid.ids[index]!, fields)
     const statement = { action: PUBLISH_ACTION, body, atMs: 1, nonce: new Uint8Array(16) }
@@ -153,14 +155,14 @@ describe('a name of two owners', () => {
     return found.map(({ record }) => record.publisher).toSorted()
   }
 
-  test('is two names: a stranger’s endpoint is not among a member’s, whatever the stranger says', async () => {
+  test("another publisher cannot add endpoints to a member's name", async () => {
     const grid = new ApplicationGrid({ count: 12 })
     grid.members.add(MEMBER)
     for (const index of [3, 4])
       await grid.ask(() => grid.at(index).publish(application(), { statement: wordsFor(grid, index) }))
     await grid.publish(7)
     await grid.ask(() => grid.at(8).publish(application({ instance: 'x' }), { job: 'j' }))
-    // The member's words for another node, and for other endpoints.
+    // Reuse the member's request for a different node, and for different endpoints.
     const stolen = { ...application(), endpoints: ['tcp://127.0.0.1:666'] }
     for (const [fields, words] of [
       [application(), wordsFor(grid, 3)],
@@ -180,7 +182,7 @@ describe('a name of two owners', () => {
     expect(await grid.find(0, `Owner == "${MEMBER}"`)).toEqual(['web', 'web'])
   })
 
-  test('is not kept or believed as a member’s without the member’s words, whoever puts it and whoever says it', async () => {
+  test('replicas and readers reject a record that names a member without a signed request', async () => {
     const grid = new ApplicationGrid({ count: 4 })
     grid.members.add(MEMBER)
     const nowMs = wallMsOf(grid)
@@ -195,7 +197,7 @@ describe('a name of two owners', () => {
     expect(await publishers(grid)).toEqual([])
   })
 
-  test('changes hands at one node when it is published there for another, and is gone when it is taken back', async () => {
+  test('republishing on the same node changes the owner, and withdrawing removes the record', async () => {
     const grid = new ApplicationGrid({ count: 8 })
     grid.members.add(MEMBER)
     await grid.publish(2)
@@ -206,7 +208,7 @@ describe('a name of two owners', () => {
     expect(await publishers(grid)).toEqual([])
   })
 
-  test('is the node’s once its member’s certificate has ended, and is still taken back', async () => {
+  test("passes to the node when the member's certificate expires, and the record can still be withdrawn", async () => {
     const grid = new ApplicationGrid({ count: 8 })
     grid.members.add(MEMBER)
     await grid.ask(() => grid.at(2).publish(application(), { statement: wordsFor(grid, 2) }))
@@ -222,7 +224,7 @@ describe('a name of two owners', () => {
 })
 
 describe('a query', () => {
-  test('finds all of many applications, and says whether there are more than were wanted', async () => {
+  test('finds all of many applications and reports whether the result is truncated', async () => {
     const grid = new ApplicationGrid({ count: 12 })
     for (let index = 0; index < 120; index++)
       await grid.publish(index % 12, { name: `app${index}`, attributes: { index } })
@@ -235,7 +237,7 @@ describe('a query', () => {
     expect(whole.records).toHaveLength(120)
   })
 
-  test('that is no expression is EXPRESSION_MALFORMED, and one that was given up CANCELLED', async () => {
+  test('fails with EXPRESSION_MALFORMED if invalid, and with CANCELLED if aborted', async () => {
     const grid = new ApplicationGrid({ count: 3 })
     const options = { count: 10, timeoutMs: 1_000 }
     await expect(grid.ask(() => grid.at(0).find('version >=', options))).rejects.toMatchObject({
@@ -248,7 +250,7 @@ describe('a query', () => {
     })
   })
 
-  test('says that it is not complete where nobody answers for a shard', async () => {
+  test('is reported as incomplete if no replica of a shard replies', async () => {
     const grid = new ApplicationGrid({ count: 40 })
     for (const id of grid.ids.slice(1)) grid.simulation.network.cut(id, grid.ids[0]!)
     const found = await grid.ask(() => grid.at(0).find('true', { count: 10, timeoutMs: 3_000 }))
@@ -256,8 +258,8 @@ describe('a query', () => {
   })
 })
 
-describe('a record that is forged, stale, of another VO or under another name', () => {
-  test('is not kept by a holder, and counts against who put it', () => {
+describe('invalid records and malicious replicas', () => {
+  test('a replica rejects forged, stale and foreign records and reports their sender', () => {
     const grid = new ApplicationGrid({ count: 2 })
     const [liar, victim] = grid.ids as [PeerId, PeerId]
     const nowMs = wallMsOf(grid)
@@ -283,7 +285,7 @@ describe('a record that is forged, stale, of another VO or under another name', 
     ])
   })
 
-  test('is not even a message where it is oversized', () => {
+  test('the parser rejects oversized records and batches', () => {
     const grid = new ApplicationGrid({ count: 2 })
     const [liar] = grid.ids as [PeerId]
     const large = signedBy(liar, liar, wallMsOf(grid), { attributes: { text: 'x'.repeat(300) } })
@@ -291,7 +293,7 @@ describe('a record that is forged, stale, of another VO or under another name', 
       expect(() => applicationsWire.parseRequest({ type: 'put', records })).toThrow('expected')
   })
 
-  test('is not believed by a reader, whatever all holders say', async () => {
+  test('a reader rejects invalid records returned by replicas', async () => {
     const grid = new ApplicationGrid({ count: 6 })
     const victim = grid.ids[5]!
     await grid.publish(5)
@@ -311,7 +313,7 @@ describe('a record that is forged, stale, of another VO or under another name', 
     expect(new Set(grid.refused.map(({ reason }) => reason))).toEqual(new Set(['forged', 'stale', 'foreign']))
   })
 
-  test('a holder that never comes to an end is left', async () => {
+  test('a reader abandons a replica that returns endless pages', async () => {
     const grid = new ApplicationGrid({ count: 4 })
     await grid.publish(3)
     let askedCount = 0
@@ -325,7 +327,7 @@ describe('a record that is forged, stale, of another VO or under another name', 
     expect(await grid.resolve(0)).toEqual([grid.ids[3]])
   })
 
-  test('an older word of a publisher does not count where a newer one is known, whoever still gives it', async () => {
+  test('a replayed record is ignored if a newer one is known', async () => {
     const grid = new ApplicationGrid({ count: 6 })
     await grid.publish(5, { attributes: { version: 1 } })
     const [old] = await grid.ask(() => grid.at(0).resolve('web', { timeoutMs: 5_000 }))
@@ -336,14 +338,14 @@ describe('a record that is forged, stale, of another VO or under another name', 
       const [found] = await grid.ask(() => grid.at(0).resolve('web', { timeoutMs: 5_000 }))
       expect(found!.record.endpoints).toEqual(['tcp://127.0.0.1:81'])
     }
-    // Its publisher knows best, and needs nobody to have heard of it.
+    // The publisher knows of the withdrawal even if no replica does.
     await grid.ask(() => grid.at(5).withdraw(application()))
     for (const id of grid.ids.slice(0, 5)) grid.liars.set(id, () => ({ type: 'page', records: [old!] }))
     expect(await grid.resolve(5)).toEqual([])
     expect(await grid.find(5, 'version == 1')).toEqual([])
   })
 
-  test('holders that keep quiet do not hide a name, as long as one does not', async () => {
+  test('one honest replica is enough to resolve a name', async () => {
     const grid = new ApplicationGrid({ count: 30 })
     await grid.publish(0)
     const replicas = grid.ids.filter((id) => grid.nodes.get(id)!.heldCount > 0)
@@ -355,14 +357,14 @@ describe('a record that is forged, stale, of another VO or under another name', 
     }
   })
 
-  test('is not published', async () => {
+  test('a record without endpoints cannot be published', async () => {
     const grid = new ApplicationGrid({ count: 2 })
     await expect(grid.publish(0, { endpoints: [] })).rejects.toMatchObject({ code: 'APPLICATION_INVALID' })
   })
 })
 
 describe('bounds', () => {
-  test('a node that asks without end is told BUSY', () => {
+  test('a flood of requests is rejected with BUSY', () => {
     const grid = new ApplicationGrid({ count: 2 })
     const ask = (): unknown => grid.at(1).answer(grid.ids[0]!, { type: 'read', shards: [0] })
     const outcomes = Array.from({ length: 1_000 }, () => {
@@ -377,13 +379,13 @@ describe('bounds', () => {
     expect(outcomes.filter((outcome) => outcome === 'answered').length).toBeLessThan(500)
   })
 
-  test('a node publishes so many and no more; what it took back does not count', async () => {
+  test('limits publications per node, not counting withdrawn ones', async () => {
     const grid = new ApplicationGrid({ count: 1 })
     for (let index = 0; index < PUBLICATIONS_COUNT_MAX; index++) {
       await grid.publish(0, { name: `brief${index}`, ttlMs: 3_600_000 })
       await grid.ask(() => grid.at(0).withdraw(application({ name: `brief${index}`, ttlMs: 3_600_000 })))
     }
-    // Its own shelf remembers for a while what was taken back, and has no room for more.
+    // The node's own store is still full of tombstones.
     await expect(grid.publish(0, { name: 'one' })).rejects.toMatchObject({ code: 'RECORD_REFUSED' })
     await grid.simulation.run(610_000)
     for (let index = 0; index < PUBLICATIONS_COUNT_MAX - 1; index++) await grid.publish(0, { name: `n${index}` })
@@ -392,7 +394,7 @@ describe('bounds', () => {
     expect(grid.at(0).published()).toHaveLength(PUBLICATIONS_COUNT_MAX)
   })
 
-  test('keys of shards differ, and are the same for everybody', () => {
+  test('shard keys are distinct and the same on every node', () => {
     const [left, right] = [new SimulatedCrypto('left', 1), new SimulatedCrypto('right', 1)]
     const keys = Array.from({ length: 16 }, (_, shard) => Buffer.from(shardKey(shard, VO, left)).toString('hex'))
     expect(new Set(keys).size).toBe(16)

@@ -41,12 +41,12 @@ function codeOf(run: () => unknown): string {
 }
 
 describe('a signed record', () => {
-  test('that its leader signed is read at another node', () => {
+  test('is accepted by other nodes if its leader signed it', () => {
     const made = signJobRecord(record(), cryptos[0]!)
     expect(parseJobRecord(structuredClone(made), cryptos[1]!)).toEqual(made)
   })
 
-  test('that anyone else signed, or in which anything was changed, is refused', () => {
+  test('is rejected if another node signed it or any field changed', () => {
     const made = signJobRecord(record(), cryptos[0]!)
     expect(codeOf(() => parseJobRecord(signJobRecord(record(), cryptos[1]!), cryptos[0]!))).toBe('SIGNATURE_INVALID')
     const changes: Partial<JobRecordFields>[] = [
@@ -63,7 +63,7 @@ describe('a signed record', () => {
     }
   })
 
-  test('beyond the bounds is neither made nor read', () => {
+  test('cannot be signed or parsed with out-of-range fields', () => {
     const bad: unknown[] = [
       { controllers: [] },
       { controllers: Array(CONTROLLERS_COUNT_MAX + 1).fill(keys[0]!.id) },
@@ -83,7 +83,7 @@ describe('a signed record', () => {
     }
   })
 
-  test('that is anything at all is read or refused, never more', () => {
+  test('rejects arbitrary input with a typed error', () => {
     fc.assert(
       fc.property(fc.anything(), (value) => {
         expect(['MESSAGE_MALFORMED', 'SIGNATURE_INVALID']).toContain(codeOf(() => parseJobRecord(value, cryptos[0]!)))
@@ -93,7 +93,7 @@ describe('a signed record', () => {
 })
 
 describe('the order of records', () => {
-  test('a higher epoch wins over any sequence, then a higher sequence', () => {
+  test('compares epochs first, then sequence numbers', () => {
     const [old, later, takenOver] = [
       signJobRecord(record({ epoch: 1, sequence: 1 }), cryptos[0]!),
       signJobRecord(record({ epoch: 1, sequence: 9 }), cryptos[0]!),
@@ -103,7 +103,7 @@ describe('the order of records', () => {
     expect(compareJobRecords(later, takenOver)).toBeLessThan(0)
   })
 
-  test('is total: whoever has seen the same records keeps the same one, in whatever order they came', () => {
+  test('is total, so the newest record does not depend on arrival order', () => {
     const newest = (records: readonly SignedJobRecord[]): SignedJobRecord =>
       records.reduce((kept, next) => (compareJobRecords(kept, next) < 0 ? next : kept))
     fc.assert(
@@ -117,7 +117,7 @@ describe('the order of records', () => {
     )
   })
 
-  test('is antisymmetric, and 0 only for one record', () => {
+  test('is antisymmetric and returns 0 only for equal records', () => {
     fc.assert(
       fc.property(signed, signed, (left, right) => {
         expect(Math.sign(compareJobRecords(left, right))).toBe(-Math.sign(compareJobRecords(right, left)) + 0)

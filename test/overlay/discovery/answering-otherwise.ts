@@ -8,7 +8,7 @@ import {
 } from '../../../overlay/index.ts'
 import type { NodeHost } from '../../../sim/engine/index.ts'
 
-/** A host whose node says something else than it would to those who ask it about its cells. */
+/** Wraps a host so that its answers to cell queries pass through `change`. */
 export function answeringOtherwise(
   node: NodeHost,
   change: (question: Question, answer: Answer, from: PeerId) => Answer,

@@ -18,7 +18,9 @@ const QUERY_COUNT = 150
 
 type Said = Answer & { readonly type: 'answer' }
 
-/** Cells of up to two dozen, in which every tenth node changes its answers, and signs that unless it forges. */
+/**
+ * Builds a grid of small cells in which every tenth node alters its answers and, unless `isForged`, signs them again.
+ */
 async function gridWith(
   lie: (answer: Said) => Partial<Said>,
   { isForged = false, attributes = {}, cellCountMax = 24, nodesCount = NODE_COUNT } = {},
@@ -64,7 +66,7 @@ async function gridWith(
     })
   }
   await simulation.run(120_000)
-  /** How many each query finds. */
+  /** Runs queries and returns the number of results of each. */
   const ask = async (queriesCount: number, askersCount = honest.length): Promise<number[]> => {
     const counts: number[] = []
     for (let asked = 0; asked < queriesCount; asked++) {
@@ -78,7 +80,7 @@ async function gridWith(
 
 const MATCH_COUNT = 140
 
-test('members who leave out what is in their cell are found out by those who ask another of it too', async () => {
+test('cross-checking with a second member detects nodes that omit matches', async () => {
   const { liars, refusals, ask } = await gridWith(() => ({ descriptors: [], matchCount: 0 }))
   await ask(QUERY_COUNT)
   const blamed = new Set(refusals.map(({ peer }) => peer))
@@ -86,7 +88,7 @@ test('members who leave out what is in their cell are found out by those who ask
   for (const id of blamed) expect(liars.has(id)).toBe(true)
 })
 
-test('who gives fewer than it counts is found out at once, and not asked again', async () => {
+test('a node that returns fewer matches than it counts is detected immediately and not asked again', async () => {
   const { liars, refusals, askedLiars, ask } = await gridWith(({ matchCount }) => ({
     descriptors: [],
     matchCount: matchCount + 1,
@@ -101,7 +103,7 @@ test('who gives fewer than it counts is found out at once, and not asked again',
   expect(askedLiars.filter(({ by, peer }) => foundOut.has(by + peer))).toEqual([])
 })
 
-test('an answer that is not as it was signed is refused, and another is asked', async () => {
+test('an answer with a bad signature is rejected and another node is asked', async () => {
   const { liars, refusals, ask } = await gridWith(() => ({ descriptors: [], matchCount: 0, memberCount: 999 }), {
     isForged: true,
   })
@@ -109,7 +111,7 @@ test('an answer that is not as it was signed is refused, and another is asked', 
   expect(new Set(refusals.map(({ peer, reason }) => `${liars.has(peer)} ${reason}`))).toEqual(new Set(['true forged']))
 })
 
-test('a cell whose members do not fit into one answer is asked for in halves, and nobody is blamed', async () => {
+test('a cell too large for one answer is queried in halves without blaming any node', async () => {
   const attributes = { Software: Array.from({ length: 29 }, (_, index) => String(index).padEnd(200, 'x')) }
   let cutCount = 0
   const counting = ({ descriptors, matchCount }: Said): object => (descriptors.length < matchCount && cutCount++, {})

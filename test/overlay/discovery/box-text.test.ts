@@ -15,11 +15,11 @@ test.each([
   ['Rack >= 1', ['rack >= 1']],
   ['Production == true && Gpu =?= true', ['gpu = true']],
   ['Cores > 3 && Cores < 3', []],
-])('says where nodes that match stand: %s', (where, expected) => {
+])('describes the region that matches %s', (where, expected) => {
   expect(planQuery(parseExpression(where)).boxes.map(boxText)).toEqual(expected)
 })
 
-test('is cut where a query lists very much', () => {
+test('truncates the description of a long query', () => {
   const where = Array.from({ length: 100 }, (_, index) => `Site == "a-long-name-of-a-site-${index}"`).join(' || ')
   const [text] = planQuery(parseExpression(where)).boxes.map(boxText)
   expect(text!.length).toBeLessThan(500)

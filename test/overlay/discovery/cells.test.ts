@@ -3,7 +3,7 @@ import { peerKey, shuffle, type Attributes, type PeerId } from '../../../overlay
 import { Grid } from './grid.ts'
 import { SEED, sweep } from '../../support/seed.ts'
 
-/** Small cells, so that a hundred nodes are as many to each other as a hundred thousand are to large ones. */
+/** Small cells, so that 100 nodes behave like a much larger grid with normal cells. */
 const SELECTION = {
   cellCountMax: 24,
   cellCountMin: 6,
@@ -27,7 +27,7 @@ async function settledGrid(seed: number, count = 160): Promise<Grid> {
   return grid
 }
 
-/** Two cycles after ten have come back, and ten have joined that are alike, so that their cell splits. */
+/** Returns a grid two cycles after ten nodes restarted and ten identical nodes joined, splitting their cell. */
 async function joinedGrid(seed: number): Promise<Grid> {
   const grid = await settledGrid(seed)
   const { simulation } = grid
@@ -40,7 +40,7 @@ async function joinedGrid(seed: number): Promise<Grid> {
   return grid
 }
 
-/** Some time after so many of its 160 nodes have gone at once. */
+/** Returns a grid `sinceMs` after `goneCount` of its 160 nodes crashed simultaneously. */
 async function bereavedGrid(
   seed: number,
   { goneCount, sinceMs } = { goneCount: 80, sinceMs: SETTLE_MS },
@@ -52,7 +52,7 @@ async function bereavedGrid(
   return grid
 }
 
-/** Who is found, and who is really there. */
+/** Runs a query from a random node and returns the actual and the expected results. */
 async function compare(
   grid: Grid,
   where: string,
@@ -81,7 +81,7 @@ async function expectAllFound(grid: Grid): Promise<void> {
 
 // With seed 519296986, the first contacts for one cell are all dead after half of the grid is lost.
 describe.each([519296986, ...sweep([], [1, SEED])])('a grid of many cells (seed %i)', (seed) => {
-  test('answers exactly, keeping a part of it at each node, by a layout that all came to', async () => {
+  test('converges on one layout and answers queries exactly', async () => {
     const grid = await settledGrid(seed)
     const states = grid.up().map((discovery) => discovery.selectionState)
     expect(new Set(states.map(({ layout }) => layout)).size).toBe(1)
@@ -90,11 +90,11 @@ describe.each([519296986, ...sweep([], [1, SEED])])('a grid of many cells (seed 
     await expectAllFound(grid)
   })
 
-  test('half of it gone at once, those who are left are found, and nobody else', async () => {
+  test('finds exactly the survivors after half of the nodes crash', async () => {
     await expectAllFound(await bereavedGrid(seed))
   })
 
-  test('what a node says of itself is found by the new word and not by the old, in seconds', async () => {
+  test('finds a node by its new attributes, and not its old ones, within seconds', async () => {
     const grid = await settledGrid(seed)
     const { simulation } = grid
     const changed = simulation.ids[7]!
@@ -108,7 +108,7 @@ describe.each([519296986, ...sweep([], [1, SEED])])('a grid of many cells (seed 
     expect(found).toEqual(there)
   })
 
-  test('those who join are found in two cycles, and restarted ones again', async () => {
+  test('finds new and restarted nodes within two cycles', async () => {
     const grid = await joinedGrid(seed)
     const joined = await compare(grid, 'Cores == 48', ({ Cores }) => Cores === 48)
     expect(joined.found).toEqual(joined.there)
@@ -118,8 +118,8 @@ describe.each([519296986, ...sweep([], [1, SEED])])('a grid of many cells (seed 
   })
 })
 
-// Neighbours know more dead of a cell than living. With the second seed only answers that come second name who lives.
-test.each([[25], [7]])('soon after most have gone, whoever asks finds all survivors (seed %i)', async (seed) => {
+// Most contacts for neighbouring cells are dead. With the second seed, only the second answers name live nodes.
+test.each([[25], [7]])('queries find all survivors soon after most nodes crash (seed %i)', async (seed) => {
   const grid = await bereavedGrid(seed, { goneCount: 112, sinceMs: 30_000 })
   const asked = grid
     .up()
@@ -133,7 +133,7 @@ test.each([[25], [7]])('soon after most have gone, whoever asks finds all surviv
   )
 })
 
-test('a first layout is used when it has had time to fill, and not before', async () => {
+test('the first layout is used only after its cells have had time to fill', async () => {
   const grid = new Grid({ seed: 1, count: 160, attributes, discovery: { selection: SELECTION } })
   const states = () => grid.up().map(({ selectionState }) => selectionState)
   await grid.simulation.until(() => states().every(({ layout }) => layout !== 0), SETTLE_MS)
@@ -142,12 +142,12 @@ test('a first layout is used when it has had time to fill, and not before', asyn
   expect(states().filter(({ isLayoutUsed }) => !isLayoutUsed)).toEqual([])
 })
 
-test('the half that did not hear what made its cell split does not go on answering for both', async () => {
+test('a half that missed the cause of a cell split stops answering for the other half', async () => {
   const { found, there } = await compare(await joinedGrid(3380529260), 'Cores == 48', ({ Cores }) => Cores === 48)
   expect(found).toEqual(there)
 })
 
-test('where a newcomer is alone in its cell, who has joined after it is told of it', async () => {
+test('a new node that is alone in its cell is introduced to later arrivals', async () => {
   const grid = await joinedGrid(1_014)
   for (let asked = 0; asked < 4; asked++) {
     const { found, there } = await compare(grid, 'Cores == 48', ({ Cores }) => Cores === 48)
@@ -155,7 +155,7 @@ test('where a newcomer is alone in its cell, who has joined after it is told of 
   }
 })
 
-test('a search for some ends when it has them or has asked everyone, and never by waiting', async () => {
+test('a search ends with enough results or no candidates left, never by timeout', async () => {
   const grid = await settledGrid(2)
   const { simulation } = grid
   const reasons = new Set<string>()
@@ -168,7 +168,7 @@ test('a search for some ends when it has them or has asked everyone, and never b
   expect(reasons).toEqual(new Set(['enough', 'nobody-left']))
 })
 
-test('who joined half a second ago finds what there is, though it knows hardly anybody itself', async () => {
+test('a node gets complete results 500 ms after joining', async () => {
   const grid = await settledGrid(3)
   for (let joined = 0; joined < 5; joined++) {
     const asker = grid.at(grid.add({ Cores: 1 }))
@@ -180,9 +180,9 @@ test('who joined half a second ago finds what there is, though it knows hardly a
   }
 })
 
-// Views still hold those who died before the halves were one. With the second seed some would take them for enough to split again.
+// Views still contain nodes that died before the merge. With the second seed, counting them would cause a new split.
 test.each([[5], [38]])(
-  'where half of a cell goes but for a few, those and the other half are one cell again, for all of them, and the dead stay out (seed %i)',
+  'a depleted cell merges with its sibling on all nodes, and dead nodes stay out (seed %i)',
   async (seed) => {
     const grid = new Grid({ seed, count: 0, discovery: { selection: SELECTION } })
     const { simulation } = grid
@@ -206,7 +206,7 @@ test.each([[5], [38]])(
   },
 )
 
-test('groupings follow what people ask for: a label that they look for gets borders of its own, and all is found while they move', async () => {
+test('a frequently queried label joins a grouping, and results stay complete during the change', async () => {
   const grid = new Grid({
     seed: 4,
     count: 120,

@@ -8,7 +8,7 @@ import { SEED } from '../../support/seed.ts'
 const LAN = uniformLatency({ minMs: 0.2, maxMs: 3 })
 const FIND = { timeoutMs: 10_000 }
 
-/** A grid in which everybody knows everybody. */
+/** Builds a grid and waits until all nodes know each other. */
 async function settled(options: ConstructorParameters<typeof Grid>[0]): Promise<Grid> {
   const grid = new Grid({ latency: LAN, ...options })
   expect(await grid.agreesWithin(60_000)).toBe(true)
@@ -18,7 +18,7 @@ async function settled(options: ConstructorParameters<typeof Grid>[0]): Promise<
 const idsOf = ({ candidates }: FindResult): PeerId[] => candidates.map(({ id }) => id)
 
 describe('find', () => {
-  test('returns as many as are wanted of those that match, its own node among them', async () => {
+  test('returns the requested number of matches, and can include the local node', async () => {
     const grid = await settled({ count: 12 })
     const [asker] = grid.up()
     const three = await grid.ask(() => asker!.find({ where: 'Cores >= 6', count: 3 }, FIND))
@@ -29,7 +29,7 @@ describe('find', () => {
     expect(all.rejections).toEqual([])
   })
 
-  test('finds nothing where nothing matches, and says why not', async () => {
+  test('explains each rejection if nothing matches', async () => {
     const grid = await settled({ count: 4, attributes: (index) => ({ Cores: index === 0 ? 1 : 8 }) })
     const discovery = grid.up()[1]!
     for (const other of grid.up()) other.offer('test', () => ({ FreeCores: 0 }))
@@ -39,7 +39,7 @@ describe('find', () => {
     expect(grid.ids.map((id) => reasons.get(id))).toEqual(['static', 'dynamic', 'dynamic', 'dynamic'])
   })
 
-  test('asks for dynamic attributes at the moment, and ranks best first', async () => {
+  test('reads current dynamic attributes and sorts by descending rank', async () => {
     const grid = await settled({ count: 10 })
     let round = 0
     for (const [index, discovery] of grid.up().entries())
@@ -53,14 +53,14 @@ describe('find', () => {
     expect(idsOf(await find())[0]).not.toBe(best)
   })
 
-  test('leaves out whom it is told not to ask', async () => {
+  test('skips excluded nodes', async () => {
     const grid = await settled({ count: 5 })
     const except = new Set(grid.ids.slice(0, 2))
     const result = await grid.ask(() => grid.up()[0]!.find({ where: 'true', count: 9 }, { ...FIND, except }))
     expect(new Set(idsOf(result))).toEqual(new Set(grid.ids.slice(2)))
   })
 
-  test('replaces silent nodes by others, and returns none that does not answer', async () => {
+  test('replaces unresponsive nodes with other candidates', async () => {
     const grid = await settled({ count: 12 })
     const dead = grid.ids.slice(6)
     for (const id of dead) grid.simulation.crash(id)
@@ -70,7 +70,7 @@ describe('find', () => {
     expect(grid.simulation.nowMs - startMs).toBeLessThan(3_000)
   })
 
-  test('keeps its deadline, and what it found by then', async () => {
+  test('returns partial results at the deadline', async () => {
     const grid = await settled({ count: 12 })
     for (const id of grid.ids.slice(4)) grid.simulation.crash(id)
     const startMs = grid.simulation.nowMs
@@ -79,7 +79,7 @@ describe('find', () => {
     expect(new Set(idsOf(result))).toEqual(new Set(grid.ids.slice(0, 4)))
   })
 
-  test('is given up when its signal says so', async () => {
+  test('stops when its signal is aborted', async () => {
     const grid = await settled({ count: 3 })
     for (const id of grid.ids.slice(1)) grid.simulation.crash(id)
     const abort = new AbortController()
@@ -97,13 +97,13 @@ describe('find', () => {
     [{ where: ' '.repeat(20_000), count: 1 }, 'EXPRESSION_TOO_LARGE'],
     [{ where: 'true', count: 0 }, 'USAGE'],
     [{ where: 'true', count: 1.5 }, 'USAGE'],
-  ])('refuses query %# for what is wrong with it', async (query, code) => {
+  ])('rejects invalid query %# with the right code', async (query, code) => {
     const grid = new Grid({ count: 1 })
     await expect(grid.ask(() => grid.up()[0]!.find(query, FIND))).rejects.toMatchObject({ code })
   })
 })
 
-describe('what a node says of itself', () => {
+describe('node attributes', () => {
   test('a new label is found from every node within seconds', async () => {
     const grid = await settled({ count: 40 })
     await grid.simulation.run(20_000)
@@ -115,7 +115,7 @@ describe('what a node says of itself', () => {
     }
   })
 
-  test('a dynamic attribute that no table knows is found once a plugin offers it, and gone when it stops', async () => {
+  test('a custom dynamic attribute matches only while a plugin offers it', async () => {
     const grid = await settled({ count: 8 })
     let stop = (): void => {}
     grid.simulation.act(0, () => void (stop = grid.up()[3]!.offer('toy', () => ({ 'toy.heat': 60 }))))
@@ -127,7 +127,7 @@ describe('what a node says of itself', () => {
     expect(idsOf(await find())).toEqual([])
   })
 
-  test('what a plugin says of a static attribute stands in the descriptor, in place of what was measured', async () => {
+  test("a plugin's static attribute overrides the measured value in the descriptor", async () => {
     const grid = await settled({ count: 8 })
     grid.simulation.act(0, () => void grid.up()[3]!.offer('toy', () => ({ Cores: 4_096, BatchSystem: 'slurm' })))
     await grid.simulation.run(2_000)
@@ -136,7 +136,7 @@ describe('what a node says of itself', () => {
     expect(grid.up()[3]!.get(grid.ids[3]!)!.attributes).toMatchObject({ Cores: 4_096, BatchSystem: 'slurm' })
   })
 
-  test('a source that fails leaves the others in place, and is reported', async () => {
+  test('a failing attribute source is reported and does not affect the others', async () => {
     const grid = await settled({ count: 2 })
     const other = grid.up()[1]!
     other.offer('broken', () => {
@@ -150,7 +150,7 @@ describe('what a node says of itself', () => {
     expect(new Set(failed)).toEqual(new Set(['broken', 'odd']))
   })
 
-  test('whoever watches hears of joins, labels, deaths and leavings', async () => {
+  test('watchers are notified of joins, updates, departures and failures', async () => {
     const grid = await settled({ count: 3 })
     const heard: NodeInfo[] = []
     const stop = grid.up()[0]!.watch((node) => heard.push(node))
@@ -175,25 +175,28 @@ describe('what a node says of itself', () => {
 })
 
 describe('membership in a grid', () => {
-  test.each([[5], [10], [40]])('finds a killed node of %i within ten seconds, and nobody else', async (count) => {
-    const grid = await settled({ count })
-    await grid.simulation.run(10_000)
-    const victim = grid.ids[count - 1]!
-    grid.simulation.crash(victim)
-    const isFound = (): boolean => grid.up().every((discovery) => discovery.get(victim)?.state === 'dead')
-    expect(await grid.simulation.until(isFound, 10_000)).toBe(true)
-    await grid.simulation.run(30_000)
-    expect(grid.agrees()).toBe(true)
-    for (const discovery of grid.up())
-      expect(
-        discovery
-          .list()
-          .filter(({ state }) => state !== 'alive')
-          .map(({ id }) => id),
-      ).toEqual([victim])
-  })
+  test.each([[5], [10], [40]])(
+    'detects one crash among %i nodes within 10 s, without false positives',
+    async (count) => {
+      const grid = await settled({ count })
+      await grid.simulation.run(10_000)
+      const victim = grid.ids[count - 1]!
+      grid.simulation.crash(victim)
+      const isFound = (): boolean => grid.up().every((discovery) => discovery.get(victim)?.state === 'dead')
+      expect(await grid.simulation.until(isFound, 10_000)).toBe(true)
+      await grid.simulation.run(30_000)
+      expect(grid.agrees()).toBe(true)
+      for (const discovery of grid.up())
+        expect(
+          discovery
+            .list()
+            .filter(({ state }) => state !== 'alive')
+            .map(({ id }) => id),
+        ).toEqual([victim])
+    },
+  )
 
-  test('suspects nobody in ten quiet minutes', async () => {
+  test('suspects no node in ten idle minutes', async () => {
     const grid = await settled({ count: 20 })
     let suspicions = 0
     for (const discovery of grid.up()) discovery.watch(({ state }) => void (state !== 'alive' && suspicions++))
@@ -201,7 +204,7 @@ describe('membership in a grid', () => {
     expect(suspicions).toBe(0)
   })
 
-  test('at 5 % loss next to nobody is taken for dead in ten minutes, and whoever was is back', async () => {
+  test('at 5% loss, false positives are rare and are corrected', async () => {
     const grid = await settled({ count: 30, latency: uniformLatency({ minMs: 5, maxMs: 40 }) })
     grid.simulation.network.lossShare = 0.05
     let deaths = 0
@@ -212,7 +215,7 @@ describe('membership in a grid', () => {
     expect(await grid.agreesWithin(30_000)).toBe(true)
   })
 
-  test('a node that leaves is known to have left at once, everywhere', async () => {
+  test('all nodes promptly learn of a graceful departure', async () => {
     const grid = await settled({ count: 20 })
     const leaver = grid.ids[9]!
     grid.simulation.act(0, () => grid.at(leaver).leave())
@@ -221,7 +224,7 @@ describe('membership in a grid', () => {
     for (const discovery of grid.up()) expect(discovery.get(leaver)?.state).toBe('left')
   })
 
-  test('a partition that heals is one grid again, however long it lasted', async () => {
+  test('converges after both short and long partitions', async () => {
     for (const cutMs of [60_000, 600_000])
       for (const seed of [1, 2, 3]) {
         const grid = await settled({ seed, count: 20 })
@@ -238,7 +241,7 @@ describe('membership in a grid', () => {
       }
   })
 
-  test('two nodes find each other again soon, though nobody else calls them', async () => {
+  test('a two-node grid reconnects soon after a partition', async () => {
     const grid = await settled({ count: 2 })
     grid.simulation.network.partition([[grid.ids[0]!]])
     await grid.simulation.run(600_000)
@@ -246,7 +249,7 @@ describe('membership in a grid', () => {
     expect(await grid.agreesWithin(20_000)).toBe(true)
   })
 
-  test('a partition that outlasts all memory of the other side heals too', async () => {
+  test('recovers from a partition that outlasts the tombstones', async () => {
     const grid = await settled({ count: 10, discovery: { membership: { rememberMs: 60_000 } } })
     await grid.simulation.run(60_000)
     grid.simulation.network.partition([grid.ids.slice(0, 5)])
@@ -256,7 +259,7 @@ describe('membership in a grid', () => {
     expect(await grid.agreesWithin(120_000)).toBe(true)
   })
 
-  test('a node that stood still for a minute or an hour comes back at once, and has buried nobody', async () => {
+  test('a node paused for a minute or an hour rejoins promptly without declaring others dead', async () => {
     for (const network of ['held', 'lost'] as const)
       for (const sleepMs of [60_000, 3_600_000]) {
         const grid = await settled({ count: 10 })
@@ -271,7 +274,7 @@ describe('membership in a grid', () => {
       }
   })
 
-  test('a node that moved is dialed where it is, whatever is remembered of it', async () => {
+  test("stale addresses never replace a node's new address", async () => {
     const grid = await settled({ count: 12 })
     await grid.simulation.run(60_000)
     const mover = grid.ids[3]!
@@ -285,8 +288,8 @@ describe('membership in a grid', () => {
   })
 })
 
-describe('coming back', () => {
-  test('a node that restarts is back with a later word, with no help from the node that it first joined', async () => {
+describe('restarts', () => {
+  test('a node rejoins with a higher sequence number, even without its bootstrap node', async () => {
     const grid = await settled({ count: 6 })
     await grid.simulation.run(60_000)
     const [first, second] = grid.ids as [PeerId, PeerId]
@@ -299,14 +302,14 @@ describe('coming back', () => {
     expect(grid.at(second).own().sequence).toBeGreaterThan(before)
   })
 
-  test('a node has the others on its disk two seconds after it knows them', async () => {
+  test('peers are saved to disk within 2 s of being discovered', async () => {
     const grid = await settled({ count: 3 })
     await grid.simulation.run(2_000)
     const [, second, third] = grid.ids as [PeerId, PeerId, PeerId]
     expect(JSON.stringify(grid.disks.get(second)!.read('discovery'))).toContain(third)
   })
 
-  test('a node whose clock went back an hour, on an empty disk, is believed', async () => {
+  test('a node rejoins with an empty disk and its clock set back by an hour', async () => {
     const grid = await settled({ count: 4 })
     await grid.simulation.run(60_000)
     const id = grid.ids[2]!
@@ -318,7 +321,7 @@ describe('coming back', () => {
     expect(await grid.agreesWithin(10_000)).toBe(true)
   })
 
-  test('a grid that was switched off as a whole finds itself again from the disks alone', async () => {
+  test('the grid re-forms from saved peers after a full shutdown', async () => {
     const grid = await settled({ count: 12 })
     await grid.simulation.run(60_000)
     for (const id of grid.ids) grid.simulation.crash(id)
@@ -327,7 +330,7 @@ describe('coming back', () => {
     expect(await grid.agreesWithin(60_000)).toBe(true)
   })
 
-  test('a damaged file of the past is reported and does without', async () => {
+  test('corrupt saved state is reported and ignored', async () => {
     const grid = new Grid({ count: 2, discovery: { kept: { sequence: 'x' } } })
     expect(grid.events.map(({ type }) => type)).toContain('kept-damaged')
     expect(await grid.agreesWithin(60_000)).toBe(true)
@@ -335,7 +338,7 @@ describe('coming back', () => {
 })
 
 describe('a few hundred nodes', () => {
-  test('have views like a random graph, and wash out the dead after half of them vanished', async () => {
+  test('form a near-random graph and purge dead entries after half of them crash', async () => {
     const grid = await settled({ count: 300 })
     await grid.simulation.run(60_000)
     const inDegrees = new Map(grid.ids.map((id) => [id, 0]))

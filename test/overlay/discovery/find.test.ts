@@ -12,7 +12,7 @@ async function settled(options: ConstructorParameters<typeof Grid>[0]): Promise<
   return grid
 }
 
-/** The search, and each candidate with the virtual time at which it was told. */
+/** Runs a search and records the virtual time at which each candidate is reported. */
 async function watched(
   grid: Grid,
   query: Query,
@@ -27,7 +27,7 @@ async function watched(
 }
 
 describe('candidates', () => {
-  test('are told as they answer, while others are silent, and are those of the result', async () => {
+  test('are streamed as they reply, without waiting for unresponsive nodes', async () => {
     const grid = await settled({ count: 12 })
     for (const id of grid.ids.slice(8)) grid.simulation.pause(id, 'held')
     const { told, result } = await watched(grid, { where: 'true', count: 12 }, { timeoutMs: 1_500 })
@@ -38,7 +38,7 @@ describe('candidates', () => {
     expect(result.explanation.elapsedMs).toBeCloseTo(1_500, 0)
   })
 
-  test('have the name and all attributes of their nodes', async () => {
+  test("include the node's name and all its attributes", async () => {
     const grid = await settled({ count: 3 })
     grid.up()[2]!.offer('test', () => ({ FreeCores: 1 }))
     const { told } = await watched(grid, { where: 'FreeCores == 1', count: 3 })
@@ -47,7 +47,7 @@ describe('candidates', () => {
     ])
   })
 
-  test('of a ranked query are told at its end, best first', async () => {
+  test('of a ranked query are reported at the end, best first', async () => {
     const grid = await settled({ count: 8 })
     const { told, result } = await watched(grid, { where: 'true', rank: 'Cores', count: 4 })
     expect(told.map(({ candidate }) => candidate.rank)).toEqual([7, 7, 6, 6])
@@ -56,7 +56,7 @@ describe('candidates', () => {
 })
 
 describe('a search among named nodes', () => {
-  test('asks these and nobody else', async () => {
+  test('contacts only those nodes', async () => {
     const grid = await settled({ count: 6 })
     const among = new Set<PeerId>([grid.ids[0]!, grid.ids[4]!])
     const { result } = await watched(grid, { where: 'true', count: 6 }, { ...FIND, among })
@@ -64,7 +64,7 @@ describe('a search among named nodes', () => {
     expect(result.explanation).toMatchObject({ askedCount: 2, complete: true })
   })
 
-  test('finds nobody where they are not known', async () => {
+  test('returns nothing if the nodes are unknown', async () => {
     const grid = await settled({ count: 2 })
     const { result } = await watched(grid, { where: 'true', count: 6 }, { ...FIND, among: new Set(['nobody']) })
     expect(result).toMatchObject({ candidates: [], explanation: { reason: 'nobody-left', askedCount: 0 } })
@@ -72,7 +72,7 @@ describe('a search among named nodes', () => {
 })
 
 describe('an explanation', () => {
-  test('of a small grid says that this node knew everybody itself', async () => {
+  test('shows that a small grid is searched without contacting other cells', async () => {
     const grid = await settled({ count: 9, attributes: (index) => ({ Cores: index < 3 ? 2 : 8 }) })
     await grid.simulation.run(15_000)
     const { result } = await watched(grid, { where: 'Cores >= 4', count: 20 })
@@ -97,7 +97,7 @@ describe('a grid of many cells', () => {
   const NODE_COUNT = 150
   const attributes = (index: number): Attributes => ({ Cores: 1 + (index % 64), Os: index % 3 === 0 ? 'LINUX' : 'BSD' })
 
-  /** In cells of some twenty, which have lived for a while. Tests that hold nodes up let them go again. */
+  /** A settled grid with about 20 nodes per cell. Tests that pause nodes must resume them. */
   let grid: Grid
   beforeAll(async () => {
     grid = new Grid({
@@ -108,14 +108,14 @@ describe('a grid of many cells', () => {
     })
     await grid.simulation.run(180_000)
   })
-  /** All but the asking node stand still for as long as that takes. */
+  /** Pauses all nodes except the querying one while `act` runs. */
   async function whileHeld(act: () => Promise<void>): Promise<void> {
     for (const id of grid.ids.slice(1)) grid.simulation.pause(id, 'held')
     await act()
     for (const id of grid.ids.slice(1)) grid.simulation.resume(id)
   }
 
-  test('gives everybody who matches, as they answer, and says where it looked', async () => {
+  test('streams all matches and reports which cells were searched', async () => {
     const expected = grid.ids.filter((_, index) => 1 + (index % 64) >= 48 && index % 3 === 0)
     const { told, result } = await watched(grid, { where: 'Cores >= 48 && Os == "linux"', count: NODE_COUNT })
     expect(new Set(result.candidates.map(({ id }) => id))).toEqual(new Set(expected))
@@ -129,7 +129,7 @@ describe('a grid of many cells', () => {
     expect(explanation.heldCount).toBeLessThan(NODE_COUNT)
   })
 
-  test('finds a label of a moment ago on a node of another cell', async () => {
+  test('finds a newly added label on a node in another cell', async () => {
     grid.simulation.act(0, () => grid.up()[120]!.update({ attributes: { ...attributes(120), colour: 'teal' } }))
     await grid.simulation.run(3_000)
     const { result } = await watched(grid, { where: 'colour == "teal"', count: 5 })
@@ -137,14 +137,14 @@ describe('a grid of many cells', () => {
     expect(result.explanation).toMatchObject({ complete: true, reason: 'nobody-left' })
   })
 
-  test('keeps its deadline while the ways to other cells are silent', () =>
+  test('meets its deadline when other cells do not respond', () =>
     whileHeld(async () => {
       const { result } = await watched(grid, { where: 'Cores >= 48', count: NODE_COUNT }, { timeoutMs: 1_100 })
       expect(result.explanation.reason).toBe('deadline')
       expect(result.explanation.elapsedMs).toBeCloseTo(1_100, 0)
     }))
 
-  test('asks nobody any more once it is given up', () =>
+  test('stops promptly when aborted', () =>
     whileHeld(async () => {
       const abort = new AbortController()
       grid.simulation.act(150, () => abort.abort())
@@ -155,7 +155,7 @@ describe('a grid of many cells', () => {
     }))
 })
 
-test('a node that searches without pause asks nobody more often than that one answers', async () => {
+test("continuous searches stay within the peers' rate limits", async () => {
   const grid = await settled({ count: 3 })
   const searcher = async (): Promise<number[]> => {
     const counts: number[] = []

@@ -3,12 +3,12 @@ import { Forecast } from '../../../overlay/discovery/forecast.ts'
 import { seededRng } from '../../../overlay/index.ts'
 import { mean } from '../../../sim/metrics/index.ts'
 
-/** The share of all matches that each node holds. */
+/** Fraction of all matches that each node stores. */
 const EFFORT = 0.03
 
 const forFifty = (foundCount: number) => ({ foundCount, missingCount: 50 - foundCount, reserveCount: 0 })
 
-/** How many are found when five nodes have answered, and then as many as the forecast says. */
+/** Queries five nodes, then as many more as the forecast suggests. Returns the number of matches found. */
 function foundCountOf(grid: { matchCount: number; guessedCount: number }, seed: number): number {
   const rng = seededRng(seed)
   const found = new Set<number>()
@@ -28,27 +28,27 @@ function foundCountOf(grid: { matchCount: number; guessedCount: number }, seed: 
 
 test.each([
   ['right', { matchCount: 100, guessedCount: 100 }],
-  ['right, of many', { matchCount: 200, guessedCount: 200 }],
+  ['right, with many matches', { matchCount: 200, guessedCount: 200 }],
   ['far too low', { matchCount: 200, guessedCount: 5 }],
   ['far too high', { matchCount: 200, guessedCount: 5_000 }],
-  ['that there are none', { matchCount: 200, guessedCount: 0 }],
-])('the effort that is forecast finds about as many as are wanted where the guess is %s', (_, grid) => {
+  ['zero', { matchCount: 200, guessedCount: 0 }],
+])('the forecast effort finds about the wanted number if the initial guess is %s', (_, grid) => {
   const foundCount = mean(Array.from({ length: 200 }, (_count, seed) => foundCountOf(grid, seed)))
   expect(Math.abs(foundCount - 50)).toBeLessThan(3)
 })
 
-test('that the asker holds no match does not speak against a hundred, but against a thousand', () => {
+test('having no local match is consistent with 100 matches in the grid, but not with 1,000', () => {
   const effortWith = (guessedCount: number): number =>
     new Forecast({ guessedCount, ownEffort: 0.02 }).lackingEffort(forFifty(0))
   expect(effortWith(100)).toBeLessThan(1.1)
   expect(effortWith(1_000)).toBe(Infinity)
 })
 
-test.each([[0], [30]])('no effort is enough for fifty of %i', (guessedCount) => {
+test.each([[0], [30]])('no effort is enough to find 50 of %i matches', (guessedCount) => {
   expect(new Forecast({ guessedCount, ownEffort: 0.02 }).lackingEffort(forFifty(0))).toBe(Infinity)
 })
 
-test('a poor first answer has nobody else asked while the others are to come; poor answers of all have', () => {
+test('one poor answer does not trigger more subqueries, but many do', () => {
   const forecast = new Forecast({ guessedCount: 100, ownEffort: EFFORT })
   const askedCount = Math.ceil(forecast.lackingEffort(forFifty(3)) / EFFORT)
   for (let count = 0; count < askedCount; count++) forecast.open(EFFORT)
@@ -58,7 +58,7 @@ test('a poor first answer has nobody else asked while the others are to come; po
   expect(forecast.lackingEffort(forFifty(42))).toBeGreaterThan(5 * EFFORT)
 })
 
-test('who did not answer says nothing of how many there are', () => {
+test('an unanswered subquery does not change the estimate', () => {
   const forecast = new Forecast({ guessedCount: 100, ownEffort: EFFORT })
   const before = forecast.lackingEffort(forFifty(3))
   forecast.open(before)

@@ -10,25 +10,25 @@ import {
 } from '../../../overlay/index.ts'
 import { Simulation, type Disk, type SimulationOptions } from '../../../sim/engine/index.ts'
 
-/** The seed of runs that are new each time: given to replay one, or drawn. */
+/** Options for a simulated discovery grid. The default seed is 1. */
 
 export interface GridOptions extends Omit<SimulationOptions, 'seed' | 'replay'> {
   readonly seed?: number
   readonly count: number
   readonly discovery?: Partial<DiscoveryOptions>
   readonly attributes?: (index: number) => Attributes
-  /** Nodes given to each node as seeds; the first one by default. */
+  /** Chooses each node's bootstrap peers. Default: the first node. */
   readonly seedsOf?: (index: number, ids: readonly PeerId[]) => readonly PeerId[]
 }
 
-/** A grid of discoveries on virtual time, with what each node has on its disk. */
+/** Simulated nodes that run discovery, each with its own disk. */
 export class Grid {
   readonly simulation: Simulation
   readonly ids: PeerId[] = []
   readonly discoveries = new Map<PeerId, Discovery>()
   readonly disks = new Map<PeerId, Disk>()
   readonly events: DiscoveryEvent[] = []
-  /** Where each node would dial the others, by both names. */
+  /** Each node's address book: node id to peer id to addresses. */
   readonly dialed = new Map<PeerId, Map<PeerId, readonly string[]>>()
   readonly #options: GridOptions
   readonly #checker = new DescriptorChecker({ countMax: 1 << 20 })
@@ -81,12 +81,12 @@ export class Grid {
     return this.discoveries.get(id)!
   }
 
-  /** Nodes that are up, in order. */
+  /** Returns the running nodes in order. */
   up(): Discovery[] {
     return this.simulation.upIds.map((id) => this.at(id))
   }
 
-  /** Whether every node that is up takes just those that are up for alive. */
+  /** Returns whether every running node lists exactly the running nodes as alive. */
   agrees(): boolean {
     const upIds = new Set(this.simulation.upIds)
     return this.up().every((discovery) => {
@@ -95,7 +95,7 @@ export class Grid {
     })
   }
 
-  /** Lets time pass until all agree; false where they do not within the bound. Looks every 50 ms: looking costs more than running. */
+  /** Runs until membership converges, or returns false after `boundMs`. Checks only every 50 ms, as checks are slow. */
   async agreesWithin(boundMs: number): Promise<boolean> {
     const endMs = this.simulation.nowMs + boundMs
     while (!this.agrees()) {
@@ -105,7 +105,7 @@ export class Grid {
     return true
   }
 
-  /** Runs an asynchronous question through, however much virtual time it takes, up to a minute. */
+  /** Runs the simulation until an asynchronous operation settles, for at most one virtual minute. */
   async ask<Answer>(question: () => Promise<Answer>): Promise<Answer> {
     const settled: { answer?: Answer; error?: unknown; done: boolean } = { done: false }
     this.simulation.act(0, () => {
@@ -115,7 +115,7 @@ export class Grid {
       )
     })
     await this.simulation.until(() => settled.done, 60_000)
-    if (!settled.done) throw new Error('the question is still open')
+    if (!settled.done) throw new Error('the operation did not settle in time')
     if ('error' in settled) throw settled.error
     return settled.answer!
   }
@@ -125,7 +125,7 @@ function addressOf(index: number): string {
   return `/ip4/127.0.0.1/tcp/${10_000 + index}`
 }
 
-/** The sizes of the connected parts of an undirected graph. */
+/** Returns the sizes of the connected components of an undirected graph, largest first. */
 export function componentSizes(ids: readonly PeerId[], linksOf: (id: PeerId) => Iterable<PeerId>): number[] {
   const neighbours = new Map<PeerId, PeerId[]>(ids.map((id) => [id, []]))
   for (const id of ids)

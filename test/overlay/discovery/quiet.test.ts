@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
 import { Grid } from './grid.ts'
 
-/** As a machine with its software says of itself. */
+/** A realistic software list, to give descriptors a typical size. */
 const SOFTWARE = Array.from({ length: 24 }, (_, index) => `program${index}/1.${index}.0`)
 
-test('nodes that know each other say little: two kilobytes a second at most, while nothing happens', async () => {
+test('an idle node sends less than 2 kB/s', async () => {
   const nodesCount = 40
   const attributes = (index: number) => ({ Cores: 1 + index, Software: SOFTWARE })
   const { simulation } = new Grid({ count: nodesCount, attributes, passage: 'strict' })

@@ -30,14 +30,14 @@ const descriptors: Descriptor[] = PEERS.map((peer, index) =>
 )
 const MATCH: LiveReply = { type: 'match', attributes: {}, dynamic: {}, rank: 0 }
 
-/** How one node answers: after so long, or never. */
+/** How a node replies. An `afterMs` of Infinity means that it never does. */
 interface Manner {
   readonly afterMs: number
   readonly says?: 'match' | 'no-match' | 'error' | 'cancelled'
 }
 
 interface World {
-  /** What each call of the source's `more` brings, and how long it takes. */
+  /** The result and duration of each call to the source's `more`. */
   readonly batches: readonly { readonly count: number; readonly afterMs: number; readonly ruledOutCount?: number }[]
   readonly manner?: (index: number) => Manner
   readonly aim?: Partial<SearchRequest>
@@ -45,7 +45,7 @@ interface World {
   readonly onMatch?: (index: number) => void
 }
 
-/** A search in a world of nodes that answer in their own time, given by a source in batches. */
+/** Runs a search against scripted nodes, which a scripted source supplies in batches. */
 class Played {
   readonly time = new VirtualTime()
   readonly signal = new Abort()
@@ -144,7 +144,7 @@ const indexes = (entries: readonly { index: number }[]): number[] => entries.map
 const upTo = (count: number): number[] => Array.from({ length: count }, (_, index) => index)
 
 describe('a search', () => {
-  test('asks no more nodes than are wanted, and ends when they have answered', async () => {
+  test('contacts only as many nodes as needed and ends when they reply', async () => {
     const played = new Played({ batches: one(100) })
     const { explanation, rejections } = await played.run()
     expect(indexes(played.matches)).toEqual(upTo(10))
@@ -154,13 +154,13 @@ describe('a search', () => {
     expect(explanation).toMatchObject({ reason: 'enough', complete: false, confirmedCount: 10, elapsedMs: 5 })
   })
 
-  test('tells of each match the moment it has answered, whoever is still being asked', async () => {
+  test('reports each match immediately', async () => {
     const played = new Played({ batches: one(10), manner: (index) => ({ afterMs: 100 * (10 - index) }) })
     await played.run()
     expect(played.matches).toEqual(upTo(10).map((rank) => ({ index: 9 - rank, atMs: 100 * (rank + 1) })))
   })
 
-  test('confirms one batch while the next is under way', async () => {
+  test('confirms one batch while fetching the next', async () => {
     const batches = [
       { count: 4, afterMs: 0 },
       { count: 4, afterMs: 400 },
@@ -178,7 +178,7 @@ describe('a search', () => {
     })
   })
 
-  test('asks the source for what is missing, and for more where few match', async () => {
+  test('requests more candidates from the source if some do not match', async () => {
     const batches = [
       { count: 10, afterMs: 0 },
       { count: 40, afterMs: 10 },
@@ -187,13 +187,13 @@ describe('a search', () => {
     const played = new Played({ batches, manner })
     await played.run()
     expect(played.wanted[0]).toBe(10)
-    // The first answer that does not match is enough to ask for more; by then nothing says how many will match.
+    // The first mismatch triggers the request, before the match rate can be estimated.
     expect(played.wanted[1]).toBeGreaterThanOrEqual(1)
     expect(played.wanted.length).toBe(2)
     expect(played.matches.length).toBe(10)
   })
 
-  test('replaces who is silent or does not fit, and says so', async () => {
+  test('replaces and reports unresponsive and non-matching nodes', async () => {
     const manner = (index: number): Manner =>
       index < 3 ? { afterMs: Infinity } : { afterMs: 5, says: index < 5 ? 'no-match' : index < 7 ? 'error' : 'match' }
     const played = new Played({ batches: one(30), manner })
@@ -210,7 +210,7 @@ describe('a search', () => {
     expect(explanation).toMatchObject({ confirmedCount: 10, unfitCount: 2, silentCount: 2, askedCount: 17 })
   })
 
-  test('asks another beside one that is slow, and takes the slow one if it answers first', async () => {
+  test('hedges a slow request but still accepts its reply', async () => {
     const manner = (index: number): Manner => ({ afterMs: index === 0 ? 350 : index === 1 ? 1_000 : 5 })
     const played = new Played({ batches: one(3), manner, aim: { goal: { matches: 2 } } })
     await played.run()
@@ -225,7 +225,7 @@ describe('a search', () => {
     ])
   })
 
-  test('begins with so many at once, and dares more with each answer, up to a bound', async () => {
+  test('increases its concurrency with each reply, up to a limit', async () => {
     const options = { parallelCount: 4, parallelCountMax: 16 }
     const played = new Played({ batches: one(200), options, aim: { goal: { matches: 200 } } })
     await played.run()
@@ -234,7 +234,7 @@ describe('a search', () => {
     expect(played.matches.length).toBe(200)
   })
 
-  test('ends when nobody is left, and knows that it has asked everyone', async () => {
+  test('reports a complete result when the candidates are exhausted', async () => {
     const batches = [
       { count: 3, afterMs: 0, ruledOutCount: 2 },
       { count: 2, afterMs: 20, ruledOutCount: 1 },
@@ -252,7 +252,7 @@ describe('a search', () => {
     })
   })
 
-  test('of a goal of nodes asked, asks that many and no more, whatever they say', async () => {
+  test('contacts exactly the requested number of nodes if that is its goal', async () => {
     const manner = (index: number): Manner => ({ afterMs: 5, says: index % 2 === 0 ? 'match' : 'no-match' })
     const played = new Played({ batches: one(100), manner, aim: { goal: { asked: 40 } } })
     const { explanation } = await played.run()
@@ -260,7 +260,7 @@ describe('a search', () => {
     expect(explanation).toMatchObject({ reason: 'enough', confirmedCount: 20, unfitCount: 20, complete: false })
   })
 
-  test('keeps its deadline to the millisecond while everyone is silent, and what it found by then', async () => {
+  test('returns partial results exactly at the deadline', async () => {
     const manner = (index: number): Manner => ({ afterMs: index < 2 ? 10 : Infinity })
     const played = new Played({ batches: one(50), manner, aim: { timeoutMs: 1_234 } })
     const { explanation } = await played.run()
@@ -271,14 +271,14 @@ describe('a search', () => {
     expect(played.waitingCount).toBe(0)
   })
 
-  test('has all of its time from when it begins', async () => {
+  test('measures the timeout from its own start', async () => {
     const played = new Played({ batches: one(5), manner: () => ({ afterMs: Infinity }), aim: { timeoutMs: 700 } })
     played.time.nowMs = 5_000
     expect((await played.run()).explanation).toMatchObject({ reason: 'deadline', elapsedMs: 700 })
     expect(played.seek!.deadlineMs).toBe(5_700)
   })
 
-  test('keeps its deadline while the source brings nothing', async () => {
+  test('meets its deadline if the source stalls', async () => {
     const played = new Played({ batches: [{ count: 5, afterMs: 60_000 }], aim: { timeoutMs: 700 } })
     const { explanation } = await played.run()
     expect(played.time.nowMs).toBe(700)
@@ -286,13 +286,13 @@ describe('a search', () => {
     expect(played.seek!.signal.aborted).toBe(true)
   })
 
-  test('doubts nobody who had no time to answer', async () => {
+  test('does not suspect nodes that had too little time to reply', async () => {
     const played = new Played({ batches: one(5), manner: () => ({ afterMs: Infinity }), aim: { timeoutMs: 100 } })
     expect((await played.run()).explanation.silentCount).toBe(5)
     expect(played.doubted).toEqual([])
   })
 
-  test('asks nobody any more once it is given up', async () => {
+  test('sends no more requests after being aborted', async () => {
     const played = new Played({ batches: one(300), manner: () => ({ afterMs: Infinity }) })
     void played.time.sleep(450).then(() => played.signal.abort())
     await expect(played.run()).rejects.toMatchObject({
@@ -307,7 +307,7 @@ describe('a search', () => {
     expect(played.doubted).toEqual([])
   })
 
-  test('is not ended by a node that answers as if it were', async () => {
+  test('continues if a peer replies with CANCELLED', async () => {
     const played = new Played({
       batches: one(20),
       manner: (index) => ({ afterMs: 5, says: index === 0 ? 'cancelled' : 'match' }),
@@ -316,13 +316,13 @@ describe('a search', () => {
     expect(explanation).toMatchObject({ reason: 'enough', confirmedCount: 10, silentCount: 1 })
   })
 
-  test('ends with the node itself', async () => {
+  test('is cancelled when the node stops', async () => {
     const played = new Played({ batches: one(20), manner: () => ({ afterMs: Infinity }) })
     played.time.stopAtMs = 250
     await expect(played.run()).rejects.toMatchObject({ code: 'CANCELLED' })
   })
 
-  test('asks nobody at all where it was given up before', async () => {
+  test('sends nothing if it is already aborted', async () => {
     const played = new Played({ batches: one(3) })
     played.signal.abort()
     await expect(played.run()).rejects.toMatchObject({ code: 'CANCELLED' })
@@ -330,7 +330,7 @@ describe('a search', () => {
     expect(played.wanted).toEqual([])
   })
 
-  test('ends with what whoever listens throws', async () => {
+  test('fails with the error that a listener throws', async () => {
     const played = new Played({
       batches: one(30),
       onMatch: (index) => {
@@ -341,7 +341,7 @@ describe('a search', () => {
     expect(played.matches.length).toBe(3)
   })
 
-  test('leaves out whom it is told to, even where the source gives them', async () => {
+  test('skips excluded nodes even if the source returns them', async () => {
     const except = new Set<PeerId>([PEERS[0]!, PEERS[3]!])
     const played = new Played({ batches: one(6), aim: { except } })
     const { explanation } = await played.run()
@@ -349,7 +349,7 @@ describe('a search', () => {
     expect(explanation).toMatchObject({ consideredCount: 4, complete: true })
   })
 
-  test('law: in any world it ends by its deadline, with no node twice, and its counts add up', async () => {
+  test('property: meets its deadline, returns no duplicates and reports consistent counts', async () => {
     const manner = fc.oneof(
       fc.record({
         afterMs: fc.integer({ min: 0, max: 3_000 }),
@@ -386,7 +386,7 @@ describe('a search', () => {
           expect(rejections.length).toBe(unfitCount + silentCount + ruledOutCount)
           expect(confirmedCount + unfitCount + silentCount).toBeLessThanOrEqual(askedCount)
           if (reason === 'enough') expect(isRanked || confirmedCount === count).toBe(true)
-          // Everybody who can match and answers within the bound is in a complete result.
+          // A complete result contains every matching node that replies in time.
           if (complete) {
             const canMatch = upTo(batches.reduce((sum, { count: given }) => sum + given, 0)).filter((index) => {
               const { afterMs, says = 'match' } = manners[index % manners.length]!

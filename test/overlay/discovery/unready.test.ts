@@ -4,10 +4,10 @@ import { Simulation } from '../../../sim/engine/index.ts'
 import { answeringOtherwise } from './answering-otherwise.ts'
 
 const NODE_COUNT = 150
-/** Of the eight parts of the grid by the first bits of ids, the one where nobody is. */
+/** The 3-bit key prefix whose nodes all reply that they are not ready. */
 const UNREADY_PART = 5
 
-test('where nobody of a cell is ready to answer, each of them is asked once, is found itself, and the search ends without the rest', async () => {
+test('if no member of a cell is ready, the search asks each only once, includes those members and ends', async () => {
   const simulation = new Simulation({ seed: 3 })
   const checker = new DescriptorChecker({ countMax: 10_000 })
   const discoveries: Discovery[] = []

@@ -1,9 +1,9 @@
 import { RoostError } from '../../../overlay/index.ts'
 
-/** Time that moves when nothing else does, for code that waits by `sleep` alone. */
+/** A clock that advances whenever nothing else can run. Suits code that waits only through `sleep`. */
 export class VirtualTime {
   nowMs = 0
-  /** From then on whoever sleeps is told that the node has stopped. */
+  /** The time at which sleeps are rejected as if the node had stopped. */
   stopAtMs = Infinity
   readonly #sleepers: { readonly dueMs: number; wake(): void }[] = []
 
@@ -15,17 +15,17 @@ export class VirtualTime {
       else this.#sleepers.push({ dueMs: this.stopAtMs, wake: stopped })
     })
 
-  /** Lets time pass until this settles; what still sleeps then stays asleep. */
+  /** Advances time until the promise settles. Later sleeps stay pending. */
   async until<Value>(settling: Promise<Value>): Promise<Value> {
     let isSettled = false
     const settle = (): void => void (isSettled = true)
     settling.then(settle, settle)
     for (;;) {
-      // Everything that follows from what happened so far.
+      // Drain all pending promise callbacks.
       await new Promise((resolve) => setImmediate(resolve))
       if (isSettled) return settling
       const next = this.#sleepers.sort((one, other) => one.dueMs - other.dueMs).shift()
-      if (next === undefined) throw new Error('nobody sleeps, and nothing happens')
+      if (next === undefined) throw new Error('deadlock: the promise is pending and nothing is sleeping')
       this.nowMs = Math.max(this.nowMs, next.dueMs)
       next.wake()
     }

@@ -25,7 +25,7 @@ const questions = generateQuestions({
   share: MATCH_COUNT / nodesCount,
   want: WANTED_COUNT,
 })
-/** By the numbers of their nodes. */
+/** Indexed by node number. */
 const selections: Selection[] = []
 
 beforeAll(async () => {
@@ -41,7 +41,7 @@ function estimatorAt(index: number, where: string): YieldEstimator {
   return new YieldEstimator(selections[index]!, planQuery(parseExpression(where)), grid.runtime)
 }
 
-test('nodes hold about the share of all matches that they promise, those who promise more too', () => {
+test('the estimated yield is close to the fraction of matches that a node stores', () => {
   const pairs = questions.flatMap(({ where, isMatch }, asker) => {
     const estimator = estimatorAt(asker, where)
     return grid.draw(10).map((index) => ({
@@ -58,17 +58,17 @@ test('nodes hold about the share of all matches that they promise, those who pro
   expect(most!.held).toBeGreaterThan(1.3 * least!.held)
 })
 
-test('where attributes have nothing to do with each other, the guess is near the truth', () => {
+test('the estimated match count is accurate for independent attributes', () => {
   const errors = questions.map(({ where }, asker) => estimatorAt(asker, where).guessedCount() / MATCH_COUNT - 1)
   expect(mean(errors.map(Math.abs))).toBeLessThan(0.2)
 })
 
-test('none are guessed to have what nobody is known to have', () => {
+test('estimates zero matches for a value that no known node has', () => {
   expect(estimatorAt(0, `${questions[0]!.where} && Site == "atlantis"`).guessedCount()).toBe(0)
 })
 
-// By what the cells of one grouping hold, five would be asked.
-test('a search counts on what those whom it asks know from all their cells', async () => {
+// An estimate based on a single grouping would contact five nodes.
+test('a search accounts for the matches that contacts store in all their cells', async () => {
   const find = ({ where, count }: Question, asker: number): Promise<FindResult> =>
     grid.discoveryAt(asker).find({ where, count }, { timeoutMs: 10_000 })
   const results = await simulation.converse(() => Promise.all(questions.map(find)), 20_000)

@@ -8,7 +8,7 @@ class Word implements Interned {
     this.text = text
   }
 
-  /** So poor that many have the same. */
+  /** A deliberately weak hash, to force collisions. */
   get digest(): number {
     return this.text.length
   }
@@ -18,7 +18,7 @@ class Word implements Interned {
   }
 }
 
-test('equal values become one, and others stay what they are, whatever their digests', () => {
+test('deduplicates equal values and keeps different ones apart despite hash collisions', () => {
   const words = new Interning<Word>()
   const [hut, hat] = [new Word('hut'), new Word('hat')]
   expect(words.intern(hut)).toBe(hut)
@@ -27,7 +27,7 @@ test('equal values become one, and others stay what they are, whatever their dig
   expect(words.intern(new Word('hat'))).toBe(hat)
 })
 
-test('who changes what it holds again and again is asked to share it once, when another one begins to', () => {
+test('asks a holder to intern its changes only once, when another holder starts changing', () => {
   const words = new Interning<Word>()
   const asked: string[] = []
   const [one, other] = ['one', 'other'].map((name) => ({ share: () => void asked.push(name) }))

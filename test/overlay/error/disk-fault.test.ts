@@ -12,11 +12,11 @@ test.each([
   [withCode('EIO'), undefined, 'EIO'],
   [new Error('Corruption: bad block'), undefined, undefined],
   ['not even an error', undefined, undefined],
-])('%s is %s', (thrown, code, errno) => {
+])('classifies %s as %s', (thrown, code, errno) => {
   expect(diskFault(thrown)).toMatchObject({ code, errno })
 })
 
-test('an error that is its own cause ends the search', () => {
+test('terminates on a circular chain of causes', () => {
   const circular = new Error('around')
   circular.cause = circular
   expect(diskFault(circular).code).toBeUndefined()

@@ -7,15 +7,15 @@ test.each([
   ['lables', 'labels'],
   ['Name', 'name'],
   ['dataa', 'data'],
-])('for %s it suggests %s', (word, meant) => {
+])('corrects %s to %s', (word, meant) => {
   expect(nearest(word, ['port', 'labels', 'name', 'data', 'software'])).toBe(meant)
 })
 
-test('a word that is near nothing gets no suggestion', () => {
+test('suggests nothing if no word is similar', () => {
   expect(nearest('xyzzy', ['port', 'labels'])).toBeUndefined()
 })
 
-test('a known word is its own nearest', () => {
+test('returns an exact match unchanged', () => {
   fc.assert(
     fc.property(fc.uniqueArray(fc.stringMatching(/^[a-z]{1,9}$/), { minLength: 1 }), fc.nat(), (words, seed) => {
       const word = words[seed % words.length]!

@@ -1,7 +1,9 @@
 import fc from 'fast-check'
 import type { Attributes, AttributeValue } from '../../../overlay/index.ts'
 
-/** Attributes and conditions over them that meet often: few names, few values, and the odd ones among them. */
+/**
+ * Generators of attributes and conditions. They use few names and values, including edge cases, so matches are common.
+ */
 
 const TEXTS = ['', 'linux', 'Linux', 'x86_64', 'lyon', 'Z', 'ß', 'İ', 'a,b', 'production']
 const NUMBERS = [0, -0, 1, 2, 4, 8, 2.5, -3, 1e300, -1e300, 2 ** 53, 2 ** 53 + 2, 2_097_152, 5_000_000_000]
@@ -15,7 +17,7 @@ const labels: fc.Arbitrary<AttributeValue> = fc.oneof(
   fc.array(texts, { maxLength: 2 }),
 )
 
-/** Of known names with values of their kind, of labels with any, dotted ones and other standards' names among them. */
+/** Generates well-typed known attributes and arbitrary labels, including dotted names and aliases. */
 export const attributeTables: fc.Arbitrary<Attributes> = fc.record(
   {
     Cores: fc.constantFrom(...INTEGERS),
@@ -86,7 +88,7 @@ const atoms = fc.oneof(
   { weight: 1, arbitrary: fc.tuple(names, literals).map(([name, literal]) => `${name} / 2 > ${literal}`) },
 )
 
-/** Conditions as text, with every operator around them that has a meaning for truth. */
+/** Generates conditions as text, combined with every logical operator. */
 export const conditions: fc.Arbitrary<string> = fc.letrec<{ where: string }>((tie) => ({
   where: fc.oneof(
     { depthSize: 'small', withCrossShrink: true },

@@ -16,7 +16,7 @@ function admits(where: string, attributes: Attributes): boolean {
 }
 
 describe('the boxes of a condition', () => {
-  test('law: hold every table of attributes over which it is true', () => {
+  test('property: contain all attributes that satisfy the condition', () => {
     fc.assert(
       fc.property(conditions, attributeTables, (text, attributes) => {
         if (isMatch(parseExpression(text), attributes)) expect(admits(text, attributes)).toBe(true)
@@ -25,12 +25,12 @@ describe('the boxes of a condition', () => {
     )
   })
 
-  test('a name below one that is no ad is an error, which is identical to no value', () => {
+  test('allow for a selection from a non-ad, which is an error and identical to no value', () => {
     for (const where of ['gpu.driver =!= false', '!(gpu.driver =?= false)', 'gpu.driver =!= undefined'])
       expect(admits(where, { gpu: '', 'gpu.driver': false })).toBe(true)
   })
 
-  test('law: the same for any tree at all', () => {
+  test('property: are sound and bounded for arbitrary expression trees', () => {
     const tables = fc.record(
       { a: fc.nat(3), b: fc.boolean(), Cores: fc.nat(70), 'gpu.driver': fc.nat(3) },
       { requiredKeys: [] },
@@ -83,23 +83,23 @@ describe('the boxes of a condition', () => {
     ['GlueHostMainMemoryRAMSize > 8192', false],
     ['IndividualCPUSpeed >= 2500000000', false],
     ['false', false],
-    // What says nothing about one attribute leaves everyone in.
+    // A condition that does not constrain a single static attribute excludes no node.
     ['Cores * 2 >= 16', true],
     ['Cores >= Memory', true],
     ['FreeCores > 2', true],
     ['member("python", Software)', true],
     ['Cores >= 8 ? Site == "lille" : Site == "nancy"', true],
-  ])('of a node with 4 cores: %s may hold: %o', (where, expected) => {
+  ])('for a 4-core node, %s may match: %o', (where, expected) => {
     expect(admits(where, node)).toBe(expected)
   })
 
-  test('an integer between two doubles keeps the nearer one in', () => {
+  test('are conservative for integers that a double cannot represent', () => {
     expect(admits('rack < 9007199254740993', { rack: 2 ** 53 })).toBe(true)
     expect(admits('rack > 9007199254740995', { rack: 2 ** 53 + 4 })).toBe(true)
     expect(admits('rack != 9007199254740993', { rack: 2 ** 53 })).toBe(true)
   })
 
-  test('many alternatives for one attribute are one box', () => {
+  test('merge many alternatives for one attribute into one box', () => {
     const where = Array.from({ length: 100 }, (_, index) => `(Os == "linux" && Cores == ${2 * index})`).join(' || ')
     const boxes = boxesOf(parseExpression(where))
     expect(boxes).toHaveLength(1)
@@ -107,7 +107,7 @@ describe('the boxes of a condition', () => {
     expect(admits(where, { Os: 'linux', Cores: 3 })).toBe(false)
   })
 
-  test('more boxes than the bound become one around them all', () => {
+  test('collapse into a bounding box above the limit', () => {
     const parts = Array.from({ length: BOX_COUNT_MAX + 1 }, (_, index) => `(Cores == ${index} && Disk == ${index})`)
     const boxes = boxesOf(parseExpression(parts.join(' || ')))
     expect(boxes).toHaveLength(1)
@@ -115,7 +115,7 @@ describe('the boxes of a condition', () => {
     expect(isWithin(boxes[0]!, { Cores: 17, Disk: 5 })).toBe(false)
   })
 
-  test('a condition as high as conditions may be is read', () => {
+  test('can be computed for a condition near the maximum depth', () => {
     const where = Array.from({ length: 900 }, (_, index) => `Cores == ${index}`).join(' || ')
     expect(admits(where, { Cores: 899 })).toBe(true)
   })

@@ -14,18 +14,18 @@ describe('drift', () => {
   const layout = layoutOf(nodes)
   const rng = seededRng(21)
 
-  test('law: no draw of samples from the same population shows any', () => {
+  test('property: is zero for samples from the same population', () => {
     for (let run = 0; run < 1_000; run++) expect(driftOf(layout, sampleOf(draw(nodes, 400, rng)))).toBe(0)
   })
 
-  test('law: nor does a layout that was learned from any sample', () => {
+  test('property: is zero for layouts learned from any sample of the population', () => {
     for (let run = 0; run < 60; run++) {
       const learned = layoutOf(draw(nodes, 300, rng))
       for (let time = 0; time < 10; time++) expect(driftOf(learned, sampleOf(draw(nodes, 300, rng)))).toBe(0)
     }
   })
 
-  test('law: small samples say nothing', () => {
+  test('property: is zero for small samples', () => {
     for (const count of [0, 1, 5, 20])
       for (let run = 0; run < 50; run++) expect(driftOf(layout, sampleOf(draw(nodes, count, rng)))).toBe(0)
   })
@@ -38,14 +38,14 @@ describe('drift', () => {
     ['most nodes have what few had', (attributes) => ({ ...attributes, Gpus: 8 })],
     ['another value has become the usual one', (attributes) => ({ ...attributes, Os: 'Windows' })],
     ['an attribute is gone', ({ Cores: _cores, ...rest }) => rest],
-  ])('is seen where %s', (_name, change) => {
+  ])('is detected if %s', (_name, change) => {
     const sample = sampleOf(changed(nodes, change))
     expect(driftOf(layout, sample)).toBeGreaterThan(0)
     expect(isWorthMoving(layout, sample, nobody)).toBe(true)
     expect(isWorthMoving(layoutOf(sample.descriptors()), sample, nobody)).toBe(false)
   })
 
-  test('is seen in a layout that is made up, whatever it says it was made of', () => {
+  test('is detected for a fabricated layout, whatever sample size it claims', () => {
     const borders = {
       ...layout.borders,
       memory: { values: Array.from({ length: 63 }, (_, index) => index), counts: Array(63).fill(1) },
@@ -53,7 +53,7 @@ describe('drift', () => {
     expect(driftOf({ ...layout, borders, sampleCount: 0 }, sampleOf(nodes))).toBeGreaterThan(0)
   })
 
-  test('a twentieth of new nodes is not worth moving for', () => {
+  test('replacing 5% of the nodes does not justify a new layout', () => {
     const few = changed(nodes.slice(0, 150), (attributes) => ({ ...attributes, Memory: 2 ** 42, Cores: 1_024 }))
     for (let run = 0; run < 100; run++)
       expect(isWorthMoving(layout, sampleOf(draw([...nodes.slice(150), ...few], 400, rng)), nobody)).toBe(false)
@@ -70,7 +70,7 @@ describe('moving', () => {
     return popularity
   }
 
-  test('is worth it once queries ask for what no grouping has together', () => {
+  test('is worthwhile if queries combine attributes that no grouping has together', () => {
     const layout = layoutOf(nodes)
     const split = ['cpuspeed', 'os', 'ssd']
     const popularity = popularityOf(split)
@@ -88,7 +88,7 @@ describe('moving', () => {
     ).toBe(false)
   })
 
-  test('is not worth it for a few queries, nor for names that no node has', () => {
+  test('is not worthwhile for rare queries or unknown attributes', () => {
     const layout = layoutOf(nodes)
     const few = new Popularity()
     few.add(['cpuspeed', 'os', 'ssd'])
@@ -96,7 +96,7 @@ describe('moving', () => {
     expect(isWorthMoving(layout, sample, popularityOf(['nobody', 'nothing']))).toBe(false)
   })
 
-  test('is worth it once some node measures live what others are grouped by', () => {
+  test('is worthwhile if a grouped attribute becomes dynamic on some nodes', () => {
     const live = [...nodes, ...changed(nodes.slice(0, 300), (attributes) => ({ ...attributes, Dynamic: ['ssd'] }))]
     const layout = layoutOf(nodes)
     expect(layout.groupings.flat()).toContain('ssd')
@@ -104,7 +104,7 @@ describe('moving', () => {
     expect(layoutOf(live).groupings.flat()).not.toContain('ssd')
   })
 
-  test('is worth it once nodes that were alike are not', () => {
+  test('is worthwhile if a uniform population becomes diverse', () => {
     const alike = layoutOf(Array.from({ length: 100 }, () => nodeWith({ Cores: 8 })))
     expect(isWorthMoving(alike, sample, nobody)).toBe(true)
   })

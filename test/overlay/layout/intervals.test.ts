@@ -13,7 +13,7 @@ const bounds: fc.Arbitrary<Bound> = fc.oneof({ weight: 5, arbitrary: values }, f
 const intervals = fc.array(fc.record({ low: values, high: bounds }), { maxLength: 6 })
 
 describe('the order of values', () => {
-  test('law: it is one order', () => {
+  test('property: is antisymmetric and transitive', () => {
     fc.assert(
       fc.property(values, values, values, (one, two, three) => {
         expect(Math.sign(compareOrdered(one, two))).toBe(0 - Math.sign(compareOrdered(two, one)))
@@ -23,7 +23,7 @@ describe('the order of values', () => {
     )
   })
 
-  test('law: nothing lies between a value and the one after it', () => {
+  test('property: nothing lies between a value and its successor', () => {
     fc.assert(
       fc.property(values, values, (one, two) => {
         expect(compareOrdered(one, after(one))).toBeLessThan(0)
@@ -35,7 +35,7 @@ describe('the order of values', () => {
 })
 
 describe('intervals', () => {
-  test('law: union and intersection are those of the values', () => {
+  test('property: union and intersection agree with set membership', () => {
     fc.assert(
       fc.property(intervals, intervals, values, (ours, theirs, value) => {
         const [one, other] = [unite(ours), unite(theirs)]
@@ -46,7 +46,7 @@ describe('intervals', () => {
     )
   })
 
-  test('law: what is said of a stretch is so of each value in it', () => {
+  test('property: the coverage of a range holds for every value in it', () => {
     fc.assert(
       fc.property(intervals, values, bounds, values, (drawn, low, high, value) => {
         if (!includes([{ low, high }], value)) return
@@ -58,7 +58,7 @@ describe('intervals', () => {
     )
   })
 
-  test('beyond the bound the last ones take in what lies between them', () => {
+  test('above the limit, the last intervals are merged', () => {
     const points = Array.from({ length: INTERVAL_COUNT_MAX + 9 }, (_, index) => ({
       low: 2 * index,
       high: 2 * index + 1,

@@ -9,7 +9,7 @@ import { layoutOf, mixedPopulation, nodeWith } from './nodes.ts'
 const int32 = fc.integer({ min: -(2 ** 31), max: 2 ** 31 - 1 })
 
 describe('ranks', () => {
-  test('law: the order of values is the order of their ranks, and no two of a heavy value overlap another', () => {
+  test('property: ranks preserve order, and the rank ranges of different values do not cross', () => {
     const values = fc.array(fc.oneof(fc.constant(null), fc.integer({ min: 0, max: 9 }), fc.string({ maxLength: 2 })), {
       minLength: 1,
       maxLength: 300,
@@ -41,7 +41,7 @@ describe('keys', () => {
   const nodes = mixedPopulation(4_000)
   const layout = layoutOf(nodes)
 
-  test('prefixes are counted from the high end', () => {
+  test('prefixes start at the most significant bit', () => {
     expect(commonPrefix(0, 0)).toBe(32)
     expect(commonPrefix(0, -(2 ** 31))).toBe(0)
     expect(commonPrefix(0x12345678, 0x12345679)).toBe(31)
@@ -54,7 +54,7 @@ describe('keys', () => {
     )
   })
 
-  test('one for each grouping, the same for a copy of the descriptor', () => {
+  test('a descriptor has one deterministic key per grouping', () => {
     for (const node of nodes.slice(0, 50)) {
       const keys = groupingKeys(layout, node)
       expect(keys).toHaveLength(layout.groupings.length)
@@ -63,7 +63,7 @@ describe('keys', () => {
     }
   })
 
-  test('cells of one depth are of much the same size, heavy values or not', () => {
+  test('cells of equal depth have similar sizes, even with frequent values', () => {
     for (const [grouping] of layout.groupings.entries()) {
       const counts = new Map<number, number>()
       for (const node of nodes) {
@@ -75,13 +75,13 @@ describe('keys', () => {
     }
   })
 
-  test('nodes that are alike in everything are told apart by their ids', () => {
+  test('nodes with identical attributes are spread by their ids', () => {
     const alike = Array.from({ length: 400 }, () => nodeWith({ Cores: 8, Memory: 2 ** 33 }))
     const keys = alike.map((node) => groupingKeys(layout, node)[0]!)
     expect(new Set(keys).size).toBeGreaterThan(350)
   })
 
-  test('what only the spelling of a name or a text differs in stands in the same place', () => {
+  test('ignore the case of names and strings', () => {
     const one = nodeWith({ cores: 8, OS: 'LINUX' })
     const other = nodeWith({ Cores: 8, Os: 'linux' }, one.peer)
     expect(groupingKeys(layout, one)).toEqual(groupingKeys(layout, other))

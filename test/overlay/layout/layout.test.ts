@@ -17,7 +17,7 @@ const layout = layoutOf(mixedPopulation(300))
 const [borders] = Object.values(layout.borders)
 
 describe('a layout in a message', () => {
-  test('is read as it was sent, and its signature holds', () => {
+  test('round-trips with a valid signature', () => {
     const read = readLayout(structuredClone(layout), 'layout')
     expect(read).toEqual(layout)
     expect(checkLayout(read, env)).toBe(true)
@@ -36,11 +36,11 @@ describe('a layout in a message', () => {
     ['a border that is no value', { borders: { ...layout.borders, cores: { values: [{}], counts: [1] } } }],
     ['a border that is no number', { borders: { ...layout.borders, cores: { values: [NaN], counts: [1] } } }],
     ['too much text', { borders: { ...layout.borders, ...longBorders() } }],
-  ])('is refused with %s', (_, change) => {
+  ])('is rejected with %s', (_, change) => {
     expect(() => readLayout({ ...layout, ...change }, 'layout')).toThrow(RoostError)
   })
 
-  test('law: anything at all is read or refused', () => {
+  test('property: any input is parsed or rejected with a typed error', () => {
     const odd = fc.record(
       { borders: fc.anything(), groupings: fc.anything(), unsure: fc.anything(), epoch: fc.anything() },
       { requiredKeys: [] },
@@ -62,7 +62,7 @@ describe('a layout in a message', () => {
     )
   })
 
-  test('is forged where anything in it was changed', () => {
+  test('fails verification if any field changes', () => {
     expect(checkLayout({ ...layout, epoch: layout.epoch + 1 }, env)).toBe(false)
     expect(checkLayout({ ...layout, groupings: layout.groupings.slice(1) }, env)).toBe(false)
     expect(checkLayout({ ...layout, borders: { ...layout.borders, cores: borders! } }, env)).toBe(false)
@@ -72,7 +72,7 @@ describe('a layout in a message', () => {
 describe('layouts', () => {
   const other = layoutOf(mixedPopulation(300, 2))
 
-  test('of each epoch one stands before the others, whoever compares', () => {
+  test('are ordered by epoch, with a deterministic tie-break', () => {
     expect(supersedes(layout, other)).toBe(!supersedes(other, layout))
     expect(supersedes(layout, layout)).toBe(false)
     expect(supersedes({ ...layout, epoch: 2 }, other)).toBe(true)
@@ -80,7 +80,7 @@ describe('layouts', () => {
     expect(layoutId(other)).not.toBe(layoutId(layout))
   })
 
-  test('equal copies become one instance, which is verified once', () => {
+  test('equal copies are interned and verified once', () => {
     const checker = new LayoutChecker()
     const counting = new HandEnv(peerIds(1)[0]!)
     let count = 0

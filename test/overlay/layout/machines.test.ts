@@ -18,7 +18,7 @@ describe.skipIf(!isPresent)('on real machines (../shared/cases/machines, or ROOS
   const layout = layoutOf(nodes)
   const { sampled, depths } = { sampled: sampleOf(nodes).descriptors(), depths: layout.groupings.map(() => 6) }
 
-  test('cells that split at their bound are mostly more than a quarter full', () => {
+  test('cells respect the size limit and the median cell is more than 25% full', () => {
     for (const grouping of layout.groupings.keys()) {
       const keys = nodes.map((node) => groupingKeys(layout, node)[grouping]! >>> 0)
       const sizes = cellSizes(keys, 0).sort((one, other) => one - other)
@@ -30,7 +30,7 @@ describe.skipIf(!isPresent)('on real machines (../shared/cases/machines, or ROOS
   const questions = isPresent ? readQuestions(readCase(queriesPath), queriesPath, 10) : [questionOf('true', 10)]
 
   test.each(questions.map((question) => ({ question, where: question.where })))(
-    'no match of $where is in a part that is left out',
+    'pruned regions contain no match for $where',
     ({ question, where }) => {
       const { boxes } = planQuery(parseExpression(where))
       const matching = nodes.filter(({ attributes }) => question.isMatch(attributes))
@@ -43,7 +43,7 @@ describe.skipIf(!isPresent)('on real machines (../shared/cases/machines, or ROOS
     },
   )
 
-  test('selective queries touch a part of the grid that is small, broad ones no more than all of it', () => {
+  test('selective queries touch only part of the grid', () => {
     const shares = questions.map(({ where, isMatch }) => ({
       where,
       match: nodes.filter(({ attributes }) => isMatch(attributes)).length / nodes.length,
@@ -62,7 +62,7 @@ function resampled(text: string, file: string): Descriptor[] {
   return Array.from({ length: NODE_COUNT }, (_, index) => nodeWith(population.machine(index).attributes))
 }
 
-/** Of the cells that these keys fall into, when each splits above the bound. */
+/** Returns the cell sizes that result from splitting every cell above the size limit. */
 function cellSizes(keys: readonly number[], depth: number): number[] {
   if (keys.length === 0) return []
   if (keys.length <= CELL_COUNT_MAX || depth === 32) return [keys.length]

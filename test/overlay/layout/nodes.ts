@@ -10,7 +10,7 @@ export const env = new HandEnv<never, never, never>(peerIds(1)[0]!)
 
 const names = seededRng(11)
 
-/** A node of its own with these attributes. */
+/** Returns a descriptor with the given attributes, by default for a new peer. */
 export function nodeWith(attributes: Attributes, peer: PeerId = drawPeerId(names)): Descriptor {
   return mintDescriptor({ name: 'n', sequence: 1, addresses: [], attributes }, new HandEnv(peer))
 }
@@ -28,7 +28,7 @@ export function layoutOf(descriptors: Iterable<Descriptor>, asked: readonly (rea
   return proposeLayout({ sample, popularity, epoch: 1, groupingCount: 4, attributesPerGrouping: 4 }, env)
 }
 
-/** Numbers that are each as likely, numbers that many share, texts, truth values, and attributes that few have. */
+/** Generates nodes with uniform numbers, frequently repeated numbers, strings, booleans and rare attributes. */
 export function mixedPopulation(count: number, seed = 1): Descriptor[] {
   const rng = seededRng(seed)
   return Array.from({ length: count }, () =>
@@ -45,7 +45,7 @@ export function mixedPopulation(count: number, seed = 1): Descriptor[] {
   )
 }
 
-/** Small populations of nodes whose attributes are drawn from anywhere. */
+/** Generates small populations with the given attribute generator. */
 export function populations(attributes: fc.Arbitrary<Attributes>): fc.Arbitrary<Descriptor[]> {
   return fc.array(attributes, { minLength: 1, maxLength: 40 }).map((tables) => tables.map((one) => nodeWith(one)))
 }

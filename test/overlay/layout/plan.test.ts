@@ -28,11 +28,11 @@ describe('a plan', () => {
     ['eval("Free" + "Cores") > 1', true],
     ['random(2) == 1', true],
     ['TARGET.Cores == 4 && other.Os == "linux"', true],
-  ])('over a node of 4 cores: %s is %o', (where, expected) => {
+  ])('for a 4-core node, %s may match: %o', (where, expected) => {
     expect(admits(where, { Cores: 4, Os: 'LINUX' })).toBe(expected)
   })
 
-  test('leaves labels that the node measures live to the node', () => {
+  test('defers conditions on dynamic labels to the node', () => {
     const attributes = { Cores: 4, Dynamic: ['license.matlab', 'Temperature'] }
     expect(admits('license.matlab > 0', attributes)).toBe(true)
     expect(admits("'license.matlab' > 0", attributes)).toBe(true)
@@ -41,7 +41,7 @@ describe('a plan', () => {
     expect(admits('humidity < 70', attributes)).toBe(false)
   })
 
-  test('law: it never leaves out a node that would have matched', () => {
+  test('property: never excludes a matching node', () => {
     const atom = fc.constantFrom(
       'Cores > 2',
       'FreeCores > 2',

@@ -6,7 +6,7 @@ import { ASKED_NAMES_MAX, ASKED_SET_COUNT_MAX, ASKED_WEIGHT_MAX } from '../../..
 const sets = fc.array(fc.constantFrom('a', 'b', 'c', 'd.e', 'f'), { minLength: 1, maxLength: 5 })
 
 describe('popularity', () => {
-  test('counts sets of names, whatever their order', () => {
+  test('counts sets of names regardless of order', () => {
     const popularity = new Popularity()
     for (const names of [['b', 'a'], ['a', 'b'], ['c'], []]) popularity.add(names)
     expect(popularity.summary()).toEqual([
@@ -15,7 +15,7 @@ describe('popularity', () => {
     ])
   })
 
-  test('law: a summary is within bounds, and is read as it was sent', () => {
+  test('property: a summary is bounded and round-trips', () => {
     fc.assert(
       fc.property(fc.array(sets, { maxLength: 120 }), fc.array(sets, { maxLength: 120 }), (ours, theirs) => {
         const [one, other] = [new Popularity(), new Popularity()]
@@ -29,14 +29,14 @@ describe('popularity', () => {
     )
   })
 
-  test('what is asked now outweighs what was asked long ago', () => {
+  test('recent queries outweigh old ones', () => {
     const popularity = new Popularity()
     for (let count = 0; count < 500; count++) popularity.add(['old'])
     for (let count = 0; count < 100; count++) popularity.add(['new'])
     expect(popularity.summary()[0]!.names).toEqual(['new'])
   })
 
-  test('of more sets than the bound the lightest goes', () => {
+  test('evicts the lightest set above the limit', () => {
     const popularity = new Popularity()
     for (let count = 0; count < 5; count++) popularity.add(['kept'])
     for (let index = 0; index < 3 * ASKED_SET_COUNT_MAX; index++) popularity.add([`rare${index}`])
@@ -44,14 +44,14 @@ describe('popularity', () => {
     expect(popularity.summary()[0]!.names).toEqual(['kept'])
   })
 
-  test('what one node was asked becomes known to all, and weighs no more for it', () => {
+  test("gossip spreads one node's queries without inflating their weight", () => {
     const nodes = Array.from({ length: 8 }, () => new Popularity())
     for (let count = 0; count < 30; count++) nodes[3]!.add(['gpus'])
     for (let round = 0; round < 40; round++) meet(nodes, round)
     for (const node of nodes) expect(node.summary()).toEqual([{ names: ['gpus'], weight: expect.closeTo(30, 6) }])
   })
 
-  test('single queries here and there add up', () => {
+  test('sums occasional queries from different nodes', () => {
     const nodes = Array.from({ length: 8 }, () => new Popularity())
     for (let round = 0; round < 40; round++) {
       if (round % 4 === 0) nodes[round % 8]!.add(round % 8 === 0 ? ['cores'] : ['gpus'])
@@ -63,7 +63,7 @@ describe('popularity', () => {
     }
   })
 
-  test('a peer that says it was asked more than anyone could be is not believed', () => {
+  test('caps the weight that a peer can claim', () => {
     const weight = ASKED_WEIGHT_MAX
     const lies = Array.from({ length: ASKED_SET_COUNT_MAX }, (_, index) => ({ names: [`lie${index}`], weight }))
     const popularity = new Popularity()
@@ -84,7 +84,7 @@ describe('popularity', () => {
   })
 })
 
-/** Each takes in what another knows. */
+/** Runs one gossip round in which each node merges another's summary. */
 function meet(nodes: readonly Popularity[], round: number): void {
   for (const [index, node] of nodes.entries()) node.merge(nodes[(index + 1 + (round % 7)) % nodes.length]!.summary())
 }

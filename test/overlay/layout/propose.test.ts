@@ -12,18 +12,18 @@ import { env, layoutOf, mixedPopulation, nodeWith, sampleOf } from './nodes.ts'
 describe('a proposed layout', () => {
   const nodes = mixedPopulation(500)
 
-  test('follows from the sample, in whatever order it was met', () => {
+  test('does not depend on the order of the sample', () => {
     const met = sampleOf(nodes).descriptors()
     expect(layoutOf(shuffle([...met], seededRng(4)))).toEqual(layoutOf(met))
   })
 
-  test('has a place for each attribute that tells nodes apart', () => {
+  test('includes every attribute that distinguishes nodes', () => {
     const names = new Set(layoutOf(nodes).groupings.flat())
     for (const name of ['cores', 'memory', 'disk', 'cpuspeed', 'os', 'site', 'gpus', 'ssd'])
       expect(names).toContain(name)
   })
 
-  test('puts attributes together that are asked for together', () => {
+  test('groups attributes that are queried together', () => {
     const layout = layoutOf(
       nodes,
       Array.from({ length: 20 }, () => ['ssd', 'site', 'os']),
@@ -31,7 +31,7 @@ describe('a proposed layout', () => {
     expect([...layout.groupings[0]!].sort()).toEqual(['os', 'site', 'ssd'])
   })
 
-  test('serves the frequent first, and the rare in groupings that are left', () => {
+  test('covers frequent queries first and uses the remaining groupings for rare ones', () => {
     const asked = [
       ...Array.from({ length: 30 }, () => ['cpuspeed', 'disk']),
       ...Array.from({ length: 10 }, () => ['gpus', 'ssd']),
@@ -42,7 +42,7 @@ describe('a proposed layout', () => {
     expect(groupings.some((names) => names.has('gpus') && names.has('ssd'))).toBe(true)
   })
 
-  test('groups neither what is the same everywhere, nor names, nor what is not one static thing on all nodes', () => {
+  test('excludes constant attributes, node names, and attributes that are dynamic or ambiguous', () => {
     const rng = seededRng(8)
     const odd = Array.from({ length: 300 }, (_, index) =>
       nodeWith({
@@ -59,7 +59,7 @@ describe('a proposed layout', () => {
     expect(layout.unsure).toEqual(expect.arrayContaining(['heat', 'license', 'license.matlab', 'application']))
   })
 
-  test('keeps to what was unsure before', () => {
+  test('still excludes attributes that the previous layout marked as unsure', () => {
     const sample = sampleOf(nodes)
     const current = { ...layoutOf(nodes), unsure: ['ssd'] }
     const options = {
@@ -73,12 +73,12 @@ describe('a proposed layout', () => {
     expect(proposeLayout(options, env).groupings.flat()).not.toContain('ssd')
   })
 
-  test('has no groupings where all nodes are alike, or none are known', () => {
+  test('has no groupings for an empty or uniform population', () => {
     expect(layoutOf([]).groupings).toEqual([])
     expect(layoutOf(Array.from({ length: 100 }, () => nodeWith({ Cores: 8 }))).groupings).toEqual([])
   })
 
-  test('may be sent whatever its nodes say', () => {
+  test('fits the wire limits even with long attribute values', () => {
     const rng = seededRng(5)
     const text = (): string => String.fromCharCode(...Array.from({ length: 250 }, () => 97 + rng.below(26)))
     const texts = Array.from({ length: 31 }, text)

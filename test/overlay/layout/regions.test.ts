@@ -24,7 +24,7 @@ function isIn(boxes: readonly Box[], { attributes }: Descriptor): boolean {
   return boxes.some((box) => isWithin(box, attributes))
 }
 
-/** What each grouping says of every prefix of a node's keys. */
+/** Collects the overlap results for prefixes of a node's key in every grouping. */
 function overlapsOf(layout: Layout, boxes: readonly Box[], node: Descriptor): Set<string> {
   const said = new Set<string>()
   for (const [grouping, key] of groupingKeys(layout, node).entries()) {
@@ -38,7 +38,7 @@ describe('regions', () => {
   const nodes = mixedPopulation(2_000)
   const layout = layoutOf(nodes)
 
-  test('law: a node in a box is in a part that overlaps; one in no box is in no part that is all inside', () => {
+  test('property: a matching node is never in a disjoint region, nor another node in a contained one', () => {
     fc.assert(
       fc.property(populations(attributeTables), attributeTables, conditions, (population, stranger, where) => {
         const learned = layoutOf(population)
@@ -52,7 +52,7 @@ describe('regions', () => {
     )
   })
 
-  test('law: the same for the conditions people ask, over a large population', () => {
+  test('property: overlap is sound for realistic queries over a large population', () => {
     const atoms = fc.constantFrom(
       ...['Cores >= 16', 'Cores == 4', 'Memory > 20GiB', 'Memory < 3GiB', 'Disk >= 500000000000', 'CpuSpeed < 2GHz'],
       ...['Os == "windows"', 'Os != "linux"', 'Site == "site-3"', 'member(Site, {"site-1", "site-9"})', 'Gpus >= 2'],
@@ -72,7 +72,7 @@ describe('regions', () => {
     )
   })
 
-  test('law: what overlaps in part is made of parts that do, and as many as are counted', () => {
+  test("property: a region's overlap is consistent with its halves and with the cell count", () => {
     const wheres = ['Cores >= 16 && Memory < 9GiB', 'Gpus >= 1', 'Site == "site-2" && Disk > 900000000000', 'Os == "x"']
     for (const where of wheres)
       for (const grouping of layout.groupings.keys()) {
@@ -91,14 +91,14 @@ describe('regions', () => {
       }
   })
 
-  test('two sorts of conditions on one attribute, its own name and an alias, both narrow', () => {
+  test('conditions on an attribute and on its alias both narrow the region', () => {
     const both = boxesOf('Memory >= 8GiB && GlueHostMainMemoryRAMSize <= 10240')
     const grouping = layout.groupings.findIndex((names) => names.includes('memory'))
     const few = regionsOf(layout, grouping, both).cellCount(8)
     expect(few).toBeLessThan(regionsOf(layout, grouping, boxesOf('Memory >= 8GiB')).cellCount(8))
   })
 
-  test('an alias in coarser units finds what lies just below a border', () => {
+  test('an alias with coarser units matches values just below a border', () => {
     const rng = seededRng(6)
     const population = Array.from({ length: 600 }, () =>
       nodeWith({ Memory: 2 ** 20 * rng.below(200) + rng.below(2 ** 20) }),
@@ -111,7 +111,7 @@ describe('regions', () => {
     }
   })
 
-  test('labels below a name count as something that is there', () => {
+  test('a name counts as defined if it has dotted labels below it', () => {
     const rng = seededRng(7)
     const population = Array.from({ length: 600 }, () =>
       nodeWith(
@@ -129,7 +129,7 @@ describe('regions', () => {
       expect(overlapsOf(learned, boxes, node).has(isIn(boxes, node) ? 'none' : 'all')).toBe(false)
   })
 
-  test('in the home grouping, and without a layout, everything overlaps', () => {
+  test('attributes prune nothing in the home grouping or without a layout', () => {
     for (const regions of [
       regionsOf(EMPTY_LAYOUT, undefined, boxesOf('Cores > 2')),
       regionsOf(layout, undefined, boxesOf('Cores > 2')),
@@ -142,7 +142,7 @@ describe('regions', () => {
     expect(rankGroupings(EMPTY_LAYOUT, boxesOf('Cores > 2'), { depths: [] })).toEqual([])
   })
 
-  test('a name that is unsure leaves the query open', () => {
+  test('an attribute marked as unsure prunes nothing', () => {
     const boxes = boxesOf('GlueHostArchitectureSMPSize >= 64')
     const grouping = layout.groupings.findIndex((names) => names.includes('cores'))
     expect(regionsOf(layout, grouping, boxes).cellCount(8)).toBeLessThan(256)
@@ -156,7 +156,7 @@ describe('the choice of a grouping', () => {
   const layout = layoutOf(nodes)
   const depths = layout.groupings.map(() => 6)
 
-  test('falls on one that has the attributes asked for', () => {
+  test('prefers a grouping with the queried attributes', () => {
     for (const [where, name] of [
       ['Gpus >= 2', 'gpus'],
       ['Os == "windows"', 'os'],
@@ -169,7 +169,7 @@ describe('the choice of a grouping', () => {
       }
   })
 
-  test('the share is that of the nodes whose cells are touched', () => {
+  test('estimates the fraction of nodes in the touched cells', () => {
     for (const where of ['Cores >= 64 && Memory >= 50GiB', 'Disk < 100000000000', 'ssd && Gpus >= 1']) {
       const boxes = boxesOf(where)
       for (const choice of rankGroupings(layout, boxes, { depths, sampled: sampleOf(nodes).descriptors() })) {
@@ -182,7 +182,7 @@ describe('the choice of a grouping', () => {
   })
 })
 
-/** A layout of few nodes does not know of labels that a stranger has under another standard's name. */
+/** Returns whether a node has an attribute that the layout marks as unsure, such as a label named like an alias. */
 function hasUnsure(attributes: Attributes, unsure: readonly string[]): boolean {
   return Object.keys(attributes).some((name) => unsure.includes(name.toLowerCase()))
 }

@@ -5,7 +5,7 @@ import { HandEnv } from '../descriptor/hand-env.ts'
 import { mixedPopulation, sampleOf } from './nodes.ts'
 
 describe('a sample', () => {
-  test('has each peer once, with its newest descriptor', () => {
+  test('keeps only the newest descriptor of each peer', () => {
     const [old] = mixedPopulation(1)
     const owner = new HandEnv(old!.peer)
     const young = mintDescriptor({ ...old!, sequence: 2 }, owner)
@@ -13,7 +13,7 @@ describe('a sample', () => {
     expect(sampleOf([young, old!]).descriptors()).toEqual([young])
   })
 
-  test('is full of the nodes met last, and never beyond its bound', () => {
+  test('keeps the most recently seen nodes, up to its limit', () => {
     const [early, late] = [mixedPopulation(3_000), mixedPopulation(3_000, 2)]
     const sample = sampleOf([...early, ...late])
     expect(sample.count).toBe(SAMPLE_COUNT_MAX)
@@ -21,7 +21,7 @@ describe('a sample', () => {
     expect(sample.descriptors().every((descriptor) => lately.has(descriptor))).toBe(true)
   })
 
-  test('forgets who is gone, and nobody else in its place', () => {
+  test('forgets only the given peer', () => {
     const nodes = mixedPopulation(600)
     const sample = sampleOf(nodes)
     const { count } = sample

@@ -11,7 +11,7 @@ function live(attributes: Partial<LiveAttributes> = {}): { service: Live; env: H
   return { env, service: new Live({ runtime: env, expressions: new ExpressionCache(), measure: () => all }) }
 }
 
-describe('a live question', () => {
+describe('a live query', () => {
   test('is answered with static and dynamic attributes and the rank', () => {
     const { service } = live()
     expect(service.answer(asker, { where: 'Cores >= 8 && FreeCores > 2', rank: 'FreeCores * 10' })).toEqual({
@@ -22,26 +22,29 @@ describe('a live question', () => {
     })
   })
 
-  test.each([['FreeCores > 3'], ['Missing == 1'], ['Cores'], ['"text"'], ['1 / 0 == 1']])('%s is no match', (where) => {
-    expect(live().service.answer(asker, { where })).toEqual({ type: 'no-match' })
-  })
+  test.each([['FreeCores > 3'], ['Missing == 1'], ['Cores'], ['"text"'], ['1 / 0 == 1']])(
+    '%s does not match',
+    (where) => {
+      expect(live().service.answer(asker, { where })).toEqual({ type: 'no-match' })
+    },
+  )
 
   test.each([['Missing'], ['"fast"'], ['1.0e308 * 1.0e308'], ['Cores / 0']])('a rank of %s counts as 0', (rank) => {
     expect(live().service.answer(asker, { where: 'true', rank })).toMatchObject({ rank: 0 })
   })
 
-  test('sees the static value where a name stands in both', () => {
+  test('prefers a static attribute to a dynamic one of the same name', () => {
     const { service } = live({ dynamic: { Cores: 100 } })
     expect(service.answer(asker, { where: 'Cores == 8' })).toMatchObject({ type: 'match' })
   })
 
-  test('that is malformed is refused as such', () => {
+  test('is rejected if its expression is malformed', () => {
     expect(() => live().service.answer(asker, { where: 'Cores >=' })).toThrow(
       expect.objectContaining({ code: 'EXPRESSION_MALFORMED' }),
     )
   })
 
-  test('is refused when one peer asks too much; others are answered', () => {
+  test('is rate-limited per peer', () => {
     const { service, env } = live()
     const ask = (from: string): unknown => service.answer(from, { where: 'true' })
     const flood = (): void => {
@@ -53,7 +56,7 @@ describe('a live question', () => {
     expect(ask(asker)).toMatchObject({ type: 'match' })
   })
 
-  test('law: anything is a request, a reply, or a typed error', () => {
+  test('property: any input yields a request, a reply or a typed error', () => {
     const { service } = live()
     const loose = fc.record({
       type: fc.constantFrom('match', 'no-match', 'other'),

@@ -15,7 +15,10 @@ export interface Group {
   readonly memberships: ReadonlyMap<PeerId, Membership>
 }
 
-/** Adds nodes that run membership alone and know each other from the start, as in a home cell. `onEvent` hears what each says. */
+/**
+ * Adds nodes that run only the membership protocol and already know each other, like a home cell. `onEvent` receives
+ * the events of all of them.
+ */
 export function addGroup(
   simulation: Simulation,
   size: number,

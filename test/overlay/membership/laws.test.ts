@@ -8,7 +8,7 @@ import { SEED } from '../../support/seed.ts'
 const REPLAY = `ROOST_SEED=${SEED} npx vitest run test/overlay/membership/laws.test.ts`
 const COUNT = 30
 
-/** Whom any other takes for dead though it is up, and since when. */
+/** Tracks which live nodes were wrongly declared dead, and for how long. */
 class Slanders {
   readonly #sinceMs = new Map<string, number>()
   longestMs = 0
@@ -40,21 +40,21 @@ function slandered(simulation: Simulation): { ids: readonly PeerId[]; slanders: 
   return { ids, slanders }
 }
 
-describe('who lives', () => {
-  test(`law: is never dead to anybody for long, at up to 20 % loss (${REPLAY})`, async () => {
+describe('a live node', () => {
+  test(`property: is never considered dead for long, at up to 20% loss (${REPLAY})`, async () => {
     for (const lossShare of [0.05, 0.1, 0.2]) {
       const simulation = new Simulation({ seed: SEED, lossShare, replay: REPLAY })
       const { slanders } = slandered(simulation)
       await simulation.run(180_000)
       slanders.end(simulation.nowMs)
-      // Everybody speaks with everybody once a round of probes, so two rounds set right what gossip missed.
+      // Every pair of nodes talks once per probe round, so two rounds correct anything that gossip missed.
       expect(slanders.longestMs).toBeLessThan(2 * COUNT * MEMBERSHIP_DEFAULTS.probeMs)
       if (lossShare <= 0.05) expect(slanders.victims.size).toBe(0)
     }
   })
 
-  // With the first seed one node hears of a suspicion, and gossip never brings it the refutation.
-  test.each([991579049, SEED])('is not taken for dead by nodes that are slow (seed %i)', async (seed) => {
+  // With the first seed, one node receives a suspicion but gossip never delivers the refutation.
+  test.each([991579049, SEED])('is not declared dead by slow nodes (seed %i)', async (seed) => {
     const simulation = new Simulation({ seed, lossShare: 0.01, replay: REPLAY })
     const { ids, slanders } = slandered(simulation)
     const slow = ids.slice(0, 3)
@@ -64,25 +64,22 @@ describe('who lives', () => {
     expect(slanders.victims).toEqual(new Set())
   })
 
-  test.each(['held', 'lost'] as const)(
-    'is not taken for dead by nodes that stand still again and again (%s)',
-    async (network) => {
-      const simulation = new Simulation({ seed: SEED, lossShare: 0.01, replay: REPLAY })
-      const { ids, slanders } = slandered(simulation)
-      const still = ids.slice(0, 3)
-      for (let turn = 0; turn < 12; turn++) {
-        for (const id of still) simulation.pause(id, network)
-        await simulation.run(2_000 + 1_000 * (turn % 5))
-        for (const id of still) simulation.resume(id)
-        await simulation.run(7_000)
-      }
-      for (const id of still) slanders.victims.delete(id)
-      expect(slanders.victims).toEqual(new Set())
-    },
-  )
+  test.each(['held', 'lost'] as const)('is not declared dead by nodes that stall repeatedly (%s)', async (network) => {
+    const simulation = new Simulation({ seed: SEED, lossShare: 0.01, replay: REPLAY })
+    const { ids, slanders } = slandered(simulation)
+    const still = ids.slice(0, 3)
+    for (let turn = 0; turn < 12; turn++) {
+      for (const id of still) simulation.pause(id, network)
+      await simulation.run(2_000 + 1_000 * (turn % 5))
+      for (const id of still) simulation.resume(id)
+      await simulation.run(7_000)
+    }
+    for (const id of still) slanders.victims.delete(id)
+    expect(slanders.victims).toEqual(new Set())
+  })
 })
 
-test(`law: who is killed is dead to all within the bound (${REPLAY})`, async () => {
+test(`property: all members detect a crash within 15 s (${REPLAY})`, async () => {
   await fc.assert(
     fc.asyncProperty(fc.nat(0xffff), fc.integer({ min: 3, max: 40 }), async (seed, size) => {
       const simulation = new Simulation({ seed, lossShare: 0.01 })

@@ -34,7 +34,7 @@ const step = fc.oneof(
   fc.record({ do: fc.constant('probe' as const) }),
 )
 
-test('law: whatever is set, removed and probed, the table says what a plain map would', () => {
+test('property: the table behaves like a map under any sequence of sets, removals and probes', () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 300 }), (steps) => {
       const table = new MemberTable({ countMax: 1_000 })
@@ -76,7 +76,7 @@ test('law: whatever is set, removed and probed, the table says what a plain map 
 })
 
 describe('a round of probes', () => {
-  test('has everyone once, whoever dies or comes in between', () => {
+  test('probes each member once, even if members fail or join during it', () => {
     const table = tableOf(40)
     const rng = seededRng(3)
     const probed: PeerId[] = []
@@ -96,7 +96,7 @@ describe('a round of probes', () => {
     expect(new Set(probed)).toEqual(new Set(ids.slice(0, 45).filter((id) => !gone.slice(2).includes(id))))
   })
 
-  test('has another order each time', () => {
+  test('uses a new order each time', () => {
     const table = tableOf(40)
     const rng = seededRng(3)
     const round = (): PeerId[] => Array.from({ length: 40 }, () => table.nextToProbe(rng)!)
@@ -107,7 +107,7 @@ describe('a round of probes', () => {
   })
 })
 
-test('members drawn are different, of those wanted, and each as likely', () => {
+test('draws distinct members uniformly from those that pass the filter', () => {
   const table = tableOf(60)
   table.set(descriptorOf(ids[0]!), 'suspect', 1, 0)
   const rng = seededRng(5)
@@ -119,11 +119,11 @@ test('members drawn are different, of those wanted, and each as likely', () => {
   }
   expect(times.has(ids[0]!) || times.has(ids[1]!)).toBe(false)
   expect(times.size).toBe(58)
-  // 4,000 draws of three among 58: about 207 each, with a deviation of 14.
+  // 4,000 draws of 3 from 58 give a mean of 207 and a standard deviation of 14.
   for (const count of times.values()) expect(Math.abs(count - 207)).toBeLessThan(75)
 })
 
-test('everyone can be removed while going through all', () => {
+test('members can be removed during iteration', () => {
   const table = tableOf(60)
   for (const id of ids.slice(10, 30)) table.set(descriptorOf(id), 'dead', 1, 0)
   for (let turn = 0; turn < 20; turn++) table.nextToProbe(seededRng(turn))
@@ -136,7 +136,7 @@ test('everyone can be removed while going through all', () => {
   expect(table.count).toBe(20)
 })
 
-test('the gone are told by how long they are gone', () => {
+test('finds tombstones by age', () => {
   const table = tableOf(5)
   for (const [index, id] of ids.slice(0, 4).entries()) table.set(descriptorOf(id), 'dead', 1, 1_000 * (4 - index))
   expect(table.oldestTombstone()).toBe(ids[3])

@@ -23,7 +23,7 @@ function descriptorOf(id: PeerId, sequence = 1): Descriptor {
   return mintDescriptor({ name: 'n', sequence, addresses: [], attributes: {} }, new HandEnv(id))
 }
 
-/** Counts what it is asked to verify. */
+/** A checker that counts its verifications. */
 class CountingChecker extends DescriptorChecker {
   count = 0
 
@@ -67,7 +67,7 @@ function watcher(
   }
 }
 
-/** Lets time pass in small steps, in which those who live answer every ping. Gives all that was sent meanwhile. */
+/** Advances time in small steps while the `living` peers acknowledge every ping. Returns all messages sent. */
 function passAnswering(side: ReturnType<typeof watcher>, ms: number, living: ReadonlySet<PeerId>): MembershipMessage[] {
   const seen: MembershipMessage[] = []
   for (let passed = 0; passed < ms; passed += 50) {
@@ -90,14 +90,14 @@ function leaveOf(peer: PeerId, sequence: number): Update {
 }
 
 describe('probing', () => {
-  test('a node that answers stays alive, each in its turn', () => {
+  test('members that acknowledge pings stay alive', () => {
     const side = watcher([alice, bob])
     passAnswering(side, 60_000, new Set([alice, bob]))
     expect([side.state(alice), side.state(bob)]).toEqual(['alive', 'alive'])
     expect(side.env.events).toEqual([])
   })
 
-  test('a silent node is suspected after others tried too, and dead after its time', () => {
+  test('an unresponsive member is probed indirectly, then suspected, then declared dead', () => {
     const side = watcher([alice, bob])
     const sent = passAnswering(side, 11_400, new Set([bob]))
     expect(sent).toContainEqual(expect.objectContaining({ type: 'ping-for-me', target: alice }))
@@ -109,7 +109,7 @@ describe('probing', () => {
     )
   })
 
-  test('a helper pings for another, and tells it yes or no', () => {
+  test('a helper performs an indirect probe and replies with ack or nack', () => {
     const side = watcher([alice, bob])
     side.hear(alice, { type: 'ping-for-me', probe: 7, target: bob, updates: [] })
     const [ping] = side.sentTo(bob)
@@ -122,7 +122,7 @@ describe('probing', () => {
     expect(side.sentTo(alice)).toContainEqual({ type: 'nack', probe: 8 })
   })
 
-  test('an answer that comes after a helper said no is passed on too', () => {
+  test('a helper forwards a late ack after its nack', () => {
     const side = watcher([alice, bob])
     side.hear(alice, { type: 'ping-for-me', probe: 7, target: bob, updates: [] })
     side.pass(500)
@@ -132,7 +132,7 @@ describe('probing', () => {
     expect(side.sentTo(alice).at(-1)).toMatchObject({ type: 'ack', probe: 7 })
   })
 
-  test('an answer that a helper passes on after its no still counts', () => {
+  test('an indirect ack counts even after a nack', () => {
     const side = watcher([alice, bob], { probeMs: 100_000, probeTimeoutMs: 400 })
     side.membership.doubt(alice, side.env)
     side.pass(401)
@@ -143,7 +143,7 @@ describe('probing', () => {
     expect(side.env.events.filter((event) => event.type === 'changed' && event.member.peer === alice)).toEqual([])
   })
 
-  test('a flood of requests to probe for others keeps nobody from its own', () => {
+  test('a flood of indirect probe requests does not block local probes', () => {
     const side = watcher([alice, bob, ...ids.slice(5)], { probeMs: 100_000, probeTimeoutMs: 400 })
     for (let probe = 0; probe < 1_000; probe++)
       side.hear(alice, { type: 'ping-for-me', probe, target: ids[5 + (probe % 20)]!, updates: [] })
@@ -153,13 +153,13 @@ describe('probing', () => {
     expect(side.sentTo(bob)).toMatchObject([{ type: 'ping' }])
   })
 
-  test('a helper says that it is here where it does not know the target', () => {
+  test('a helper sends a nack for an unknown target', () => {
     const side = watcher([alice])
     side.hear(alice, { type: 'ping-for-me', probe: 7, target: bob, updates: [] })
     expect(side.env.takeSent()).toEqual([{ to: alice, message: { type: 'nack', probe: 7 } }])
   })
 
-  test('a silent node is asked a second time while helpers try', () => {
+  test('an unresponsive member is pinged again during the indirect probes', () => {
     const side = watcher([alice, bob], { probeMs: 100_000, probeTimeoutMs: 400 })
     side.membership.doubt(alice, side.env)
     side.pass(401)
@@ -170,18 +170,18 @@ describe('probing', () => {
     expect(side.env.events).toEqual([])
   })
 
-  test('somebody who lost a connection has the peer probed at once', () => {
+  test('a lost connection triggers an immediate probe', () => {
     const side = watcher(ids.slice(1), { probeMs: 100_000, probeTimeoutMs: 400 })
     side.membership.doubt(bob, side.env)
     side.pass(0)
     expect(side.sentTo(bob)[0]).toMatchObject({ type: 'ping' })
   })
 
-  test.each(['tick first', 'tick last'])('a process that stood still buries nobody for it: %s', (order) => {
+  test.each(['tick first', 'tick last'])('a local pause does not cause members to be declared dead: %s', (order) => {
     const side = watcher([alice, bob])
     side.gossip(bob, suspect(alice, 1, bob))
     side.pass(1_000)
-    // As after SIGSTOP: the clock has moved on, the timers come late and all at once.
+    // Simulate SIGSTOP: the clock jumps and all overdue timers fire together.
     side.env.nowMs += 60_000
     const rank = (timer: MembershipTimer): number => (timer.type === 'tick' ? 0 : 1) * (order === 'tick first' ? 1 : -1)
     const late = side.env.timers.splice(0).toSorted((one, other) => rank(one.timer) - rank(other.timer))
@@ -193,7 +193,7 @@ describe('probing', () => {
 })
 
 describe('suspicion', () => {
-  test('law: its time lies within its limits and shrinks with each confirmation', () => {
+  test('property: the timeout stays within its limits and shrinks with each confirmation', () => {
     const limits = { minMs: 1_000, maxMs: 6_000 }
     fc.assert(
       fc.property(fc.nat(10), fc.nat(10), (count, wanted) => {
@@ -206,7 +206,7 @@ describe('suspicion', () => {
     )
   })
 
-  test('confirmations of several bury sooner than one voice does', () => {
+  test('only independent confirmations shorten the timeout', () => {
     const buriedAfterMs = (voices: readonly PeerId[]): number => {
       const side = watcher(ids.slice(1), { probeMs: 1_000_000, probeTimeoutMs: 500_000 })
       for (const voice of voices) side.gossip(voice, suspect(alice, 1, voice))
@@ -220,7 +220,7 @@ describe('suspicion', () => {
     expect(several).toBeLessThan(one / 2)
   })
 
-  test('ends when the suspect says something newer', () => {
+  test('ends when the suspect refutes it with a higher sequence number', () => {
     const side = watcher([alice, bob])
     side.gossip(bob, suspect(alice, 1, bob))
     expect(side.state(alice)).toBe('suspect')
@@ -230,14 +230,14 @@ describe('suspicion', () => {
     expect(side.state(alice)).toBe('alive')
   })
 
-  test('of an older word, or of one never heard, is not taken', () => {
+  test('is ignored for an outdated or unknown sequence number', () => {
     const side = watcher([alice, bob])
     side.gossip(bob, { type: 'alive', descriptor: descriptorOf(alice, 5) })
     side.gossip(bob, suspect(alice, 4, bob), dead(alice, 6, bob))
     expect(side.state(alice)).toBe('alive')
   })
 
-  test('law: no claim about a sequence number that was never heard takes a node for dead', () => {
+  test('property: claims about unknown sequence numbers leave a member alive', () => {
     const claimed = fc.record({
       type: fc.constantFrom('suspect' as const, 'dead' as const),
       peer: fc.constantFrom(alice, bob),
@@ -259,7 +259,7 @@ describe('suspicion', () => {
     )
   })
 
-  test('is told to the suspect at once by who raises it', () => {
+  test('is sent directly to the suspect by the node that raises it', () => {
     const side = watcher([alice, bob])
     passAnswering(side, 200, new Set([bob]))
     side.membership.doubt(alice, side.env)
@@ -268,7 +268,7 @@ describe('suspicion', () => {
     expect(side.sentTo(alice)).toContainEqual({ type: 'gossip', updates: [suspect(alice, 1, self)] })
   })
 
-  test('a suspected node is told so with the next ping', () => {
+  test('is piggybacked on the next ping to the suspect', () => {
     const side = watcher([alice])
     side.gossip(bob, suspect(alice, 1, bob))
     side.pass(1_100)
@@ -278,7 +278,7 @@ describe('suspicion', () => {
 })
 
 describe('refutation', () => {
-  test('who hears that it is suspected or dead contradicts with a higher number, to whoever said it too', () => {
+  test('a node refutes a suspicion or death with a higher sequence number, and notifies the sender', () => {
     const side = watcher([alice, bob])
     side.gossip(alice, suspect(self, 10, bob))
     expect(side.own().sequence).toBe(11)
@@ -290,13 +290,13 @@ describe('refutation', () => {
     expect(side.own().sequence).toBe(12)
   })
 
-  test('claims about numbers that it never used do not make it burn its own', () => {
+  test("a claim about an unused sequence number does not advance the node's own", () => {
     const side = watcher([alice])
     side.gossip(alice, dead(self, 2 ** 53 - 1, alice))
     expect(side.own().sequence).toBe(10)
   })
 
-  test('its own descriptor of a later life than it remembers takes it above that', () => {
+  test('a node that sees a newer descriptor of itself advances past it', () => {
     const side = watcher([alice])
     side.gossip(alice, { type: 'alive', descriptor: descriptorOf(self, 40) })
     expect(side.own().sequence).toBe(41)
@@ -304,7 +304,7 @@ describe('refutation', () => {
 })
 
 describe('leaving', () => {
-  test('is announced, and nothing is answered afterwards', () => {
+  test('a leaving node announces its departure and then stops replying', () => {
     const side = watcher([alice, bob])
     side.membership.leave(side.env)
     const goodbyes = side.env.takeSent()
@@ -315,7 +315,7 @@ describe('leaving', () => {
     expect(side.env.sent).toEqual([])
   })
 
-  test('is believed of the node itself alone, at once, and not of its past', () => {
+  test("a departure needs the node's own signature and a current sequence number", () => {
     const side = watcher([alice, bob])
     const { signature } = leaveOf(bob, 1) as { signature: Uint8Array }
     side.gossip(bob, { type: 'left', peer: alice, sequence: 1, signature })
@@ -328,7 +328,7 @@ describe('leaving', () => {
     expect(side.env.events.at(-1)).toMatchObject({ type: 'changed', before: 'alive', member: { state: 'left' } })
   })
 
-  test('a node is back with a higher number only', () => {
+  test('rejoining needs a higher sequence number', () => {
     const side = watcher([alice, bob])
     side.gossip(bob, leaveOf(alice, 5))
     expect(side.membership.learn(descriptorOf(alice, 5), side.env)).toBe(false)
@@ -338,7 +338,7 @@ describe('leaving', () => {
   })
 })
 
-test('law: who left is back with a newer word only, whatever is said', () => {
+test('property: only a newer descriptor revives a member that left', () => {
   const word = fc.oneof(
     fc.record({
       type: fc.constantFrom('suspect' as const, 'dead' as const),
@@ -369,10 +369,10 @@ test('law: who left is back with a newer word only, whatever is said', () => {
   )
 })
 
-describe('whom nobody wants watched', () => {
+describe('unwatched peers', () => {
   const strangers = peerIds(200)
 
-  test('a flood of claims about unknown peers costs no memory, no message and no verification', () => {
+  test('a flood of claims about them causes no state, messages or verification', () => {
     const side = watcher([alice, bob], {}, (peer) => peer === alice || peer === bob)
     side.env.takeSent()
     const timerCount = side.env.timers.length
@@ -392,14 +392,14 @@ describe('whom nobody wants watched', () => {
     expect(side.checker.count).toBe(0)
   })
 
-  test('a flood of living strangers fills the table and no more', () => {
+  test('a flood of new members cannot overflow the table or evict live members', () => {
     const side = watcher([alice, bob], { memberCountMax: 50 })
     for (const peer of strangers) side.gossip(bob, { type: 'alive', descriptor: descriptorOf(peer) })
     expect([...side.membership.members()].length).toBe(50)
     expect([side.state(alice), side.state(bob)]).toEqual(['alive', 'alive'])
   })
 
-  test('a stranger that pings is answered, and not asked who it is', () => {
+  test('their pings are acknowledged without requesting a descriptor', () => {
     const side = watcher([alice], {}, () => false)
     side.hear(bob, { type: 'ping', probe: 4, sequence: 1, updates: [] })
     expect(side.env.takeSent()).toEqual([
@@ -407,7 +407,7 @@ describe('whom nobody wants watched', () => {
     ])
   })
 
-  test('is let go without being taken for dead, and is not probed any more', () => {
+  test('unwatching a member forgets it without declaring it dead', () => {
     let wanted = new Set(ids)
     const side = watcher([alice, bob], {}, (peer) => wanted.has(peer))
     side.gossip(bob, suspect(alice, 1, bob))
@@ -429,8 +429,8 @@ describe('whom nobody wants watched', () => {
   })
 })
 
-describe('the dead', () => {
-  test('are remembered up to their bound, who died first is forgotten first', () => {
+describe('dead members', () => {
+  test('are remembered up to a limit, evicting the oldest first', () => {
     const side = watcher(ids.slice(1, 12), { goneCountMax: 3 })
     for (const peer of ids.slice(1, 7)) {
       side.gossip(bob, dead(peer, 1, bob))
@@ -441,7 +441,7 @@ describe('the dead', () => {
     expect(gone.map(({ peer }) => peer).toSorted()).toEqual(ids.slice(4, 7).toSorted())
   })
 
-  test('are pinged now and then, told of their death when they answer, and live again when they refute', () => {
+  test('are pinged occasionally, and are notified if they reply so that they can refute', () => {
     const side = watcher([alice, bob])
     side.gossip(bob, dead(alice, 1, bob))
     side.env.takeSent()
@@ -455,7 +455,7 @@ describe('the dead', () => {
     expect(side.state(alice)).toBe('alive')
   })
 
-  test('are all called one after another once one of them is back, since all may be', () => {
+  test('are pinged more often once one returns, in case a partition has healed', () => {
     const gone = ids.slice(3, 15)
     const side = watcher([alice, bob, ...gone])
     for (const peer of gone) side.gossip(bob, dead(peer, 1, bob))
@@ -463,7 +463,7 @@ describe('the dead', () => {
     const pingCountIn = (ms: number): number =>
       passAnswering(side, ms, living).filter(({ type }) => type === 'ping').length
     pingCountIn(60_000)
-    // One a second is for the living.
+    // One ping per second goes to live members.
     expect(pingCountIn(30_000)).toBeLessThan(40)
     let pingCount = 0
     for (const peer of gone) {
@@ -475,7 +475,7 @@ describe('the dead', () => {
     expect(gone.map(side.state)).toEqual(gone.map(() => 'alive'))
   })
 
-  test('are forgotten after their time', () => {
+  test('are forgotten after the retention period', () => {
     const side = watcher([alice, bob], { rememberMs: 60_000 })
     side.gossip(bob, dead(alice, 1, bob))
     passAnswering(side, 59_000, new Set([bob]))
@@ -485,7 +485,7 @@ describe('the dead', () => {
     expect(side.env.events.at(-1)).toEqual({ type: 'forgotten', peer: alice })
   })
 
-  test('make room for newcomers when the table is full; the living do not', () => {
+  test('are evicted from a full table, unlike live members', () => {
     const side = watcher([alice, bob], { memberCountMax: 2 })
     expect(side.membership.learn(descriptorOf(ids[3]!), side.env)).toBe(false)
     side.gossip(bob, dead(alice, 1, bob))
@@ -494,8 +494,8 @@ describe('the dead', () => {
   })
 })
 
-describe('who knows what', () => {
-  test('a stranger that pings is asked who it is', () => {
+describe('introductions', () => {
+  test('an unknown peer that pings is asked for its descriptor', () => {
     const side = watcher([])
     side.hear(alice, { type: 'ping', probe: 1, sequence: 3, updates: [] })
     expect(side.sentTo(alice)).toContainEqual({ type: 'introduce' })
@@ -504,7 +504,7 @@ describe('who knows what', () => {
     expect(side.sentTo(alice)).toEqual([{ type: 'gossip', updates: [{ type: 'alive', descriptor: side.own() }] }])
   })
 
-  test('a stranger of whom there is only hearsay is watched when it has spoken; of others a newer word is taken', () => {
+  test('a second-hand descriptor updates a known member, but a new peer must reply first', () => {
     const side = watcher([bob], {}, (peer) => peer !== ids[3])
     for (const peer of [alice, bob, ids[3]!]) side.membership.hearOf(descriptorOf(peer, 2), side.env)
     expect(side.env.sent).toEqual([{ to: alice, message: { type: 'introduce' } }])
@@ -514,7 +514,7 @@ describe('who knows what', () => {
     expect(side.state(alice)).toBe('alive')
   })
 
-  test('a node that speaks under an older number than is known of it is given its newer word', () => {
+  test('a node that uses an outdated sequence number is sent its newer descriptor', () => {
     const side = watcher([])
     side.membership.learn(descriptorOf(alice, 9), side.env)
     side.hear(alice, { type: 'ping', probe: 1, sequence: 3, updates: [] })
@@ -525,8 +525,8 @@ describe('who knows what', () => {
   })
 })
 
-describe('the queue of updates', () => {
-  test('law: messages stay within their bounds, and each update goes out its share of times', () => {
+describe('UpdateQueue', () => {
+  test('property: messages respect the wire limits and each update is sent the set number of times', () => {
     const updates = fc.uniqueArray(fc.record({ node: fc.nat(29), alive: fc.boolean() }), {
       selector: ({ node }) => node,
     })
@@ -547,7 +547,7 @@ describe('the queue of updates', () => {
     )
   })
 
-  test('holds one update a peer, and drops the most repeated when it is full', () => {
+  test('keeps one update per peer and evicts the most often sent one when full', () => {
     const queue = new UpdateQueue({ countMax: 2 })
     queue.put(suspect(alice, 1, self))
     queue.take(9)
@@ -558,7 +558,7 @@ describe('the queue of updates', () => {
   })
 })
 
-test('law: anything is a message or a typed error, and no message harms', () => {
+test('property: any input is handled safely or rejected with a typed error', () => {
   const side = watcher(ids.slice(1, 10), { memberCountMax: 20 })
   const peer = fc.constantFrom(...ids)
   const update = fc.oneof(
@@ -588,7 +588,7 @@ test('law: anything is a message or a typed error, and no message harms', () => 
   )
 })
 
-test('who hears no answers, from helpers neither, doubts itself and probes less often, until it is answered again', () => {
+test('a node that gets no replies at all slows its probes until replies resume', () => {
   const others = ids.slice(1)
   const side = watcher(others, { suspicionMs: 3_600_000 })
   const probesIn = (ms: number, living: readonly PeerId[]): number =>

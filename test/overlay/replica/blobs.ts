@@ -2,15 +2,15 @@ import { crc32 } from 'node:zlib'
 import { shape } from '../../../overlay/index.ts'
 import { SnapshotTable, type DefinedValue, type ReplicatedService } from '../../../overlay/replica/index.ts'
 
-/** A service for tests whose state is large, though its commands are small: each has a row made of as many bytes as it says. */
+/** A command for a test service with a large state. Each small command creates a row of `bytes` bytes. */
 export interface BlobCommand {
   readonly key: string
   readonly bytes: number
-  /** Makes the log as heavy as that of a service with such commands. */
+  /** Padding that controls the size of the log entry. */
   readonly filler: string
 }
 
-/** Rows, what they hold together, and a checksum over all of it. */
+/** The row count, total size and checksum of the state. */
 export type BlobDigest = readonly [count: number, bytes: number, checksum: number]
 
 const BLOB_BYTES_MAX = 131_072
@@ -48,7 +48,7 @@ export class Blobs implements ReplicatedService<BlobCommand, number | BlobDigest
   }
 }
 
-/** Bytes that no disk makes fewer of, the same at every replica: xorshift (Marsaglia 2003). */
+/** Generates deterministic incompressible bytes with xorshift (Marsaglia 2003). */
 function noise(key: string, bytes: number): Uint8Array {
   const words = new Uint32Array(Math.ceil(bytes / 4))
   let word = crc32(key) || 1

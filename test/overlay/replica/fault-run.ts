@@ -5,12 +5,14 @@ import { GroupRun, type NoteClient, type Plants } from './group-run.ts'
 import { findNonlinearizable } from '../../../sim/history/index.ts'
 import { noteModel, type NoteInput } from './notes.ts'
 
-/** One short life of a group under everything that can happen to it, then calm, in which it has to mend. */
+/**
+ * A short simulation of a replica group: a period of random faults, then a fault-free period in which it must recover.
+ */
 
 const STORM_MS = 1_800
 const OPERATIONS_EACH = 6
 const KEYS = ['a', 'b']
-/** Long enough for the longest sync, a few split votes and a snapshot. */
+/** Long enough for the slowest sync, a few split votes and a snapshot. */
 const CALM_MS = 30_000
 
 export interface FaultRunReport {
@@ -21,7 +23,7 @@ export interface FaultRunReport {
   readonly eventsCount: number
 }
 
-/** Rejects with the promise that was broken, and the command that shows it again. */
+/** Runs one seed. Rejects with the violated invariant and a command that replays the run. */
 export async function runWithFaults(seed: number, plants: Plants = {}): Promise<FaultRunReport> {
   const profile = profileOf(seed)
   const run = new GroupRun({
@@ -52,11 +54,11 @@ export async function runWithFaults(seed: number, plants: Plants = {}): Promise<
   let isSettled = false
   void operating.then(() => (isSettled = true))
   await sim.until(() => isSettled, CALM_MS)
-  sim.require('every operation ends', isSettled, 'a client still waits')
+  sim.require('every operation ends', isSettled, 'a client is still waiting')
   const broken = findNonlinearizable(withEffect(run.history), noteModel)
   sim.require('linearizability', broken === undefined, broken ?? '')
   const agreed = await sim.until(() => areAlike(run), CALM_MS)
-  sim.require('replicas agree in the end', agreed, `\n${describe(run)}\n`)
+  sim.require('replicas converge', agreed, `\n${describe(run)}\n`)
   return {
     operationsCount: run.history.length,
     answeredCount: run.history.filter(({ output }) => output !== undefined).length,
@@ -66,13 +68,16 @@ export async function runWithFaults(seed: number, plants: Plants = {}): Promise<
   }
 }
 
-/** An operation without an answer, whose text no answer has, may as well never have happened; and the orders of many such are too many to try. */
+/**
+ * Drops unanswered operations whose effect was never observed. They can be treated as not having happened, and keeping
+ * them would give the linearizability checker too many orders to try.
+ */
 function withEffect(history: GroupRun['history']): GroupRun['history'] {
   const isSeen = (text: string): boolean => history.some(({ output }) => output?.includes(text))
   return history.filter(({ input, output }) => output !== undefined || (input.type !== 'read' && isSeen(input.text)))
 }
 
-/** Each client has two operations under way. */
+/** Runs one client's workload, with two operations in flight. */
 async function operate(run: GroupRun, client: NoteClient, index: number): Promise<void> {
   let count = 0
   const lane = async (name: string): Promise<void> => {
@@ -101,7 +106,7 @@ function calm(run: GroupRun): void {
   }
 }
 
-/** Every voter has applied what the leader has, and has come to the same state. */
+/** Returns whether every voter has applied the leader's whole log and has the same state. */
 function areAlike(run: GroupRun): boolean {
   const leader = run.leader
   const status = leader && run.status(leader)
@@ -123,8 +128,8 @@ function describe(run: GroupRun): string {
       const voters = configuration.voters.map(({ peer }) => peer.slice(-4)).join(' ')
       const learners = configuration.learners.map((peer) => peer.slice(-4)).join(' ')
       return (
-        `  ${machine.id.slice(-4)}: ${role} of ${term}, led by ${leader.slice(-4)}, ` +
-        `${appliedIndex} of ${commitIndex} of ${lastIndex}, voters ${voters}, learners ${learners}`
+        `  ${machine.id.slice(-4)}: ${role} in term ${term}, leader ${leader.slice(-4)}, ` +
+        `applied ${appliedIndex}, committed ${commitIndex}, last ${lastIndex}, voters ${voters}, learners ${learners}`
       )
     })
     .join('\n')

@@ -2,7 +2,7 @@ import { pick, type PeerId } from '../../../overlay/index.ts'
 import type { ReplicaOptions } from '../../../overlay/replica/index.ts'
 import { GROUP, type GroupRun, type Machine } from './group-run.ts'
 
-/** Something that happens to a group, and is over after a while. */
+/** Injects a temporary fault into a group. */
 type Fault = (run: GroupRun, victim: Machine, forMs: number) => void
 
 const FAULTS = {
@@ -25,13 +25,13 @@ const FAULTS = {
     for (const machine of run.machines) run.crash(machine)
     for (const machine of run.machines) run.sim.act(run.rng.below(forMs), () => run.restart(machine))
   },
-  /** Clients stand on a side of their own, or with those that no side names. */
+  /** Partitions a random set of machines from everything else, including the clients. */
   partition(run, _victim, forMs) {
     const { network } = run.sim
     network.partition([someOf(run)], { oneWay: run.rng.below(3) === 0 })
     run.sim.act(forMs, () => network.heal())
   },
-  /** Members are split; clients reach both sides. */
+  /** Splits the members into two sides. Clients can reach both. */
   split(run, _victim, forMs) {
     splitOff(run, new Set(someOf(run)), forMs)
   },
@@ -63,14 +63,14 @@ const FAULTS = {
     if (seatsOf(run) > 3 && !run.hasLostDisk && run.changesOpen === 0)
       run.change('remove', pick(run.machines, run.rng)!.id)
   },
-  /** What the victim says is not heard any more; it hears all. */
+  /** Drops the victim's outgoing messages to other members. It still receives theirs. */
   muffle(run, victim, forMs) {
     for (const { id } of run.machines) if (id !== victim.id) cutFor(run, victim.id, id, forMs)
   },
   removeSeveral(run) {
     for (const { id } of run.machines) if (run.rng.below(2) === 0) run.change('remove', id)
   },
-  /** Alone, and asked to go on without the others. */
+  /** Isolates the victim and requests the removal of all other members. */
   usurp(run, victim, forMs) {
     splitOff(run, new Set([victim.id]), forMs)
     for (const { id } of run.machines) if (id !== victim.id) run.change('remove', id)
@@ -81,7 +81,7 @@ const FAULTS = {
   handOver(run) {
     run.handOver(pick(run.machines, run.rng)!.id)
   },
-  /** One of at least three, and they stay three: more would end the group for good. */
+  /** Erases at most one disk per run, and only with three or more voters. More could destroy the quorum permanently. */
   loseDisk(run, victim, forMs) {
     if (seatsOf(run) < 3 || run.hasLostDisk || run.changesOpen > 0) return
     run.hasLostDisk = true
@@ -92,23 +92,23 @@ const FAULTS = {
 
 export type FaultName = keyof typeof FAULTS
 
-/** What a run is most about. */
+/** The mix of faults and settings for a run. */
 export interface Profile {
   readonly name: string
   readonly memberCount: number
   readonly faultsCount: number
-  /** One in so many hits the leader of the moment. */
+  /** One fault in this many targets the current leader. */
   readonly leaderOneIn: number
   readonly faults: readonly FaultName[]
-  /** What may befall every new leader, soon after it leads. */
+  /** Faults that may hit a new leader shortly after its election. */
   readonly leaderFaults?: readonly FaultName[]
-  /** And every candidate, and every voter. */
+  /** Faults that may hit a new candidate. `voterFaults` hit a node that has just voted. */
   readonly candidateFaults?: readonly FaultName[]
   readonly voterFaults?: readonly FaultName[]
   readonly latencyMsMax?: number
-  /** How long a fault lasts at most, by default 750 ms. */
+  /** Maximum duration of a fault. Default: 750 ms. */
   readonly faultMsMax?: number
-  /** All clocks and disks go alike. */
+  /** Whether all clocks and disks run at the same speed. */
   readonly isInStep?: boolean
   readonly options?: Partial<ReplicaOptions>
 }
@@ -199,7 +199,7 @@ export function strike(run: GroupRun, profile: Profile): void {
 
 const SOON_MS = { leader: 40, candidate: 8, voter: 2 } as const
 
-/** Every other new leader and candidate, and every voter, gets into trouble soon after it became one. */
+/** Schedules a fault shortly after a role change: always for a voter, and half of the time for other roles. */
 export function haunt(run: GroupRun, profile: Profile, victim: Machine, as: 'leader' | 'candidate' | 'voter'): void {
   const { rng, sim } = run
   const faults = profile[`${as}Faults`]
@@ -213,7 +213,7 @@ function befall(run: GroupRun, { faultMsMax = 750 }: Profile, name: FaultName, v
   fault(run, victim, 50 + run.rng.below(faultMsMax - 50))
 }
 
-/** Of the configuration that is committed, as far as the leader knows. */
+/** Returns the number of voters, or 0 if there is no leader or its latest configuration is uncommitted. */
 function seatsOf(run: GroupRun): number {
   const core = run.leader?.replicas?.replica(GROUP)?.core
   if (core === undefined || core.log.configurationIndex > core.commitIndex) return 0

@@ -26,22 +26,22 @@ import type { Operation } from '../../../sim/history/index.ts'
 import { Notes, type NoteCommand, type NoteInput, type NoteQuery } from './notes.ts'
 import { Safety } from './safety.ts'
 
-/** What a test may put in place of a machine's parts, to see that somebody notices. */
+/** Hooks that let a test observe a machine or inject bugs into it. */
 export interface Plants {
-  /** Between a replica and its disk. */
+  /** Wraps a replica's storage. */
   readonly storage?: (storage: ReplicaStorage, after: (run: () => void) => void) => ReplicaStorage
-  /** What a restarted replica is told that its disk has. */
+  /** Alters the state that a replica loads on restart. */
   readonly stored?: (stored: StoredReplica) => StoredReplica
-  /** What a replica says, on its way out. */
+  /** Alters a replica's outgoing messages. */
   readonly message?: (message: ReplicaMessage) => ReplicaMessage
-  /** In place of losing a disk. */
+  /** Replaces the normal erasure of a lost disk. */
   readonly loseDisk?: (disk: MemoryDisk) => void
 }
 
 export interface GroupRunOptions {
   readonly seed: number
   readonly machineCount: number
-  /** Of these, the first members. */
+  /** Number of machines that are initial members. */
   readonly memberCount: number
   readonly clientCount: number
   readonly lossShare?: number
@@ -49,9 +49,9 @@ export interface GroupRunOptions {
   readonly options?: Partial<ReplicaOptions>
   readonly passage?: SimulationOptions['passage']
   readonly latencyMsMax?: number
-  /** All machines' clocks and disks go at one rate. */
+  /** Whether all clocks and disks run at the same speed. */
   readonly isInStep?: boolean
-  /** A machine's replica leads, asks for votes, or has given one. */
+  /** Called when a replica becomes leader, requests votes or grants a vote. */
   readonly onRole?: (machine: Machine, role: 'leader' | 'candidate' | 'voter') => void
   readonly replay?: string
   readonly plants?: Plants
@@ -59,7 +59,7 @@ export interface GroupRunOptions {
 
 export const GROUP = 'notes'
 
-/** Everything faster and smaller than in a daemon, so that a short run has much in it. */
+/** Shorter timeouts and smaller limits than a daemon's, so that a short run exercises more of the protocol. */
 const SHORT: Partial<ReplicaOptions> = {
   electionMsMin: 150,
   electionMsMax: 300,
@@ -71,28 +71,28 @@ const SHORT: Partial<ReplicaOptions> = {
   logWeightMax: 6_000,
   keepWeight: 300,
   applyCountMax: 4,
-  // A follower that commits at once shows a wrong commit soonest.
+  // Followers that apply entries immediately expose a wrong commit soonest.
   applyBatchCount: 1,
 }
 
 export type NoteClient = GroupClient<NoteCommand, string, NoteQuery>
 
-/** A machine of the run: what outlives its daemon, and what is there while that is up. */
+/** A simulated machine. `replicas` and `notes` exist only while it is up; its disk and settings survive crashes. */
 export interface Machine {
   readonly id: PeerId
   readonly disk: MemoryDisk
-  /** By how much its monotonic clock is fast. */
+  /** Speed of the monotonic clock relative to simulated time. */
   readonly clockRate: number
-  /** What it does otherwise than its neighbours. */
+  /** Options that are specific to this machine. */
   readonly options: Partial<ReplicaOptions>
-  /** The mean of a sync; reads take half. */
+  /** Mean duration of a sync. Reads take half as long. */
   syncMs: number
   isPaused: boolean
   replicas: Replicas | undefined
   notes: Notes | undefined
 }
 
-/** A group of replicas and their clients on virtual time, with everything that is promised watched. */
+/** A simulated replica group and its clients, with continuous safety checks. */
 export class GroupRun {
   readonly sim: Simulation
   readonly safety = new Safety()
@@ -102,7 +102,7 @@ export class GroupRun {
   readonly events: ReplicaEvent[] = []
   readonly rng: Rng
   hasLostDisk = false
-  /** Changes of members that have been asked for. */
+  /** Number of pending membership changes. */
   changesOpen = 0
   readonly #options: GroupRunOptions
   readonly #plants: Plants
@@ -130,7 +130,7 @@ export class GroupRun {
       this.sim.addNode({ id: machine.id, mount: (node) => this.#mount(node, machine) })
   }
 
-  /** The machine whose replica leads in the highest term. */
+  /** The leader with the highest term, if any. */
   get leader(): Machine | undefined {
     let leader: Machine | undefined
     let leaderTerm = 0
@@ -157,14 +157,17 @@ export class GroupRun {
     if (!this.sim.isUp(machine.id)) this.sim.restart(machine.id)
   }
 
-  /** The machine comes back with another disk. */
+  /** Crashes a machine and erases its disk. */
   loseDisk(machine: Machine): void {
     this.crash(machine)
     if (this.#plants.loseDisk) this.#plants.loseDisk(machine.disk)
     else machine.disk.erase()
   }
 
-  /** One operation by a client, noted in the history. Rejects with nothing: what failed may have happened or not, as its error says. */
+  /**
+   * Runs a client operation, records it in the history and returns whether it succeeded. A write that fails with an
+   * uncertain outcome is recorded without an output.
+   */
   async operate(client: NoteClient, input: NoteInput, timeoutMs: number): Promise<boolean> {
     const call = this.#moment++
     const note = (output: string | undefined): void => {
@@ -188,7 +191,7 @@ export class GroupRun {
     return machine.replicas?.status(GROUP)
   }
 
-  /** Asks the group for another member, or one less; what comes of it is the group's own matter. */
+  /** Requests a membership change in the background. The group may refuse it. */
   change(action: 'add' | 'remove', peer: PeerId): void {
     this.changesOpen++
     this.clients[0]!.change(action, peer, { timeoutMs: 1_000 })
@@ -196,7 +199,7 @@ export class GroupRun {
       .finally(() => this.changesOpen--)
   }
 
-  /** A client's user thinks. */
+  /** Sleeps on a client's node, to simulate think time. */
   pauseClient(index: number, ms: number): Promise<void> {
     return this.#clientEnvs[index]!.sleep(ms)
   }
@@ -215,7 +218,7 @@ export class GroupRun {
     })
   }
 
-  /** Up and running, whatever it was. */
+  /** Resumes or restarts a machine, whichever is needed. */
   wakeUp(machine: Machine): void {
     if (machine.isPaused) this.sim.resume(machine.id)
     machine.isPaused = false
@@ -236,7 +239,7 @@ export class GroupRun {
       id: this.sim.drawId(),
       disk: new MemoryDisk(),
       clockRate: this.#options.isInStep ? 1 : 0.8 + 0.5 * rng.real(),
-      // Now and then a leader that is slow to give up.
+      // Make some machines slow to step down as leader.
       options: rng.below(3) === 0 ? { electionMsMax: 1_000 } : {},
       syncMs: this.#options.isInStep ? 1 : pick([1, 10, 40], rng)!,
       isPaused: false,
@@ -325,18 +328,18 @@ export class GroupRun {
   }
 }
 
-/** A group under faults may say no to anything. */
+/** Ignores a `RoostError`, since any request may fail under faults. Rethrows other errors. */
 function expected(thrown: unknown): void {
   if (!(thrown instanceof RoostError)) throw thrown
 }
 
 function noAnswer(): never {
-  throw new RoostError('PROTOCOL_UNKNOWN', 'a client answers nothing')
+  throw new RoostError('PROTOCOL_UNKNOWN', 'a client does not serve requests')
 }
 
 type ReplicaEnv = Env<ReplicaMessage, ReplicaTimer, ReplicaEvent>
 
-/** The same protocol on a machine whose monotonic clock is fast, or slow. */
+/** Wraps a protocol so that its monotonic clock runs at `rate` and its outgoing messages can be altered. */
 function drifting(
   protocol: Protocol<ReplicaMessage, ReplicaTimer, ReplicaEvent>,
   rate: number,

@@ -11,7 +11,7 @@ import { GROUP, GroupRun, type GroupRunOptions, type Machine } from './group-run
 const TIMEOUT = { timeoutMs: 10_000 }
 
 describe('a group of three', () => {
-  test('has another leader within three seconds of a kill, and clients only wait', async () => {
+  test('fails over within 3 s of a leader crash, without client errors', async () => {
     for (let seed = 1; seed <= 20; seed++) {
       const run = await groupOf({ seed, options: REPLICA_DEFAULTS })
       await put(run, 'a', 'before')
@@ -23,7 +23,7 @@ describe('a group of three', () => {
     }
   })
 
-  test('takes into its log only what its leader admits', async () => {
+  test("appends only commands that the leader's service admits", async () => {
     const run = await groupOf({ seed: 3 })
     await put(run, 'lock', 'on')
     for (const { notes } of run.machines) {
@@ -37,7 +37,7 @@ describe('a group of three', () => {
     expect(await read(run, 'a')).toBe('')
   })
 
-  test('keeps a new leader that hears nothing before its first heartbeats', async () => {
+  test('keeps a new leader on a slow network', async () => {
     const run = await groupOf({ seed: 19, options: REPLICA_DEFAULTS })
     run.sim.network.latency = uniformLatency({ minMs: 200, maxMs: 250 })
     run.crash(run.leader!)
@@ -48,7 +48,7 @@ describe('a group of three', () => {
     expect(run.status(leader)).toMatchObject({ role: 'leader', term })
   })
 
-  test('goes on where each machine stands still for most of the time, up to 1.2 s at once', async () => {
+  test('makes progress although every machine stalls most of the time, for up to 1.2 s', async () => {
     for (let seed = 1; seed <= 8; seed++) {
       const run = await groupOf({ seed, options: REPLICA_DEFAULTS })
       run.sim.network.latency = uniformLatency({ minMs: 20, maxMs: 200 })
@@ -76,7 +76,7 @@ describe('a group of three', () => {
     }
   })
 
-  test('keeps what was answered when all its machines lose their power at once', async () => {
+  test('keeps acknowledged writes through a power failure on all machines', async () => {
     const run = await groupOf({ seed: 3 })
     await put(run, 'a', 'kept')
     for (const machine of run.machines) run.crash(machine)
@@ -84,7 +84,7 @@ describe('a group of three', () => {
     expect(await read(run, 'a')).toBe('kept')
   })
 
-  test('answers nothing without a majority: the error says that the outcome is unknown', async () => {
+  test('fails without a quorum and reports whether the outcome is certain', async () => {
     const run = await groupOf({ seed: 4 })
     await put(run, 'a', 'before')
     const leader = run.leader!
@@ -96,7 +96,7 @@ describe('a group of three', () => {
     expect(unsent).toMatchObject({ code: 'GROUP_UNREACHABLE', certain: true })
   })
 
-  test('sends seldom to a follower that no commit waits for, which stands in when the other dies', async () => {
+  test('sends fewer appends to a follower not needed for the quorum, until the other one fails', async () => {
     let appendsCount = 0
     const message = (sent: ReplicaMessage): ReplicaMessage => {
       if (sent.type === 'append') appendsCount++
@@ -123,7 +123,7 @@ describe('a group of three', () => {
     expect(await timeCommits(5)).toBeLessThan(3 * SPARE_GAP_MS)
   })
 
-  test('writes in one go what it is given in one turn, and sends it to each follower in one message', async () => {
+  test('batches proposals from one event loop turn into one write and one message per follower', async () => {
     const writes: number[] = []
     const messages: number[] = []
     const run = await groupOf({
@@ -157,7 +157,7 @@ describe('a group of three', () => {
     expect(writes).toEqual([20, 20, 20])
   })
 
-  test('hands its leadership on without waiting for an election', async () => {
+  test('transfers leadership without waiting for an election timeout', async () => {
     const run = await groupOf({ seed: 5, options: REPLICA_DEFAULTS })
     const transferee = run.machines.find((machine) => machine !== run.leader)!
     const beganMs = run.sim.nowMs
@@ -166,7 +166,7 @@ describe('a group of three', () => {
     expect(run.sim.nowMs - beganMs).toBeLessThan(REPLICA_DEFAULTS.electionMsMin)
   })
 
-  test('is handed on by a node that stops, and never without a leader for long', async () => {
+  test('replaces a leader that resigns', async () => {
     const run = await groupOf({ seed: 6, options: REPLICA_DEFAULTS })
     const leader = run.leader!
     let isDone = false
@@ -175,7 +175,7 @@ describe('a group of three', () => {
     expect(run.leader).not.toBe(leader)
   })
 
-  test('grows, shrinks, and lets its leader leave', async () => {
+  test('adds a member and removes its leader', async () => {
     const run = await groupOf({ seed: 7, machineCount: 4 })
     const [client] = run.clients
     const newcomer = run.machines[3]!
@@ -190,7 +190,7 @@ describe('a group of three', () => {
     expect(run.events).toContainEqual({ type: 'removed', group: GROUP })
   })
 
-  test('takes back who was removed, though the log tells of that', async () => {
+  test('re-adds a removed member, which ignores its old removal in the log', async () => {
     const run = await groupOf({ seed: 7 })
     const [client] = run.clients
     const machine = run.machines.find((one) => one !== run.leader)!
@@ -203,13 +203,13 @@ describe('a group of three', () => {
     expect(run.events.slice(heardCount)).not.toContainEqual({ type: 'removed', group: GROUP })
   })
 
-  test('does not lose its last voter', async () => {
+  test('refuses to remove its last voter', async () => {
     const run = await groupOf({ seed: 8, machineCount: 1, memberCount: 1 })
     const change = run.sim.converse(() => run.clients[0]!.change('remove', run.leader!.id, TIMEOUT), 20_000)
     await expect(change).rejects.toMatchObject({ code: 'CONFLICT' })
   })
 
-  test('takes back who lost a disk, as somebody new', async () => {
+  test('re-adds a member that lost its disk under a new incarnation', async () => {
     const run = await groupOf({ seed: 9 })
     await put(run, 'a', 'kept')
     const victim = run.machines.find((machine) => machine !== run.leader)!
@@ -221,7 +221,7 @@ describe('a group of three', () => {
     expect(await read(run, 'a')).toBe('kept')
   })
 
-  test('is not held up by a leader whose disk stands still', async () => {
+  test('replaces a leader whose disk hangs', async () => {
     const run = await groupOf({ seed: 17, options: REPLICA_DEFAULTS })
     const leader = run.leader!
     await run.sim.run(100)
@@ -234,7 +234,7 @@ describe('a group of three', () => {
     expect(run.leader).not.toBe(leader)
   })
 
-  test('works through the codec of the daemon', async () => {
+  test("works with the daemon's codec", async () => {
     const run = await groupOf({ seed: 10, passage: { encode, decode } })
     for (let count = 0; count < 40; count++) await put(run, `key ${count % 5}`, `${count}`.repeat(50))
     run.crash(run.leader!)
@@ -243,7 +243,7 @@ describe('a group of three', () => {
   })
 })
 
-test('one machine alone is a group, and answers at once', async () => {
+test('a single-member group commits writes and survives a restart', async () => {
   const run = await groupOf({ seed: 11, machineCount: 1, memberCount: 1 })
   await put(run, 'a', 'alone')
   run.crash(run.leader!)
@@ -251,8 +251,8 @@ test('one machine alone is a group, and answers at once', async () => {
   expect(await read(run, 'a')).toBe('alone')
 })
 
-describe('a machine alone that others join', () => {
-  test('goes on all the while where one of them is slow, and never hangs on a second voter alone', async () => {
+describe('growing from a single member', () => {
+  test('stays available with one voter while one of two learners is slow', async () => {
     const run = new GroupRun({ seed: 20, machineCount: 3, memberCount: 3, clientCount: 1, isInStep: true })
     const [first, , third] = run.machines as [Machine, Machine, Machine]
     await until(run, () => run.status(first)?.role === 'leader')
@@ -265,7 +265,7 @@ describe('a machine alone that others join', () => {
     await until(run, () => votersOf(run).length === 3)
   })
 
-  test('takes in who is there when another does not come', async () => {
+  test('promotes the available learner if the other stays down', async () => {
     const run = new GroupRun({ seed: 21, machineCount: 3, memberCount: 3, clientCount: 1, isInStep: true })
     run.crash(run.machines[2]!)
     await until(run, () => votersOf(run).length === 2)
@@ -273,7 +273,7 @@ describe('a machine alone that others join', () => {
     await until(run, () => votersOf(run).length === 3)
   })
 
-  /** It loses its power at each moment around that at which the others become voters; they go on without it, and it comes back. */
+  /** Crashes the first member at a range of times around the promotion of the others, and restarts it later. */
   const growThroughCrashes = async (): Promise<void> => {
     for (let afterMs = 0; afterMs < 60; afterMs += 2) {
       const run = new GroupRun({ seed: afterMs, machineCount: 3, memberCount: 3, clientCount: 1, isInStep: true })
@@ -291,9 +291,9 @@ describe('a machine alone that others join', () => {
     }
   }
 
-  test('does not decide alone any more once others could', growThroughCrashes)
+  test('stays safe if the first member crashes during the promotion', growThroughCrashes)
 
-  test('would do so if they heard of it before it is on the disk', async () => {
+  test('would be unsafe if the promotion were sent before it is on disk', async () => {
     const sendableIndex = Object.getOwnPropertyDescriptor(ReplicaCore.prototype, 'sendableIndex')!
     Object.defineProperty(ReplicaCore.prototype, 'sendableIndex', {
       ...sendableIndex,
@@ -311,9 +311,9 @@ describe('a machine alone that others join', () => {
 
 describe('a large state', () => {
   const ROWS_COUNT = 160
-  /** As much as a note may have: all of them are 640 kB, which stands for any size, since no part of it waits for another. */
+  /** Close to the largest note. The total is 640 kB, which is representative because snapshots are streamed. */
   const TEXT = 'x'.repeat(4_000)
-  /** The log is cut behind a snapshot, so that who was away needs that. */
+  /** Compacts the log fully, so that a lagging member needs a snapshot. */
   const WEIGHTS = {
     ...REPLICA_DEFAULTS,
     compactWeightMin: 300_000,
@@ -322,7 +322,7 @@ describe('a large state', () => {
     keepWeight: 0,
   }
 
-  test('reaches a member that was away chunk by chunk, through crashes of its own, while the group serves', async () => {
+  test('is streamed to a lagging member and resumes after its crashes, while the group keeps serving', async () => {
     const said = new Map<string, number[]>()
     let underWay = 0
     let underWayMax = 0
@@ -346,7 +346,7 @@ describe('a large state', () => {
       await until(run, () => chunksSaid() > part)
       run.crash(away)
       run.restart(away)
-      // The group goes on in between.
+      // The group must stay available during the transfer.
       await put(run, 'meanwhile', `${part}`)
     }
     await until(
@@ -356,12 +356,12 @@ describe('a large state', () => {
     expect(said.size).toBe(1)
     const [numbers] = said.values()
     expect(new Set(numbers).size).toBeGreaterThan(60)
-    // Each crash costs a window or two of chunks, not the whole.
+    // Each crash repeats only one or two windows of chunks.
     expect(numbers!.length).toBeLessThan(new Set(numbers).size + 100)
     expect(underWayMax).toBeLessThan(40)
   })
 
-  test('is sent again from the beginning to a member whose disk has dropped what it had of it', async () => {
+  test('is resent from the start if the member loses its partial snapshot', async () => {
     let chunksCount = 0
     const message = (one: ReplicaMessage): ReplicaMessage => {
       if (one.type === 'chunk') chunksCount++
@@ -382,7 +382,7 @@ describe('a large state', () => {
 })
 
 describe('a client', () => {
-  test('is told what the service says, as it is', async () => {
+  test("receives the service's errors unchanged", async () => {
     const run = await groupOf({ seed: 13 })
     const malformed = run.sim.converse(
       () => run.clients[0]!.execute({ type: 'cut', key: 'a', text: '' } as never, TIMEOUT),
@@ -391,7 +391,7 @@ describe('a client', () => {
     await expect(malformed).rejects.toMatchObject({ code: 'MESSAGE_MALFORMED', certain: true })
   })
 
-  test('opens another session after an hour of silence', async () => {
+  test('opens a new session after an idle hour', async () => {
     const patient = { heartbeatMs: 10_000, electionMsMin: 30_000, electionMsMax: 60_000 }
     const run = await groupOf({ seed: 14, options: patient })
     await put(run, 'a', 'one')
@@ -400,7 +400,7 @@ describe('a client', () => {
     expect(await read(run, 'a')).toBe('two')
   })
 
-  test('has hundreds of commands under way, each applied once', async () => {
+  test('has each of 300 concurrent commands applied exactly once', async () => {
     const run = await groupOf({ seed: 15, lossShare: 0.1, duplicateShare: 0.2 })
     const texts = Array.from({ length: 300 }, (_, index) => `${index} `)
     await run.sim.converse(
@@ -415,7 +415,7 @@ describe('a client', () => {
   })
 })
 
-/** A group with a leader and all its voters. */
+/** Starts a group and waits until it has a leader and all its voters. */
 async function groupOf(options: Partial<GroupRunOptions> & { readonly seed: number }): Promise<GroupRun> {
   const run = new GroupRun({ machineCount: 3, memberCount: 3, clientCount: 1, isInStep: true, ...options })
   const members = options.memberCount ?? 3
@@ -423,7 +423,7 @@ async function groupOf(options: Partial<GroupRunOptions> & { readonly seed: numb
   return run
 }
 
-/** What the leader has is committed, and everybody knows. */
+/** Returns whether every running replica has committed the leader's whole log. */
 function isQuiet(run: GroupRun): boolean {
   const status = run.leader && run.status(run.leader)
   return run.machines.every((machine) => {
@@ -433,7 +433,7 @@ function isQuiet(run: GroupRun): boolean {
 }
 
 async function until(run: GroupRun, done: () => boolean): Promise<void> {
-  if (!(await run.sim.until(done, 120_000))) throw new Error('it did not come about within two minutes')
+  if (!(await run.sim.until(done, 120_000))) throw new Error('the condition was not met within two virtual minutes')
 }
 
 function put(run: GroupRun, key: string, text: string, timeoutMs = 10_000): Promise<string> {

@@ -7,7 +7,7 @@ import {
 } from '../../../overlay/replica/index.ts'
 import type { Model } from '../../../sim/history/index.ts'
 
-/** A service for tests: texts by key, put or appended to. What is answered to an append shows whether it was applied twice. */
+/** A command for a key-value test service. An append returns the new value, which reveals duplicate application. */
 export type NoteCommand =
   | { readonly type: 'put'; readonly key: string; readonly text: string }
   | { readonly type: 'append'; readonly key: string; readonly text: string }
@@ -40,7 +40,7 @@ export class Notes implements ReplicatedService<NoteCommand, string, NoteQuery> 
     return this.#notes.get(key) ?? ''
   }
 
-  /** One row a chunk, so that even little state is many chunks. */
+  /** Emits one row per chunk, so that even a small state has many chunks. */
   *snapshot(): Generator<DefinedValue> {
     for (const rows of this.#notes.snapshot()) for (const row of rows as DefinedValue[]) yield [row]
   }

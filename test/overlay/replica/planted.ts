@@ -7,13 +7,13 @@ import { Sessions } from '../../../overlay/replica/state/sessions.ts'
 import type { ProfileName } from './faults.ts'
 import type { Plants } from './group-run.ts'
 
-/** Mistakes that people have made in Raft, each put in from outside. */
+/** A known Raft implementation mistake, injected to verify that the fault runs detect it. */
 export interface PlantedBug {
   readonly name: string
-  /** The profile of faults that shows it best. */
+  /** The fault profile most likely to expose the bug. */
   readonly profile: ProfileName
   readonly plants?: Plants
-  /** Replaces a part of the protocol, and returns how to put it back. */
+  /** Patches the protocol and returns a function that undoes the patch. */
   readonly plant?: () => () => void
 }
 
@@ -36,7 +36,7 @@ export const PLANTED: readonly PlantedBug[] = [
     },
   },
   {
-    name: 'candidates boast of their logs',
+    name: 'candidates overstate their logs',
     profile: 'everything, five members',
     plants: {
       message: (message) =>
@@ -44,7 +44,7 @@ export const PLANTED: readonly PlantedBug[] = [
     },
   },
   {
-    name: 'a voter gives its vote to all who ask',
+    name: 'a voter votes more than once per term',
     profile: 'many candidates at once',
     plant: () => getting(ReplicaCore.prototype, 'votedFor', () => undefined),
   },
@@ -54,7 +54,7 @@ export const PLANTED: readonly PlantedBug[] = [
     plant: () => replacing(Leader.prototype, 'mayCommit', () => true),
   },
   {
-    name: 'reads are answered without asking whether we still lead',
+    name: 'reads are served without confirming leadership',
     profile: 'leaders that are cut off while clients reach them',
     plant: () =>
       replacing(
@@ -69,7 +69,7 @@ export const PLANTED: readonly PlantedBug[] = [
     plant: () => replacing(Sessions.prototype, 'recall', () => undefined),
   },
   {
-    name: 'snapshots leave out what was answered',
+    name: 'snapshots omit cached results',
     profile: 'everything, three members',
     plant: () => {
       const { copy } = Sessions.prototype
@@ -79,12 +79,12 @@ export const PLANTED: readonly PlantedBug[] = [
     },
   },
   {
-    name: 'members change while a change is under way',
+    name: 'membership changes overlap',
     profile: 'members come and go',
     plant: () => replacing(MemberChanges.prototype, 'hasPendingChange', () => false),
   },
   {
-    name: 'who lost a disk says that it is who it was',
+    name: 'a member keeps its incarnation after losing its disk',
     profile: 'everything, five members',
     plants: {
       loseDisk: (disk) => {
@@ -98,7 +98,10 @@ export const PLANTED: readonly PlantedBug[] = [
   },
 ]
 
-/** Only of snapshots it says the truth, so that these can be read. What it says comes in order all the same. */
+/**
+ * Wraps storage to acknowledge writes before they are durable. Snapshot writes are exempt, so that they can be read
+ * back. Acknowledgements stay in order.
+ */
 function lying(storage: ReplicaStorage, after: (run: () => void) => void): ReplicaStorage {
   const told: { isSettled: boolean; readonly settled: () => void }[] = []
   const tell = (): void => {

@@ -25,11 +25,11 @@ describe('the groups of a node', () => {
     for (const group of GROUPS) expect(founder!.replicas.status(group)!.configuration.voters).toHaveLength(3)
     const before = grid.sim.counts.sent
     await grid.sim.run(10_000)
-    // Fifty heartbeats of each of two followers, and as many answers.
+    // 50 heartbeats to each of two followers, plus their replies.
     expect(grid.sim.counts.sent - before).toBeLessThanOrEqual(200)
   })
 
-  test('are handed on together by a node that stops', async () => {
+  test('all transfer leadership when the node resigns', async () => {
     const grid = new Grid(3)
     const [founder, ...others] = grid.nodes
     for (const group of GROUPS) founder!.create(group, others)
@@ -44,7 +44,7 @@ describe('the groups of a node', () => {
     }
   })
 
-  test('are bounded, and none is opened twice', () => {
+  test('are limited in number and cannot be opened twice', () => {
     const [node] = new Grid(1).nodes
     for (let count = 0; count < GROUP_COUNT_MAX; count++) node!.create(`group ${count}`, [])
     expect(() => node!.create('one more', [])).toThrow(expect.objectContaining({ code: 'BUSY' }))
@@ -53,7 +53,7 @@ describe('the groups of a node', () => {
     node!.create('one more', [])
   })
 
-  test('are not opened by themselves: the host is told now and then that somebody calls', async () => {
+  test('are not opened automatically; the host receives rate-limited invitations', async () => {
     const grid = new Grid(2, { opens: false })
     const [founder, other] = grid.nodes
     founder!.create('group', [other!])
@@ -64,7 +64,7 @@ describe('the groups of a node', () => {
     expect(invitations.length).toBeLessThan(12)
   })
 
-  test('are changed by their members, and by nobody else', async () => {
+  test('accept membership changes only from members', async () => {
     const grid = new Grid(2)
     const [founder, stranger] = grid.nodes
     founder!.create('group', [])
@@ -75,7 +75,7 @@ describe('the groups of a node', () => {
     expect(founder!.replicas.status('group')!.configuration.voters).toHaveLength(2)
   })
 
-  test('tell one that has left that it is out, and let it remove nobody else', async () => {
+  test("confirm a non-member's own removal but do not let it remove others", async () => {
     const grid = new Grid(2)
     const [founder, former] = grid.nodes
     founder!.create('group', [])
@@ -86,7 +86,7 @@ describe('the groups of a node', () => {
     expect(await remove(founder!.id)).toMatchObject({ type: 'failed', error: { code: 'DENIED' } })
   })
 
-  test('end where their disk fails, and tell the host', async () => {
+  test('close on a disk failure and notify the host', async () => {
     const grid = new Grid(1)
     const [node] = grid.nodes
     node!.create('group', [])
@@ -99,7 +99,7 @@ describe('the groups of a node', () => {
   })
 })
 
-/** Nodes with many groups each, on disks that take a millisecond. */
+/** Simulated nodes that can host many groups, on disks with 1 ms latency. */
 class Grid {
   readonly sim = new Simulation({ seed: 1, latency: constantLatency(1) })
   readonly nodes: GridNode[] = []
@@ -153,7 +153,7 @@ class GridNode {
   }
 }
 
-/** A disk that fails once when it is told to. */
+/** A disk whose writes fail while `failNext` is set. */
 class FailingDisk {
   failNext = false
   readonly storage: ReplicaParts['storage']

@@ -4,16 +4,16 @@ import type { Entry } from '../../../overlay/replica/index.ts'
 import type { Replica } from '../../../overlay/replica/raft/replica.ts'
 
 /**
- * Raft's promises (paper, figure 3), watched over all replicas of one group and all their lives. Each is checked as soon as an event
- * could have broken it, over what that event has changed.
+ * Checks Raft's safety properties (figure 3 of the paper) across all replicas of a group, including restarts. Each
+ * check is incremental and runs right after any event that could violate it.
  */
 export class Safety {
-  /** What is broken, in words, from the first time on. */
+  /** Description of the first violation, if any. */
   broken: string | undefined
   readonly #leaders = new Map<number, PeerId>()
-  /** By place and term: what the entry is, and the term of the one before it. */
+  /** Maps an index and term to the entry's content and the preceding entry's term. */
   readonly #entries = new Map<string, string>()
-  /** By index. */
+  /** Committed entries by index. */
   readonly #committed: { readonly term: number; readonly content: string; readonly inTerm: number }[] = []
   readonly #commitIndexes = new WeakMap<Replica, number>()
   readonly #applied: string[] = []
@@ -26,7 +26,7 @@ export class Safety {
     return this.#leaders.size
   }
 
-  /** Election safety, and leader completeness: whoever leads has all that was committed in earlier terms. */
+  /** Checks election safety and leader completeness when a replica becomes leader. */
   led(peer: PeerId, replica: Replica): void {
     const { term, log } = replica.core
     const other = this.#leaders.get(term)
@@ -40,8 +40,8 @@ export class Safety {
   }
 
   /**
-   * Log matching, by induction: where an entry of one place and term is always the same one behind an entry of the same term,
-   * two logs that share one share all before it.
+   * Checks log matching by induction. If an index and term always identify the same entry and the same preceding term,
+   * then two logs that share an entry also share all earlier ones.
    */
   wrote(entries: readonly Entry[], termBefore: number | undefined): void {
     let previous = termBefore
@@ -57,7 +57,7 @@ export class Safety {
     }
   }
 
-  /** State machine safety: no two replicas have different entries committed at one index. */
+  /** Checks state machine safety: no two replicas commit different entries at the same index. */
   look(peer: PeerId, replica: Replica): void {
     const { core } = replica
     const seen = this.#commitIndexes.get(replica) ?? 0
@@ -75,7 +75,7 @@ export class Safety {
     }
   }
 
-  /** The same of what services were given. */
+  /** Checks that no two services apply different commands at the same index. */
   applied(peer: PeerId, index: number, command: unknown): void {
     const content = words(command)
     const known = this.#applied[index]
@@ -89,7 +89,7 @@ export class Safety {
   }
 }
 
-/** However a value came here: parsing and decoding put keys in orders of their own. */
+/** Serialises a value canonically, because parsing and decoding produce different key orders. */
 function words(value: unknown): string {
   return JSON.stringify(canonical(value as Plain))
 }

@@ -5,36 +5,33 @@ import { PLANTED, type PlantedBug } from './planted.ts'
 import { runWithFaults } from './fault-run.ts'
 import { SEED, sweep } from '../../support/seed.ts'
 
-/** About 20 ms of processor time each. `scripts/replica-seeds.ts` runs as many as one likes. */
+/** Each seed takes about 20 ms of CPU. Use `scripts/replica-seeds.ts` to run more. */
 const SEEDS_COUNT = 1_200
 const SEEDS_AT_ONCE = 200
 const FRESH_COUNT = 60
 
-describe('a group under loss, doubling, crashes that tear its disks, partitions, pauses, drifting clocks and changes of members', () => {
+describe('a group under loss, duplication, torn writes, partitions, pauses, clock drift and membership changes', () => {
   const firsts = Array.from({ length: sweep(1, SEEDS_COUNT / SEEDS_AT_ONCE) }, (_, index) => index * SEEDS_AT_ONCE)
-  test.each(firsts)(
-    'is linearizable, safe after every event, and whole again in calm: seeds from %i',
-    async (first) => {
-      for (let seed = first; seed < first + SEEDS_AT_ONCE; seed++) await told(seed)
-    },
-  )
+  test.each(firsts)('is linearizable, stays safe and recovers (seeds from %i)', async (first) => {
+    for (let seed = first; seed < first + SEEDS_AT_ONCE; seed++) await told(seed)
+  })
 
-  test('so it is for fresh seeds', async () => {
+  test('passes the same checks for seeds from ROOST_SEED', async () => {
     for (let seed = SEED; seed < SEED + FRESH_COUNT; seed++) await told(seed)
   })
 
-  test('the same seed is the same run', async () => {
+  test('runs deterministically for a given seed', async () => {
     expect(await runWithFaults(7)).toEqual(await runWithFaults(7))
   })
 })
 
-describe('the same seeds find, planted from outside:', () => {
+describe('the fault runs detect an injected bug:', () => {
   test.each(PLANTED.map((bug) => [bug.name, bug] as const))('%s', async (_name, bug) => {
     expect(await seedThatFinds(bug)).toBeDefined()
   })
 })
 
-/** A failure says how to see it again. */
+/** Runs one seed and adds the replay command to any failure. */
 async function told(seed: number): Promise<void> {
   await runWithFaults(seed).catch((thrown: unknown) => {
     throw new Error(`${String(thrown)}\n${thrown instanceof RoostError ? thrown.hint : ''}`, { cause: thrown })
@@ -52,7 +49,7 @@ async function seedThatFinds({ profile, plants, plant }: PlantedBug): Promise<nu
   }
 }
 
-/** A promise does not hold; a protocol that throws would be another mistake than the planted one. */
+/** Returns whether a run violates an invariant. Other errors are rethrown, because they indicate a different bug. */
 async function isBroken(seed: number, plants: PlantedBug['plants']): Promise<boolean> {
   try {
     await runWithFaults(seed, plants)

@@ -12,7 +12,7 @@ import { Simulation, unheard, type SimulationOptions } from '../../../sim/engine
 
 const NODES_COUNT = 60
 
-/** A grid that starts from one seed; nodes of it stand still for a while, others die and come back, each life with a descriptor of its own. */
+/** Runs a grid with one bootstrap node, in which some nodes pause and others restart with new descriptors. */
 async function play(options: { among: boolean; passage?: SimulationOptions['passage'] & string; heard?: boolean }) {
   const { among, passage = 'plain', heard: isHeard = true } = options
   const simulation = new Simulation({ seed: 3, passage, lossShare: 0.05, duplicateShare: 0.05 })
@@ -41,14 +41,14 @@ async function play(options: { among: boolean; passage?: SimulationOptions['pass
   for (const id of simulation.ids.slice(0, 20)) simulation.restart(id)
   for (const id of simulation.ids.slice(20, 30)) simulation.resume(id)
   await simulation.run(60_000)
-  // Which of two words of a node stands where may differ: whoever checks anew takes the newest at once.
+  // Compare only peer ids. Descriptor versions may differ, because verifying a descriptor returns the newest one.
   const views = samplings.map((sampling) => sampling.view().map(({ peer }) => peer))
   const news = heard.map((descriptors) => descriptors.map(({ peer }) => peer))
   return { views, news, snapshots: samplings.map((sampling) => sampling.snapshot()), simulation }
 }
 
-describe('nodes with a book in common', () => {
-  test('are no more than it was made for', () => {
+describe('batched sampling', () => {
+  test('rejects more nodes than its capacity', () => {
     const batch = new SamplingBatch({ viewSize: 5, nodesCountMax: 1 })
     const made = (seed: number): Sampling => {
       const simulation = new Simulation({ seed })
@@ -64,7 +64,7 @@ describe('nodes with a book in common', () => {
     expect(() => made(2)).toThrow(RangeError)
   })
 
-  test('come to hold and to tell what they would without, message for message', async () => {
+  test('produces the same messages, events and views as separate instances', async () => {
     const [apart, among] = [await play({ among: false }), await play({ among: true })]
     expect(among.simulation.traceHash).toBe(apart.simulation.traceHash)
     expect(among.views).toEqual(apart.views)
@@ -73,7 +73,7 @@ describe('nodes with a book in common', () => {
     expect(among.simulation.counts.bytesSent).toBe(apart.simulation.counts.bytesSent)
   })
 
-  test('do the same where nobody listens', async () => {
+  test('behaves the same without an event listener', async () => {
     const [heard, unheeded] = [await play({ among: true }), await play({ among: true, heard: false })]
     expect(unheeded.news).toEqual([])
     expect(unheeded.simulation.traceHash).toBe(heard.simulation.traceHash)
@@ -81,7 +81,7 @@ describe('nodes with a book in common', () => {
     expect(unheeded.snapshots).toEqual(heard.snapshots)
   })
 
-  test('send to each other, where messages are packed, what crosses a network', async () => {
+  test('produces the same traffic as separate instances when messages are encoded', async () => {
     const [apart, among] = [
       await play({ among: false, passage: 'strict' }),
       await play({ among: true, passage: 'strict' }),

@@ -3,7 +3,7 @@ import { seededRng } from '../../../overlay/index.ts'
 import { BloomFilter } from '../../../overlay/sampling/bloom-filter.ts'
 import { entryOf } from '../../../overlay/sampling/words.ts'
 
-test('a sieve knows all that are in it, by either number and at any age, and few others however often it was emptied', () => {
+test('the filter has no false negatives for any version or age, and few false positives after many resets', () => {
   const rng = seededRng(1)
   const bloomFilter = new BloomFilter()
   const somebody = (): number => 2 * rng.below(1_000_000)

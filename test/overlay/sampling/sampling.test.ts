@@ -51,7 +51,7 @@ function contactOf(descriptor: Descriptor): { peer: PeerId; addresses: readonly 
   return { peer: descriptor.peer, addresses: descriptor.addresses }
 }
 
-/** A sampler that has just taken in these peers, from the first of them. */
+/** Returns a sampler that has just received the given peers from the first of them. */
 function withView(others: readonly Descriptor[], options: ConstructorParameters<typeof Sampling>[1] = {}) {
   const made = sampler({ ...options, seeds: [contactOf(others[0]!)] })
   const [greeting] = made.env.takeSent()
@@ -68,8 +68,8 @@ function withView(others: readonly Descriptor[], options: ConstructorParameters<
   return made
 }
 
-describe('the reserve', () => {
-  test('comes back from the disk as it was', () => {
+describe('the passive view', () => {
+  test('round-trips through a snapshot', () => {
     const { env, sampling } = sampler()
     for (const descriptor of descriptors.slice(1, 5)) sampling.remember(descriptor, env)
     const stored = sampling.snapshot()
@@ -77,13 +77,13 @@ describe('the reserve', () => {
     expect(sampler({ reserve: structuredClone(stored) }).sampling.snapshot()).toEqual(stored)
   })
 
-  test('drops who was heard of longest ago when it is full', () => {
+  test('evicts the least recently seen peer when full', () => {
     const { env, sampling } = sampler({ passiveCountMax: 2 })
     for (const index of [1, 2, 1, 3]) sampling.remember(descriptors[index]!, env)
     expect(sampling.snapshot()).toEqual([descriptors[1]!, descriptors[3]!].map(contactOf))
   })
 
-  test('is worth storing when a peer is reached otherwise, and not when it only spoke again', () => {
+  test("is saved when a peer's addresses change, but not when a peer is merely seen again", () => {
     const { env, sampling, pass } = sampler({ reserve: [contactOf(descriptors[1]!)] })
     const storedCount = (): number => env.events.filter(({ type }) => type === 'reserve-changed').length
     sampling.remember(descriptors[1]!, env)
@@ -98,14 +98,14 @@ describe('the reserve', () => {
     expect(sampling.snapshot()).toEqual([contactOf(moved)])
   })
 
-  test('takes nothing of a damaged file', () => {
+  test('rejects a corrupt snapshot', () => {
     expect(() => sampler({ reserve: [contactOf(descriptors[0]!), { peer: 7 }] })).toThrow(RoostError)
     expect(() => sampler({ reserve: 'x' })).toThrow(RoostError)
   })
 })
 
 describe('the rate limit', () => {
-  test('allows a burst, then one an interval', () => {
+  test('allows a burst and then one request per interval', () => {
     const limit = new RateLimit({ intervalMs: 100, burstCount: 3 })
     const allowed = (nowMs: number): boolean => limit.allows('a', nowMs)
     expect([0, 0, 0, 0, 99, 100, 100].map(allowed)).toEqual([true, true, true, false, false, true, false])
@@ -114,13 +114,13 @@ describe('the rate limit', () => {
 })
 
 describe('sampling', () => {
-  test('greets its seeds, with its own descriptor and addresses known first', () => {
+  test('registers the addresses of its bootstrap peers and sends them its descriptor', () => {
     const { env, reached } = sampler({ seeds: [contactOf(descriptors[1]!)] })
     expect(env.sent).toEqual([{ to: ids[1], message: { type: 'shuffle', round: 1, ...entriesOf(descriptors[0]!) } }])
     expect(reached).toEqual([ids[1]])
   })
 
-  test('tries seeds and reserve for ever while its view is empty, ever more rarely', () => {
+  test('retries bootstrap and remembered peers indefinitely, with backoff, while its view is empty', () => {
     const { env, pass } = sampler({ seeds: [contactOf(descriptors[1]!)], reserve: [contactOf(descriptors[2]!)] })
     pass(60_000)
     const early = env.takeSent()
@@ -131,7 +131,7 @@ describe('sampling', () => {
     expect(late / 86_400).toBeLessThan(early.length / 60)
   })
 
-  test('answers a shuffle with what it holds and learns who asked', () => {
+  test('replies to a shuffle from its view and adds the sender', () => {
     const { env, sampling } = withView(descriptors.slice(1, 6))
     sampling.receive(ids[9]!, { type: 'shuffle', round: 77, ...entriesOf(descriptors[9]!) }, env)
     const [reply] = env.takeSent()
@@ -141,7 +141,7 @@ describe('sampling', () => {
     expect(env.events).toContainEqual({ type: 'heard', descriptors: [descriptors[9]], from: ids[9] })
   })
 
-  test('asks another within the same cycle when one is silent, and drops the silent one', () => {
+  test('drops an unresponsive peer and tries another in the same cycle', () => {
     const { env, sampling, pass } = withView(descriptors.slice(1, 6), { firstCycleCount: 0, cycleMs: 5_000 })
     pass(1_000)
     const [first] = env.takeSent()
@@ -154,7 +154,7 @@ describe('sampling', () => {
     expect(env.takeSent().length).toBe(2)
   })
 
-  test('takes no reply that it did not ask for, and each only once', () => {
+  test('ignores unsolicited and duplicate replies', () => {
     const { env, sampling, pass } = withView(descriptors.slice(1, 6))
     pass(1_000)
     const [asked] = env.takeSent()
@@ -169,7 +169,7 @@ describe('sampling', () => {
     expect(sampling.view()).not.toContain(descriptors[20])
   })
 
-  test('refuses forged descriptors, and a peer that pushes too often', () => {
+  test('rejects forged descriptors and rate-limits shuffles', () => {
     const { env, sampling } = withView(descriptors.slice(1, 6))
     const forged = { ...descriptors[9]!, name: 'other' }
     sampling.receive(ids[9]!, { type: 'shuffle', round: 1, ...entriesOf(forged) }, env)
@@ -179,7 +179,7 @@ describe('sampling', () => {
     expect(env.events.at(-1)).toEqual({ type: 'refused', peer: ids[9], reason: 'rate' })
   })
 
-  test('answers all who ask, but learns from a few in a cycle once its view is full', () => {
+  test('replies to all shuffles but merges only a few per cycle once its view is full', () => {
     const { env, sampling } = withView(descriptors.slice(1, 9), { viewSize: 8 })
     for (const [index, id] of ids.slice(20, 36).entries())
       sampling.receive(id, { type: 'shuffle', round: 1, ...entriesOf(descriptors[20 + index]!) }, env)
@@ -188,7 +188,7 @@ describe('sampling', () => {
     expect(learned.length).toBeLessThan(8)
   })
 
-  test('whom it does not learn from it gives one for the link that is used up, and more for what was not offered', () => {
+  test('replies to an unmerged shuffle with one entry, plus one for each entry not offered', () => {
     const { env, sampling } = withView(descriptors.slice(1, 9), { viewSize: 4, shuffleSize: 4 })
     const givenFor = (asker: number, offeredCount: number): number => {
       const offered = entriesOf(...descriptors.slice(asker, asker + offeredCount))
@@ -199,7 +199,7 @@ describe('sampling', () => {
     expect([givenFor(26, 1), givenFor(27, 0), givenFor(28, 6)]).toEqual([4, 4, 1])
   })
 
-  test('alone, it greets everyone of its reserve before anyone a second time', () => {
+  test('when isolated, tries every remembered peer before repeating any', () => {
     const { env, pass } = sampler({ reserve: descriptors.slice(1, 37).map(contactOf) })
     pass(60_000)
     expect(
@@ -216,22 +216,25 @@ describe('sampling', () => {
     [70, 2, 1],
     [70, 8, 0],
     [30, 2, 0],
-  ])('who knew %i and is left with %i greets %i of the others in its next cycle', (knownCount, leftCount, count) => {
-    const past = peerIds(40 + knownCount).slice(40)
-    const reserve = past.map((peer) => ({ peer, addresses: [] }))
-    const { env, pass } = withView(descriptors.slice(1, 1 + leftCount), { reserve, passiveCycleCount: 1e6 })
-    pass(999)
-    expect(env.takeSent().filter(({ to }) => past.includes(to))).toHaveLength(count)
-  })
+  ])(
+    'with %i remembered peers and %i in its view, contacts %i remembered peers in the next cycle',
+    (knownCount, leftCount, count) => {
+      const past = peerIds(40 + knownCount).slice(40)
+      const reserve = past.map((peer) => ({ peer, addresses: [] }))
+      const { env, pass } = withView(descriptors.slice(1, 1 + leftCount), { reserve, passiveCycleCount: 1e6 })
+      pass(999)
+      expect(env.takeSent().filter(({ to }) => past.includes(to))).toHaveLength(count)
+    },
+  )
 
-  test('a key that is not that of its descriptor is refused, and so is an age too many', () => {
+  test('rejects mismatched keys and invalid ages', () => {
     const message = { type: 'shuffle', round: 1, ...entriesOf(descriptors[1]!) }
     expect(samplingWire.parse(message)).toEqual(message)
     for (const marks of [[keyOf(descriptors[2]!), 0], [keyOf(descriptors[1]!), -1], [], [keyOf(descriptors[1]!), 0, 0]])
       expect(() => samplingWire.parse({ ...message, marks })).toThrow(RoostError)
   })
 
-  test('hands on what others hold for its own descriptor, and never views itself', () => {
+  test('reports a received descriptor of itself but keeps it out of its view', () => {
     const { env, sampling } = withView(descriptors.slice(1, 3))
     const ownNewer = descriptorOf(ids[0]!, 50)
     sampling.receive(ids[1]!, { type: 'shuffle', round: 1, ...entriesOf(ownNewer) }, env)
@@ -239,7 +242,7 @@ describe('sampling', () => {
     expect(sampling.view().map(({ peer }) => peer)).not.toContain(ids[0])
   })
 
-  test('asks for its reserve to be stored at once while it knows a few, and forgets who left', () => {
+  test('saves a small passive view promptly and removes peers that left', () => {
     const { env, sampling, pass } = withView(descriptors.slice(1, 6))
     const storedCount = (): number => env.events.filter(({ type }) => type === 'reserve-changed').length
     pass(60_000)
@@ -248,7 +251,7 @@ describe('sampling', () => {
     expect(storedCount()).toBe(settledCount)
     sampling.remember(descriptors[7]!, env)
     expect(storedCount()).toBe(settledCount + 1)
-    // The second within a moment waits.
+    // A second change right after the first is saved later.
     sampling.remember(descriptors[8]!, env)
     expect(storedCount()).toBe(settledCount + 1)
     pass(10_000)
@@ -258,7 +261,7 @@ describe('sampling', () => {
     expect(JSON.stringify(sampling.snapshot())).toContain(ids[3])
   })
 
-  test('law: anything is a message or a typed error, and no message harms', () => {
+  test('property: any input is handled safely or rejected with a typed error', () => {
     const { env, sampling } = withView(descriptors.slice(1, 6))
     const wellFormed = fc
       .array(fc.tuple(fc.constantFrom(...descriptors), fc.nat(70_000)), { maxLength: 20 })

@@ -11,13 +11,13 @@ const descriptors = peerIds(40).map((id) =>
   mintDescriptor({ name: 'n', sequence: 1, addresses: [], attributes: {} }, new HandEnv(id)),
 )
 
-/** A message with these numbers and ages, in turn. */
+/** Builds a message from alternating descriptor numbers and ages. */
 function message(...entries: readonly number[]): Int32Array {
   const words = entries.filter((_, at) => at % 2 === 0).map((number, index) => entryOf(number, entries[2 * index + 1]!))
   return Int32Array.of(0, 0, NO_PEER, words.length, ...words)
 }
 
-/** One of three views, between two that hold somebody and are to be left alone. */
+/** Creates a view between two non-empty neighbours, so that tests can detect writes outside its row. */
 function made() {
   const peerTable = new PeerTable({ countMax: 100 })
   const views = new Views(peerTable, { size: SIZE, count: 3 })
@@ -25,10 +25,10 @@ function made() {
   const others = [before, after] as const
   for (const each of [before, row, after]) views.words[each + ROW.own] = NO_PEER
   for (const other of others) views.merge(other, message(peerTable.numberOf(descriptors[39]!), 3), 0, 0, 0)
-  /** Whether it was taken. */
+  /** Inserts a descriptor and returns whether it was accepted. */
   const insert = (descriptor: Descriptor, age: number, end = 0): boolean =>
     views.merge(row, message(peerTable.numberOf(descriptor), age), 0, 0, end) === 1
-  /** The numbers of what is drawn. */
+  /** Draws entries and returns their descriptor numbers. */
   const draw = (how: 'draw' | 'drawOffer', count: number, seed: number): readonly number[] => {
     const drawn = new Int32Array(SIZE)
     return [...drawn.subarray(0, views[how](row, count, seededRng(seed), drawn, 0))].map((entry) => entry & NUMBER_MASK)
@@ -37,7 +37,7 @@ function made() {
 }
 
 describe('a view', () => {
-  test('law: it never exceeds its size, holds nobody twice, keeps the later word, and is nobody else’s', () => {
+  test('property: stays bounded, has no duplicates, keeps newer descriptors and leaves other views intact', () => {
     const entry = fc.record({ node: fc.nat(39), sequence: fc.integer({ min: 1, max: 3 }), age: fc.nat(9) })
     const gifts = fc.array(fc.array(entry, { maxLength: 8 }))
     fc.assert(
@@ -65,7 +65,7 @@ describe('a view', () => {
     )
   })
 
-  test('says which of what was given it took, into empty slots and then for what was given away', () => {
+  test('merges into empty slots, then over sent entries, and reports which entries it accepted', () => {
     const { peerTable, views, row } = made()
     const numbers = descriptors.slice(0, 10).map((descriptor) => peerTable.numberOf(descriptor))
     const given = (...indices: readonly number[]): Int32Array =>
@@ -76,7 +76,7 @@ describe('a view', () => {
     expect(views.numbers(row)).toEqual([5, 6, 2, 3, 4].map((index) => numbers[index]!))
   })
 
-  test('offers to nobody else what it has lent, and keeps a slot for what is to come', () => {
+  test('does not offer in-flight entries again, and reserves a slot for the reply', () => {
     const { peerTable, views, row, insert, draw } = made()
     for (const descriptor of descriptors.slice(0, 4)) insert(descriptor, 0)
     const onOffer = draw('drawOffer', 2, 1)
@@ -89,7 +89,7 @@ describe('a view', () => {
     expect(insert(descriptors[5]!, 0)).toBe(true)
   })
 
-  test('gives whoever has been silent for the longest', () => {
+  test('takes the oldest entry first', () => {
     const { peerTable, views, row, insert } = made()
     for (const [index, age] of [3, 9, 1].entries()) insert(descriptors[index]!, age)
     views.words[row + ROW.cycle]!++
@@ -102,8 +102,8 @@ describe('a view', () => {
   })
 })
 
-describe('a book', () => {
-  test('keeps the newest word of a peer and the one before, each under its number', () => {
+describe('the descriptor table', () => {
+  test('keeps the two newest descriptors of a peer under separate numbers', () => {
     const peerTable = new PeerTable({ countMax: 10 })
     const words = [1, 2, 3, 4].map((sequence) => ({ ...descriptors[0]!, sequence }))
     const numbers = words.map((word) => peerTable.numberOf(word))
@@ -114,7 +114,7 @@ describe('a book', () => {
     expect(peerTable.peerAt(numbers[0]!)).toBe(descriptors[0]!.peer)
   })
 
-  test('takes nobody in beyond its bound, and has room again for whom it need not keep', () => {
+  test('rejects new peers when full and reuses freed slots', () => {
     const peerTable = new PeerTable({ countMax: 3 })
     const numbers = descriptors.slice(0, 3).map((descriptor) => peerTable.numberOf(descriptor))
     expect(peerTable.numberOf(descriptors[3]!)).toBe(peerTable.find(descriptors[3]!.peer))

@@ -6,17 +6,17 @@ const { scoreMax, halfLifeMs, banMsMin, banMsMax, strikeMs, peerCountMax } = SCO
 const forged = { protocol: 'sampling', reason: 'forged' }
 const malformed = { protocol: 'membership', reason: 'malformed' }
 
-/** Refuses again and again until the peer is cut off. */
+/** Reports forged messages until the peer is banned. */
 function provoke(scores: PeerScores, peer: string, nowMs: number): Ban {
   for (let count = 0; count <= scoreMax; count++) {
     const ban = scores.note(peer, forged, nowMs)
     if (ban !== undefined) return ban
   }
-  throw new Error('it is never cut off')
+  throw new Error('the peer was never banned')
 }
 
 describe('a score', () => {
-  test('grows with each refusal, and half of it is forgiven in a half-life', () => {
+  test('grows with each rejected message and halves in one half-life', () => {
     const scores = new PeerScores()
     scores.note('a', forged, 0)
     scores.note('a', malformed, 0)
@@ -26,27 +26,30 @@ describe('a score', () => {
   })
 
   test.each([
-    ['what a newer version says that this one does not know, once a second', 'malformed', 1_000],
-    ['a question too many, ten times a second', 'rate', 100],
-    ['words that this clock calls expired, fifty times a second', 'expired', 20],
-    ['words that were signed twice by somebody else, at any rate', 'conflict', 100],
-    ['what a protocol has a reason of its own for, twenty times a second', 'layout-unlikely', 50],
-  ])('never cuts off for %s', (_, reason, everyMs) => {
+    ['one unknown message per second from a newer version', 'malformed', 1_000],
+    ['10 rate-limited requests per second', 'rate', 100],
+    ['50 expired descriptors per second', 'expired', 20],
+    ['relaying conflicting descriptors', 'conflict', 100],
+    ['20 protocol-specific rejections per second', 'layout-unlikely', 50],
+  ])('never causes a ban for %s', (_, reason, everyMs) => {
     const scores = new PeerScores()
     for (let nowMs = 0; nowMs < 600_000; nowMs += everyMs)
       expect(scores.note('a', { protocol: 'x', reason }, nowMs)).toBeUndefined()
   })
 
-  test.each(['oversized', 'unreadable', 'forged', 'ahead'])('cuts off for a burst of what is %s', (reason) => {
-    const scores = new PeerScores()
-    const count = Math.ceil(scoreMax / OFFENCE_WEIGHTS[reason]!)
-    for (let index = 1; index < count; index++) expect(scores.note('a', { protocol: 'x', reason }, 0)).toBeUndefined()
-    expect(scores.note('a', { protocol: 'x', reason }, 0)).toMatchObject({ peer: 'a', reason: `x ${reason}` })
-  })
+  test.each(['oversized', 'unreadable', 'forged', 'ahead'])(
+    'causes a ban after a burst of rejections with reason %s',
+    (reason) => {
+      const scores = new PeerScores()
+      const count = Math.ceil(scoreMax / OFFENCE_WEIGHTS[reason]!)
+      for (let index = 1; index < count; index++) expect(scores.note('a', { protocol: 'x', reason }, 0)).toBeUndefined()
+      expect(scores.note('a', { protocol: 'x', reason }, 0)).toMatchObject({ peer: 'a', reason: `x ${reason}` })
+    },
+  )
 })
 
-describe('a cut off', () => {
-  test('names what weighed most, lasts its time, and ends with a clean sheet', () => {
+describe('a ban', () => {
+  test('names the main offence, expires on time and resets the score', () => {
     const scores = new PeerScores()
     scores.note('a', malformed, 0)
     const ban = provoke(scores, 'a', 0)
@@ -58,14 +61,14 @@ describe('a cut off', () => {
     expect(scores.scoreOf('a', banMsMin)).toBe(0)
   })
 
-  test('is of one peer, and not of the others', () => {
+  test('affects only the offending peer', () => {
     const scores = new PeerScores()
     provoke(scores, 'a', 0)
     expect(scores.banOf('b', 0)).toBeUndefined()
     expect(scores.note('b', malformed, 0)).toBeUndefined()
   })
 
-  test('is not made longer by what still comes from before it', () => {
+  test('is not extended by messages still in flight', () => {
     const scores = new PeerScores()
     const ban = provoke(scores, 'a', 0)
     for (let count = 0; count < 1_000; count++) expect(scores.note('a', forged, 1)).toBeUndefined()
@@ -73,7 +76,7 @@ describe('a cut off', () => {
     expect(scores.scoreOf('a', 1)).toBe(0)
   })
 
-  test('is twice as long each time, up to the longest', () => {
+  test('doubles in length each time, up to a maximum', () => {
     const scores = new PeerScores()
     let nowMs = 0
     const lengths = Array.from({ length: 10 }, () => {
@@ -85,7 +88,7 @@ describe('a cut off', () => {
     expect(lengths.at(-1)).toBe(banMsMax)
   })
 
-  test('is forgotten after a long time of peace', () => {
+  test('no longer counts as a strike after a long period without offences', () => {
     const scores = new PeerScores()
     const { untilMs } = provoke(scores, 'a', 0)
     expect(provoke(scores, 'a', untilMs + strikeMs - 1).strikeCount).toBe(2)
@@ -94,7 +97,7 @@ describe('a cut off', () => {
   })
 })
 
-test('remembers a bounded number of peers, and those that are cut off longest', () => {
+test('tracks a limited number of peers and evicts banned ones last', () => {
   const scores = new PeerScores()
   provoke(scores, 'bad', 0)
   for (let index = 0; index < 2 * peerCountMax; index++) scores.note(`peer${index}`, malformed, index)
@@ -105,7 +108,7 @@ test('remembers a bounded number of peers, and those that are cut off longest', 
   expect(full.bans(0).map(({ peer }) => peer)).toEqual(['b', 'c'])
 })
 
-test('whatever comes: scores stay below the bound, cut offs end, and the table stays small', () => {
+test('property: scores, ban lengths and the table size stay bounded', () => {
   const steps = fc.array(
     fc.record({
       peer: fc.constantFrom('a', 'b', 'c', 'd', 'e'),

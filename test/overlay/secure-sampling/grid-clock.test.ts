@@ -5,22 +5,22 @@ import { HandEnv, peerIds } from '../descriptor/hand-env.ts'
 const HOUR_MS = 3_600_000
 const peers = peerIds(20)
 
-describe('the time of the grid', () => {
-  test('is our own while few have said anything', () => {
+describe('the grid clock', () => {
+  test('uses local time until enough peers have reported theirs', () => {
     const clock = new GridClock()
     const env = new HandEnv('self')
     for (const peer of peers.slice(0, 4)) clock.note(peer, env.wallMs + HOUR_MS, env)
     expect(clock.wallMs(env)).toBe(env.wallMs)
   })
 
-  test('is what most say where our own is hours off', () => {
+  test('follows the majority if the local clock is hours off', () => {
     const clock = new GridClock()
     const env = new HandEnv('self')
     for (const [index, peer] of peers.entries()) clock.note(peer, env.wallMs + 5 * HOUR_MS + index, env)
     expect(Math.abs(clock.wallMs(env) - env.wallMs - 5 * HOUR_MS)).toBeLessThan(20)
   })
 
-  test('is not what a few liars say, however often they say it', () => {
+  test('ignores repeated false reports from a minority', () => {
     const clock = new GridClock()
     const env = new HandEnv('self')
     for (const peer of peers.slice(0, 10)) clock.note(peer, env.wallMs, env)

@@ -9,7 +9,7 @@ const guests = peerIds(3).map((id) =>
   mintDescriptor({ name: 'n', sequence: 1, addresses: [], attributes: {} }, new HandEnv(id)),
 )
 
-/** For each view, of one cycle each, the numbers of the guests who are asked. All answer, the last first. */
+/** Runs one cycle per view and returns the indexes of the probed peers. All peers reply, in reverse order. */
 function askedOf(views: readonly (readonly Descriptor[])[]): number[][] {
   const checks = new LivenessChecks(SECURE_SAMPLING_DEFAULTS)
   const env = new HandEnv<SecureSamplingMessage, unknown, unknown>(peerIds(1)[0]!)
@@ -21,10 +21,10 @@ function askedOf(views: readonly (readonly Descriptor[])[]): number[][] {
   })
 }
 
-test('new guests are asked at once, and then in each cycle the one whose word is oldest', () => {
+test('probes new peers immediately, then the least recently heard peer in each cycle', () => {
   expect(askedOf([guests, guests, guests, guests, guests])).toEqual([[0, 1, 2], [2], [1], [0], [2]])
 })
 
-test('who has left the view is not asked, and is new when it comes back', () => {
+test('stops probing a peer that leaves the view, and treats it as new if it returns', () => {
   expect(askedOf([guests, guests.slice(0, 2), guests])).toEqual([[0, 1, 2], [1], [2, 0]])
 })

@@ -12,8 +12,8 @@ function offerAll(nearest: Nearest, isOut: (peer: string) => boolean): void {
   for (const descriptor of descriptors) nearest.offer(keyOf(descriptor), descriptor, isOut)
 }
 
-describe('the lowest', () => {
-  test('law: are those that a sort would put first', () => {
+describe('Lowest', () => {
+  test('property: equals the first entries of a sorted list', () => {
     const ranks = fc.uniqueArray(fc.integer(), { minLength: 1, maxLength: 200 })
     fc.assert(
       fc.property(ranks, fc.integer({ min: 1, max: 30 }), (offered, count) => {
@@ -26,15 +26,15 @@ describe('the lowest', () => {
   })
 })
 
-describe('the nearest', () => {
-  test('share most with the key, up to the bits of a cell', () => {
+describe('Nearest', () => {
+  test("picks peers that share the cell's prefix with the key", () => {
     const nearest = new Nearest({ key: 0, depth: 3, count: 8 }, seededRng(1))
     offerAll(nearest, nobody)
     expect(nearest.descriptors.length).toBe(8)
     for (const descriptor of nearest.descriptors) expect(commonPrefix(keyOf(descriptor), 0)).toBeGreaterThanOrEqual(3)
   })
 
-  test('are as many as are wanted though few are that near, the nearest first, each once', () => {
+  test('fills up with the closest distinct peers if few are in the cell', () => {
     const nearest = new Nearest({ key: 0, depth: 16, count: 8 }, seededRng(1))
     offerAll(nearest, nobody)
     offerAll(nearest, nobody)
@@ -44,7 +44,7 @@ describe('the nearest', () => {
     expect(new Set(nearest.descriptors).size).toBe(8)
   })
 
-  test('are each as likely as the others of the cell, however much more of the key they share', () => {
+  test('picks uniformly within the cell, ignoring longer prefixes', () => {
     const chosen = new Map<string, number>()
     const rng = seededRng(1)
     for (let round = 0; round < 2_000; round++) {
@@ -58,7 +58,7 @@ describe('the nearest', () => {
     expect(Math.max(...chosen.values())).toBeLessThan((2 * 2_000) / inCell.length)
   })
 
-  test('are none of those who are out', () => {
+  test('skips excluded peers', () => {
     const nearest = new Nearest({ key: 0, depth: 0, count: 300 }, seededRng(1))
     const { peer: out } = descriptors[7]!
     offerAll(nearest, (peer) => peer === out)

@@ -15,8 +15,8 @@ function bookOf(some: readonly (typeof registrations)[number][], countMax = 1_00
   return table
 }
 
-describe('a book of guests', () => {
-  test('law: two that exchange what differs hold the same', () => {
+describe('the registration table', () => {
+  test('property: two tables converge after exchanging their differences', () => {
     const subset = fc.shuffledSubarray(registrations)
     fc.assert(
       fc.property(subset, subset, (some, others) => {
@@ -32,7 +32,7 @@ describe('a book of guests', () => {
     )
   })
 
-  test('holds a visit once, and those of two terms beside each other', () => {
+  test('stores one registration per node and term', () => {
     const table = new RegistrationTable(terms, { countMax: 10 })
     expect(table.put(registrations[0]!)).toBe('new')
     expect(table.put(registrations[0]!)).toBe('old')
@@ -40,7 +40,7 @@ describe('a book of guests', () => {
     expect(table.count).toBe(2)
   })
 
-  test('law: those whose term it is stand together, and who is over goes', () => {
+  test('property: current registrations are contiguous, and expired ones are dropped', () => {
     const times = fc.integer({ min: 0, max: 4 * terms.termMs })
     fc.assert(
       fc.property(fc.shuffledSubarray(registrations), times, (some, wallMs) => {
@@ -59,7 +59,7 @@ describe('a book of guests', () => {
     )
   })
 
-  test('law: a stretch of it is gone through as it stands', () => {
+  test('property: iterates over a range in order', () => {
     fc.assert(
       fc.property(
         fc.shuffledSubarray(registrations),
@@ -75,7 +75,7 @@ describe('a book of guests', () => {
     )
   })
 
-  test('that came to the same as another when the pool had forgotten it gives up its copies', () => {
+  test('shares identical slices again after the intern pool has missed them', () => {
     const slices = new Interning<Slice>()
     const one = vi.spyOn(slices, 'intern').mockImplementation((slice) => slice)
     const books = [0, 1].map(() => new RegistrationTable(terms, { countMax: 1_000, slices }))
@@ -86,13 +86,13 @@ describe('a book of guests', () => {
     expect([...held].reduce((sum, { count }) => sum + count, 0)).toBe(registrations.length)
   })
 
-  test('takes nobody in when it is full', () => {
+  test('rejects registrations when full', () => {
     const table = bookOf(registrations.slice(0, 10), 10)
     expect(table.put(registrations[10]!)).toBe('full')
     expect(table.count).toBe(10)
   })
 
-  test('law: only those stay who are to', () => {
+  test('property: keeps only the registrations that pass a filter', () => {
     fc.assert(
       fc.property(fc.shuffledSubarray(registrations), (some) => {
         const table = bookOf(some)
@@ -107,7 +107,7 @@ describe('a book of guests', () => {
     )
   })
 
-  test('compares the part of it that is asked for', () => {
+  test('compares only the requested range', () => {
     const [one, other] = [bookOf(registrations), bookOf(registrations.filter(({ key }) => key > 0))]
     expect(
       other.differing(

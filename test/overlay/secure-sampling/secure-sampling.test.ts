@@ -25,7 +25,7 @@ import { checker, descriptorOf, visitOf } from './support.ts'
 const DEPTH = 4
 const terms = new Terms(SECURE_SAMPLING_DEFAULTS)
 const drawn = peerIds(3_000)
-/** One who is guest elsewhere, now and next. */
+/** A node that registers outside its home cell in both the current and the next term. */
 const self = drawn.find((peer) => {
   const term = terms.at(peerKey(peer), new HandEnv(peer).wallMs)
   return [term, term + 1].every((one) => !prefixMatches(registrationKey(peerKey(peer), one), peerKey(peer), DEPTH))
@@ -34,7 +34,7 @@ const ids = [self, ...drawn.filter((peer) => peer !== self)]
 const members = ids.filter((peer) => commonPrefix(peerKey(peer), peerKey(self)) >= DEPTH)
 const { wallMs } = new HandEnv(self)
 
-/** Whose term it is to be guest in the cell of `self`, or to be elsewhere. */
+/** Returns whether a peer must register in the home cell of `self` in the given term. */
 function isGuest(peer: string, term = terms.at(peerKey(peer), wallMs)): boolean {
   return prefixMatches(registrationKey(peerKey(peer), term), peerKey(self), DEPTH)
 }
@@ -98,7 +98,7 @@ function viewOf({ guests: played, env }: Played): readonly Descriptor[] {
   return played.view(env) ?? []
 }
 
-/** In how many of the next twelve cycles it looks around. */
+/** Returns in how many of the next 12 cycles the node looks for nearby peers. */
 function askingCycleCount(played: Played): number {
   return Array.from({ length: 12 }).filter(() => {
     played.advance(SECURE_SAMPLING_DEFAULTS.cycleMs)
@@ -106,7 +106,7 @@ function askingCycleCount(played: Played): number {
   }).length
 }
 
-/** All who should be guests now have come, by word of a member. */
+/** Delivers the registrations of all peers that are currently assigned to this cell, as if from other members. */
 function filled(played = new Played()): Played {
   for (let start = 0; start < guests.length; start += 16) {
     const registrations = guests.slice(start, start + 16).map((peer) => visitOf(peer, termOf(peer)))
@@ -115,8 +115,8 @@ function filled(played = new Played()): Played {
   return played
 }
 
-describe('a member', () => {
-  test('welcomes who is guest in its cell, and tells other members', () => {
+describe('a cell member', () => {
+  test('accepts a registration for its cell and gossips it to other members', () => {
     const played = new Played()
     const [registrant] = guests
     expect(played.visit(registrant!)).toEqual([{ to: registrant, message: { type: 'welcome', round: 1 } }])
@@ -127,7 +127,7 @@ describe('a member', () => {
     for (const { to } of pushed) expect(members).toContain(to)
   })
 
-  test('names those who are nearer to who is guest elsewhere', () => {
+  test('refers a registration for another cell to closer nodes', () => {
     const played = filled()
     const stranger = bootstrapContacts[5]!
     const [answer] = played.visit(stranger)
@@ -139,7 +139,7 @@ describe('a member', () => {
     expect(played.guests.state(played.env).registrationCount).toBe(guests.length)
   })
 
-  test('passes on what it is told of, and what it asked for to nobody', () => {
+  test('forwards pushed registrations but not pulled ones', () => {
     const played = new Played()
     const [one, other] = guests as [string, string]
     played.say(members[3]!, { type: 'push', visits: [visitOf(one, termOf(one))] })
@@ -150,7 +150,7 @@ describe('a member', () => {
     expect(played.guests.state(played.env).registrationCount).toBe(2)
   })
 
-  test('two of them level what they hold', () => {
+  test('synchronises its registrations with another member', () => {
     const [one, other] = [filled(), new Played()]
     const [summary] = other.say(members[5]!, {
       type: 'summary',
@@ -159,7 +159,7 @@ describe('a member', () => {
       digests: [],
       wallMs,
     })
-    // Its cell is coarser than ours: it is shown ours.
+    // The sender's cell is wider than ours, so we reply with our own summary.
     expect(summary!.message.type).toBe('summary')
     const [holdings] = one.say(members[5]!, summary!.message)
     const asked = other
@@ -169,22 +169,22 @@ describe('a member', () => {
     expect(other.guests.state(other.env).registrationCount).toBe(Math.min(guests.length, 128))
   })
 
-  test('forgets who is guest no more', () => {
+  test('drops expired registrations', () => {
     const played = filled()
     played.advance(2 * SECURE_SAMPLING_DEFAULTS.termMs)
     expect(played.guests.state(played.env).registrationCount).toBe(0)
   })
 })
 
-describe('what is refused', () => {
-  test('a visit in the name of somebody else', () => {
+describe('validation', () => {
+  test('rejects a registration on behalf of another node', () => {
     const played = new Played()
     const [registrant, other] = guests as [string, string]
     played.say(other, { type: 'visit', round: 1, visit: visitOf(registrant, termOf(registrant)) })
     expect(played.refusals).toEqual(['not-own'])
   })
 
-  test('a visit that its node did not sign, whoever brings it', () => {
+  test('rejects a forged registration from any sender', () => {
     const played = new Played()
     const [registrant, other] = guests as [string, string]
     const registration = {
@@ -197,14 +197,14 @@ describe('what is refused', () => {
     expect(played.guests.state(played.env).registrationCount).toBe(0)
   })
 
-  test('a visit of long ago under the number of this term', () => {
+  test('rejects an old registration relabelled with the current term', () => {
     const played = new Played()
     const [registrant] = guests
     played.say(members[3]!, { type: 'push', visits: [{ ...visitOf(registrant!, 7), term: termOf(registrant!) }] })
     expect(played.refusals).toEqual(['forged'])
   })
 
-  test('a visit that is paid in another year', () => {
+  test('rejects a registration for a term far in the future', () => {
     const played = new Played()
     const peer = guests[0]!
     const term = Array.from({ length: 1_000 }, (_, index) => termOf(peer) + 100 + index).find((one) =>
@@ -215,13 +215,13 @@ describe('what is refused', () => {
     expect(played.guests.state(played.env).registrationCount).toBe(0)
   })
 
-  test('more than a peer has a right to say', () => {
+  test('rate-limits each peer', () => {
     const played = new Played()
     for (let round = 0; round < 200; round++) played.say(bootstrapContacts[0]!, { type: 'check', round })
     expect(played.refusals.filter((reason) => reason === 'rate').length).toBeGreaterThan(100)
   })
 
-  test('law: of whatever comes, those visits are held that have their place here and now, and no others', () => {
+  test('property: stores exactly the registrations for this cell in the current or next term', () => {
     const peer = fc.constantFrom(...ids.slice(1, 200))
     const registration = fc.record({ peer, away: fc.integer({ min: -2, max: 3 }) })
     const messages = fc.array(fc.record({ from: peer, visits: fc.array(registration, { maxLength: 8 }) }))
@@ -244,7 +244,7 @@ describe('what is refused', () => {
 })
 
 describe('the view', () => {
-  test('is there once guests are, and not when only a tenth of them have come', () => {
+  test('is available once peers have registered, but not with only 10% of them', () => {
     const played = new Played({ isReady: () => false })
     for (const registrant of guests.slice(0, guests.length / 10)) played.visit(registrant)
     expect(played.guests.view(played.env)).toBeUndefined()
@@ -254,23 +254,23 @@ describe('the view', () => {
     for (const { peer } of view) expect(guests).toContain(peer)
   })
 
-  test('is another for another node, and stays as it is while nobody comes or goes', () => {
+  test('differs between nodes and is stable without churn', () => {
     const [one, other] = [new Played(), new Played()]
-    // Another secret.
+    // Starting again draws a different secret.
     other.guests.start(other.env)
     for (const played of [one, other]) filled(played).advance(SECURE_SAMPLING_DEFAULTS.cycleMs)
     expect(viewOf(one)).toEqual(viewOf(one))
     expect(new Set(viewOf(one))).not.toEqual(new Set(viewOf(other)))
   })
 
-  test('has no guest who has come early, however many do', () => {
+  test('excludes peers that registered for the next term', () => {
     const played = filled()
     const early = ids.filter((peer) => !isGuest(peer) && isGuest(peer, termOf(peer) + 1)).slice(0, 100)
     for (const peer of early) played.visit(peer, termOf(peer) + 1)
     for (const { peer } of viewOf(played)) expect(early).not.toContain(peer)
   })
 
-  test('loses who is silent twice, and nobody who answers', () => {
+  test('drops only peers that miss two probes', () => {
     const played = filled()
     const silent = new Set(viewOf(played).slice(0, 3))
     for (let second = 0; second < 60; second++) {
@@ -284,7 +284,7 @@ describe('the view', () => {
     expect(new Set(gone)).toEqual(new Set([...silent].map(({ peer }) => peer)))
   })
 
-  test('that was no fair choice is not kept when more members become known', () => {
+  test('replaces a biased sample when more members become known', () => {
     const [first, later] = [members.slice(1, 21), members.slice(21)]
     let known = first
     const played = new Played({ members: () => known.map((peer) => descriptorOf(peer)) })
@@ -294,7 +294,7 @@ describe('the view', () => {
     expect(viewOf(played).filter(({ peer }) => later.includes(peer)).length).toBeGreaterThan(10)
   })
 
-  test('is of members where the grid is one cell', () => {
+  test('samples cell members if the grid is a single cell', () => {
     const played = new Played({ depth: 0, encloses: () => true })
     expect(viewOf(played).length).toBe(SECURE_SAMPLING_DEFAULTS.viewSize)
     for (const { peer } of viewOf(played)) expect(members).toContain(peer)
@@ -302,8 +302,8 @@ describe('the view', () => {
   })
 })
 
-describe('a visitor', () => {
-  test('goes from node to node until three say welcome, and asks no more', () => {
+describe('a registering node', () => {
+  test('follows referrals until three nodes accept it', () => {
     const played = filled()
     const welcomed: string[] = []
     const place = registrationKey(peerKey(self), termOf(self))
@@ -330,7 +330,7 @@ describe('a visitor', () => {
     expect(new Set(welcomed).size).toBe(SECURE_SAMPLING_DEFAULTS.welcomeCount)
   })
 
-  test('who comes again brings the visit that it has signed, until it says something new of itself', () => {
+  test('reuses its signed registration until its descriptor changes', () => {
     const played = new Played()
     const brought = (): readonly Registration[] => {
       played.advance(8 * SECURE_SAMPLING_DEFAULTS.cycleMs)
@@ -340,14 +340,14 @@ describe('a visitor', () => {
       return registrations.filter(({ term }) => term === termOf(self))
     }
     const registrations = brought()
-    // More than one errand may send: without a fair choice it has begun anew.
+    // More messages than one lookup may send: without an unbiased sample, the node has started over.
     expect(registrations.length).toBeGreaterThan(SECURE_SAMPLING_DEFAULTS.pathCountMax)
     expect(new Set(registrations).size).toBe(1)
     played.own = mintDescriptor({ ...played.own, sequence: 2 }, played.env)
     expect(brought().at(-1)!.descriptor).toBe(played.own)
   })
 
-  test('does not take the word of one who cannot know, and gives up after some tries', () => {
+  test('gives up after a bounded number of useless referrals', () => {
     const played = filled()
     const asked = new Set<string>()
     const liars = bootstrapContacts.slice(0, 8).map((peer) => descriptorOf(peer))
@@ -372,7 +372,7 @@ describe('a visitor', () => {
     )
   })
 
-  test('who knows nobody asks those whom it joins through who is near', () => {
+  test('asks its bootstrap peers for nearby nodes if it knows no others', () => {
     const seeds = bootstrapContacts.slice(0, 3)
     const played = new Played(
       { isSettled: false, isReady: () => false, depth: 0, members: () => [descriptorOf(self)] },
@@ -389,18 +389,18 @@ describe('a visitor', () => {
     expect(met).toEqual(near)
   })
 
-  test('looks around in each cycle while its cell has too few members or guests, and else seldom', () => {
+  test('looks for peers in every cycle only while its cell lacks members or registrations', () => {
     expect(askingCycleCount(filled(new Played({ isSmall: true })))).toBe(12)
     expect(askingCycleCount(new Played())).toBe(12)
     expect(askingCycleCount(filled())).toBe(4)
   })
 
-  test('who is the whole grid does not call on its seeds in each cycle', () => {
+  test('does not contact its bootstrap peers in every cycle if it is the only node', () => {
     const played = new Played({ depth: 0, members: () => [descriptorOf(self)] }, bootstrapContacts.slice(0, 1))
     expect(askingCycleCount(played)).toBe(5)
   })
 
-  test('looks four times as often where it has too few members and too few guests', () => {
+  test('runs four times as many lookups if it lacks both members and registrations', () => {
     const askedCount = (isSmall: boolean): number => {
       const played = new Played({ isSmall, isReady: () => false }, bootstrapContacts.slice(0, 3))
       played.advance(1_000)
@@ -409,7 +409,7 @@ describe('a visitor', () => {
     expect([askedCount(true), askedCount(false)]).toEqual([12, 3])
   })
 
-  test('who looks around goes on to any who is nearer, not always to the nearest', () => {
+  test('follows a referral to any closer node, not always the closest', () => {
     const withBits = (bits: number): string => ids.find((peer) => commonPrefix(peerKey(peer), peerKey(self)) === bits)!
     const [seed, asFar, ...nearer] = [withBits(1), withBits(0), withBits(2), withBits(3), withBits(DEPTH)]
     const played = new Played({ isSettled: false, isReady: () => false, members: () => [descriptorOf(self)] }, [seed])
@@ -424,7 +424,7 @@ describe('a visitor', () => {
     expect(next).toEqual(new Set(nearer))
   })
 
-  test('an answer counts once, from who was asked', () => {
+  test('accepts a reply only once, and only from the node that it asked', () => {
     const played = new Played({ isSettled: false, isReady: () => false }, bootstrapContacts.slice(0, 3))
     played.advance(1_000)
     const { to, message } = played.env.takeSent().find((sent) => sent.message.type === 'ask')!

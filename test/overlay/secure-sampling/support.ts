@@ -8,7 +8,7 @@ import {
 } from '../../../overlay/index.ts'
 import { HandEnv } from '../descriptor/hand-env.ts'
 
-/** Checked once, as every node of a simulation takes it. */
+/** A shared checker, so that each descriptor is verified only once, as in a simulation. */
 export const checker = new DescriptorChecker()
 
 export function descriptorOf(peer: string): Descriptor {
@@ -19,7 +19,7 @@ export function descriptorOf(peer: string): Descriptor {
   return checked.descriptor
 }
 
-/** As it comes from a network: no object of ours. */
+/** Returns a signed but unverified registration, as it would arrive from the network. */
 export function visitOf(peer: string, term: number): Registration {
   return signRegistration(descriptorOf(peer), term, new HandEnv(peer))
 }

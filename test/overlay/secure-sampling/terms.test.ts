@@ -9,7 +9,7 @@ const keys = fc.integer({ min: -(2 ** 31), max: 2 ** 31 - 1 })
 const times = fc.integer({ min: 0, max: 4_000_000_000_000 })
 
 describe('terms', () => {
-  test('law: at each moment a node is in one term, and its visit for that counts and no other', () => {
+  test('property: a node has exactly one current term at any time', () => {
     fc.assert(
       fc.property(keys, times, fc.integer({ min: -5, max: 5 }), (key, wallMs, away) => {
         const term = terms.at(key, wallMs)
@@ -21,7 +21,7 @@ describe('terms', () => {
     )
   })
 
-  test('terms begin at all times, not for everyone at once', () => {
+  test('term starts are staggered across nodes', () => {
     const starts = peerIds(1_000).map((peer) => terms.startMs(peerKey(peer), 1) - TERM_MS)
     const tenths = new Map<number, number>()
     for (const start of starts) {
@@ -32,18 +32,18 @@ describe('terms', () => {
     for (const count of tenths.values()) expect(count).toBeGreaterThan(60)
   })
 
-  test('each of 32 cells has about as many guests in a term, and a node is elsewhere in the next', () => {
+  test('registrations spread evenly over 32 cells and move with each term', () => {
     const guests = peerIds(10_000).map((peer) => peerKey(peer))
     const cellOf = (key: number, term: number): number => registrationKey(key, term) >>> 27
     const counts = new Map<number, number>()
     for (const key of guests) counts.set(cellOf(key, 7), (counts.get(cellOf(key, 7)) ?? 0) + 1)
-    // 312 on average; five deviations of Poisson's distribution.
+    // The mean is 312. Allow five standard deviations of the Poisson distribution.
     for (const count of counts.values()) expect(Math.abs(count - 312)).toBeLessThan(90)
     const stayed = guests.filter((key) => cellOf(key, 7) === cellOf(key, 8)).length
     expect(Math.abs(stayed - 312)).toBeLessThan(90)
   })
 
-  test('those who are near each other at home are not as guests', () => {
+  test('nodes from the same home cell register in different cells', () => {
     const home = peerIds(20_000)
       .map((peer) => peerKey(peer))
       .filter((key) => commonPrefix(key, 0) >= 4)

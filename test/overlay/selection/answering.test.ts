@@ -29,10 +29,10 @@ const rng = seededRng(11)
 const env = new HandEnv(peerIds(1)[0]!)
 const NODE_COUNT = 400
 const OPTIONS = { cellCountMax: 12, cellCountMin: 3, mergeCooldownCycles: 16 }
-/** Of a node that is in no other grouping. */
+/** The members of other cells, for a node that is in no other grouping. */
 const members = (): Descriptor[] => []
 
-/** Machines of a few kinds, with labels that go together, and some that lack one. */
+/** Nodes with a few core counts, two uniform labels, and a site that some of them lack. */
 const population: readonly Descriptor[] = peerIds(NODE_COUNT).map((id, index) =>
   mintDescriptor(
     {
@@ -57,7 +57,10 @@ const layout = ((): Layout => {
   return proposeLayout(options, env)
 })()
 
-/** One grouping as all nodes see it who have met everyone; `undefined` is the home grouping. */
+/**
+ * Builds each node's table for one grouping, by default from full knowledge. An undefined index means the home
+ * grouping.
+ */
 function tablesOf(index: number | undefined, known: readonly Descriptor[] = population): Map<PeerId, Grouping> {
   const key = (one: Descriptor): number => (index === undefined ? keyOf(one) : groupingKeys(layout, one)[index]!)
   return new Map(
@@ -69,7 +72,7 @@ function tablesOf(index: number | undefined, known: readonly Descriptor[] = popu
   )
 }
 
-/** As one sees it who has met every fourth node. */
+/** Estimates the key density from every fourth node. */
 function densityOf(tables: ReadonlyMap<PeerId, Grouping>): Density {
   const keys = [...tables.values()].filter((_, index) => index % 4 === 0).map(({ ownKey }) => ownKey)
   return new Density(keys, { nodeCount: NODE_COUNT, cellCountMax: OPTIONS.cellCountMax })
@@ -81,7 +84,9 @@ interface Walk {
   readonly stepCount: number
 }
 
-/** Follows all referrals from one node on, as a search does; for a region, as if another had asked that node. */
+/**
+ * Follows all referrals from one node, like a search. With `region`, starts as if that node had received a subquery.
+ */
 function walk(
   tables: ReadonlyMap<PeerId, Grouping>,
   index: number | undefined,
@@ -121,21 +126,24 @@ const wheres = [
 ]
 
 describe('following referrals', () => {
-  test.each([[undefined], [0], [1]])('law: in grouping %s finds each match once, wherever one starts', (index) => {
-    const tables = tablesOf(index)
-    fc.assert(
-      fc.property(fc.constantFrom(...wheres), fc.nat(NODE_COUNT - 1), (where, from) => {
-        const plan = planQuery(parseExpression(where))
-        const matches = population.filter((one) => plan.admits(one, env)).map(({ peer }) => peer)
-        const { found } = walk(tables, index, population[from]!.peer, where)
-        expect([...found.keys()].sort()).toEqual(matches.toSorted())
-        expect([...found.values()].every((count) => count === 1)).toBe(true)
-      }),
-      { numRuns: 60 },
-    )
-  })
+  test.each([[undefined], [0], [1]])(
+    'property: finds each match exactly once in grouping %s, from any start',
+    (index) => {
+      const tables = tablesOf(index)
+      fc.assert(
+        fc.property(fc.constantFrom(...wheres), fc.nat(NODE_COUNT - 1), (where, from) => {
+          const plan = planQuery(parseExpression(where))
+          const matches = population.filter((one) => plan.admits(one, env)).map(({ peer }) => peer)
+          const { found } = walk(tables, index, population[from]!.peer, where)
+          expect([...found.keys()].sort()).toEqual(matches.toSorted())
+          expect([...found.values()].every((count) => count === 1)).toBe(true)
+        }),
+        { numRuns: 60 },
+      )
+    },
+  )
 
-  test('law: from a node next to a region finds each in it once', () => {
+  test('property: finds each node of a region exactly once, starting next to the region', () => {
     const tables = tablesOf(0)
     fc.assert(
       fc.property(fc.constantFrom(...tables.keys()), fc.nat(5), fc.nat(254), (from, level, skip) => {
@@ -147,7 +155,7 @@ describe('following referrals', () => {
     )
   })
 
-  test('asks about as many as there are cells in the part that the query touches, in a few steps', () => {
+  test('contacts about one node per touched cell, in a few round trips', () => {
     const tables = tablesOf(undefined)
     const cells = new Set([...tables.values()].map(({ ownKey, depth }) => `${depth} ${ownKey >>> (32 - depth)}`))
     const { askedCount, stepCount } = walk(tables, undefined, population[0]!.peer, 'true')
@@ -156,7 +164,7 @@ describe('following referrals', () => {
     expect(stepCount).toBeLessThanOrEqual(4)
   })
 
-  test('leaves alone the cells that a query does not touch', () => {
+  test('skips cells that the query does not touch', () => {
     const index = layout.groupings.findIndex((names) => names.includes('a'))
     const tables = tablesOf(index)
     const all = walk(tables, index, population[0]!.peer, 'true')
@@ -164,7 +172,7 @@ describe('following referrals', () => {
     expect(few.askedCount).toBeLessThan(all.askedCount / 2)
   })
 
-  test('who is asked for a region that it is not in names those who are nearer', () => {
+  test('a node outside the requested region refers to closer nodes', () => {
     const tables = tablesOf(undefined)
     const plan = planQuery(parseExpression('true'))
     const regions = regionsOf(EMPTY_LAYOUT, undefined, plan.boxes)
@@ -182,15 +190,18 @@ describe('following referrals', () => {
   })
 })
 
-describe('naming contacts', () => {
+describe('choosing referrals', () => {
   const everyone = planQuery(parseExpression('true'))
   const regions = regionsOf(EMPTY_LAYOUT, undefined, everyone.boxes)
-  /** Nodes stand where their attribute `at`, from 0 to 1, says. */
+  /** Derives a node's key from its `at` attribute, which ranges from 0 to 1. */
   const keyAt = ({ attributes }: Descriptor): number => ((attributes['at'] as number) * 2 ** 32) | 0
   const nodeAt = (at: number, id: PeerId): Descriptor =>
     mintDescriptor({ name: 'n', sequence: 1, addresses: [], attributes: { at } }, new HandEnv(id))
 
-  /** Of a node at 0.1 whose cell is so deep, and which is with some in cells `elsewhere`; for a region or for all. */
+  /**
+   * Returns the referrals of a node at 0.1 with the given cell depth, for `region` (default: everywhere). `elsewhere`
+   * lists the members of its cells in other groupings.
+   */
   function referralsOf(
     others: readonly Descriptor[],
     depth = 1,
@@ -211,38 +222,38 @@ describe('naming contacts', () => {
 
   const prefixesOf = (referrals: readonly Referral[]): string[] =>
     referrals.map(({ key, depth }) => (key >>> (32 - depth)).toString(2))
-  /** One in each sixteenth of the upper half: so few would be one cell. */
+  /** One node in each of the eight upper sixteenths of the key space, few enough to form a single cell. */
   const fewAbove = peerIds(8).map((id, index) => nodeAt(0.51 + index / 16, id))
 
-  test('each part is asked for that a cell of its own is likely to hold, however fine cells are here', () => {
+  test('splits a region by estimated density, regardless of the local depth', () => {
     const others = peerIds(48).map((id, index) => nodeAt(index < 40 ? 0.5 + index / 320 : 0.65 + (index - 40) / 25, id))
     expect(prefixesOf(referralsOf(others))).toEqual(['1000', '1001', '101', '11'])
   })
 
-  test('cells near its own a node takes to be as fine as that, whatever its sample says; not those far off', () => {
+  test('assumes that nearby cells, but not distant ones, have the local depth', () => {
     expect(prefixesOf(referralsOf(fewAbove, 3))).toEqual(['100', '101', '110', '111'])
     expect(prefixesOf(referralsOf(fewAbove, 5))).toEqual(['1'])
   })
 
-  test('who is asked for the half next to its own names somebody in each cell of it, or some for the whole where it is one', () => {
+  test('refers to each cell of the sibling half, or to the whole half if it is one cell', () => {
     const above = { key: keyAt(fewAbove[3]!), depth: 1, skip: 0 }
     expect(prefixesOf(referralsOf(fewAbove, 2, above))).toEqual(['10', '11'])
     expect(referralsOf(fewAbove, 1, above)).toMatchObject([above])
   })
 
-  test('a part in which nobody is known falls to whoever is known next to it, though nothing is asked of where that one is', () => {
+  test('assigns a region without contacts to the nearest contact outside it', () => {
     const [far, near] = [fewAbove[0]!, fewAbove[5]!]
     const lastEighth = { key: 0, depth: 0, skip: 0b0111_1111 }
     expect(referralsOf([far, near], 3, lastEighth)).toMatchObject([{ depth: 1, skip: 0b0011_1111, contacts: [near] }])
   })
 
-  test('of those who came a moment ago the youngest is asked last', () => {
+  test('lists the newest of several new nodes last', () => {
     const newcomers = peerIds(2).map((id) => nodeAt(0.6, id))
     const born = newcomers.map((one, index) => ({ ...one, expiresMs: one.expiresMs + 20_000 + index * 19_000 }))
     expect(referralsOf(born)[0]!.contacts).toEqual(born)
   })
 
-  test('who came a moment ago is asked last, since it is not ready to answer', () => {
+  test('lists a new node after established ones, because it may not be ready', () => {
     const [elder, newcomer] = peerIds(2).map((id) => nodeAt(0.6, id)) as [Descriptor, Descriptor]
     const young = { ...newcomer, expiresMs: newcomer.expiresMs + 39_000 }
     const [referral] = referralsOf([elder, young])
@@ -252,20 +263,20 @@ describe('naming contacts', () => {
   describe('for a region that the node is not in', () => {
     const upperHalf = { key: 1 << 31, depth: 1, skip: 0 }
 
-    test('a member of another cell that lies there is named first, and then the contact heard of last', () => {
+    test('prefers a member known from another grouping, then the most recently seen contact', () => {
       const [outside, inside] = peerIds(10)
         .slice(8)
         .map((id, index) => nodeAt(0.4 + index / 2, id))
       expect(referralsOf(fewAbove, 1, upperHalf, [outside!, inside!])[0]!.contacts).toEqual([inside, fewAbove.at(-1)])
     })
 
-    test('who came a moment ago is named, though elders are known: these may be dead', () => {
+    test('includes a new node, because older contacts may be dead', () => {
       const newcomer = { ...fewAbove.at(-1)!, expiresMs: fewAbove.at(-1)!.expiresMs + 39_000 }
       expect(referralsOf([...fewAbove.slice(0, -1), newcomer], 1, upperHalf)[0]!.contacts[1]).toBe(newcomer)
     })
   })
 
-  test('a half that the cell has just taken in is asked for until it is known', () => {
+  test('keeps referring to a newly merged half until it is synchronised', () => {
     const [own, ...others] = peerIds(6).map((id, index) => nodeAt(index < 2 ? 0.1 : 0.6, id)) as [
       Descriptor,
       ...Descriptor[],

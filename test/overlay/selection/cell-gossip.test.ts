@@ -22,7 +22,7 @@ const bitsOf = (other: Descriptor): number => commonPrefix(keyOf(other), keyOf(o
 const ownHalf = others.filter((other) => bitsOf(other) > DEPTH)
 const otherHalf = others.filter((other) => bitsOf(other) === DEPTH)
 
-/** A node that knows some, and has yet to find its cell. */
+/** Creates a node that knows the given peers but has not found its cell yet. */
 function seekerAmong(known: readonly Descriptor[]) {
   const env = new HandEnv<SelectionMessage, SelectionTimer, SelectionEvent>(own.peer)
   const grouping = new Grouping(own, keyOf, { cellCountMax: 64, cellCountMin: 16, mergeCooldownCycles: 4 })
@@ -36,7 +36,7 @@ function seekerAmong(known: readonly Descriptor[]) {
   return { env, grouping, gossip }
 }
 
-/** The same when it has asked the way, and was told by each of them that it is there. */
+/** Creates a node that has just found its cell, as confirmed by the given members. */
 function newcomerAmong(members: readonly Descriptor[]) {
   const { env, grouping, gossip } = seekerAmong(members)
   while (!gossip.isSettled) {
@@ -47,14 +47,14 @@ function newcomerAmong(members: readonly Descriptor[]) {
   return { env, grouping, gossip }
 }
 
-/** The same when it has had time to hear of everyone. */
+/** Creates a node that has been in its cell long enough to know all members. */
 function memberAmong(members: readonly Descriptor[]) {
   const member = newcomerAmong(members)
   member.env.nowMs = SELECTION_DEFAULTS.readyMs
   return member
 }
 
-test('who is still seeking its cell, or has only just found it, says so to who asks', () => {
+test('a node marks its replies as new until it is established in its cell', () => {
   const seek = { type: 'seek', ...HOME, ...NO_LAYOUT, key: keyOf(ownHalf[0]!), own: ownHalf[0]! } as const
   const foundBy = ({ env, gossip }: ReturnType<typeof seekerAmong>): SelectionMessage => {
     gossip.onSeek(seek.own.peer, seek, env)
@@ -65,12 +65,15 @@ test('who is still seeking its cell, or has only just found it, says so to who a
   expect(foundBy(memberAmong(ownHalf))).toEqual({ type: 'found', ...HOME, depth: DEPTH })
 })
 
-describe('who seeks its cell', () => {
+describe('a node looking for its cell', () => {
   type Confirmation = { depth: number; isNew?: true } | 'elsewhere'
   const [witness, guess] = [{ depth: DEPTH + 2 }, { depth: 0, isNew: true }] as const
   const near = others.filter((other) => bitsOf(other) >= DEPTH + 2)
 
-  /** A node that knows these, when those whom it asks, nearest first, have said this in turn; and whom it has asked to tell of it. */
+  /**
+   * Feeds a joining node the given replies, from its nearest peer outwards. Returns the depth it chose and a function
+   * that lists the peers it asked to announce it.
+   */
   function afterHearing(known: readonly Descriptor[], words: readonly Confirmation[]) {
     const { env, grouping, gossip } = seekerAmong(known)
     gossip.exchange(env)
@@ -83,31 +86,31 @@ describe('who seeks its cell', () => {
     return { depth: gossip.isSettled ? grouping.depth : undefined, tellers, env, gossip }
   }
 
-  test('goes by the coarsest of five, also where that one is new: all others may lie', () => {
+  test('uses the lowest of five reported depths, even from a new node, since the rest may be false', () => {
     const lie = { depth: 32 }
     expect(afterHearing(ownHalf, [lie, lie, { depth: 1, isNew: true }, lie, lie]).depth).toBe(1)
   })
 
-  test('does not let a guess stretch the cell over those who are elsewhere', () => {
+  test('does not widen its cell to include peers that are in other cells', () => {
     const known = [...near.slice(0, 4), ...otherHalf]
     expect(afterHearing(known, [witness, witness, guess, guess, 'elsewhere', guess]).depth).toBe(DEPTH + 1)
   })
 
-  test('takes the grid for one cell on the word of one member, but not of one who is new', () => {
+  test('accepts a single-cell grid from one established member, but not from a new node', () => {
     expect(afterHearing(ownHalf, [{ depth: 0 }]).depth).toBe(0)
     expect(afterHearing(ownHalf, [guess]).depth).toBeUndefined()
   })
 
-  test('asks on as long as it hears newcomers, up to ten', () => {
+  test('keeps asking while only new nodes reply, up to ten replies', () => {
     expect(afterHearing(ownHalf, [witness, ...Array<Confirmation>(8).fill(guess)]).depth).toBeUndefined()
     expect(afterHearing(ownHalf, [witness, ...Array<Confirmation>(9).fill(guess)]).depth).toBe(0)
   })
 
-  test('does not wait where it has heard all whom it knows, as the second node of a grid has', () => {
+  test('settles as soon as all known peers have replied', () => {
     expect(afterHearing(ownHalf.slice(0, 1), [guess]).depth).toBe(0)
   })
 
-  test('is told of by the nearest who is not new, whoever spoke first: the cell may have split since', () => {
+  test('asks the nearest established member to announce it, since the cell may have split', () => {
     const { env, grouping, gossip } = seekerAmong(otherHalf)
     const nearest = near.toSorted((one, other) => bitsOf(other) - bitsOf(one))[0]!
     const meetings = [otherHalf[0]!, nearest, ...ownHalf.filter((one) => bitsOf(one) === DEPTH + 1).slice(0, 3)]
@@ -120,7 +123,7 @@ describe('who seeks its cell', () => {
     expect(env.takeSent()[0]).toMatchObject({ to: meetings[2]!.peer, message: { type: 'push' } })
   })
 
-  test('and, where nobody tells it of itself, by two of those who are nearest', () => {
+  test('asks two more nearby members if its announcement does not come back', () => {
     const { tellers, env, gossip } = afterHearing(
       [...near.slice(0, 6), ...otherHalf],
       Array<Confirmation>(5).fill({ depth: DEPTH }),
@@ -131,7 +134,7 @@ describe('who seeks its cell', () => {
   })
 })
 
-test('a newcomer compares twice as late each time, until it does as seldom as all', () => {
+test('a new member doubles its anti-entropy interval up to the normal value', () => {
   const { env, gossip } = newcomerAmong(ownHalf)
   env.timers = []
   for (let count = 0; count < 6; count++) gossip.exchange(env)
@@ -140,8 +143,8 @@ test('a newcomer compares twice as late each time, until it does as seldom as al
   expect(new Set(shares).size).toBe(shares.length)
 })
 
-describe('a newcomer that knows too few for a cell', () => {
-  test('takes the sibling in when it has had time to hear of everyone, and no sooner', () => {
+describe('a new member of an undersized cell', () => {
+  test('merges with the sibling cell only after it has had time to learn all members', () => {
     const { env, grouping, gossip } = newcomerAmong(ownHalf.slice(0, 8))
     env.nowMs = SELECTION_DEFAULTS.readyMs - 1
     gossip.exchange(env)
@@ -151,14 +154,14 @@ describe('a newcomer that knows too few for a cell', () => {
     expect(grouping.depth).toBe(DEPTH - 1)
   })
 
-  test('does not wait where it is all but alone', () => {
+  test('merges immediately if it is almost alone', () => {
     const { env, grouping, gossip } = newcomerAmong(ownHalf.slice(0, 2))
     gossip.exchange(env)
     expect(grouping.depth).toBeLessThan(DEPTH)
   })
 })
 
-test('who learns that its own half has split the cell compares with the other, of which that half tells nothing', () => {
+test('a node that learns of a split from its own half synchronises with the other half', () => {
   const [near, far] = [ownHalf[0]!, otherHalf[0]!]
   const comparedAfter = (from: Descriptor, depth: number): string[] => {
     const { env, gossip } = newcomerAmong([...ownHalf.slice(0, 20), far])
@@ -171,7 +174,7 @@ test('who learns that its own half has split the cell compares with the other, o
   expect(comparedAfter(far, DEPTH + 1)).toEqual([])
 })
 
-test('so does one that knows the other half, and finds it too small to stand alone', () => {
+test('a node contests a split, and contacts the other half, if that half is too small', () => {
   const [near, far] = [ownHalf[0]!, otherHalf[0]!]
   const { env, grouping, gossip } = newcomerAmong([...ownHalf.slice(0, 20), far])
   const summary = { type: 'summary', ...HOME, ...NO_LAYOUT, digests: grouping.cell.summary() } as const
@@ -184,7 +187,7 @@ test('so does one that knows the other half, and finds it too small to stand alo
   ])
 })
 
-test('a newcomer that has met the other half before its own does not have it take that back in', () => {
+test('only an established member contests a split because its own half looks small', () => {
   const saysWhole = ({ env, grouping, gossip }: ReturnType<typeof seekerAmong>): boolean => {
     const [from, digests] = [otherHalf[0]!, grouping.cell.part((one) => bitsOf(one) === DEPTH).summary()]
     const summary = { type: 'summary', ...HOME, ...NO_LAYOUT, key: keyOf(from), depth: DEPTH + 1, digests } as const
@@ -196,7 +199,7 @@ test('a newcomer that has met the other half before its own does not have it tak
   expect(saysWhole(memberAmong(known))).toBe(true)
 })
 
-test('who has split its cell in the middle of comparing says so, and is not waited for', () => {
+test('a node that splits during anti-entropy replies with its new summary', () => {
   const { peer } = otherHalf[0]!
   const { env, grouping, gossip } = newcomerAmong([...ownHalf, ...otherHalf])
   const holdings = { type: 'holdings', ...HOME, key: keyOf(own), depth: DEPTH, buckets: [0], hashes: [] } as const
@@ -205,7 +208,7 @@ test('who has split its cell in the middle of comparing says so, and is not wait
   expect(env.takeSent()).toMatchObject([{ to: peer, message: { type: 'summary', depth: DEPTH + 1 } }])
 })
 
-test('who takes the cell for coarser is given somebody of each part of it that lies outside of this one', () => {
+test('a peer that assumes a wider cell is sent contacts for the parts outside this one', () => {
   const { env, grouping, gossip } = newcomerAmong(ownHalf)
   for (const other of others.filter((one) => bitsOf(one) === 0).slice(0, 40)) grouping.put(other, keyOf(other), 0)
   const between = [1, 2].map((level) => others.find((one) => bitsOf(one) === level)!)
@@ -216,7 +219,7 @@ test('who takes the cell for coarser is given somebody of each part of it that l
   expect(given).toEqual(expect.arrayContaining(between))
 })
 
-describe('who hears from a finer cell that holds it', () => {
+describe('a node that receives a summary of a deeper cell containing it', () => {
   function wholeDepthAfter(depth: number, nowMs: number): number {
     const { env, grouping, gossip } = newcomerAmong(ownHalf.slice(0, 20))
     const cell = { key: keyOf(own), depth, digests: new Cell().summary() }
@@ -225,17 +228,17 @@ describe('who hears from a finer cell that holds it', () => {
     return grouping.completeDepth
   }
 
-  test('speaks for no more than that, if it is a newcomer', () => {
+  test('answers only for that cell if it is new', () => {
     expect(wholeDepthAfter(DEPTH + 2, 0)).toBe(DEPTH + 2)
     expect(wholeDepthAfter(DEPTH + 2, SELECTION_DEFAULTS.readyMs)).toBe(DEPTH)
   })
 
-  test('does not believe in one that too few are known to be around', () => {
+  test('ignores a depth that is implausible for the known population', () => {
     expect(wholeDepthAfter(32, 0)).toBe(DEPTH)
   })
 })
 
-test('of a level that nobody was heard of lately a newcomer is given the last, with its age, and an old member none', () => {
+test('the latest stale contact for a level is sent, with its age, to new members only', () => {
   const [older, last] = others.filter((other) => bitsOf(other) === 1) as [Descriptor, Descriptor]
   const givenAfter = (upMs: number): SelectionMessage[] => {
     const { env, grouping, gossip } = newcomerAmong(ownHalf)
@@ -251,7 +254,7 @@ test('of a level that nobody was heard of lately a newcomer is given the last, w
   expect(givenAfter(61_000)).toEqual([])
 })
 
-describe('the first who is heard of at a level', () => {
+describe('the first contact at a level', () => {
   const [first, second] = others.filter((other) => bitsOf(other) === 1) as [Descriptor, Descriptor]
   const [nearer, further] = [2, 0].map((level) => others.find((one) => bitsOf(one) === level)!) as [
     Descriptor,
@@ -271,20 +274,20 @@ describe('the first who is heard of at a level', () => {
     })
   }
 
-  test('is told to some who have it at that level too, in the cell and in others; the second is not', () => {
+  test('is gossiped to peers that share that level, unlike later contacts', () => {
     const recipients = [...ownHalf.slice(0, 3), nearer].map(({ peer }) => peer).sort()
     expect(hearersOf([first, second], 60_000)).toEqual([recipients, []])
   })
 
-  test('is not told by a newcomer, to which all levels are new', () => {
+  test('is not gossiped by a new member, for which every level is new', () => {
     expect(hearersOf([first], 0)).toEqual([[]])
   })
 })
 
-describe('who hears that those it asks are elsewhere', () => {
+describe('a joining node whose contacts are all in other cells', () => {
   const elsewhere = others.filter((other) => bitsOf(other) === 1).slice(0, 12)
 
-  /** Answers for all who are asked but the silent, for so many rounds. */
+  /** Runs `roundCount` rounds in which the `answering` peers reply and the `silent` ones do not. */
   function seekerAfter(roundCount: number, answering: readonly Descriptor[], silent: readonly Descriptor[] = []) {
     const seeker = seekerAmong([...answering, ...silent])
     const { env, gossip } = seeker
@@ -296,20 +299,20 @@ describe('who hears that those it asks are elsewhere', () => {
     return seeker
   }
 
-  test('has what lies beyond the nearest of them for its cell, once all who are nearer have kept silent', () => {
+  test('forms its own cell once all closer peers have failed to reply', () => {
     expect(seekerAfter(2, elsewhere, ownHalf.slice(0, 2)).gossip.isSettled).toBe(false)
     const { gossip, grouping } = seekerAfter(3, elsewhere, ownHalf.slice(0, 2))
     expect([gossip.isSettled, grouping.depth]).toEqual([true, 2])
   })
 
-  test('does not go by a few, nor by who was not asked', () => {
+  test('does not decide from too few replies or from unsolicited ones', () => {
     const { env, gossip } = seekerAfter(1, elsewhere.slice(0, 4))
     for (const { peer } of elsewhere) gossip.onGiven(peer, 0, env)
     expect(gossip.isSettled).toBe(false)
   })
 })
 
-test('word of a lone node is passed on once, of one a second at most, and only while it is new', () => {
+test('a lone node is announced once, only while it is new, and at most one is announced per second', () => {
   const { env, gossip } = newcomerAmong(ownHalf)
   const [one, other, third] = others.filter((lone) => bitsOf(lone) === 1)
   const isTold = (lone: Descriptor, atMs: number): boolean => {

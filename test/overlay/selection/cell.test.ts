@@ -13,7 +13,7 @@ import {
 import { HandEnv, peerIds } from '../descriptor/hand-env.ts'
 
 const ids = peerIds(600)
-/** What cells have in common here they share, as those of a simulation do. */
+/** An intern pool through which the cells share identical blocks, as in a simulation. */
 const blocks = new Interning<Block>()
 const all = [0, 1, 2, 3].map((sequence) => ids.map((id) => descriptorOf(id, sequence)))
 
@@ -24,7 +24,7 @@ function descriptorOf(id: PeerId, sequence: number): Descriptor {
 const change = fc.record({ node: fc.nat(599), sequence: fc.nat(3), remove: fc.boolean() })
 
 describe('a cell', () => {
-  test('shares what a run of changes has left, in every bucket, and nothing of what was there in between', () => {
+  test('interns only the final blocks after a series of changes', () => {
     const pool = new Interning<Block>()
     const one = vi.spyOn(pool, 'intern')
     const cells = [new Cell(pool), new Cell(pool), new Cell(pool)]
@@ -34,7 +34,7 @@ describe('a cell', () => {
     expect([...new Set(shared)].reduce((sum, { count }) => sum + count, 0)).toBe(ids.length)
   })
 
-  test('that came to the same as another when the pool had forgotten it gives up its copies', () => {
+  test('shares identical blocks again after the intern pool has missed them', () => {
     const pool = new Interning<Block>()
     const one = vi.spyOn(pool, 'intern').mockImplementation((block) => block)
     const cells = [new Cell(pool), new Cell(pool)]
@@ -46,7 +46,7 @@ describe('a cell', () => {
     expect([...held].reduce((sum, { count }) => sum + count, 0)).toBe(ids.length)
   })
 
-  test('law: holds the newest word of each that was put and not removed, and finds it', () => {
+  test('property: holds the newest descriptor of each current member', () => {
     fc.assert(
       fc.property(fc.array(change, { maxLength: 400 }), (changes) => {
         const cell = new Cell(blocks)
@@ -69,7 +69,7 @@ describe('a cell', () => {
     )
   })
 
-  test('that becomes another holds the same, and goes its own way from there', () => {
+  test('can copy another cell and then change independently', () => {
     const [cell, other] = [new Cell(blocks), new Cell(blocks)]
     cell.put(all[0]![9]!)
     for (const descriptor of all[1]!.slice(0, 5)) other.put(descriptor)
@@ -81,7 +81,7 @@ describe('a cell', () => {
     expect(cell.differing(other.summary())).toHaveLength(1)
   })
 
-  test('law: two cells that hold the same have the same summary, whatever happened before', () => {
+  test('property: equal contents give equal summaries, regardless of history', () => {
     fc.assert(
       fc.property(fc.array(change, { maxLength: 200 }), (changes) => {
         const lived = new Cell(blocks)
@@ -96,7 +96,7 @@ describe('a cell', () => {
     )
   })
 
-  test('law: hashes in the buckets that differ tell just what one of two has not, or has in an older word', () => {
+  test('property: comparing differing buckets finds exactly the missing or outdated descriptors', () => {
     const holding = fc.array(fc.record({ node: fc.nat(99), sequence: fc.nat(3) }), { maxLength: 150 })
     fc.assert(
       fc.property(holding, holding, (ours, theirs) => {
@@ -115,7 +115,7 @@ describe('a cell', () => {
     )
   })
 
-  test('law: its parts hold every member once, each in the part of its key', () => {
+  test('property: its parts partition the members by key', () => {
     fc.assert(
       fc.property(fc.array(change, { maxLength: 200 }), fc.nat(9), (changes, bits) => {
         const cell = new Cell(blocks)
@@ -127,7 +127,7 @@ describe('a cell', () => {
     )
   })
 
-  test('gives up those who do not stay, and is the cell of the others', () => {
+  test('removes and returns the members that fail a filter', () => {
     const cell = new Cell(blocks)
     for (const descriptor of all[1]!) cell.put(descriptor)
     const gone = cell.keepOnly(({ peer }) => ids.indexOf(peer) < 100)
@@ -139,7 +139,7 @@ describe('a cell', () => {
     expect(cell.get(ids[100]!)).toBeUndefined()
   })
 
-  test('picks each member about as often', () => {
+  test('picks members uniformly', () => {
     const cell = new Cell(blocks)
     for (const descriptor of all[1]!.slice(0, 20)) cell.put(descriptor)
     const rng = seededRng(3)
@@ -152,7 +152,7 @@ describe('a cell', () => {
     expect(Math.min(...counts.values())).toBeGreaterThan(130)
   })
 
-  test('a few members on either side are near a peer, whether it is one or not', () => {
+  test('any peer, member or not, has a few neighbours on each side', () => {
     const cell = new Cell(blocks)
     for (const descriptor of all[1]!.slice(0, 50)) cell.put(descriptor)
     const near = (peer: PeerId): number => ids.slice(0, 50).filter((one) => cell.distance(peer, one) <= 2).length

@@ -15,7 +15,7 @@ function descriptorOf(id: string, sequence: number): Descriptor {
   return mintDescriptor({ name: 'n', sequence, addresses: [], attributes: {} }, new HandEnv(id))
 }
 
-test('of a node that was heard of in one cell lately and in another before, the newest word is what is held', () => {
+test('returns the newest descriptor if cells hold different versions', () => {
   const own = descriptorOf(self, 1)
   const create = (): Selection =>
     new Selection({

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { Cooldown } from '../../../overlay/selection/cooldown.ts'
 
-test('what was undone rests for twice as long as the last time, once each time, and what was not as at first', () => {
+test('the backoff doubles once for each undone change and resets after a lasting one', () => {
   const rest = new Cooldown(4)
   expect(rest.isOn(0)).toBe(false)
   rest.begin(10)
@@ -17,7 +17,7 @@ test('what was undone rests for twice as long as the last time, once each time, 
   expect([rest.isOn(43), rest.isOn(44)]).toEqual([true, false])
 })
 
-test('what was never begun cannot be undone, however early that is said to be', () => {
+test('undoing has no effect before the first change', () => {
   const rest = new Cooldown(4)
   rest.undo(-1)
   expect(rest.isOn(0)).toBe(false)

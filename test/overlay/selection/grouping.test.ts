@@ -29,7 +29,7 @@ function fill(into: Grouping, some: readonly Descriptor[], cycle = 0): void {
 }
 
 describe('a grouping', () => {
-  test('law: its cell is all it was told of with its prefix, and no larger than allowed', () => {
+  test('property: its cell holds exactly the known nodes with its prefix, within the size limit', () => {
     fc.assert(
       fc.property(fc.shuffledSubarray(descriptors), (some) => {
         const own = grouping()
@@ -47,7 +47,7 @@ describe('a grouping', () => {
     )
   })
 
-  test('follows others who have split the cell by one step, where both halves will last; otherwise says that it is whole', () => {
+  test('follows a split by one level if both halves are viable, and contests it otherwise', () => {
     const bitOf = (one: Descriptor): number => commonPrefix(keyOf(one), keyOf(descriptors[0]!))
     const near = descriptors.filter((one) => bitOf(one) > 0)
     const far = descriptors.filter((one) => bitOf(one) === 0)
@@ -63,7 +63,7 @@ describe('a grouping', () => {
     expect(own.depth).toBe(1)
   })
 
-  test('where the other half is not known, follows others once there seem enough for two, and calls nothing whole', () => {
+  test('without knowing the other half, follows a split given enough members and never contests it', () => {
     const own = grouping()
     fill(own, descriptors.slice(0, 12))
     expect(own.follow(9, 1, false)).toBe(false)
@@ -73,7 +73,7 @@ describe('a grouping', () => {
     expect(own.depth).toBe(1)
   })
 
-  test('comes back to a cell that others say is whole; where that proves too many it rests', () => {
+  test('merges when a peer contests a split, and backs off if the result is too large', () => {
     const own = grouping()
     fill(own, descriptors)
     const { depth } = own
@@ -89,7 +89,7 @@ describe('a grouping', () => {
     expect(own.join(sender!.peer, 2 + 2 * OPTIONS.mergeCooldownCycles)).toBe(true)
   })
 
-  test('told by its own half that the cell is whole, it keeps the one of the other half who was heard of last', () => {
+  test('keeps the most recent contact in the other half when its own half requests a merge', () => {
     const own = grouping()
     fill(own, descriptors)
     const guide = own.contacts.level(own.depth - 1).at(-1)!
@@ -100,7 +100,7 @@ describe('a grouping', () => {
     expect(new Set(own.cell.descriptors())).toEqual(new Set([descriptors[0], sender, guide]))
   })
 
-  test('knows two of each part of the grid that is not its cell, and leads nearer to any key', () => {
+  test('keeps up to two contacts per region outside its cell and routes closer to any key', () => {
     const own = grouping()
     fill(own, descriptors)
     const rng = seededRng(1)
@@ -116,14 +116,14 @@ describe('a grouping', () => {
     expect(own.contacts.count).toBeGreaterThan(own.depth * 8)
   })
 
-  test('judges how many nodes there are by its own cell', () => {
+  test('estimates the grid size from its own cell', () => {
     const own = grouping()
     fill(own, descriptors)
     expect(own.estimatedCount()).toBeGreaterThan(1_000)
     expect(own.estimatedCount()).toBeLessThan(4_000)
   })
 
-  test('takes its sibling in when few are left, and does not sway where that proves too many', () => {
+  test('merges with its sibling when depleted, without oscillating', () => {
     const own = grouping()
     fill(own, descriptors)
     const { depth } = own
@@ -143,7 +143,7 @@ describe('a grouping', () => {
     expect(own.grow(10)).toBe(true)
   })
 
-  test('who is alone in a cell takes siblings in until it is not', () => {
+  test('keeps merging while it is alone in its cell', () => {
     const own = grouping()
     fill(own, descriptors.slice(0, 30))
     own.deepen(32, 1)
@@ -157,7 +157,7 @@ describe('a grouping', () => {
     expect(lonely.depth).toBe(0)
   })
 
-  test('who is alone beside a full cell stays alone', () => {
+  test('stays alone next to a full cell', () => {
     const own = new Grouping(descriptors[0]!, keyOf, { ...OPTIONS, cellCountMax: 10 })
     fill(
       own,
@@ -168,7 +168,7 @@ describe('a grouping', () => {
     expect([own.depth, own.cell.count]).toEqual([depth, 1])
   })
 
-  test('a half that was taken in is known once members that took this one in hold the same, and one where nobody is at once', () => {
+  test('treats a merged half as known once synchronised with a member that merged too, or if it is empty', () => {
     const own = grouping()
     fill(own, descriptors.slice(0, 30))
     own.deepen(32, 1)
@@ -176,7 +176,7 @@ describe('a grouping', () => {
     const { depth, ownKey } = own
     expect(own.completeDepth).toBe(32)
     const levels = own.cell.descriptors().map((member) => commonPrefix(keyOf(member), ownKey))
-    // From the innermost on, as they are levelled with; in whatever order, all have to be.
+    // Synchronise from the innermost level outwards. Every level is needed, in whatever order.
     for (const level of new Set(levels.filter((one) => one < 32).toSorted((one, other) => other - one))) {
       own.noteInSync(ownKey ^ (0x8000_0000 >>> level), level + 1)
       expect(own.completeDepth).toBeGreaterThan(level)
@@ -185,7 +185,7 @@ describe('a grouping', () => {
     expect(own.completeDepth).toBe(Math.max(depth, Math.min(...levels)))
   })
 
-  test('does not speak for a part whose members have left it out of their cell, unless they say so of too few to be one', () => {
+  test('does not answer for a part that has split off, unless that part is too small to be a cell', () => {
     const own = grouping()
     fill(own, descriptors.slice(0, 30))
     const apartAt = (level: number, depth: number): number => {
@@ -199,7 +199,7 @@ describe('a grouping', () => {
     expect(own.depth).toBe(0)
   })
 
-  test('takes on the depth that others have, and keeps as contacts those who are outside of it then', () => {
+  test('turns former members into contacts when it adopts a greater depth', () => {
     const own = grouping()
     fill(own, descriptors.slice(0, 30))
     expect(own.depth).toBe(0)
@@ -211,7 +211,7 @@ describe('a grouping', () => {
     expect(own.contacts.count).toBeGreaterThan(10)
   })
 
-  test('nodes that are all alike are divided by their ids, as far as a key goes', () => {
+  test('stops splitting at 32 bits if all keys are equal', () => {
     const alike = new Grouping(descriptors[0]!, () => 7, OPTIONS)
     for (const descriptor of descriptors.slice(0, 100)) alike.put(descriptor, 7, 0)
     expect(alike.depth).toBe(32)
@@ -220,7 +220,7 @@ describe('a grouping', () => {
 })
 
 describe('contacts', () => {
-  test('of three for a slot the two heard of last stay', () => {
+  test('a slot keeps the two most recently seen contacts', () => {
     const contacts = new Contacts()
     const [one, two, three] = descriptors as [Descriptor, Descriptor, Descriptor]
     contacts.put(2, 5, one, 10)
@@ -234,7 +234,7 @@ describe('contacts', () => {
     expect(contacts.count).toBe(2)
   })
 
-  test('say when each was heard of, however long a node runs', () => {
+  test('keep correct timestamps over a long uptime', () => {
     const contacts = new Contacts()
     const [ancient, one, other] = descriptors as [Descriptor, Descriptor, Descriptor]
     contacts.put(0, 0, ancient, -3)
@@ -250,7 +250,7 @@ describe('contacts', () => {
     expect(contacts.slot(0, 0)).toEqual([ancient])
   })
 
-  test('a level is vacant where nobody stands, and where nobody was heard of lately', () => {
+  test('a level is vacant if it has no recently seen contact', () => {
     const contacts = new Contacts()
     contacts.put(0, 3, descriptors[0]!, 10)
     contacts.put(2, 0, descriptors[1]!, 3)
@@ -258,7 +258,7 @@ describe('contacts', () => {
     expect(contacts.vacantBelow(4, 4)).toBe(0b1110)
   })
 
-  test('pass on only what was heard of lately, with when that was', () => {
+  test('are gossiped only if recent, together with their timestamps', () => {
     const contacts = new Contacts()
     for (const [index, descriptor] of descriptors.slice(0, 64).entries())
       contacts.put(index >> 4, (index >> 1) & 7, descriptor, index)
@@ -271,8 +271,8 @@ describe('contacts', () => {
   })
 })
 
-describe('who is gone', () => {
-  test('is not taken back by an older word, but by a newer one', () => {
+describe('a tombstone', () => {
+  test('blocks descriptors up to its sequence number, but not newer ones', () => {
     const gone = new TombstoneRing()
     const [id] = peerIds(1) as [string]
     expect(gone.add({ peer: id, sequence: 5 })).toBe(true)
@@ -280,7 +280,7 @@ describe('who is gone', () => {
     expect([4, 5, 6].map((sequence) => gone.has(descriptorOf(id, sequence)))).toEqual([true, true, false])
   })
 
-  test('is forgotten after so many others', () => {
+  test('is evicted oldest first at the limit', () => {
     const gone = new TombstoneRing()
     const some = descriptors.slice(0, GONE_COUNT_MAX + 1)
     for (const { peer, sequence } of some) gone.add({ peer, sequence })

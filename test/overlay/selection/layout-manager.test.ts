@@ -16,7 +16,7 @@ function at(nowMs: number) {
   return { self: env.self, crypto: env.crypto, rng: env.rng, nowMs, wallMs: env.wallMs }
 }
 
-/** That has met all nodes, and took their first layout at time 0. */
+/** Returns an instance that has sampled all nodes and adopted their first layout at time 0. */
 function manager(): LayoutManager {
   const made = new LayoutManager(new LayoutChecker(), SELECTION_DEFAULTS)
   for (const node of nodes) made.observe(node)
@@ -27,16 +27,16 @@ function manager(): LayoutManager {
 const others = Array.from({ length: 500 }, (_, index) => nodeWith({ Cores: 1_000 + index, Memory: index }))
 
 test.each([
-  ['comes in its time', layoutOf(nodes, 2), layoutRestMs, { type: 'take' }],
-  ['chases the one before', layoutOf(nodes, 2), 1_000, { reason: 'layout-too-soon' }],
+  ['arrives after the cooldown', layoutOf(nodes, 2), layoutRestMs, { type: 'take' }],
+  ['arrives too soon', layoutOf(nodes, 2), 1_000, { reason: 'layout-too-soon' }],
   ['is many epochs ahead', layoutOf(nodes, 100), layoutRestMs, { reason: 'layout-epoch' }],
-  ['is made for other machines than there are', layoutOf(others, 2), layoutRestMs, { reason: 'layout-unlikely' }],
-  ['is not as it was signed', { ...layoutOf(nodes, 2), epoch: 3 }, layoutRestMs, { reason: 'forged' }],
-])('the verdict on a layout that %s', (_what, layout, nowMs, verdict) => {
+  ['does not fit the population', layoutOf(others, 2), layoutRestMs, { reason: 'layout-unlikely' }],
+  ['has a bad signature', { ...layoutOf(nodes, 2), epoch: 3 }, layoutRestMs, { reason: 'forged' }],
+])('decides correctly on a layout that %s', (_what, layout, nowMs, verdict) => {
   expect(manager().evaluate(layout, at(nowMs))).toMatchObject(verdict)
 })
 
-test('the layout before is asked by while the new one fills, and is kept for those who still do after that', () => {
+test('queries use the previous layout while the new one fills, and it is retired later', () => {
   const moving = manager()
   moving.adopt(layoutOf(nodes, 2), [], layoutRestMs)
   const stateAfter = (passedMs: number): unknown => {

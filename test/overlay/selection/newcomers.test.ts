@@ -14,7 +14,7 @@ import {
 import type { SelectionOptions } from '../../../overlay/selection/index.ts'
 import { Simulation } from '../../../sim/engine/index.ts'
 
-/** Nodes that run nothing but selection. */
+/** Simulated nodes that run only the selection protocol. */
 class Grid {
   readonly simulation = new Simulation({ seed: 3, replay: 'npx vitest run test/overlay/selection' })
   readonly descriptors: Descriptor[] = []
@@ -53,19 +53,21 @@ class Grid {
   }
 }
 
-/** With an exchange a minute, what its members know sooner they were told. */
+/**
+ * Builds one settled cell. With the default exchange interval of one minute, faster updates must come from broadcasts.
+ */
 async function cellOf(count: number, exchangeMs = 60_000): Promise<Grid> {
   const cell = new Grid({ exchangeMs })
   for (let index = 0; index < count; index++) {
     cell.join(cell.descriptors.slice(0, 3))
-    // So that they do not all compare at the same moments.
+    // Stagger the nodes' anti-entropy rounds.
     await cell.simulation.run(exchangeMs / count)
   }
   await cell.simulation.run(300_000)
   return cell
 }
 
-test('everybody in a cell is told of who joins, also by those who had heard of it before they were to tell', async () => {
+test('a join is broadcast to the whole cell, even through relays that already know of it', async () => {
   const cell = await cellOf(200)
   for (let joined = 0; joined < 10; joined++) {
     cell.join(cell.descriptors.slice(joined, joined + 3))
@@ -76,7 +78,7 @@ test('everybody in a cell is told of who joins, also by those who had heard of i
   }
 })
 
-test('where heads are dead, their parts are told of who joins before all have compared', async () => {
+test('a join reaches the parts of dead relays within one exchange interval', async () => {
   const cell = await cellOf(200, 5_000)
   const dead = new Set(cell.selections.filter((_, index) => index % 10 === 9))
   for (const selection of dead) cell.simulation.crash(cell.descriptors[cell.selections.indexOf(selection)]!.peer)
@@ -90,7 +92,7 @@ test('where heads are dead, their parts are told of who joins before all have co
   expect(ignorantCount).toBe(0)
 })
 
-test('everybody is told of who joins, though the member that was to tell them dies first', async () => {
+test('a join reaches all members even if the announcing member crashes', async () => {
   const cell = await cellOf(100)
   const id = cell.simulation.drawId()
   const seeds = cell.nearestTo(id, 3)
@@ -102,7 +104,7 @@ test('everybody is told of who joins, though the member that was to tell them di
   expect(ignorant).toHaveLength(0)
 })
 
-test('who seeks its cell and hears nothing from the nearest asks several of the next at once', async () => {
+test('a joining node asks several peers in parallel if the nearest do not reply', async () => {
   const cell = await cellOf(50)
   const id = cell.simulation.drawId()
   const seeds = cell.nearestTo(id, 10)
@@ -112,7 +114,7 @@ test('who seeks its cell and hears nothing from the nearest asks several of the 
   expect(newcomer.cells.home.isSettled).toBe(true)
 })
 
-test('who comes to a part of the grid whose only nodes have died finds that it is alone, and is soon known to all the rest', async () => {
+test('a node that joins a region whose nodes have all died forms a cell and becomes known everywhere', async () => {
   const grid = new Grid({ cellCountMax: 32, cellCountMin: 8 })
   const { simulation, descriptors, selections } = grid
   const drawIdIn = (half: 0 | 1): PeerId => {

@@ -11,7 +11,7 @@ const descriptors = peerIds(400).map((id) =>
 )
 const NEWS = descriptors[0]!
 
-/** One member of a cell, that hands on what it hears. */
+/** A cell member that relays broadcasts. */
 class Member {
   readonly own: Descriptor
   readonly cell = new Cell()
@@ -30,7 +30,7 @@ function cellOf(count: number): Member[] {
   return all.map((own) => new Member(own, all))
 }
 
-/** Tells one member, lets everyone hand on what they hear until nothing is left, and counts the messages. */
+/** Broadcasts from one member until no message is left, and returns the number of messages. */
 function spread(members: readonly Member[], first: Member): number {
   const byId = new Map<PeerId, Member>(members.map((member) => [member.own.peer, member]))
   let sentCount = 0
@@ -53,7 +53,7 @@ function spread(members: readonly Member[], first: Member): number {
 }
 
 describe('news', () => {
-  test('law: reaches everyone in a cell, at about one message for each', () => {
+  test('property: reaches every member with about one message each', () => {
     fc.assert(
       fc.property(fc.integer({ min: 2, max: 300 }), fc.nat(), (count, at) => {
         const members = cellOf(count)
@@ -65,14 +65,14 @@ describe('news', () => {
     )
   })
 
-  test('is sent by nobody to many: the first tells a head for each part, and a head its part', () => {
+  test('has a bounded fan-out, using one relay per part of the cell', () => {
     const members = cellOf(400)
     const first = members[3]!
     first.relay.enqueue(NEWS, RELAY_TO_ALL)
     expect(first.relay.take(first.own, 0).flatMap(({ recipients }) => recipients).length).toBeLessThanOrEqual(32 + 45)
   })
 
-  test('is not left to whom it is of, whoever has the turn: a newcomer knows few of its part', () => {
+  test('never uses the announced node as a relay, because a new node knows few members', () => {
     const { own, cell, relay } = cellOf(100)[0]!
     cell.put(NEWS)
     const heads = new Set<PeerId>()
@@ -84,7 +84,7 @@ describe('news', () => {
     expect(new Set(neverHeads)).toEqual(new Set([own, NEWS]))
   })
 
-  test('of many at once goes out together, and beyond the bound it is left to the exchanges', () => {
+  test('batches updates up to a limit and leaves the rest to anti-entropy', () => {
     const [member] = cellOf(100) as [Member]
     for (const descriptor of descriptors.slice(200, 220)) member.relay.enqueue(descriptor, RELAY_TO_ALL)
     const batch = member.relay.take(member.own, 0)
@@ -93,7 +93,7 @@ describe('news', () => {
   })
 })
 
-describe('news that came by an exchange', () => {
+describe('an update learned through anti-entropy', () => {
   const overheard = descriptors.slice(1, 41)
   function memberExpecting(updates: readonly Descriptor[]): Member {
     const member = cellOf(200).at(-1)!
@@ -101,7 +101,7 @@ describe('news that came by an exchange', () => {
     return member
   }
 
-  test('is told to the part, once, when no head has told of it in time', () => {
+  test('is sent once to the local part if no relay delivers it in time', () => {
     const { own, relay, cell } = memberExpecting(overheard.slice(0, 3))
     relay.noteRelayed(overheard[0]!)
     expect(relay.takeOverdue(own, 1_000)).toEqual([])
@@ -112,13 +112,13 @@ describe('news that came by an exchange', () => {
     expect(relay.takeOverdue(own, 1_001)).toEqual([])
   })
 
-  test('is not told of a node that has gone since', () => {
+  test('is not sent if the node has since been removed', () => {
     const { own, relay, cell } = memberExpecting([overheard[0]!])
     cell.remove(overheard[0]!.peer)
     expect(relay.takeOverdue(own, 2_000)).toEqual([])
   })
 
-  test('is left to the exchanges beyond the bound', () => {
+  test('is left to anti-entropy above the batch limit', () => {
     const { own, relay } = memberExpecting(overheard)
     expect(relay.takeOverdue(own, 2_000)[0]!.descriptors).toHaveLength(16)
   })

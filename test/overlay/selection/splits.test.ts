@@ -10,7 +10,7 @@ import {
 } from '../../../overlay/index.ts'
 import { Simulation } from '../../../sim/engine/index.ts'
 
-test('however cells split while nodes join, each ends with those who share its prefix and with nobody else', async () => {
+test('after joins and splits, every cell holds exactly the nodes with its prefix', async () => {
   const simulation = new Simulation({ seed: 3, replay: 'npx vitest run test/overlay/selection' })
   const checker = new DescriptorChecker()
   const descriptors: Descriptor[] = []

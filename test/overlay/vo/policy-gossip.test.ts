@@ -9,7 +9,7 @@ import {
 import { ANTI_ENTROPY_MS } from '../../../overlay/vo/policy-gossip.ts'
 import { Simulation } from '../../../sim/engine/index.ts'
 
-/** Nodes in a ring, each of which speaks with the two beside it. The first has the authority's key. */
+/** Builds a ring in which each node gossips with its two neighbours. The first node has the authority's key. */
 function ring(count: number, lossShare = 0) {
   const simulation = new Simulation({ seed: 1, lossShare, replay: 'npx vitest run test/overlay/vo' })
   const ids = Array.from({ length: count }, () => simulation.drawId())
@@ -34,7 +34,7 @@ function ring(count: number, lossShare = 0) {
   return { simulation, ids, refusals, spread, signed, editions: () => nodes.map(({ gossip }) => gossip.edition) }
 }
 
-test('a grid without a charter says nothing; a new one goes round at once, and an older one changes nothing', async () => {
+test('sends nothing without a policy, spreads a new version promptly and ignores an older one', async () => {
   const { simulation, spread, signed, editions } = ring(12)
   await simulation.run(3 * ANTI_ENTROPY_MS)
   expect(simulation.counts.sent).toBe(0)
@@ -46,7 +46,7 @@ test('a grid without a charter says nothing; a new one goes round at once, and a
   expect(new Set(editions())).toEqual(new Set([7]))
 })
 
-test('it reaches everybody though a third of all messages are lost, also who was away', async () => {
+test('a policy reaches all nodes at 30% loss, including one that was down', async () => {
   const { simulation, ids, spread, signed, editions } = ring(12, 0.3)
   simulation.crash(ids[4]!)
   spread(0, signed(0, 7))
@@ -56,7 +56,7 @@ test('it reaches everybody though a third of all messages are lost, also who was
   expect(new Set(editions())).toEqual(new Set([7]))
 })
 
-test('one that the authority has not signed as it is goes nowhere, and is held against who gave it', async () => {
+test('a forged or altered policy does not spread and is reported', async () => {
   const { simulation, spread, signed, editions, refusals } = ring(6)
   await simulation.run(0)
   spread(2, signed(2, 8))

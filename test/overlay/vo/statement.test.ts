@@ -15,11 +15,11 @@ const NOW_MS = 1_800_000_000_000
 const nonce = (number: number): Uint8Array => new Uint8Array(new Uint32Array([number, 0, 0, 0]).buffer)
 const coded = (code: string): unknown => expect.objectContaining({ code })
 
-describe('the memory of nonces', () => {
+describe('NonceCache', () => {
   const memory = (limits?: { countMax: number; perSignerCountMax: number }): NonceCache =>
     new NonceCache(NOW_MS - 3_600_000, limits)
 
-  test('takes a statement once, from each signer', () => {
+  test('accepts each nonce once per signer', () => {
     const nonces = memory()
     nonces.take('a', { atMs: NOW_MS, nonce: nonce(1) }, NOW_MS)
     nonces.take('b', { atMs: NOW_MS, nonce: nonce(1) }, NOW_MS)
@@ -27,7 +27,7 @@ describe('the memory of nonces', () => {
     expect(() => nonces.take('a', { atMs: NOW_MS, nonce: nonce(1) }, NOW_MS + 1)).toThrow(coded('STATEMENT_STALE'))
   })
 
-  test('refuses the old, the far ahead, and what is from before it began', () => {
+  test('rejects requests that are too old, too far ahead or from before the node started', () => {
     const nonces = new NonceCache(NOW_MS - 1_000)
     const take = (atMs: number, wallMs: number): void => nonces.take('a', { atMs, nonce: nonce(atMs % 1000) }, wallMs)
     expect(() => take(NOW_MS, NOW_MS + STATEMENT_AGE_MS_MAX + 1)).toThrow(coded('STATEMENT_STALE'))
@@ -36,7 +36,7 @@ describe('the memory of nonces', () => {
     take(NOW_MS + STATEMENT_AHEAD_MS_MAX, NOW_MS)
   })
 
-  test('full, it refuses rather than forgets, and takes again when time has passed', () => {
+  test('rejects requests when full, until entries expire', () => {
     const nonces = memory({ countMax: 3, perSignerCountMax: 2 })
     const take = (signer: string, number: number, atMs = NOW_MS): void =>
       nonces.take(signer, { atMs, nonce: nonce(number) }, atMs)
@@ -50,7 +50,7 @@ describe('the memory of nonces', () => {
     expect(nonces.count).toBe(1)
   })
 
-  test('what it forgot stays refused when the clock is set back', () => {
+  test('rejects a replay of an expired request after the clock is set back', () => {
     const nonces = memory()
     nonces.take('a', { atMs: NOW_MS, nonce: nonce(1) }, NOW_MS)
     const laterMs = NOW_MS + STATEMENT_AGE_MS_MAX + 1
@@ -58,7 +58,7 @@ describe('the memory of nonces', () => {
     expect(() => nonces.take('a', { atMs: NOW_MS, nonce: nonce(1) }, NOW_MS)).toThrow(coded('STATEMENT_STALE'))
   })
 
-  test('takes nothing twice, whatever the clock does', () => {
+  test('property: never accepts a request twice, however the clock jumps', () => {
     const step = fc.record({
       number: fc.integer({ min: 0, max: 5 }),
       ageMs: fc.integer({ min: -STATEMENT_AHEAD_MS_MAX, max: STATEMENT_AGE_MS_MAX }),
@@ -91,7 +91,7 @@ describe('the memory of nonces', () => {
 describe('messages', () => {
   const readers = { parseJoinReply, parseJoinRequest, parsePresented, parseSignedStatement }
 
-  test.each(Object.entries(readers))('%s gives a typed error for anything else', (_, parse) => {
+  test.each(Object.entries(readers))('%s rejects invalid input with a typed error', (_, parse) => {
     fc.assert(
       fc.property(fc.anything({ withNullPrototype: true }), (value) => {
         try {
@@ -103,7 +103,7 @@ describe('messages', () => {
     )
   })
 
-  test('a body that is absent is one that is undefined', () => {
+  test('parses a missing body as undefined', () => {
     const statement = { action: 'x', atMs: 1, nonce: nonce(1) }
     const signed = {
       statement,
@@ -114,7 +114,7 @@ describe('messages', () => {
     expect(parseSignedStatement(signed).statement).toEqual({ ...statement, body: undefined })
   })
 
-  test('lengths are exact where they mean something', () => {
+  test('requires an exact secret length and fingerprint format', () => {
     const redeem = { type: 'redeem', fingerprint: 'a'.repeat(64), secret: new Uint8Array(16) }
     expect(parseJoinRequest(redeem)).toEqual(redeem)
     expect(() => parseJoinRequest({ ...redeem, secret: new Uint8Array(15) })).toThrow(coded('MESSAGE_MALFORMED'))

@@ -48,27 +48,27 @@ function refusal(text: string): RoostError {
   throw new Error(`taken for a ticket: ${text}`)
 }
 
-describe('the text form', () => {
-  test('says what was said', () => {
+describe('the ticket format', () => {
+  test('round-trips', () => {
     fc.assert(fc.property(tickets(), (any) => void expect(parseTicket(formatTicket(any))).toEqual(any)))
   })
 
-  test('is the same for every release', () => {
+  test('is stable across releases', () => {
     expect(formatTicket(ticket)).toBe(
       'roost1-ALUAECAwQFBgcICQoLDA0ODw9QDnPtuF3zU_cvteq9eY-arL0o07upk7Lx22r4gWf44AaykuuAtxdWlldC1oZXJvbjQxMkQzS29vV0pyY0Q4bW9NdFM3TDRLZGh3YnY2SFdVVE5TRHJNbVZBeU5ZbXlkVG5qODR6AhcvaXA0LzEyNy4wLjAuMS90Y3AvNDAwMR8vZG5zNC9ncmlkLmV4YW1wbGUub3JnL3RjcC80MDAxLpNYnA',
     )
   })
 
-  test('knows the node that redeems it', () => {
+  test('identifies the node that redeems the ticket', () => {
     expect(ticketPeer(ticket)).toBe(PEER)
   })
 
-  test('survives the white space that mails put into it', () => {
+  test('ignores whitespace added by mail programs', () => {
     const text = formatTicket(ticket)
     expect(parseTicket(`  ${text.slice(0, 40)}\r\n  ${text.slice(40)}\n`)).toEqual(ticket)
   })
 
-  test('keeps the first of too many addresses', () => {
+  test('keeps only the first eight addresses', () => {
     const addresses = Array.from({ length: 20 }, (_, index) => `/ip4/10.0.0.${index}/tcp/4001/p2p/${PEER}`)
     expect(parseTicket(formatTicket({ ...ticket, addresses })).addresses).toEqual(addresses.slice(0, 8))
   })
@@ -79,13 +79,13 @@ describe('the text form', () => {
     ['addresses of two nodes', { addresses: [...ticket.addresses, `/ip4/10.0.0.1/tcp/1/p2p/${OTHER_PEER}`] }],
     ['a name with a space', { name: 'quiet heron' }],
     ['an empty name', { name: '' }],
-  ])('is not made with %s', (_, part) => {
+  ])('cannot encode a ticket with %s', (_, part) => {
     expect(() => formatTicket({ ...ticket, ...part })).toThrow(expect.objectContaining({ code: 'USAGE' }))
   })
 })
 
-describe('what is no ticket', () => {
-  test('any one character changed is refused', () => {
+describe('the ticket parser', () => {
+  test('detects any single changed character', () => {
     const text = formatTicket(ticket)
     const letters = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_+/= .é'
     for (let index = 0; index < text.length; index++)
@@ -96,7 +96,7 @@ describe('what is no ticket', () => {
       }
   })
 
-  test('any two neighbours swapped are refused', () => {
+  test('detects any swap of adjacent characters', () => {
     const text = formatTicket(ticket)
     for (let index = 0; index + 1 < text.length; index++) {
       if (text[index] === text[index + 1]) continue
@@ -105,7 +105,7 @@ describe('what is no ticket', () => {
     }
   })
 
-  test('every cut one is refused, and says how much is missing', () => {
+  test('detects truncation and reports how much is missing', () => {
     const text = formatTicket(ticket)
     for (let length = 0; length < text.length; length++)
       expect(refusal(text.slice(0, length)).code).toBe('TICKET_MALFORMED')
@@ -115,26 +115,26 @@ describe('what is no ticket', () => {
       )
   })
 
-  test('a mistyped one says so, with the place where a letter cannot be', () => {
+  test('reports typos, with the position of an invalid character', () => {
     const text = formatTicket(ticket)
     const changed = text.slice(0, 30) + (text[30] === 'A' ? 'B' : 'A') + text.slice(31)
     expect(refusal(changed).message).toMatch(/mistyped/)
     expect(refusal(`${text.slice(0, 30)}?${text.slice(31)}`).message).toMatch(/unexpected "\?" \(character 31\)/)
   })
 
-  test('one that goes on is refused', () => {
+  test('rejects trailing characters', () => {
     expect(refusal(`${formatTicket(ticket)}AAAA`).code).toBe('TICKET_MALFORMED')
   })
 
-  test('one of a later version says so', () => {
+  test('recognises a ticket from a later version', () => {
     expect(refusal(formatTicket(ticket).replace('roost1-', 'roost2-')).message).toMatch(/another version/)
   })
 
-  test('a long text is refused unread', () => {
+  test('rejects overlong input', () => {
     expect(refusal(TICKET_PREFIX + 'A'.repeat(TICKET_CHARS_MAX)).message).toMatch(/too long/)
   })
 
-  test('no text crashes the reader', () => {
+  test('rejects arbitrary text with a typed error', () => {
     const texts = fc.oneof(fc.string({ unit: 'binary' }), fc.base64String())
     fc.assert(
       fc.property(fc.constantFrom('', TICKET_PREFIX), texts, (prefix, text) => {

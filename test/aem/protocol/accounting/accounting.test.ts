@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import type { UsageRecord } from '../../../../aem/protocol/index.ts'
 import { JobGrid } from '../job-grid.ts'
 
-test('a usage record counts where its node has signed it, and whoever else tells it is not believed', async () => {
+test('a usage record is accepted only from, and with the signature of, the node that ran the unit', async () => {
   const grid = new JobGrid({ seed: 3, machineCount: 3, cores: 4 })
   await grid.sim.run(100)
   const [origin, node, liar] = grid.ids as [string, string, string]
@@ -16,7 +16,7 @@ test('a usage record counts where its node has signed it, and whoever else tells
     grid.services
       .get(origin)!
       .answer(from, { type: 'unit-report', unitId: of.unitId, home: origin, events: [], record: of })
-  // In another's name, with another's signature, and in its own for a job of another user than it says.
+  // Report another node's record, an altered record, and a record with a false node and owner.
   await tell(liar, record)
   await tell(node, told)
   await tell(liar, { ...told, node: liar, owner: liar })

@@ -10,11 +10,11 @@ interface RunningJob {
   readonly grid: JobGrid
   readonly home: string
   readonly id: string
-  /** Asks for another size, and gives the job as it then stands. */
+  /** Requests a new size and returns the updated job. */
   resize(size: Record<string, unknown>): Promise<JobView>
 }
 
-/** A job of two units that run, on a grid of these machines. */
+/** Starts a grid with a running two-unit job. */
 async function runningJob(options: {
   seed: number
   machineCount: number
@@ -38,7 +38,7 @@ async function reached(grid: JobGrid, isSo: () => boolean, withinMs = 60_000): P
   expect(await grid.sim.until(isSo, withinMs)).toBe(true)
 }
 
-/** Of the units that the job has. */
+/** Returns the states of the job's current units, separated by spaces. */
 function states(grid: JobGrid, id: string): string {
   const view = grid.view(id)
   return view
@@ -48,7 +48,7 @@ function states(grid: JobGrid, id: string): string {
     : ''
 }
 
-test('more units join a job that runs, get the next indexes, and all hear of each other', async () => {
+test('added units get the next indexes, and all units receive the new peer list', async () => {
   const { grid, id, resize } = await runningJob({ seed: 1, machineCount: 5 })
   await resize({ change: 2 })
   await reached(grid, () => states(grid, id) === 'running running running running')
@@ -62,7 +62,7 @@ test('more units join a job that runs, get the next indexes, and all hear of eac
   await reached(grid, () => grid.view(id)?.state === 'done', 120_000)
 })
 
-test('units that are given back end, their room is free, and the job is judged by the others', async () => {
+test("released units stop, free their cores and do not affect the job's result", async () => {
   const { grid, home: origin, id, resize } = await runningJob({ seed: 2, machineCount: 3 })
   const [, { node }] = grid.view(id)!.units as [unknown, { node: string }]
   await resize({ change: -1 })
@@ -76,7 +76,7 @@ test('units that are given back end, their room is free, and the job is judged b
   expect(grid.view(id)).toMatchObject({ exitCode: 0, retried: { nodeLoss: 0, exit: 0 } })
 })
 
-test('a unit that is given back is not waited for where the machine that speaks for its cluster is gone', async () => {
+test('a job does not wait for a released unit whose cluster front end is down', async () => {
   const { grid, home: origin, id, resize } = await runningJob({ seed: 2, machineCount: 3, clusters: true })
   const { node } = grid.view(id)!.units[1]!
   expect(node).not.toBe(origin)
@@ -86,7 +86,7 @@ test('a unit that is given back is not waited for where the machine that speaks 
   await reached(grid, () => grid.view(id)?.state === 'done', 300_000)
 })
 
-test('what is not to be had is waited for, and says why; a smaller size takes it back', async () => {
+test('growth waits for capacity and reports why, and a smaller size cancels it', async () => {
   const { grid, home: origin, id, resize } = await runningJob({ seed: 3, machineCount: 3 })
   const other = grid.submit(origin, { run: 'exit 0 in 20000' })
   await reached(grid, () => grid.view(other)?.state === 'running')
@@ -104,7 +104,7 @@ test('what is not to be had is waited for, and says why; a smaller size takes it
   expect(grid.view(other)?.state).toBe('done')
 })
 
-test('a job that begins anew has as many units as it had', async () => {
+test('a restarted job keeps its latest size', async () => {
   const { grid, home: origin, id, resize } = await runningJob({ seed: 4, machineCount: 5 })
   await resize({ change: 2 })
   await reached(grid, () => states(grid, id) === 'running running running running')
@@ -120,7 +120,7 @@ test('a job that begins anew has as many units as it had', async () => {
   expect(grid.view(id)!.units.map(({ index }) => index)).toEqual([0, 1, 2])
 })
 
-test('the same wish is heard once, and a size that makes no sense is refused', async () => {
+test('resize requests are idempotent, and invalid ones are rejected', async () => {
   const { grid, home: origin, id, resize } = await runningJob({ seed: 5, machineCount: 4 })
   const service = grid.services.get(origin)!
   const ask = (jobId: string, body: object, signer?: string): Promise<JobView> =>
@@ -146,7 +146,7 @@ test('the same wish is heard once, and a size that makes no sense is refused', a
   await expect(resize({ count: 3 })).rejects.toThrow('is not running: it is done')
 })
 
-test('a program gives back its own unit, and asks for another', async () => {
+test('a program can add a unit and release its own', async () => {
   const { grid, id } = await runningJob({ seed: 6, machineCount: 3 })
   const [, { node, unitId }] = grid.view(id)!.units as [unknown, { node: string; unitId: string }]
   const service = grid.services.get(node)!
@@ -160,7 +160,7 @@ test('a program gives back its own unit, and asks for another', async () => {
   })
 })
 
-test('a controller is killed once, at every moment of a resize: what is asked again counts once, and is done', async () => {
+test('a retried resize is applied exactly once, whenever the controller crashes', async () => {
   let moment = 0
   for (let isOver = false; !isOver; moment++) {
     const { grid, home: origin, id } = await runningJob({ seed: 7, machineCount: 4 })
@@ -190,14 +190,14 @@ const KINDS = [
   ['on boards of three nodes', { isReplicated: true }],
 ] as const
 
-describe.each(KINDS)('jobs %s that change their size, by owner and programs, in all weather', (_where, options) => {
+describe.each(KINDS)('jobs %s that owners and programs resize under faults', (_where, options) => {
   const happened = new Set<string>()
-  test.each(seedsFrom(2_000, 6, 24))('seed %i keeps every promise', async (seed) => {
+  test.each(seedsFrom(2_000, 6, 24))('seed %i satisfies all invariants', async (seed) => {
     const grid = await faultRun(seed, options)
     for (const id of grid.acknowledged.keys()) for (const { type } of grid.logOf(id)!) happened.add(type)
   })
 
-  test('units have joined, were given back, and had to wait', () => {
+  test('the runs cover added, released and delayed units', () => {
     expect([...happened]).toEqual(expect.arrayContaining(['resized', 'joining', 'joined', 'delayed', 'retrying']))
   })
 })
@@ -206,14 +206,14 @@ test.each([
   ['more units start only once their job has taken them', { rashness: true }],
   ['units know of each other what the log says', { ghosts: true }],
   ['nothing is left behind', { neverLetGo: true }],
-])('%s: that is noticed with %o', async (promise, bugs) => {
+])('the invariant "%s" detects %o', async (promise, bugs) => {
   let broken = ''
   for (let seed = 1; seed <= 20 && !broken.includes(promise); seed++)
     await faultRun(seed, { bugs }).catch((thrown: Error) => (broken = thrown.message))
   expect(broken).toContain(promise)
 })
 
-/** A minute of faults over five machines and jobs that are resized again and again, then calm; rejects with the promise that was broken. */
+/** Resizes jobs on five machines during a minute of faults, then lets them recover. Rejects if an invariant fails. */
 async function faultRun(seed: number, options: { bugs?: Bugs; isReplicated?: boolean }): Promise<JobGrid> {
   const grid = faultyGrid(seed, options)
   const { rng } = grid.sim
@@ -236,7 +236,7 @@ async function faultRun(seed: number, options: { bugs?: Bugs; isReplicated?: boo
   return grid
 }
 
-/** A program in one of a job's units asks for another size. */
+/** Requests a resize from inside a random unit of the job. */
 function askFromInside(grid: JobGrid, id: string, size: Size): void {
   const units = grid.acknowledged.has(id) ? (grid.view(id)?.units ?? []) : []
   const unit = units[grid.sim.rng.below(units.length || 1)]

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { JobGrid, USER } from '../job-grid.ts'
 
-test('what owner and programs send stands in the log once, in order, though messages come twice', async () => {
+test('custom events are logged once and in order despite duplicated messages', async () => {
   const grid = new JobGrid({ seed: 3, machineCount: 3, cores: 4, duplicateShare: 0.5 })
   await grid.sim.run(100)
   const [origin] = grid.ids as [string]
@@ -25,7 +25,7 @@ test('what owner and programs send stands in the log once, in order, though mess
   expect(grid.feeds.get(id)!.filter((event) => event.type === 'sent')).toEqual(sent)
 })
 
-test('a program of an attempt that was given up, or of a job that has ended, is refused', async () => {
+test('rejects events from a finished job or an unknown attempt', async () => {
   const grid = new JobGrid({ seed: 3, machineCount: 1, cores: 1 })
   await grid.sim.run(100)
   const [origin] = grid.ids as [string]

@@ -14,11 +14,11 @@ async function runningGang(seed: number): Promise<{ grid: JobGrid; home: string;
   return { grid, home: origin, id, nodes: grid.view(id)!.units.map(({ node }) => node!) }
 }
 
-test('a suspended job stands still at all its nodes, whoever restarts, and ends after it goes on', async () => {
+test('suspend and resume reach all nodes across restarts', async () => {
   const { grid, home: origin, id, nodes } = await runningGang(1)
   const standing = (): boolean[] =>
     nodes.map((node, index) => grid.machines.get(node)!.suspended.has(unitIdOf(id, grid.view(id)!.attempt, index)))
-  // A node that is away is told when it is back.
+  // A node that is down receives the request when it returns.
   const away = nodes.find((node) => node !== origin)!
   grid.crash(away)
   grid.sign('suspend', id, origin, { reason: 'the night is for others' })
@@ -28,7 +28,7 @@ test('a suspended job stands still at all its nodes, whoever restarts, and ends 
   expect(grid.view(id)).toMatchObject({ state: 'suspended', reason: 'the night is for others' })
   await grid.sim.run(200_000)
   expect(grid.view(id)?.state).toBe('suspended')
-  // It is written down before anybody is told, and told again by the next life.
+  // The action is logged before nodes are notified, so the restarted controller sends it again.
   grid.sign('resume', id, origin)
   expect(await grid.sim.until(() => grid.view(id)?.suspension?.isOn === false, 20_000)).toBe(true)
   grid.crash(origin)
@@ -46,7 +46,7 @@ test('a suspended job can be cancelled', async () => {
   expect([...grid.machines.values()].flatMap(({ running }) => running)).toEqual([])
 })
 
-test('a suspended job whose node is lost begins anew, and runs', async () => {
+test('a suspended job is restarted and runs if it loses a node', async () => {
   const { grid, home: origin, id, nodes } = await runningGang(5)
   grid.sign('suspend', id, origin)
   expect(await grid.sim.until(() => grid.view(id)?.state === 'suspended', 5_000)).toBe(true)
@@ -55,7 +55,7 @@ test('a suspended job whose node is lost begins anew, and runs', async () => {
   expect(await grid.sim.until(() => grid.view(id)?.state === 'done', 300_000)).toBe(true)
 })
 
-test('a signal reaches the units that are meant, each once, however often it is asked for', async () => {
+test('a signal reaches each selected unit once, even if the request is repeated', async () => {
   const { grid, home: origin, id, nodes } = await runningGang(3)
   const heard = (): number[] => nodes.map((node) => grid.machines.get(node)!.signals.length)
   const statement = grid.statement('job.signal', { jobId: id, signal: 'USR1' })
@@ -73,7 +73,7 @@ test('a signal reaches the units that are meant, each once, however often it is 
   await expect(unheard).rejects.toMatchObject({ code: 'CONFLICT' })
 })
 
-test('of an array the elements that run stand still, and it says so', async () => {
+test('suspends one array element or all of them, and reports their states', async () => {
   const grid = new JobGrid({ seed: 4, machineCount: 3, cores: 4 })
   await grid.sim.run(100)
   const origin = grid.ids[0]!

@@ -2,7 +2,7 @@ import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { parseUtc, utcText } from '../../../../aem/protocol/base/utc.ts'
 
-test('a time is written as the calendar has it', () => {
+test('formats times like Date and parses them back', () => {
   const moments = fc.integer({ min: 0, max: Date.UTC(9999, 11, 31) })
   fc.assert(
     fc.property(moments, (wallMs) => {
@@ -13,7 +13,7 @@ test('a time is written as the calendar has it', () => {
   )
 })
 
-test('only a time that there is in UTC is read', () => {
+test('parses only valid times that are marked as UTC', () => {
   expect(parseUtc('2026-11-22T08:00Z')).toBe(Date.UTC(2026, 10, 22, 8))
   const none = ['2026-11-22T08:00', '2026-11-22', '2026-02-30T08:00Z', '2026-11-22T25:00Z', '2026-13-01T08:00Z', '']
   for (const text of none) expect(parseUtc(text)).toBeUndefined()

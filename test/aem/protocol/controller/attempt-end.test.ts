@@ -11,7 +11,7 @@ const exited = (unit: number, code: number, attempt = 1): JobEventPayload => ({
   exit: { kind: 'exited', code },
 })
 
-/** What follows in the log of a job of two units, both of which are placed. */
+/** Returns the event that the controller appends next for a placed two-unit job, after the given events. */
 function next(retry: object, payloads: readonly JobEventPayload[], leaseMs: number | undefined = 45_000) {
   const body = { controller: NODE, description: { run: 'true', nodes: 2, retry }, inputs: [] } as never
   const placed: readonly JobEventPayload[] = [
@@ -26,18 +26,18 @@ function next(retry: object, payloads: readonly JobEventPayload[], leaseMs: numb
 const NODE_LOSS = { type: 'retrying', attempt: 1, cause: 'node-loss', reason: 'unit 0: away' } as const
 const EXIT = { type: 'retrying', attempt: 1, cause: 'exit', reason: 'unit 1: exited with 3' } as const
 
-test('one lost unit ends the whole attempt, and the job begins anew when the others are over', () => {
+test('a lost unit ends the attempt, and the job is requeued once the other units have ended', () => {
   expect(next({}, [lost])).toEqual(NODE_LOSS)
   expect(next({}, [lost, NODE_LOSS])).toBe(undefined)
   expect(next({}, [lost, NODE_LOSS, exited(1, 0)])).toMatchObject({ type: 'queued' })
 })
 
-test('what nobody is sure of is not started again', () => {
+test('a lost unit without a lease is not retried', () => {
   expect(next({}, [lost, exited(1, 0)], 0)).toMatchObject({ type: 'ended', state: 'lost' })
   expect(next({ exit: 1 }, [exited(1, 3), EXIT, lost], 0)).toMatchObject({ type: 'ended', state: 'lost' })
 })
 
-test('a failure is retried where the job says so, as often as it says', () => {
+test('a failure is retried only as often as the job allows', () => {
   expect(next({}, [exited(1, 3)])).toBe(undefined)
   expect(next({ exit: 1 }, [exited(1, 3)])).toEqual(EXIT)
   const again: readonly JobEventPayload[] = [
@@ -54,7 +54,7 @@ test('a failure is retried where the job says so, as often as it says', () => {
   expect(next({ exit: 1 }, [...again, exited(0, 0, 2)])).toMatchObject({ type: 'ended', state: 'failed', exitCode: 3 })
 })
 
-test('where a job names exit codes, it begins anew after those alone, whatever its other units did', () => {
+test('with retry codes, a failure is retried only if some unit exits with one of them', () => {
   const retry = { exit: 1, codes: [3, 124] }
   expect(next(retry, [exited(1, 3)])).toEqual(EXIT)
   expect(next(retry, [exited(0, 1), exited(1, 3)])).toEqual(EXIT)
@@ -63,7 +63,7 @@ test('where a job names exit codes, it begins anew after those alone, whatever i
   expect(next(retry, [lost])).toEqual(NODE_LOSS)
 })
 
-test('a cancelled job begins nothing anew', () => {
+test('a cancelled job is not retried', () => {
   const cancelling = { type: 'cancelling', by: NODE, reason: 'enough' } as const
   expect(next({}, [lost, cancelling])).toBe(undefined)
   expect(next({}, [lost, NODE_LOSS, cancelling, exited(1, 0)])).toMatchObject({ type: 'ended', state: 'cancelled' })

@@ -5,7 +5,7 @@ import { faultyGrid, runFaults } from '../faults.ts'
 import { JobGrid, type Bugs } from '../job-grid.ts'
 import { seedsFrom } from '../../../support/seed.ts'
 
-/** Every start of a job's units, in order, and how much of its work each began with. */
+/** Returns all processes started for a job in start order, each with the progress that it resumed from. */
 function startsOf(grid: JobGrid, id: JobId): Process[] {
   const started = [...grid.machines.values()].flatMap((machine) => machine.started)
   return started.filter(({ order }) => order.jobId === id).toSorted((one, other) => one.beganMs - other.beganMs)
@@ -16,7 +16,7 @@ async function running(
   description: Readonly<Record<string, string | number | boolean | Readonly<Record<string, string>>>>,
 ): Promise<{ grid: JobGrid; home: string; id: JobId }> {
   const grid = new JobGrid({ seed, machineCount: 4, cores: 2 })
-  // Its owner says everything once.
+  // Disable disk faults, because these tests do not retry their requests.
   for (const machine of grid.machines.values()) machine.diskFaultShare = 0
   await grid.sim.run(100)
   const origin = grid.ids[0]!
@@ -29,7 +29,7 @@ async function until(grid: JobGrid, isSo: () => boolean, withinMs = 300_000): Pr
   expect(await grid.sim.until(isSo, withinMs)).toBe(true)
 }
 
-test('a program that ends with 85 is started again where it was, until it ends otherwise', async () => {
+test('a program that exits with 85 is checkpointed and resumed until it exits with another code', async () => {
   const { grid, id } = await running(1, { run: 'exit 0 in 10000 by 3000', nodes: 2 })
   await until(grid, () => grid.view(id)?.state === 'done')
   const starts = startsOf(grid, id).filter(({ order }) => order.index === 0)
@@ -37,7 +37,7 @@ test('a program that ends with 85 is started again where it was, until it ends o
   expect(grid.view(id)).toMatchObject({ retried: { nodeLoss: 0, exit: 0 }, checkpoints: { lastNumber: 3 } })
 })
 
-test('elements of an array are saved each by itself, and all that run where their array is', async () => {
+test('array elements are checkpointed individually, and checkpointing the array covers all running ones', async () => {
   const grid = new JobGrid({ seed: 10, machineCount: 4, cores: 2 })
   await grid.sim.run(100)
   const origin = grid.ids[0]!
@@ -52,10 +52,10 @@ test('elements of an array are saved each by itself, and all that run where thei
   expect(log.filter(({ event }) => event.type === 'checkpointed')).toHaveLength(9)
 })
 
-test('of a gang in which only some end with 85 these have failed', async () => {
+test('a gang fails if only some of its units exit with 85', async () => {
   const { grid, home: origin, id } = await running(2, { run: 'exit 0 in 20000 by 4000', nodes: 2 })
   const { node } = grid.view(id)!.units[1]!
-  // It ends as nobody told it to.
+  // Make one unit exit with a different status.
   const [process] = grid.machines.get(node!)!.started
   grid.sign('signal', id, origin, { signal: 'TERM', units: [1] })
   await until(grid, () => process!.exit !== undefined)
@@ -64,7 +64,7 @@ test('of a gang in which only some end with 85 these have failed', async () => {
   expect(grid.view(id)?.checkpoints).toBe(undefined)
 })
 
-test('a checkpoint leaves the job running, and a job whose node is lost begins with the last one', async () => {
+test('a job keeps running after a checkpoint and resumes from it after losing its node', async () => {
   const { grid, home: origin, id } = await running(3, { run: 'exit 0 in 100000' })
   await grid.sim.run(20_000)
   grid.sign('checkpoint', id, origin)
@@ -80,14 +80,14 @@ test('a checkpoint leaves the job running, and a job whose node is lost begins w
   expect(again!.doneMs).toBeLessThan(25_000)
 })
 
-test('it is saved by itself as often as it says', async () => {
+test('takes periodic checkpoints and keeps the last three', async () => {
   const { grid, id } = await running(4, { run: 'exit 0 in 100000', checkpoint: { every: '20s' } })
   await until(grid, () => grid.view(id)?.state === 'done')
   const { kept, lastNumber } = grid.view(id)!.checkpoints!
   expect({ lastNumber, kept: kept.map(({ number }) => number) }).toEqual({ lastNumber: 4, kept: [2, 3, 4] })
 })
 
-test('its program is told before, and has its time or until it ends', async () => {
+test('signals the program and gives it time to save before the checkpoint', async () => {
   const {
     grid,
     home: origin,
@@ -104,7 +104,7 @@ test('its program is told before, and has its time or until it ends', async () =
   await until(grid, () => grid.view(id)!.checkpoints!.kept.length === 1, 10_000)
 })
 
-test('where one unit of a gang cannot be saved none is, and all run on', async () => {
+test('a gang keeps running without a checkpoint while one unit cannot be saved', async () => {
   const { grid, home: origin, id } = await running(6, { run: 'exit 0 in 100000', nodes: 3 })
   const away = grid.view(id)!.units.find(({ node }) => node !== origin)!.node!
   grid.pause(away, 90_000)
@@ -115,7 +115,7 @@ test('where one unit of a gang cannot be saved none is, and all run on', async (
   expect(grid.view(id)!.state).toBe('running')
 })
 
-test('a job moves where it is to, else to where it was not, and a node that is to be empty has it leave', async () => {
+test('migrating and draining move a job to another node with its progress', async () => {
   const { grid, home: origin, id } = await running(7, { run: 'exit 0 in 200000' })
   const at = (): string => grid.view(id)!.units[0]!.node!
   const been = [at()]
@@ -133,7 +133,7 @@ test('a job moves where it is to, else to where it was not, and a node that is t
   expect(worked.map(({ doneMs }) => doneMs > 0)).toEqual([false, true, true])
 })
 
-test('an owner has it begin anew with an earlier one', async () => {
+test('the owner can restart a job from an earlier checkpoint', async () => {
   const { grid, home: origin, id } = await running(8, { run: 'exit 0 in 200000', checkpoint: { every: '10s' } })
   await until(grid, () => grid.view(id)?.checkpoints?.kept.length === 3)
   const restart = (checkpoint: number): Promise<unknown> =>
@@ -148,7 +148,7 @@ test('an owner has it begin anew with an earlier one', async () => {
   expect(again!.doneMs).toBeLessThan(15_000)
 })
 
-test('a job that did not say that it can go on from a checkpoint has none', async () => {
+test('a job that has not enabled checkpoints cannot be checkpointed', async () => {
   const { grid, home: origin, id } = await running(9, { run: 'exit 85 in 60000', checkpoint: false })
   const action = grid.sim.converse(
     () => grid.services.get(origin)!.perform('checkpoint', id, grid.statement('job.checkpoint', { jobId: id })),
@@ -162,9 +162,9 @@ test('a job that did not say that it can go on from a checkpoint has none', asyn
 describe.each([
   ['on the disk of one node', { isReplicated: false }],
   ['on boards of three nodes', { isReplicated: true }],
-])('jobs %s whose nodes and controllers die at random moments', (_where, options) => {
+])('jobs %s whose workers and controllers crash at random times', (_where, options) => {
   test.each(seedsFrom(2_000, 3, 6))(
-    'seed %i does nothing twice at once, and nothing again that was saved',
+    'seed %i never runs a job twice concurrently or repeats checkpointed work',
     async (seed) => {
       const grid = await faultRun(seed, options)
       const saved = [...grid.acknowledged.keys()].filter((id) => grid.view(id)?.checkpoints?.kept.length)
@@ -173,12 +173,12 @@ describe.each([
   )
 })
 
-test('that notices nodes that drop what they were to keep', async () => {
+test('the invariants detect replicas that discard checkpoints', async () => {
   const broken = faultRun(2_000, { bugs: { forgetfulSavers: true } })
   await expect(broken).rejects.toThrow('what was saved of a job is not done again')
 })
 
-/** A minute of faults over jobs that save themselves, are saved, and are moved. */
+/** Runs a minute of faults while jobs checkpoint themselves and are checkpointed, migrated and restarted. */
 async function faultRun(seed: number, options: { bugs?: Bugs; isReplicated?: boolean } = {}): Promise<JobGrid> {
   const grid = faultyGrid(seed, options)
   const { rng } = grid.sim

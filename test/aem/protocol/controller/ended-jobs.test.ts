@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { EndedJobs } from '../../../../aem/protocol/controller/ended-jobs.ts'
 
-test('the oldest of ended jobs is the one that ended first, in whatever order they are told', () => {
+test('orders finished jobs by end time, regardless of insertion order', () => {
   const ended = new EndedJobs()
   for (const [id, atMs] of Object.entries({ c: 30, a: 10, d: 40, b: 20 })) ended.add(id, atMs)
   const forgotten: string[] = []

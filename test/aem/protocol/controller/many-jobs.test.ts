@@ -8,14 +8,14 @@ import { JobGrid, type Bugs } from '../job-grid.ts'
 describe.each([
   ['on the disk of one node', { isReplicated: false, seeds: [1, 2, 3] }],
   ['on boards of three nodes', { isReplicated: true, seeds: [1, 2] }],
-])('arrays and chains of jobs %s, under faults of every kind', (_where, { seeds, ...options }) => {
-  test.each(seeds)('seed %i: each runs once at most, in its turn, and ends', async (seed) => {
+])('arrays and dependency chains %s under all faults', (_where, { seeds, ...options }) => {
+  test.each(seeds)('seed %i: each job runs at most once, after its dependencies, and ends', async (seed) => {
     const grid = await faultRun(seed, options)
     expect(grid.acknowledged.size).toBeGreaterThan(0)
   })
 })
 
-test('no element is released alone: that would release them all', async () => {
+test('a single array element cannot be released', async () => {
   const grid = new JobGrid({ seed: 3, machineCount: 2, cores: 4 })
   await grid.sim.run(100)
   const origin = grid.ids[0]!
@@ -27,7 +27,7 @@ test('no element is released alone: that would release them all', async () => {
   await expect(released).rejects.toMatchObject({ code: 'CONFLICT' })
 })
 
-test('a thousand elements are one log with few writes, and a byte each once they are over', async () => {
+test('1,000 elements share one compact log and take one byte each when finished', async () => {
   const COUNT = 1_000
   const grid = new JobGrid({ seed: 3, machineCount: 10, cores: 100 })
   await grid.sim.run(100)
@@ -42,14 +42,14 @@ test('a thousand elements are one log with few writes, and a byte each once they
   expect(bytes).toBeLessThan(800 * COUNT)
 })
 
-test('a job learns the end of one at another node within seconds, and asks little while it waits', async () => {
+test('jobs wait for a dependency on another node and run soon after it ends', async () => {
   const grid = new JobGrid({ seed: 4, machineCount: 3, cores: 8 })
   await grid.sim.run(100)
   const first = grid.submit(grid.ids[0]!, { run: 'exit 0 after 600000' })
   await grid.sim.run(1_000)
   const sent = Array.from({ length: 50 }, () => grid.submit(grid.ids[1]!, { run: 'exit 0 after 10', after: first }))
   await grid.sim.until(() => isFinal(grid.view(first)!.state), 1_000_000)
-  // A few were refused: disks fail there, too.
+  // Simulated disk faults reject a few submissions.
   const dependents = sent.filter((id) => grid.acknowledged.has(id))
   expect(dependents.length).toBeGreaterThan(40)
   expect(dependents.map((id) => grid.view(id)!.state)).toEqual(dependents.map(() => 'queued'))
@@ -58,7 +58,7 @@ test('a job learns the end of one at another node within seconds, and asks littl
   expect(dependents.map((id) => grid.view(id)!.state)).toEqual(dependents.map(() => 'done'))
 })
 
-test('a job whose condition cannot be met any more ends with its reason, and so do those after it', async () => {
+test('an unsatisfiable dependency cancels the job and its dependents with a reason', async () => {
   const grid = new JobGrid({ seed: 6, machineCount: 3, cores: 8 })
   await grid.sim.run(100)
   const [one, other] = grid.ids as [string, string]
@@ -81,7 +81,7 @@ test('a job whose condition cannot be met any more ends with its reason, and so 
   expect(endOf(cleaning)).toEqual(['done', 0, 'every unit exited with 0'])
 })
 
-test('a held job waits until it is released, an array with what has not begun', async () => {
+test('a held array starts no more elements until it is released, even across a restart', async () => {
   const grid = new JobGrid({ seed: 4, machineCount: 2, cores: 1 })
   await grid.sim.run(100)
   const [at] = grid.ids as [string]
@@ -101,7 +101,7 @@ test('a held job waits until it is released, an array with what has not begun', 
   expect(grid.view(array)!.state).toBe('done')
 })
 
-describe('each promise notices the mistake that breaks it', () => {
+describe('each invariant detects an injected bug', () => {
   test.each<readonly [string, Bugs]>([
     ['a job starts after those that it comes after', { impatience: true }],
     ['an array stands as its elements do', { halfWrites: true }],
@@ -117,7 +117,7 @@ describe('each promise notices the mistake that breaks it', () => {
   })
 })
 
-/** A minute of faults over five machines that run chains of jobs and arrays, then calm; rejects with the promise that was broken. */
+/** Runs dependency chains and arrays through a minute of faults and a recovery. Rejects if an invariant fails. */
 async function faultRun(seed: number, options: { bugs?: Bugs; isReplicated?: boolean } = {}): Promise<JobGrid> {
   const grid = faultyGrid(seed, options)
   const { rng } = grid.sim
@@ -138,7 +138,7 @@ async function faultRun(seed: number, options: { bugs?: Bugs; isReplicated?: boo
       }
       const how = { watched: rng.below(2) === 0, key: `key ${job}` }
       const jobId = grid.submit(at, description, how)
-      // Whoever has heard no answer asks again.
+      // Like a client, resubmit until the job is acknowledged.
       for (const atMs of [10, 3_000, 20_000, 65_000])
         grid.sim.act(atMs, () => {
           if (!grid.acknowledged.has(jobId)) grid.submit(at, description, how)

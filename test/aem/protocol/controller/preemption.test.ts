@@ -9,7 +9,7 @@ import { JobGrid, type GridOptions } from '../job-grid.ts'
 const LONG = 'exit 0 in 200000'
 const URGENT = { run: 'exit 0 in 20000', priority: 5 }
 
-/** Machines of four cores, all of which preempt unless it is said otherwise. */
+/** Builds a grid of 4-core machines. By default, all have preemption enabled. */
 async function gridOf(machineCount: number, options: Partial<GridOptions> = {}): Promise<JobGrid> {
   const grid = new JobGrid({ seed: 1, machineCount, cores: 4, preemptingCount: machineCount, ...options })
   for (const machine of grid.machines.values()) machine.diskFaultShare = 0
@@ -18,7 +18,7 @@ async function gridOf(machineCount: number, options: Partial<GridOptions> = {}):
   return grid
 }
 
-/** Submits one after another, two seconds apart. */
+/** Submits the jobs in order, 2 s apart. */
 async function submit(grid: JobGrid, descriptions: readonly Plain[], at = grid.ids[0]!): Promise<JobId[]> {
   const ids: JobId[] = []
   for (const description of descriptions) {
@@ -28,7 +28,7 @@ async function submit(grid: JobGrid, descriptions: readonly Plain[], at = grid.i
   return ids
 }
 
-/** How the jobs have ended, with every promise kept. */
+/** Runs until all jobs have ended, checks the invariants and returns the jobs. */
 async function ends(grid: JobGrid, ids: readonly JobId[]): Promise<JobView[]> {
   await grid.sim.run(900_000)
   assertInvariants(grid, 1)
@@ -45,14 +45,14 @@ const stoppedCount = (grid: JobGrid): number =>
 
 const times = (count: number, description: Plain): Plain[] => Array.from({ length: count }, () => description)
 
-test('nothing is stopped at a node whose owner has not asked for it', async () => {
+test('a node does not preempt unless preemption is enabled', async () => {
   const grid = await gridOf(1, { preemptingCount: 0 })
   const [, urgent] = await submit(grid, [{ run: LONG, cores: 4 }, URGENT])
   await grid.sim.run(60_000)
   expect([grid.view(urgent!)!.state, stoppedCount(grid)]).toEqual(['queued', 0])
 })
 
-test('a job of a higher priority starts at once, and who made room begins anew with all its retries', async () => {
+test('a higher-priority job starts immediately, and its victim restarts without using a retry', async () => {
   const grid = await gridOf(1)
   const [low, urgent] = await submit(grid, [{ run: LONG, cores: 4 }, URGENT])
   expect(grid.view(urgent!)!.state).toBe('running')
@@ -65,14 +65,14 @@ test('a job of a higher priority starts at once, and who made room begins anew w
 test.each([
   ['of the same priority', [{ run: LONG, cores: 4, priority: 5 }]],
   ['that would not make room enough', [{ run: LONG, priority: 9 }, ...times(3, { run: LONG })]],
-])('units %s are left alone', async (_which, running) => {
+])('units %s are not preempted', async (_which, running) => {
   const grid = await gridOf(1)
   await submit(grid, [...running, { ...URGENT, cores: 4 }])
   await grid.sim.run(60_000)
   expect(stoppedCount(grid)).toBe(0)
 })
 
-test('the lowest priority goes first, then the youngest, and nobody slips into their room', async () => {
+test('preempts the lowest priority first, then the youngest, and reserves the freed capacity', async () => {
   const grid = await gridOf(1)
   const slowToGo = { run: LONG, checkpoint: { signal: 'USR1', within: '10s' } }
   const running = await submit(grid, [{ run: LONG, priority: -3 }, ...times(2, { run: LONG }), slowToGo])
@@ -84,21 +84,21 @@ test('the lowest priority goes first, then the youngest, and nobody slips into t
   expect(stoppedCount(grid)).toBe(2)
 })
 
-test('a job that waits at four nodes has room made at one', async () => {
+test('a job queued on four nodes preempts on only one', async () => {
   const grid = await gridOf(4)
   await submit(grid, [...times(4, { run: LONG, cores: 4 }), { ...URGENT, run: LONG }])
   await grid.sim.run(60_000)
   expect(stoppedCount(grid)).toBe(1)
 })
 
-test('it finds the one node among many that would make room', async () => {
+test('a job finds the only node that allows preemption', async () => {
   const grid = await gridOf(16, { preemptingCount: 1 })
   await submit(grid, times(16, { run: LONG, cores: 4 }))
   const [urgent] = await submit(grid, [URGENT])
   expect(grid.view(urgent!)!.units).toMatchObject([{ state: 'running', node: grid.ids.at(-1) }])
 })
 
-test('many that come at once each have room made', async () => {
+test('simultaneous urgent jobs each preempt one unit', async () => {
   const grid = await gridOf(3)
   await submit(grid, times(12, { run: LONG }))
   const urgent = times(8, { ...URGENT, run: LONG }).map((description) => grid.submit(grid.ids[1]!, description))
@@ -111,7 +111,7 @@ describe('gangs', () => {
   test.each([
     ['all of its nodes', 5, 3],
     ['those that it lacks', 3, 1],
-  ])('one has room made at %s, and at no others', async (_where, busyCount, victimsCount) => {
+  ])('a gang preempts on %s and on no others', async (_where, busyCount, victimsCount) => {
     const grid = await gridOf(5)
     await submit(grid, times(busyCount, { run: LONG, cores: 4 }))
     const [urgent] = await submit(grid, [{ ...URGENT, nodes: 3, cores: 4 }])
@@ -119,14 +119,14 @@ describe('gangs', () => {
     expect([grid.view(urgent!)!.state, stoppedCount(grid)]).toEqual(['running', victimsCount])
   })
 
-  test('nothing is stopped for half of one', async () => {
+  test('nothing is preempted unless the whole gang can start', async () => {
     const grid = await gridOf(3, { preemptingCount: 2 })
     await submit(grid, [...times(3, { run: LONG, cores: 4 }), { ...URGENT, nodes: 3 }])
     await grid.sim.run(60_000)
     expect(stoppedCount(grid)).toBe(0)
   })
 
-  test('one that loses a unit begins anew whole', async () => {
+  test('preempting one unit restarts the whole gang', async () => {
     const grid = await gridOf(3, { preemptingCount: 1 })
     const [low] = await submit(grid, [{ run: LONG, nodes: 3, cores: 4 }, URGENT])
     expect(await ends(grid, [low!])).toMatchObject([{ state: 'done', attempt: 2 }])
@@ -134,8 +134,8 @@ describe('gangs', () => {
   })
 })
 
-describe('who makes room', () => {
-  test('is saved first where it can be, and goes on from there', async () => {
+describe('a preemption victim', () => {
+  test('is checkpointed first if possible, and resumes from there', async () => {
     const grid = await gridOf(1)
     const [low] = await submit(grid, [{ run: LONG, cores: 4, checkpoint: true }])
     await grid.sim.run(30_000)
@@ -144,21 +144,21 @@ describe('who makes room', () => {
     expect(startsOf(grid, low!)[1]!.doneMs).toBeGreaterThan(30_000)
   })
 
-  test('is cancelled where it must not run a second time', async () => {
+  test('is cancelled if it must not be rerun', async () => {
     const grid = await gridOf(1)
     const [low] = await submit(grid, [{ run: LONG, cores: 4, retry: { 'node-loss': 0 } }, URGENT])
     const reason = expect.stringMatching(/^preempted for job .*; the job may not be restarted$/)
     expect(await ends(grid, [low!])).toMatchObject([{ state: 'cancelled', attempt: 1, reason }])
   })
 
-  test('may be an element of an array, whose others go on', async () => {
+  test('can be one array element, while the others continue', async () => {
     const grid = await gridOf(1)
     const [array] = await submit(grid, [{ run: LONG, array: '1-4' }, URGENT])
     expect(await ends(grid, [array!])).toMatchObject([{ state: 'done' }])
     expect(stoppedCount(grid)).toBe(1)
   })
 
-  test('is another one where the controller of the first is away', async () => {
+  test('is replaced by another victim if its controller is down', async () => {
     const grid = await gridOf(2)
     const [here, away] = grid.ids
     grid.drain(away!)
@@ -170,7 +170,7 @@ describe('who makes room', () => {
     expect([grid.view(urgent!)!.state, grid.view(second!)!.state]).toEqual(['running', 'queued'])
   })
 
-  test('is none that runs in a reservation', async () => {
+  test('is never a job in a reservation', async () => {
     const grid = await gridOf(1)
     const reservation = grid.reserve(grid.ids[0]!, { inMs: 1_000, forMs: 300_000, cores: 4 })
     await grid.sim.run(3_000)
@@ -180,10 +180,10 @@ describe('who makes room', () => {
   })
 })
 
-describe.each([false, true])('under all faults, with boards: %s', (isReplicated) => {
+describe.each([false, true])('under all faults (replicated logs: %s)', (isReplicated) => {
   const SEEDS_COUNT = Number(process.env['ROOST_SEEDS'] ?? 6)
 
-  test('jobs are preempted, and every promise is kept', { timeout: SEEDS_COUNT * 20_000 }, async () => {
+  test('jobs are preempted and all invariants hold', { timeout: SEEDS_COUNT * 20_000 }, async () => {
     let preemptedCount = 0
     for (let seed = 1; seed <= SEEDS_COUNT; seed++) {
       const grid = faultyGrid(seed, { isReplicated, preemptingCount: 4 })

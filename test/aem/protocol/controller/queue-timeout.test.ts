@@ -3,13 +3,13 @@ import { JobGrid } from '../job-grid.ts'
 
 const DESCRIPTION = { run: 'exit 0 after 1', cores: 9, 'queue-timeout': '60s' }
 
-test('a job that finds no nodes in time ends, and says what it lacked', async () => {
+test('a job that exceeds its queue timeout ends and reports what was missing', async () => {
   const grid = new JobGrid({ seed: 1, machineCount: 2, cores: 4 })
   await grid.sim.run(100)
   const [origin] = grid.ids
   const id = grid.submit(origin!, DESCRIPTION)
   await grid.sim.run(20_000)
-  // Neither a clock that jumps nor a daemon that restarts changes how long it waits.
+  // Clock jumps and daemon restarts must not affect the timeout.
   grid.sim.jumpWall(origin!, 3_600_000)
   await grid.sim.run(10_000)
   expect(grid.view(id)?.state).toBe('queued')
@@ -25,7 +25,7 @@ test('a job that finds no nodes in time ends, and says what it lacked', async ()
   )
 })
 
-test('neither the jobs that it comes after nor its owner who holds it take of its time', async () => {
+test('time spent on hold or waiting for dependencies does not count towards the timeout', async () => {
   const grid = new JobGrid({ seed: 1, machineCount: 2, cores: 4 })
   await grid.sim.run(100)
   const origin = grid.ids[0]!
@@ -35,7 +35,7 @@ test('neither the jobs that it comes after nor its owner who holds it take of it
   expect(grid.sim.nowMs).toBeGreaterThan(60_000)
   await grid.sim.run(30_000)
   expect(grid.view(id)?.reason).toMatch(/^1 node requested/)
-  // A disk may refuse it once.
+  // Repeat the request, because a simulated disk fault may reject it.
   const sign = (action: 'hold' | 'release'): void => {
     for (const afterMs of [0, 100, 200]) grid.sim.act(afterMs, () => grid.sign(action, id, origin))
   }

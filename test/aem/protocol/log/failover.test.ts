@@ -5,7 +5,7 @@ import { originOf } from '../../../../aem/service/http/statement.ts'
 import { RoostError } from '../../../../overlay/index.ts'
 import { HandEnv, peerIds } from '../../../overlay/descriptor/hand-env.ts'
 
-test('who submits while the jobs of a node go onto its board waits until they are there', async () => {
+test('a submission waits while local jobs are moved to the replicated log', async () => {
   const [self] = peerIds(1)
   const localJobs = { isClosed: false }
   const agent = { leaderships: [{ origin: self }] as object[], views: () => [], yield: () => {} }
@@ -35,7 +35,7 @@ test('who submits while the jobs of a node go onto its board waits until they ar
   isOver = true
 })
 
-test('what leaves the board of one home takes nothing from a job of another', async () => {
+test("removing a job from one node's log does not touch a job of another submit node", async () => {
   const [self, origin, stranger] = peerIds(3) as [string, string, string]
   const runtime = new HandEnv(self)
   let makeLog!: () => ReplicatedJobLog

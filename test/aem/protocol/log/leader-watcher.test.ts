@@ -5,7 +5,7 @@ import { peerIds } from '../../../overlay/descriptor/hand-env.ts'
 
 const [origin, other] = peerIds(2) as [PeerId, PeerId]
 
-test('who leads again, and has not noticed that another did meanwhile, takes the board anew', async () => {
+test("a leader starts a new epoch if it missed another node's leadership", async () => {
   const jobLog = new ReplicatedJobLog()
   let index = 0
   const askerOf = (peer: PeerId): LogClient => ({
@@ -34,7 +34,7 @@ test('who leads again, and has not noticed that another did meanwhile, takes the
   expect(held).toEqual([2, 'yields', 4])
 })
 
-test('who has taken a board and did not hear so still knows from whom', async () => {
+test('a new leader still knows its predecessor if the takeover reply is lost', async () => {
   const jobLog = new ReplicatedJobLog()
   let index = 0
   const delegation = { home: origin, holders: [origin, other], signature: new Uint8Array(64) }

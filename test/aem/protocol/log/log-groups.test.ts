@@ -8,15 +8,15 @@ import { uniformPopulation } from '../../../../sim/population/index.ts'
 import { OracleGrid } from '../../../../sim/scenario/oracle-grid.ts'
 import { USER } from '../job-grid.ts'
 
-/** Within this a member that is gone is replaced. */
+/** Time within which a failed replica is replaced. */
 const REPAIR_MS = 100_000
 const TAKEOVER_MS = 10_000
 
-/** Nine nodes, of which the first has a board and no cores, and the last alone has cores. */
+/** Nine nodes. The first is the submit node, and only the last has cores. */
 class Grid {
   readonly sim = new Simulation({ seed: 3, passage: 'strict' })
   readonly nodes = new JobNodes(this.sim)
-  /** Whom the membership of others knows nothing of. Nobody chooses the worker for a board. */
+  /** Nodes hidden from membership. The worker is hidden so that it is never chosen as a replica. */
   readonly unknown = new Set<PeerId>()
   readonly #grid = new OracleGrid(this.sim, {
     population: uniformPopulation(1, 1),
@@ -46,7 +46,7 @@ class Grid {
     return grid
   }
 
-  /** Who may hold the board, beside its home. */
+  /** The job log's replicas other than the submit node. */
   get others(): PeerId[] {
     return this.nodes.homes.get(this.home)!.board!.head!.mandate.holders.filter((id) => id !== this.home)
   }
@@ -57,7 +57,7 @@ class Grid {
     )?.[0]
   }
 
-  /** Acknowledged within five seconds. */
+  /** Submits a job and expects an acknowledgement within 5 s. */
   async submit(runMs: number, more: Readonly<Record<string, string>> = {}): Promise<JobId> {
     const { acknowledged } = this.nodes
     const count = acknowledged.size
@@ -79,7 +79,7 @@ class Grid {
     this.#grid.restart(this.#grid.indexOf(id))
   }
 
-  /** The home is away until another controls its jobs. */
+  /** Crashes the submit node, and restarts it after a failover. */
   async takeOver(): Promise<void> {
     this.crash(this.home)
     await this.sim.run(TAKEOVER_MS)
@@ -104,7 +104,7 @@ class Grid {
 
 const takeoversIn = (log: readonly JobEvent[] = []) => log.filter(({ type }) => type === 'taken-over')
 
-test('a takeover stands in the logs of jobs that run or wait, and not of those that have ended', async () => {
+test('a failover is logged for active jobs but not for finished ones', async () => {
   const grid = await Grid.withLogGroup()
   const [ended] = grid.nodes.acknowledged.keys()
   const unfinished = [await grid.submit(60_000), await grid.submit(60_000)]
@@ -114,7 +114,7 @@ test('a takeover stands in the logs of jobs that run or wait, and not of those t
   expect(takeoversIn(grid.nodes.logOf(ended!))).toEqual([])
 })
 
-test('an array goes on after a takeover without waiting for the queue before it', async () => {
+test('an array resumes after a failover without waiting for earlier queued jobs', async () => {
   const grid = await Grid.withLogGroup()
   const queued: JobId[] = []
   while (queued.length < 4 * PLACING_COUNT_MAX) queued.push(await grid.submit(60_000, { where: 'false' }))
@@ -124,7 +124,7 @@ test('an array goes on after a takeover without waiting for the queue before it'
   expect(takenMs(array)).toBeLessThan(takenMs(queued[2 * PLACING_COUNT_MAX]!))
 })
 
-test('a controller that stood still while it was taken over does not end a unit that it has never heard of', async () => {
+test('a controller that was replaced while paused does not stop a unit unknown to it', async () => {
   const grid = await Grid.withLogGroup()
   const former = grid.nodes.services.get(grid.home)!
   const report = { type: 'unit-report', unitId: `${'z'.repeat(26)}.1.0`, home: grid.home, events: [] } as const
@@ -136,7 +136,7 @@ test('a controller that stood still while it was taken over does not end a unit 
   await expect(answer()).rejects.toMatchObject({ code: 'CONTROLLER_SUPERSEDED' })
 })
 
-test('when both other members have been replaced, new units know of the new ones, and those keep what was used', async () => {
+test('after both other replicas are replaced, new units report their usage to the new ones', async () => {
   const grid = await Grid.withLogGroup()
   await grid.replaceBoth()
   await grid.submit(10)
@@ -146,14 +146,14 @@ test('when both other members have been replaced, new units know of the new ones
   expect(grid.others.map((id) => grid.nodes.machines.get(id)!.ledger.has(order.unitId))).toEqual([true, true])
 })
 
-test('a node that was away while the board got other members and another controller finds that one', async () => {
+test('a returning worker finds the controller after the replicas and the leader have changed', async () => {
   const grid = await Grid.withLogGroup()
   const jobId = await grid.submit(5_000)
   await grid.sim.run(2_000)
   grid.crash(grid.worker)
   await grid.replaceBoth()
   await grid.takeOver()
-  // Otherwise the controller would come to it by itself, with the next attempt.
+  // Cancel the job, or the controller would contact the worker for the next attempt.
   await grid.sim.converse(() => {
     const statement = { action: 'job.cancel', body: { jobId }, signer: USER }
     return grid.nodes.services.get(grid.controller!)!.perform('cancel', jobId, statement)
@@ -164,7 +164,7 @@ test('a node that was away while the board got other members and another control
   expect(grid.broken).toEqual([])
 })
 
-test('a member that died before its home restarted is replaced', async () => {
+test('a replica that died before the submit node restarted is replaced', async () => {
   const grid = await Grid.withLogGroup()
   const [gone] = grid.others
   grid.crash(gone!)
@@ -176,7 +176,7 @@ test('a member that died before its home restarted is replaced', async () => {
   expect(grid.others).not.toContain(gone)
 })
 
-test('a home takes jobs though their controller is in another cell by now, and gets a member that it can watch', async () => {
+test('a submit node accepts jobs while the controller is in another cell, and replaces that replica', async () => {
   const grid = await Grid.withLogGroup()
   await grid.takeOver()
   const far = grid.controller!
@@ -189,7 +189,7 @@ test('a home takes jobs though their controller is in another cell by now, and g
   expect(grid.broken).toEqual([])
 })
 
-test('a member that is back while its home broke off letting it go is not left one that may not hold the board', async () => {
+test('membership and delegation agree again after the removal of a replica is interrupted', async () => {
   const grid = await Grid.withLogGroup()
   const [first] = grid.others
   grid.crash(first!)
@@ -204,7 +204,7 @@ test('a member that is back while its home broke off letting it go is not left o
 })
 
 test.each([62_000, 66_000, 70_000, 74_000, 78_000])(
-  'of two members that are gone, one that is back after %i ms saves the board',
+  'the group recovers if one of two failed replicas returns after %i ms',
   async (awayMs) => {
     for (const place of [0, 1]) {
       const grid = await Grid.withLogGroup()
@@ -221,7 +221,7 @@ test.each([62_000, 66_000, 70_000, 74_000, 78_000])(
   },
 )
 
-test('a board is made without waiting long for a node that died when it was chosen', async () => {
+test('creating a group does not wait long for a chosen node that has died', async () => {
   const grid = await Grid.withLogGroup()
   const second = grid.sim.ids.find((id) => ![grid.home, grid.worker, ...grid.others].includes(id))!
   const dead = grid.sim.ids.filter((id) => ![second, grid.worker, ...grid.others].includes(id))

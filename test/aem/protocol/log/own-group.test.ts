@@ -38,11 +38,11 @@ test.each([
     { spares: ['d'], reachableCount: 3 },
     { fresh: [], leaving: 'a' },
   ],
-])('the members of a board: %s', (_what, others, situation, change) => {
+])('job log membership: %s', (_what, others, situation, change) => {
   expect(nextChange(others, situation)).toEqual(change)
 })
 
-test('members are any of the elder half of the nodes, and younger ones only where these are too few', () => {
+test('prefers replicas from the older half of the nodes', () => {
   const nodes = [5, 1, 4, 2, 6, 3].map((sinceMs) => ({ id: `n${sinceMs}`, sinceMs }))
   const rng = seededRng(1)
   const chosen = Array.from({ length: 50 }, () => likelyToStay(nodes, 2, rng))
@@ -52,7 +52,7 @@ test('members are any of the elder half of the nodes, and younger ones only wher
   expect(new Set(four).size).toBe(4)
 })
 
-/** The board of `home` with `a`, and `b`, who is long dead. Whoever is added stays a learner until the test lets it in. */
+/** Builds a group of `home`, `a` and the long-dead `b`. Added nodes stay learners until the test promotes them. */
 function groupWithSlowSpare(copyInputs: (peer: string) => void = () => {}) {
   const runtime = { nowMs: 120_000, rng: seededRng(1), crypto: { sign: () => new Uint8Array(64) } }
   const all = ['a', 'b', 'spare'].map((id) => ({ id, state: id === 'b' ? 'dead' : 'alive', sinceMs: 0 }))
@@ -86,7 +86,7 @@ function groupWithSlowSpare(copyInputs: (peer: string) => void = () => {}) {
   return {
     changes,
     letIn: () => configuration.voters.push(...configuration.learners.splice(0).map((peer) => ({ peer }))),
-    /** Gives voters and learners. */
+    /** Advances the clock, runs a repair, and returns the voters and learners. */
     async repairAfter(passedMs: number): Promise<readonly string[]> {
       runtime.nowMs += passedMs
       await jobLog.repair().catch(() => {})
@@ -95,17 +95,17 @@ function groupWithSlowSpare(copyInputs: (peer: string) => void = () => {}) {
   }
 }
 
-test('nobody leaves for one who has not come in, and one who never does is let go', async () => {
+test('no voter is removed for an unpromoted learner, and a stuck learner is dropped', async () => {
   const { repairAfter, changes } = groupWithSlowSpare()
   await repairAfter(0)
   expect(await repairAfter(1_000)).toEqual(['home,a,b', 'spare'])
   expect(await repairAfter(9 * 60_000)).toEqual(['home,a,b', 'spare'])
-  // There is nobody else, so that it is tried anew.
+  // There is no other candidate, so the same node is tried again.
   await repairAfter(2 * 60_000)
   expect(changes).toEqual(['add spare', 'remove spare', 'add spare'])
 })
 
-test('a member that came in late is given the files of jobs, until it has them', async () => {
+test('copying input files to a late replica is retried until it succeeds', async () => {
   const tried: string[] = []
   const { repairAfter, letIn } = groupWithSlowSpare((peer) => {
     if (tried.push(peer) === 1) throw new Error('its disk is full')

@@ -10,7 +10,7 @@ const JOB = '0123456789abcdefghjkmnpqrs'
 
 const delegation = { home: ORIGIN, holders: [ORIGIN, OTHER], signature: new Uint8Array(64) }
 
-/** A founded board, and who applies commands to it, each at the next place of the group's log. */
+/** Creates a job log and a function that applies commands to it at consecutive indexes. */
 function founded(): { jobLog: ReplicatedJobLog; apply: (peer: string, command: LogCommand) => number } {
   const jobLog = new ReplicatedJobLog()
   let index = 0
@@ -28,7 +28,7 @@ function append(epoch: number, serial: number, ...events: JobEvent[]): LogComman
   return { type: 'append', epoch, serial, jobId: JOB, events }
 }
 
-test('only a home founds its board, and only whom it named holds it', () => {
+test('only the submit node can create its log, and only delegated nodes can lead it', () => {
   const { jobLog, apply } = founded()
   expect(() => apply(STRANGER, { type: 'found', mandate: { ...delegation, home: STRANGER } })).toThrow(
     'may change the replicas',
@@ -41,7 +41,7 @@ test('only a home founds its board, and only whom it named holds it', () => {
   expect(jobLog.head).toMatchObject({ holder: OTHER, mandate: { home: ORIGIN } })
 })
 
-test('who was taken over can write nothing more, whatever he believes', () => {
+test('a replaced leader cannot write', () => {
   const { jobLog, apply } = founded()
   const first = apply(ORIGIN, { type: 'lead' })
   apply(ORIGIN, append(first, 1, event(1)))
@@ -55,7 +55,7 @@ test('who was taken over can write nothing more, whatever he believes', () => {
   expect(jobLog.log(JOB, 1)).toEqual([event(1), event(2)])
 })
 
-test('a holder that was not told that its word landed says another in its place, and the first cannot come back', () => {
+test('a leader can overwrite an unacknowledged append, which then cannot be replayed', () => {
   const { jobLog, apply } = founded()
   const epoch = apply(ORIGIN, { type: 'lead' })
   apply(ORIGIN, append(epoch, 1, event(1)))
@@ -63,14 +63,14 @@ test('a holder that was not told that its word landed says another in its place,
   apply(ORIGIN, append(epoch, 3, event(2, 'said instead')))
   expect(() => apply(ORIGIN, append(epoch, 2, event(2, 'landed, but nobody knows')))).toThrow('stale append')
   expect(jobLog.log(JOB, 2)).toEqual([event(2, 'said instead')])
-  // What an earlier holder wrote is decided.
+  // Events written by an earlier leader are final.
   const next = apply(OTHER, { type: 'lead' })
   expect(() => apply(OTHER, append(next, 1, event(2, 'undone')))).toThrow('does not follow')
   expect(() => apply(OTHER, append(next, 1, event(4)))).toThrow('does not follow')
   expect(() => apply(OTHER, append(next, 1, event(3), event(5)))).toThrow('does not follow')
 })
 
-test('what was written at once is replaced as a whole, and nothing before it', () => {
+test('an overwrite must replace exactly the last append', () => {
   const { jobLog, apply } = founded()
   const epoch = apply(ORIGIN, { type: 'lead' })
   apply(ORIGIN, append(epoch, 1, event(1), event(2)))
@@ -83,7 +83,7 @@ test('what was written at once is replaced as a whole, and nothing before it', (
   expect(jobLog.log(JOB, 4)).toEqual([event(4)])
 })
 
-test('a board that was restored from a snapshot goes on as the one that it was taken of', () => {
+test('a log restored from a snapshot behaves like the original', () => {
   const { jobLog, apply } = founded()
   const epoch = apply(ORIGIN, { type: 'lead' })
   for (let number = 1; number <= 12; number++) apply(ORIGIN, append(epoch, number, event(number)))
@@ -104,7 +104,7 @@ test('a board that was restored from a snapshot goes on as the one that it was t
   expect([copy.jobs(), copy.log(JOB, 1), removed]).toEqual([[], [], [[JOB, jobLog.log(JOB, 1), ORIGIN]]])
 })
 
-test('a whole log goes onto a board in few pieces, each small enough for one command', () => {
+test('a long log is split into a few appends that each fit in one command', () => {
   const { jobLog, apply } = founded()
   const epoch = apply(ORIGIN, { type: 'lead' })
   const events = Array.from({ length: 40 }, (_, element) => ({ element, event: event(1, 'x'.repeat(500)) }))
@@ -117,7 +117,7 @@ test('a whole log goes onto a board in few pieces, each small enough for one com
   expect([...inAppends([])]).toEqual([])
 })
 
-test('many jobs are removed by few commands, and one that comes again meanwhile stays', async () => {
+test('removals are batched, and a job that is re-added in the meantime survives', async () => {
   const { jobLog, apply } = founded()
   const epoch = apply(ORIGIN, { type: 'lead' })
   let removalsCount = 0

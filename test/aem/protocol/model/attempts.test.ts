@@ -2,11 +2,11 @@ import { expect, test } from 'vitest'
 import { attemptsOf } from '../../../../aem/protocol/model/attempts.ts'
 import type { JobEvent, JobEventPayload } from '../../../../aem/protocol/index.ts'
 
-/** A log of these, a second apart. */
+/** Builds a log of the given events, 1 s apart. */
 const log = (...payloads: JobEventPayload[]): JobEvent[] =>
   payloads.map((payload, index) => ({ ...payload, number: index + 1, atMs: index * 1_000 }))
 
-test('an attempt that was given up says why, and the next one what its units did', () => {
+test('reports why an attempt was abandoned, and the units of the next one', () => {
   const attempts = attemptsOf(
     log(
       { type: 'queued', reason: 'nobody is free' },
@@ -44,7 +44,7 @@ test('an attempt that was given up says why, and the next one what its units did
   ])
 })
 
-test('an attempt that failed says why another followed', () => {
+test('reports why an attempt was retried', () => {
   const [first, second] = attemptsOf(
     log(
       { type: 'matched', attempt: 1, nodes: ['a'] },
@@ -71,13 +71,13 @@ test('a unit that was lost and found again has not ended', () => {
   expect(attempt!.units).toEqual([{ unit: 0, node: 'a' }])
 })
 
-test('a log that begins in the middle tells of what it has', () => {
+test('tolerates a log whose start is missing', () => {
   expect(attemptsOf(log({ type: 'placed', attempt: 3 }, { type: 'cancelling', by: 'me', reason: 'enough' }))).toEqual(
     [],
   )
 })
 
-test('units that join an attempt belong to it', () => {
+test('includes units that were added to an attempt', () => {
   const [attempt] = attemptsOf(
     log(
       { type: 'matched', attempt: 1, nodes: ['a'] },

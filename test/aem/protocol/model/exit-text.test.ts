@@ -5,4 +5,4 @@ test.each([
   [11, 'exited with 11'],
   [139, 'exited with 139 (from a shell, this means signal SEGV)'],
   [255, 'exited with 255'],
-])('an exit with %i is told in words', (code, words) => expect(describeExit({ kind: 'exited', code })).toBe(words))
+])('describes exit code %i', (code, words) => expect(describeExit({ kind: 'exited', code })).toBe(words))

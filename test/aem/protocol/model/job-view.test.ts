@@ -35,7 +35,7 @@ function view(...payloads: JobEventPayload[]): JobView {
 }
 
 describe('the view of a job', () => {
-  test('goes through the states, each with a reason', () => {
+  test('passes through each state with a reason', () => {
     const log = logOf(
       submitted(),
       { type: 'queued', reason: '2 nodes requested, 1 available' },
@@ -64,7 +64,7 @@ describe('the view of a job', () => {
     expect(states.at(-1)).toMatchObject({ startedAtMs: 1_004, endedAtMs: 1_007, exitCode: 0, lastNumber: 8 })
   })
 
-  test('an attempt that is given up takes the nodes away again, and its number stays used', () => {
+  test('an abandoned attempt releases its nodes but keeps its number', () => {
     const given = view(MATCHED, { type: 'queued', reason: 'one did not confirm' })
     expect(given).toMatchObject({ state: 'queued', attempt: 1, placement: 'none' })
     expect(given.units.every((unit) => unit.node === undefined && unit.unitId === undefined)).toBe(true)
@@ -84,7 +84,7 @@ describe('the view of a job', () => {
     expect(staged.state).toBe('staging-in')
   })
 
-  test('a lost unit that is found runs on as if it had never been away', () => {
+  test('a lost unit that is found returns to running', () => {
     const back = view(
       MATCHED,
       PLACED,
@@ -117,7 +117,7 @@ describe('the outcome of a job', () => {
     expect(over(...units)).toMatchObject({ state, exitCode })
   })
 
-  test('a cancelled job is cancelled, whatever its units made of it', () => {
+  test('is cancelled for a cancelled job, regardless of exit codes', () => {
     const cancelling: JobEventPayload = { type: 'cancelling', by: OWNER, reason: 'not needed' }
     expect(over(cancelling, code(0, 0), code(1, 0))).toEqual({
       state: 'cancelled',
@@ -130,7 +130,7 @@ describe('the outcome of a job', () => {
 })
 
 describe('events', () => {
-  test('parse as they were', () => {
+  test('round-trip through the parser', () => {
     const log = logOf(submitted(), MATCHED, PLACED, { type: 'unit-started', ...of(0) }, code(0, 255))
     for (const event of log) expect(parseJobEvent(structuredClone(event))).toEqual(event)
   })
@@ -142,11 +142,11 @@ describe('events', () => {
     [{ type: 'matched', attempt: 1, number: 2, atMs: 1, nodes: ['nobody'] }],
     [{ type: 'queued', number: 2, atMs: 1, reason: 'x'.repeat(501) }],
     [{ type: 'unit-exited', ...of(0), number: 3, atMs: 1, exit: { kind: 'exited', code: 256 } }],
-  ])('%j is refused', (value) => {
+  ])('%j is rejected', (value) => {
     expect(() => parseJobEvent(value)).toThrowError(expect.objectContaining({ code: 'MESSAGE_MALFORMED' }))
   })
 
-  test('leave the signed statement behind when they are shown', () => {
+  test('omit the signed request in their public form', () => {
     expect(publicEvent(logOf(submitted())[0]!)).not.toHaveProperty('statement')
   })
 })

@@ -16,7 +16,7 @@ const JOB = '0123456789abcdefghjkmnpqrs'
 const UNIT = `${JOB}.1.0`
 const { parseRequest, parseReply } = jobWire
 
-describe('messages about jobs', () => {
+describe('job messages', () => {
   test.each([
     [{ type: 'explode' }],
     [{ type: 'hold', unitId: UNIT, cores: 0, memoryBytes: 0, holdMs: 1 }],
@@ -27,11 +27,11 @@ describe('messages about jobs', () => {
     [{ type: 'stop', unitId: UNIT, reason: 'x'.repeat(501) }],
     [{ type: 'unit-events', unitId: UNIT, from: 0 }],
     [{ type: 'confirm', jobId: JOB, attempt: 1, index: 0, peers: [PEER], controller: PEER }],
-  ])('%j is refused', (value) => {
+  ])('%j is rejected', (value) => {
     expect(() => parseRequest(value)).toThrowError(expect.objectContaining({ code: 'MESSAGE_MALFORMED' }))
   })
 
-  test('anything gives a message or MESSAGE_MALFORMED', () => {
+  test('any input yields a message or MESSAGE_MALFORMED', () => {
     const types = ['hold', 'confirm', 'start', 'stop', 'unit-events', 'unit-report', 'events', 'matched', 'exited']
     const near = fc.record({
       type: fc.constantFrom(...types),
@@ -51,14 +51,14 @@ describe('messages about jobs', () => {
     )
   })
 
-  test('the longest confirmation fits its bound', () => {
+  test('the largest confirmation fits the message limit', () => {
     const value = 'x'.repeat(STATEMENT_BYTES_MAX)
     const peers = Array.from({ length: NODES_MAX }, () => PEER)
     const message = { type: 'confirm', jobId: JOB, attempt: 1, index: 0, peers, controller: PEER, statement: value }
     expect(encode(message).length).toBeLessThan(jobWire.messageBytesMax)
   })
 
-  test('the length of a plain value is never guessed shorter than its texts and bytes', () => {
+  test('the size estimate is never below the encoded size', () => {
     const plain = fc.letrec<{ plain: Plain }>((tie) => ({
       plain: fc.oneof(
         { maxDepth: 3 },

@@ -19,7 +19,7 @@ const rowsOf = (file: string): string[][] =>
     .slice(1)
     .map((line) => line.split('\t'))
 
-/** The states of each system, and whether they are final there. */
+/** Reads each system's states and whether they are terminal. */
 function sources(): Record<System, Map<string, boolean>> {
   const named = rowsOf('state-names.tsv')
   const of = (model: string): Map<string, boolean> =>
@@ -34,12 +34,12 @@ test('every state of a job has a name in every system', () => {
   expect(Object.keys(STATE_NAMES).toSorted()).toEqual([...JOB_STATES].toSorted())
 })
 
-test('what is done in L&B says how it went, and nothing else does', () => {
+test('exactly the L&B state Done has a done code', () => {
   for (const { lb, doneCode } of Object.values(STATE_NAMES)) expect(doneCode !== undefined).toBe(lb === 'Done')
 })
 
-describe.skipIf(!hasCases).each(['lb', 'bes', 'drmaa2', 'arc', 'cream'] as const)('the names of %s', (system) => {
-  test.each(JOB_STATES)('%s is one that its source has, and final exactly where roost is', (state) => {
+describe.skipIf(!hasCases).each(['lb', 'bes', 'drmaa2', 'arc', 'cream'] as const)('state names for %s', (system) => {
+  test.each(JOB_STATES)('%s maps to a known state that is terminal exactly if it is in roost', (state) => {
     const terminal = sources()[system].get(STATE_NAMES[state][system])
     expect(terminal).toBeDefined()
     const isKept = system in ENDED_BUT_KEPT && ENDED_BUT_KEPT[system as 'lb'] === STATE_NAMES[state][system]
@@ -47,7 +47,7 @@ describe.skipIf(!hasCases).each(['lb', 'bes', 'drmaa2', 'arc', 'cream'] as const
   })
 })
 
-test.skipIf(!hasCases)('what L&B calls done codes are those of its source', () => {
+test.skipIf(!hasCases)('L&B done codes match the L&B source', () => {
   const source = readFileSync(join(folder, 'lb-status-types.T'), 'utf8')
   for (const { doneCode } of Object.values(STATE_NAMES))
     if (doneCode !== undefined) expect(source).toMatch(new RegExp(`^\\s+_code_\\s+${doneCode}\\s`, 'm'))

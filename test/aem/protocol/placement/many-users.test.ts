@@ -7,20 +7,20 @@ import { JobGrid, USER } from '../job-grid.ts'
 import { FINALLY } from '../../../../sim/jobs/index.ts'
 import { SEED } from '../../../support/seed.ts'
 
-/** As many as a busy grid has: 1,000 jobs of 10 users on 20 nodes, each of them watched by one node, over pub/sub that loses and doubles. */
+/** A busy grid: 1,000 jobs from 10 users on 20 nodes, each watched over pub/sub with loss and duplication. */
 
 const NODE_COUNT = 20
 const USERS = [...'ABCDEFGHJK'].map((letter) => USER.slice(0, -1) + letter)
 const JOB_COUNT = 1_000
 
-/** What gossipsub keeps for a peer, by its own count: the length of each topic and so much beside it (17.1.1). */
+/** gossipsub's subscription budget per peer (17.1.1). Each topic costs its length plus `TOPIC_ENTRY_BYTES`. */
 const TOPIC_BYTES_MAX = 1_048_576
 const TOPIC_ENTRY_BYTES = 1_024
 
-test('a thousand jobs of ten users are watched to their ends, with no event lost or doubled', async () => {
+test('1,000 jobs from 10 users are followed to their end without lost or duplicate events', async () => {
   const grid = new JobGrid({ seed: SEED, machineCount: NODE_COUNT, cores: 8, lossShare: 0.05, duplicateShare: 0.05 })
   await grid.sim.run(100)
-  // From the start, late, with a connection that breaks again and again, and both.
+  // Watchers that start immediately, start late, keep reconnecting, or both start late and reconnect.
   const ways = [{}, { lateMs: 5_000 }, { cutMs: 700 }, { lateMs: 400, cutMs: 300 }]
   const ids: JobId[] = []
   while (ids.length < JOB_COUNT) {
@@ -39,7 +39,7 @@ test('a thousand jobs of ten users are watched to their ends, with no event lost
   await grid.sim.run(90_000)
 
   for (const [name, check] of Object.entries(FINALLY)) expect([name, check(grid)]).toEqual([name, undefined])
-  // A few were refused: disks fail there, too.
+  // Simulated disk faults reject a few submissions.
   const taken = ids.filter((id) => grid.acknowledged.has(id))
   expect(taken.length).toBeGreaterThan(0.9 * JOB_COUNT)
   expect(new Set(taken.map((id) => grid.view(id)!.owner)).size).toBe(USERS.length)
@@ -57,7 +57,7 @@ test('a thousand jobs of ten users are watched to their ends, with no event lost
   expect([...topics].every((topic) => TOPICS.includes(topic))).toBe(true)
 })
 
-test('all topics together take less than a tenth of what a peer is kept for', () => {
+test("all topics together use less than 10% of a peer's subscription budget", () => {
   const bytes = TOPICS.reduce((sum, topic) => sum + topic.length + TOPIC_ENTRY_BYTES, 0)
   expect(TOPICS).toHaveLength(TOPICS_COUNT)
   expect(bytes).toBeLessThan(TOPIC_BYTES_MAX / 10)

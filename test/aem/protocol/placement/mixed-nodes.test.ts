@@ -9,7 +9,7 @@ import { USER } from '../job-grid.ts'
 
 const LONG = 'exit 0 in 100000000'
 
-/** Machines of these attributes, and one without cores that jobs are submitted at. A rank is taken for the order in which they came. */
+/** Machines with given attributes, plus a submit node without cores. Any rank prefers the machines added first. */
 class Grid {
   readonly sim = new Simulation({ seed: 1 })
   readonly nodes = new JobNodes(this.sim)
@@ -46,7 +46,7 @@ class Grid {
     await this.sim.run(5_000)
   }
 
-  /** The last of so many that are alike. */
+  /** Submits `count` identical jobs and returns the id of the last. */
   async submit(description: Plain, count = 1): Promise<JobId> {
     const { acknowledged, keys } = this.nodes
     const wantedCount = acknowledged.size + count
@@ -66,7 +66,7 @@ class Grid {
     await this.sim.converse(() => this.controller.perform(what, jobId, statement), 5_000)
   }
 
-  /** The numbers of the machines in whose queues a job waits. */
+  /** Returns the indexes of the machines on which a job is queued. */
   async placesOf(jobId: JobId): Promise<number[]> {
     const places = await this.sim.converse(() => this.controller.places(jobId), 5_000)
     return [...places.keys()].map((id) => this.sim.indexOf(id)).sort((one, other) => one - other)
@@ -80,7 +80,7 @@ class Grid {
 
 const alike = (count: number, attributes: Attributes): Attributes[] => Array.from({ length: count }, () => attributes)
 
-test('nodes that come are used at once, though the first job that waits is of no use to them', async () => {
+test('new nodes are used promptly even if the first queued job does not match them', async () => {
   const grid = await Grid.of({ Cores: 1, Gpus: 1 }, { Cores: 0 })
   await grid.submit({ run: LONG, where: 'Gpus > 0' }, 10)
   expect(await grid.placesOf(await grid.submit({ run: LONG }, 30))).toEqual([1])
@@ -90,7 +90,7 @@ test('nodes that come are used at once, though the first job that waits is of no
   expect(grid.nodes.census().running).toBe(31)
 })
 
-test('they are so also where no two jobs ask the same', async () => {
+test('new nodes are used promptly even if the queued jobs all differ', async () => {
   const grid = await Grid.of({ Cores: 1, Gpus: 1 }, { Cores: 0 })
   await grid.submit({ run: LONG, where: 'Gpus > 0' }, 2)
   for (let hours = 100; hours < 160; hours++) await grid.submit({ run: LONG, limits: { time: `${hours}h` } })
@@ -99,20 +99,20 @@ test('they are so also where no two jobs ask the same', async () => {
   expect(grid.nodes.census().running).toBe(61)
 })
 
-test('a job with a rank takes a lesser node where the best keep their room for others', async () => {
+test('a ranked job uses a lower-ranked node if the best are reserved for other jobs', async () => {
   const grid = await Grid.of(...alike(6, { Cores: 4, Fast: true }), { Cores: 1 })
   await grid.submit({ run: LONG, where: 'Fast', nodes: 6, limits: { time: '10m' } })
   await grid.submit({ run: LONG, where: 'Fast', nodes: 6, cores: 4 })
   expect(grid.begunCount(await grid.submit({ run: LONG, rank: 'CpuSpeed' }))).toBe(1)
 })
 
-test('a large job waits at the one node that is large enough, however many are better', async () => {
+test('a large job queues on the only node that fits it, regardless of rank', async () => {
   const grid = await Grid.of(...alike(30, { Cores: 2 }), { Cores: 32 })
   await grid.submit({ run: LONG, cores: 3 })
   expect(await grid.placesOf(await grid.submit({ run: LONG, cores: 32, rank: 'CpuSpeed' }))).toEqual([31])
 })
 
-test('a node on which jobs have failed is taken, and waited for, where no other is large enough', async () => {
+test('a blocklisted node is still used if no other node is large enough', async () => {
   const grid = await Grid.of({ Cores: 1 }, { Cores: 8 })
   await grid.submit({ run: 'exit 1 in 10', cores: 2 }, 3)
   expect(grid.controller.avoided.size).toBe(1)
@@ -120,7 +120,7 @@ test('a node on which jobs have failed is taken, and waited for, where no other 
   expect(await grid.placesOf(await grid.submit({ run: LONG, cores: 8 }))).toEqual([2])
 })
 
-test('a job does not start where a sensor says no by the time that there is room', async () => {
+test('sensor conditions are checked again when capacity becomes free', async () => {
   const grid = await Grid.of({ Cores: 1, Dynamic: ['licences.ansys'] })
   grid.sensed = { 'licences.ansys': 2 }
   await grid.submit({ run: 'exit 0 in 20000' })
@@ -133,7 +133,7 @@ test('a job does not start where a sensor says no by the time that there is room
   expect(grid.begunCount(jobId)).toBe(1)
 })
 
-test('a thousand jobs that no node matches search little, and start when one does', async () => {
+test('1,000 unmatched jobs search rarely, and start when a matching node joins', async () => {
   const grid = await Grid.of({ Cores: 1 })
   await grid.submit({ run: LONG, where: 'Gpus > 0' }, 1_000)
   await grid.sim.run(300_000)
@@ -145,7 +145,7 @@ test('a thousand jobs that no node matches search little, and start when one doe
   expect(grid.nodes.census().running).toBe(100)
 })
 
-test('a gang that is spread keeps its places', async () => {
+test('a spread gang stays queued on the same nodes', async () => {
   const grid = await Grid.of(...['a', 'b'].flatMap((Site) => alike(5, { Cores: 1, Site })))
   await grid.submit({ run: LONG, nodes: 10 })
   const jobId = await grid.submit({ run: LONG, nodes: 2, spread: { by: 'Site', min: 2 } })
@@ -155,7 +155,7 @@ test('a gang that is spread keeps its places', async () => {
   expect(await grid.placesOf(jobId)).toEqual(places)
 })
 
-test('of an array that is held no element starts, also none that was waiting already', async () => {
+test('holding an array also holds elements that are already queued', async () => {
   const grid = await Grid.of({ Cores: 1 })
   await grid.submit({ run: 'exit 0 in 20000' })
   const array = await grid.submit({ run: 'exit 0 in 10', array: '1-10', 'queue-timeout': '1m' })

@@ -6,7 +6,7 @@ import { JobGrid } from '../job-grid.ts'
 const FAILED = { exit: { kind: 'exited', code: 127 }, ranMs: 20 } as const
 const DONE = { exit: { kind: 'exited', code: 0 }, ranMs: 20 } as const
 
-/** What is avoided after job after job has ended so on a node. */
+/** Returns a blocklist that has recorded the given job results for one node. */
 function judged(...ends: readonly (readonly [job: string, end: Parameters<NodeBlocklist['note']>[2]])[]) {
   const time = { nowMs: 0 }
   const nodes = new NodeBlocklist(() => time.nowMs)
@@ -14,7 +14,7 @@ function judged(...ends: readonly (readonly [job: string, end: Parameters<NodeBl
   return { time, nodes, avoided: () => [...nodes.avoided.keys()] }
 }
 
-test('a node is avoided when three different jobs in a row have failed there at once', () => {
+test('a node is blocklisted after three different jobs in a row fail quickly on it', () => {
   expect(judged(['a', FAILED], ['b', FAILED], ['c', FAILED]).avoided()).toEqual(['bad'])
   expect(judged(['a', FAILED], ['b', FAILED], ['b', FAILED], ['a', FAILED]).avoided()).toEqual([])
   expect(judged(['a', FAILED], ['b', FAILED], ['d', DONE], ['c', FAILED]).avoided()).toEqual([])
@@ -24,7 +24,7 @@ test('a node is avoided when three different jobs in a row have failed there at 
   expect(judged(['a', FAILED], ['b', FAILED], ['c', late]).avoided()).toEqual([])
 })
 
-test('after its time one more failure is enough, until it is forgiven', () => {
+test('one more failure renews an expired entry, and clearing removes it', () => {
   const { time, nodes, avoided } = judged(['a', FAILED], ['b', FAILED], ['c', FAILED])
   time.nowMs += BAD_NODE_MS
   expect(avoided()).toEqual([])
@@ -33,7 +33,7 @@ test('after its time one more failure is enough, until it is forgiven', () => {
   expect([nodes.clear('bad'), nodes.clear('bad'), avoided()]).toEqual([true, false, []])
 })
 
-test('a node on which everything fails spoils a few jobs, and not all that come', async () => {
+test('a broken node fails only a few jobs', async () => {
   const grid = new JobGrid({ seed: 4, machineCount: 5, cores: 2 })
   const [origin, broken] = grid.ids
   grid.machines.get(broken!)!.isBroken = true
@@ -48,7 +48,7 @@ test('a node on which everything fails spoils a few jobs, and not all that come'
   expect([...grid.services.get(origin!)!.avoided.keys()]).toEqual([broken])
 })
 
-test('of an array it spoils a few elements', async () => {
+test('a broken node fails only a few array elements', async () => {
   const grid = new JobGrid({ seed: 4, machineCount: 5, cores: 2 })
   grid.machines.get(grid.ids[1]!)!.isBroken = true
   await grid.sim.run(100)
@@ -57,7 +57,7 @@ test('of an array it spoils a few elements', async () => {
   expect(grid.view(id)?.reason).toMatch(/^5[4-7] done, [3-6] failed/)
 })
 
-test('where every node fails, jobs are tried all the same', async () => {
+test('jobs still run if every node is blocklisted', async () => {
   const grid = new JobGrid({ seed: 4, machineCount: 3, cores: 2 })
   for (const machine of grid.machines.values()) machine.isBroken = true
   await grid.sim.run(100)

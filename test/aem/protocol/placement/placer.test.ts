@@ -28,7 +28,7 @@ const distrustful: Answer = (request) => {
   return willing(request)
 }
 
-/** A job of so many units, and a placer among nodes that answer so. */
+/** Creates a job of `count` units and a placer whose nodes give scripted replies. */
 function scene(
   count: number,
   nodes: Readonly<Record<PeerId, Answer>>,
@@ -87,8 +87,8 @@ function scene(
   return { job: newJob(), newJob, runtime, placer, asked, log, excepted, store }
 }
 
-describe('jobs of one kind', () => {
-  test('share a search for a moment, and those that come together ask different nodes', async () => {
+describe('jobs with the same requirements', () => {
+  test('share cached search results, and concurrent ones try different nodes', async () => {
     const { newJob, runtime, placer, asked, excepted: searches } = scene(1, { [A]: willing, [B]: willing })
     const placeTwo = () => Promise.all([placer.attempt(newJob()), placer.attempt(newJob())])
     await placer.attempt(newJob())
@@ -103,7 +103,7 @@ describe('jobs of one kind', () => {
     expect(searches).toHaveLength(4)
   })
 
-  test('that come while there is no room share that, and the search for whom to wait at', async () => {
+  test('share an empty search result and the search for nodes to queue on', async () => {
     const nodes = {}
     const { newJob, placer, excepted: searches } = scene(1, nodes)
     const [one, other, waiting] = [newJob(), newJob(), newJob()]
@@ -118,7 +118,7 @@ describe('jobs of one kind', () => {
     expect(await placer.attempt(waiting)).toBeUndefined()
   })
 
-  test('search at once where the room is gone', async () => {
+  test('search again immediately if the cached nodes are full', async () => {
     const nodes = { [A]: willing }
     const { job, newJob, placer } = scene(1, nodes)
     await placer.attempt(newJob())
@@ -127,7 +127,7 @@ describe('jobs of one kind', () => {
     expect(job.view.units[0]!.node).toBe(B)
   })
 
-  test.each([{ where: 'Load < 1' }, { rank: 'FreeCores' }])('each search where they say %o', async (description) => {
+  test.each([{ where: 'Load < 1' }, { rank: 'FreeCores' }])('do not share searches with %o', async (description) => {
     const { newJob, placer, excepted: searches } = scene(1, { [A]: willing }, { description })
     await placer.attempt(newJob())
     await placer.attempt(newJob())
@@ -135,35 +135,35 @@ describe('jobs of one kind', () => {
   })
 })
 
-describe('an attempt to place a job', () => {
-  test('holds, writes down, asks to confirm, writes down', async () => {
+describe('a placement attempt', () => {
+  test('holds nodes, logs the match, confirms and logs the placement', async () => {
     const { job, placer, asked, log } = scene(2, { [A]: willing, [B]: willing })
     expect(await placer.attempt(job)).toBeUndefined()
     expect(asked.toSorted()).toEqual(['confirm a', 'confirm b', 'hold a', 'hold b'])
     expect(log.map((event) => event.type)).toEqual(['matched', 'placed'])
   })
 
-  test('says how many nodes are missing, and why', async () => {
+  test('reports how many nodes are missing and why', async () => {
     const { job, placer, log } = scene(3, { [A]: willing, [B]: willing })
     expect(await placer.attempt(job)).toBe('3 nodes requested, 2 available; 1 did not answer')
     expect(log).toEqual([])
   })
 
-  test('takes another node for one that has no room', async () => {
+  test('replaces a node that is full', async () => {
     const { job, placer } = scene(2, { [A]: full, [B]: willing, [C]: willing })
     await placer.attempt(job)
     expect(job.view.placement).toBe('placed')
     expect(job.view.units.map((unit) => unit.node).toSorted()).toEqual([B, C])
   })
 
-  test('lets everything go and writes nothing down when there is no room for the whole gang', async () => {
+  test('releases all holds and logs nothing if the whole gang does not fit', async () => {
     const { job, placer, asked, log } = scene(2, { [A]: willing, [B]: full })
     expect(await placer.attempt(job)).toContain('1 cores requested, 0 free')
     expect(log).toEqual([])
     expect(asked).toContain('stop a')
   })
 
-  test('is given up when a node of a gang will not confirm, and leaves that node out the next time', async () => {
+  test('is abandoned if a node does not confirm, and the next attempt excludes that node', async () => {
     const { job, placer, asked, log, excepted } = scene(2, { [A]: distrustful, [B]: willing, [C]: willing })
     await placer.attempt(job)
     expect(log.map((event) => event.type)).toEqual(['matched', 'queued'])
@@ -174,7 +174,7 @@ describe('an attempt to place a job', () => {
     expect(job.view).toMatchObject({ placement: 'placed', attempt: 2 })
   })
 
-  test('of a single unit asks one node after another, once each, and writes down the one that takes it', async () => {
+  test('for a single unit tries each node once and logs the one that accepts', async () => {
     const { job, placer, asked, log, excepted } = scene(1, { [A]: full, [B]: distrustful, [C]: willing })
     expect(await placer.attempt(job)).toBeUndefined()
     expect(asked).toEqual(['confirm a', 'confirm b', 'stop b', 'confirm c'])
@@ -182,7 +182,7 @@ describe('an attempt to place a job', () => {
     expect(excepted).toEqual([0])
   })
 
-  test('has a number that its node does not know yet', async () => {
+  test('skips attempt numbers that the node has already used', async () => {
     const isOver = new Set(['1', '2'])
     const { job, placer, log } = scene(1, {
       [A]: (request) =>
@@ -197,7 +197,7 @@ describe('an attempt to place a job', () => {
     expect(job.view).toMatchObject({ placement: 'placed', attempt: 3 })
   })
 
-  test('of a single unit keeps its node while nobody knows whether that was written down', async () => {
+  test('for a single unit keeps its node if the outcome of the log write is uncertain', async () => {
     const { job, placer, asked, store } = scene(1, { [A]: willing })
     vi.spyOn(store, 'append').mockRejectedValueOnce(new RoostError('STORE_FAILED', 'written, but nobody knows'))
     await placer.attempt(job)
@@ -205,7 +205,7 @@ describe('an attempt to place a job', () => {
     expect(job.view).toMatchObject({ placement: 'placed', attempt: 1 })
   })
 
-  test('has another number once a node was told to let go of what it may have confirmed', async () => {
+  test('uses a new number after stopping a unit that may have been confirmed', async () => {
     let isSilent = true
     const { job, placer } = scene(1, {
       [A]: (request) => {
@@ -219,7 +219,7 @@ describe('an attempt to place a job', () => {
     expect(job.view).toMatchObject({ placement: 'placed', attempt: 2 })
   })
 
-  test('of a gang lets go of holds in words that end nothing, should they come after the next try', async () => {
+  test('releases holds with a message that cannot stop a later placement', async () => {
     const grid = new JobGrid({ seed: 1, machineCount: 2, cores: 1 })
     await grid.sim.run(100)
     const [origin, other] = grid.ids as [PeerId, PeerId]
@@ -235,7 +235,7 @@ describe('an attempt to place a job', () => {
     expect(grid.view(id)).toMatchObject({ state: 'done' })
   })
 
-  test('is not begun for a job that was cancelled meanwhile, and is not decided for one', async () => {
+  test('neither starts nor completes for a cancelled job', async () => {
     const cancelling = { type: 'cancelling', by: SELF, reason: 'not needed' } as const
     const before = scene(1, { [A]: willing })
     await before.job.append(() => cancelling)
@@ -260,7 +260,7 @@ describe('an attempt to place a job', () => {
   })
 })
 
-describe('a job whose input lies in a volume', () => {
+describe('a job with input in a volume', () => {
   const nodes = { [A]: willing, [B]: willing, [C]: willing }
   const stage = { from: { data: 'home:/data' } }
 
@@ -280,20 +280,20 @@ describe('a job whose input lies in a volume', () => {
   test.each([
     ['fails', () => Promise.reject(new RoostError('VOLUME_NOT_FOUND', 'no volume home was found'))],
     ['says nothing', () => new Promise<never>(() => {})],
-  ])('is placed as any other where that %s', async (_told, findInputs) => {
+  ])('is placed normally if the locality lookup %s', async (_told, findInputs) => {
     const { job, placer } = scene(2, nodes, { description: { stage }, findInputs })
     await placer.attempt(job)
     expect(job.view.placement).toBe('placed')
   })
 })
 
-test('what a unit needs free is asked for beside what the user wrote, whatever that ends with', () => {
+test('resource requirements are appended to `where`, even after a trailing comment', () => {
   const description = readDescription({ run: 'true', where: 'Cores > 1 // big ones', cores: 2, memory: '1KiB' })
   expect(whereOf(description)).toContain('(Cores > 1 // big ones\n) && FreeCores >= 2 && FreeMemory >= 1024')
   expect(() => parseExpression(whereOf(description))).not.toThrow()
 })
 
-test('isolated units match only nodes that isolate', () => {
+test('isolated units match only nodes that support isolation', () => {
   const description = readDescription({ run: 'a', where: 'Cores > 1 // big ones', isolate: true })
   expect(whereOf(description)).toContain('((Cores > 1 // big ones\n) && Isolation == true\n) && FreeCores >= 1')
   expect(() => parseExpression(whereOf(description))).not.toThrow()
@@ -305,7 +305,7 @@ test.each([
   [{ container: 'debian-12' }, { Containers: true }, false],
   [{ container: 'a.tar', stage: { in: ['a.tar'] } }, { Containers: true }, true],
   [{ container: 'a.tar', stage: { in: ['a.tar'] } }, { Isolation: true }, false],
-])('a unit of %j goes to a node with %j: %s', (fields, attributes, isWanted) => {
+])('a unit with %j matches a node with %j: %s', (fields, attributes, isWanted) => {
   const where = parseExpression(whereOf(readDescription({ run: 'true', ...fields })))
   const my = scopeOf({ FreeCores: 1, ...attributes })
   expect(isTrue(evaluate(where, { my, target: my }, { wallMs: 0, rng: seededRng(1) }))).toBe(isWanted)
@@ -317,7 +317,7 @@ test.each([
   ['1h', 3_599, false],
   [undefined, 86_400, true],
   [undefined, 86_399, false],
-])('a unit that may take %s goes where %s s are left before maintenance: %s', (time, FreeTime, isWanted) => {
+])('a unit with time limit %s matches a node with %s s until maintenance: %s', (time, FreeTime, isWanted) => {
   const where = parseExpression(whereOf(readDescription({ run: 'true', limits: time === undefined ? {} : { time } })))
   const my = scopeOf({ FreeCores: 1, ...(FreeTime !== undefined && { FreeTime }) })
   expect(isTrue(evaluate(where, { my, target: my }, { wallMs: 0, rng: seededRng(1) }))).toBe(isWanted)

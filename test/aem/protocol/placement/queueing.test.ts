@@ -8,12 +8,12 @@ import { SimulatedCrypto } from '../../../../sim/engine/crypto.ts'
 
 const OTHER = USER.replace('user', 'peer')
 
-/** A job of which only the newest submission counts. */
+/** Tracks the id of a job's latest submission. */
 interface Sent {
   id: JobId
 }
 
-/** Disks fail there, too: what was not taken is submitted again. */
+/** Submits a job, and resubmits it if a simulated disk fault rejects it. */
 function submit(grid: JobGrid, at: PeerId, description: Plain, user = USER): Sent {
   const sent = { id: grid.submit(at, description, { user }) }
   const look = (): void => {
@@ -25,7 +25,7 @@ function submit(grid: JobGrid, at: PeerId, description: Plain, user = USER): Sen
   return sent
 }
 
-/** A grid that has no core free for half a minute at least. */
+/** Builds a grid whose cores are all busy for at least 30 s. */
 async function busyGrid(options: Partial<GridOptions> = {}): Promise<JobGrid> {
   const all = { seed: 1, machineCount: 2, cores: 4, ...options }
   const grid = new JobGrid(all)
@@ -50,7 +50,7 @@ describe.each([
   ['jobs of one unit', 1],
   ['gangs', 2],
 ])('on a busy grid %s', (_what, nodes) => {
-  test('start by priority, then in the order in which they came, wherever they were submitted', async () => {
+  test('start by priority and then by arrival, regardless of submit node', async () => {
     const grid = await busyGrid({ machineCount: nodes })
     const jobs: Record<string, Sent> = {}
     for (const [index, [name, priority]] of (
@@ -71,7 +71,7 @@ describe.each([
   })
 })
 
-test('who has used little comes before who fills the grid', async () => {
+test("a light user's jobs overtake those of a user who fills the grid", async () => {
   const grid = await busyGrid()
   const many = Array.from({ length: 60 }, () =>
     submit(grid, grid.ids[0]!, { run: 'exit 0 after 20000', cores: 2 }, OTHER),
@@ -83,7 +83,7 @@ test('who has used little comes before who fills the grid', async () => {
   expect(many.filter((sent) => beganMs(grid, sent) < lastMs).length).toBeLessThan(8)
 })
 
-test('a large job has its turn while small ones keep coming, and short ones fill the gap before it', async () => {
+test('small jobs do not starve a large one, and short jobs are backfilled before it', async () => {
   const grid = await busyGrid({ machineCount: 1 })
   const small = { run: 'exit 0 after 20000', cores: 1 }
   for (let count = 0; count < 8; count++) submit(grid, grid.ids[0]!, small)
@@ -97,7 +97,7 @@ test('a large job has its turn while small ones keep coming, and short ones fill
   expect(late.filter((sent) => beganMs(grid, sent) < beganMs(grid, large))).toEqual([])
 })
 
-test('a thousand that wait send no more messages than a hundred, and are told when there is room', async () => {
+test('1,000 queued jobs cause about as much traffic as 100, and start when capacity is free', async () => {
   const messagesOf = async (count: number): Promise<number> => {
     const grid = new JobGrid({ seed: 2, machineCount: 5, cores: 10 })
     await grid.sim.run(100)
@@ -110,19 +110,19 @@ test('a thousand that wait send no more messages than a hundred, and are told wh
     expect(startedCount()).toBe(50)
     await grid.sim.run(200_000)
     expect(startedCount()).toBeGreaterThan(60)
-    // One may be between a unit that has ended and the next.
+    // A node may be between two units at this moment.
     const runningCounts = (): number[] => [...grid.machines.values()].map(({ running }) => running.length)
     await grid.sim.until(() => runningCounts().every((running) => running === 10), 500)
     expect(runningCounts()).toEqual([10, 10, 10, 10, 10])
     return sentCount
   }
   const few = await messagesOf(100)
-  // What is sent renews the leases of the units that run.
+  // The remaining traffic is lease renewal for running units.
   expect(few).toBeLessThan(3_000)
   expect(await messagesOf(1_000)).toBeLessThan(1.1 * few)
 })
 
-test('gangs that want each other’s nodes all run, though messages are lost and doubled', async () => {
+test('competing gangs all run despite message loss and duplication', async () => {
   for (const seed of [1, 2, 3]) {
     const grid = new JobGrid({ seed, machineCount: 4, cores: 4, lossShare: 0.05, duplicateShare: 0.05 })
     for (const [name, check] of Object.entries(ALWAYS)) grid.sim.invariant(name, () => check(grid), { everyMs: 50 })
@@ -134,7 +134,7 @@ test('gangs that want each other’s nodes all run, though messages are lost and
   }
 })
 
-test('nodes that restart or come later have their share of those who wait', async () => {
+test('restarted nodes receive queued jobs', async () => {
   const grid = await busyGrid({ machineCount: 3 })
   const [origin, other, last] = grid.ids as [PeerId, PeerId, PeerId]
   grid.crash(last)
@@ -151,7 +151,7 @@ test('nodes that restart or come later have their share of those who wait', asyn
   expect(sent.filter(({ id }) => grid.view(id)?.state !== 'done')).toEqual([])
 })
 
-test('who waits for hours stays in the queue, and is counted until it starts', async () => {
+test('a job stays queued for hours and is counted until it starts', async () => {
   const grid = await busyGrid({ machineCount: 1 })
   const [origin] = grid.ids as [PeerId]
   const job = { run: 'exit 0 after 60000', cores: 4 }
@@ -168,7 +168,7 @@ test('who waits for hours stays in the queue, and is counted until it starts', a
   expect(service.attributes()).toMatchObject({ QueuedJobs: 2, RunningJobs: 1 })
 })
 
-test('a job knows its place in each queue, and when its turn comes', async () => {
+test('a job reports its queue position and estimated start time', async () => {
   const grid = await busyGrid({ machineCount: 1 })
   const limits = { time: '10m' }
   const waiting: Sent[] = []
@@ -183,7 +183,7 @@ test('a job knows its place in each queue, and when its turn comes', async () =>
   expect(place!.startInMs! / 60_000).toBeCloseTo(21, 0)
 })
 
-test('a unit is confirmed only as what it came to its hold as', async () => {
+test('a unit is confirmed only if its hold matches the signed job', async () => {
   const grid = new JobGrid({ seed: 1, machineCount: 1, cores: 1 })
   await grid.sim.run(100)
   const [at] = grid.ids as [PeerId]
@@ -214,7 +214,7 @@ test('a unit is confirmed only as what it came to its hold as', async () => {
   expect(replies).toEqual(['refused', 'refused', 'refused', 'confirmed'])
 })
 
-test('who may not have a unit confirmed does not free its room by asking for it', async () => {
+test("an unauthorised confirmation does not release a unit's resources", async () => {
   const grid = new JobGrid({ seed: 1, machineCount: 1, cores: 1 })
   await grid.sim.run(100)
   const [at] = grid.ids as [PeerId]

@@ -13,7 +13,7 @@ import { RESERVE_AHEAD_MS_MAX } from '../../../../aem/protocol/spec/span.ts'
 const WALL_MS = 1_800_000_000_000
 const MINUTE_MS = 60_000
 
-/** A node of four cores, by clocks that go on while they are read. */
+/** Creates the calendar of a 4-core node whose clocks advance as they are read. */
 function fourCores(present: Present[] = []) {
   let ms = 0
   const runtime = {
@@ -48,8 +48,8 @@ const unit = (cores: number, endsByMs?: number): Present => ({
   ...(endsByMs !== undefined && { endsByMs }),
 })
 
-describe('a calendar of times to come', () => {
-  test('has one reservation begin when another ends, and says when there is room', () => {
+describe('ReservationCalendar', () => {
+  test('allows back-to-back reservations and reports the earliest free time', () => {
     const { room } = fourCores()
     expect(keep(room, reserved(MINUTE_MS, MINUTE_MS, 3))).toBeUndefined()
     const wanted = reserved(MINUTE_MS, 5_000, 2)
@@ -59,7 +59,7 @@ describe('a calendar of times to come', () => {
     expect(keep(room, reserved(0, MINUTE_MS, 4))).toBeUndefined()
   })
 
-  test('what is held for a moment keeps others out, and does not count as taken where somebody asks when there is room', () => {
+  test('a tentative hold blocks other reservations but does not affect the earliest free time', () => {
     const { room, pass } = fourCores()
     room.hold('a', reserved(MINUTE_MS, MINUTE_MS, 4), 15_000)
     const wanted = reserved(MINUTE_MS, MINUTE_MS, 1)
@@ -69,7 +69,7 @@ describe('a calendar of times to come', () => {
     expect(keep(room, wanted)).toBeUndefined()
   })
 
-  test('lends its room to who is surely gone by then, and to nobody without a time limit', () => {
+  test('backfills reserved cores only with units whose time limit ends early enough', () => {
     const { room } = fourCores()
     expect(keep(room, reserved(10 * MINUTE_MS, MINUTE_MS, 3))).toBeUndefined()
     const starts = (cores: number, limitMs?: number): boolean =>
@@ -78,7 +78,7 @@ describe('a calendar of times to come', () => {
     expect(starts(4, 10 * MINUTE_MS - CLEARANCE_MS + 1_000)).toBe(false)
   })
 
-  test('has bounds: how far ahead, how many, and how much for one member', () => {
+  test("limits the lead time, the number of reservations and each member's total", () => {
     const { room } = fourCores()
     expect(keep(room, reserved(RESERVE_AHEAD_MS_MAX + MINUTE_MS, 1, 1))).toContain('at most 30 days ahead')
     expect(keep(room, reserved(0, RESERVED_MS_MAX, 3))).toBeUndefined()
@@ -88,7 +88,7 @@ describe('a calendar of times to come', () => {
     expect(keep(room, reserved(0, 1, 1, 'eve'))).toContain(`${RESERVED_COUNT_MAX} reservations`)
   })
 
-  test('never promises more than there is, whatever comes in whatever order', () => {
+  test('property: never overcommits', () => {
     const step = fc.record({
       kind: fc.constantFrom('reserve', 'start', 'start without limit', 'end'),
       cores: fc.integer({ min: 1, max: 4 }),
@@ -101,7 +101,7 @@ describe('a calendar of times to come', () => {
         const { room, present, pass, nowMs } = fourCores()
         for (const { kind, cores, inMs, forMs, passMs } of steps) {
           pass(passMs)
-          // Each ends at its limit.
+          // Each unit ends at its time limit.
           const rest = present.filter(({ endsByMs = Infinity }) => endsByMs > nowMs())
           present.splice(0, present.length, ...rest)
           const limitMs = kind === 'start' ? forMs : undefined

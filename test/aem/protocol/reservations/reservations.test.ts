@@ -16,7 +16,7 @@ async function quietGrid(options: Partial<GridOptions> = {}): Promise<JobGrid> {
   return grid
 }
 
-/** The time that a refusal names. */
+/** Extracts the earliest available time from a rejection. */
 function earliestIn({ reason }: JobView): number {
   return Date.parse(/the earliest available time is (\S+ \S+ UTC)/.exec(reason)![1]!)
 }
@@ -27,7 +27,7 @@ function beganMs(grid: JobGrid, jobId: JobId): number | undefined {
 }
 
 describe('a reservation', () => {
-  test('has all of its nodes or none, and a conflict is refused with the earliest time that works', async () => {
+  test('gets all its nodes or none, and a conflict reports the earliest available time', async () => {
     const grid = await quietGrid()
     const [at] = grid.ids as [PeerId]
     const first = grid.reserve(at, { inMs: 10 * MINUTE_MS, forMs: 10 * MINUTE_MS, nodes: 1, cores: 3 })
@@ -47,7 +47,7 @@ describe('a reservation', () => {
     expect(grid.view(later)!.state).toBe('running')
   })
 
-  test('keeps others out as long as they may run into it, and its own jobs start when it begins', async () => {
+  test('blocks jobs that could overlap it, and starts its own jobs on time', async () => {
     const grid = await quietGrid({ machineCount: 1 })
     const [at] = grid.ids as [PeerId]
     const reservation = grid.reserve(at, { inMs: 10 * MINUTE_MS, forMs: 10 * MINUTE_MS, cores: 3 })
@@ -74,7 +74,7 @@ describe('a reservation', () => {
     expect(grid.view(reservation)).toMatchObject({ state: 'done', reason: 'the reserved period has ended' })
   })
 
-  test('is not made of room that units without a time limit have, and the refusal says so', async () => {
+  test('cannot use cores of units without a time limit, and reports that', async () => {
     const grid = await quietGrid({ machineCount: 1 })
     const [at] = grid.ids as [PeerId]
     const endless = grid.submit(at, { run: 'exit 0 in 5000000', cores: 2 })
@@ -91,7 +91,7 @@ describe('a reservation', () => {
     expect(grid.view(sound)!.state).toBe('running')
   })
 
-  test('ends with what runs in it, when it is over or cancelled, and its room is free', async () => {
+  test('stops its jobs and frees its cores when it expires or is cancelled', async () => {
     const grid = await quietGrid({ machineCount: 1 })
     const [at] = grid.ids as [PeerId]
     for (const isCancelled of [false, true]) {
@@ -108,7 +108,7 @@ describe('a reservation', () => {
     }
   })
 
-  test('is its owner’s alone', async () => {
+  test('can be used and cancelled only by its owner', async () => {
     const grid = await quietGrid({ machineCount: 1 })
     const [at] = grid.ids as [PeerId]
     const reservation = grid.reserve(at, { inMs: 0, forMs: 10 * MINUTE_MS }, { user: `${at}x` })
@@ -120,7 +120,7 @@ describe('a reservation', () => {
     expect(grid.view(guest)).toMatchObject({ state: 'cancelled', reason: 'its reservation belongs to another member' })
   })
 
-  test('gets another time at all of its nodes, or stays as it is; what runs in it runs on', async () => {
+  test('is modified on all nodes or none, without interrupting its jobs', async () => {
     const grid = await quietGrid()
     const [at] = grid.ids as [PeerId]
     const reservation = grid.reserve(at, { inMs: 0, forMs: 5 * MINUTE_MS, nodes: 2, cores: 4 })
@@ -143,7 +143,7 @@ describe('a reservation', () => {
     expect([reservation, next].map((jobId) => grid.view(jobId)!.state)).toEqual(['done', 'done'])
   })
 
-  test('tells at once that a node is gone, and has another one in its place', async () => {
+  test('promptly reports a lost node and replaces it', async () => {
     const grid = await quietGrid({ machineCount: 4, isReplicated: true })
     const origin = grid.ids[0]!
     await grid.sim.until(() => grid.isFullyReplicated(origin), 10_000)
@@ -158,7 +158,7 @@ describe('a reservation', () => {
     expect(kept.map(({ node }) => grid.sim.isUp(node!))).toEqual([true, true])
   })
 
-  test('is there after its node was away for a moment', async () => {
+  test('survives a brief outage of a node', async () => {
     const grid = await quietGrid({ machineCount: 3 })
     const [origin, other] = grid.ids as [PeerId, PeerId]
     const reservation = grid.reserve(origin, { inMs: 10 * MINUTE_MS, nodes: 3, cores: 3 })
@@ -177,7 +177,7 @@ describe('a reservation', () => {
   })
 })
 
-test.each(seedsFrom(1, 2, 6))('seed %i: however busy its nodes are, its jobs begin when it does', async (seed) => {
+test.each(seedsFrom(1, 2, 6))('seed %i: jobs in a reservation start on time on busy nodes', async (seed) => {
   const grid = await quietGrid({ seed, machineCount: 4, lossShare: 0.05 })
   const { rng } = grid.sim
   const origin = grid.ids[0]!
@@ -190,7 +190,7 @@ test.each(seedsFrom(1, 2, 6))('seed %i: however busy its nodes are, its jobs beg
       const time = rng.below(4) === 0 ? {} : { limits: { time: 1 + rng.below(200) } }
       const run = `exit 0 after ${1 + rng.below(200_000)}`
       const other = grid.submit(origin, { run, cores: 1 + rng.below(4), nodes: 1 + rng.below(2), ...time })
-      // Its limit waits as long as it stands still: it is not over when it said that it would be.
+      // Suspending a job pauses its time limit, so it outlasts its expected end.
       if (rng.below(4) === 0) grid.sim.act(10_000, () => grid.sign('suspend', other, origin))
     })
   const beginMs = grid.sim.nowMs + fromMs - grid.wallMs
@@ -203,14 +203,14 @@ test.each(seedsFrom(1, 2, 6))('seed %i: however busy its nodes are, its jobs beg
 describe.each([
   ['on the disk of one node', { isReplicated: false }, 12],
   ['on boards of three nodes', { isReplicated: true }, 6],
-])('reservations %s under loss, doubling, crashes, power cuts, partitions and pauses', (_where, options, length) => {
-  test.each(seedsFrom(2_000, length / 3, length))('seed %i keeps every promise', async (seed) => {
+])('reservations %s under loss, duplication, crashes, power cuts, partitions and pauses', (_where, options, length) => {
+  test.each(seedsFrom(2_000, length / 3, length))('seed %i satisfies all invariants', async (seed) => {
     const grid = await faultRun(seed, options)
     expect(grid.acknowledged.size).toBeGreaterThan(0)
   })
 })
 
-describe('each promise notices the mistake that breaks it', () => {
+describe('each invariant detects an injected bug', () => {
   const PLANTED: readonly (readonly [string, Bugs])[] = [
     ['no core is promised twice for a time to come', { boast: 3 }],
     ['no core is promised twice for a time to come', { shortMemory: true }],
@@ -231,22 +231,27 @@ describe('each promise notices the mistake that breaks it', () => {
   test.each([
     ['keeps', {}, undefined],
     ['breaks', { deafControllers: true }, expect.stringContaining('which is away')],
-  ])('%s: who has reserved a node that dies is told at once, with %o', async (_how, bugs, broken) => {
-    const grid = await quietGrid({ bugs })
-    const [origin, other] = grid.ids as [PeerId, PeerId]
-    grid.reserve(origin, { inMs: 10 * MINUTE_MS, nodes: 2 })
-    await grid.sim.run(2_000)
-    expect(untold(grid)).toBeUndefined()
-    grid.crash(other)
-    await grid.sim.run(REPORTED_MS + 1_000)
-    expect(untold(grid)).toEqual(broken)
-  })
+  ])(
+    'the grid %s the guarantee that a lost reserved node is reported promptly, with %o',
+    async (_how, bugs, broken) => {
+      const grid = await quietGrid({ bugs })
+      const [origin, other] = grid.ids as [PeerId, PeerId]
+      grid.reserve(origin, { inMs: 10 * MINUTE_MS, nodes: 2 })
+      await grid.sim.run(2_000)
+      expect(untold(grid)).toBeUndefined()
+      grid.crash(other)
+      await grid.sim.run(REPORTED_MS + 1_000)
+      expect(untold(grid)).toEqual(broken)
+    },
+  )
 })
 
-/** Membership takes some seconds to call a node dead, and a question to it may have to run out. */
+/** Allows a few seconds for failure detection, plus the timeout of a request to the dead node. */
 const REPORTED_MS = 15_000
 
-/** A minute of faults over five machines, a dozen reservations and jobs within and beside them, then calm; rejects with the promise that was broken. */
+/**
+ * Runs 12 reservations, with jobs inside and outside them, through faults and recovery. Rejects if an invariant fails.
+ */
 async function faultRun(seed: number, options: { bugs?: Bugs; isReplicated?: boolean } = {}): Promise<JobGrid> {
   const grid = faultyGrid(seed, options)
   const { rng } = grid.sim
@@ -258,7 +263,7 @@ async function faultRun(seed: number, options: { bugs?: Bugs; isReplicated?: boo
       const reservation = grid.reserve(at, { ...asked, cores: 1 + rng.below(3) })
       const within = { run: `exit 0 after ${1 + rng.below(20_000)}`, nodes: 1 + rng.below(2), reservation }
       const other = grid.ids[rng.below(grid.ids.length)]!
-      // Who submits a job for a reservation knows that it is there.
+      // A user submits into a reservation only after it has been acknowledged.
       if (rng.below(2) === 0)
         grid.sim.act(3_000, () => void (grid.acknowledged.has(reservation) && grid.submit(other, within)))
       if (rng.below(4) === 0) grid.sim.act(rng.below(60_000), () => grid.cancel(reservation, at))
@@ -278,7 +283,7 @@ async function faultRun(seed: number, options: { bugs?: Bugs; isReplicated?: boo
   return grid
 }
 
-/** A node that is away for so long, and of which a reservation does not say so though its controller was there. */
+/** Describes a reserved node that has been down for `REPORTED_MS` without a working controller reporting it, if any. */
 function untold(grid: JobGrid): string | undefined {
   for (const jobId of grid.acknowledged.keys()) {
     const view = grid.view(jobId)

@@ -31,7 +31,7 @@ describe('on a node of 8 cores and 100 bytes', () => {
     expect(plan.reserved).toMatchObject({ unitId: 'c', fromMs: 60_000, isGuess: true })
   })
 
-  test('who ends before the head starts is let past it, who does not is not', () => {
+  test('backfills only units that end before the head of the queue starts', () => {
     const node = stateOf(10, [runs('r', 6, 100)])
     const order = [unit('head', 8), unit('long', 1, { limitMs: 91 }), unit('short', 1, { limitMs: 90 })]
     const plan = planOf(order, node)
@@ -44,13 +44,13 @@ describe('on a node of 8 cores and 100 bytes', () => {
     })
   })
 
-  test('who takes only what the head leaves may stay as long as it likes, until that is gone', () => {
+  test('backfills units of any length into capacity that the head does not need', () => {
     const node = stateOf(0, [runs('r', 6, 100)])
     const plan = planOf([unit('head', 7), unit('a', 1), unit('b', 1), unit('c', 1, { limitMs: 100 })], node)
     expect(names(plan.starts)).toBe('ac')
   })
 
-  test('memory counts as cores do', () => {
+  test('treats memory like cores', () => {
     const node = stateOf(0, [runs('r', 1, 100, 60)])
     const head = unit('head', 1, { memoryBytes: 80 })
     const plan = planOf([head, unit('a', 1, { memoryBytes: 21 }), unit('b', 1, { memoryBytes: 20 })], node)
@@ -58,17 +58,17 @@ describe('on a node of 8 cores and 100 bytes', () => {
     expect(plan.reserved!.spare).toEqual({ cores: 6, memoryBytes: 0 })
   })
 
-  test('ends at one moment count together', () => {
+  test('combines the capacity of units that end at the same time', () => {
     const node = stateOf(0, [runs('r', 4, 100), runs('s', 4, 100)])
     expect(planOf([unit('head', 4)], node).reserved!.spare.cores).toBe(4)
   })
 
-  test('behind a unit without limit the head waits as long again as that has run, and says that it guesses', () => {
+  test('assumes that a unit without a limit will run as long again, and marks this as a guess', () => {
     const node = stateOf(3_600_000, [runs('r', 8)])
     expect(planOf([unit('head', 1)], node).reserved).toMatchObject({ fromMs: 7_200_000, isGuess: true })
   })
 
-  test('no room is kept for more than an hour on a guess: others have it', () => {
+  test('does not reserve capacity more than an hour ahead on a guess', () => {
     const hourMs = 3_600_000
     const order = [unit('head', 8), unit('other', 2)]
     expect(names(planOf(order, stateOf(hourMs, [runs('r', 6)])).starts)).toBe('')
@@ -76,27 +76,27 @@ describe('on a node of 8 cores and 100 bytes', () => {
     expect(names(planOf(order, stateOf(hourMs + 1, [runs('r', 6, 9 * hourMs)])).starts)).toBe('')
   })
 
-  test('a unit beyond its limit is expected to end now', () => {
+  test('expects an overdue unit to end immediately', () => {
     const node = stateOf(500, [runs('r', 7, 100)])
     const plan = planOf([unit('head', 8), unit('a', 1, { limitMs: 1 })], node)
     expect(plan).toMatchObject({ starts: [], reserved: { fromMs: 500 } })
   })
 
-  test('one that nothing that ends would make room for does not keep others out', () => {
+  test('a unit that cannot fit even after all running units end does not block others', () => {
     const node = { ...stateOf(0, [runs('r', 4, 100)]), free: { cores: 1, memoryBytes: 100 } }
     const plan = planOf([unit('wide', 8), unit('a', 1)], node)
     expect(names(plan.starts)).toBe('a')
     expect(plan.reserved).toBeUndefined()
   })
 
-  test('room of a gang that waits for other nodes is lent to who gives it back in time', () => {
+  test('backfills capacity reserved for a gang that waits for other nodes', () => {
     const gang = unit('g', 8, { notBeforeMs: 50, gang: { jobId: 'g', sinceMs: 0 } })
     const order = [gang, unit('a', 2, { limitMs: 51 }), unit('b', 2, { limitMs: 50 })]
     expect(planOf(order, stateOf(0, []))).toMatchObject({ starts: [{ unitId: 'b' }], reserved: { fromMs: 50 } })
     expect(names(planOf(order, stateOf(50, [])).starts)).toBe('g')
   })
 
-  test('before it closes only what ends in time starts, and the head has its room when it opens again', () => {
+  test('starts only units that end before a closure, and reserves the head for after it', () => {
     const node = { ...stateOf(0, []), closures: [{ fromMs: 100, untilMs: 300 }] }
     const order = [
       unit('head', 8, { limitMs: 101 }),
@@ -110,15 +110,15 @@ describe('on a node of 8 cores and 100 bytes', () => {
     })
   })
 
-  test('a head that will never start before it closes for good keeps no room from others', () => {
+  test('a head that cannot finish before a permanent closure reserves nothing', () => {
     const node = { ...stateOf(0, [runs('r', 4, 50)]), closures: [{ fromMs: 100, untilMs: Infinity }] }
     const plan = planOf([unit('head', 8, { limitMs: 51 }), unit('a', 4, { limitMs: 100 })], node)
     expect(plan).toEqual({ starts: [expect.objectContaining({ unitId: 'a' })] })
   })
 })
 
-describe('whatever arrives', () => {
-  test('no more is promised than there is, and everything runs once', () => {
+describe('for any arrivals', () => {
+  test('the node is never overcommitted and every unit runs once', () => {
     fc.assert(
       fc.property(arrivals({ isLimited: false, owners: 3 }), (list) => {
         const ran = play(list)
@@ -127,7 +127,7 @@ describe('whatever arrives', () => {
     )
   })
 
-  test('a head starts by its first reservation, however much comes after it, as long as limits are kept', () => {
+  test("later arrivals never delay the head's reservation if time limits are respected", () => {
     fc.assert(
       fc.property(arrivals({ isLimited: true }), (list) => {
         for (const { startMs, reserved } of play(list)) {
@@ -143,7 +143,7 @@ describe('whatever arrives', () => {
     )
   })
 
-  test('two plans of one state are the same', () => {
+  test('planning is deterministic', () => {
     fc.assert(
       fc.property(arrivals({ isLimited: false, owners: 3 }), (list) => {
         expect(play(list)).toEqual(play(list))

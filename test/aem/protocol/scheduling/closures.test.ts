@@ -4,7 +4,7 @@ import { openFrom, UNLIMITED_MS, type Closure } from '../../../../aem/protocol/s
 import { spareTimeline } from '../../../../aem/protocol/scheduling/timeline.ts'
 import { closures } from './one-node.ts'
 
-test('a unit starts so that it ends before the node closes, or when it opens again', () => {
+test('a unit either finishes before a closure or starts after it', () => {
   const planned = [{ fromMs: 100, untilMs: 200 }]
   expect(openFrom({ limitMs: 40 }, 60, planned)).toBe(60)
   expect(openFrom({ limitMs: 41 }, 60, planned)).toBe(200)
@@ -12,24 +12,24 @@ test('a unit starts so that it ends before the node closes, or when it opens aga
   expect(openFrom({ limitMs: 1 }, 200, planned)).toBe(200)
 })
 
-test('one without a limit is taken to run for a day', () => {
+test('a unit without a time limit is assumed to run for one day', () => {
   const planned = [{ fromMs: UNLIMITED_MS, untilMs: Infinity }]
   expect(openFrom({}, 0, planned)).toBe(0)
   expect(openFrom({}, 1, planned)).toBe(Infinity)
 })
 
-test('beside what is reserved a unit starts that fits into the rest, for as long as it likes', () => {
+test('a unit of any length can start if it fits beside a reservation', () => {
   const spare = { cores: 2, memoryBytes: 10 }
   const planned = [{ fromMs: 100, untilMs: 200, spare }]
   expect(openFrom({ cores: 2, memoryBytes: 10 }, 50, planned)).toBe(50)
   expect(openFrom({ cores: 3, memoryBytes: 0, limitMs: 50 }, 50, planned)).toBe(50)
   expect(openFrom({ cores: 3, memoryBytes: 0, limitMs: 51 }, 50, planned)).toBe(200)
-  // Without a limit it may still run then, however far away that is.
+  // A unit without a limit could overlap a reservation at any distance.
   const farAway = [{ fromMs: 2 * UNLIMITED_MS, untilMs: 3 * UNLIMITED_MS, spare }]
   expect(openFrom({ cores: 3, memoryBytes: 0 }, 0, farAway)).toBe(3 * UNLIMITED_MS)
 })
 
-test('what is left beside others is told piece by piece', () => {
+test('computes the spare capacity for each interval', () => {
   const room = (cores: number) => ({ cores, memoryBytes: 0 })
   const taken = [
     { ...room(2), fromMs: 0, untilMs: 20 },
@@ -42,7 +42,7 @@ test('what is left beside others is told piece by piece', () => {
   ])
 })
 
-test('the moment is the first at which it meets no closure', () => {
+test('property: finds the earliest start that overlaps no closure', () => {
   const meets = (atMs: number, limitMs: number, all: readonly Closure[]): boolean =>
     all.some(({ fromMs, untilMs }) => atMs < untilMs && atMs + limitMs > fromMs)
   fc.assert(

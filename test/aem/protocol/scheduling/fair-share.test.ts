@@ -6,7 +6,7 @@ const HALF_LIFE_MS = 1_000
 const options = { halfLifeMs: HALF_LIFE_MS }
 
 describe('usage', () => {
-  test('counts half after its half-life, and a quarter after two', () => {
+  test('halves with each half-life', () => {
     const share = new FairShare(0, options)
     share.charge('a', 800, 0)
     expect(share.usage('a', HALF_LIFE_MS)).toBeCloseTo(400, 9)
@@ -15,7 +15,7 @@ describe('usage', () => {
     expect(share.usage('a', 3 * HALF_LIFE_MS)).toBeCloseTo(150, 9)
   })
 
-  test('is forgotten in the end, and the user with it', () => {
+  test('eventually decays to zero, and the user is removed', () => {
     const share = new FairShare(0, options)
     share.charge('a', 800, 0)
     expect(share.usage('a', 1_000 * HALF_LIFE_MS)).toBe(0)
@@ -31,7 +31,7 @@ describe('usage', () => {
     expect(share.usage('a', 10_000)).toBe(200)
   })
 
-  test('is what each charge has faded to, in whatever order they are asked after', () => {
+  test('property: equals the sum of the decayed charges', () => {
     const charges = fc.array(fc.record({ afterMs: fc.nat(4_000), seconds: fc.nat(1_000) }), { maxLength: 40 })
     fc.assert(
       fc.property(charges, fc.nat(5_000), (list, restMs) => {
@@ -47,15 +47,15 @@ describe('usage', () => {
           (sum, { seconds, atMs }) => sum + seconds * 2 ** ((atMs - endMs) / HALF_LIFE_MS),
           0,
         )
-        // What is forgotten is below a core-second.
+        // Usage below one core-second may be dropped.
         expect(Math.abs(share.usage('a', endMs) - expected)).toBeLessThan(1)
       }),
     )
   })
 })
 
-describe('the factor', () => {
-  test('is 1 for who used nothing, and a half for who used just their share', () => {
+describe('the fair-share factor', () => {
+  test('is 1 without usage and 0.5 for exactly a fair share', () => {
     const share = new FairShare(0, options)
     const much = QUIET_CORE_SECONDS * 1e9
     share.charge('a', much, 0)
@@ -64,20 +64,20 @@ describe('the factor', () => {
     expect(share.factor('a', 0)).toBeCloseTo(0.5, 6)
   })
 
-  test('is no worse for a second on an idle node than for none', () => {
+  test('is barely affected by one second of use on an idle node', () => {
     const share = new FairShare(0, options)
     share.charge('a', 1, 0)
     expect(share.factor('a', 0)).toBeGreaterThan(0.999)
   })
 
-  test('is higher for who is entitled to more and used the same', () => {
+  test('is higher for a greater weight at equal usage', () => {
     const share = new FairShare(0, { ...options, weights: new Map([['big', 3]]) })
     share.charge('big', 9_000, 0)
     share.charge('small', 9_000, 0)
     expect(share.factor('big', 0)).toBeGreaterThan(share.factor('small', 0))
   })
 
-  test('lies in (0, 1], falls with own use, and sorts users by what they used', () => {
+  test('property: lies in (0, 1] and decreases with usage', () => {
     const uses = fc.array(fc.integer({ min: 1, max: 100_000 }), { minLength: 2, maxLength: 30 })
     fc.assert(
       fc.property(uses, (list) => {
@@ -96,7 +96,7 @@ describe('the factor', () => {
 })
 
 describe('a full table', () => {
-  test('counts nobody for less than they used, nor for more than that and their part of the whole', () => {
+  test('never undercounts a tracked user, and errs by at most the total divided by its size', () => {
     const charge = fc.record({ user: fc.nat(30), seconds: fc.integer({ min: 1, max: 500 }) })
     fc.assert(
       fc.property(fc.array(charge, { maxLength: 200 }), (charges) => {

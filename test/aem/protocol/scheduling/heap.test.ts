@@ -5,7 +5,7 @@ import { Heap } from '../../../../aem/protocol/scheduling/heap.ts'
 const compare = (one: number, other: number): number => one - other
 const values = fc.array(fc.nat(50))
 
-test('a heap gives back what it was made of and what was added, sorted', () => {
+test('pops initial and pushed values in sorted order', () => {
   fc.assert(
     fc.property(values, values, (first, later) => {
       const heap = new Heap(compare, [...first])
@@ -18,7 +18,7 @@ test('a heap gives back what it was made of and what was added, sorted', () => {
   )
 })
 
-test('a heap that keeps some gives these back, sorted', () => {
+test('stays sorted after filtering', () => {
   fc.assert(
     fc.property(values, fc.nat(50), (all, border) => {
       const heap = new Heap(compare, [...all])

@@ -4,13 +4,13 @@ import type { Closure } from '../../../../aem/protocol/scheduling/closures.ts'
 import type { Occupied, Resources, UnitRequest } from '../../../../aem/protocol/scheduling/request.ts'
 import { UnitQueue } from '../../../../aem/protocol/scheduling/unit-queue.ts'
 
-/** A node in virtual time: what arrives waits, what a plan names starts, what ran for its time is gone. */
+/** A single-node scheduling simulation: units arrive, start according to the plan and end after their run time. */
 
 export const CAPACITY: Resources = { cores: 8, memoryBytes: 100 }
 
 export interface Arrival extends Omit<UnitRequest, 'queuedAtMs' | 'unitId'> {
   readonly afterMs: number
-  /** What it takes of its limit, or of 100 ms where it has none. */
+  /** Run time as a fraction of the time limit, or of 100 ms if there is no limit. */
   readonly runShare: number
 }
 
@@ -18,7 +18,7 @@ export interface Ran {
   readonly request: UnitRequest
   readonly startMs: number
   readonly endMs: number
-  /** Reservations that it had, in the order of time, each with when it was given. */
+  /** The unit's backfill reservations in order, each with the time at which it was made. */
   readonly reserved: readonly (Reservation & { readonly atMs: number })[]
 }
 
@@ -37,7 +37,7 @@ export function arrivals(options: { readonly isLimited: boolean; readonly owners
   return fc.array(arrival, { maxLength: 40 }) as fc.Arbitrary<Arrival[]>
 }
 
-/** Between 0 and 600 ms; the last may have no end. */
+/** Generates sorted closures between 0 and 600 ms, some of them permanent. */
 export function closures(): fc.Arbitrary<Closure[]> {
   const closure = fc
     .tuple(fc.nat(500), fc.oneof({ weight: 9, arbitrary: fc.integer({ min: 1, max: 100 }) }, fc.constant(Infinity)))
@@ -45,7 +45,7 @@ export function closures(): fc.Arbitrary<Closure[]> {
   return fc.array(closure, { maxLength: 4 }).map((all) => all.toSorted((one, other) => one.fromMs - other.fromMs))
 }
 
-/** Plays it to its end, and checks at each moment that no more is promised than there is. */
+/** Runs all arrivals to completion, checking at each step that the node is not overcommitted. */
 export function play(list: readonly Arrival[], factorOf: (owner: string) => number = () => 1): Ran[] {
   const queue = new UnitQueue({ capacity: CAPACITY, factorOf })
   const running = new Map<string, { request: UnitRequest; startMs: number; endMs: number }>()

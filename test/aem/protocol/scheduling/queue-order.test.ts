@@ -31,8 +31,8 @@ function requests(gangShare: number): fc.Arbitrary<UnitRequest[]> {
 
 const idsOf = (list: readonly UnitRequest[]): string[] => list.map(({ unitId }) => unitId)
 
-describe('the order', () => {
-  test('does not depend on who came to the node first', () => {
+describe('the queue order', () => {
+  test('does not depend on insertion order', () => {
     fc.assert(
       fc.property(requests(50), factors, fc.nat(), (list, table, seed) => {
         const shuffled = list.toSorted((one, other) => mix(one.unitId, seed) - mix(other.unitId, seed))
@@ -41,7 +41,7 @@ describe('the order', () => {
     )
   })
 
-  test('puts priority above all, and no more than a time of waiting below fair share', () => {
+  test('puts priority first, and lets fair share outweigh at most AGE_MS of waiting', () => {
     fc.assert(
       fc.property(requests(0), factors, (list, table) => {
         const order = inOrder(list, factorOf(table))
@@ -54,7 +54,7 @@ describe('the order', () => {
     )
   })
 
-  test('is by age within a user, and by use among those of one age', () => {
+  test('is by age within a user, and by usage between units of similar age', () => {
     const at = (unitId: string, owner: string, queuedAtMs: number): UnitRequest => ({
       unitId,
       owner,
@@ -67,7 +67,7 @@ describe('the order', () => {
     expect(idsOf(inOrder(list, factorOf({ a: 0.2, b: 0.8, c: 1 }))).join('')).toBe('3214')
   })
 
-  test('of gangs is one at all nodes, however users stand there, and leaves the others their places', () => {
+  test('is the same for gangs on all nodes, without moving other units', () => {
     fc.assert(
       fc.property(requests(50), factors, factors, (list, here, there) => {
         const gangsOf = (order: readonly UnitRequest[]): string[] => idsOf(order.filter(({ gang }) => gang))
@@ -86,7 +86,7 @@ function withoutGang(request: UnitRequest): UnitRequest {
   return rest
 }
 
-/** A number for each pair of text and seed, as a shuffle. */
+/** Hashes a string with a seed, to give a deterministic shuffle. */
 function mix(text: string, seed: number): number {
   let hash = seed | 0
   for (const char of text) hash = Math.imul(hash ^ char.charCodeAt(0), 0x01000193)

@@ -17,7 +17,7 @@ const unit = (unitId: string, owner = 'o', rest: Partial<UnitRequest> = {}): Uni
   ...rest,
 })
 describe('a queue', () => {
-  test('takes a unit once, and gives it back once', () => {
+  test('adds and removes units idempotently', () => {
     const queue = new UnitQueue(node)
     expect(queue.add(unit('a'))).toEqual({ isAccepted: true })
     expect(queue.add(unit('a', 'p', { priority: 9 }))).toEqual({ isAccepted: true })
@@ -27,7 +27,7 @@ describe('a queue', () => {
     expect(queue.count).toBe(0)
   })
 
-  test('refuses what the node will never have', () => {
+  test("rejects a unit that exceeds the node's capacity", () => {
     const queue = new UnitQueue(node)
     expect(queue.add(unit('a', 'o', { cores: 9 }))).toMatchObject({
       isAccepted: false,
@@ -36,7 +36,7 @@ describe('a queue', () => {
     expect(queue.add(unit('b', 'o', { memoryBytes: 101 }))).toMatchObject({ isAccepted: false })
   })
 
-  test('a plan leaves it as it is', () => {
+  test('is not modified by planning', () => {
     const queue = new UnitQueue(node)
     queue.add(unit('a'))
     expect(queue.plan(stateOf(0, [])).starts).toHaveLength(1)
@@ -62,7 +62,7 @@ describe('a plan', () => {
     maxLength: 3,
   })
 
-  test('is the one that goes through all that wait in their order', () => {
+  test('equals the plan from a full scan of the sorted queue', () => {
     let backfilledCount = 0
     fc.assert(
       fc.property(requests, running, (list, busy) => {
@@ -98,7 +98,7 @@ describe('a plan', () => {
 })
 
 describe('a full queue', () => {
-  test('gives the last place of who has most to who has less, and refuses who has as many', () => {
+  test("evicts the largest user's last unit for a smaller user, until they are level", () => {
     const queue = new UnitQueue(node, { countMax: 4 })
     for (const [index, id] of ['a', 'b', 'c', 'd'].entries()) queue.add(unit(id, 'greedy', { queuedAtMs: index }))
     expect(queue.add(unit('e', 'greedy', { priority: 9 }))).toMatchObject({
@@ -111,7 +111,7 @@ describe('a full queue', () => {
     expect(queue.count).toBe(4)
   })
 
-  test('is shared evenly by those who want it, and never holds more than it may', () => {
+  test('property: is shared evenly and never exceeds its limit', () => {
     const countMax = 12
     fc.assert(
       fc.property(fc.array(fc.nat(3), { minLength: 60, maxLength: 120 }), (wants) => {
@@ -131,7 +131,7 @@ describe('a full queue', () => {
 })
 
 describe('an estimate', () => {
-  test('is now for those that start, later for the others, in order', () => {
+  test("gives each unit's start time in queue order", () => {
     const queue = new UnitQueue(node)
     queue.add(unit('a', 'o', { cores: 6, limitMs: 100 }))
     queue.add(unit('b', 'o', { cores: 8, limitMs: 50, queuedAtMs: 1 }))
@@ -147,7 +147,7 @@ describe('an estimate', () => {
     ])
   })
 
-  test('tells the start of a unit that waits for other nodes from when there is room for it here', () => {
+  test("distinguishes a gang's start from the time when local capacity is free", () => {
     const queue = new UnitQueue(node)
     queue.add(unit('a', 'o', { cores: 6, notBeforeMs: 500, gang: { jobId: 'a', sinceMs: 0 } }))
     queue.add(unit('b', 'o', { cores: 4, limitMs: 90, queuedAtMs: 1 }))
@@ -159,7 +159,7 @@ describe('an estimate', () => {
     ])
   })
 
-  test('leaves out the time in which the node is closed, and is none where that has no end', () => {
+  test('skips closures and is undefined after a permanent one', () => {
     const queue = new UnitQueue(node)
     queue.add(unit('a', 'o', { cores: 8, limitMs: 60 }))
     queue.add(unit('b', 'o', { cores: 8, limitMs: 50, queuedAtMs: 1 }))
@@ -175,14 +175,14 @@ describe('an estimate', () => {
     ])
   })
 
-  test('is none where nothing will make room', () => {
+  test('is undefined if capacity will never be free', () => {
     const queue = new UnitQueue(node)
     queue.add(unit('a', 'o', { cores: 8 }))
     const shrunk = { nowMs: 0, running: [], free: { cores: 4, memoryBytes: 100 } }
     expect(queue.estimate(shrunk)).toMatchObject([{ startMs: undefined }])
   })
 
-  test('agrees with the plan: who starts now, and from when the head has its room', () => {
+  test("agrees with the plan on immediate starts and on the head's reservation", () => {
     fc.assert(
       fc.property(arrivals({ isLimited: false, owners: 3 }), closures(), (list, planned) => {
         const queue = new UnitQueue(node)

@@ -8,7 +8,7 @@ const room = { cores: fc.integer({ min: 1, max: 6 }), memoryBytes: fc.nat(6) }
 const priority = fc.integer({ min: -2, max: 2 })
 const NOTHING: Resources = { cores: 0, memoryBytes: 0 }
 
-test('room is made exactly where lower priorities have it, and none of the victims could be spared', () => {
+test('preempts exactly when lower priorities can free enough, with no unnecessary victim', () => {
   const running = fc.array(fc.record({ ...room, priority, startedAtMs: fc.nat(9), isLeaving: fc.boolean() }))
   fc.assert(
     fc.property(running, fc.record({ ...room, priority }), fc.record(room), (units, wanted, free) => {
@@ -31,12 +31,12 @@ const low = { unitId: 'low', cores: 4, memoryBytes: 0, priority: 0, startedAtMs:
 const node = { nowMs: 10, free: NOTHING, running: [low] }
 const urgent = { unitId: 'urgent', owner: 'ada', cores: 2, memoryBytes: 0, priority: 1, queuedAtMs: 0 }
 
-test('what one victim frees beyond the need is for the next', () => {
+test('surplus capacity from one victim goes to the next unit', () => {
   const planned = planPreemptions(listed([urgent, urgent, urgent]), node, [low, { ...low, priority: 1 }])
   expect(planned.map(({ victims }) => victims)).toEqual([[low], []])
 })
 
-test('nothing is stopped behind one for whom no room can be made, nor for one that may not start', () => {
+test('does not preempt behind a unit that cannot fit, or for a unit blocked by a closure', () => {
   expect(planPreemptions(listed([{ ...urgent, cores: 5 }, urgent]), node, [low])).toEqual([])
   expect(planPreemptions(listed([urgent]), { ...node, closures: [{ fromMs: 20, untilMs: 30 }] }, [low])).toEqual([])
 })

@@ -14,24 +14,24 @@ const sites = (how: Arrangement, count: number, beside: readonly string[] = []):
     .map(({ attributes }) => attributes.Site)
     .join(' ')
 
-test('nodes are spread over as many sites as there are, or packed into as few', () => {
+test('spreads nodes over the most sites or packs them into the fewest', () => {
   expect(sites({}, 4)).toBe('lyon lyon lyon oslo')
   expect(sites({ spread: 'Site' }, 4)).toBe('lyon oslo rome lyon')
   expect(sites({ pack: 'Site' }, 2)).toBe('oslo oslo')
   expect(sites({ pack: 'Site' }, 4)).toBe('lyon lyon lyon oslo')
 })
 
-test('those that join others lie beside them, or apart from them', () => {
+test('takes existing units into account when adding nodes', () => {
   expect(sites({ spread: 'Site' }, 2, ['lyon', 'rome'])).toBe('oslo lyon')
   expect(sites({ pack: 'Site', placesMax: 1 }, 2, ['rome'])).toBe('rome')
   expect(sites({ pack: 'Site', placesMax: 1 }, 2, ['bonn'])).toBe('')
 })
 
-test('where there is no such attribute the order stays', () => {
+test('keeps the order if no node has the attribute', () => {
   expect(arranged(nodes, 2, { pack: 'Zone' })).toEqual(nodes)
 })
 
-test('whichever of them are taken, a bound is kept', () => {
+test('property: any consecutive selection respects the minimum or maximum', () => {
   const site = fc.constantFrom('lyon', 'oslo', 'rome', undefined)
   const bound = fc.integer({ min: 1, max: 3 })
   const how = fc.oneof(
@@ -48,7 +48,7 @@ test('whichever of them are taken, a bound is kept', () => {
         expect(places.size).toBeGreaterThanOrEqual(placesMin)
         expect(places.size).toBeLessThanOrEqual(placesMax)
       }
-      // And it is found wherever there is one: as many places as there are, or the largest.
+      // An arrangement must also be found whenever one exists.
       const sizes = [...Map.groupBy(there.filter(Boolean), (name) => name)].map(([, { length }]) => length)
       const largest = sizes.toSorted((one, other) => other - one).slice(0, placesMax)
       const roomCount = largest.reduce((sum, size) => sum + size, 0)
@@ -57,7 +57,7 @@ test('whichever of them are taken, a bound is kept', () => {
   )
 })
 
-test('gangs that wait on a busy grid get nodes that lie to each other as they ask', async () => {
+test('queued gangs are spread or packed as requested on a busy grid', async () => {
   const grid = new JobGrid({ seed: 1, machineCount: 6, cores: 2, sitesCount: 2 })
   for (const [name, check] of Object.entries(ALWAYS)) grid.sim.invariant(name, () => check(grid), { everyMs: 50 })
   await grid.sim.run(100)

@@ -8,14 +8,14 @@ import {
   readArray,
 } from '../../../../aem/protocol/spec/array-indexes.ts'
 
-describe('the indexes of an array', () => {
+describe('array indexes', () => {
   test.each([
     ['1-5', [1, 2, 3, 4, 5], undefined],
     ['0-9:3', [0, 3, 6, 9], undefined],
     ['1, 5, 9-11', [1, 5, 9, 10, 11], undefined],
     ['1-4%2', [1, 2, 3, 4], 2],
     [[1, 5, '9-10'], [1, 5, 9, 10], undefined],
-  ])('%j are %j, at once %j', (value, indexes, atOnce) => {
+  ])('%j expands to %j with concurrency %j', (value, indexes, atOnce) => {
     const array = readArray(value)
     if (typeof array === 'string') throw new Error(array)
     expect([...indexesOf(array)]).toEqual(indexes)
@@ -33,11 +33,11 @@ describe('the indexes of an array', () => {
     ['0-10000', 'at most 10000'],
     ['10000000', 'expected indexes'],
     [{ from: 1 }, 'expected indexes'],
-  ])('%j is refused, with what is wrong', (value, words) => {
+  ])('%j is rejected with an explanation', (value, words) => {
     expect(readArray(value)).toContain(words)
   })
 
-  test('are told as they were written', () => {
+  test('round-trip through their text form', () => {
     const sorted = fc.uniqueArray(fc.nat(200), { minLength: 1 }).map((indexes) => indexes.toSorted((a, b) => a - b))
     fc.assert(
       fc.property(sorted, (indexes) => {

@@ -14,7 +14,7 @@ function fault(value: unknown): { code: string; path: unknown; hint: string; lin
 }
 
 describe('a description', () => {
-  test('needs only something to run', () => {
+  test('requires only `run`', () => {
     expect(readDescription({ run: '/usr/bin/wc -l "$0"' })).toEqual({
       name: 'wc',
       run: '/usr/bin/wc -l "$0"',
@@ -30,7 +30,7 @@ describe('a description', () => {
     })
   })
 
-  test('says everything that this version does', () => {
+  test('is parsed and normalised with many fields set', () => {
     const written = {
       name: 'render',
       run: ['blender', '-b', 'scene.blend'],
@@ -178,7 +178,7 @@ describe('a description', () => {
     [true, { network: false }],
     [{}, { network: false }],
     [{ network: true }, { network: true }],
-  ])('isolates where it says so: %j', (isolate, read) => {
+  ])('accepts isolate: %j', (isolate, read) => {
     expect(readDescription({ run: 'a', isolate }).isolate).toEqual(read)
   })
 
@@ -187,7 +187,7 @@ describe('a description', () => {
     [{ spread: { by: 'Zone', min: 3 } }, { spread: 'Zone', placesMin: 3 }],
     [{ pack: { by: 'Site', max: 1 } }, { pack: 'Site', placesMax: 1 }],
     [{}, undefined],
-  ])('reads how nodes lie to each other: %j', (fields, arrangement) => {
+  ])('accepts the arrangement %j', (fields, arrangement) => {
     expect(readDescription({ run: 'a', ...fields }).arrangement).toEqual(arrangement)
   })
 
@@ -196,11 +196,11 @@ describe('a description', () => {
     [{ pack: { max: 1 } }, ['pack']],
     [{ pack: { by: 'Site', min: 1 } }, ['pack', 'min']],
     [{ spread: 3 }, ['spread']],
-  ])('refuses what says nothing clear of that: %j', (fields, path) => {
+  ])('rejects the arrangement %j', (fields, path) => {
     expect(fault({ run: 'a', ...fields })).toMatchObject({ code: 'JOB_MALFORMED', path })
   })
 
-  test('reads a process that runs already, which is not begun, nor begun anew', () => {
+  test('can attach a running process, which is never started or retried', () => {
     const attach = { pid: 4711, begun: '123456' }
     const read = { run: '', attached: attach, onNodeLoss: 'wait', retries: { nodeLoss: 0, exit: 0 } }
     expect(readDescription({ attach, cores: 2 })).toMatchObject(read)
@@ -208,7 +208,7 @@ describe('a description', () => {
     expect(fault({ attach: { pid: 4711 } }).path).toEqual(['attach'])
   })
 
-  test('reads a reservation, which runs nothing', () => {
+  test('can be a reservation without a command', () => {
     const reserve = { from: '2026-11-22T08:00Z', for: '2h' }
     const fromMs = Date.UTC(2026, 10, 22, 8)
     expect(readDescription({ reserve, nodes: 4 })).toMatchObject({
@@ -227,21 +227,21 @@ describe('a description', () => {
     ['debian-12', undefined, 'debian-12'],
     ['./images/a.tar', { in: ['images//a.tar'] }, 'images/a.tar'],
     ['images/a.tar', { from: { 'images/a.tar': 'https://example.org/a.tar' } }, 'images/a.tar'],
-  ])('names an image of nodes or a file of its own: %s', (container, stage, read) => {
+  ])('accepts a node image or a staged file as its container: %s', (container, stage, read) => {
     expect(readDescription({ run: 'a', container, stage }).container).toBe(read)
   })
 
-  test.each(['queue', 'gpus'])('refuses `%s` by name, which a later version does', (name) => {
+  test.each(['queue', 'gpus'])('rejects `%s` as unsupported', (name) => {
     expect(fault({ run: 'a', [name]: 1 })).toMatchObject({ code: 'JOB_FIELD_UNSUPPORTED', path: [name] })
   })
 
-  test('suggests the field that was meant', () => {
+  test('suggests the right name for a misspelled field', () => {
     expect(fault({ run: 'a', wehre: 'true' }).hint).toContain('`where`')
     expect(fault({ run: 'a', stage: { inn: [] } }).hint).toContain('`in`')
     expect(fault({ run: 'a', zebra: 1 }).hint).toContain('run')
   })
 
-  test('places a syntax error of an expression inside it', () => {
+  test('reports the position of a syntax error within an expression', () => {
     expect(fault({ run: 'a', where: 'Cores >=\n  && true' })).toMatchObject({
       code: 'EXPRESSION_MALFORMED',
       path: ['where'],
@@ -250,11 +250,11 @@ describe('a description', () => {
     })
   })
 
-  test('takes a field without a value as absent', () => {
+  test('treats null fields as absent', () => {
     expect(readDescription({ run: 'a', limits: null, env: null, where: null }).where).toBe('true')
   })
 
-  test('gives a description or a typed error, whatever it is given', () => {
+  test('property: any input yields a description or a typed error', () => {
     const fields = ['run', 'where', 'rank', 'nodes', 'cores', 'memory', 'env', 'limits', 'stage', '__proto__', 'name']
     const anything = fc.oneof(fc.anything(), fc.dictionary(fc.constantFrom(...fields), fc.anything()))
     fc.assert(
@@ -286,7 +286,7 @@ describe('quantities', () => {
     ['1e3', undefined],
     [Infinity, undefined],
     ['99999999 TiB', undefined],
-  ])('%j bytes are %j', (written, bytes) => expect(parseBytes(written)).toBe(bytes))
+  ])('%j parses as %j bytes', (written, bytes) => expect(parseBytes(written)).toBe(bytes))
 
   test.each([
     ['2h', 7_200_000],
@@ -299,5 +299,5 @@ describe('quantities', () => {
     ['', undefined],
     ['h', undefined],
     [true, undefined],
-  ])('%j lasts %j ms', (written, ms) => expect(parseDurationMs(written)).toBe(ms))
+  ])('%j parses as %j ms', (written, ms) => expect(parseDurationMs(written)).toBe(ms))
 })

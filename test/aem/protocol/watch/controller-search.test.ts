@@ -4,7 +4,7 @@ import type { JobContext } from '../../../../aem/protocol/ports/ports.ts'
 
 type Part = 'controls' | 'keeps' | 'away' | undefined
 
-/** A search by `self`, on time that passes when it sleeps. */
+/** Runs a search from `self` with a clock that advances on each sleep. */
 function searchWhere(
   partOf: (node: string, nowMs: number) => Part,
   { living = ['a', 'b'], pointed = [] as string[] } = {},
@@ -21,34 +21,31 @@ function searchWhere(
   return { found, ask, pointers, runtime }
 }
 
-test('a small grid is asked as a whole, and the directory is left alone', async () => {
+test('asks all nodes of a small grid without using the directory', async () => {
   const { found, pointers } = searchWhere((node) => (node === 'b' ? 'controls' : 'keeps'))
   expect(await found).toBe('b')
   expect(pointers).not.toHaveBeenCalled()
 })
 
-test('in a large grid those are asked whom the directory names, and believed only by their own word', async () => {
+test('in a large grid, asks the nodes named by the directory and trusts only their replies', async () => {
   const living = Array.from({ length: CONTROLLERS_ASKED_MAX + 1 }, (_, index) => `n${index}`)
   const { found, ask } = searchWhere((node) => (node === 'y' ? 'controls' : undefined), { living, pointed: ['x', 'y'] })
   expect(await found).toBe('y')
   expect(ask).toHaveBeenCalledTimes(2)
 })
 
-test.each(['self', 'b'])(
-  'a job that is in no directory yet is waited for until %s has taken it over',
-  async (successor) => {
-    const { found } = searchWhere((node, nowMs) => (node !== successor ? 'away' : nowMs < 9_000 ? 'keeps' : 'controls'))
-    expect(await found).toBe(successor)
-  },
-)
+test.each(['self', 'b'])('waits for %s to take over a job that is not in the directory yet', async (successor) => {
+  const { found } = searchWhere((node, nowMs) => (node !== successor ? 'away' : nowMs < 9_000 ? 'keeps' : 'controls'))
+  expect(await found).toBe(successor)
+})
 
-test('a job that somebody keeps and nobody takes over is not said to be unknown', async () => {
+test('reports a stored job without a controller as unreachable rather than unknown', async () => {
   const { found, runtime } = searchWhere((node) => (node === 'a' ? 'keeps' : undefined))
   await expect(found).rejects.toMatchObject({ code: 'GROUP_UNREACHABLE' })
   expect(runtime.nowMs).toBe(TAKEOVER_MS)
 })
 
-test('a job that all have forgotten is not waited for, whatever the directory says', async () => {
+test('fails immediately if no node has the job, despite a directory record', async () => {
   const { found, runtime } = searchWhere(() => undefined, { pointed: ['a'] })
   await expect(found).rejects.toMatchObject({ code: 'JOB_NOT_FOUND' })
   expect(runtime.nowMs).toBe(0)

@@ -13,7 +13,7 @@ function logOf(count: number): JobEvent[] {
   })
 }
 
-/** A feed over a log, with sleeps that end when they are told to. */
+/** Creates a feed over a log, with sleeps that end on `tick`. */
 function feedOver(log: readonly JobEvent[], { from = 1, readMax = 3 } = {}) {
   const given: JobEvent[] = []
   const reads: number[] = []
@@ -42,7 +42,7 @@ function feedOver(log: readonly JobEvent[], { from = 1, readMax = 3 } = {}) {
 
 const settle = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 
-/** Time passes until a feed has come to its end. */
+/** Keeps waking a feed until it ends. */
 async function endOf(running: Promise<void>, tick: () => void): Promise<void> {
   let isOver = false
   const end = running.finally(() => (isOver = true))
@@ -60,19 +60,19 @@ describe('a feed', () => {
     expect(given.map((event) => event.number)).toEqual([1, 2, 3, 4, 5, 6, 7, 8, 9, 10])
   })
 
-  test('goes on from a cursor', async () => {
+  test('resumes from a cursor', async () => {
     const { feed, given } = feedOver(logOf(5), { from: 4 })
     await feed.run()
     expect(given.map((event) => event.number)).toEqual([4, 5])
   })
 
-  test('ends at once for who has seen it all', async () => {
+  test('ends immediately if the cursor is past the final event', async () => {
     const { feed, given } = feedOver(logOf(5), { from: 6 })
     await feed.run()
     expect(given).toEqual([])
   })
 
-  test('takes a hint that is next in turn without reading', async () => {
+  test('delivers an in-order hint without reading the log', async () => {
     const log = logOf(3)
     const { feed, given, reads, show, tick } = feedOver(log)
     show(1)
@@ -87,13 +87,13 @@ describe('a feed', () => {
     expect(given.length).toBe(3)
   })
 
-  test('that hears nothing reads ever more seldom, and as often as at first when it has heard something', async () => {
+  test('backs off while idle and resets after an event', async () => {
     const log = logOf(9)
     const { feed, reads, show, tick } = feedOver(log)
     show(1)
     const running = feed.run()
     await settle()
-    /** How many waits it takes until it reads again. */
+    /** Returns the number of sleeps before the next read. */
     const waitsUntilRead = async (): Promise<number> => {
       const readsBefore = reads.length
       let count = 0
@@ -126,7 +126,7 @@ describe('a feed', () => {
     expect(given.map((event) => event.number)).toEqual([1, 2, 3, 4])
   })
 
-  test('believes nobody else, but reads the log when somebody else speaks of the job: its controller may be another by now', async () => {
+  test('reads the log instead of trusting a hint from another node, which may be a new controller', async () => {
     const log = logOf(3)
     const { feed, given, reads, tick } = feedOver(log, { from: 2 })
     const running = feed.run()
@@ -136,7 +136,7 @@ describe('a feed', () => {
     expect(reads.length).toBeGreaterThan(0)
   })
 
-  test('does not listen to anybody else, nor to what is no event', async () => {
+  test('does not deliver hints from other nodes or malformed hints', async () => {
     const log = logOf(3)
     const { feed, given, show } = feedOver(log)
     show(1)
@@ -150,7 +150,7 @@ describe('a feed', () => {
     await running
   })
 
-  test('tries again when the controller does not answer, and gives up when there is no such job', async () => {
+  test('retries an unreachable controller but fails for an unknown job', async () => {
     const { feed, failures, tick, given } = feedOver(logOf(2))
     failures.push(new RoostError('PEER_UNREACHABLE', 'away'))
     const running = feed.run()
@@ -163,7 +163,7 @@ describe('a feed', () => {
     await expect(other.feed.run()).rejects.toThrowError(expect.objectContaining({ code: 'JOB_NOT_FOUND' }))
   })
 
-  test('gives each event once and in order, whatever hints come when', async () => {
+  test('property: delivers each event once and in order for any sequence of hints', async () => {
     await fc.assert(
       fc.asyncProperty(
         fc.integer({ min: 1, max: 400 }),
@@ -184,7 +184,7 @@ describe('a feed', () => {
     )
   })
 
-  test('keeps a bounded number of events that come ahead of their turn', async () => {
+  test('delivers all events when out-of-order hints overflow its buffer', async () => {
     const log = logOf(FEED_BUFFER_COUNT_MAX * 3)
     const { feed, given, show, tick } = feedOver(log, { readMax: 50 })
     show(0)

@@ -21,7 +21,7 @@ function tell(on: readonly string[], ...events: readonly JobEvent[]) {
   return notices
 }
 
-test('a job that begins anew is told to begin once, and to end once, whatever that is asked for as', () => {
+test('a restarted job sends one begin and one end notification', () => {
   const log = [
     { ...placed, ...at(1) },
     { ...placed, ...at(2) },
@@ -36,7 +36,7 @@ test('a job that begins anew is told to begin once, and to end once, whatever th
   expect(tell(['fail'], { ...ended, state: 'done', exitCode: 0, ...at(1) })).toEqual([])
 })
 
-test('events of elements are told with theirs, and an alert that goes off for ever only so often', () => {
+test('notifications include the array index, and repeated alerts are capped', () => {
   const sent = { type: 'sent', name: 'hot', data: 'true', fromUnit: 1, ...at(1) } as const
   const elements: JobEvent = { type: 'elements', events: [{ element: 7, event: sent }], ...at(2) }
   const hot = { event: 'hot', data: 'true', unit: 1 }

@@ -34,8 +34,8 @@ const roomOf = (free: number, allocations: CapacityReport['promises'], cores = 8
   promises: allocations,
 })
 
-describe('one node', () => {
-  test('is reserved, now or before a job would end', () => {
+describe('the verdict for one node', () => {
+  test('reports a reservation that is active or starts before the job would end', () => {
     const owner = '12D3KooWJ2sZ9LSRm3Hnkuser11111111111111111111111111'
     const span = { fromMs: WALL_MS + 3_600_000, untilMs: WALL_MS + 7_200_000 }
     const report = { ...roomOf(8, []), reserved: [{ cores: 7, memoryBytes: 0, owner, ...span }] }
@@ -175,11 +175,11 @@ describe('one node', () => {
       'refused 12 s ago: the node is shutting down',
     ],
     ['that nothing speaks against it', {}, node({}), 'free', 'matches and has free capacity'],
-  ])('is told %s', (_what, job, facts, kind, reason) => {
+  ])('reports %s', (_what, job, facts, kind, reason) => {
     expect(why(job, [facts]).nodes[0]).toMatchObject({ kind, reason })
   })
 
-  test('is told when there is room, where time limits make that known', () => {
+  test('reports when capacity will be free, if time limits determine it', () => {
     const allocations = [
       { cores: 1, memoryBytes: 0 },
       { cores: 2, memoryBytes: 0, untilMs: WALL_MS + 600_000 },
@@ -194,12 +194,12 @@ describe('one node', () => {
     expect(why({ cores: 8 }, [facts]).nodes[0]).not.toHaveProperty('roomAtMs')
   })
 
-  test('that gives less to jobs than it has is never large enough', () => {
+  test('is too-small if the node offers jobs fewer cores than needed', () => {
     const facts = node({ Cores: 64, FreeCores: 2 }, { report: roomOf(2, [], 2) })
     expect(why({ cores: 4 }, [facts]).nodes[0]).toMatchObject({ kind: 'too-small' })
   })
 
-  test('that is dead and would not match anyway is told so: its return would not help', () => {
+  test('reports a failed condition even if the node is also dead', () => {
     const dead = node({ Cores: 2 }, { state: 'dead', hasAnswered: false })
     expect(why({ where: 'Cores >= 4' }, [dead]).nodes[0]).toMatchObject({
       kind: 'condition',
@@ -207,14 +207,14 @@ describe('one node', () => {
     })
   })
 
-  test('that is dead is not judged by what it would measure now', () => {
+  test('ignores dynamic conditions for a dead node', () => {
     for (const where of ['Load < 0.1', 'time() > 0', 'isUndefined(FreeDisk) == false'])
       expect(why({ where }, [node({}, { state: 'dead', hasAnswered: false })]).nodes[0]!.kind).toBe('unreachable')
     const live = node({ Dynamic: ['queue.length'] }, { state: 'dead', hasAnswered: false })
     expect(why({ where: 'queue.length < 3' }, [live]).nodes[0]!.kind).toBe('unreachable')
   })
 
-  test('says all that it lacks', () => {
+  test('lists all failed conditions', () => {
     const { nodes } = why({ where: 'Cores >= 8 && Os == "LINUX" && Memory >= 1GiB' }, [node({ Cores: 2, Os: 'LINUX' })])
     expect(nodes[0]!.failed).toEqual(['Cores >= 8', 'Memory >= 1GiB'])
   })
@@ -238,14 +238,14 @@ describe('many nodes', () => {
     expect(groups[0]!.nodes).toEqual(nodes.slice(0, 3).map(({ id }) => id))
   })
 
-  test('of one group show what they have: values, and how many have none', () => {
+  test('are summarised by their values and the number without a value', () => {
     const nodes = [node({ Os: 'LINUX' }), node({ Os: 'MACOS' }), node({})]
     expect(why({ where: 'Os == "WINNT"' }, nodes).groups[0]!.text).toBe(
       'Os == "WINNT": found "LINUX" or "MACOS", not set on 1 node',
     )
   })
 
-  test('are counted once, whatever they lack', () => {
+  test('appear in one group even if they fail several conditions', () => {
     const nodes = [node({ Cores: 1 }), node({ Cores: 1, Gpus: 1 }), node({ Gpus: 0 })]
     const { groups, conditions } = why({ where: 'Cores >= 4 && Gpus >= 1' }, nodes)
     expect(groups.reduce((sum, { count }) => sum + count, 0)).toBe(3)
@@ -256,7 +256,7 @@ describe('many nodes', () => {
   })
 })
 
-test('hundreds of conditions are told one by one as far as anybody reads them', () => {
+test('lists the first 64 conditions individually and combines the rest', () => {
   const halves = (from: number, to: number): string => {
     if (to - from === 1) return `Cores > ${from}`
     const middle = (from + to) >> 1
@@ -348,7 +348,7 @@ describe('the headline', () => {
     expect(why(job, nodes).headline).toBe(headline)
   })
 
-  test('of a job that runs speaks of the units that are to join it, and of no node that has one', () => {
+  test('of a growing job covers only the added units and the unused nodes', () => {
     const [here, busy, far] = [{ Site: 'oslo' }, { Site: 'oslo', FreeCores: 0 }, { Site: 'rome' }].map((one) =>
       node(one),
     )
@@ -366,14 +366,14 @@ describe('the headline', () => {
     expect(more({}, 1, [here!])).toBe('every known node already runs one of its units')
   })
 
-  test('of a part of the grid says that it is one', () => {
+  test('mentions that only a sample of nodes was queried', () => {
     expect(why({ where: 'Cores >= 64' }, [node({}), node({})], false).headline).toContain(
       'none of the 2 sampled nodes has Cores >= 64',
     )
   })
 })
 
-test('a node fails some condition exactly where the whole expression is not true of it', () => {
+test('property: a node fails a condition exactly if the whole expression is not true', () => {
   const atoms = [
     'Cores >= 4',
     'Gpus',

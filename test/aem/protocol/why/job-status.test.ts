@@ -38,6 +38,6 @@ test.each<readonly [string, Readonly<Record<string, unknown>>, JobEventPayload[]
     [begun(1, 2, 3)],
     'the array is at its concurrency limit: 3 matched, 6 queued',
   ],
-])('of a job that %s it is told what it waits for, unless that is nodes', (_how, description, payloads, words) => {
+])('describes a job that %s, unless it is waiting for nodes', (_how, description, payloads, words) => {
   expect(standing(description, ...payloads)).toBe(words)
 })

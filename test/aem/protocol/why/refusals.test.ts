@@ -21,7 +21,7 @@ const refused: JobReply = { type: 'refused', reason: 'no room' }
 const reasons = (refusals: Refusals, job: string): Record<string, string> =>
   Object.fromEntries([...refusals.of(job)].map(([node, { reason }]) => [node, reason]))
 
-test('a refusal is remembered until the node takes a unit, or for a while', async () => {
+test('a refusal is kept until the node accepts a unit or the entry expires', async () => {
   let nowMs = 0
   let reply: JobReply = refused
   const refusals = new Refusals(() => nowMs)
@@ -37,7 +37,7 @@ test('a refusal is remembered until the node takes a unit, or for a while', asyn
   expect(reasons(refusals, jobOf(1))).toEqual({})
 })
 
-test('what could not be asked is remembered with its code, and still fails', async () => {
+test('a failed request is recorded with its code and rethrown', async () => {
   const refusals = new Refusals(() => 0)
   const failing = refusals.watching(async () => {
     throw new RoostError('SIGNATURE_INVALID', 'not his')
@@ -46,7 +46,7 @@ test('what could not be asked is remembered with its code, and still fails', asy
   expect(reasons(refusals, jobOf(1))).toEqual({ a: 'not his (SIGNATURE_INVALID)' })
 })
 
-test('memory is bounded, by jobs and by nodes', async () => {
+test('limits the number of jobs and of nodes per job', async () => {
   const refusals = new Refusals(() => 0)
   const ask = refusals.watching(async () => refused)
   for (let node = 0; node <= REFUSED_NODES_MAX; node++) await ask(`n${node}`, hold(jobOf(1)))
@@ -57,7 +57,7 @@ test('memory is bounded, by jobs and by nodes', async () => {
   expect(refusals.of(jobOf(2)).size).toBe(1)
 })
 
-test('what another node says of its room is read within bounds', () => {
+test("validates a peer's capacity report", () => {
   const capacity = { cores: 4, memoryBytes: 0 }
   const report = { capacity, free: capacity, promises: [{ ...capacity, untilMs: 5 }] }
   expect(parseCapacityReport(report)).toEqual(report)

@@ -5,7 +5,7 @@ import { JobGrid } from '../job-grid.ts'
 
 const WORLD = { wallMs: 1_795_000_000_000, rng: seededRng(1) }
 
-test('a threshold goes off when it is passed, and again when it is passed again; what is no truth value, at each change', () => {
+test('a boolean alert fires each time it becomes true, and other alerts fire on each change', () => {
   const watch = new AlertWatch({ hot: 'loss > 10', phase: 'phase', big: 'MemoryUsed > 1GiB', broken: 'loss + "x"' })
   const seen = (metrics: Attributes, memoryBytes = 0): string[] => {
     const alarms: readonly Alarm[] = watch.look(factsOf(metrics, { memoryBytes }), WORLD)
@@ -19,7 +19,7 @@ test('a threshold goes off when it is passed, and again when it is passed again;
   expect(seen({ loss: 99, phase: 'solve' }, 2 ** 31)).toEqual(['hot=true'])
 })
 
-test('the job of a unit is told once, though messages are lost and come twice', async () => {
+test('an alert is logged once despite message loss and duplication', async () => {
   const grid = new JobGrid({ seed: 3, machineCount: 2, cores: 4, lossShare: 0.3, duplicateShare: 0.3 })
   await grid.sim.run(100)
   const [origin] = grid.ids as [string]
@@ -30,24 +30,21 @@ test('the job of a unit is told once, though messages are lost and come twice', 
   expect(sent.toSorted()).toEqual(['0 early', '0 late', '1 early', '1 late'])
 })
 
-test.each([1, 2, 3, 4, 5])(
-  'where answers are lost, what has changed meanwhile is told all the same (seed %i)',
-  async (seed) => {
-    const grid = new JobGrid({ seed, machineCount: 2, cores: 4 })
-    await grid.sim.run(100)
-    const [origin] = grid.ids as [string]
-    const id = grid.submit(origin, { run: 'exit 0 in 120000', nodes: 2, alerts: { step: 'step' } })
-    await grid.sim.until(() => grid.view(id)?.state === 'running', 60_000)
+test.each([1, 2, 3, 4, 5])('the latest alert value is logged despite lost replies (seed %i)', async (seed) => {
+  const grid = new JobGrid({ seed, machineCount: 2, cores: 4 })
+  await grid.sim.run(100)
+  const [origin] = grid.ids as [string]
+  const id = grid.submit(origin, { run: 'exit 0 in 120000', nodes: 2, alerts: { step: 'step' } })
+  await grid.sim.until(() => grid.view(id)?.state === 'running', 60_000)
+  await grid.sim.run(5_000)
+  grid.sim.network.lossShare = 0.4
+  const { unitId, node } = grid.view(id)!.units.find((unit) => unit.node !== origin)!
+  for (let step = 1; step <= 8; step++) {
+    grid.services.get(node!)!.measured(unitId!, { step })
     await grid.sim.run(5_000)
-    grid.sim.network.lossShare = 0.4
-    const { unitId, node } = grid.view(id)!.units.find((unit) => unit.node !== origin)!
-    for (let step = 1; step <= 8; step++) {
-      grid.services.get(node!)!.measured(unitId!, { step })
-      await grid.sim.run(5_000)
-    }
-    await grid.sim.run(40_000)
-    const steps = grid.logOf(id)!.flatMap((event) => (event.type === 'sent' ? [Number(event.data)] : []))
-    expect(steps.at(-1)).toBe(8)
-    expect(steps).toEqual([...new Set(steps)].toSorted())
-  },
-)
+  }
+  await grid.sim.run(40_000)
+  const steps = grid.logOf(id)!.flatMap((event) => (event.type === 'sent' ? [Number(event.data)] : []))
+  expect(steps.at(-1)).toBe(8)
+  expect(steps).toEqual([...new Set(steps)].toSorted())
+})

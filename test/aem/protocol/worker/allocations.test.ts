@@ -5,8 +5,8 @@ import { Allocations } from '../../../../aem/protocol/worker/allocations.ts'
 const CAPACITY = { cores: 8, memoryBytes: 1_000 }
 const need = (cores: number, memoryBytes = 0): { cores: number; memoryBytes: number } => ({ cores, memoryBytes })
 
-describe('a calendar', () => {
-  test('promises what it has and no more', () => {
+describe('Allocations', () => {
+  test('allocates up to its capacity', () => {
     const calendar = new Allocations(CAPACITY)
     expect(calendar.hold('a', need(5), { nowMs: 0, untilMs: 10 })).toBeUndefined()
     expect(calendar.hold('b', need(4), { nowMs: 0, untilMs: 10 })).toBe('4 cores requested, 3 free')
@@ -14,7 +14,7 @@ describe('a calendar', () => {
     expect(calendar.free(0)).toEqual(need(3, 1_000))
   })
 
-  test('forgets a hold at its end, and confirms none that is over', () => {
+  test('releases an expired hold and refuses to confirm it', () => {
     const calendar = new Allocations(CAPACITY)
     calendar.hold('a', need(8), { nowMs: 0, untilMs: 10 })
     expect(calendar.free(9).cores).toBe(0)
@@ -22,7 +22,7 @@ describe('a calendar', () => {
     expect(calendar.confirm('a', need(8), 10)).toContain('has no hold')
   })
 
-  test('keeps what is confirmed until it is released', () => {
+  test('keeps a confirmed allocation until it is released', () => {
     const calendar = new Allocations(CAPACITY)
     calendar.hold('a', need(8), { nowMs: 0, untilMs: 10 })
     expect(calendar.confirm('a', need(8), 9)).toBeUndefined()
@@ -39,21 +39,21 @@ describe('a calendar', () => {
     expect(calendar.confirm('a', need(3), 0)).toContain('hold is smaller')
   })
 
-  test('does not confirm in a reservation what was not signed for that', () => {
+  test('confirms a hold in a reservation only for a job that names the reservation', () => {
     const calendar = new Allocations(CAPACITY)
     calendar.hold('a', need(2), { nowMs: 0, untilMs: 10, within: 'course' })
     expect(calendar.confirm('a', need(2), 0)).toContain('different reservation')
     expect(calendar.confirm('a', need(2), 0, 'course')).toBeUndefined()
   })
 
-  test('a hold asked for again begins anew, and is not counted twice', () => {
+  test('renews a repeated hold without counting it twice', () => {
     const calendar = new Allocations(CAPACITY)
     calendar.hold('a', need(8), { nowMs: 0, untilMs: 10 })
     expect(calendar.hold('a', need(8), { nowMs: 5, untilMs: 20 })).toBeUndefined()
     expect(calendar.confirm('a', need(8), 15)).toBeUndefined()
   })
 
-  test('never promises more than there is, whatever is asked in whatever order', () => {
+  test('property: never overcommits', () => {
     const unit = fc.constantFrom('a', 'b', 'c', 'd')
     const amount = fc.record({ cores: fc.integer({ min: 1, max: 9 }), memoryBytes: fc.integer({ min: 0, max: 1_100 }) })
     const step = fc.record({ kind: fc.constantFrom('hold', 'confirm', 'release'), unit, amount, afterMs: fc.nat(20) })

@@ -8,7 +8,7 @@ const ORIGIN = '12D3KooWJ2sZ9LSRm3Hnkhome11111111111111111111111111'
 const OTHER = '12D3KooWJ2sZ9LSRm3Hnkother1111111111111111111111111'
 const THIRD = '12D3KooWJ2sZ9LSRm3Hnkthird1111111111111111111111111'
 
-/** Signatures that are good where their first byte is 1. */
+/** Treats a signature as valid if its first byte is 1. */
 const crypto = { verify: (_signer, _context, _value, signature) => signature[0] === 1 } as Crypto
 const delegation: Delegation = { home: ORIGIN, holders: [ORIGIN, OTHER, THIRD], signature: new Uint8Array(64).fill(1) }
 
@@ -28,7 +28,7 @@ beforeEach(() => {
   disk = new Map()
 })
 
-test('a home is obeyed until somebody takes over, the last of them counts, and that outlives a restart', async () => {
+test('accepts the submit node until a failover, then only the highest epoch, even after a restart', async () => {
   const registry = await open()
   registry.require(ORIGIN, ORIGIN)
   expect(() => registry.require(ORIGIN, OTHER)).toThrow(expect.objectContaining({ code: 'CONTROLLER_UNKNOWN' }))
@@ -41,12 +41,12 @@ test('a home is obeyed until somebody takes over, the last of them counts, and t
   const after = await open()
   after.require(ORIGIN, THIRD)
   expect(() => after.require(ORIGIN, ORIGIN)).toThrow('not by')
-  // The home itself needs nobody's word but a higher epoch.
+  // The submit node needs only a higher epoch, not a delegation.
   await after.register(ORIGIN, { home: ORIGIN, epoch: 10 })
   after.require(ORIGIN, ORIGIN)
 })
 
-test('nobody takes over without the word of the home, for himself and for this home', async () => {
+test('a takeover needs a valid delegation from that submit node which names the new controller', async () => {
   const registry = await open()
   const bad: readonly (Delegation | undefined)[] = [
     undefined,
@@ -61,7 +61,7 @@ test('nobody takes over without the word of the home, for himself and for this h
   expect(disk.size).toBe(0)
 })
 
-test('of very many homes those without a unit here are forgotten', async () => {
+test('a full registry evicts submit nodes that have no local units', async () => {
   const registry = await open((origin) => origin === 'home 0')
   for (let number = 0; number <= REGISTRY_COUNT_MAX; number++)
     await registry.register(`home ${number}`, { home: `home ${number}`, epoch: 1 })

@@ -7,7 +7,7 @@ import { JobGrid, type Bugs } from '../job-grid.ts'
 import { ALWAYS } from '../../../../sim/jobs/index.ts'
 
 const LEASE_MS = 20_000
-/** Longer than a lease, and all that is waited for after it. */
+/** Longer than a lease plus the waits that follow its expiry. */
 const CUT_MS = 60_000
 
 interface Scene {
@@ -18,8 +18,8 @@ interface Scene {
 }
 
 /**
- * Long jobs on every machine; then one machine that runs some is cut off from the others: alone, or with the home of the jobs, which others
- * then take over from it. Gives the jobs that ran there, as they stand in the end.
+ * Starts long jobs and partitions one worker from the grid. With replicated logs, the submit node is partitioned with
+ * it, which causes a failover. Returns the final state of the jobs that ran on that worker.
  */
 async function cutOff({
   isReplicated = false,
@@ -48,13 +48,13 @@ describe.each([
   ['a node that is cut off', { isReplicated: false }],
   ['a node that is cut off together with a controller that others take over from', { isReplicated: true }],
 ])('%s', (_who, { isReplicated }) => {
-  test('stops its units before they begin anew elsewhere', async () => {
+  test('stops its units before they restart elsewhere', async () => {
     for (const view of await cutOff({ isReplicated }))
       expect(view).toMatchObject({ state: 'done', retried: { nodeLoss: 1, exit: 0 } })
   })
 })
 
-test('elements of an array run for longer than a lease; those whose node is cut off begin anew elsewhere, and no others', async () => {
+test('array elements renew their leases, and only those on a partitioned node restart', async () => {
   const grid = new JobGrid({ seed: 3, machineCount: 5, cores: 4, leaseMs: LEASE_MS })
   for (const [name, check] of Object.entries(ALWAYS)) grid.sim.invariant(name, () => check(grid), { everyMs: 500 })
   const [origin, victim] = grid.ids
@@ -74,22 +74,22 @@ test('elements of an array run for longer than a lease; those whose node is cut 
   expect(elements().map(({ retried }) => retried)).toEqual(losses.map((nodeLoss) => ({ nodeLoss, exit: 0 })))
 })
 
-test('without a retry a job whose node is cut off is lost', async () => {
+test('a job without retries is lost if its node is partitioned', async () => {
   for (const view of await cutOff({ job: { retry: { 'node-loss': 0 } } }))
     expect(view).toMatchObject({ state: 'lost', exitCode: 5, retried: { nodeLoss: 0 } })
 })
 
-test('units of a job that waits for its nodes run on without their controller', async () => {
+test('with on-node-loss: wait, units keep running without their controller', async () => {
   for (const view of await cutOff({ job: { 'on-node-loss': 'wait' } }))
     expect(view).toMatchObject({ state: 'done', retried: { nodeLoss: 0 } })
 })
 
-test('units in a cluster run on without the machine that speaks for it, and are waited for', async () => {
+test('batch units keep running while their front end is unreachable, and the job waits', async () => {
   for (const view of await cutOff({ clusters: true }))
     expect(view).toMatchObject({ state: 'done', retried: { nodeLoss: 0 } })
 })
 
-test('units on the node that controls them alone outlast its daemon, however long it is away', async () => {
+test('units on their only controller survive a daemon outage longer than the lease', async () => {
   const grid = new JobGrid({ seed: 1, machineCount: 1, cores: 1, leaseMs: LEASE_MS })
   const origin = grid.ids[0]!
   await grid.sim.run(100)
@@ -106,11 +106,11 @@ test.each([
   [{ bugs: { deafShims: true } }],
   [{ bugs: { slowClocks: true } }],
   [{ bugs: { skipsLeaderCheck: true }, isReplicated: true }],
-])('that an attempt begins when nothing of the one before runs is broken by %o', async (scene) => {
+])('the invariant against overlapping attempts detects %o', async (scene) => {
   await expect(cutOff(scene)).rejects.toThrow('ran at the same time')
 })
 
-test('a unit whose node has waited for its start in vain is tried again, and does not fail its job', async () => {
+test('a unit that times out waiting for its start is retried', async () => {
   const grid = new JobGrid({ seed: 1, machineCount: 3, cores: 1, leaseMs: LEASE_MS })
   const origin = grid.ids[0]!
   await grid.sim.run(100)

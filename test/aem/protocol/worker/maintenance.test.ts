@@ -14,7 +14,7 @@ async function quietGrid(options: Partial<GridOptions>): Promise<JobGrid> {
   return grid
 }
 
-test('a unit is told why it may not start, by clocks that go on while they are read', () => {
+test('explains why a unit cannot start, even if the clocks advance between reads', () => {
   let ms = 0
   const runtime = {
     get nowMs() {
@@ -39,7 +39,7 @@ test('a unit is told why it may not start, by clocks that go on while they are r
   expect(maintenance.startBlocker({})).toBeUndefined()
 })
 
-/** Where a job runs or has run, and since when. */
+/** Returns the node and time at which a job started. */
 function startOf(grid: JobGrid, jobId: JobId): { readonly node: PeerId; readonly beganMs: number } | undefined {
   for (const [node, { started }] of grid.machines) {
     const process = started.find(({ order }) => order.jobId === jobId)
@@ -48,7 +48,7 @@ function startOf(grid: JobGrid, jobId: JobId): { readonly node: PeerId; readonly
   return undefined
 }
 
-test('a node that drains lets go on what runs, takes nothing, and takes units again when its owner says so', async () => {
+test('a draining node finishes running units and accepts no new ones until it is undrained', async () => {
   const grid = await quietGrid({ machineCount: 1 })
   const [node] = grid.ids as [PeerId]
   const before = grid.submit(node, { run: 'exit 0 in 5000' })
@@ -64,7 +64,7 @@ test('a node that drains lets go on what runs, takes nothing, and takes units ag
   expect(grid.view(after)!.state).toBe('done')
 })
 
-test('who waits at nodes that begin to drain waits elsewhere, and starts there as soon as there is room', async () => {
+test('jobs queued on draining nodes move to other nodes', async () => {
   const grid = await quietGrid({ machineCount: 12 })
   const origin = grid.ids[0]!
   for (let count = 0; count < 12; count++) grid.submit(origin, { run: 'exit 0 in 60000' })
@@ -80,7 +80,7 @@ test('who waits at nodes that begin to drain waits elsewhere, and starts there a
   expect(starts.map((start) => start && !nodes.has(start.node))).toEqual([true, true])
 })
 
-test('before planned maintenance only what ends in time starts, by its limit', async () => {
+test('before planned maintenance, only units whose time limit ends in time start', async () => {
   const grid = await quietGrid({ machineCount: 1 })
   const [node] = grid.ids as [PeerId]
   grid.drain(node, { inMs: 60_000, forMs: 60_000 })
@@ -97,19 +97,19 @@ test('before planned maintenance only what ends in time starts, by its limit', a
   expect(startOf(grid, long)!.beganMs).toBeGreaterThan(drainedMs + 60_000)
 })
 
-describe('while nodes drain one after another, daemons crash and messages are lost', () => {
-  test.each([1, 2, 3, 4])('seed %i: every job runs around them and ends', async (seed) => {
+describe('rolling maintenance with crashes and message loss', () => {
+  test.each([1, 2, 3, 4])('seed %i: every job avoids draining nodes and ends', async (seed) => {
     await drainingGrid({ seed })
   })
 
-  test('the promise notices nodes that do not know of their maintenance', async () => {
+  test('the invariants detect nodes that ignore their maintenance windows', async () => {
     await expect(drainingGrid({ seed: 1, bugs: { deafNodes: true } })).rejects.toThrow(
       'a node that drains takes no unit',
     )
   })
 })
 
-/** Two minutes in which two of five nodes drain at any time, one by one; rejects with the promise that was broken. */
+/** Drains five nodes in rotation for two minutes, up to two at a time. Rejects if an invariant fails. */
 async function drainingGrid(options: Partial<GridOptions>): Promise<void> {
   const grid = await quietGrid({ machineCount: 5, cores: 4, lossShare: 0.05, duplicateShare: 0.05, ...options })
   const { rng } = grid.sim

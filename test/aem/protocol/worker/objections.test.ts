@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { JobGrid } from '../job-grid.ts'
 
-test('a job goes around a node that objects to it, and knows why', async () => {
+test('a job avoids a node that refuses it, and records the reason', async () => {
   const grid = new JobGrid({ seed: 1, machineCount: 2, cores: 4 })
   for (const machine of grid.machines.values()) machine.diskFaultShare = 0
   await grid.sim.run(100)

@@ -3,11 +3,11 @@ import { RoostError } from '../../../../overlay/index.ts'
 import type { JobId, JobView, UnitOrder } from '../../../../aem/protocol/index.ts'
 import { JobGrid } from '../job-grid.ts'
 
-/** When outputs are published, and what follows for the job. How that is done is the business of who has volumes. */
+/** Tests when outputs are published and how that affects the job. The file plugin does the actual copying. */
 
 const stage = { out: ['*'], to: 'home:/results/{job}/{unit}' }
 
-/** Three machines whose disks never fail, and what publishing does there, by which time it is. */
+/** Builds three machines with reliable disks. `publish` is called with the number of calls so far. */
 async function gridWith(
   publish: (timesCount: number, order: UnitOrder) => void,
 ): Promise<JobGrid & { readonly published: string[] }> {
@@ -31,7 +31,7 @@ async function ended(grid: JobGrid, jobId: JobId, forMs = 60_000): Promise<JobVi
   return grid.view(jobId)!
 }
 
-test('what every unit of a job has made is published where it belongs before the job is done', async () => {
+test("every unit's outputs are published to its directory before the job is done", async () => {
   const grid = await gridWith(() => {})
   const jobId = grid.submit(grid.ids[0]!, { run: 'exit 0 in 100', nodes: 2, stage })
   const { state, units } = await ended(grid, jobId)
@@ -50,7 +50,7 @@ test('a unit that fails publishes nothing', async () => {
   expect(grid.published).toEqual([])
 })
 
-test('a volume that is away for a while is waited for', async () => {
+test('publishing is retried while the volume is unavailable', async () => {
   const grid = await gridWith((timesCount) => {
     if (timesCount < 4) throw new RoostError('GROUP_UNREACHABLE', 'nobody leads it')
   })
@@ -59,7 +59,7 @@ test('a volume that is away for a while is waited for', async () => {
   expect(grid.published).toHaveLength(4)
 })
 
-test('a job whose outputs may not be put there has failed, and says why', async () => {
+test('a job fails with the reason if publishing is denied', async () => {
   const grid = await gridWith(() => {
     throw new RoostError('EACCES', '/results: permission denied')
   })
@@ -69,7 +69,7 @@ test('a job whose outputs may not be put there has failed, and says why', async 
   expect(reason).toContain('/results: permission denied')
 })
 
-test('a node whose daemon dies while it publishes does so again, and runs nothing twice', async () => {
+test('a crash while publishing repeats the publishing but not the unit', async () => {
   const grid = await gridWith((timesCount, { peers }) => {
     if (timesCount > 1) return
     grid.sim.act(0, () => grid.crash(peers[0]!))
@@ -81,7 +81,7 @@ test('a node whose daemon dies while it publishes does so again, and runs nothin
   expect(grid.published).toHaveLength(2)
 })
 
-test('a job that is cancelled meanwhile does not go on trying', async () => {
+test('cancelling a job stops the retries', async () => {
   const grid = await gridWith(() => {
     throw new RoostError('GROUP_UNREACHABLE', 'nobody leads it')
   })

@@ -4,14 +4,14 @@ import { RecentUsage } from '../../../../aem/protocol/worker/recent-usage.ts'
 const HOUR_MS = 3_600_000
 const order = (owner: string, cores = 1): { owner: string; cores: number } => ({ owner, cores })
 
-test('what runs counts while it runs, by its cores', () => {
+test('running units are charged by their cores', () => {
   const usage = new RecentUsage(0)
   usage.count([order('one', 4), order('other')], 10 * HOUR_MS)
   expect(usage.factorOf('one', 10 * HOUR_MS)).toBeLessThan(usage.factorOf('other', 10 * HOUR_MS))
   expect(usage.factorOf('nobody', 10 * HOUR_MS)).toBe(1)
 })
 
-test('after a restart it goes on from the logs, in whatever order they are found', () => {
+test('usage is rebuilt from unit logs in any order after a restart', () => {
   const before = new RecentUsage(0)
   before.count([order('one', 2), order('other')], 8 * HOUR_MS)
   const past = [

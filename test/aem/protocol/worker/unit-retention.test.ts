@@ -39,7 +39,7 @@ test.each([false, true])(
 )
 
 test.each([false, true])(
-  'all of a large array stays, and only its last units in memory (restart: %s)',
+  'all units of a large array stay on disk, but only recent ones in memory (restart: %s)',
   async (isRestarted) => {
     const { grid, node, unitLogs, perhapsRestart } = await oneNode(isRestarted)
     const count = UNITS_RECENT_COUNT + 2 * UNITS_FORGOTTEN_COUNT
@@ -58,7 +58,7 @@ test.each([false, true])(
   },
 )
 
-test('only beyond their bound the oldest go before their time, and one sleep serves all', () => {
+test('units are removed early only above the count limit, and all share one timer', () => {
   const forgotten: string[] = []
   const sleptMs: number[] = []
   const context = { runtime: { nowMs: 0 }, sleep: (delayMs: number) => new Promise(() => sleptMs.push(delayMs)) }

@@ -28,7 +28,7 @@ beforeEach(async () => {
   return async () => void (await sendJobAction(owner.context, 'cancel', { id, reason: 'over' }))
 })
 
-/** What its owner sends to this node to have a command run. */
+/** Builds the owner's signed exec request for this node. */
 async function signedFor(...command: string[]): Promise<Request> {
   const statement = await owner.context.sign('job.exec', { jobId: job.id, unit: 0, via: node.id, command })
   return new Request(`http://node/units/${job.units[0]!.unitId}/sessions`, {
@@ -37,13 +37,13 @@ async function signedFor(...command: string[]): Promise<Request> {
   })
 }
 
-test('a node that has seen what the owner signed runs nothing by it', async () => {
+test("a peer cannot replay the owner's exec request", async () => {
   const answer = await node.surface(await signedFor('true'), { via: 'peer', peer: peerIdOf(1) })
   expect(await answer.json()).toMatchObject({ error: { code: 'DENIED' } })
   expect(await (await node.fetch(await signedFor('true'))).text()).toContain('"exitCode":0')
 })
 
-test('input that a program does not read does not pile up', async () => {
+test('unread input is not buffered without limit', async () => {
   const request = await signedFor('sleep', '1000')
   const lines = linesOf((await node.fetch(request)).body)
   const { session } = JSON.parse((await lines.next()).value!) as { session: string }

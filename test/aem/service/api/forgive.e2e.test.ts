@@ -7,7 +7,7 @@ import { JobExplainer } from '../../../../aem/service/api/why.ts'
 import type { Caller } from '../../../../overlay/contract/index.ts'
 import { Grid, peerIdOf, statusOf, terminalAt } from '../grid.ts'
 
-test('a node on which jobs fail is shown as avoided, until it is forgiven', async () => {
+test('a failing node appears on the blocklist until `forgive` clears it', async () => {
   const node = await new Grid().add(0)
   const { context, progress, documents } = terminalAt({
     fetch: async (input, init) =>
@@ -21,7 +21,7 @@ test('a node on which jobs fail is shown as avoided, until it is forgiven', asyn
   expect(documents.at(-1)).toEqual({ nodes: [] })
 })
 
-test('after a takeover the home sees and clears whom the holder avoids, and no other node may', async () => {
+test("after a failover, the submit node but no other peer can clear the leader's blocklist", async () => {
   const [origin, holder, bad] = [peerIdOf(0), peerIdOf(1), peerIdOf(2)]
   const by = (caller: Caller): ApiRequest => ({ caller, signal: new AbortController().signal }) as ApiRequest
   const [user, peer] = [by({ via: 'socket' }), by({ via: 'peer', peer: origin })]

@@ -12,7 +12,7 @@ function submission(): Request {
   return new Request('http://roost/aem/jobs', { method: 'POST', body: formOf({ statement: signed, files: new Map() }) })
 }
 
-test('a job outlasts that the board of its node changes hands while it is submitted', async () => {
+test('a submission is retried across a leader change', async () => {
   const answers = [
     new RoostError('CONTROLLER_SUPERSEDED', 'no more'),
     new RoostError('CONNECTION_LOST', 'no answer', { certain: false }),
@@ -33,7 +33,7 @@ test('a job outlasts that the board of its node changes hands while it is submit
   await expect(jobs.submit(submission(), asking as never)).rejects.toMatchObject({ code: 'DENIED' })
 })
 
-test('who does not hold a board any more sends its home to somebody else', async () => {
+test('a former leader rejects a forwarded submission', async () => {
   const logGroups = { replicasOf: () => [origin, other] }
   const jobs = new SubmitApi({ self: other, logGroups, agent: { leaderships: [] } } as never)
   const asking = { caller: { via: 'peer', peer: origin }, signal: new AbortController().signal }

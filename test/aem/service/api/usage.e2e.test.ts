@@ -22,14 +22,14 @@ beforeEach(async () => {
 const sumsAt = async (node: MemberNode, query = ''): Promise<UsageSums> =>
   (await (await node.fetch(`http://roost/aem/usage?${query}`)).json()) as UsageSums
 
-/** A job has ended a moment before all know what it used. */
+/** Waits for the usage records, which arrive shortly after a job ends. */
 async function untilCounted(unitsCount: number, askedNodes = nodes): Promise<void> {
   const countedAt = async (node: MemberNode): Promise<number> => (await sumsAt(node)).totals[0]?.unitsCount ?? 0
   while ((await Promise.all(askedNodes.map(countedAt))).some((count) => count < unitsCount)) await sleep(10)
 }
 
-describe('what jobs have used', () => {
-  test('is summed up over all attempts, each unit once, wherever it is asked and whoever is away', async () => {
+describe('job usage', () => {
+  test('counts each unit of each attempt once, from any node and with a node down', async () => {
     const failsFirst = 'test "$ROOST_ATTEMPT" = 2'
     const options = { ...OPTIONS, nodes: 3, retry: 1, name: 'twice' }
     expect(await statusOf(run(terminal.context, [failsFirst], options))).toBe(0)
@@ -41,12 +41,12 @@ describe('what jobs have used', () => {
       })
     expect((await sumsAt(nodes[1]!, `by=node&node=${nodes[2]!.id}`)).totals).toMatchObject([{ unitsCount: 2 }])
     expect((await sumsAt(nodes[1]!, 'untilMs=1000')).totals).toEqual([])
-    // Who controlled the job had all records; each node that ran a unit has its own.
+    // The controller had all records. Each remaining worker still has its own.
     await grid.remove(nodes[0]!)
     expect((await sumsAt(nodes[1]!, 'by=job')).totals).toMatchObject([{ name: 'twice', unitsCount: 4 }])
   })
 
-  test('stands in the log of the job, and is told by `usage` and `show`', async () => {
+  test('is logged with the job and reported by `usage` and `show`', async () => {
     expect(await statusOf(run(terminal.context, ['head -c 3000000 /dev/zero >x; exit 4'], OPTIONS))).toBe(4)
     await untilCounted(1)
     await show(terminal.context, '@last')
@@ -63,7 +63,7 @@ describe('what jobs have used', () => {
   })
 })
 
-/** Of what is pushed the first for which this is true; then nobody reads any more. */
+/** Returns the first server-sent sample that satisfies `isWanted`, and closes the stream. */
 async function firstOf({ body }: Response, isWanted: (seen: Top) => boolean): Promise<Top> {
   for await (const chunk of body!) {
     const [, json] = /^data: (.*)\n\n$/.exec(new TextDecoder().decode(chunk))!
@@ -73,8 +73,8 @@ async function firstOf({ body }: Response, isWanted: (seen: Top) => boolean): Pr
   throw new Error('the stream has ended')
 }
 
-describe('how machines and units do', () => {
-  test('is seen at any node, again and again where it is pushed', async () => {
+describe('top', () => {
+  test('streams the load of all nodes and units from any node', async () => {
     const running = statusOf(run(terminal.context, ['while :; do :; done'], { ...OPTIONS, nodes: 3, name: 'busy' }))
     const headers = { accept: 'text/event-stream' }
     const response = await nodes[1]!.fetch('http://roost/aem/top/stream?everyMs=1000', { headers })

@@ -16,7 +16,7 @@ const known = (id: string, state: NodeState): NodeInfo => ({
   sequence: 1,
 })
 
-/** A node that finds these. */
+/** Creates an explainer with scripted search results. */
 function whyAt(
   find: (query: Query) => Promise<{ candidates: Candidate[]; silent?: string[]; complete: boolean }>,
   list: NodeInfo[] = [],
@@ -35,10 +35,10 @@ function whyAt(
   return new JobExplainer({ self: 'self', nodes, agent, runtime } as unknown as WhyDependencies)
 }
 
-describe('in a grid with more nodes than are asked', () => {
+describe('in a grid too large to query fully', () => {
   const many = Array.from({ length: WHY_NODES_MAX }, (_, index) => candidate(`n${index}`, 2))
 
-  test('those that match are looked for too, and the answer says that it is a sample', async () => {
+  test('also searches for matching nodes and marks the result as a sample', async () => {
     const asked: Query[] = []
     const why = whyAt(async (query) => {
       asked.push(query)
@@ -51,14 +51,14 @@ describe('in a grid with more nodes than are asked', () => {
     expect(answer.headline).toContain(`only a sample of ${WHY_NODES_MAX} nodes was checked`)
   })
 
-  test('that there are no such nodes is said of those that were asked', async () => {
+  test('limits a claim that nothing matches to the sampled nodes', async () => {
     const why = whyAt(async ({ where }) => ({ candidates: where === 'true' ? many : [], complete: false }))
     const { headline } = await why.ofDescription({ run: 'true', where: 'Cores >= 64' }, HERE)
     expect(headline).toMatch(/^none of the 500 sampled nodes has Cores >= 64; the largest has 2/)
   })
 })
 
-test('who did not answer is told by what membership knows of it; who has left is no candidate', async () => {
+test('describes unresponsive nodes by their membership state and omits nodes that left', async () => {
   const states = ['alive', 'suspect', 'dead', 'left'] as const
   const why = whyAt(
     async () => ({ candidates: [], silent: ['alive', 'suspect'], complete: true }),
@@ -72,7 +72,7 @@ test('who did not answer is told by what membership knows of it; who has left is
   ])
 })
 
-test('a few are answered at once, and the next one is told to come again', async () => {
+test('rejects a fifth concurrent request with BUSY', async () => {
   const gate = Promise.withResolvers<void>()
   const why = whyAt(async () => {
     await gate.promise

@@ -36,7 +36,7 @@ async function asked(terminal: Terminal, subject: string): Promise<Why> {
   return terminal.documents.at(-1) as Why
 }
 
-test('of a job whose input is on its way it is told how far that is', async () => {
+test("reports the progress of a job's input download", async () => {
   const server = createServer(({ url }, response) =>
     url === '/small' ? response.end('a') : response.write(Buffer.alloc(2 ** 21)),
   )
@@ -52,10 +52,10 @@ test('of a job whose input is on its way it is told how far that is', async () =
   await cancel(owner.context, [id], {})
 })
 
-describe('of a job that waits', () => {
-  test.each([0, 1, 2])('node %i says which condition each node fails, with its value', async (index) => {
+describe('for a queued job', () => {
+  test.each([0, 1, 2])("node %i reports each node's failed condition and value", async (index) => {
     const owner = terminalAt(nodes[0]!)
-    // `false` is what the grid of these tests finds nobody for.
+    // The test grid finds no nodes for any query that contains `false`.
     await submit(owner.context, jobFile('run: date\nwhere: Cores >= 64 && !false'))
     const { id } = owner.documents[0] as { id: string }
     const terminal = terminalAt(nodes[index]!)
@@ -74,7 +74,7 @@ describe('of a job that waits', () => {
     ])
   })
 
-  test('names nodes that are gone', async () => {
+  test('lists dead nodes', async () => {
     const owner = terminalAt(nodes[0]!)
     await submit(owner.context, jobFile('run: date\nnodes: 3\nwhere: "!false"'))
     await grid.remove(nodes[2]!)
@@ -83,9 +83,9 @@ describe('of a job that waits', () => {
     expect(groups).toContainEqual({ kind: 'unreachable', text: 'dead', count: 1, nodes: [nodes[2]!.id] })
   })
 
-  test('says what a node refused it for', async () => {
+  test('reports why a node refused the job', async () => {
     const owner = terminalAt(nodes[0]!)
-    // These nodes say that they have more than they promise.
+    // These nodes advertise more memory than they can allocate.
     await submit(owner.context, jobFile('run: date\nnodes: 3\nmemory: 4GiB'))
     for (const node of nodes) node.attributes = { ...node.attributes, FreeMemory: 8 * GIB }
     await expect
@@ -95,7 +95,7 @@ describe('of a job that waits', () => {
   })
 })
 
-test('of a job that runs and is to have more units says why they are not there yet', async () => {
+test('explains why a running job has not grown yet', async () => {
   const terminal = terminalAt(nodes[0]!)
   await submit(terminal.context, jobFile('run: sleep 600\nnodes: 3'))
   const headline = async (): Promise<string> => (await asked(terminal, '@last')).headline
@@ -110,7 +110,7 @@ test('of a job that runs and is to have more units says why they are not there y
   await cancel(terminal.context, ['@last'], {})
 })
 
-test('of a job that runs or has ended says where and since when, and asks nobody', async () => {
+test('reports where and when a job ended, without querying nodes', async () => {
   const terminal = terminalAt(nodes[1]!)
   const options: RunOptions = { in: [], out: [], env: [] }
   expect(await statusOf(run(terminal.context, ['exit 3'], options))).toBe(3)
@@ -119,7 +119,7 @@ test('of a job that runs or has ended says where and since when, and asks nobody
   expect(told).toEqual([])
 })
 
-test('of a job one of whose nodes has given its unit to a batch system says what that waits for', async () => {
+test('reports why a unit is waiting in a batch system', async () => {
   providePrograms(FULL_SLURM)
   grid.settings = { batch: { system: 'slurm' } }
   await grid.add(3)
@@ -131,8 +131,8 @@ test('of a job one of whose nodes has given its unit to a batch system says what
     .toMatch(/^it has been running on .*: 1 starting, 1 running; it is queued in slurm: Priority$/)
 })
 
-describe('of a file', () => {
-  test('says what would become of it, and submits nothing', async () => {
+describe('for a job file', () => {
+  test('explains why it would not run, without submitting it', async () => {
     const terminal = terminalAt(nodes[0]!)
     const { headline, job } = await asked(terminal, jobFile('run: date\nwhere: Memory >= 1TiB'))
     expect(headline).toBe('no node has Memory >= 1TiB; the largest has 16GiB; without it 3 nodes would match')
@@ -141,12 +141,12 @@ describe('of a file', () => {
     expect((await list.json()) as object).toMatchObject({ jobs: [] })
   })
 
-  test('says that it would run', async () => {
+  test('reports that it would run', async () => {
     const { headline } = await asked(terminalAt(nodes[0]!), jobFile('run: date'))
     expect(headline).toBe('nothing is blocking it: 3 nodes available, 1 node requested')
   })
 
-  test('says until when a node is busy, as that node says', async () => {
+  test('reports when busy nodes will be free', async () => {
     const owner = terminalAt(nodes[0]!)
     const running = jobFile('run: sleep 60\ncores: 4\nnodes: 3\nlimits: { time: 10m }')
     await submit(owner.context, running)
@@ -169,7 +169,7 @@ describe('of a file', () => {
     }
   })
 
-  test('says that what is free is kept for a larger job, and which would start before that', async () => {
+  test('reports capacity reserved for a larger job, and whether the job could be backfilled', async () => {
     const owner = terminalAt(nodes[0]!)
     const headline = async (subject: string): Promise<string> => (await asked(owner, subject)).headline
     await submit(owner.context, jobFile('run: sleep 600\ncores: 2\nnodes: 3\nlimits: { time: 10m }'))
@@ -186,7 +186,7 @@ describe('of a file', () => {
     await cancel(owner.context, ['@last', running], {})
   })
 
-  test('that is none is told as submit tells it', async () => {
+  test('rejects a missing or invalid file with the same errors as submit', async () => {
     await expect(asked(terminalAt(nodes[0]!), './no/such/file')).rejects.toMatchObject({ code: 'FILE_UNREADABLE' })
     await expect(asked(terminalAt(nodes[0]!), jobFile('run: date\nwhree: 1'))).rejects.toMatchObject({
       code: 'JOB_MALFORMED',
@@ -194,14 +194,14 @@ describe('of a file', () => {
   })
 })
 
-test('what is no job is not found, and how to name a file is said', async () => {
+test('an unknown job gives a hint on how to name a file', async () => {
   await expect(asked(terminalAt(nodes[0]!), 'jobfile')).rejects.toMatchObject({
     code: 'JOB_NOT_FOUND',
     hint: 'if you meant a file, use ./jobfile',
   })
 })
 
-test('another node may not have this one ask around for a description of its own', async () => {
+test('a peer cannot request the explanation of a description', async () => {
   const body = JSON.stringify({ description: { run: 'date' } })
   const headers = { 'content-type': 'application/json' }
   const request = new Request('http://roost/aem/why', { method: 'POST', headers, body })

@@ -16,7 +16,7 @@ function find(pattern: string, text: string, options: Partial<PatternOptions> = 
   return search(program, text, () => true)
 }
 
-/** What the whole pattern matched, and what its groups did; undefined for a group that took no part. */
+/** Returns the full match and its capture groups. A group that did not participate is undefined. */
 function groups(
   pattern: string,
   text: string,
@@ -59,7 +59,7 @@ describe('patterns', () => {
     ['\\Aab\\z', 'ab', ['ab']],
     ['.', '\u{1F600}', ['\u{1F600}']],
     ['a{,2}', 'a{,2}', ['a{,2}']],
-  ])('%s finds in %j', (pattern, text, expected) => {
+  ])('%s matches in %j', (pattern, text, expected) => {
     expect(groups(pattern, text)).toEqual(expected)
   })
 
@@ -94,11 +94,11 @@ describe('patterns', () => {
     ['a\\', /backslash/],
     ['('.repeat(200) + ')'.repeat(200), /deep/],
     ['a'.repeat(5_000), /characters/],
-  ])('%.40s is refused with the reason', (pattern, reason) => {
+  ])('%.40s is rejected with a reason', (pattern, reason) => {
     expect(refusal(pattern)).toMatch(reason)
   })
 
-  test('patterns that hang a backtracking engine take time in proportion to the text', () => {
+  test('patterns that hang a backtracking engine run in linear time', () => {
     for (const pattern of ['(a*)*b', '(a+)+$', '(a|a)*c', '(a|aa)+$', '(.*)*x', '(?:a?){50}a{50}b']) {
       let steps = 0
       const program = programFor(pattern, PLAIN)
@@ -111,7 +111,7 @@ describe('patterns', () => {
     }
   })
 
-  test('a search stops when its steps are used up', () => {
+  test('a search stops at its step limit', () => {
     const program = programFor('(a*)*b', PLAIN)
     if (program instanceof PatternFault) throw program
     let left = 50
@@ -119,8 +119,8 @@ describe('patterns', () => {
   })
 
   /**
-   * Pieces that mean the same here and in JavaScript. A body that can match nothing is not repeated: JavaScript takes such
-   * a round back and tries again, where PCRE and this engine go on.
+   * A pattern fragment with the same meaning here and in JavaScript. Nullable fragments are never repeated, because
+   * JavaScript backtracks on an empty iteration while PCRE and this engine continue.
    */
   interface Piece {
     readonly text: string
@@ -152,7 +152,7 @@ describe('patterns', () => {
   const patterns = pieces.map(({ text }) => text)
   const subjects = fc.string({ unit: fc.constantFrom('a', 'b', 'c', '1', ' '), maxLength: 12 })
 
-  test('finds what JavaScript finds, on random small patterns', () => {
+  test('agrees with JavaScript on small random patterns', () => {
     fc.assert(
       fc.property(patterns, subjects, fc.boolean(), (pattern, text, ignoreCase) => {
         const expected = new RegExp(pattern, ignoreCase ? 'i' : '').exec(text)
@@ -164,7 +164,7 @@ describe('patterns', () => {
     )
   })
 
-  test('groups hold what they hold in JavaScript where no quantifier is around them', () => {
+  test('unquantified groups capture the same text as in JavaScript', () => {
     const grouped = fc.array(fc.tuple(patterns, patterns), { minLength: 1, maxLength: 3 })
     fc.assert(
       fc.property(grouped, subjects, (parts, text) => {

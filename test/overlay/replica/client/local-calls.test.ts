@@ -6,7 +6,7 @@ import { RoostError } from '../../../../overlay/index.ts'
 const ASKED = { type: 'read', group: 'g', query: null } as const
 const DONE: ReplicaReply = { type: 'done', result: 1 }
 
-test('answers come as they are, and cost one timer for all that are open', async () => {
+test('passes replies through and uses one timer for all pending calls', async () => {
   const world = new World()
   const asked = Array.from({ length: 100 }, () => world.calls.ask(ASKED, 1_000))
   expect(world.sleepCount).toBe(1)
@@ -15,7 +15,7 @@ test('answers come as they are, and cost one timer for all that are open', async
   world.answers[0]!.resolve(DONE)
 })
 
-test('each is late when its own time is over, whichever came first', async () => {
+test('each call times out at its own deadline', async () => {
   const world = new World()
   const ends: string[] = []
   const ask = (name: string, timeoutMs: number): void =>
@@ -33,21 +33,21 @@ test('each is late when its own time is over, whichever came first', async () =>
   expect(ends.at(-1)).toBe('later CALL_TIMEOUT')
 })
 
-test('an error is told as it came', async () => {
+test('passes errors through', async () => {
   const world = new World()
   const asked = world.calls.ask(ASKED, 1_000)
   world.answers[0]!.reject(new RoostError('BUSY', 'too much'))
   await expect(asked).rejects.toMatchObject({ code: 'BUSY' })
 })
 
-test('nobody waits any longer when the node stops', async () => {
+test('fails pending calls when the node stops', async () => {
   const world = new World()
   const asked = world.calls.ask(ASKED, 1_000)
   world.stop()
   await expect(asked).rejects.toMatchObject({ code: 'CALL_TIMEOUT', certain: false })
 })
 
-/** A node whose time the test moves. */
+/** A `LocalCalls` instance with a manual clock and manually settled replies. */
 class World {
   nowMs = 0
   sleepCount = 0

@@ -18,7 +18,7 @@ const values = fc.object({
   ],
 }) as fc.Arbitrary<Plain>
 
-test('law: a value is brought into the form that the codec gives back, keys and all', () => {
+test("property: the canonical form equals the codec's output, including key order", () => {
   fc.assert(
     fc.property(values, (value) => {
       const brought = canonical(value)
@@ -29,7 +29,7 @@ test('law: a value is brought into the form that the codec gives back, keys and 
   )
 })
 
-test('law: a value weighs at least its bytes, and two for each item', () => {
+test("property: a value's weight is at least its encoded size and twice its item count", () => {
   fc.assert(
     fc.property(values, (value) => {
       expect(weigh(value)).toBeGreaterThanOrEqual(encode(value).length)
@@ -38,7 +38,7 @@ test('law: a value weighs at least its bytes, and two for each item', () => {
   )
 })
 
-test('what is too deep, too heavy or not plain is refused', () => {
+test('rejects values that are too deep, too large or not plain', () => {
   let deep: Plain = 1
   for (let depth = 0; depth <= PLAIN_DEPTH_MAX; depth++) deep = [deep]
   const read = plain(100)

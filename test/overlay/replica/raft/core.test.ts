@@ -8,7 +8,7 @@ import { Notes } from '../notes.ts'
 const SELF = 'us'
 const INCARNATION = 7
 
-/** Who was a voter after each entry of the log that a restarted replica finds on its disk. */
+/** Restarts a replica whose log has the given sequence of voter sets, and returns whether it may campaign. */
 function mayCampaign(...voters: readonly (readonly string[])[]): boolean {
   const entries = voters.map((peers, place): Entry => ({
     index: place + 1,
@@ -37,11 +37,11 @@ function mayCampaign(...voters: readonly (readonly string[])[]): boolean {
   return core.mayCampaign
 }
 
-test('a voter may stand for election, and nobody who never was one', () => {
+test('a voter may campaign, but a node that was never a voter may not', () => {
   expect(mayCampaign(['a', SELF])).toBe(true)
   expect(mayCampaign(['a'], ['a', 'b'])).toBe(false)
 })
 
-test('who was made a voter and put out again, since it last knew what is committed, may stand: others may lack its log', () => {
+test('a voter whose removal may be uncommitted can campaign, since others may lack its entries', () => {
   expect(mayCampaign(['a'], ['a', SELF], ['a'])).toBe(true)
 })

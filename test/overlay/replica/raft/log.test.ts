@@ -13,7 +13,7 @@ const members = (index: number, term: number, name: string): Entry => ({
 const begin = (index: number, term: number): Entry => ({ index, term, atMs: 0, type: 'begin' })
 
 describe('a log', () => {
-  test('has the newest configuration, and the one before it once that is cut off', () => {
+  test('reverts to the previous configuration when the latest is truncated', () => {
     const log = new ReplicaLog(undefined, [members(1, 1, 'a'), begin(2, 1), members(3, 2, 'b')])
     expect(log.configurationIndex).toBe(3)
     expect(log.configurationAt(2).index).toBe(1)
@@ -22,7 +22,7 @@ describe('a log', () => {
     expect(log.knows('b')).toBe(false)
   })
 
-  test('keeps its configuration and its last term behind a snapshot', () => {
+  test('keeps its configuration and last term after compaction', () => {
     const log = new ReplicaLog(undefined, [members(1, 1, 'a'), begin(2, 1), begin(3, 2), begin(4, 2)])
     log.compact(3, 0)
     expect([log.baseIndex, log.termAt(3), log.termAt(2), log.lastIndex]).toEqual([3, 2, undefined, 4])
@@ -31,14 +31,14 @@ describe('a log', () => {
     expect([log.lastIndex, log.lastTerm]).toEqual([3, 2])
   })
 
-  test('gives at least one entry, and more within the bounds', () => {
+  test('slices at least one entry, and more only within the limits', () => {
     const log = new ReplicaLog(undefined, [begin(1, 1), begin(2, 1), begin(3, 1)])
     expect(log.slice(2, { weightMax: 0, countMax: 9 }).map(({ index }) => index)).toEqual([2])
     expect(log.slice(1, { weightMax: 1e9, countMax: 2 }).map(({ index }) => index)).toEqual([1, 2])
     expect(log.slice(4, { weightMax: 1e9, countMax: 2 })).toEqual([])
   })
 
-  test('law: after any appends, cuts and snapshots it is the list that it stands for', () => {
+  test('property: matches a list model under appends, truncation and compaction', () => {
     const steps = fc.array(
       fc.oneof(
         fc.record({ do: fc.constant('append' as const), rise: fc.nat(2) }),

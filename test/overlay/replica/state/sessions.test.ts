@@ -14,7 +14,7 @@ const ADA = 'ada'
 const BOB = 'bob'
 
 describe('sessions', () => {
-  test('apply a command once, and answer its copies alike, in whatever order they come', () => {
+  test('apply a command once and return the cached result for duplicates', () => {
     const { sessions, run } = opened()
     expect(run(3, 1)).toEqual({ type: 'done', result: 1 })
     expect(run(1, 1)).toEqual({ type: 'done', result: 2 })
@@ -22,7 +22,7 @@ describe('sessions', () => {
     expect(sessions.copy().results).toHaveLength(2)
   })
 
-  test('forget what the client has settled, and refuse its late copies', () => {
+  test('discard results that the client has acknowledged, and reject late duplicates', () => {
     const { sessions, run } = opened()
     run(1, 1)
     run(2, 2)
@@ -30,26 +30,26 @@ describe('sessions', () => {
     expect(run(1, 1)).toEqual({ type: 'settled' })
   })
 
-  test('keep no more than a window of results', () => {
+  test('keep at most one window of results', () => {
     const { run } = opened()
     expect(run(SESSION_WINDOW, 1)).toMatchObject({ type: 'done' })
     expect(run(SESSION_WINDOW + 1, 1)).toEqual({ type: 'busy' })
   })
 
-  test('belong to who opened them', () => {
+  test('can only be used by the peer that opened them', () => {
     const { run } = opened()
     expect(run(1, 1, { peer: BOB })).toEqual({ type: 'expired' })
     expect(run(1, 1, { session: 9 })).toEqual({ type: 'expired' })
   })
 
-  test('end after their time of silence, by the time of the group', () => {
+  test('expire after inactivity, measured in log time', () => {
     const { run } = opened()
     expect(run(1, 1, { atMs: SESSION_MS - 1 })).toMatchObject({ type: 'done' })
     expect(run(2, 1, { atMs: 2 * SESSION_MS - 2 })).toMatchObject({ type: 'done' })
     expect(run(3, 1, { atMs: 3 * SESSION_MS - 2 })).toEqual({ type: 'expired' })
   })
 
-  test('make room for others only where one is idle', () => {
+  test('are evicted for other peers only if idle', () => {
     const sessions = new Sessions()
     for (let session = 1; session <= SESSION_COUNT_MAX; session++)
       sessions.open(session, `peer ${session % 20}`, session === 1 ? 0 : 1_000)
@@ -60,14 +60,14 @@ describe('sessions', () => {
     expect(sessions.open(next + 1, BOB, SESSION_IDLE_MS)).toEqual({ type: 'busy' })
   })
 
-  test('of one peer make room for its own', () => {
+  test("evict the same peer's oldest session at the per-peer limit", () => {
     const { sessions, run } = opened()
     for (let session = 6; session < 6 + SESSION_PER_PEER_MAX; session++) sessions.open(session, ADA, 0)
     expect(run(1, 1)).toEqual({ type: 'expired' })
     expect(run(1, 1, { session: 6 })).toMatchObject({ type: 'done' })
   })
 
-  test('are the same from a snapshot', () => {
+  test('survive a snapshot and restore', () => {
     const { sessions, run } = opened()
     sessions.open(6, BOB, 5)
     run(1, 1)
@@ -89,7 +89,7 @@ function opened(): { readonly sessions: Sessions; readonly run: Run } {
   return { sessions, run: runIn(sessions) }
 }
 
-/** Each command that is applied gives the next number. */
+/** Returns a function that runs commands. Each applied command returns the next integer. */
 function runIn(sessions: Sessions): Run {
   let appliedCount = 0
   return (sequence, settled, { peer = ADA, session = 5, atMs = 0 } = {}) => {

@@ -15,10 +15,10 @@ const steps = fc.array(
   { maxLength: 60 },
 )
 
-/** Rows so heavy that a chunk has one. */
+/** Builds a row large enough to fill a chunk. */
 const heavy = (value: number): string => String(value).repeat(70_000)
 
-test('law: a snapshot has the table as it was, in its order, whatever changes while it is drawn', () => {
+test('property: a snapshot keeps the original content and order despite concurrent changes', () => {
   fc.assert(
     fc.property(steps, (taken) => {
       const table = new SnapshotTable(shape.text(100_000))
@@ -60,7 +60,7 @@ test('law: a snapshot has the table as it was, in its order, whatever changes wh
   )
 })
 
-test('a chunk that is none is refused', () => {
+test('rejects malformed chunks', () => {
   const take = new SnapshotTable(shape.text(10)).restore()
   for (const chunk of ['rows', [['a']], [['a', 1]], [[1, 'a']], [['a', 'x'.repeat(11)]]])
     expect(() => take(chunk)).toThrow(expect.objectContaining({ code: 'MESSAGE_MALFORMED' }))

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { shape } from '../../../../overlay/index.ts'
 import { SortedTable, type DefinedValue } from '../../../../overlay/replica/index.ts'
 
-/** So many that nodes are split and go again. */
+/** Enough keys for tree nodes to be split and removed. */
 const KEY_COUNT = 2_000
 const key = (number: number): string => String(number).padStart(4, '0')
 const steps = fc.array(
@@ -16,11 +16,11 @@ const steps = fc.array(
   { maxLength: 25 },
 )
 
-/** What the table is to be. */
+/** Returns the entries that the table is expected to have. */
 const sorted = (model: ReadonlyMap<string, number>): [string, number][] =>
   [...model].sort(([one], [other]) => (one < other ? -1 : 1))
 
-test('law: it is a table in the order of its keys, and a snapshot has it as it was, whatever changes while it is drawn', () => {
+test('property: behaves like a sorted map, and snapshots are isolated from later changes', () => {
   fc.assert(
     fc.property(steps, fc.nat(KEY_COUNT), (taken, from) => {
       const table = new SortedTable(shape.integer())
@@ -36,7 +36,7 @@ test('law: it is a table in the order of its keys, and a snapshot has it as it w
         } else
           for (let at = step.from; at < Math.min(step.from + step.count, KEY_COUNT); at++)
             if (step.do === 'fill') {
-              // Every other way round, so that nodes are split in the middle and at their ends.
+              // Alternate the direction, so that tree nodes split both in the middle and at their ends.
               const one = key(number % 2 === 0 ? at : KEY_COUNT - at)
               table.set(one, number)
               model.set(one, number)
@@ -58,7 +58,7 @@ test('law: it is a table in the order of its keys, and a snapshot has it as it w
   )
 })
 
-test('law: a clone and its table go their own ways, and what each has of its own is enough to make it of the other', () => {
+test('property: clones are independent, and a diff transforms one into another', () => {
   fc.assert(
     fc.property(fc.array(steps, { maxLength: 6 }), (lives) => {
       const tables = [{ table: new SortedTable(shape.integer()), model: new Map<string, number>() }]
@@ -87,7 +87,7 @@ test('law: a clone and its table go their own ways, and what each has of its own
   )
 })
 
-test('changes between a table and its clone are few where few rows are others', () => {
+test('the diff between a table and its clone contains only the changed rows', () => {
   const table = new SortedTable(shape.integer())
   for (let at = 0; at < 50_000; at++) table.set(String(at), 0)
   const clone = table.clone()
