@@ -5,8 +5,11 @@ type ProjectOptions = NonNullable<TestProjectInlineConfiguration['test']>
 /** Catches a test that hangs. No test asserts how fast something is; that is what bench/ is for. */
 const HANG_MS = 300_000
 
-/** Tests of pure code. They share processes, because loading the modules for each file would take minutes in all. */
-const PURE = ['test/{overlay,fuzz,sim/*,aem/protocol,aem/description,xfs/protocol}/**/*.test.ts']
+/**
+ * Tests of pure code. They share processes, because loading the modules for each file would take minutes in all. The
+ * simulator's own tests do not, because its scenarios tune the garbage collector of their process.
+ */
+const PURE = ['test/{overlay,fuzz,aem/protocol,aem/description,xfs/protocol}/**/*.test.ts']
 const WITH_DAEMONS = '**/*.{smoke,e2e,system}.test.ts'
 
 /** Simulations allocate heavily; a large young generation saves a fifth of their time. */
