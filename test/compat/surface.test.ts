@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { builtInPlugins } from '../../node/main.ts'
 import { readRecording, removedEntries } from './recording.ts'
 import { CURRENT } from './release.ts'
 import { STATIC_SURFACE } from './static-surface.ts'
@@ -6,6 +7,14 @@ import { listTypeEdges, removedTypePaths } from './type-graph.ts'
 
 test.each(Object.entries(STATIC_SURFACE))('keeps every released entry of %s', async (name, list) => {
   expect(removedEntries(name, await list(CURRENT))).toEqual([])
+})
+
+// The release read these keys ad hoc, so there is no list to record them from.
+test.each([
+  ['aem', 'batch checkpoints copies cores disk images keep lease mail memoryBytes preempt users'],
+  ['xfs', 'http port store'],
+])('keeps the released settings of the plugin %s', async (name, keys) => {
+  expect((await builtInPlugins[name]!()).settings).toEqual(expect.arrayContaining(keys.split(' ')))
 })
 
 test('keeps the released exports and every member that they lead to', () => {

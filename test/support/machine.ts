@@ -30,7 +30,7 @@ export class Machine {
   readonly uncaught: string[] = []
   readonly #daemons = new Set<ChildProcess>()
 
-  readonly #command: readonly string[]
+  #command: readonly string[]
 
   /** `through` is a command prefix, such as `ip netns exec NAME`, under which all commands run. */
   constructor(settings: Readonly<Record<string, string>> = {}, through: readonly string[] = []) {
@@ -46,6 +46,11 @@ export class Machine {
       ROOST_API_PORT: '0',
       ...settings,
     }
+  }
+
+  /** Runs later commands and daemons with another version of roost. A running daemon is not affected. */
+  install(entry: string): void {
+    this.#command = [process.execPath, entry]
   }
 
   get dataDir(): string {

@@ -1,0 +1,124 @@
+import type { ChildProcess } from 'node:child_process'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { Machine, until } from '../support/machine.ts'
+import type { Build } from './release.ts'
+
+const WAIT_MS_MAX = 120_000
+
+/** Uses every released plugin setting except `aem.batch`, which needs a cluster. */
+const configuration = (home: string): string => `
+plugins:
+  aem:
+    { checkpoints: 1GiB, copies: 3, cores: 8, disk: 1GiB, images: ${home}/images, keep: 7d, lease: 10m, mail: cat,
+      memoryBytes: 8000000000, preempt: false, users: false }
+  xfs: { http: '127.0.0.1:0', port: 0, store: 1GiB }
+software: [sh]
+`
+
+/** A machine whose daemon can be restarted as another version, with the same data directory and port. */
+export class GridNode extends Machine {
+  readonly name: string
+  #daemon: ChildProcess | undefined
+
+  constructor(name: string) {
+    super({ ROOST_NAME: name, ROOST_USER_NAME: `user-${name}` })
+    this.name = name
+    this.configure(configuration(this.home))
+  }
+
+  async start(build: Build, ...flags: string[]): Promise<void> {
+    this.install(build.entry)
+    this.#daemon = await this.up(...flags)
+    const { addresses } = await this.ask('/status')
+    this.env['ROOST_PORT'] = /\/tcp\/(\d+)/.exec(addresses[0])![1]
+  }
+
+  stop(signal: NodeJS.Signals = 'SIGTERM'): Promise<void> {
+    return this.kill(this.#daemon!, signal)
+  }
+
+  /** Runs a command line whose arguments contain no spaces, and returns its output. Throws if it fails. */
+  async text(line: string, stdin = ''): Promise<string> {
+    const { status, stdout, stderr } = await this.runWith({ stdin }, ...line.split(' '))
+    if (status !== 0) throw new Error(`\`roost ${line}\` on ${this.name} exited with ${status}: ${stderr}`)
+    return stdout
+  }
+
+  /** Writes a file into the directory where commands run. */
+  write(name: string, content: string): void {
+    writeFileSync(join(this.home, name), content)
+  }
+
+  /** Reads a file from the directory where commands run. A missing file reads as empty. */
+  read(name: string): string {
+    return existsSync(join(this.home, name)) ? readFileSync(join(this.home, name), 'utf8') : ''
+  }
+
+  /** Returns a shell loop that ends when the test writes the file `name`, or removes this machine. */
+  loopUntil(name: string): string {
+    return `while [ -d ${this.home} ] && [ ! -e ${this.home}/${name} ]; do sleep 0.3; done`
+  }
+
+  /** Submits a job description and returns the job's id. */
+  async submit(description: object): Promise<string> {
+    this.write('job.yaml', JSON.stringify(description))
+    return (await this.json('submit', 'job.yaml')).id
+  }
+
+  /** Waits until a job is in a state, or satisfies a predicate. */
+  async waitForJob(id: string, wanted: string | ((job: any) => boolean)): Promise<void> {
+    let job: any
+    const isReached = async (): Promise<boolean> => {
+      job = await this.ask(`/aem/jobs/${id}`).catch(String)
+      return job.id === id && (typeof wanted === 'string' ? job.state === wanted : wanted(job))
+    }
+    await until(String(wanted), isReached, WAIT_MS_MAX).catch((cause: unknown) => {
+      throw new Error(`on ${this.name}, a job did not reach ${String(wanted)}: ${JSON.stringify(job)}`, { cause })
+    })
+  }
+}
+
+export type Grid = readonly [GridNode, GridNode, GridNode]
+
+/** Creates the machines n1, n2 and n3, without starting their daemons. */
+export function createGrid(): Grid {
+  return [new GridNode('n1'), new GridNode('n2'), new GridNode('n3')]
+}
+
+/** Starts a new grid on the first machine and joins the others to it. */
+export async function startGrid(grid: Grid, build: Build): Promise<void> {
+  const [first, ...others] = grid
+  await first.start(build)
+  await Promise.all(others.map(async (node) => node.start(build, '--join', (await first.json('invite')).ticket)))
+  await waitForMembers(grid)
+}
+
+/** Waits until every node sees all nodes alive. */
+export async function waitForMembers(grid: Grid): Promise<void> {
+  for (const node of grid)
+    await until(`${node.name} sees all nodes`, async () => (await node.ask('/status')).nodes.alive === grid.length, WAIT_MS_MAX)
+}
+
+/** Kills the daemons and removes their directories. */
+export async function removeGrid(grid: Grid): Promise<void> {
+  await Promise.all(grid.map((node) => node.end()))
+}
+
+/** A policy that forbids only volumes named `forbidden`. */
+export const POLICY = 'forbid (principal, action == Action::"fs.make", resource == Volume::"forbidden");\n'
+
+/**
+ * Waits until a node reaches a volume's write quorum. Daemons cache the list of stores, so
+ * they take some seconds to use a restarted one again.
+ */
+export function waitForStores(node: GridNode, volume: string): Promise<void> {
+  const probe = { stdin: String(performance.now()).repeat(20_000) }
+  const canWrite = async (): Promise<boolean> => (await node.runWith(probe, 'fs', 'put', '-', `${volume}:/probe-${node.name}`)).status === 0
+  return until(`${node.name} reaches the write quorum`, canWrite, WAIT_MS_MAX)
+}
+
+/** Returns a predicate for `waitForJob` that holds once the given attempt runs. */
+export function isRunningAttempt(attempt: number): (job: { state: string; attempt: number }) => boolean {
+  return (job) => job.state === 'running' && job.attempt >= attempt
+}

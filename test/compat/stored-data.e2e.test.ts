@@ -1,0 +1,126 @@
+// Released daemons write the data directories in each run. Committed copies would expire with their certificates.
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import { createGrid, POLICY, removeGrid, startGrid, waitForMembers, waitForStores } from './grid.ts'
+import { buildRelease, CURRENT } from './release.ts'
+
+const grid = createGrid()
+const [n1, n2, n3] = grid
+const VOLUMES = ['plain', 'secret']
+/** About 2.7 MB, so three chunks, all different. */
+const LARGE = Array.from({ length: 400_000 }, (_, index) => index).join('\n')
+
+let jobs: Awaited<ReturnType<typeof submitJobs>>
+let stateBefore: Record<string, unknown>
+
+async function fillVolume(volume: string): Promise<void> {
+  await n1.text(`fs mk ${volume} --quota 1GiB${volume === 'secret' ? ' --encrypted' : ''}`)
+  await n1.text(`fs put - ${volume}:/large`, LARGE)
+  await n1.text(`fs put - ${volume}:/small`, 'first')
+  await n1.text(`fs snap make ${volume} monday`)
+  await n1.text(`fs put - ${volume}:/small`, 'second')
+  await n1.text(`fs ln -s small ${volume}:/link`)
+  await n1.text(`fs attr ${volume}:/large run=7`)
+}
+
+async function submitJobs(): Promise<Record<'done' | 'failed' | 'array' | 'queued' | 'held' | 'running' | 'saved', string>> {
+  const ids = {
+    done: await n1.submit({ run: 'echo result | tee out', where: 'Name == "n2"', stage: { out: ['out'] } }),
+    failed: await n1.submit({ run: 'exit 3', labels: { team: 'film' } }),
+    array: await n1.submit({ run: 'true', array: '1-3' }),
+    queued: await n1.submit({ run: 'cat small', where: 'Ready == true', stage: { from: { small: 'secret:/small' } } }),
+    held: await n1.submit({ run: 'true', where: 'Ready == true' }),
+    running: await n1.submit({ run: `echo start | tee -a ${n1.home}/starts; ${n1.loopUntil('finish')}; echo end`, nodes: 3 }),
+    saved: await n1.submit({
+      run: `test -e state && exit; touch state; echo yes >${n1.home}/saved; ${n1.loopUntil('never')}`,
+      checkpoint: true,
+    }),
+  }
+  await n1.text(`hold ${ids.held}`)
+  for (const state of ['done', 'failed', 'running'] as const) await n1.waitForJob(ids[state], state)
+  await n1.waitForJob(ids.array, 'done')
+  await n1.waitForJob(ids.saved, (job) => job.state === 'running' && n1.read('saved') !== '')
+  await n1.text(`checkpoint ${ids.saved}`)
+  return ids
+}
+
+/** Reads everything that a restart must leave exactly as it is. */
+async function readState(): Promise<Record<string, unknown>> {
+  const state: Record<string, unknown> = {}
+  for (const line of [
+    ...[jobs.done, jobs.failed, jobs.array].map((id) => `show ${id}`),
+    ...VOLUMES.flatMap((volume) => [`fs ls -l ${volume}:/`, `fs snap ls ${volume}`, `fs attr ${volume}:/large`]),
+    `usage --job ${jobs.done}`,
+    'reserve ls',
+  ])
+    state[line] = await n1.json(...line.split(' '))
+  for (const node of grid) {
+    const status = await node.ask('/status')
+    state[node.name] = [status.id, status.grid.fingerprint, await node.json('vo', 'policy', 'show')]
+  }
+  return state
+}
+
+beforeAll(async () => {
+  await startGrid(grid, buildRelease())
+  await n1.text('vo policy set -', POLICY)
+  await n2.text('node label Site=lyon gpu.driver=550')
+  await Promise.all(VOLUMES.map(fillVolume))
+  await n1.text('reserve create --from 10h --for 1h --cores 1 --name course')
+  jobs = await submitJobs()
+  stateBefore = await readState()
+
+  // One daemon crashes, so recovery from an unclean shutdown is covered too.
+  await Promise.all([n1.stop(), n2.stop(), n3.stop('SIGKILL')])
+  await Promise.all(grid.map((node) => node.start(CURRENT)))
+  await waitForMembers(grid)
+  await n1.waitForJob(jobs.running, 'running')
+})
+afterAll(() => removeGrid(grid))
+
+test('keeps identities, finished jobs, usage records, reservations, listings and the policy', async () => {
+  expect(await readState()).toMatchObject(stateBefore)
+})
+
+test('serves the log and output file of a finished job', async () => {
+  expect(await n1.text(`logs ${jobs.done}`)).toBe('result\n')
+  await n1.text(`get ${jobs.done}`)
+  expect(n1.read('out')).toBe('result\n')
+})
+
+test.each(VOLUMES)('reads and extends the files of volume %s, and reads its snapshot', async (volume) => {
+  expect(await n1.text(`fs cat ${volume}:/link ${volume}:/.snap/monday/small`)).toBe('secondfirst')
+  await waitForStores(n1, volume)
+  await n1.text(`fs put --append - ${volume}:/large`, 'more')
+  expect((await n1.text(`fs cat ${volume}:/large`)) === `${LARGE}more`).toBe(true)
+})
+
+test('matches the stored labels and enforces the stored policy', async () => {
+  expect((await n3.json('find', 'Site == "lyon" && gpu.driver == 550', '-n', '1')).nodes).toMatchObject([{ name: 'n2' }])
+  expect((await n3.run('fs', 'mk', 'forbidden')).status).toBe(4)
+})
+
+test('finishes a running job without restarting its units', async () => {
+  n1.write('finish', '')
+  await n1.waitForJob(jobs.running, 'done')
+  expect(n1.read('starts')).toBe('start\n'.repeat(3))
+  expect(await n1.text(`logs ${jobs.running} --unit 2`)).toBe('start\nend\n')
+})
+
+test('restarts a job from its stored checkpoint', async () => {
+  await n1.text(`restart ${jobs.saved}`)
+  await n1.waitForJob(jobs.saved, 'done')
+  expect((await n1.run('wait', jobs.saved)).status).toBe(0)
+})
+
+test('starts a queued job with its encrypted input, and a held job only after release', async () => {
+  await n3.text('node label Ready=true')
+  await n1.waitForJob(jobs.queued, 'done')
+  expect(await n1.text(`logs ${jobs.queued}`)).toBe('second')
+  expect((await n1.ask(`/aem/jobs/${jobs.held}`)).state).toBe('held')
+  await n1.text(`release ${jobs.held}`)
+  await n1.waitForJob(jobs.held, 'done')
+})
+
+test('logs no uncaught error', () => {
+  expect(grid.flatMap((node) => node.uncaught)).toEqual([])
+})

@@ -1,0 +1,83 @@
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
+import { createGrid, GridNode, isRunningAttempt, removeGrid, startGrid, waitForMembers, waitForStores } from './grid.ts'
+import { buildRelease, CURRENT } from './release.ts'
+
+const grid = createGrid()
+const [n1, n2, n3] = grid
+/** A job with a unit on every node, which runs throughout the upgrade. */
+let longJob: string
+
+beforeAll(async () => {
+  await startGrid(grid, buildRelease())
+  // A write quorum of 3 makes every write reach both versions.
+  await n1.text('fs mk shared --quorum 3')
+  await n1.text('fs chmod 777 shared:/')
+  longJob = await n1.submit({ run: `echo start >>${n1.home}/starts; ${n1.loopUntil('finish')}`, nodes: 3 })
+  await n1.waitForJob(longJob, 'running')
+})
+afterAll(() => removeGrid(grid))
+
+/** Writes a file on one node, runs a job that reads it on another, and reads the job's output file there. */
+async function checkFiles(origin: GridNode, worker: GridNode): Promise<void> {
+  const name = `${origin.name}-${worker.name}`
+  const content = name.repeat(300_000)
+  await origin.text(`fs put - shared:/${name}`, content)
+  origin.write('local', 'tail')
+  const staging = `--in shared:/${name} --in local --out out --to shared:/${name}.d`
+  await origin.json('run', '--where', `Name == "${worker.name}"`, ...staging.split(' '), `cat ${name} local >out`)
+  expect((await worker.text(`fs cat shared:/${name}.d/out`)) === `${content}tail`).toBe(true)
+}
+
+/** Controls a job that runs on `worker`. Its owner sends actions through that node, which forwards them to `origin`. */
+async function checkJobActions(origin: GridNode, worker: GridNode): Promise<void> {
+  const forwarded = (line: string): Promise<string> => origin.text(`--data ${worker.dataDir} ${line}`)
+  const id = await origin.submit({
+    run: `trap 'echo signalled' WINCH; echo ready; ${origin.loopUntil('never')}`,
+    where: `Name == "${worker.name}" || Name == "${origin.name}"`,
+    rank: `Name == "${worker.name}" ? 1 : 0`,
+    checkpoint: true,
+  })
+  await origin.waitForJob(id, 'running')
+  await worker.waitForJob(id, 'running')
+  await expect.poll(() => origin.text(`logs ${id}`)).toBe('ready\n')
+  await forwarded(`signal ${id} WINCH`)
+  await expect.poll(() => origin.text(`logs ${id}`)).toBe('ready\nsignalled\n')
+  await forwarded(`suspend ${id}`)
+  await origin.waitForJob(id, 'suspended')
+  await forwarded(`resume ${id}`)
+  await origin.waitForJob(id, 'running')
+  await origin.text(`exec ${id} --no-terminal -- touch marker`)
+  await origin.text(`migrate ${id}`)
+  await origin.waitForJob(id, isRunningAttempt(2))
+  expect(await origin.text(`exec ${id} --no-terminal -- ls marker`)).toBe('marker\n')
+  await forwarded(`cancel ${id}`)
+  await origin.waitForJob(id, 'cancelled')
+}
+
+// The peer still runs the release in the first two steps.
+test.each([
+  { name: 'n2', node: n2, peer: n1 },
+  { name: 'n1', node: n1, peer: n3 },
+  { name: 'n3', node: n3, peer: n2 },
+])('jobs, job actions and files work in both directions after upgrading $name', async ({ node, peer }) => {
+  await node.stop()
+  await node.start(CURRENT)
+  await waitForMembers(grid)
+  await Promise.all([checkJobActions(node, peer), checkJobActions(peer, node)])
+  await Promise.all([waitForStores(node, 'shared'), waitForStores(peer, 'shared')])
+  await Promise.all([checkFiles(node, peer), checkFiles(peer, node)])
+})
+
+test('a job that ran throughout finishes without a restart', async () => {
+  n1.write('finish', '')
+  await n1.waitForJob(longJob, 'done')
+  expect(n1.read('starts')).toBe('start\n'.repeat(3))
+  expect(grid.flatMap((node) => node.uncaught)).toEqual([])
+})
+
+test('a released daemon joins the upgraded grid', async () => {
+  const late = new GridNode('n4')
+  onTestFinished(() => late.end())
+  await late.start(buildRelease(), '--join', (await n1.json('invite')).ticket)
+  await expect.poll(async () => (await late.ask('/status')).nodes.alive).toBe(4)
+})
