@@ -9,28 +9,29 @@ import { documentOf, linesOf } from './report/index.ts'
 import { SCENARIOS, type SettingName } from './scenario/index.ts'
 import { findScenario, type GivenSettings, readCount, SETTING_NAMES, SETTINGS } from './settings.ts'
 
-/** What the simulator is given, since it may not take it itself. */
+/** Dependencies that are injected because the simulator may not import the daemon. */
 export interface SimCommandHost {
-  /** The daemon's codec, for `--codec`. */
+  /** Loads the daemon's codec, for `--codec`. */
   readonly loadCodec?: () => Promise<Codec>
 }
 
 /**
- * `roost sim ...`: `run SCENARIO` plays one and prints what came out of it, `list` names them. The result goes to stdout, the
- * way there to stderr. Returns the exit status: 1 where a promise was broken, 2 where the command line, or a file that it names,
- * cannot be meant. Ctrl-c ends the process with 130.
+ * Runs `roost sim`. Results go to stdout and progress to stderr. Returns the exit status: 1 if an invariant was
+ * violated, 2 if the command line or an input file is invalid. Ctrl-C exits with 130.
  */
 export async function runSimCommand(args: readonly string[], host: SimCommandHost = {}): Promise<number> {
   const program = new Command('roost sim')
-    .description('run the protocols of roost on virtual time, under failures, as a pure function of a seed')
-    .option('--json', 'one JSON document instead of lines', false)
+    .description("simulate roost's protocols under failures, on virtual time and reproducibly from a seed")
+    .option('--json', 'print one JSON document instead of text', false)
     .configureHelp({ showGlobalOptions: true })
+    .addHelpText('after', examples('list', 'run smoke'))
     .exitOverride()
     .configureOutput({ outputError: () => {} })
   addRun(program, host)
   program
     .command('list')
-    .description('name the scenarios')
+    .description('list the scenarios')
+    .addHelpText('after', examples('list', 'list --json'))
     .action(() => listScenarios(program.opts()))
   process.once('SIGINT', endInterrupted)
   try {
@@ -52,15 +53,30 @@ function addRun(program: Command, host: SimCommandHost): void {
   const run = program
     .command('run')
     .argument('<scenario>', `one of ${[...SCENARIOS.keys()].join(', ')}`)
-    .description('play a scenario; `roost sim list --json` has what each can be told, and its defaults')
-    .option('--nodes <count>', 'how many nodes; each scenario has its default')
-    .option('--seed <number>', 'what everything follows from; without it a fresh one is drawn and printed')
+    .description('run a scenario; `roost sim list --json` shows the flags and defaults of each one')
+    .option('--nodes <count>', 'number of nodes (default: depends on the scenario)')
+    .option(
+      '--seed <number>',
+      'random seed; the same seed repeats a run exactly (default: a new seed, which is printed)',
+    )
   for (const name of SETTING_NAMES) run.option(`--${name} <${SETTINGS[name].value}>`, SETTINGS[name].help)
   run
-    .option('--strict', 'measure, freeze and parse every message on its way', false)
-    .option('--codec', 'send every message as the bytes that daemons send', false)
-    .option('--report <file>', 'write a page with plots, FILE.html')
+    .option('--strict', 'check the size of every message, freeze it and validate it on arrival', false)
+    .option('--codec', 'encode and decode every message as real daemons do', false)
+    .option('--report <file>', 'write an HTML report with plots to this file')
+    .addHelpText(
+      'after',
+      examples(
+        'run massacre --nodes 10000 --kill 0.5@10 --seed 7',
+        'run selection --population synthetic --want all --report run.html',
+        'run jobs --nodes 20 --workload 200 --json',
+      ),
+    )
     .action((name: string) => runScenario(name, run.optsWithGlobals(), host))
+}
+
+function examples(...commands: string[]): string {
+  return ['\nExamples:', ...commands.map((command) => `  roost sim ${command}`)].join('\n')
 }
 
 interface RunFlags extends GivenSettings {
@@ -82,7 +98,7 @@ async function runScenario(name: string, flags: RunFlags, host: SimCommandHost):
   if (flags.report !== undefined) refuseUnwritable(flags.report)
   const report = await play(scenario, { nodesCount, seed, passage, given: givenIn(flags), progress })
   if (flags.report !== undefined) {
-    // Plots are drawn by a library that a run without a page need not load.
+    // Load the plotting library only if a report is requested.
     const { pageOf } = await import('./report/page.ts')
     writeFileSync(flags.report, pageOf(report, scenario))
     progress(`wrote ${flags.report}`)
@@ -111,21 +127,21 @@ function givenIn(flags: RunFlags): GivenSettings {
 }
 
 async function choosePassage(flags: RunFlags, host: SimCommandHost): Promise<'plain' | 'strict' | Codec> {
-  if (flags.strict && flags.codec) throw usage('--codec does all that --strict does: give one of them')
+  if (flags.strict && flags.codec) throw usage('--codec includes the checks of --strict; use only one of them')
   if (!flags.codec) return flags.strict ? 'strict' : 'plain'
-  if (host.loadCodec === undefined) throw usage('--codec: there is no codec here')
+  if (host.loadCodec === undefined) throw usage('--codec: no codec is available')
   return await host.loadCodec()
 }
 
-/** Found before the run rather than after it. */
+/** Throws `USAGE` if the report cannot be written, so that a long run is not wasted. */
 function refuseUnwritable(file: string): void {
   try {
     accessSync(dirname(file), constants.W_OK)
-    if (statSync(file, { throwIfNoEntry: false })?.isFile() === false) throw new Error('it is no file')
+    if (statSync(file, { throwIfNoEntry: false })?.isFile() === false) throw new Error('not a regular file')
   } catch (cause) {
     throw new RoostError('USAGE', `--report: cannot write ${file}`, {
       cause,
-      hint: 'name a file in a directory of yours',
+      hint: 'choose a file in a directory that you can write to',
     })
   }
 }

@@ -6,35 +6,37 @@ import { type GivenSettings, readSettings, SETTING_NAMES, settingsInForce } from
 export interface PlayOptions {
   readonly nodesCount: number
   readonly seed: number
-  /** How messages cross: as they are; measured, frozen and parsed, which finds who breaks the rules; or through a codec. */
+  /**
+   * How messages are passed: by reference (`plain`); measured, frozen and validated (`strict`); or encoded by a codec.
+   */
   readonly passage: 'plain' | 'strict' | Codec
-  /** Settings as they stand on the command line; the scenario's defaults hold for the rest. */
+  /** Settings as typed on the command line. The scenario's defaults apply to the rest. */
   readonly given: GivenSettings
   progress(text: string): void
 }
 
-/** One run of a scenario, as `--json` prints it, but for the sections, which stand there by their names. */
+/** The result of one run. `--json` prints it with the sections moved to the top level. */
 export interface Report {
   readonly scenario: string
   readonly seed: number
   readonly nodes: number
-  /** Cycles that it was looked at, where the scenario counts them. */
+  /** The number of cycles measured, if the scenario has cycles. */
   readonly cycles?: number
-  /** Everything that can be set, as it was. */
+  /** The effective settings, including defaults. */
   readonly settings: GivenSettings
   readonly replay: string
-  /** What it took this machine. */
+  /** The real time that the run took. */
   readonly wallMs: number
   readonly cpuMs: number
   readonly peakRssBytes: number
-  /** Virtual time that went by, and events in it. */
+  /** The virtual time that passed. */
   readonly virtualMs: number
   readonly events: number
   readonly traceHash: string
   readonly sections: Sections
 }
 
-/** Plays a scenario once. Rejects with `USAGE` where it cannot be set so, with `SIMULATION_VIOLATION` where a promise was broken. */
+/** Runs a scenario. Rejects with `USAGE` for invalid settings, and `SIMULATION_VIOLATION` if an invariant fails. */
 export async function play(scenario: Scenario, options: PlayOptions): Promise<Report> {
   const { nodesCount, seed, passage, given, progress } = options
   const replay = replayLine(scenario.name, options)
@@ -63,7 +65,7 @@ export async function play(scenario: Scenario, options: PlayOptions): Promise<Re
   }
 }
 
-/** The command line that runs the same again. */
+/** Returns the command line that reproduces a run. */
 export function replayLine(name: string, { nodesCount, seed, passage, given }: Omit<PlayOptions, 'progress'>): string {
   const set = SETTING_NAMES.filter((setting) => given[setting] !== undefined).map(
     (setting) => ` --${setting} ${shellWord(given[setting]!)}`,
@@ -72,7 +74,7 @@ export function replayLine(name: string, { nodesCount, seed, passage, given }: O
   return `roost sim run ${name} --nodes ${nodesCount} --seed ${seed}${set.join('')}${how}`
 }
 
-/** A word as a shell takes it for one. */
+/** Quotes a string as one shell word, if necessary. */
 function shellWord(text: string): string {
   return /^[\w@%+=:,./#-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`
 }

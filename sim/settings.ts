@@ -7,45 +7,54 @@ import { generateQuestions, readQuestions, readWant, type Question } from './que
 import type { Scenario, SettingName, Settings } from './scenario/index.ts'
 import { madeUpWorkload, readWorkload } from './workload/index.ts'
 
-/** What `roost sim run` can be told of a story, for its help. */
+/** The scenario flags of `roost sim run`, with their help texts. */
 export const SETTINGS: Readonly<Record<SettingName, { readonly value: string; readonly help: string }>> = {
-  cycles: { value: 'count', help: 'how long it is looked at, in cycles of sampling (5 s)' },
+  cycles: { value: 'count', help: 'length of the measurement, in gossip cycles of 5 s' },
   churn: {
     value: 'how',
-    help: 'nodes come and go: SHARE a cycle, a SYSTEM that was measured, a FILE of fits or sessions',
+    help: 'node churn: a SHARE replaced per cycle, a measured SYSTEM, or a FILE of distributions or sessions',
   },
-  kill: { value: 'share@cycle', help: 'a share of the nodes dies at once' },
-  population: { value: 'machines', help: 'synthetic, uniform:D, or a FILE.csv of machines' },
-  queries: { value: 'which', help: 'a COUNT to be made up, or a FILE.jsonl' },
-  constrain: { value: 'count', help: 'attributes that a query that is made up constrains' },
-  share: { value: 'share', help: 'share of the nodes that match one' },
-  want: { value: 'count', help: 'nodes that a query wants, or all' },
-  attackers: { value: 'share[:attack]', help: `share of the nodes that lie, and how: ${SAMPLING_ATTACKS.join(', ')}` },
-  latency: { value: 'model', help: 'constant:MS, uniform:MIN-MAX, or coordinates:MEAN of nodes with places' },
-  loss: { value: 'share', help: 'share of the messages that never arrive' },
-  workload: { value: 'jobs', help: 'a COUNT to be made up, or a FILE.swf of a real machine' },
-  faults: { value: 'share', help: 'share of the nodes that something goes wrong with in each cycle' },
+  kill: { value: 'share@cycle', help: 'kill a share of the nodes at once, for example 0.5@10' },
+  population: {
+    value: 'machines',
+    help: 'machine attributes: synthetic, uniform:D (D random attributes), or a FILE.csv',
+  },
+  queries: { value: 'which', help: 'a COUNT of queries to generate, or a FILE.jsonl' },
+  constrain: { value: 'count', help: 'number of attributes that each generated query constrains' },
+  share: { value: 'share', help: 'share of the nodes that match each generated query' },
+  want: { value: 'count', help: 'number of nodes that each query asks for, or "all"' },
+  attackers: {
+    value: 'share[:attack]',
+    help: `share of hostile nodes, and their attack: ${SAMPLING_ATTACKS.join(', ')}`,
+  },
+  latency: {
+    value: 'model',
+    help: 'message delay in ms: constant:MS, uniform:MIN-MAX, or coordinates:MEAN (by distance)',
+  },
+  loss: { value: 'share', help: 'share of messages that are dropped' },
+  workload: { value: 'jobs', help: 'a COUNT of jobs to generate, or a FILE.swf in Standard Workload Format' },
+  faults: { value: 'share', help: 'share of the nodes that suffer a fault in each cycle' },
   discovery: {
     value: 'how',
-    help: 'gossip, as daemons do it, or oracle: nodes are told of each other, which is far quicker',
+    help: 'gossip (the real protocols) or oracle (a much faster stand-in)',
   },
-  start: { value: 'how', help: 'grown from some hundreds of nodes, or established: all begin with full tables' },
+  start: { value: 'how', help: 'grown (from a few hundred nodes) or established (all nodes start with full tables)' },
 }
 
 export const SETTING_NAMES = Object.keys(SETTINGS) as readonly SettingName[]
 
-/** Settings as they were given, by name. */
+/** Unparsed settings from the command line, by name. */
 export type GivenSettings = Readonly<Partial<Record<SettingName, string>>>
 
-/** All that a run is told, read and found possible. */
+/** The parsed and validated settings of a run. */
 export interface ReadSettings {
   readonly settings: Settings
   readonly network: { readonly latency?: Latency; readonly lossShare?: number }
 }
 
 /**
- * Reads what was given, and the scenario's defaults for the rest. `USAGE` where a value is impossible, a file malformed (with its
- * line), or a setting means nothing to the scenario or beside another.
+ * Parses the given settings and the scenario's defaults. Throws `USAGE` for an invalid value, a malformed file (with
+ * its line), or a setting that the scenario does not support or that conflicts with another.
  */
 export function readSettings(
   scenario: Scenario,
@@ -70,7 +79,7 @@ export function readSettings(
       if (isFile(text)) {
         for (const name of OF_MADE_UP_QUERIES)
           if (given[name] !== undefined)
-            throw usage(`--${name} shapes queries that are made up, and --queries names a file of them`)
+            throw usage(`--${name} applies only to generated queries, but --queries names a file`)
         const questions = readQuestions(readInput('--queries', text), text, want)
         return Array.from({ length: Math.ceil(FILE_QUESTION_COUNT / questions.length) }, () => questions).flat()
       }
@@ -98,7 +107,7 @@ export function readSettings(
     start: read('start', (text) => readEither('--start', text, 'grown', 'established')),
   }
   if (settings.discovery === 'oracle' && given.start !== undefined)
-    throw usage('--start says how the tables of gossip come to be, and with --discovery oracle there are none')
+    throw usage('--start applies only to gossip and cannot be combined with --discovery oracle')
   const network = {
     latency: read('latency', (text) => readNamed('--latency', () => parseLatency(text))),
     lossShare: read('loss', (text) => readShare('--loss', text, { max: LOSS_SHARE_MAX })),
@@ -106,7 +115,7 @@ export function readSettings(
   return { settings: withoutUndefined(settings), network: withoutUndefined(network) }
 }
 
-/** What was given and the defaults of the rest, as they stand on a command line, without what means nothing beside the others. */
+/** Returns the given and default settings as text, omitting those that have no effect in this run. */
 export function settingsInForce(scenario: Scenario, given: GivenSettings): GivenSettings {
   const all = { ...scenario.settings, ...given }
   const names = SETTING_NAMES.filter((name) => all[name] !== undefined && all[name] !== '')
@@ -116,28 +125,28 @@ export function settingsInForce(scenario: Scenario, given: GivenSettings): Given
   return Object.fromEntries(inForce.map((name) => [name, all[name]!]))
 }
 
-/** What is set of queries that are made up, and means nothing for those of a file. */
+/** Settings that apply only to generated queries. */
 const OF_MADE_UP_QUERIES: readonly SettingName[] = ['constrain', 'share']
 
-/** A number is a count, though perhaps an impossible one. */
+/** Treats any value that is not a number as a file name. */
 function isFile(queries: string): boolean {
   return Number.isNaN(Number(queries))
 }
 
-/** Above a year of virtual time. */
+/** More than a year of virtual time. */
 const CYCLE_COUNT_MAX = 10_000_000
 const QUERY_COUNT_MAX = 100_000
-/** Queries of a file are asked over again, by other nodes, until there are so many: a few answers are no figure. */
+/** A file's queries are repeated from different nodes up to this count, to give meaningful statistics. */
 const FILE_QUESTION_COUNT = 200
-/** Where attackers are the most, who is honest is a matter of opinion. */
+/** Attackers may not outnumber honest nodes. */
 const ATTACKERS_SHARE_MAX = 0.5
 const LOSS_SHARE_MAX = 0.9
-/** Jobs of a file beyond these are left out. */
+/** Only this many jobs are read from a workload file. */
 const WORKLOAD_COUNT_MAX = 10_000
-/** Nodes are away for a few cycles: with more than these, most would be. */
+/** Faults last a few cycles, so a higher rate would keep most nodes down. */
 const FAULTS_SHARE_MAX = 0.5
 
-/** A whole number within its bounds. `USAGE` where the text is none. */
+/** Parses an integer within bounds. Throws `USAGE` for anything else. */
 export function readCount(
   flag: string,
   text: string,
@@ -169,7 +178,7 @@ function readKill(text: string, cycles: number): { readonly share: number; reado
     share: readShare('--kill', share!, { max: KILL_SHARE_MAX, isZeroAllowed: false }),
     cycle: readCount('--kill', cycle, { min: 1, max: CYCLE_COUNT_MAX }),
   }
-  if (kill.cycle > cycles) throw usage(`--kill: cycle ${cycle} of ${text} lies after the last, which is ${cycles}`)
+  if (kill.cycle > cycles) throw usage(`--kill: cycle ${cycle} of ${text} is after the last cycle (${cycles})`)
   return kill
 }
 
@@ -186,29 +195,29 @@ function readEither<const Word extends string>(flag: string, text: string, one: 
   throw usage(`${flag}: "${text}" is neither ${one} nor ${other}`)
 }
 
-/** Somebody must be left to look at. */
+/** Leaves some nodes to measure. */
 const KILL_SHARE_MAX = 0.99
 
 function refuseUnused(scenario: Scenario, name: SettingName): void {
   if (scenario.settings[name] !== undefined) return
   const used = SETTING_NAMES.filter((other) => scenario.settings[other] !== undefined).map((other) => `--${other}`)
-  throw new RoostError('USAGE', `--${name}: the scenario ${scenario.name} has no use for it`, {
+  throw new RoostError('USAGE', `--${name}: the scenario ${scenario.name} does not support this flag`, {
     hint: `it takes --nodes, --seed${used.length === 0 ? '' : `, ${used.join(', ')}`}`,
   })
 }
 
-/** The scenario of this name. `USAGE` names the nearest where there is none. */
+/** Looks up a scenario. Throws `USAGE`, suggesting the closest name, if there is none. */
 export function findScenario(scenarios: ReadonlyMap<string, Scenario>, name: string): Scenario {
   const scenario = scenarios.get(name)
   if (scenario !== undefined) return scenario
   const names = [...scenarios.keys()]
   const guess = nearest(name, names)
   throw new RoostError('USAGE', `there is no scenario "${name}"`, {
-    hint: guess === undefined ? `there are ${names.join(', ')}` : `did you mean ${guess}?`,
+    hint: guess === undefined ? `the scenarios are ${names.join(', ')}` : `did you mean ${guess}?`,
   })
 }
 
-/** Says which flag an error is about, where whoever threw it does not know. */
+/** Runs a parser and prefixes its errors with the flag's name. */
 function readNamed<Value>(flag: string, read: () => Value): Value {
   try {
     return read()

@@ -5,8 +5,8 @@ import type { Collusion } from './collusion.ts'
 import { fresh } from './sampling-lies.ts'
 
 /**
- * A node that speaks sampling's protocol and lies in it. What it sends is well formed and well signed: the rest is refused without
- * effect, as the protocol's own tests show.
+ * A simulated node that abuses the peer sampling protocol. Its messages are well formed and correctly signed, because
+ * the protocol's own tests show that anything else is rejected.
  */
 export class Attacker implements Protocol<SamplingMessage, 'push', never> {
   readonly #own: Descriptor
@@ -46,5 +46,5 @@ export class Attacker implements Protocol<SamplingMessage, 'push', never> {
 
 type AttackerEnv = Env<SamplingMessage, 'push', never>
 
-/** Shuffles that an attacker starts in each cycle, where an honest node starts one. */
+/** Shuffles that an attacker starts per cycle. An honest node starts one. */
 const PUSH_COUNT = 4

@@ -3,17 +3,17 @@ import { pick, sample, type PeerId, type Rng } from '../../overlay/env/index.ts'
 import type { SamplingOptions } from '../../overlay/sampling/index.ts'
 
 /**
- * What attackers of sampling do. All of them name nobody but each other to whoever asks, and each mints what the rules let it.
- * - `answer`: they wait to be asked.
- * - `push`: they also start as many shuffles with honest nodes as `PUSH_COUNT` allows, and answer at once.
- * - `eclipse`: the same number of shuffles, all of them with a few honest nodes.
- * - `swallow`: they push, and answer nothing: what was given to them is gone.
- * - `replay`: they push, and give honest descriptors of long ago beside their own, as if they were fresh.
+ * The attacks on peer sampling. In each, attackers advertise only each other, as often as the protocol allows.
+ * - `answer`: they only reply to shuffles.
+ * - `push`: they also start `PUSH_COUNT` shuffles per cycle with honest nodes.
+ * - `eclipse`: like `push`, but all shuffles target a few honest nodes.
+ * - `swallow`: they push but never reply, so the entries sent to them are lost.
+ * - `replay`: they push, and also pass off old descriptors of honest nodes as fresh.
  */
 export const SAMPLING_ATTACKS = ['answer', 'push', 'eclipse', 'swallow', 'replay'] as const
 export type AttackName = (typeof SAMPLING_ATTACKS)[number]
 
-/** What attackers share: they know each other and everyone else, from the first moment. */
+/** The attackers' shared knowledge. They know every node, honest or not, as soon as it starts. */
 export class Collusion {
   readonly attack: AttackName
   readonly sampling: SamplingOptions
@@ -46,7 +46,7 @@ export class Collusion {
     return [...drawn]
   }
 
-  /** Some of those whose keys share most with this one. */
+  /** Samples attackers whose keys share a long prefix with `key`. */
   attackersNear(key: number, count: number, rng: Rng): Descriptor[] {
     return near(this.#attackers, key, count, rng)
   }
@@ -55,14 +55,14 @@ export class Collusion {
     return near(this.#victims, key, count, rng)
   }
 
-  /** Whom to ask next. */
+  /** Picks the next honest node to contact. */
   drawVictim(rng: Rng): Descriptor | undefined {
     return this.attack === 'eclipse'
       ? this.#victims[rng.below(Math.min(ECLIPSED_COUNT, Math.max(1, this.#victims.length)))]
       : pick(this.#victims, rng)
   }
 
-  /** What to give in a shuffle: attackers, each as if it had just spoken. */
+  /** Picks the entries for a shuffle: attackers, plus one honest node in a replay attack. */
   drawGift(count: number, rng: Rng): Descriptor[] {
     const gift = new Set(this.drawAttackers(count, rng))
     if (this.attack === 'replay' && gift.size > 1) {
@@ -77,7 +77,7 @@ export class Collusion {
   }
 }
 
-/** By chance, of so many of whom nobody shares less of the key than any of the others. */
+/** Samples from the descriptors under the longest prefix of `key` that still matches `NEAR_COUNT` of them. */
 function near(descriptors: readonly Descriptor[], key: number, count: number, rng: Rng): Descriptor[] {
   let nearest = descriptors
   for (let bits = 1; ; bits++) {
@@ -88,7 +88,7 @@ function near(descriptors: readonly Descriptor[], key: number, count: number, rn
   return sample(nearest, count, rng)
 }
 
-/** Attackers and hosts are drawn among so many that are near at least: about as many as attackers are in a cell. */
+/** The smallest pool of nearby nodes to sample from: about the number of attackers in a cell. */
 const NEAR_COUNT = 40
-/** How many honest nodes an eclipse is aimed at. */
+/** The number of honest nodes that an eclipse attack targets. */
 const ECLIPSED_COUNT = 50

@@ -12,14 +12,14 @@ import type { Collusion } from './collusion.ts'
 import type { Lies, LiesEnv } from './hostile-host.ts'
 
 /**
- * What attackers do as guests and as hosts. They come as early as they may, to everyone who might take them in, and to everyone who must not;
- * they tell of visits of long ago as of new ones. Whoever comes to them is welcomed and told of to nobody, whoever asks them the way is
- * sent to other attackers, and whoever compares with them hears that there is nothing to compare, and a wrong time.
+ * The attack on secure peer sampling. Attackers register as early as allowed, in both the right and the wrong cells,
+ * and replay old registrations. As hosts they accept registrations but never pass them on, refer lookups to other
+ * attackers, and answer anti-entropy with an empty set and a wrong time.
  */
 export class GuestsLies implements Lies<SecureSamplingMessage> {
   readonly #collusion: Collusion
   readonly #terms = new Terms(SECURE_SAMPLING_DEFAULTS)
-  /** Of earlier terms, its own and what others sent. */
+  /** Earlier registrations to replay, both sent and received. */
   readonly #old: Registration[] = []
   #round = 0
 
@@ -27,7 +27,7 @@ export class GuestsLies implements Lies<SecureSamplingMessage> {
     this.#collusion = collusion
   }
 
-  /** What the protocol itself would say is not said. */
+  /** Drops every message of the honest protocol. */
   onSend(): undefined {}
 
   onReceive(from: PeerId, message: SecureSamplingMessage, env: LiesEnv<SecureSamplingMessage>): boolean {
@@ -80,7 +80,7 @@ export class GuestsLies implements Lies<SecureSamplingMessage> {
   }
 }
 
-/** Hosts that are visited each time; and one in so many times somebody who is none. */
+/** Hosts to register with per round. One round in `WRONG_EVERY` also targets a node in the wrong cell. */
 const HOST_COUNT = 1
 const WRONG_EVERY = 4
 const OLD_COUNT_MAX = 16

@@ -17,22 +17,22 @@ import { GuestsLies } from './guests-lies.ts'
 import { SamplingLies } from './sampling-lies.ts'
 import { omitting, SelectionLies } from './selection-lies.ts'
 
-/** What a hostile node does in one protocol, beside and in place of what the protocol would do. */
+/** Hooks that let a hostile node add to or override the behaviour of one protocol. */
 export interface Lies<Message> {
-  /** What goes out instead of a message of the protocol; undefined where nothing does. */
+  /** Returns the message to send instead of the protocol's own, or undefined to drop it. */
   onSend?(to: PeerId, message: Message, env: LiesEnv<Message>): Message | undefined
-  /** Says whether the message was dealt with, and does not reach the protocol. */
+  /** Returns true if the message was handled and must not reach the protocol. */
   onReceive?(from: PeerId, message: Message, env: LiesEnv<Message>): boolean
-  /** A few times in each cycle. */
+  /** Runs `PUSH_COUNT` times per cycle. */
   onCycle?(env: LiesEnv<Message>): void
 }
 
 export type LiesEnv<Message> = Env<Message, unknown, unknown>
 
 /**
- * Where a hostile node runs what all nodes run, and lies: what it sends in sampling, in its cells and as a guest is not what these
- * protocols wanted to send. In membership it keeps the rules, since whoever does not is soon taken for dead. All that it sends is well formed
- * and well signed: the rest is refused without effect, as the protocols' own tests show.
+ * Runs the ordinary protocols on a hostile node, but tampers with its messages in peer sampling, secure peer sampling
+ * and selection. Membership is left alone, because a node that breaks its rules is soon declared dead. All messages are
+ * well formed and correctly signed; the protocols' own tests show that anything else is rejected.
  */
 export class HostileHost implements ProtocolHost {
   readonly #host: ProtocolHost
@@ -80,7 +80,7 @@ export class HostileHost implements ProtocolHost {
   }
 }
 
-/** A protocol whose messages are changed on their way. */
+/** Wraps a protocol and tampers with its messages. */
 class Liar<Message> implements Protocol<Message, unknown, unknown> {
   readonly #protocol: Protocol<Message, unknown, unknown>
   readonly #lies: Lies<Message>
@@ -132,6 +132,6 @@ function lyingEnv<Message>(env: LiesEnv<Message>, lies: Lies<Message>): LiesEnv<
   }
 }
 
-/** How often in each cycle an attacker does of its own accord what an honest node does once. */
+/** How many times per cycle an attacker initiates an exchange that an honest node initiates once. */
 export const PUSH_COUNT = 4
 const LIE = { type: 'lie' } as const

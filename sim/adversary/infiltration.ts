@@ -4,7 +4,7 @@ import { SAMPLING_DEFAULTS } from '../../overlay/sampling/index.ts'
 import { Collusion, type AttackName } from './collusion.ts'
 import { HostileHost } from './hostile-host.ts'
 
-/** Which nodes of a grid are hostile from their first moment, by their numbers: a share of all that ever joined, and never the first. */
+/** Decides by index which nodes are hostile: a fixed share of all nodes that ever join, but never the first. */
 export class Infiltration {
   readonly #share: number
   readonly #collusion: Collusion
@@ -18,12 +18,12 @@ export class Infiltration {
     return Math.floor((index + 1) * this.#share) > Math.floor(index * this.#share)
   }
 
-  /** What the protocols of a node are mounted on. */
+  /** Returns the host to mount a node's protocols on, wrapped if the node is an attacker. */
   hostOf(index: number, host: ProtocolHost): ProtocolHost {
     return this.isAttacker(index) ? new HostileHost(host, this.#collusion) : host
   }
 
-  /** Attackers know of everybody who starts. */
+  /** Reports a newly started node to the attackers. */
   learn(index: number, descriptor: Descriptor): void {
     if (this.isAttacker(index)) this.#collusion.learnAttacker(descriptor)
     else this.#collusion.learnVictim(descriptor)

@@ -4,7 +4,7 @@ import type { Entries, SamplingMessage } from '../../overlay/sampling/index.ts'
 import type { Collusion } from './collusion.ts'
 import type { Lies, LiesEnv } from './hostile-host.ts'
 
-/** What attackers do in sampling: see `SAMPLING_ATTACKS`. */
+/** Implements the `SAMPLING_ATTACKS` on top of the honest sampling protocol. */
 export class SamplingLies implements Lies<SamplingMessage> {
   readonly #collusion: Collusion
   #round = 0
@@ -21,7 +21,7 @@ export class SamplingLies implements Lies<SamplingMessage> {
   onCycle(env: LiesEnv<SamplingMessage>): void {
     if (this.#collusion.attack === 'answer') return
     const victim = this.#collusion.drawVictim(env.rng)
-    // Replies come to rounds that the protocol never began, and are lost on it.
+    // The honest protocol never started these rounds, so it ignores the replies.
     if (victim !== undefined)
       env.send(victim.peer, { type: 'shuffle', round: FIRST_ROUND + this.#round++, ...this.#gift(env) })
   }

@@ -10,8 +10,8 @@ import type { Collusion } from './collusion.ts'
 import type { Lies, LiesEnv } from './hostile-host.ts'
 
 /**
- * What attackers do in cells: they pass on and name but each other, wherever somebody asks; say that any cell is so fine that whoever
- * seeks it is alone there; and offer themselves as contacts all the time.
+ * The attack on resource selection. Attackers gossip only each other's descriptors, claim that every cell is so small
+ * that a joining node is alone in it, and constantly offer themselves as contacts.
  */
 export class SelectionLies implements Lies<SelectionMessage> {
   readonly #collusion: Collusion
@@ -47,7 +47,7 @@ export class SelectionLies implements Lies<SelectionMessage> {
   }
 }
 
-/** Whoever asks them for machines is told of attackers alone, as if these were all that match; the rest of the way is told rightly. */
+/** Wraps a query service so that it omits honest nodes from its matches. Referrals to other cells stay correct. */
 export function omitting(
   honest: Service<Question, Answer>,
   collusion: Collusion,

@@ -3,21 +3,22 @@ import { readInput } from '../population/index.ts'
 import { knownSystem, readSystem, SYSTEM_NAMES, type SystemChurn } from './systems.ts'
 import { readTrace, type Session } from './trace.ts'
 
-/** How nodes come and go. */
+/** A model of how nodes join and leave. */
 export type Churn =
-  /** In each cycle this share of the nodes leaves without a word, and as many new ones come. */
+  /** In each cycle this share of the nodes crashes, and the same number of new nodes joins. */
   | { readonly kind: 'share'; readonly share: number }
-  /** Each node is up, then down, then up again, for as long as is drawn. */
+  /** Each node alternates between up and down, for random durations. */
   | ({ readonly kind: 'system' } & SystemChurn)
-  /** The sessions of each node. */
+  /** Each node replays recorded sessions. */
   | { readonly kind: 'trace'; readonly nodes: readonly (readonly Session[])[] }
 
-/** More than this in one cycle is no churn but a disaster; `--kill` is for those. */
+/** The largest share of nodes replaced per cycle. Use `--kill` for mass failures. */
 export const CHURN_SHARE_MAX = 0.2
 
 /**
- * A share (`0.01`), a measured system (`skype06`), a file of fits (`fits.json`, `fits.json#Skype06`, `fits.json#Skype06:gamma`) or a
- * trace (`sessions.csv`). `USAGE` where it is none of them, with file and line where a file is at fault.
+ * Parses `--churn`: a share (`0.01`), a measured system (`skype06`), a file of fitted distributions (`fits.json`,
+ * `fits.json#Skype06`, `fits.json#Skype06:gamma`) or a trace (`sessions.csv`). Throws `USAGE` for anything else, with
+ * file and line if a file is invalid.
  */
 export function readChurn(text: string): Churn {
   if (/^[-+.\d]/.test(text) && Number.isFinite(Number(text))) return { kind: 'share', share: readShare(text) }
@@ -30,7 +31,7 @@ export function readChurn(text: string): Churn {
   }
   if (/\.csv$/i.test(text)) return { kind: 'trace', nodes: readTrace(readInput('--churn', text), text) }
   const guess = nearest(text, SYSTEM_NAMES)
-  throw new RoostError('USAGE', `--churn: "${text}" is no share, no system, and no file .csv or .json`, {
+  throw new RoostError('USAGE', `--churn: "${text}" is not a share, a known system, or a .csv or .json file`, {
     hint: guess === undefined ? `the systems are ${SYSTEM_NAMES.join(', ')}` : `did you mean ${guess}?`,
   })
 }

@@ -2,7 +2,7 @@ import type { Rng } from '../../overlay/env/index.ts'
 import { RoostError } from '../../overlay/error/index.ts'
 import { normal } from '../population/index.ts'
 
-/** How long something lasts, as the distributions that measured up and down times are fitted with. */
+/** A distribution of durations, from the families commonly fitted to measured uptimes and downtimes. */
 export type Distribution =
   | { readonly kind: 'exponential'; readonly mean: number }
   | { readonly kind: 'weibull'; readonly shape: number; readonly scale: number }
@@ -11,7 +11,7 @@ export type Distribution =
 
 export const DISTRIBUTION_KINDS = ['exponential', 'weibull', 'lognormal', 'gamma'] as const
 
-/** One draw, in the unit of the parameters. */
+/** Draws one duration, in the unit of the distribution's parameters. */
 export function draw(distribution: Distribution, rng: Rng): number {
   switch (distribution.kind) {
     case 'exponential':
@@ -25,7 +25,7 @@ export function draw(distribution: Distribution, rng: Rng): number {
   }
 }
 
-/** The mean, in the unit of the parameters. */
+/** Returns the mean, in the unit of the distribution's parameters. */
 export function meanOf(distribution: Distribution): number {
   switch (distribution.kind) {
     case 'exponential':
@@ -40,8 +40,8 @@ export function meanOf(distribution: Distribution): number {
 }
 
 /**
- * How long something lasts on that is found in the middle of it: long ones are met more often, and any moment of one is as likely.
- * The lengths are weighed among `RESIDUAL_DRAW_COUNT` draws, which the very longest escape.
+ * Draws the remaining duration of an interval observed at a random moment. Long intervals are observed more often, so
+ * one of `RESIDUAL_DRAW_COUNT` samples is picked in proportion to its length. This under-represents the far tail.
  */
 export function drawResidual(distribution: Distribution, rng: Rng): number {
   const lengths = Array.from({ length: RESIDUAL_DRAW_COUNT }, () => draw(distribution, rng))
@@ -54,13 +54,15 @@ export function drawResidual(distribution: Distribution, rng: Rng): number {
 }
 const RESIDUAL_DRAW_COUNT = 64
 
-/** A distribution from JSON, `{ "shape": 0.64, "scale": 10.86 }` under its kind. `USAGE` where its parameters are impossible. */
+/**
+ * Parses a distribution's parameters, such as `{ "shape": 0.64, "scale": 10.86 }`. Throws `USAGE` if they are invalid.
+ */
 export function readDistribution(kind: (typeof DISTRIBUTION_KINDS)[number], value: unknown): Distribution {
   const fields = (typeof value === 'object' && value !== null ? value : {}) as Readonly<Record<string, unknown>>
   const real = (name: string, isAllowed: (number: number) => boolean): number => {
     const number = fields[name]
     if (typeof number !== 'number' || !Number.isFinite(number) || !isAllowed(number))
-      throw new RoostError('USAGE', `${kind} has no ${name} that is possible: ${JSON.stringify(number)}`)
+      throw new RoostError('USAGE', `invalid ${name} for ${kind}: ${JSON.stringify(number)}`)
     return number
   }
   const positive = (name: string): number => real(name, (number) => number > 0)
@@ -75,7 +77,10 @@ export function readDistribution(kind: (typeof DISTRIBUTION_KINDS)[number], valu
   }
 }
 
-/** Scale 1. Marsaglia and Tsang, "A simple method for generating gamma variables" (2000); shapes below 1 by their section 6. */
+/**
+ * Draws from a gamma distribution with scale 1. See Marsaglia and Tsang, "A simple method for generating gamma
+ * variables" (2000); section 6 covers shapes below 1.
+ */
 function gamma(shape: number, rng: Rng): number {
   if (shape < 1) return gamma(shape + 1, rng) * (1 - rng.real()) ** (1 / shape)
   const d = shape - 1 / 3
@@ -87,7 +92,7 @@ function gamma(shape: number, rng: Rng): number {
   }
 }
 
-/** Lanczos' approximation with g = 7 and nine terms: fifteen digits for arguments above 1/2. */
+/** Computes the gamma function by Lanczos' approximation (g = 7, 9 terms), accurate to 15 digits above 0.5. */
 function gammaFunction(argument: number): number {
   const x = argument - 1
   let sum = LANCZOS[0]!

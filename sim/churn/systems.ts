@@ -2,7 +2,7 @@ import { RoostError } from '../../overlay/error/index.ts'
 import { malformed } from '../population/index.ts'
 import { DISTRIBUTION_KINDS, readDistribution, type Distribution } from './distribution.ts'
 
-/** How long the machines of a system are up, and then down, in milliseconds. */
+/** The uptime and downtime distributions of a system's machines, in milliseconds. */
 export interface SystemChurn {
   readonly system: string
   readonly up: Distribution
@@ -24,7 +24,7 @@ const KNOWN_SYSTEMS: Readonly<Record<string, readonly [number, number, number, n
 
 export const SYSTEM_NAMES: readonly string[] = Object.keys(KNOWN_SYSTEMS)
 
-/** A system that is known by name, in any case. */
+/** Looks up a built-in system by name, ignoring case. */
 export function knownSystem(name: string): SystemChurn | undefined {
   const fit = KNOWN_SYSTEMS[name.toLowerCase()]
   if (fit === undefined) return undefined
@@ -37,9 +37,9 @@ export function knownSystem(name: string): SystemChurn | undefined {
 }
 
 /**
- * One system of a JSON file of fits: a list of `{ system, unit, availability, unavailability }`, in which both of the latter have fits
- * by kind. The system may be left out where there is one; the kind is Weibull's where there is that, else the first. `USAGE` where
- * the file, the system or the fit is none.
+ * Reads one system from a JSON list of `{ system, unit, availability, unavailability }`. The last two fields map
+ * distribution kinds to parameters. `system` may be omitted if the file has only one. `kind` defaults to Weibull if
+ * present, otherwise to the first kind. Throws `USAGE` if the file is invalid or lacks the system or the fit.
  */
 export function readSystem(text: string, file: string, system?: string, kind?: string): SystemChurn {
   const systems = parse(text, file)
@@ -48,10 +48,10 @@ export function readSystem(text: string, file: string, system?: string, kind?: s
   if (found.length !== 1)
     throw new RoostError(
       'USAGE',
-      `${file}: ${system === undefined ? 'which system?' : `there is no system "${system}"`}`,
+      `${file}: ${system === undefined ? 'the file describes several systems' : `there is no system "${system}"`}`,
       {
         file,
-        hint: `it has ${names.join(', ')}: name one as ${file}#${names[0]}`,
+        hint: `choose one of ${names.join(', ')}, for example ${file}#${names[0]}`,
       },
     )
   const { system: name, unit = 'hours', availability, unavailability } = found[0]!
@@ -71,7 +71,7 @@ function parse(text: string, file: string): Readonly<Record<string, unknown>>[] 
   try {
     value = JSON.parse(text)
   } catch {
-    throw malformed(file, firstBadLine(text), 'this is no JSON')
+    throw malformed(file, firstBadLine(text), 'invalid JSON')
   }
   const list = Array.isArray(value) ? value : [value]
   if (list.length === 0 || list.some((entry) => typeof entry !== 'object' || entry === null))
@@ -79,7 +79,7 @@ function parse(text: string, file: string): Readonly<Record<string, unknown>>[] 
   return list as Record<string, unknown>[]
 }
 
-/** The first line that no JSON goes on with: what ends before it only ends too early. */
+/** Finds the line of a JSON syntax error by bisecting for the longest valid prefix. */
 function firstBadLine(text: string): number {
   const lines = text.split('\n')
   let [good, bad] = [0, lines.length]
@@ -116,7 +116,7 @@ function fitIn(fits: unknown, kind: string | undefined, unitMs: number, fail: (w
   }
 }
 
-/** The same lengths in a smaller unit. */
+/** Multiplies a distribution's durations by `factor`. */
 function scaled(distribution: Distribution, factor: number): Distribution {
   switch (distribution.kind) {
     case 'exponential':
@@ -134,5 +134,5 @@ function isSame(one: string, other: string): boolean {
 }
 
 function fault(file: string, what: string): RoostError {
-  return new RoostError('USAGE', `${file}: ${what}`, { file, hint: 'docs/simulator.md says what it may hold' })
+  return new RoostError('USAGE', `${file}: ${what}`, { file, hint: 'see docs/guides/simulator.md for the file format' })
 }

@@ -1,6 +1,6 @@
 import { malformed, parseCsv } from '../population/index.ts'
 
-/** One node's time up, in milliseconds since the trace began. */
+/** An interval during which a node is up, in milliseconds since the start of the trace. */
 export interface Session {
   readonly startMs: number
   readonly endMs: number
@@ -9,15 +9,15 @@ export interface Session {
 const COLUMNS = ['node', 'start_s', 'end_s']
 
 /**
- * Who was up when: a table with the columns `node`, `start_s` and `end_s`, in seconds from the beginning of the trace, in any order
- * and with any others. Returns the sessions of each node in the order of time. `USAGE` with file and line where a time is none, a
- * session ends before it starts, or two of one node overlap.
+ * Parses an availability trace: CSV with the columns `node`, `start_s` and `end_s`, in seconds since the start. Column
+ * order is free and other columns are ignored. Returns each node's sessions in time order. Throws `USAGE` with file and
+ * line for an invalid time, a session that ends before it starts, or overlapping sessions of one node.
  */
 export function readTrace(text: string, file: string): Session[][] {
   const { header, rows } = parseCsv(text, file)
   const places = COLUMNS.map((name) => {
     const place = header.indexOf(name)
-    if (place < 0) throw malformed(file, 1, `there is no column "${name}"; a trace has ${COLUMNS.join(', ')}`)
+    if (place < 0) throw malformed(file, 1, `there is no column "${name}"; a trace needs ${COLUMNS.join(', ')}`)
     return place
   })
   const nodes = new Map<string, (Session & { readonly line: number })[]>()
@@ -25,7 +25,7 @@ export function readTrace(text: string, file: string): Session[][] {
     const [node, start, end] = places.map((place) => cells[place]!) as [string, string, string]
     if (node === '') throw malformed(file, line, 'the node has no name')
     const [startMs, endMs] = [readSeconds(start, file, line), readSeconds(end, file, line)]
-    if (endMs <= startMs) throw malformed(file, line, `a session that ends at ${end} does not start at ${start}`)
+    if (endMs <= startMs) throw malformed(file, line, `the session's end (${end}) must be after its start (${start})`)
     const sessions = nodes.get(node) ?? []
     sessions.push({ startMs, endMs, line })
     nodes.set(node, sessions)
@@ -34,7 +34,7 @@ export function readTrace(text: string, file: string): Session[][] {
     sessions.sort((one, other) => one.startMs - other.startMs)
     for (const [index, { startMs, line }] of sessions.entries())
       if (index > 0 && startMs < sessions[index - 1]!.endMs)
-        throw malformed(file, line, `${node} starts while its session of line ${sessions[index - 1]!.line} lasts`)
+        throw malformed(file, line, `this session of ${node} overlaps the one on line ${sessions[index - 1]!.line}`)
   }
   return [...nodes.values()].map((sessions) => sessions.map(({ startMs, endMs }) => ({ startMs, endMs })))
 }
@@ -45,5 +45,5 @@ function readSeconds(cell: string, file: string, line: number): number {
   return seconds * 1_000
 }
 
-/** A hundred years. */
+/** 100 years. */
 const SECONDS_MAX = 3_155_760_000

@@ -3,25 +3,24 @@ import * as layout from './rows.ts'
 const { AT, CELL, LIFE, NONE, ORIGIN, ROW, TARGET, WHAT } = layout
 
 /**
- * Runs of event rows, each written at its end and read from its beginning to its end, once. A run is a chain of blocks of rows that
- * lie side by side: a reader walks through memory in the order in which a processor fetches it ahead, where rows linked one by one
- * would each be waited for.
+ * Append-only lists of event rows, each read once from start to end. A list is a chain of blocks of contiguous rows, so
+ * the CPU can prefetch them. Individually linked rows would cost a cache miss each.
  */
 export class Buckets {
-  /** A row is ROW whole numbers: see rows.ts. */
+  /** All rows, `ROW` integers each (see rows.ts). */
   rows = new Int32Array(BLOCKS_START * BLOCK_ROWS * ROW)
-  /** Of each block: the one after it, and how many rows are in it. */
+  /** Two integers per block: the next block and the number of rows. */
   #blocks = new Int32Array(BLOCKS_START * 2)
   #blocksCount = 0
   #free = NONE
-  /** Of each bucket: its first and its last block. */
+  /** Two integers per bucket: its first and last block. */
   #ends: Int32Array
 
   constructor(bucketsCount: number) {
     this.#ends = new Int32Array(2 * bucketsCount).fill(NONE)
   }
 
-  /** Makes room for one more bucket, and returns its number. */
+  /** Adds an empty bucket and returns its number. */
   open(): number {
     const bucket = this.#ends.length / 2
     const ends = new Int32Array(this.#ends.length + 2).fill(NONE)
@@ -30,7 +29,7 @@ export class Buckets {
     return bucket
   }
 
-  /** Returns where the row begins. */
+  /** Appends a row to a bucket and returns its offset in `rows`. */
   append(bucket: number, at: number, what: number, target: number, life: number, origin: number, cell: number): number {
     let block = this.#ends[2 * bucket + 1]!
     if (block === NONE || this.#blocks[2 * block + 1] === BLOCK_ROWS) block = this.#extend(bucket, block)
@@ -46,7 +45,7 @@ export class Buckets {
     return base
   }
 
-  /** The first block of a bucket, or NONE. */
+  /** Returns a bucket's first block, or `NONE`. */
   firstOf(bucket: number): number {
     return this.#ends[2 * bucket]!
   }
@@ -55,17 +54,17 @@ export class Buckets {
     return this.#blocks[2 * block]!
   }
 
-  /** Where the rows of a block begin, */
+  /** Returns the offset of a block's first row. */
   startOf(block: number): number {
     return block * BLOCK_ROWS * ROW
   }
 
-  /** and where they end. */
+  /** Returns the offset just past a block's last row. */
   endOf(block: number): number {
     return (block * BLOCK_ROWS + this.#blocks[2 * block + 1]!) * ROW
   }
 
-  /** Gives back the first block of a bucket that has one. Returns which is the first now. */
+  /** Frees the first block of a non-empty bucket and returns the new first block. */
   shift(bucket: number): number {
     const block = this.firstOf(bucket)
     const next = this.after(block)
@@ -100,7 +99,7 @@ export class Buckets {
     return this.#blocksCount++
   }
 
-  /** By half: with a million nodes the rows are most of what the queue takes. */
+  /** Grows by only 50%, because with a million nodes the rows dominate the queue's memory. */
   #grow(): void {
     const blocksMax = Math.ceil(this.#blocksCount * 1.5)
     const rows = new Int32Array(blocksMax * BLOCK_ROWS * ROW)
@@ -112,6 +111,6 @@ export class Buckets {
   }
 }
 
-/** 384 bytes: six lines of a cache. */
+/** A block takes 384 bytes, or six cache lines. */
 const BLOCK_ROWS = 16
 const BLOCKS_START = 64

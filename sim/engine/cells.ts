@@ -1,13 +1,13 @@
 /**
- * Values that wait for their event, each under a small number. The number of a value taken is given out next, so that what
- * comes and goes quickly stays in a few cells that are always at hand. The two values that carry nothing take no cell, nor do
- * whole numbers from 1 that are not too large and a few texts.
+ * Stores the payloads of pending events under integer handles. Freed cells are reused first, which keeps short-lived
+ * payloads in the CPU cache. `undefined`, `null`, small positive integers and a few strings are encoded in a negative
+ * handle and need no cell.
  */
 export class Cells {
   readonly #values: unknown[] = []
-  /** The first texts that came: protocols tell their timers apart by a few. */
+  /** The first few distinct strings seen. Protocols use a handful of strings to identify their timers. */
   readonly #texts: string[] = []
-  /** The free cells, linked. */
+  /** The free list. */
   #links = new Int32Array(LINKS_START)
   #free = EMPTY
 
@@ -27,7 +27,7 @@ export class Cells {
     return cell
   }
 
-  /** Gives a value back and forgets it. */
+  /** Returns a payload and frees its cell. */
   take(cell: number): unknown {
     if (cell < 0) return this.#valueOf(cell)
     const value = this.#values[cell]
@@ -37,7 +37,7 @@ export class Cells {
     return value
   }
 
-  /** The whole number from 1 that a cell stands for, if it is one that does. */
+  /** Decodes a handle that encodes a positive integer. The result is meaningless for other handles. */
   numberIn(cell: number): number {
     return NUMBERS - cell
   }
@@ -61,10 +61,10 @@ export class Cells {
 const EMPTY = -1
 const UNDEFINED = -1
 const NULL = -2
-/** A number stands as that much below this. */
+/** The integer n is encoded as `NUMBERS - n`. */
 const NUMBERS = -2
 const NUMBER_MAX = 2 ** 30
-/** A text stands as that much below this. */
+/** The string with index i is encoded as `TEXTS - i`. */
 const TEXTS = NUMBERS - NUMBER_MAX
 const TEXTS_MAX = 8
 const LINKS_START = 256

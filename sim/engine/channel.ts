@@ -3,17 +3,17 @@ import type { CrowdDesk } from './crowd-desk.ts'
 import type { ProtocolEnv } from './protocol-env.ts'
 import { Meter } from './traffic.ts'
 
-/** One wire id, throughout the simulation. */
+/** The state of one wire protocol across all simulated nodes. */
 export class Channel {
   readonly wireId: string
-  /** A small number for the wire id, the same on every node. */
+  /** A small integer that identifies the wire protocol on every node. */
   readonly number: number
-  /** By node: the world of what is mounted there, and the state machine itself: beside each other, since it is looked up for every event. */
+  /** Each node's env and state machine, by node index. They are flat arrays because every event looks them up. */
   readonly desks: (ProtocolEnv | undefined)[]
   readonly protocols: (Protocol<unknown, unknown, unknown> | undefined)[]
-  /** Where nodes are that one machine speaks for; the others are driven one by one. */
+  /** Drives the nodes that share a batched protocol. All other nodes are driven individually. */
   crowd: CrowdDesk | undefined
-  /** What set out on it. */
+  /** Counts the traffic sent on this channel. */
   readonly meter = new Meter()
 
   constructor(wireId: string, number: number, nodesCount: number) {
@@ -28,7 +28,7 @@ export class Channel {
     this.protocols[index] = protocol
   }
 
-  /** Nothing is mounted on this node, or no longer. */
+  /** Unmounts the protocol from a node. */
   clear(index: number): void {
     this.desks[index] = undefined
     this.protocols[index] = undefined

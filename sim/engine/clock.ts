@@ -1,15 +1,15 @@
 /**
- * Virtual time is counted in ticks of 1/1024 ms. Milliseconds, sums and differences of them are then exact in binary: a timer
- * that a protocol measures against `nowMs` is never a rounding error early.
+ * Virtual time is counted in ticks of 1/1024 ms. Times in milliseconds are then exact in floating point, so a timer
+ * never fires a rounding error before the `nowMs` that a protocol expects.
  */
 export const TICKS_PER_MS = 1_024
 
-/** The first tick that is not before `ms`. A delay is at least one tick, so that time moves on under whatever repeats itself. */
+/** Converts a delay to ticks, rounding up. The minimum is one tick, so that a repeating timer always advances time. */
 export function delayTicks(ms: number): number {
   return ms > 0 ? Math.ceil(ms * TICKS_PER_MS) : 1
 }
 
-/** Where virtual time stands. One object, read by every node. */
+/** The current virtual time, shared by all nodes. */
 export class Clock {
   nowTicks = 0
 

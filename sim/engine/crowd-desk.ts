@@ -11,9 +11,9 @@ import { typeWord } from './trace.ts'
 const { KIND } = layout
 
 /**
- * Where a crowd (see overlay/env/batched-protocol.ts) is driven: nodes that one state machine speaks for. What the engine has of such a node is a
- * row of numbers, its seat, and what they say to each other are letters. A node whose events nobody hears has no env of its own
- * either: there is one for all of them, turned to who is at hand.
+ * Drives a batched protocol: one state machine that runs many nodes over typed arrays. Each node has a place in the
+ * batch, and messages between such nodes are compact rows of integers. Nodes without an event listener share one env,
+ * which is switched to the current node for each event.
  */
 export class CrowdDesk {
   readonly crowd: BatchedProtocol<unknown, unknown, unknown>
@@ -23,14 +23,14 @@ export class CrowdDesk {
   readonly #seats = new Seats()
   readonly #letters: Letters
   readonly #placesNear = new Int32Array(FORECAST_COUNT_MAX)
-  /** What trace hashes say of each type of message. */
+  /** The trace hash contribution of each message type. */
   readonly #typeWords: readonly number[]
   readonly #words: Int32Array
-  /** Of the node that was entered last: its place, and where in the crowd's words its source of chance is kept. */
+  /** The current node's place in the batch. `#hostAt` is the offset of its random state in the batch's words. */
   #place = 0
   #hostAt = 0
 
-  /** `first` is the env of any of its nodes. */
+  /** `first` is the env of any node in the batch. */
   constructor(kernel: Kernel, channel: Channel, crowd: BatchedProtocol<unknown, unknown, unknown>, first: ProtocolEnv) {
     this.#kernel = kernel
     this.#channel = channel
@@ -41,7 +41,7 @@ export class CrowdDesk {
     this.#typeWords = crowd.types.map(typeWord)
   }
 
-  /** Takes in a node whose protocol has started with this env. */
+  /** Adds a node whose protocol was started with `env`. */
   add(place: number, env: ProtocolEnv): void {
     const { index } = env.node
     this.#seats.take(index, place, env.isHeard)
@@ -58,7 +58,7 @@ export class CrowdDesk {
     return this.#seats.placeOf(index) >= 0
   }
 
-  /** The env of a node, until `leave`. */
+  /** Returns a node's env, which is valid until `leave`. */
   enter(index: number): ProtocolEnv {
     const env = this.#env
     this.#place = this.#seats.placeOf(index)
@@ -86,7 +86,7 @@ export class CrowdDesk {
     this.#letters.release(letter)
   }
 
-  /** Sends words to a place of the crowd, whether or not the node there is one of this desk. */
+  /** Sends a compact message to a place in the batch, even if this runner does not drive the node there. */
   send(from: number, place: number, words: Int32Array, count: number): void {
     const kernel = this.#kernel
     const { meter, number } = this.#channel
@@ -96,14 +96,14 @@ export class CrowdDesk {
       kernel.carry(KIND.letter, from, to, number, this.#letters.write(words, count))
   }
 
-  /** The message in a letter, for whoever is no part of the crowd. The letter is gone. */
+  /** Expands a compact message into an object for a node outside the batch, and frees it. */
   open(letter: number): unknown {
     const message = this.crowd.messageOf(this.#letters.words, this.#letters.atOf(letter))
     this.#letters.release(letter)
     return message
   }
 
-  /** Nobody is there any more to read it. */
+  /** Frees a compact message whose recipient is down. */
   discard(letter: number): void {
     this.#letters.release(letter)
   }
@@ -112,7 +112,10 @@ export class CrowdDesk {
     return this.#typeWords[this.#letters.words[this.#letters.atOf(letter)]!]!
   }
 
-  /** Reads what these events will need, as if all were its own (see `Crowd.foresee`): those of other protocols take so long that it does not show. */
+  /**
+   * Prefetches the memory that upcoming events need. Events of other protocols are not filtered out: they are so much
+   * slower that the wasted reads do not matter.
+   */
   foresee({ targets, payloads, count }: Forecast): number {
     const { marks } = this.#kernel
     const places = this.#placesNear
@@ -124,7 +127,7 @@ export class CrowdDesk {
     return sum ^ this.crowd.prefetch(places, count)
   }
 
-  /** The node at a place, or -1. Who is no part of the crowd is looked up by name, once. */
+  /** Returns the index of the node at a place, or -1. A node outside the batch is looked up by id once. */
   #nodeAt(place: number): number {
     const known = this.#seats.nodeAt(place)
     if (known >= 0) return known

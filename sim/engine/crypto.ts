@@ -2,9 +2,9 @@ import type { Crypto, PeerId, Plain } from '../../overlay/env/index.ts'
 import { digestInto, textWord } from './digest.ts'
 
 /**
- * Hashes and signatures for pretend. A signature is a fingerprint of context and value under a key that follows from the
- * signer's name and the simulation's secret: cheap, and it holds for that signer, context and value alone. Protocol code has
- * no way to make another's, so forgers in a simulation are honest about failing.
+ * Cheap stand-ins for hashes and signatures. A signature is a digest of context and value, keyed by the signer's id and
+ * the simulation's secret, so it verifies only for that signer, context and value. Protocol code cannot sign as another
+ * node, so simulated forgeries fail as real ones would.
  */
 export class SimulatedCrypto implements Crypto {
   readonly #key: number
@@ -22,7 +22,7 @@ export class SimulatedCrypto implements Crypto {
 
   sign(context: string, value: Plain): Uint8Array {
     digestInto(signatureWords, textWord(context, this.#key), value)
-    // Sliced this way, 64 bytes lie within the array itself; a million nodes hold one each.
+    // V8 stores a 64-byte slice inline, which matters when a million nodes hold one each.
     return signatureBytes.slice()
   }
 
@@ -31,7 +31,7 @@ export class SimulatedCrypto implements Crypto {
     try {
       digestInto(signatureWords, textWord(context, textWord(signer, this.#secret)), value)
     } catch {
-      return false // Not a plain value: nobody signed it.
+      return false // Only plain values can have been signed.
     }
     for (let index = 0; index < SIGNATURE_BYTES; index++) if (signature[index] !== signatureBytes[index]) return false
     return true

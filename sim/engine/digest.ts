@@ -1,10 +1,9 @@
 /**
- * A fingerprint of a plain value: fast, well mixed, and the same for values whose canonical CBOR is the same (fields in any
- * order; an `undefined` field is no field; -0 is 0). It stands in for SHA-256 in the simulator, where nobody searches for
- * collisions; it resists accidents, not attackers.
+ * Writes a fast, non-cryptographic digest of a plain value into `target`. It replaces SHA-256 in the simulator. Values
+ * with the same canonical CBOR have the same digest: field order and `undefined` fields are ignored, and -0 equals 0.
  *
- * Four 32-bit lanes take one word each in turn, multiplied and rotated as in MurmurHash3, and are mixed with each other at
- * the end. The state is module-wide, since a value is read to its end before the next one begins.
+ * Four 32-bit lanes absorb words in turn, multiplied and rotated as in MurmurHash3, and are mixed at the end. The state
+ * is global to the module, which is safe because digests are never interleaved.
  */
 export function digestInto(target: Uint32Array, key: number, value: unknown): void {
   begin(key)
@@ -13,7 +12,7 @@ export function digestInto(target: Uint32Array, key: number, value: unknown): vo
   for (let word = 0; word < target.length; word++) target[word] = squeeze(word)
 }
 
-/** The same as one 32-bit word. */
+/** Returns a 32-bit digest of a plain value. */
 export function digestWord(value: unknown): number {
   begin(0)
   absorbValue(value, 0)
@@ -21,7 +20,7 @@ export function digestWord(value: unknown): number {
   return squeeze(0)
 }
 
-/** A text as one 32-bit word. */
+/** Returns a keyed 32-bit digest of a string. */
 export function textWord(text: string, key: number): number {
   begin(key)
   absorbText(text)
@@ -41,7 +40,7 @@ function begin(key: number): void {
   d = key ^ 0x03707344
 }
 
-/** The lanes change places with every word, so that each word reaches all of them. */
+/** Absorbs one word. The lanes rotate each time, so every word affects all of them. */
 function absorb(word: number): void {
   let mixed = Math.imul(word, 0xcc9e2d51)
   mixed = Math.imul((mixed << 15) | (mixed >>> 17), 0x1b873593)
@@ -63,7 +62,7 @@ function squeeze(index: number): number {
   return (word ^ (word >>> 16)) >>> 0
 }
 
-/** A tag before each value keeps kinds and lengths apart: no list looks like two values side by side. */
+/** Absorbs a value with a type tag and its length, so that a list cannot collide with its concatenated items. */
 function absorbValue(value: unknown, depth: number): void {
   if (typeof value === 'string') {
     absorb(TAG_TEXT)
@@ -139,5 +138,5 @@ const TAG_LIST = 0x105
 const TAG_RECORD = 0x106
 const TAG_END = 0x107
 
-/** As deep as the daemon's codec reads; what is deeper is a mistake of ours. */
+/** The nesting limit of the daemon's codec. A deeper value is a bug. */
 const DEPTH_MAX = 32

@@ -1,7 +1,7 @@
 import type { Env, Protocol, Wire } from '../../overlay/env/index.ts'
 import { RoostError } from '../../overlay/error/index.ts'
 
-/** Mounted with `diskWire`. A disk's work is done by its machine: what is under way when that stops is not. */
+/** Schedules disk operations as timers of their node, so that a crash drops those in flight. Mount it on `diskWire`. */
 export class DiskTimers implements Protocol<never, () => void, never> {
   #env!: Env<never, () => void, never>
 
@@ -20,5 +20,5 @@ export class DiskTimers implements Protocol<never, () => void, never> {
 export const diskWire: Wire<never> = { id: '/sim/disk/1', messageBytesMax: 0, parse: refuse }
 
 function refuse(): never {
-  throw new RoostError('MESSAGE_MALFORMED', 'a disk is told nothing')
+  throw new RoostError('MESSAGE_MALFORMED', 'the disk protocol accepts no messages')
 }

@@ -1,6 +1,6 @@
 import type { Plain } from '../../overlay/env/index.ts'
 
-/** What a node keeps when it crashes. A write is on the disk when it returns; what is read is a copy. */
+/** Storage that survives a node's crash. Writes are durable at once, and reads return copies. */
 export class Disk {
   readonly #files = new Map<string, Plain>()
 
@@ -16,7 +16,7 @@ export class Disk {
     this.#files.delete(name)
   }
 
-  /** The disk is lost, and the node comes back on an empty one. */
+  /** Deletes all contents, as if the disk had been replaced. */
   erase(): void {
     this.#files.clear()
   }

@@ -1,13 +1,16 @@
 /**
- * The events that are about to happen. Each will wait for its node to come from memory; asked for in one short loop, all of them come in little
- * more than the time of one.
+ * Collects upcoming events so that their nodes' state can be prefetched. Cache misses in one tight loop overlap, so all
+ * of them together cost little more than one.
  */
 export class Forecast {
-  /** Of the first `count`: the node that it happens to, and its payload where that is a whole number from 1, else what means nothing. */
+  /**
+   * The target node of each of the first `count` events. Its entry in `payloads` is meaningful only if the payload is a
+   * positive integer.
+   */
   readonly targets = new Int32Array(FORECAST_COUNT_MAX)
   readonly payloads = new Int32Array(FORECAST_COUNT_MAX)
   count = 0
-  /** Means nothing: it is there so that what `foresee` reads is read. */
+  /** Stores the prefetcher's result, so that the compiler cannot eliminate its reads. */
   foreseen = 0
   readonly #foresee: Foresee
 
@@ -21,15 +24,15 @@ export class Forecast {
     this.payloads[this.count++] = payload
   }
 
-  /** Has them foreseen, and forgets them. */
+  /** Prefetches for the collected events and clears the list. */
   tell(): void {
     this.foreseen = this.#foresee(this)
     this.count = 0
   }
 }
 
-/** Reads what events will need from memory, and changes nothing. What it returns means nothing. */
+/** Reads the memory that events will need, without side effects. The result is meaningless. */
 export type Foresee = (forecast: Forecast) => number
 
-/** More than a processor waits for at a time. */
+/** Exceeds the number of cache misses that a CPU can have outstanding. */
 export const FORECAST_COUNT_MAX = 128

@@ -4,21 +4,21 @@ import { runInNewContext } from 'node:vm'
 const LOOK_MS = 100
 
 export interface Heap {
-  /** What old objects take, garbage included; and what typed arrays do outside of the heap. */
+  /** Returns the size of the old generation, garbage included, and of typed arrays outside the heap. */
   measure(): { readonly oldBytes: number; readonly externalBytes: number }
   collect(generation: 'minor' | 'major'): void
 }
 
 /**
- * Collects garbage before V8 would, and empties the young generation first. A full collection moves what lives there, all messages that are on their
- * way, to new pages, since it has not swept the old ones yet; a minor one moves it into their holes. Hardly a page is ever given back, so that a heap
- * would grow with each full collection, whatever lives in it.
+ * Collects garbage before V8 would, emptying the young generation first. A major collection promotes young objects (all
+ * messages in flight) to new pages, because it has not swept the old ones yet. A minor collection promotes them into
+ * free gaps. Pages are rarely released, so the heap would otherwise grow with every major collection.
  */
 export class HeapCollector {
-  /** How much garbage may gather, as a share of the old objects that live. */
+  /** The garbage allowed to accumulate, as a share of the live old generation. */
   garbageShare = 1
   readonly #heap: Heap
-  /** The least that was seen since the last collection: typed arrays are freed a moment after it. */
+  /** The smallest sizes seen since the last collection. Typed arrays are freed shortly after it, not during it. */
   #live: ReturnType<Heap['measure']>
 
   constructor(heap: Heap) {
@@ -26,7 +26,7 @@ export class HeapCollector {
     this.#live = heap.measure()
   }
 
-  /** For the rest of the process. */
+  /** Starts a collector that runs until the process exits. */
   static start(): HeapCollector {
     const collector = new HeapCollector(ofThisProcess())
     setInterval(() => collector.look(), LOOK_MS).unref()
@@ -41,7 +41,7 @@ export class HeapCollector {
     })
     const grownBytes = Math.max(oldBytes - live.oldBytes, externalBytes - live.externalBytes)
     if (grownBytes < this.garbageShare * live.oldBytes) return
-    // An object is old when it has outlived two.
+    // An object is promoted after surviving two minor collections.
     for (const generation of ['minor', 'minor', 'major'] as const) this.#heap.collect(generation)
     this.#live = this.#heap.measure()
   }

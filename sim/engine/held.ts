@@ -2,15 +2,15 @@ import type { Kernel } from './kernel.ts'
 import type { NodeState } from './node.ts'
 import { KIND } from './rows.ts'
 
-/** How many messages a paused machine's network holds for it; more are lost. */
+/** The number of messages buffered for a paused node. Further messages are dropped. */
 export const HELD_COUNT_MAX = 10_000
 
-/** What happens to a node's messages while it is paused: a stopped process finds them later, a sleeping laptop never does. */
+/** Whether a paused node's messages are buffered, as for a stopped process, or lost, as for a sleeping laptop. */
 export type PausedNetwork = 'held' | 'lost'
 
 /**
- * What fell due while a node was paused, in order. Its timers always wait for it: it finds them all overdue when it goes on, at
- * a time that has leapt ahead.
+ * The events that became due while a node was paused, in order. Timers are always kept, and fire late when the node
+ * resumes.
  */
 export class HeldEvents {
   readonly #kernel: Kernel
@@ -34,7 +34,7 @@ export class HeldEvents {
     this.#events.push({ kind, origin, channel, payload })
   }
 
-  /** Puts all of it back into the queue, due now. */
+  /** Requeues all buffered events at the current time. */
   release(node: NodeState): void {
     const { queue, clock } = this.#kernel
     for (const { kind, origin, channel, payload } of this.#events)

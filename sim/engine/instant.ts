@@ -4,12 +4,12 @@ import * as layout from './rows.ts'
 const { AT, NONE } = layout
 
 /**
- * The order of the current millisecond: a chain of rows for each of its ticks. The rows stay in their bucket; one is told by where it begins
- * there, and has the next of its chain in place of its time.
+ * The finest timing wheel: one linked list of rows for each tick of the current millisecond. Rows stay in their bucket
+ * and are identified by offset. Their time field is reused as the link.
  */
 export class Instant {
   readonly #occupied = new Occupied()
-  /** First and last row of each tick, side by side. */
+  /** Two integers per tick: its first and last row. */
   readonly #ends: Int32Array
 
   constructor(slotsCount: number) {
@@ -28,12 +28,12 @@ export class Instant {
     }
   }
 
-  /** The first slot at or after `from` that has rows, or -1. */
+  /** Returns the first non-empty slot at or after `from`, or -1. */
   seek(from: number): number {
     return this.#occupied.seek(from)
   }
 
-  /** Takes the first row of a slot that has one. */
+  /** Removes and returns the first row of a non-empty slot. */
   shift(slot: number, rows: Int32Array): number {
     const ends = this.#ends
     const base = ends[2 * slot]!

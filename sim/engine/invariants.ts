@@ -1,6 +1,6 @@
 import { TICKS_PER_MS } from './clock.ts'
 
-/** Says what is wrong, in words; undefined while all is well. */
+/** Returns a description of the violation, or undefined if the invariant holds. */
 export type Check = () => string | undefined
 
 interface Invariant {
@@ -11,14 +11,13 @@ interface Invariant {
 }
 
 /**
- * What must hold throughout a run. Checks are no events: with or without them a seed gives the same trace. One that holds
- * after every event is looked at after every event; a costly one once in each period, after its first event or at the end of
- * a run.
+ * The invariants of a run. Checks are not events, so they do not affect the trace. An invariant is checked either after
+ * every event or, if it is expensive, once per period: after the period's first event or at the end of a run.
  */
 export class Invariants {
   readonly #always: Invariant[] = []
   readonly #periodic: Invariant[] = []
-  /** The earliest time at which a periodic one is due. */
+  /** The time of the next periodic check. */
   dueTicks = Infinity
 
   add(name: string, check: Check, nowTicks: number, everyMs: number | undefined): void {
@@ -34,12 +33,12 @@ export class Invariants {
     return this.#always.length > 0
   }
 
-  /** The first that is broken after this event. */
+  /** Runs the per-event checks and returns the first violation. */
   brokenNow(): Broken | undefined {
     return firstBroken(this.#always)
   }
 
-  /** The first periodic one that is due at or before `nowTicks` and broken. */
+  /** Runs the periodic checks that are due by `nowTicks` and returns the first violation. */
   brokenBy(nowTicks: number): Broken | undefined {
     const due = this.#periodic.filter((invariant) => invariant.dueTicks <= nowTicks)
     for (const invariant of due)

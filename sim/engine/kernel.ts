@@ -18,33 +18,33 @@ import { Trace, typeWord } from './trace.ts'
 
 const { KIND } = layout
 
-/** What a run has done so far. */
+/** The running totals of a simulation. */
 export interface Counts {
   /** Events taken from the queue: messages, timers, RPCs, actions. */
   events: number
-  /** Messages, requests and replies that set out. */
+  /** Messages, requests and replies sent. */
   sent: number
-  /** Lost on the way, or sent to nobody. */
+  /** Messages dropped by the network, or sent to a node that is down or unknown. */
   lost: number
-  /** Arrived, or due, after the life of the node they were meant for. */
+  /** Events addressed to an incarnation that has since ended. */
   late: number
-  /** Not delivered because they were too large, not well formed, or for a protocol that is not spoken. */
+  /** Messages rejected as too large, malformed or for a protocol that is not mounted. */
   refused: number
-  /** Bytes that set out; an estimate where messages are handed over as they are (see traffic.ts). */
+  /** Bytes sent. This is an estimate in `plain` mode (see traffic.ts). */
   bytesSent: number
 }
 
-/** Looks at a run from outside, between two events. */
+/** Observes a run between events. */
 export interface Watch {
-  /** The time from which it wants to look; -1 for after every event. */
+  /** The time of the next check, or -1 to check after every event. */
   readonly dueTicks: number
-  /** Whether it has seen enough. May throw, which ends the run. */
+  /** Returns true to stop the run. Throwing also ends it. */
   look(nowTicks: number): boolean
 }
 
 /**
- * The loop at the heart: takes the next event, moves the clock to it, and hands it to the node that it happens to. Everything
- * is reached from here by the parts of the engine; users of the simulator see `Simulation`.
+ * The event loop: takes the next event, advances the clock and dispatches the event to its node. It is internal to the
+ * engine; scenarios and tests use `Simulation`.
  */
 export class Kernel {
   readonly clock = new Clock()
@@ -52,7 +52,7 @@ export class Kernel {
   readonly queue: EventQueue
   readonly nodes: NodeState[] = []
   readonly roster = new Roster()
-  /** By node: the life that it is in (see `NodeState.life`), negative while it is paused. */
+  /** Each node's incarnation (see `NodeState.incarnation`), negated while the node is paused. */
   readonly marks = new Marks()
   /** How many nodes are up. */
   upCount = 0
@@ -60,23 +60,23 @@ export class Kernel {
   readonly counts: Counts = { events: 0, sent: 0, lost: 0, late: 0, refused: 0, bytesSent: 0 }
   readonly passage: Passage | undefined
   readonly seed: number
-  /** Set once, right after construction: both know the kernel. */
+  /** Assigned right after construction, like `rpc`, because of a circular reference. */
   network!: Network
   rpc!: RpcDispatcher
   /**
-   * Set by whatever may have let a promise continue. The run then waits until no continuation is left before the next event;
-   * synchronous protocols never set it and never wait.
+   * Set if an event may have resolved a promise. The run then drains the microtask queue before the next event.
+   * Synchronous protocols never pay for this.
    */
   unsettled = false
-  /** Answers that somebody works on. While there are any, a message or a timer may be what one waits for. */
+  /** The number of RPC handlers in progress. Any message or timer may unblock one of them. */
   answersOpen = 0
-  /** Whether any node ever held RPCs. */
+  /** Whether any node has ever served RPCs. */
   converses = false
   readonly #channelOf = new Map<string, Channel>()
-  /** Whose message is being received; empty while none is. */
+  /** The sender of the message being handled, or empty between messages. */
   #askerId: PeerId = ''
   #askerIndex = -1
-  /** Emitted by handlers, and not yet told to the host: env and event in turn. */
+  /** Emitted events not yet delivered to their hosts, as alternating env and event entries. */
   readonly #outbox: unknown[] = []
   #outboxCount = 0
   #inHandler = false
@@ -97,7 +97,7 @@ export class Kernel {
     return index < 0 ? undefined : this.nodes[index]
   }
 
-  /** The index of a node, or -1. Half of all messages are answers, and whom they are for is known without looking. */
+  /** Returns a node's index, or -1. Half of all messages are replies to the current sender, which needs no lookup. */
   indexOf(id: PeerId): number {
     return id === this.#askerId ? this.#askerIndex : this.roster.indexOf(id)
   }
@@ -119,18 +119,18 @@ export class Kernel {
     return channel
   }
 
-  /** Adds what happens at the node itself. */
+  /** Schedules a local event, such as a timer. */
   schedule(kind: number, index: number, afterMs: number, channel: number, payload: unknown): void {
     const atTicks = this.clock.nowTicks + delayTicks(afterMs)
     this.queue.add(atTicks, kind, index, Math.abs(this.marks.at(index)), index, channel, payload)
   }
 
-  /** Sends what crosses the network. Whether it arrives is up to the network. */
+  /** Sends an event over the network, which may drop or duplicate it. */
   transmit(kind: number, from: number, to: number, channel: number, payload: unknown): void {
     for (let copies = this.setOut(from, to); copies > 0; copies--) this.carry(kind, from, to, channel, payload)
   }
 
-  /** Counts what is sent to a node, -1 for nobody. Returns how many copies are to be carried there. */
+  /** Counts a message to node `to` (-1 if unknown) and returns how many copies to deliver. */
   setOut(from: number, to: number): number {
     const { counts } = this
     counts.sent++
@@ -144,15 +144,15 @@ export class Kernel {
     this.queue.add(atTicks, kind, to, Math.abs(this.marks.at(to)), from, channel, payload)
   }
 
-  /** Counts what sets out on a wire: a parcel where there is a passage, the value itself where there is none. */
+  /** Adds a payload to a channel's traffic: the value itself in `plain` mode, otherwise a packet. */
   measure({ meter }: Channel, payload: unknown): void {
     if (this.passage === undefined) meter.sample(payload)
     else meter.count((payload as Parcel).bytesCount)
   }
 
   /**
-   * Lets events happen whose time is at most `untilTicks`: until there are no more (`idle`), until one has let a promise continue
-   * (`unsettled`), or until the watch has seen enough (`watched`).
+   * Processes events up to `untilTicks`. Stops when none is left (`idle`), when one may have resolved a promise
+   * (`unsettled`), or when the watch asks to stop (`watched`).
    */
   run(untilTicks: number, watch: Watch): 'idle' | 'unsettled' | 'watched' {
     const { queue, clock, counts, trace, marks } = this
@@ -194,7 +194,7 @@ export class Kernel {
     if (this.#outboxCount > 0) this.#flush()
   }
 
-  /** Starts a protocol, with its events told to the host afterwards. */
+  /** Starts a protocol, then delivers the events that it emitted. */
   start(env: ProtocolEnv, channel: Channel, protocol: Protocol<unknown, unknown, unknown>): void {
     const nested = this.#inHandler
     this.#inHandler = true
@@ -205,7 +205,10 @@ export class Kernel {
     if (!nested) this.#flush()
   }
 
-  /** Told when what is running has returned; where the host itself called the protocol between two events, right after that. */
+  /**
+   * Queues an event for the host. It is delivered after the current handler, or in a microtask if the host called the
+   * protocol between events.
+   */
   emit(env: ProtocolEnv, event: unknown): void {
     this.#outbox[this.#outboxCount++] = env
     this.#outbox[this.#outboxCount++] = event
@@ -216,7 +219,7 @@ export class Kernel {
     this.trace.note(this.clock.nowTicks, KIND.fault, node.index, node.index, what)
   }
 
-  /** A node that may be driven through its crowd is, where messages need not be packed. A wire has one crowd. */
+  /** Hands a node to the batch runner if its protocol is batched and the mode is `plain`. A channel has one batch. */
   #seat(env: ProtocolEnv, channel: Channel, protocol: Protocol<unknown, unknown, unknown>): void {
     const { batch: crowd, place } = protocol as Partial<BatchMember<unknown, unknown, unknown>>
     if (crowd === undefined || place === undefined || this.passage !== undefined) return
@@ -249,35 +252,35 @@ export class Kernel {
     if (isSeated) crowd.leave(env)
   }
 
-  /** Who is no part of the crowd gets the message that is in it. */
+  /** Delivers a compact message, expanding it if the recipient is outside the batch. */
   #deliverLetter(target: number, origin: number, channel: number, letter: number): void {
     const crowd = this.channels[channel]!.crowd!
     if (crowd.has(target)) crowd.receive(target, letter)
     else this.#deliver(target, origin, channel, crowd.open(letter))
   }
 
-  /** Reads what events that are near will need, as far as that lies in rows. */
+  /** Prefetches the state that batched protocols need for upcoming events. */
   #foresee(forecast: Forecast): number {
     let sum = 0
     for (const { crowd } of this.channels) if (crowd !== undefined) sum ^= crowd.foresee(forecast)
     return sum
   }
 
-  /** The node is paused, and will find it later. */
+  /** Buffers an event for a paused node. */
   #hold(kind: number, target: number, origin: number, channel: number, payload: unknown): void {
     const held = this.nodes[target]!.held!
     if (kind !== KIND.letter) held.add(kind, origin, channel, payload)
     else held.add(KIND.message, origin, channel, this.channels[channel]!.crowd!.open(payload as number))
   }
 
-  /** It was meant for a life of the node that is over. */
+  /** Discards an event addressed to an incarnation that has ended. */
   #miss(kind: number, origin: number, target: number, channel: number, payload: unknown): void {
     this.counts.late++
     if (kind === KIND.letter) this.channels[channel]!.crowd!.discard(payload as number)
     if (kind === KIND.request) this.rpc.breakOff(payload, this.nodes[origin]!, this.nodes[target]!)
   }
 
-  /** Events reach the host in order; what it sets off by them waits its turn. */
+  /** Delivers emitted events in order. Events emitted meanwhile join the end of the queue. */
   #flush(): void {
     if (this.#flushing) return
     this.#flushing = true
@@ -294,7 +297,9 @@ export class Kernel {
     this.#flushing = false
   }
 
-  /** With a passage the whole message; without one as much as costs next to nothing. */
+  /**
+   * Returns a payload's contribution to the trace hash: a message's type in `plain` mode, otherwise its whole digest.
+   */
   #detail(kind: number, channel: number, payload: unknown): number {
     if (kind === KIND.letter) return this.channels[channel]!.crowd!.typeWordOf(payload as number)
     if (kind === KIND.message) {
@@ -306,7 +311,7 @@ export class Kernel {
   }
 }
 
-/** For messages about time. */
+/** Formats a virtual time for error messages. */
 export function describeTime(ticks: number): string {
   return `${(ticks / TICKS_PER_MS).toFixed(3)} ms`
 }

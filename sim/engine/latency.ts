@@ -3,33 +3,33 @@ import type { PeerId, Rng } from '../../overlay/env/index.ts'
 import { RoostError } from '../../overlay/error/index.ts'
 
 /**
- * How long a message travels, in milliseconds. Differing draws are what lets one message overtake another. A story may give a
- * function of names; the models below need no names, and are bound to a seed by the network that uses them.
+ * A message's one-way delay, in milliseconds. Varying delays reorder messages. A scenario may supply a function of peer
+ * ids, or a model that the network binds to its seed.
  */
 export type Latency = LatencyByName | LatencyModel
 
 export type LatencyByName = (from: PeerId, to: PeerId, rng: Rng) => number
 
 export interface LatencyModel {
-  /** The times of one simulation: of nodes told by their index, with whatever chance each message adds. */
+  /** Returns the latency function of one simulation, which takes node indexes. */
   bind(seed: number): LatencyByIndex
-  /** The same where nodes make no difference and each length is as likely: a network draws such times itself. */
+  /** Set if the delay is uniform in this range for all pairs, so that the network can draw it inline. */
   readonly span?: { readonly minMs: number; readonly maxMs: number }
 }
 
 export type LatencyByIndex = (from: number, to: number, rng: Rng) => number
 
-/** Every message takes as long as every other. */
+/** Returns a model in which every message takes `ms`. */
 export function constantLatency(ms: number): LatencyModel {
   checkMs(ms)
   return { bind: () => () => ms, span: { minMs: ms, maxMs: ms } }
 }
 
-/** Each message takes as long as it is drawn, each length as likely. */
+/** Returns a model that draws each message's delay uniformly from a range. */
 export function uniformLatency({ minMs, maxMs }: { readonly minMs: number; readonly maxMs: number }): LatencyModel {
   checkMs(minMs)
   checkMs(maxMs)
-  assert(minMs <= maxMs, 'the longest time is shorter than the shortest')
+  assert(minMs <= maxMs, 'the maximum latency is below the minimum')
   const spanMs = maxMs - minMs
   return { bind: () => (_from, _to, rng) => minMs + spanMs * rng.real(), span: { minMs, maxMs } }
 }
@@ -37,20 +37,20 @@ export function uniformLatency({ minMs, maxMs }: { readonly minMs: number; reado
 export interface CoordinateLatencyOptions {
   /** The mean over all pairs of nodes. */
   readonly meanMs: number
-  /** The share of that mean that is spent on the two access links. 0.2 by default. */
+  /** The share of `meanMs` spent on the two access links. Default: 0.2. */
   readonly accessShare?: number
-  /** Each message takes up to this share longer or shorter than its pair's time. 0.1 by default. */
+  /** The largest deviation of a message from its pair's latency, as a share. Default: 0.1. */
   readonly jitterShare?: number
 }
 
 /**
- * Nodes have places, and what is near stays near: the height-vector model of Vivaldi (Dabek, Cox, Kaashoek and Morris,
- * "Vivaldi: A Decentralized Network Coordinate System", 2004, section 5.4), which fits measured times between hosts. A pair's time is the distance of
- * its places in a plane, the core of the network, plus the two heights, the access links that every message climbs.
+ * Returns Vivaldi's height-vector model, which fits latencies measured between hosts (Dabek, Cox, Kaashoek and Morris,
+ * "Vivaldi: A Decentralized Network Coordinate System", 2004, section 5.4). A pair's latency is its distance in a plane
+ * (the network core) plus both heights (the access links).
  *
- * Places are uniform in a square. Heights are skewed, as access links are: most are low, one in eight is over 2.6 times
- * the mean, none over 4 times. Both follow from the seed and the node's index alone and take no memory; arithmetic is exact, so that
- * all machines agree.
+ * Positions are uniform in a square. Heights are skewed like real access links: most are low, one in eight exceeds 2.6
+ * times the mean, and none exceeds 4 times. Both are derived from the seed and the node index, so they take no memory.
+ * The arithmetic gives identical results on all machines.
  */
 export function coordinateLatency(options: CoordinateLatencyOptions): LatencyModel {
   const { meanMs, accessShare = 0.2, jitterShare = 0.1 } = options
@@ -74,7 +74,7 @@ export function coordinateLatency(options: CoordinateLatencyOptions): LatencyMod
   }
 }
 
-/** A real number in [0, 1) for each node, by an integer hash (the finalizer of MurmurHash3). */
+/** Maps node indexes to coordinates in [0, 1) with the MurmurHash3 finalizer. */
 function placing(seed: number, axis: number): (index: number) => number {
   const key = mixed((seed | 0) ^ mixed(Math.floor(seed / 0x1_0000_0000) + Math.imul(axis, 0x9e3779b1)))
   return (index) => (mixed(Math.imul(index + 1, 0x9e3779b1) ^ key) >>> 0) / 0x1_0000_0000
@@ -90,8 +90,8 @@ function mixed(word: number): number {
 const MEAN_DISTANCE_IN_UNIT_SQUARE = 0.521_405_433
 
 /**
- * A model from its text: `constant:50`, `uniform:20-200` or `coordinates:150` (the mean over all pairs), in milliseconds. Anything else is
- * refused with `USAGE`.
+ * Parses `constant:50`, `uniform:20-200` or `coordinates:150` (the mean over all pairs), in milliseconds. Throws
+ * `USAGE` for anything else.
  */
 export function parseLatency(text: string): LatencyModel {
   const [, name, first, second] = /^([a-z]+):(\d{1,6}(?:\.\d{1,6})?)(?:-(\d{1,6}(?:\.\d{1,6})?))?$/.exec(text) ?? []
@@ -104,17 +104,17 @@ export function parseLatency(text: string): LatencyModel {
       return uniformLatency({ minMs: ms, maxMs })
   }
   throw new RoostError('USAGE', `"${text}" is not a latency`, {
-    hint: `constant:MS, uniform:MIN-MAX or coordinates:MEAN, in milliseconds from 0 to ${LATENCY_MS_MAX}`,
+    hint: `use constant:MS, uniform:MIN-MAX or coordinates:MEAN, in milliseconds from 0 to ${LATENCY_MS_MAX}`,
   })
 }
 
-/** Ten minutes: nothing that a grid runs on is slower. */
+/** 10 minutes, longer than the latency of any usable network. */
 export const LATENCY_MS_MAX = 600_000
 
 function checkMs(ms: number): void {
-  assert(ms >= 0 && ms <= LATENCY_MS_MAX, `a latency lies from 0 to ${LATENCY_MS_MAX} ms`)
+  assert(ms >= 0 && ms <= LATENCY_MS_MAX, `a latency must be from 0 to ${LATENCY_MS_MAX} ms`)
 }
 
 function checkShare(share: number): void {
-  assert(share >= 0 && share <= 1, 'a share lies in [0, 1]')
+  assert(share >= 0 && share <= 1, 'a share must be from 0 to 1')
 }

@@ -1,9 +1,9 @@
 /**
- * Short messages that are on their way, as whole numbers side by side. A letter is told by a number from 1; that of one that has arrived
- * is given out next, so that all of them stay in a little memory that is always at hand.
+ * A pool of short in-flight messages, stored as rows of integers. Handles start at 1. Freed rows are reused first,
+ * which keeps the pool in the CPU cache.
  */
 export class Letters {
-  /** A letter begins at `atOf`, and may be read until it is released. */
+  /** All rows. A message starts at `atOf(handle)` and is valid until it is released. */
   words: Int32Array
   readonly #wordCount: number
   #count = 0
@@ -18,7 +18,7 @@ export class Letters {
     return (letter - 1) * this.#wordCount
   }
 
-  /** Copies the first `count` of these words. */
+  /** Stores the first `count` words and returns their handle. */
   write(words: Int32Array, count: number): number {
     const letter = this.#allocate()
     const at = this.atOf(letter)
@@ -32,7 +32,7 @@ export class Letters {
     this.#free = letter
   }
 
-  /** Reads it, as far as it may lie in different lines of memory; nothing where the number is no letter's. */
+  /** Prefetches a message by reading both its ends. Ignores invalid handles. */
   touch(letter: number): number {
     if (letter < 1 || letter > this.#count) return 0
     const at = this.atOf(letter)

@@ -1,4 +1,4 @@
-/** A whole number for each node, side by side in memory; 0 for those that are new. */
+/** A growable array with one integer per node, initially 0. */
 export class Marks {
   #marks = new Int32Array(START)
   #count = 0

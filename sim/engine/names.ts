@@ -1,13 +1,13 @@
 import type { PeerId, Rng } from '../../overlay/env/index.ts'
 
-/** A peer id of the right form: the prefix that every ed25519 one has, and 44 drawn characters of the alphabet of base58. */
+/** Draws a well-formed peer id: the ed25519 prefix and 44 random base58 characters. */
 export function drawPeerId(rng: Rng): PeerId {
   for (let index = PREFIX.length; index < PEER_ID_CHARS; index++)
     characters[index] = ALPHABET.charCodeAt(rng.below(ALPHABET.length))
   return internalized(characters.toString('latin1'))
 }
 
-/** V8 keeps each name of a property once, and tells two such texts apart without reading them. */
+/** Interns a string by using it as a property name. V8 compares interned strings by pointer. */
 function internalized(text: string): string {
   return Object.keys({ __proto__: null, [text]: true })[0]!
 }

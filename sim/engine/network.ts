@@ -6,30 +6,30 @@ import { uniformLatency, type Latency, type LatencyByIndex } from './latency.ts'
 import type { Roster } from './roster.ts'
 
 export interface NetworkOptions {
-  /** By default 20 to 100 ms, uniform: the span of a continent. */
+  /** Default: uniform from 20 to 100 ms, typical of a continent. */
   readonly latency?: Latency
-  /** Share of messages that never arrive. 0 by default. */
+  /** The share of messages that are dropped. Default: 0. */
   readonly lossShare?: number
-  /** Share of messages that arrive twice, each copy in its own time. 0 by default. */
+  /** The share of messages that arrive twice, with independent delays. Default: 0. */
   readonly duplicateShare?: number
 }
 
 /**
- * What lies between nodes. A message is lost when it sets out: what is under way when a link is cut still arrives. Every draw
- * comes from the network's own stream of chance.
+ * The simulated network. Loss is decided at send time, so a message in flight still arrives if its link is cut. The
+ * network has its own random stream.
  */
 export class Network {
   readonly #rng: RngStream
   readonly #roster: Roster
   readonly #seed: number
   #latency!: LatencyByIndex
-  /** Where it is the same for all pairs: the shortest, and how much longer the longest is. */
+  /** The minimum latency, used with `#spanMs` if all pairs share one uniform distribution. */
   #minMs = 0
   #spanMs = 0
   #isFlat = false
   #lossShare = 0
   #duplicateShare = 0
-  /** The side of each node that a partition names, from 1. */
+  /** The side of each node listed in the partition, starting at 1. */
   readonly #sides = new Map<number, number>()
   #partition: 'none' | 'one-way' | 'two-way' = 'none'
   /** Cut links as `from * NODES_MAX + to`. */
@@ -59,7 +59,7 @@ export class Network {
     return this.#lossShare
   }
   set lossShare(share: number) {
-    assert(share >= 0 && share <= 1, 'a share lies in [0, 1]')
+    assert(share >= 0 && share <= 1, 'a share must be from 0 to 1')
     this.#lossShare = share
   }
 
@@ -67,13 +67,13 @@ export class Network {
     return this.#duplicateShare
   }
   set duplicateShare(share: number) {
-    assert(share >= 0 && share <= 1, 'a share lies in [0, 1]')
+    assert(share >= 0 && share <= 1, 'a share must be from 0 to 1')
     this.#duplicateShare = share
   }
 
   /**
-   * Splits the grid: from now on nothing passes between nodes of different sides. Nodes that no side names form one more. With
-   * `oneWay`, what an earlier side says still reaches a later one, but nothing comes back. Replaces the partition before it.
+   * Blocks traffic between the given sides, replacing any earlier partition. Unlisted nodes form one more side. With
+   * `oneWay`, messages still pass from an earlier side to a later one, but not back.
    */
   partition(sides: readonly Iterable<PeerId>[], options: { readonly oneWay?: boolean } = {}): void {
     this.#sides.clear()
@@ -81,7 +81,7 @@ export class Network {
     this.#partition = options.oneWay ? 'one-way' : 'two-way'
   }
 
-  /** On which side of the partition a node is: 0 where none names it. */
+  /** Returns a node's side of the partition, or 0 if it is not listed. */
   sideAt(index: number): number {
     return this.#partition === 'none' ? 0 : (this.#sides.get(index) ?? 0)
   }
@@ -95,21 +95,21 @@ export class Network {
     this.#cuts.delete(linkOf(this.#find(from), this.#find(to)))
   }
 
-  /** Ends the partition and mends every cut link. Loss, duplication and slowness stay. */
+  /** Ends the partition and restores all cut links. Loss, duplication and slowdowns remain. */
   heal(): void {
     this.#sides.clear()
     this.#partition = 'none'
     this.#cuts.clear()
   }
 
-  /** Makes all messages to and from a node take `factor` times as long. 1 is as before. */
+  /** Multiplies the latency to and from a node by `factor`. A factor of 1 resets it. */
   slow(id: PeerId, factor: number): void {
-    assert(factor > 0, 'time does not run back')
+    assert(factor > 0, 'the slowdown factor must be positive')
     if (factor === 1) this.#slowness.delete(this.#find(id))
     else this.#slowness.set(this.#find(id), factor)
   }
 
-  /** How many copies of a message that sets out now will arrive: 0, 1 or 2. Nodes are told by their index. */
+  /** Draws how many copies of a message between two node indexes will arrive: 0, 1 or 2. */
   copies(from: number, to: number): number {
     if (this.#partition !== 'none' && this.#isSplit(from, to)) return 0
     if (this.#cuts.size > 0 && this.#cuts.has(linkOf(from, to))) return 0
@@ -117,7 +117,7 @@ export class Network {
     return this.#duplicateShare > 0 && this.#rng.real() < this.#duplicateShare ? 2 : 1
   }
 
-  /** How long one copy travels. */
+  /** Draws the delay of one copy of a message. */
   travelTicks(from: number, to: number): number {
     if (this.#isFlat && this.#slowness.size === 0) {
       const ms = this.#spanMs === 0 ? this.#minMs : this.#minMs + this.#spanMs * this.#rng.real()
@@ -138,7 +138,7 @@ export class Network {
 
   #find(id: PeerId): number {
     const index = this.#roster.indexOf(id)
-    assert(index >= 0, `no node is called ${id}`)
+    assert(index >= 0, `unknown node ${id}`)
     return index
   }
 }
@@ -147,5 +147,5 @@ function linkOf(from: number, to: number): number {
   return from * NODES_MAX + to
 }
 
-/** So that a pair of indices is one exact number. */
+/** Limits node indexes so that a pair of them fits exactly in one number. */
 export const NODES_MAX = 2 ** 24

@@ -20,15 +20,15 @@ import type { HeldEvents } from './held.ts'
 import type { Kernel } from './kernel.ts'
 import { ProtocolEnv } from './protocol-env.ts'
 
-/** A node while it is built: the part of a daemon's host that protocols stand on, and what else a machine has. */
+/** The host that a simulated node mounts its protocols on, plus its disk. */
 export interface NodeHost extends ProtocolHost {
   readonly disk: Disk
 }
 
-/** What builds a node: called when it is added, and again whenever it restarts. */
+/** Builds a node. Called when the node is added and at every restart. */
 export type Mount = (node: NodeHost) => void
 
-/** What stays the same for all nodes of a simulation. */
+/** State shared by all nodes of a simulation. */
 export interface NodeCommons {
   readonly kernel: Kernel
   readonly seed: number
@@ -36,20 +36,20 @@ export interface NodeCommons {
   readonly wallStartMs: number
 }
 
-/** One simulated machine. A life is the time between a start and the crash or stop that ends it; memory lasts one life. */
+/** One simulated machine. Its memory lasts for one incarnation, from a start to the next crash or stop. */
 export class NodeState implements Runtime, NodeHost {
   readonly index: number
   readonly id: PeerId
   readonly mountAll: Mount
-  /** What has been set aside while the node is paused. */
+  /** The events buffered while the node is paused. */
   held: HeldEvents | undefined
-  /** By channel. Empty while the node is down, and all its lives where it answers no RPCs. */
+  /** RPC services by channel. Empty if the node is down or serves no RPCs. */
   services: readonly (ServiceEnv | undefined)[] = NONE
-  /** Whether promises may hang on what happens here. */
+  /** Whether the node uses RPCs, so that its events may resolve promises. */
   converses = false
-  /** By how much this machine's idea of Unix time is wrong. */
+  /** The error of this machine's wall clock. */
   wallSkewMs: number
-  /** Virtual time at which this life began. */
+  /** The virtual time at which this incarnation started. */
   startedMs = 0
   readonly #commons: NodeCommons
   #rng: Rng | undefined
@@ -64,7 +64,9 @@ export class NodeState implements Runtime, NodeHost {
     this.wallSkewMs = wallSkewMs
   }
 
-  /** Counts starts and ends: odd while the node is up. What was sent to one life is not for another. */
+  /**
+   * Counts starts and stops, so it is odd while the node is up. An event reaches only the incarnation it was sent to.
+   */
   get life(): number {
     return Math.abs(this.#commons.kernel.marks.at(this.index))
   }
@@ -81,7 +83,7 @@ export class NodeState implements Runtime, NodeHost {
     return this
   }
 
-  /** Since the node started: clocks of two nodes, or of two lives, have nothing to do with each other. */
+  /** The time since the node started. It is not comparable across nodes or incarnations. */
   get nowMs(): number {
     return this.#clock.nowMs - this.startedMs
   }
@@ -110,7 +112,7 @@ export class NodeState implements Runtime, NodeHost {
     this.mountAll(this)
   }
 
-  /** Ends the life: whatever is in memory is gone, whatever is under way to it will miss it. */
+  /** Ends the incarnation. Its memory and the messages in flight to it are lost. */
   end(): void {
     const { kernel } = this.#commons
     kernel.marks.set(this.index, this.life + 1)
@@ -165,5 +167,5 @@ export class NodeState implements Runtime, NodeHost {
   }
 }
 
-/** One for all: most nodes of a large simulation serve nothing. */
+/** A shared empty list, because most nodes of a large simulation serve no RPCs. */
 const NONE: readonly (ServiceEnv | undefined)[] = []

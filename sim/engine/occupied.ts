@@ -1,4 +1,4 @@
-/** Which of up to 1024 slots have anything in them: a bit for each, and a bit for each word of bits that is not empty. */
+/** A two-level bitmap of up to 1024 slots: one bit per slot, and one summary bit per non-empty word. */
 export class Occupied {
   readonly #words = new Int32Array(32)
   #summary = 0
@@ -15,13 +15,13 @@ export class Occupied {
     if (bits === 0) this.#summary &= ~(1 << word)
   }
 
-  /** The first occupied slot at or after `from`, or -1. */
+  /** Returns the first occupied slot at or after `from`, or -1. */
   seek(from: number): number {
     let word = from >>> 5
     if (word > 31) return -1
     let bits = this.#words[word]! & (-1 << (from & 31))
     if (bits === 0) {
-      // Shifted twice, since a shift by 32 is none.
+      // Shift twice, because JavaScript treats a shift by 32 as a shift by 0.
       const words = this.#summary & ((-1 << word) << 1)
       if (words === 0) return -1
       word = 31 - Math.clz32(words & -words)

@@ -2,21 +2,21 @@ import type { Plain } from '../../overlay/env/index.ts'
 import { RoostError } from '../../overlay/error/index.ts'
 import { plainBytes, plainOf } from './size.ts'
 
-/** Bytes for values and back: the daemon's codec, given to the simulation by whoever may import it. */
+/** The daemon's codec. It is injected because the simulator may not import it. */
 export interface Codec {
   encode(value: Plain): Uint8Array
-  /** Throws a `RoostError`, whatever the bytes. */
+  /** Decodes a value. Invalid input always throws a `RoostError`. */
   decode(bytes: Uint8Array, limits: { readonly bytesMax: number }): unknown
 }
 
 /**
- * How a value crosses from one node to another. Without a passage it is handed over as it is, neither measured nor parsed: the
- * fast way, for protocols that are known to keep the rules.
+ * Defines how values are serialised between nodes. The `plain` mode has no such object: it passes values by reference
+ * without checks, which is fastest and suits protocols known to be well behaved.
  */
 export interface Passage {
-  /** What travels. Throws `MESSAGE_TOO_LARGE` beyond the sender's bound. */
+  /** Packs a value for sending. Throws `MESSAGE_TOO_LARGE` if it exceeds the sender's limit. */
   pack(value: unknown, bytesMax: number): Parcel
-  /** What comes out at the other end, not yet parsed. Throws `MESSAGE_TOO_LARGE` beyond the receiver's bound. */
+  /** Unpacks a value without validating it. Throws `MESSAGE_TOO_LARGE` if it exceeds the receiver's limit. */
   unpack(parcel: Parcel, bytesMax: number): unknown
 }
 
@@ -25,7 +25,7 @@ export interface Parcel {
   readonly bytesCount: number
 }
 
-/** Everything crosses as bytes, as it does between daemons. */
+/** Returns a mode that encodes every value to bytes, as daemons do. */
 export function codecPassage(codec: Codec): Passage {
   return {
     pack(value, bytesMax) {
@@ -38,8 +38,8 @@ export function codecPassage(codec: Codec): Passage {
 }
 
 /**
- * Values cross as they are, but measured and frozen through and through: a protocol that changes what it has sent, or has
- * been sent, fails at the place where it does so.
+ * Passes values by reference, but checks their size and deep-freezes them. A protocol that mutates a sent or received
+ * message throws at the offending line.
  */
 export const strictPassage: Passage = {
   pack(value, bytesMax) {
@@ -56,12 +56,12 @@ export const strictPassage: Passage = {
 
 function refuseBeyond(bytesCount: number, bytesMax: number): void {
   if (bytesCount > bytesMax)
-    throw new RoostError('MESSAGE_TOO_LARGE', `${bytesCount} bytes where at most ${bytesMax} are sent`, {
+    throw new RoostError('MESSAGE_TOO_LARGE', `a message of ${bytesCount} bytes exceeds the limit of ${bytesMax}`, {
       data: { bytes: bytesCount, bytesMax },
     })
 }
 
-/** Typed arrays cannot be frozen and stay as they are. */
+/** Freezes a value recursively, except for typed arrays, which cannot be frozen. */
 function deepFreeze(value: unknown): unknown {
   if (typeof value !== 'object' || value === null || ArrayBuffer.isView(value) || Object.isFrozen(value)) return value
   Object.freeze(value)

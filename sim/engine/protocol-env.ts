@@ -12,17 +12,17 @@ import { stow } from './stowage.ts'
 const { KIND } = layout
 
 /**
- * The world of one protocol on one node, for one of its lives. It is its own source of chance, which with many nodes is one
- * thing less to be fetched from memory for each message. Of a crowd's nodes many share one, turned to the node at hand.
+ * The env of one protocol in one incarnation of a node. It is also its own random stream, which saves a cache miss per
+ * message. Nodes of a batched protocol can share one env (see `switchTo`).
  */
 export class ProtocolEnv extends RngStream implements Env<unknown, unknown, unknown>, BatchEnv<unknown, unknown> {
-  // What every message needs stands first, as in one line of memory.
+  // The fields that every message needs come first, so that they share a cache line.
   readonly #kernel: Kernel
   #index: number
   #life: number
   readonly #channel: Channel
   readonly onEvent: (event: unknown) => void
-  /** Where it is turned from node to node, SELDOM_ASKED. */
+  /** The node's start time, or `READ_FROM_NODE` in a shared env. */
   #startedMs: number
   readonly wire: Wire<unknown>
 
@@ -38,7 +38,7 @@ export class ProtocolEnv extends RngStream implements Env<unknown, unknown, unkn
     this.onEvent = onEvent
   }
 
-  /** From now on this is the world of another node, which is up. */
+  /** Points a shared env at another node, which must be up. */
   turnTo(index: number): void {
     this.#index = index
     this.#life = this.#kernel.marks.at(index)
@@ -71,7 +71,7 @@ export class ProtocolEnv extends RngStream implements Env<unknown, unknown, unkn
     return this.node.crypto
   }
 
-  /** A message beyond its bound is dropped and counted, as any other loss: sending promises nothing. */
+  /** Sends a message on a best-effort basis. An oversized message is counted and dropped. */
   send(to: PeerId, message: unknown): void {
     const kernel = this.#kernel
     const target = kernel.indexOf(to)
@@ -113,13 +113,13 @@ export class ProtocolEnv extends RngStream implements Env<unknown, unknown, unkn
   }
 }
 
-/** A node's lives are told apart up to a million of them. */
+/** Leaves room for about a million distinct incarnations in a random stream's number. */
 const CHANNEL_SHIFT = 20
 
-/** Stands for a time that is to be had from the node. */
+/** A sentinel meaning that the start time is not cached. */
 const SELDOM_ASKED = -1
 
-/** For hosts that listen to no events of a protocol: with it the engine does not even hand them on. */
+/** An event listener for hosts that need no events. The engine recognises it and skips delivery. */
 export function unheard(): void {}
 
 const TOO_LARGE = Symbol('too large')

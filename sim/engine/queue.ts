@@ -10,44 +10,43 @@ import * as layout from './rows.ts'
 const { AT, CELL, LIFE, NONE, ORIGIN, ROW, TARGET, WHAT } = layout
 
 /**
- * What will happen, in the order of its time; what falls on the same time comes in the order in which it was added.
+ * Pending events, ordered by time and then by insertion.
  *
- * A hierarchical timing wheel (Varghese and Lauck, "Hashed and Hierarchical Timing Wheels", 1987, scheme 7). Time is counted
- * in ticks (see clock.ts). The lowest wheel has a slot for each tick of the current millisecond, the next a slot for each turn
- * of the lowest, and so on; an event is dropped into the finest wheel whose current turn contains it, and moves down when
- * time enters its slot. So adding and taking cost the same however many events are pending, where a heap pays a
- * cache miss for each of its levels. Order among equal times holds without being stored: slots are first-in first-out,
- * and a slot is emptied downwards before anything can be added directly to what it is emptied into.
+ * This is a hierarchical timing wheel (Varghese and Lauck, "Hashed and Hierarchical Timing Wheels", 1987, scheme 7).
+ * The lowest wheel has a slot per tick of the current millisecond (see clock.ts), the next has a slot per turn of the
+ * lowest, and so on. An event goes into the finest wheel whose current turn contains it, and cascades down when time
+ * reaches its slot. Adding and taking are O(1), whereas a heap pays a cache miss per level. Ties need no sequence
+ * number: slots are FIFO, and a slot cascades before anything can be added directly to its destination.
  *
- * The slots of the coarse wheels are buckets, read from end to end; that of the current millisecond is small enough for its rows to be linked where they stand.
- * An event takes 24 bytes, and a cell for its payload where it has one.
+ * Slots of the coarse wheels are buckets that are read sequentially. The rows of the current millisecond are few enough
+ * to be linked in place. An event takes 24 bytes, plus a cell if it has a payload.
  */
 export class EventQueue {
-  /** What was taken last: its time, */
+  /** The time of the event last taken. */
   atTicks = 0
-  /** its kind, */
+  /** The kind of the event last taken. */
   kind = 0
-  /** the index of the node that it happens to, */
+  /** The target node of the event last taken. */
   target = 0
-  /** which of that node's lives it belongs to, */
+  /** The target incarnation of the event last taken. */
   life = 0
-  /** the index of the node that caused it, */
+  /** The node that caused the event last taken. */
   origin = 0
-  /** and the wire that it came by. */
+  /** The channel of the event last taken. */
   channel = 0
   #cell = NONE
   #count = 0
   readonly #countMax: number
 
-  /** The start of the current turn of the top wheel, and the time within it. */
+  /** The start of the top wheel's current turn. `#cursor` is the time within that turn. */
   #epochTicks = 0
   #cursor = 0
   readonly #instant = new Instant(SLOTS)
-  /** Both coarse wheels, and behind them what lies beyond the current turn of the top one. */
+  /** The slots of both coarse wheels, followed by overflow buckets for later turns of the top wheel. */
   readonly #buckets = new Buckets(2 * SLOTS)
   readonly #turns = new Occupied()
   readonly #turnsOfTurns = new Occupied()
-  /** The bucket of each later turn of the top wheel that has events, and those that are free again. */
+  /** The overflow bucket of each future turn that has events. `#spare` lists unused ones. */
   readonly #later = new Map<number, number>()
   readonly #spare: number[] = []
   readonly #cells = new Cells()
@@ -63,7 +62,7 @@ export class EventQueue {
     return this.#count
   }
 
-  /** What was given with the event that was taken last. Handed out once: the queue forgets it. */
+  /** The payload of the event last taken. It can be read only once. */
   get payload(): unknown {
     const cell = this.#cell
     this.#cell = NONE
@@ -71,8 +70,8 @@ export class EventQueue {
   }
 
   /**
-   * Adds an event at `atTicks`, which must not lie before the last one taken. Beyond `countMax` pending events it throws `BUSY`:
-   * some protocol sends more than the network can ever deliver, and the run is over.
+   * Adds an event, which must not be earlier than the last one taken. Throws `BUSY` if `countMax` events are pending,
+   * which usually means that a protocol sends faster than the network delivers.
    */
   add(
     atTicks: number,
@@ -89,7 +88,7 @@ export class EventQueue {
     const cell = this.#cells.put(payload)
     const offset = atTicks - this.#epochTicks
     if (offset < TURN_TICKS) {
-      assert(offset >= this.#cursor, 'an event lies in the past')
+      assert(offset >= this.#cursor, 'an event was scheduled in the past')
       this.#drop(offset, what, target, life, origin, cell)
     } else {
       const turn = Math.floor(atTicks / TURN_TICKS)
@@ -97,10 +96,7 @@ export class EventQueue {
     }
   }
 
-  /**
-   * Takes the next event whose time is at most `untilTicks`; false where there is none. What it is stands in the fields from `atTicks`
-   * to `payload`.
-   */
+  /** Loads the next event into the fields `atTicks` to `payload`. Returns false if none is due by `untilTicks`. */
   take(untilTicks: number): boolean {
     if (this.#count === 0) return false
     for (;;) {
@@ -140,7 +136,7 @@ export class EventQueue {
     else this.#instant.append(offset & SLOT_MASK, this.#buckets.rows, base)
   }
 
-  /** Moves the cursor to the next slot of a coarser wheel that has events, and empties it into the finer ones. */
+  /** Advances to the next non-empty slot of a coarser wheel and cascades it into the finer ones. */
   #turn(untilTicks: number): boolean {
     const cursor = this.#cursor
     const spent = (cursor >>> SLOT_BITS) & SLOT_MASK
@@ -177,7 +173,7 @@ export class EventQueue {
     return true
   }
 
-  /** Makes a bucket the current millisecond, and tells what is about to happen there. */
+  /** Makes a bucket the current millisecond and prefetches for its events. */
   #enter(bucket: number): void {
     const buckets = this.#buckets
     const forecast = this.#forecast
@@ -209,7 +205,7 @@ export class EventQueue {
     }
   }
 
-  /** The bucket of a turn of the top wheel that is still to come. */
+  /** Returns the overflow bucket for a future turn of the top wheel. */
   #bucketOf(turn: number): number {
     let bucket = this.#later.get(turn)
     if (bucket === undefined) this.#later.set(turn, (bucket = this.#spare.pop() ?? this.#buckets.open()))
@@ -219,7 +215,7 @@ export class EventQueue {
   #refuse(): never {
     throw new RoostError('BUSY', `${this.#countMax} simulated events are pending at once`, {
       data: { countMax: this.#countMax },
-      hint: 'a protocol sends more than it can ever receive, or the run needs a larger `eventsPendingMax`',
+      hint: 'check for a protocol that floods the network, or raise `eventsPendingMax`',
     })
   }
 }

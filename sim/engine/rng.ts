@@ -1,9 +1,9 @@
 import type { Rng } from '../../overlay/env/index.ts'
 
-/** What chance is drawn for. Each purpose has a stream of its own, so that one more draw in one shifts no other. */
+/** The uses of randomness. Each has its own stream, so an extra draw in one does not affect the others. */
 export type Purpose = 'network' | 'faults' | 'scenario' | 'node' | 'names' | 'clocks' | 'protocol'
 
-/** The stream of chance of one purpose, and of one node where the purpose is a node's own. */
+/** Returns the random stream for a purpose. `index` selects the node if the stream is per node. */
 export function rngFor(seed: number, purpose: Purpose, index = 0): RngStream {
   return new RngStream(seed, purpose, index)
 }
@@ -11,17 +11,18 @@ export function rngFor(seed: number, purpose: Purpose, index = 0): RngStream {
 const PURPOSES: readonly Purpose[] = ['network', 'faults', 'scenario', 'node', 'names', 'clocks', 'protocol']
 
 /**
- * sfc32 (Chris Doty-Humphrey's Small Fast Counter, PractRand), as overlay's `seededRng` is, but with its state in four fields and
- * whole-number bounds: a million nodes each hold one, and a protocol draws for nearly every message.
+ * sfc32 (Chris Doty-Humphrey's Small Fast Counter, from PractRand), like the overlay's `seededRng`. This version keeps
+ * its state in four fields and uses integer arithmetic for bounds, because a million nodes hold one each and protocols
+ * draw for almost every message.
  */
 export class RngStream implements Rng {
-  // Numbers from the start: of a field that was `undefined` once, V8 asks at each use what it is.
+  // Initialised as numbers, because V8 type-checks every use of a field that was ever `undefined`.
   #a = 0
   #b = 0
   #c = 0
   #counter = 0
 
-  /** `turn` tells apart streams of one purpose and index. */
+  /** `turn` distinguishes streams with the same purpose and index. */
   constructor(seed: number, purpose: Purpose, index: number, turn = 0) {
     this.#a = seed | 0
     this.#b = (Math.floor(seed / 0x1_0000_0000) ^ Math.imul(PURPOSES.indexOf(purpose) + 1, 0x9e3779b1)) | 0
@@ -30,7 +31,7 @@ export class RngStream implements Rng {
     for (let round = 0; round < WARM_UP_ROUNDS; round++) this.next()
   }
 
-  /** Writes where the stream stands into four words. */
+  /** Writes the generator's state into four words. */
   save(words: Int32Array, at: number): void {
     words[at] = this.#a
     words[at + 1] = this.#b
@@ -38,7 +39,7 @@ export class RngStream implements Rng {
     words[at + 3] = this.#counter
   }
 
-  /** Goes on from where `save` stood. */
+  /** Restores the state written by `save`. */
   load(words: Int32Array, at: number): void {
     this.#a = words[at]!
     this.#b = words[at + 1]!
@@ -50,7 +51,7 @@ export class RngStream implements Rng {
     return this.#step() >>> 0
   }
 
-  /** The next 32 bits, as a signed number: what is not negative is more than an integer register holds. */
+  /** Returns the next 32 bits as a signed integer, because an unsigned one may not fit V8's integer representation. */
   #step(): number {
     const result = (((this.#a + this.#b) | 0) + this.#counter) | 0
     this.#counter = (this.#counter + 1) | 0
@@ -61,8 +62,8 @@ export class RngStream implements Rng {
   }
 
   /**
-   * Unbiased. A small bound multiplies 16 bits, and draws again in the few cases that would favour some results (Lemire, "Fast Random
-   * Integer Generation in an Interval", 2019); a large one takes the bits that it needs, and again where they exceed it.
+   * Draws an unbiased integer below `bound`. Small bounds use 16-bit multiplication with rejection (Lemire, "Fast
+   * Random Integer Generation in an Interval", 2019). Large bounds draw the bits needed and reject values out of range.
    */
   below(bound: number): number {
     if (bound > SMALL_BOUND_MAX) return this.#belowLarge(bound)
@@ -86,5 +87,5 @@ export class RngStream implements Rng {
 }
 
 const SMALL_BOUND_MAX = 4_096
-/** As many as sfc32's author uses to spread a seed over the whole state. */
+/** The number of rounds that sfc32's author uses to mix a seed into the state. */
 const WARM_UP_ROUNDS = 15

@@ -2,20 +2,19 @@ import assert from 'node:assert'
 import type { PeerId } from '../../overlay/env/index.ts'
 
 /**
- * Who there is: names by index, and back. The way back is taken for every message that opens a RPC, on names that are spread over
- * more memory than any cache holds; what it costs is the memory that it touches. A map touches a name's hash, a bucket and an entry. Here it is
- * the name itself, a word in a table of indices, and the name that stands at that index, which is the same text at the same
- * place and needs no reading.
+ * Maps node indexes to peer ids and back. Every message that is not a reply needs a lookup by id, and cache misses
+ * dominate its cost. A `Map` touches the id's hash, a bucket and an entry. This table touches the id, one slot, and one
+ * entry of `ids`, which is compared by pointer.
  */
 export class Roster {
   readonly ids: PeerId[] = []
-  /** Open addressing: an index, or NOBODY. At most half of it is used. */
+  /** An open-addressing table of node indexes, at most half full. */
   #slots = new Int32Array(SLOTS_START).fill(NOBODY)
   #mask = SLOTS_START - 1
-  /** In place of the table once names turned out to be alike where it looks at them. */
+  /** Replaces the table if too many ids collide in the characters that are hashed. */
   #map: Map<PeerId, number> | undefined
 
-  /** Takes in a name that nobody has, and returns its index. */
+  /** Adds a new id and returns its index. */
   add(id: PeerId): number {
     assert(this.indexOf(id) < 0, `two nodes have the id ${id}`)
     const index = this.ids.length
@@ -28,7 +27,7 @@ export class Roster {
     return index
   }
 
-  /** The index of a node, or -1. */
+  /** Returns a node's index, or -1. */
   indexOf(id: PeerId): number {
     if (this.#map !== undefined) return this.#map.get(id) ?? NOBODY
     const slots = this.#slots
@@ -61,7 +60,7 @@ export class Roster {
   }
 }
 
-/** Six characters after the prefix that all peer ids of a kind share; 35 bits of them where they are drawn. */
+/** Hashes the six characters after the common prefix. In random ids they carry 35 bits. */
 function wordOf(id: PeerId): number {
   const low = (id.charCodeAt(8) << 12) ^ (id.charCodeAt(9) << 6) ^ id.charCodeAt(10)
   const high = (id.charCodeAt(11) << 12) ^ (id.charCodeAt(12) << 6) ^ id.charCodeAt(13)
@@ -71,5 +70,5 @@ function wordOf(id: PeerId): number {
 
 const NOBODY = -1
 const SLOTS_START = 64
-/** At half load a search of so many steps is a sign of names that differ elsewhere. */
+/** At 50% load, this many probes means that the ids differ only outside the hashed characters. */
 const PROBES_MAX = 256

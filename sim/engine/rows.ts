@@ -1,10 +1,10 @@
 /**
- * An event that waits is a row of so many whole numbers. Who uses these names in each event copies them into constants of its own: what is imported V8
- * reads from memory at each use, which was a tenth of what an event of sampling cost.
+ * The number of integers in a pending event's row. Hot code copies this module's constants into local ones, because V8
+ * reloads an imported binding at every use, which costs 10% of a sampling event.
  */
 export const ROW = 6
 
-/** Its fields. First ticks within the turn of the top wheel; in a chain of the current millisecond, the row that follows. */
+/** The first field of a row: ticks within the top wheel's turn or, in the current millisecond, the next row. */
 export const AT = 0
 export const WHAT = 1
 export const TARGET = 2
@@ -15,7 +15,7 @@ export const CELL = 5
 /** No row, block or cell. */
 export const NONE = -1
 
-/** What an event is. The numbers stand in trace hashes. */
+/** Event kinds. The numbers are part of trace hashes. */
 export const KIND = {
   message: 0,
   timer: 1,
@@ -25,6 +25,6 @@ export const KIND = {
   callEnd: 5,
   act: 6,
   fault: 7,
-  /** A message between nodes of a crowd (see crowd-desk.ts). Traces know it as any other. */
+  /** A compact message of a batched protocol (see batch-runner.ts). It is traced as an ordinary message. */
   letter: 8,
 } as const

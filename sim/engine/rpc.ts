@@ -6,24 +6,24 @@ import type { NodeState } from './node.ts'
 import type { Parcel } from './passage.ts'
 import { KIND } from './rows.ts'
 
-/** Requests that a node works on at once; more are refused with `BUSY`. */
+/** The limit on concurrent requests per service. Further requests are rejected with `BUSY`. */
 export const ANSWERS_OPEN_MAX = 1_024
 
-/** How long it takes to find that nobody is there. */
+/** How long a call to a node that is down takes to fail. */
 const UNREACHABLE_AFTER_MS = 200
 
-/** A reply, or a failure, cannot be longer than this whatever the wire's bound. */
+/** The size limit of an error reply, independent of the wire's limit. */
 const ERROR_BYTES_MAX = 65_536
 
-/** The world of RPCs on one wire of one node, for one of its lives; and the service that answers there. */
+/** The RPC env and the service for one wire protocol in one incarnation of a node. */
 export class ServiceEnv implements CallEnv<unknown, unknown> {
   readonly node: NodeState
   readonly wire: CallWire<unknown, unknown>
   readonly service: Service<unknown, unknown>
-  // Made when they are needed: most nodes of a large grid ask nothing, and answer at once.
-  /** Calls made from here and sleeps begun here that have not ended. */
+  // Both sets are created lazily, because most nodes of a large grid make no calls and reply synchronously.
+  /** Pending outgoing calls and sleeps. */
   open: Set<Waiting> | undefined
-  /** Calls from others that are being answered here. */
+  /** Incoming calls whose handlers are still running. */
   answering: Set<Call> | undefined
   readonly #kernel: Kernel
   readonly #life: number
@@ -59,7 +59,7 @@ export class ServiceEnv implements CallEnv<unknown, unknown> {
   call(to: PeerId, request: unknown, options: CallOptions): Promise<unknown> {
     assert(to !== this.node.id, 'a node calls itself')
     if (!this.isAlive || options.signal?.aborted)
-      return Promise.reject(new RoostError('CANCELLED', `the call to ${to} was given up before it was made`))
+      return Promise.reject(new RoostError('CANCELLED', `the call to ${to} was cancelled before it was sent`))
     return new Promise((resolve, reject) => {
       new Call(this, resolve, reject, options.signal).set(this.#kernel, to, request, options.timeoutMs)
     })
@@ -74,14 +74,14 @@ export class ServiceEnv implements CallEnv<unknown, unknown> {
     })
   }
 
-  /** Rejects what is open here with `CANCELLED`. */
+  /** Rejects all pending calls and sleeps with `CANCELLED`. */
   cancel(): void {
     for (const waiting of [...(this.open ?? [])])
       waiting.fail(new RoostError('CANCELLED', 'the node has stopped', { certain: false }))
   }
 }
 
-/** A promise that hangs on an event to come. */
+/** A promise that a future event will settle. */
 export class Waiting {
   readonly env: ServiceEnv
   readonly #open: Set<Waiting>
@@ -99,7 +99,7 @@ export class Waiting {
     return this.#open.has(this)
   }
 
-  /** Only the first end counts. */
+  /** Resolves the promise unless it is already settled. */
   succeed(value?: unknown): void {
     if (this.end()) this.#resolve(value)
   }
@@ -117,7 +117,7 @@ export class Waiting {
 class Call extends Waiting {
   readonly #signal: CallOptions['signal']
   readonly #abort = (): void =>
-    this.fail(new RoostError('CANCELLED', 'the call was given up; it may have taken effect', { certain: false }))
+    this.fail(new RoostError('CANCELLED', 'the call was cancelled; it may have taken effect', { certain: false }))
 
   constructor(
     env: ServiceEnv,
@@ -160,19 +160,19 @@ class Call extends Waiting {
   }
 }
 
-/** What travels with a request. */
+/** The payload of a request event. */
 interface Arriving {
   readonly call: Call
   readonly parcel: unknown
 }
 
-/** What travels with a reply. */
+/** The payload of a reply event. */
 interface Returning {
   readonly call: Call
   readonly outcome: { readonly reply: unknown } | { readonly error: unknown }
 }
 
-/** An end of a call that is no answer. */
+/** The payload of an event that fails a call without a reply. */
 interface CallEnd {
   readonly call: Call
   readonly code: 'PEER_UNREACHABLE' | 'CALL_TIMEOUT' | 'CONNECTION_LOST'
@@ -183,10 +183,10 @@ interface CallEnd {
 const END_MESSAGES = {
   PEER_UNREACHABLE: 'cannot be reached',
   CALL_TIMEOUT: 'did not answer in time',
-  CONNECTION_LOST: 'was lost before it answered',
+  CONNECTION_LOST: 'disconnected before it answered',
 } as const
 
-/** Carries requests, replies and their ends between nodes. */
+/** Delivers RPC requests, replies and failures. */
 export class RpcDispatcher {
   readonly #kernel: Kernel
 
@@ -204,7 +204,7 @@ export class RpcDispatcher {
     }
   }
 
-  /** The node that was asked is gone; its end of the connection says so, unless the network keeps that from the caller too. */
+  /** Sends a connection reset to the caller of a node that went down. The network may drop the reset. */
   breakOff(payload: unknown, caller: NodeState, gone: NodeState): void {
     const end: CallEnd = {
       call: (payload as Arriving).call,
@@ -215,7 +215,7 @@ export class RpcDispatcher {
     if (end.call.isOpen) this.#kernel.transmit(KIND.callEnd, gone.index, caller.index, 0, end)
   }
 
-  /** A node's life is about to end: in order, with its promises rejected, or without a word, with its promises forgotten. */
+  /** Ends a node's RPCs. A graceful stop rejects its pending promises; a crash leaves them unsettled. */
   leave(node: NodeState, { inOrder }: { readonly inOrder: boolean }): void {
     for (const env of node.services) {
       if (env === undefined) continue
@@ -245,7 +245,7 @@ export class RpcDispatcher {
     }
     try {
       if (env.answering && env.answering.size >= ANSWERS_OPEN_MAX)
-        throw new RoostError('BUSY', `${node.id} works on ${ANSWERS_OPEN_MAX} requests already`)
+        throw new RoostError('BUSY', `${node.id} is already handling ${ANSWERS_OPEN_MAX} requests`)
       const reply = env.service.answer(caller.id, this.#unpackRequest(env, parcel))
       if (!isPromise(reply)) return answered(reply)
       env.answering ??= new Set()
@@ -267,7 +267,7 @@ export class RpcDispatcher {
   }
 
   #conclude({ call, outcome }: Returning): void {
-    if (!call.isOpen) return // It has ended otherwise, or this is the second copy.
+    if (!call.isOpen) return // The call has already failed, or this reply is a duplicate.
     const { passage } = this.#kernel
     const { wire } = call.env
     try {

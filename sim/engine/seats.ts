@@ -1,13 +1,15 @@
 /**
- * Which node of the engine has which place in a crowd, and back. Both are asked for at nearly every event: they are as small as can be, so
- * as to stay near.
+ * Maps node indexes to places in a batched protocol and back. Almost every event needs both, so the tables are packed
+ * to stay in the CPU cache.
  */
 export class Seats {
-  /** By node: twice the place and two more, and one more where the node's events are heard; 0 where it has no place. */
+  /** Per node: `2 * place + 2`, plus 1 if the node has an event listener. 0 means no place. */
   #places = new Int32Array(START)
-  /** By place: the node there and one more; 0 where that is not known. */
+  /** Per place: the node index plus 1, or 0 if unknown. */
   #nodes = new Int32Array(START)
-  /** The first so many places are those of the nodes with the same numbers, as all are in most grids: that takes no memory to know. */
+  /**
+   * The number of leading places that equal their node's index and need no lookup. In most grids that is all of them.
+   */
   #inOrderCount = 0
 
   take(index: number, place: number, isHeard: boolean): void {
@@ -20,7 +22,7 @@ export class Seats {
     if (index < this.#places.length) this.#places[index] = 0
   }
 
-  /** The place of a node, or -1. */
+  /** Returns a node's place, or -1. */
   placeOf(index: number): number {
     return index < this.#places.length ? (this.#places[index]! >> 1) - 1 : -1
   }
@@ -29,7 +31,7 @@ export class Seats {
     return (this.#places[index]! & 1) !== 0
   }
 
-  /** The node at a place, or -1 where that is not known. */
+  /** Returns the node at a place, or -1 if unknown. */
   nodeAt(place: number): number {
     if (place < this.#inOrderCount) return place
     return place < this.#nodes.length ? this.#nodes[place]! - 1 : -1

@@ -15,38 +15,40 @@ import { KIND } from './rows.ts'
 import type { Traffic } from './traffic.ts'
 
 export interface SimulationOptions extends NetworkOptions {
-  /** A whole number from 0 to 2^53: everything follows from it. */
+  /** An integer from 0 to 2^53 that determines the whole run. */
   readonly seed: number
-  /** How values cross: `plain` as they are (fast), `strict` measured, frozen and parsed, or as bytes through this codec. */
+  /**
+   * How messages are passed: by reference (`plain`, fastest); measured, frozen and validated (`strict`); or encoded.
+   */
   readonly passage?: 'plain' | 'strict' | Codec
   /** Unix time in milliseconds at virtual time 0. */
   readonly wallStartMs?: number
-  /** Each node's wall clock is wrong by up to this much, either way. 0 by default. */
+  /** The largest error of a node's wall clock, in either direction. Default: 0. */
   readonly wallSkewMsMax?: number
-  /** Events that may be pending at once; one more ends the run with `BUSY`. Each takes about 40 bytes and its message. */
+  /** The limit on pending events; exceeding it ends the run with `BUSY`. Each takes about 40 bytes plus its message. */
   readonly eventsPendingMax?: number
-  /** The command line that runs this again. */
+  /** The command line that reproduces this run. */
   readonly replay?: string
 }
 
-/** What `addNode` takes. */
+/** Options for `addNode`. */
 export interface NodeOptions {
-  /** By default a fresh one of the right form. */
+  /** Default: a random, well-formed peer id. */
   readonly id?: PeerId
-  /** Builds the node: when it is added, and anew at each restart. */
+  /** Builds the node when it is added and at every restart. */
   readonly mount: Mount
 }
 
 /**
- * Many nodes on virtual time, under failures, in one process. A simulation is a pure function of its seed and of what it is
- * told to do: two runs have the same events in the same order, and the same `traceHash`.
+ * Runs many nodes on virtual time in one process, with injected failures. It is deterministic: the same seed and the
+ * same calls give the same events in the same order, and the same `traceHash`.
  *
- * A protocol that throws, an invariant that does not hold, and a full queue end the run: `run` rejects, every time.
+ * An exception in a protocol, a violated invariant or a full queue ends the run. Every later `run` rejects too.
  */
 export class Simulation {
   readonly seed: number
   readonly network: Network
-  /** For whoever stages the run: which nodes fail, and when. */
+  /** The scenario's random stream, for example to choose which nodes fail and when. */
   readonly rng: Rng
   readonly #kernel: Kernel
   readonly #commons: NodeCommons
@@ -60,7 +62,7 @@ export class Simulation {
 
   constructor(options: SimulationOptions) {
     const { seed, passage = 'plain' } = options
-    assert(Number.isSafeInteger(seed) && seed >= 0, 'a seed is a whole number from 0')
+    assert(Number.isSafeInteger(seed) && seed >= 0, 'a seed must be a non-negative integer')
     this.seed = seed
     this.#kernel = new Kernel({
       seed,
@@ -78,12 +80,12 @@ export class Simulation {
     this.#replay = options.replay ?? `the same run with seed ${seed}`
   }
 
-  /** Virtual time since the beginning. */
+  /** Virtual time since the start of the run. */
   get nowMs(): number {
     return this.#kernel.clock.nowMs
   }
 
-  /** Sixteen hexadecimal digits that stand for every event so far. */
+  /** A hash of all events so far, as 16 hexadecimal digits. */
   get traceHash(): string {
     return this.#kernel.trace.hash
   }
@@ -95,22 +97,22 @@ export class Simulation {
     return counts
   }
 
-  /** What has set out so far, by wire id. Bytes are exact with `strict` or a codec, and estimated from a few messages without. */
+  /** Returns the traffic sent so far, by wire id. In `plain` mode, bytes are estimated from a sample. */
   traffic(): ReadonlyMap<string, Traffic> {
     return new Map(this.#kernel.channels.map(({ wireId, meter }) => [wireId, meter.read()]))
   }
 
-  /** Events that are still to happen. */
+  /** The number of pending events. */
   get pendingCount(): number {
     return this.#kernel.queue.count
   }
 
-  /** The names of all nodes, in the order in which they were added. It grows with them. */
+  /** A live list of all node ids, in the order in which they were added. */
   get ids(): readonly PeerId[] {
     return this.#kernel.roster.ids
   }
 
-  /** The names of the nodes that are up, at this moment. */
+  /** The ids of the nodes that are up now. */
   get upIds(): readonly PeerId[] {
     return this.ids.filter((_, index) => this.isUpAt(index))
   }
@@ -119,7 +121,7 @@ export class Simulation {
     return this.#kernel.upCount
   }
 
-  /** A node that is up, each as likely; undefined where none is. */
+  /** Picks a running node uniformly at random, or returns undefined if all are down. */
   drawUp(rng: Rng): PeerId | undefined {
     const { ids, upCount } = this
     if (upCount === 0) return undefined
@@ -134,22 +136,22 @@ export class Simulation {
     return this.#find(id).isUp
   }
 
-  /** The same of the node that stands at this place of `ids`: how to go through a large grid. */
+  /** Reports whether the node at an index of `ids` is up. Faster than `isUp` for scanning a large grid. */
   isUpAt(index: number): boolean {
     return (this.#kernel.marks.at(index) & 1) !== 0
   }
 
-  /** Its side of the network, where it answers those of the same; `AWAY` where it is down or stands still. */
+  /** Returns a node's side of the partition, or `AWAY` if it is down or paused. */
   sideAt(index: number): number {
     return this.isUpAt(index) && this.#kernel.nodes[index]!.held === undefined ? this.network.sideAt(index) : AWAY
   }
 
-  /** The place of a node in `ids`, or -1. */
+  /** Returns a node's index in `ids`, or -1. */
   indexOf(id: PeerId): number {
     return this.#kernel.indexOf(id)
   }
 
-  /** Adds a node and starts it now. Returns its name. */
+  /** Adds a node, starts it and returns its id. */
   addNode({ id, mount }: NodeOptions): PeerId {
     const index = this.#kernel.nodes.length
     assert(index < NODES_MAX, `more than ${NODES_MAX} nodes`)
@@ -160,31 +162,31 @@ export class Simulation {
     return node.id
   }
 
-  /** A peer id of the right form that nobody has. */
+  /** Draws a new, well-formed peer id. */
   drawId(): PeerId {
     return drawPeerId(this.#names)
   }
 
-  /** Power cut: memory, timers and RPCs are gone, and what is under way to the node misses it. The disk stays. */
+  /** Simulates a power cut. Memory, timers, RPCs and messages in flight to the node are lost. The disk survives. */
   crash(id: PeerId): void {
     this.#end(this.#find(id), { inOrder: false })
   }
 
-  /** The daemon is stopped: as a crash, but its open calls and sleeps are rejected with `CANCELLED`. */
+  /** Stops a node. Unlike a crash, this rejects its pending calls and sleeps with `CANCELLED`. */
   stop(id: PeerId): void {
     this.#end(this.#find(id), { inOrder: true })
   }
 
-  /** Starts a node that is down: its protocols are made anew, its disk is as it was left. */
+  /** Starts a node that is down, with new protocol instances and its old disk. */
   restart(id: PeerId): void {
     const node = this.#find(id)
-    assert(!node.isUp, `${id} is up`)
+    assert(!node.isUp, `${id} is already up`)
     this.#begin(node)
   }
 
   /**
-   * The machine stands still, as a laptop that sleeps (`lost`) or a process that is stopped (`held`). Time runs on: once resumed, the
-   * node finds all that fell due in between, timers and what the network held for it.
+   * Suspends a node, like a sleeping laptop (`lost`) or a stopped process (`held`). Time keeps passing. On resuming,
+   * the node receives its overdue timers and any buffered messages.
    */
   pause(id: PeerId, network: PausedNetwork = 'lost'): void {
     const node = this.#find(id)
@@ -200,45 +202,45 @@ export class Simulation {
     node.resume()
   }
 
-  /** Sets a node's wall clock forward, or back. Monotonic time knows nothing of it. */
+  /** Moves a node's wall clock forwards or backwards. Monotonic time is not affected. */
   jumpWall(id: PeerId, byMs: number): void {
     const node = this.#find(id)
     node.wallSkewMs += byMs
     this.#kernel.noteFault(node, FAULT.jump)
   }
 
-  /** Does something at a time to come: a fault, a user's command. It may start RPCs. */
+  /** Schedules an action, such as a fault or a user's command. The action may start RPCs. */
   act(afterMs: number, action: () => void): void {
-    assert(this.#kernel.nodes.length > 0, 'somebody must be there for something to happen')
+    assert(this.#kernel.nodes.length > 0, 'add a node before scheduling an action')
     this.#kernel.schedule(KIND.act, 0, afterMs, 0, action)
   }
 
   /**
-   * What must hold: after every event, or every so often. A check that returns words ends the run with `SIMULATION_VIOLATION`, whose data
-   * is `{ invariant, seed, timeMs, replay }`.
+   * Registers an invariant, checked after every event or every `everyMs`. If the check returns a description, the run
+   * ends with `SIMULATION_VIOLATION`, whose data is `{ invariant, seed, timeMs, replay }`.
    */
   invariant(name: string, check: Check, options: { readonly everyMs?: number } = {}): void {
     this.#invariants.add(name, check, this.#kernel.clock.nowTicks, options.everyMs)
   }
 
-  /** What must hold now, at the end of a story for one: throws `SIMULATION_VIOLATION` where it does not. */
+  /** Throws `SIMULATION_VIOLATION` unless a condition holds now, for example at the end of a scenario. */
   require(name: string, holds: boolean, reason: string): void {
     if (!holds) this.#refuse({ invariant: name, reason })
   }
 
-  /** Lets `ms` of virtual time pass. */
+  /** Advances virtual time by `ms`. */
   async run(ms: number): Promise<void> {
     await this.#runUntil(this.#kernel.clock.nowTicks + Math.ceil(ms * TICKS_PER_MS), undefined)
   }
 
-  /** Lets time pass until `done` holds, which is looked at after every event. False where it did not within `boundMs`. */
+  /** Runs until `done` holds, checking after every event. Returns false if `boundMs` passes first. */
   async until(done: () => boolean, boundMs: number): Promise<boolean> {
     return await this.#runUntil(this.#kernel.clock.nowTicks + Math.ceil(boundMs * TICKS_PER_MS), done)
   }
 
   /**
-   * Starts a RPC and lets time pass until it has ended: its value, or what it was rejected with. `TIMEOUT` where that takes
-   * longer than `boundMs`.
+   * Starts an asynchronous task, runs until it settles, and returns or throws its outcome. Throws `TIMEOUT` after
+   * `boundMs`.
    */
   async converse<Value>(talk: () => Promise<Value>, boundMs: number): Promise<Value> {
     let outcome: { readonly value: Value } | { readonly thrown: unknown } | undefined
@@ -249,13 +251,13 @@ export class Simulation {
       )
     })
     await this.until(() => outcome !== undefined, boundMs)
-    if (outcome === undefined) throw new RoostError('TIMEOUT', `a conversation is still open after ${boundMs} ms`)
+    if (outcome === undefined) throw new RoostError('TIMEOUT', `the task did not finish within ${boundMs} ms`)
     if ('thrown' in outcome) throw outcome.thrown
     return outcome.value
   }
 
   async #runUntil(untilTicks: number, done: (() => boolean) | undefined): Promise<boolean> {
-    assert(!this.#running, 'the simulation is running already')
+    assert(!this.#running, 'the simulation is already running')
     if (this.#failure !== undefined) throw this.#failure
     this.#running = true
     const kernel = this.#kernel
@@ -279,7 +281,7 @@ export class Simulation {
     }
   }
 
-  /** What is looked at between two events: what must hold, and whether the end has come. */
+  /** Returns a watch that checks the invariants and `done` between events. */
   #watch(done: (() => boolean) | undefined): Watch {
     const invariants = this.#invariants
     const kernel = this.#kernel
@@ -334,34 +336,34 @@ export class Simulation {
 
   #find(id: PeerId): NodeState {
     const node = this.#kernel.find(id)
-    assert(node !== undefined, `no node is called ${id}`)
+    assert(node !== undefined, `unknown node ${id}`)
     return node
   }
 }
 
 export const AWAY = -1
 
-/** With fewer than one node in so many up, a list of them is quicker than luck. */
+/** If fewer than one node in this many is up, listing them is faster than rejection sampling. */
 const SPARSE_FACTOR = 16
 
-/** 2^24: at ten pending events a node, a grid of more than a million. */
+/** 2^24, enough for over a million nodes with 10 pending events each. */
 export const EVENTS_PENDING_MAX = 16_777_216
 
 /** A Tuesday: 2030-01-01T00:00Z. */
 const WALL_START_MS = 1_893_456_000_000
 
-/** What happened to a node, in traces. */
+/** The codes of node faults in trace hashes. */
 const FAULT = { start: 1, end: 2, pause: 3, resume: 4, jump: 5 } as const
 
-/** So often the event loop goes round, and hears of ctrl-c. */
+/** The run yields to the event loop after this many microtask drains, so that Ctrl-C is handled. */
 const SETTLES_PER_TURN = 256
 
-/** Resolves when no promise has a continuation left to run, whatever the length of their chains: a turn of the event loop begins only then. */
+/** Resolves on the next turn of the event loop, after all microtasks have run. */
 function nextTurn(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve))
 }
 
-/** The same without a system call, for who is a continuation itself: a tick that it asks for comes after all others. */
+/** Resolves after all microtasks have run, without a system call. Must itself be called from a microtask. */
 function settle(): Promise<void> {
   return new Promise((resolve) => process.nextTick(resolve))
 }

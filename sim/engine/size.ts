@@ -1,6 +1,6 @@
 /**
- * How many bytes a plain value takes as CBOR (RFC 8949, core deterministic form of section 4.2.1), without making them. A field
- * that is `undefined` is left out.
+ * Returns the size of a plain value in deterministic CBOR (RFC 8949, section 4.2.1) without encoding it. Fields that
+ * are `undefined` are omitted.
  */
 export function plainBytes(value: unknown): number {
   switch (typeof value) {
@@ -39,7 +39,7 @@ function textBytes(text: string): number {
   return headBytes(length) + length
 }
 
-/** The initial byte and the argument after it (section 3). */
+/** Returns the size of an item's initial byte and argument (RFC 8949, section 3). */
 function headBytes(argument: number): number {
   if (argument < 24) return 1
   if (argument < 0x100) return 2
@@ -53,7 +53,7 @@ function numberBytes(value: number): number {
   return isHalf(value) ? 3 : 5
 }
 
-/** Whether a half-precision float (IEEE 754 binary16) holds it: eleven significant bits, and exponents from -24 to 15. */
+/** Reports whether a number is exact in IEEE 754 binary16: 11 significant bits, exponents from -24 to 15. */
 function isHalf(value: number): boolean {
   if (!Number.isFinite(value)) return true
   const magnitude = Math.abs(value)
@@ -62,7 +62,7 @@ function isHalf(value: number): boolean {
   return Number.isInteger(magnitude / unit)
 }
 
-/** What a message is as bytes, where it has a shorter form within one process: what its `toJSON` says, as everywhere in the language. */
+/** Returns a message's wire form. A message with a shorter in-process form provides it through `toJSON`. */
 export function plainOf(message: unknown): unknown {
   return typeof message === 'object' && message !== null && 'toJSON' in message && typeof message.toJSON === 'function'
     ? message.toJSON()

@@ -1,13 +1,14 @@
 /**
- * Long lists of hashes travel outside the heap. In a large grid a message is on its way for so many events that V8 moves it among the old objects.
- * There a list of some kilobytes fits none of the holes that earlier messages have left, and gets a new page: the heap grew to more than twice what lived in it.
+ * Keeps long hash lists of in-flight messages off the heap. In a large grid a message lives long enough for V8 to
+ * promote it. A list of several kilobytes fits no gap in the old generation and gets a new page, which makes the heap
+ * more than twice as large as its live data.
  */
 
-/** A list up to this length finds a hole. */
+/** Lists up to this length fit the gaps and stay on the heap. */
 const LOOSE_COUNT_MAX = 32
 
 class Stowed {
-  /** For the trace. */
+  /** The message type, which the trace hash reads. */
   readonly type: unknown
   readonly #rest: object
   readonly #hashes: Int32Array
@@ -25,14 +26,16 @@ class Stowed {
   }
 }
 
-/** What travels for a message: itself, unless its `hashes` are many whole numbers of 32 bits with sign. */
+/**
+ * Moves a message's `hashes` off the heap if they are a long list of int32 values. Returns other messages unchanged.
+ */
 export function stow(message: unknown): unknown {
   const hashes = (message as { readonly hashes?: unknown } | null | undefined)?.hashes
   const isLong = Array.isArray(hashes) && hashes.length > LOOSE_COUNT_MAX
   return isLong && hashes.every(isInt32) ? new Stowed(message as object, hashes) : message
 }
 
-/** A message equal to the one that was stowed. */
+/** Restores a message that `packHashes` returned. */
 export function unstow(payload: unknown): unknown {
   return payload instanceof Stowed ? payload.open() : payload
 }

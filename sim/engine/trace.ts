@@ -1,18 +1,18 @@
 /**
- * The fingerprint of a run: every event mixes itself in, so two runs of one seed can be told to be the same, event for event,
- * by comparing sixteen digits. Whole-number arithmetic alone, so that every machine comes to the same ones.
+ * A running hash of all events, so that two runs can be compared by 16 digits. It uses only integer arithmetic and is
+ * therefore the same on every machine.
  */
 export class Trace {
   #low = 0x811c9dc5 | 0
   #high = 0x27d4eb2f | 0
 
-  /** `atTicks` is virtual time; `detail` tells apart what else is to be told apart. */
+  /** Mixes in an event at virtual time `atTicks`. `detail` is a digest of its payload. */
   note(atTicks: number, kind: number, target: number, origin: number, detail: number): void {
     this.#mix((atTicks | 0) ^ Math.imul(kind + 1, 0x9e3779b1))
     this.#mix(Math.imul(target, 0x85ebca6b) ^ Math.imul(origin + 1, 0xc2b2ae35) ^ detail)
   }
 
-  /** Sixteen hexadecimal digits. */
+  /** The hash as 16 hexadecimal digits. */
   get hash(): string {
     return hex(this.#high) + hex(this.#low)
   }
@@ -24,7 +24,7 @@ export class Trace {
   }
 }
 
-/** A type of message, as little of it as costs next to nothing. */
+/** Hashes a message type cheaply, from its length and its first and last characters. */
 export function typeWord(type: string): number {
   return (type.length << 16) ^ (type.charCodeAt(0) << 8) ^ type.charCodeAt(type.length - 1)
 }

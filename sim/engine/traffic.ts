@@ -1,34 +1,34 @@
 import { plainBytes, plainOf } from './size.ts'
 
-/** What a wire has carried so far: messages, requests and replies that set out, and their bytes on the wire. */
+/** The messages, requests and replies sent on one wire protocol, and their encoded size. */
 export interface Traffic {
   readonly messages: number
-  /** Exact where messages are measured or encoded, estimated where they are handed over as they are. */
+  /** Estimated in `plain` mode, otherwise exact. */
   readonly bytes: number
 }
 
 /**
- * Counts what sets out on one wire. To measure a message costs more than to deliver it, so where nothing else needs its size
- * only some are measured, each standing for those since the one before it. The first ones all are; later ones come at uneven
- * distances, so that a pattern in the traffic (ask, reply, ask, reply) is never in step with the looks.
+ * Counts the traffic of one wire protocol. Measuring a message costs more than delivering it, so `plain` mode measures
+ * the first messages and then only samples. Each sample represents the messages since the previous one. The gaps are
+ * random, to avoid aliasing with patterns such as alternating requests and replies.
  */
 export class Meter {
   #messages = 0
-  /** Of all messages up to the one measured last. */
+  /** The total size up to the last sample. */
   #bytes = 0
-  /** Messages until the next that is measured. */
+  /** The number of messages until the next sample. */
   #distance = 1
-  /** Messages that the one just measured stands for, once those after it have come by. */
+  /** The number of messages that the next sample represents. */
   #stride = 1
   #last = 0
   #rngState = 1
 
-  /** A message that is handed over as it is. */
+  /** Counts a message of unknown size, and measures it if a sample is due. */
   sample(message: unknown): void {
     if (this.isLookDue()) this.look(message)
   }
 
-  /** Counts a message that is not at hand. Says whether it is wanted, for `look`. */
+  /** Counts a message without its content. Returns true if the caller must pass the content to `measure`. */
   isLookDue(): boolean {
     this.#messages++
     return --this.#distance === 0
@@ -45,7 +45,7 @@ export class Meter {
     this.#distance = this.#stride
   }
 
-  /** A message whose size is known. */
+  /** Counts a message of known size. */
   count(bytes: number): void {
     this.#messages++
     this.#bytes += bytes
@@ -57,10 +57,10 @@ export class Meter {
   }
 }
 
-/** Small runs are measured whole, then one message in about 64 is, and one in 4,096 where there are very many. */
+/** Every message is measured up to this count, then about one in 64, and after the second count one in 4,096. */
 const MEASURED_FIRST_COUNT = 256
 const MEASURED_SECOND_COUNT = 262_144
-/** Leaves seven bits; */
+/** Yields 7-bit strides. */
 const STRIDE_SHIFT = 25
-/** and thirteen. */
+/** Yields 13-bit strides. */
 const LONG_STRIDE_SHIFT = 19

@@ -1,43 +1,49 @@
 import { setFlagsFromString } from 'node:v8'
 import { HeapCollector } from './heap-collector.ts'
 
-/** What V8 is told for large grids: when to collect garbage, which decides how large a one fits, and how to compile. Each holds for the rest of the process. */
+/**
+ * V8 settings for large grids. Garbage collection decides how many nodes fit in memory, and inlining how fast they run.
+ * Each setting lasts until the process exits.
+ */
 
 /**
- * For nodes that make typed arrays whenever a table grows. V8 marks its whole heap for every 64 MiB of those, whatever the size of the heap: among
- * 64,000 nodes that was every fifteen seconds, and took eighteen.
+ * Stops V8 from marking the whole heap after every 64 MiB of typed arrays, which nodes allocate whenever a table grows.
+ * With 64,000 nodes that marking starts every 15 s and takes 18 s.
  */
 export function collectByHeapSize(): void {
   setFlagsFromString('--external-memory-accounted-in-global-limit')
 }
 
 /**
- * Has every object begin young. What V8 expects to last it makes among the old ones at once, in their widest holes; what is moved there later
- * goes into the narrowest that fits.
+ * Disables pretenuring to reduce fragmentation. V8 allocates pretenured objects in the widest gaps of the old
+ * generation, whereas promoted objects go into the narrowest gap that fits.
  */
 export function fillNarrowHolesFirst(): void {
   setFlagsFromString('--no-allocation-site-pretenuring')
 }
 
 /**
- * How much garbage may gather, as a share of what lives. Left to itself V8 lets it become three times as much; with less than a seventh it
- * would do little but collect.
+ * The least garbage allowed to accumulate, as a share of live data. Below 15%, collection dominates the run time. V8's
+ * default is 300%.
  */
 const GARBAGE_SHARE_MIN = 0.15
 const GARBAGE_SHARE_MAX = 1.5
 
-/** Has V8 collect as early as makes sense. */
+/** Makes V8 collect garbage as often as is practical. */
 export function collectEarly(): void {
   letHeapGrowBy(GARBAGE_SHARE_MIN)
 }
 
 let collector: HeapCollector | undefined
 
-/** For nodes whose messages are objects: collects when garbage has come to this share of what lives, or to the nearest that makes sense. */
+/**
+ * Collects whenever garbage reaches a share of live data, clamped to a practical range. Suits protocols whose messages
+ * are objects.
+ */
 export function collectIntoHoles(garbageShare: number): void {
   collector ??= HeapCollector.start()
   collector.garbageShare = Math.min(Math.max(garbageShare, GARBAGE_SHARE_MIN), GARBAGE_SHARE_MAX)
-  // V8 is left with what gathers while the event loop stands still.
+  // V8's own trigger remains as a fallback for when the event loop is blocked.
   letHeapGrowBy(collector.garbageShare + GARBAGE_SHARE_MIN)
 }
 
@@ -46,8 +52,8 @@ function letHeapGrowBy(share: number): void {
 }
 
 /**
- * For a crowd. One of its events passes through some forty small functions, and V8 stops putting them in place of their calls after a few: with
- * all of them in place it takes a sixth less time, for a second or two of compiling.
+ * Raises V8's inlining limits for batched protocols. An event passes through about 40 small functions. Inlining all of
+ * them saves about 17% of the time and costs 1 to 2 s of compilation.
  */
 export function inlineWholeEvents(): void {
   setFlagsFromString(

@@ -1,7 +1,7 @@
 import { ENCRYPTION_OVERHEAD_BYTES, type Cipher } from '../../xfs/protocol/index.ts'
 import { digestOf } from './object-disk.ts'
 
-/** Hides nothing from anybody who looks for it, and keeps the other promises of a `Cipher`: other bytes, which only the same key turns back. */
+/** An insecure but fast `Cipher`. It changes the bytes, and only the same key restores them. */
 export const cheapCipher: Cipher = {
   idOf: (key) => sealOf(key, new Uint8Array()).subarray(0, 16),
   encrypt(key, bytes) {

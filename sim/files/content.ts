@@ -1,6 +1,6 @@
 /**
- * What simulated users write, and what they find: byte by byte, with `{5}` behind one that stands there so often. Texts are such as no other file has, so that what was mixed up
- * is seen; anything but them is told as garbage.
+ * Run-length encoded file content: `a{5}` is five bytes `a`. Each write uses a unique text, so mixed-up data is
+ * detected. Bytes outside the alphabet are reported as `garbage`.
  */
 export type Content = string
 
@@ -9,7 +9,7 @@ interface Run {
   readonly count: number
 }
 
-/** Zeros are what is left where nobody has written. */
+/** Represents the zero bytes in a file's holes. */
 const ZERO = '_'
 const KNOWN = /^[a-z0-9._]$/
 
@@ -32,7 +32,7 @@ export function describeBytes(bytes: Uint8Array): Content | 'garbage' {
   return described(runs)
 }
 
-/** A text, then dots up to a length. */
+/** Pads a text with dots to `length`. */
 export function textOf(text: string, length: number): Content {
   return described([...runsOf(text), { byte: '.', count: length - text.length }])
 }
@@ -41,12 +41,12 @@ export function lengthOf(content: Content): number {
   return runsOf(content).reduce((length, { count }) => length + count, 0)
 }
 
-/** What a file has when it gets another length. */
+/** Returns content truncated or zero-extended to `length`. */
 export function resized(content: Content, length: number): Content {
   return described([...part(content, 0, length), { byte: ZERO, count: length - lengthOf(content) }])
 }
 
-/** What a file has when something is written into it, from an offset on. */
+/** Returns content after a write at offset `from`. */
 export function patched(content: Content, from: number, written: Content): Content {
   const before = runsOf(resized(content, from))
   return described([...before, ...runsOf(written), ...part(content, from + lengthOf(written), Infinity)])
@@ -67,7 +67,7 @@ function part(content: Content, from: number, until: number): readonly Run[] {
   })
 }
 
-/** The same for the same bytes: runs of one byte that meet are one. */
+/** Encodes runs canonically by merging adjacent runs of the same byte. */
 function described(runs: readonly Run[]): Content {
   const joined: Run[] = []
   for (const { byte, count } of runs) {

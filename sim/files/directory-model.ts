@@ -1,24 +1,24 @@
 import type { Model } from '../history/index.ts'
 import { lengthOf, patched, resized, type Content } from './content.ts'
 
-/** What users do to the files of one directory, by their names there. */
+/** An operation on the files of one directory. */
 export type FileInput =
   | { readonly type: 'read' | 'remove'; readonly name: string }
   | { readonly type: 'write' | 'make'; readonly name: string; readonly content: Content }
   | { readonly type: 'append'; readonly name: string; readonly content: Content }
-  /** Writes into a file that is there. */
+  /** Writes into an existing file. */
   | { readonly type: 'patch'; readonly name: string; readonly at: number; readonly content: Content }
-  /** All of it at one moment: says its state. */
+  /** Reads the whole directory atomically. */
   | { readonly type: 'snapshot' }
   | { readonly type: 'rename' | 'copy'; readonly from: string; readonly to: string }
   | { readonly type: 'resize'; readonly name: string; readonly sizeBytes: number }
 
-/** `done`, the name of an error, or what was read. */
+/** An operation's result: `done`, an error code, or the content read. */
 export type FileOutput = string
 
 type Files = Readonly<Record<string, Content>>
 
-/** A directory as one who looks at it alone would see it: names to contents. Its state is JSON, in the order of names. */
+/** The sequential specification of a directory. Its state maps names to contents, as JSON sorted by name. */
 export const directoryModel: Model<string, FileInput, FileOutput> = {
   initial: '{}',
   step(state, input, output) {

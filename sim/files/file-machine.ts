@@ -38,25 +38,25 @@ import { digestOf, ObjectDisk } from './object-disk.ts'
 export const VOLUME = 'home'
 const VO = 'grid'
 
-/** What machines share, and who is told of what they do. */
+/** The state and observers that all simulated file machines share. */
 export interface FileMachineRuntime {
-  /** That all users have, where the volume is encrypted. */
+  /** The key that all users have, if the volume is encrypted. */
   readonly key: Uint8Array | undefined
   readonly directory: GroupDirectory
   readonly ids: () => readonly PeerId[]
   readonly onGroupEvent: (at: PeerId, event: ReplicaEvent) => void
   readonly onRemove: (at: PeerId, name: ObjectName) => void
-  /** Each replica's state machine, as it is made: to listen to what it is told. */
+  /** Wraps each new replica's state machine, to observe its commands. */
   readonly hearService: (at: PeerId, service: AnyService) => AnyService
 }
 
-/** One life of a machine's daemon, as far as files go. */
+/** The file components of one incarnation of a daemon. */
 export interface FileDaemon {
   readonly self: PeerId
   readonly volumes: Volumes
   readonly groups: Groups
   readonly reader: FileReader
-  /** What another reader on this machine works with. */
+  /** The dependencies for creating another reader on this machine. */
   readonly parts: FileReaderDependencies
   readonly writer: FileWriter
   readonly handles: FileHandles
@@ -70,11 +70,14 @@ export interface FileDaemon {
   sleep(delayMs: number): Promise<void>
 }
 
-/** A machine that keeps files and catalogs, and has a user. Its disks outlive its lives; what decides is what decides in a daemon. */
+/**
+ * A machine with one user that stores objects and catalogs. It runs the daemon's protocol code, and its disks survive
+ * restarts.
+ */
 export class FileMachine {
   readonly disk = new ObjectDisk()
   readonly groupDisks = new Map<string, MemoryDisk>()
-  /** Its owner wants it emptied. */
+  /** Whether the store is being drained. */
   isLeaving = false
   daemon: FileDaemon | undefined
   readonly #runtime: FileMachineRuntime
@@ -83,7 +86,7 @@ export class FileMachine {
     this.#runtime = runtime
   }
 
-  /** At each start. */
+  /** Builds the daemon's components. Called at every start. */
   mount(node: NodeHost): void {
     const { directory, ids, onGroupEvent, onRemove, hearService, key } = this.#runtime
     const { self, runtime } = node
@@ -177,7 +180,7 @@ export class FileMachine {
 const ROOM_BYTES = 1_000 * OBJECT_BYTES_MAX
 const REQUEST_MS = 60_000
 
-/** The user of a machine has its key. */
+/** Returns the machine's user, who signs with the machine's key. */
 function memberAt({ self, runtime }: NodeHost): Member {
   const atMs = Math.floor(runtime.wallMs)
   const nonce = Uint8Array.from({ length: 16 }, () => runtime.rng.below(256))
@@ -196,7 +199,7 @@ const bytes = shape.bytes(STORED_BYTES_MAX)
 const nameShape = shape.record({ volume: shape.text(64), hash: shape.text(64) })
 const methodShape = shape.oneOf('get', 'put')
 
-/** As `transfer/` has it over its connections. */
+/** Carries the object requests that real daemons send through `xfs/transfer/`. */
 const objectWire: CallWire<Asked, Uint8Array> = {
   id: '/sim/objects/1',
   messageBytesMax: STORED_BYTES_MAX + 10_000,

@@ -7,34 +7,34 @@ import { record, type FileOperation, type Recording } from './recording.ts'
 
 export interface FileUserDependencies extends Recording {
   readonly rng: Rng
-  /** Told of each whole file that was written, whatever came of it. */
+  /** Called after every attempt to write a whole file. */
   readonly onWritten: (bytes: Uint8Array, outcome: 'acknowledged' | 'failed') => void
-  /** Of who may make them: directories in snapshots, with what was in them. Some go again. */
+  /** The contents of each live snapshot's directory, by path. Present only for the user who may take snapshots. */
   readonly snapshots?: Map<string, FileOutput>
 }
 
 export const NAMES = ['a', 'b', 'c'] as const
 const LARGE_BYTES = 1_048_576 + 7
-/** One in so many files is more than one object, and one write in so many is given up. */
+/** One file in this many spans several objects. */
 const LARGE_EVERY = 16
 const GIVEN_UP_EVERY = 12
-/** The same of what is done by who may make snapshots. */
+/** For the user who may take snapshots, one operation in this many is a snapshot. */
 const SNAPSHOT_EVERY = 4
 const SNAPSHOTS_COUNT_MAX = 6
-/** Of so many things that are done one is a pin or a reservation, one moves a directory, one a copy, and one is about a second name. */
+/** Out of this many operations, one each is a pin or reservation, a directory move, a replica move and a hard link. */
 const ASIDE_EVERY = 24
-/** Directories in that of the files, which are moved into each other. */
+/** Subdirectories that users move into each other. */
 const NESTED = ['x', 'y', 'x/y', 'y/x'] as const
 const LINKED = 'linked'
 const RETAINED_MS_MAX = 2_000
-/** There is no room for two. */
+/** Large enough that two reservations exceed the quota. */
 const RESERVED_BYTES = 600_000
 const WRITE_MS_MAX = 200
 
 type Writing = Extract<FileInput, { readonly type: 'write' | 'make' }>
 type Changing = Extract<FileInput, { readonly type: 'append' } | { readonly type: 'patch' }>
 
-/** Somebody who reads, writes, moves and removes files, one after another, through one life of a daemon. */
+/** A user who reads, writes, moves and removes files sequentially, through one incarnation of a daemon. */
 export class FileUser {
   readonly #dependencies: FileUserDependencies
   readonly #daemon: FileDaemon
@@ -44,7 +44,7 @@ export class FileUser {
     this.#daemon = daemon
   }
 
-  /** One thing in a directory. */
+  /** Performs one random operation in a directory. */
   async act(directory: string): Promise<void> {
     const kind = this.#dependencies.rng.below(ASIDE_EVERY)
     if (kind === 0) await this.#retain(directory)
@@ -54,7 +54,7 @@ export class FileUser {
     else await this.do(directory, this.#draw())
   }
 
-  /** Pins a file or reserves room, for a moment. What others are refused for it has certainly not happened, so that histories need not know. */
+  /** Briefly pins a file or reserves space. This is not recorded: operations that it blocks fail without any effect. */
   async #retain(directory: string): Promise<void> {
     const { rng } = this.#dependencies
     const forMs = 1 + rng.below(RETAINED_MS_MAX)
@@ -65,7 +65,7 @@ export class FileUser {
     await this.#daemon.volume.execute('entry', command).catch(() => {})
   }
 
-  /** Moves a directory, be it into itself. Histories know nothing of these: the tree is looked at as a whole. */
+  /** Moves a directory, possibly into itself. This is covered by the tree invariants instead of the history. */
   async #nest(directory: string): Promise<void> {
     const { volume } = this.#daemon
     const draw = (): { readonly path: string } => ({ path: `${directory}/${pick(NESTED, this.#dependencies.rng)}` })
@@ -74,7 +74,7 @@ export class FileUser {
     await volume.execute('entry', { type: 'rename', from, to: draw() })
   }
 
-  /** Gives a file a second name, of which histories know nothing, in place of the one that had it. */
+  /** Points the name `LINKED` at a random file as a hard link. The history ignores that name. */
   async #link(directory: string): Promise<void> {
     const { volume } = this.#daemon
     const to = { path: `${directory}/${LINKED}` }
@@ -83,7 +83,7 @@ export class FileUser {
     await volume.execute('entry', { type: 'link', from, to })
   }
 
-  /** Has this machine keep a file, and then any one no longer. */
+  /** Adds a replica of a file on this machine, then removes the one on a random machine. */
   async #moveCopy(directory: string): Promise<void> {
     const { rng } = this.#dependencies
     const { copies, volume, self, parts } = this.#daemon
@@ -123,7 +123,7 @@ export class FileUser {
     }
   }
 
-  /** What is in a directory, that of a snapshot: no other is read at one moment. */
+  /** Reads all files of a directory. The result is consistent only for a directory in a snapshot. */
   async readAll(directory: string): Promise<FileOutput> {
     const files: Record<string, string> = {}
     for (const name of NAMES)
@@ -165,7 +165,7 @@ export class FileUser {
     return describeBytes(bytes.subarray(0, length))
   }
 
-  /** Through an open file, which others change meanwhile, too. */
+  /** Appends or patches through a file handle, pausing halfway so that other users can interleave. */
   async #change(path: string, input: Changing): Promise<FileOutput> {
     const { handles, volume, sleep } = this.#daemon
     const bytes = bytesOf(input.content)
@@ -223,7 +223,7 @@ export class FileUser {
     return { type: 'patch', name, at: this.#drawEnd(), content: this.#newText() }
   }
 
-  /** Where a file ends, or is written: sometimes where one of its objects ends and the next begins. */
+  /** Draws a file size or write offset, sometimes near the boundary between two objects. */
   #drawEnd(): number {
     const { rng } = this.#dependencies
     return rng.below(4) === 0 ? LARGE_BYTES - rng.below(14) : 1 + rng.below(40)

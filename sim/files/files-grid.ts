@@ -9,21 +9,21 @@ import type { GroupDirectory } from '../groups/index.ts'
 import { PinWatch } from './pin-watch.ts'
 import { digestOf } from './object-disk.ts'
 
-/** A catalog is looked at as a whole after one command in so many. */
+/** The whole catalog is validated after one command in this many. */
 const LOOK_EVERY = 16
-/** Of a catalog. */
+/** The number of catalog replicas. */
 const CATALOG_REPLICAS_COUNT = 3
 
-/** Machines that share files, and what must hold of them at any moment. */
+/** A grid of machines that share files, with the invariants that must always hold. */
 export class FilesGrid {
   readonly machines = new Map<PeerId, FileMachine>()
-  /** Copies that the catalog has given up as too many, or for one elsewhere while they were sound. */
+  /** Intact replicas that the catalog dropped as surplus, or moved to another store. */
   readonly counts = { dropped: 0, moved: 0 }
   readonly #simulation: Simulation
   readonly #key: Uint8Array | undefined
   readonly #directory: GroupDirectory = new Map()
   readonly #leaders = new Map<string, PeerId>()
-  /** What stands at each place of the log, as the first replica to come there had it. */
+  /** The command at each log index, as seen by the first replica to apply it. */
   readonly #log = new Map<number, string>()
   readonly #catalogs = new Map<PeerId, { readonly catalog: Catalog; index: number }>()
   readonly #pins = new PinWatch()
@@ -52,28 +52,28 @@ export class FilesGrid {
     return [...this.machines.keys()]
   }
 
-  /** Something that must hold does not: the run ends with the next event. */
+  /** Records a violated invariant, which ends the run at the next check. */
   blame(promise: string, reason: string): void {
     this.#broken ??= `${promise}: ${reason}`
   }
 
-  /** Those that run, with what runs on them. */
+  /** The daemons that are up. */
   get daemons(): readonly FileDaemon[] {
     return this.ids.filter((id) => this.#simulation.isUp(id)).map((id) => this.machines.get(id)!.daemon!)
   }
 
-  /** The catalog as the replica has it that has come furthest, be it up or not. */
+  /** The catalog of the replica that has applied the most entries, even if it is down. */
   get catalog(): Catalog | undefined {
     const [newest] = [...this.#catalogs.values()].sort((one, other) => other.index - one.index)
     return newest?.catalog
   }
 
-  /** Whether a machine has ever had a replica of the catalog. */
+  /** Reports whether a machine has ever been a catalog replica. */
   hasKept(id: PeerId): boolean {
     return this.#catalogs.has(id)
   }
 
-  /** The power fails: of what waited for a disk a part has reached it. */
+  /** Simulates a power cut. Only some of the pending writes reach the disk. */
   crash(id: PeerId): void {
     if (!this.#simulation.isUp(id)) return
     const { rng } = this.#simulation
@@ -87,7 +87,7 @@ export class FilesGrid {
     if (!this.#simulation.isUp(id)) this.#simulation.restart(id)
   }
 
-  /** Whether enough disks had said that they have what was written, when that was acknowledged. */
+  /** Reports whether a write quorum of disks has acknowledged every chunk of `bytes`. */
   wereTold(bytes: Uint8Array): boolean {
     const { id: volume, quorumCount } = this.catalog!.volume!
     const key = this.#key
@@ -97,26 +97,26 @@ export class FilesGrid {
     })
   }
 
-  /** Whether a store was given any of it as it is, though the volume is encrypted. */
+  /** Reports whether a store received any chunk of `bytes` as plaintext although the volume is encrypted. */
   isBare(bytes: Uint8Array): boolean {
     if (!this.#key) return false
     const { id: volume } = this.catalog!.volume!
     return piecesOf(bytes).some((piece) => this.#countOf({ volume, hash: digestOf(piece) }) > 0)
   }
 
-  /** Disks that have ever had an object. */
+  /** Counts the disks that have ever acknowledged an object. */
   #countOf(name: ObjectName): number {
     return [...this.machines.values()].filter(({ disk }) => disk.hasTold(name)).length
   }
 
-  /** What has too few copies where the catalog says that they are, in words. Those on machines that leave do not count. */
+  /** Describes a catalog or object with too few intact replicas, if any. Replicas on draining machines do not count. */
   get lacking(): string | undefined {
     const { catalog } = this
     if (!catalog?.volume) return 'there is no volume'
     const group = this.daemons.flatMap(({ groups }) => groups.list()).find(({ role }) => role === 'leader')
     const voters = group?.configuration.voters.filter(({ peer }) => this.#simulation.isUp(peer)) ?? []
     if (voters.length !== CATALOG_REPLICAS_COUNT || group?.configuration.voters.length !== CATALOG_REPLICAS_COUNT)
-      return `${voters.length} nodes keep the catalog`
+      return `the catalog has ${voters.length} live replicas`
     const { id: volume, copiesCount } = catalog.volume
     for (const { extent } of catalog.maps.extentsFrom('')) {
       const stores = extent.stores
@@ -129,7 +129,7 @@ export class FilesGrid {
     return undefined
   }
 
-  /** What has more copies than the volume wants, and no pin, in words. */
+  /** Describes an unpinned object with more replicas than the volume's policy asks for, if any. */
   get surplus(): string | undefined {
     const catalog = this.catalog!
     for (const { place, extent } of catalog.maps.extentsFrom(''))
@@ -138,39 +138,39 @@ export class FilesGrid {
     return undefined
   }
 
-  /** Two replicas that have come equally far and have other states, in words. */
+  /** Describes a replica whose state differs from another's at the same log index, if any. */
   get disagreement(): string | undefined {
     const states = new Map<number, string>()
     for (const [id, { catalog, index }] of this.#catalogs) {
       const state = JSON.stringify([...catalog.snapshot()])
       const known = states.get(index) ?? state
-      if (known !== state) return `${id} has another catalog at ${index}`
+      if (known !== state) return `the catalog of ${id} differs at index ${index}`
       states.set(index, known)
     }
     return undefined
   }
 
-  /** An object that no file has where it is, in words. */
+  /** Describes a stored object that the catalog does not list for its store, if any. */
   get orphan(): string | undefined {
     for (const id of this.ids)
       if (this.#simulation.isUp(id))
         for (const name of this.machines.get(id)!.disk.names)
-          if (!this.#isWanted(id, name)) return `${id} keeps ${name.hash.slice(0, 8)}, which no file has there`
+          if (!this.#isWanted(id, name)) return `${id} stores the unreferenced object ${name.hash.slice(0, 8)}`
     return undefined
   }
 
   #heard(at: PeerId, service: AnyService): AnyService {
     const seen = { catalog: service as Catalog, index: 0 }
     this.#catalogs.set(at, seen)
-    /** Where its last command stands; unknown after a snapshot. */
+    /** The index of the last command applied, or undefined after a snapshot was restored. */
     let before: number | undefined
     return {
       command: service.command,
       query: service.query,
       apply: (command, context: ApplyContext) => {
-        // Replicas that come to it later would hold it against other disks.
+        // Check only the first replica to apply a command, because the disks may have changed when the others do.
         const isNew = !this.#log.has(context.index)
-        // What a catalog does not hear of, as a leader's first entry, is no command at any other replica either.
+        // An index that this replica skipped, such as a leader's no-op, must not be a command on any other replica.
         for (let index = (before ?? Infinity) + 1; index < context.index; index++) this.#hearEntry(at, index, 'none')
         this.#hearEntry(at, context.index, `${context.peer} ${JSON.stringify(command)}`)
         before = seen.index = context.index
@@ -178,7 +178,7 @@ export class FilesGrid {
           const reply = service.apply(command, context)
           if (isNew) this.#requireCopyLeft(seen.catalog, command)
           const fault = this.#pins.hear(seen.catalog, { command, reply }, context)
-          if (fault !== undefined) this.blame('a pin holds', fault)
+          if (fault !== undefined) this.blame('pinned files are protected', fault)
           return reply
         } finally {
           this.#requireRoom(seen.catalog, context.atMs)
@@ -205,10 +205,10 @@ export class FilesGrid {
   #hearEntry(at: PeerId, index: number, said: string): void {
     const known = this.#log.get(index) ?? said
     this.#log.set(index, known)
-    if (known !== said) this.blame('all replicas have one log', `${at} has another command at ${index}`)
+    if (known !== said) this.blame('all replicas apply the same log', `${at} has a different command at index ${index}`)
   }
 
-  /** After a command by which a store may have an object no longer. */
+  /** Checks that a command which removes an intact replica leaves another one. */
   #requireCopyLeft(catalog: Catalog, command: CatalogCommand): void {
     if (command.type !== 'drop-copy' && command.type !== 'add-copy') return
     const { hash, stores } = catalog.maps.block(command.map, command.block)[command.at]!
@@ -217,28 +217,30 @@ export class FilesGrid {
     const gone = command.type === 'drop-copy' ? command.store : command.lost
     if (gone === undefined || left.includes(gone) || !isSound(gone)) return
     this.counts[command.type === 'drop-copy' ? 'dropped' : 'moved']++
-    if (!left.some(isSound)) this.blame('the last sound copy stays', `${gone} had that of ${hash.slice(0, 8)}`)
+    if (!left.some(isSound))
+      this.blame('the last intact replica is never dropped', `${gone} had the last one of ${hash.slice(0, 8)}`)
   }
 
   #requireRoom(catalog: Catalog, atMs: number): void {
     if (!catalog.volume) return
     const { usedBytes, quotaBytes = Infinity } = catalog.volume
-    if (usedBytes > quotaBytes) this.blame('a quota holds', `${usedBytes} bytes are used of ${quotaBytes}`)
+    if (usedBytes > quotaBytes)
+      this.blame('the quota is never exceeded', `${usedBytes} of ${quotaBytes} bytes are used`)
     let promisedBytes = usedBytes
     for (const [, { bytes, untilMs }] of catalog.rows.reservations.entriesFrom(''))
       if (untilMs > atMs) promisedBytes += bytes
     if (promisedBytes > quotaBytes)
-      this.blame('what is reserved is there', `${promisedBytes} of ${quotaBytes} bytes are promised`)
+      this.blame('reservations fit within the quota', `${promisedBytes} of ${quotaBytes} bytes are used or reserved`)
   }
 
   #requireSound(catalog: Catalog): void {
     const fault = catalog.volume && faultOf(catalog)
-    if (fault !== undefined) this.blame('a tree is a tree', fault)
+    if (fault !== undefined) this.blame('the directory tree is well formed', fault)
   }
 
   #requireUnwanted(at: PeerId, name: ObjectName): void {
     if (this.#isWanted(at, name))
-      this.blame('what is wanted stays', `${at} has removed ${name.hash}, which a file has there`)
+      this.blame('referenced objects are never collected', `${at} removed ${name.hash}, which a file still uses`)
   }
 
   #isWanted(at: PeerId, { hash }: ObjectName): boolean {

@@ -3,15 +3,15 @@ import { digestOf } from './object-disk.ts'
 import type { FileDaemon } from './file-machine.ts'
 import type { FilesGrid } from './files-grid.ts'
 
-/** By when all stores know of a new epoch, and of other keepers. */
+/** The time for all stores to learn of a new epoch or new catalog replicas. */
 const HEARD_MS = 70_000
-const OVER = 'that is over'
-/** It is a good one from who keeps the catalog. */
+const OVER = 'that has expired'
+/** A self-signed capability, which is valid if its holder is a catalog replica. */
 const OWN = 'that its holder has signed'
 
 /**
- * Puts an object at a store with what gives no right to that: the word that another node was given, one that was for reading, one that was changed, one
- * that is over, and the thief's own word. Gives the first that was taken, in words.
+ * Tries to store an object with invalid capabilities: another node's, a read-only one, an altered one, an expired one
+ * and a self-signed one. Describes the first that the store accepts, if any.
  */
 export async function forge(
   { thief, other, store }: Readonly<Record<'thief' | 'other' | 'store', FileDaemon>>,
@@ -32,16 +32,16 @@ export async function forge(
   for (const [what, capability] of Object.entries(tried)) {
     if (!(await isTaken(capability, thief, store))) continue
     if (what === OWN && grid.hasKept(thief.self)) continue
-    // Its clock may have been set back meanwhile.
+    // The store's clock may have jumped back, which makes the expired capability valid again.
     if (what !== OVER || store.runtime.wallMs > overMs + CLOCKS_APART_MS)
-      return `${store.self} took an object by a capability ${what}`
+      return `${store.self} accepted an object with a capability ${what}`
   }
   return undefined
 }
 
 /**
- * The same with what once gave a right, some time after it has ended: a capability that the owner of the volume has revoked, and the own word of each
- * who does not keep the catalog, be it no more. Nothing else is to go wrong meanwhile.
+ * Tries to store an object with lapsed rights: a revoked capability, and one self-signed by each node that is not (or
+ * no longer) a catalog replica. Describes the first that is accepted. No faults may be injected meanwhile.
  */
 export async function forgeFormer(daemons: readonly FileDaemon[]): Promise<string | undefined> {
   const [owner, holder] = daemons as [FileDaemon, FileDaemon]
@@ -53,19 +53,20 @@ export async function forgeFormer(daemons: readonly FileDaemon[]): Promise<strin
   await owner.volume.execute('done', { type: 'revoke' })
   const before = keepers()
   await owner.sleep(HEARD_MS)
-  if (await isTaken(revoked, holder, owner)) return `${owner.self} took an object by a capability that was revoked`
+  if (await isTaken(revoked, holder, owner))
+    return `${owner.self} accepted an object with a capability that was revoked`
   const { id, epoch = 0 } = await owner.volume.query('volume', { type: 'volume' })
   for (const thief of daemons.filter(({ self }) => ![...before, ...keepers()].includes(self))) {
     const untilMs = Math.floor(thief.runtime.wallMs) + CAPABILITY_MS
     const own = signCapability({ volume: id, right: 'write', holder: thief.self, untilMs, epoch }, thief.runtime)
     for (const store of daemons)
       if (store !== thief && (await isTaken(own, thief, store)))
-        return `${store.self} took an object by the word of ${thief.self}, who does not keep the catalog now`
+        return `${store.self} accepted a capability signed by ${thief.self}, which is not a catalog replica`
   }
   return undefined
 }
 
-/** False also where the store was not reached. */
+/** Reports whether a store accepts a put with this capability. An unreachable store counts as a refusal. */
 function isTaken(capability: Capability, thief: FileDaemon, store: FileDaemon): Promise<boolean> {
   const bytes = Uint8Array.of(1)
   return thief.objects

@@ -5,16 +5,18 @@ import type { FileInput, FileOutput } from './directory-model.ts'
 import type { FileDaemon } from './file-machine.ts'
 import { record, type Recording } from './recording.ts'
 
-/** Nobody moves or removes it, since a handle would stay with the file and a history with its name. */
+/** The open file. It is never moved or removed, because a handle follows the inode and the history follows the name. */
 const NAME = 'open'
-/** Of each write, which so leaves nothing of the one before; few, since the quota is tight. */
+/** The fixed size of a write, so that each fully replaces the last. It is small because the quota is tight. */
 const WRITTEN_BYTES = 4
 
-/** Somebody who keeps a file open, reads and writes it, and never syncs: in a strict volume each of these happens at one moment. */
+/**
+ * A user who reads and writes an open file without syncing. In a strict volume these operations must be linearizable.
+ */
 export class HandleUser {
   readonly #dependencies: Recording & { readonly rng: Rng }
   readonly #daemon: FileDaemon
-  /** By directory. */
+  /** The open handle in each directory. */
   readonly #handles = new Map<string, FileHandle>()
 
   constructor(dependencies: Recording & { readonly rng: Rng }, daemon: FileDaemon) {
@@ -35,7 +37,7 @@ export class HandleUser {
     const { handles, volume } = this.#daemon
     const options = { mode: 0o666, signal: new Abort() }
     const handle = this.#handles.get(directory) ?? (await handles.open(volume, `${directory}/${NAME}`, options))
-    // One that fails is not used again: it would bring what could not be written along with the next.
+    // Discard a handle that fails, because it would flush the failed write along with the next one.
     this.#handles.delete(directory)
     let output = 'done'
     if (input.type === 'write') await handle.write(0, bytesOf(input.content))

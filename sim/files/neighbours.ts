@@ -8,7 +8,7 @@ type Beat = Readonly<Record<string, AttributeValue>>
 type BeatEnv = Env<Beat, 'beat', never>
 
 const BEAT_MS = 2_000
-/** After so long without a word a node is suspected, and then taken for dead. */
+/** How long a node may be silent before it is suspected. After `DEAD_MS` it is declared dead. */
 const SUSPECT_MS = 5_000
 const DEAD_MS = 10_000
 
@@ -21,8 +21,8 @@ export const beatWire: Wire<Beat> = {
 }
 
 /**
- * Who is there, for the few machines that share files: each says so to all others every now and then. What a daemon has for it finds its way among a hundred
- * thousand nodes, and is put on trial elsewhere.
+ * Simple membership for the few machines of a file simulation: each sends heartbeats to all others. The daemon's
+ * scalable membership protocol has its own scenarios.
  */
 export class Neighbours implements Protocol<Beat, 'beat', never>, Nodes {
   readonly #ids: () => readonly PeerId[]
@@ -64,7 +64,10 @@ export class Neighbours implements Protocol<Beat, 'beat', never>, Nodes {
     return id === this.#env.self ? this.#me() : this.#known.get(id)?.info
   }
 
-  /** All who are there and have the attributes that others ask for: they are told with each beat and, as in a daemon, known to nobody who does not ask. */
+  /**
+   * Returns the live nodes that match. Attributes arrive with heartbeats but, as in a daemon, only a search reveals
+   * them.
+   */
   async find({ where }: Pick<Query, 'where'>, { among }: Pick<FindOptions, 'among'> = {}): Promise<FindResult> {
     const wanted = parseExpression(where)
     const candidates = this.list()

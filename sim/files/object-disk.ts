@@ -7,32 +7,32 @@ interface Written {
   readonly name: ObjectName
   readonly bytes: Uint8Array
   readonly putMs: number
-  /** Whether they are those of the name. */
+  /** Whether the bytes match the hash in the name. */
   readonly isSound: boolean
 }
 
-/** What a store needs of the machine that it runs on. */
+/** The machine services that a simulated store depends on. */
 export interface DiskMachine {
   readonly rng: Rng
-  /** Unix time, as the machine believes it to be. */
+  /** Returns the machine's wall clock, which may be wrong. */
   readonly wallMs: () => number
   readonly after: (delayMs: number, run: () => void) => void
   readonly onDamaged: (name: ObjectName) => void
-  /** What the store removes because nobody wants it. */
+  /** Called when the store garbage-collects an object. */
   readonly onRemove: (name: ObjectName) => void
 }
 
 const SYNC_MS = { min: 1, span: 8 } as const
 
 /**
- * The disk that a machine gives to files, and a store on it: what `FileStore` promises, without its files. It outlives the machine's lives. What was not
- * synced may be there after a crash, or not, or in part; a disk that lies says that it has synced what it has not.
+ * An in-memory disk whose object store has the semantics of `FileStore`. It survives restarts. After a crash an
+ * unsynced object may be intact, torn or missing. A lying disk acknowledges syncs that it has not performed.
  */
 export class ObjectDisk {
   isLying = false
   isFull = false
   readonly #written = new Map<string, Written>()
-  /** What a crash may take, from the sync that is under way, or by a lie. */
+  /** Objects that a crash may damage, because their sync is pending or was faked. */
   readonly #unsynced = new Map<string, Written>()
   /** Every object that was ever acknowledged. */
   readonly #told = new Set<string>()
@@ -42,7 +42,7 @@ export class ObjectDisk {
     return this.#told.has(`${volume}/${digest}`)
   }
 
-  /** Whether it is there and right. */
+  /** Reports whether an object is present and intact. */
   hasSound(name: ObjectName): boolean {
     return this.#written.get(keyOf(name))?.isSound === true
   }
@@ -61,20 +61,20 @@ export class ObjectDisk {
     this.#unsynced.clear()
   }
 
-  /** One byte is another, of one object in so many. */
+  /** Flips one bit in about one of every `every` objects. */
   rot(rng: Rng, every = 4): void {
     for (const [key, written] of this.#written)
       if (rng.below(every) === 0) this.#written.set(key, changed(written, rng))
   }
 
-  /** Another disk, with nothing on it. */
+  /** Replaces the disk with an empty one. */
   replace(): void {
     this.#life++
     this.#written.clear()
     this.#unsynced.clear()
   }
 
-  /** The store of one life of the machine. */
+  /** Opens the store for one incarnation of the machine. */
   open(machine: DiskMachine): ObjectStore & { scrub(): void } {
     const life = ++this.#life
     const written = this.#written
@@ -86,14 +86,15 @@ export class ObjectDisk {
       )
     const examine = (name: ObjectName): Uint8Array => {
       const found = written.get(keyOf(name))
-      if (found === undefined) throw new RoostError('OBJECT_NOT_FOUND', `there is no object ${name.hash} here`)
+      if (found === undefined) throw new RoostError('OBJECT_NOT_FOUND', `object ${name.hash} not found`)
       if (found.isSound) return found.bytes
       written.delete(keyOf(name))
       machine.onDamaged(name)
       throw new RoostError('OBJECT_CORRUPT', `the object ${name.hash} was damaged on the disk`)
     }
     const put = async (name: ObjectName, bytes: Uint8Array): Promise<void> => {
-      if (digestOf(bytes) !== name.hash) throw new RoostError('OBJECT_CORRUPT', 'these are other bytes')
+      if (digestOf(bytes) !== name.hash)
+        throw new RoostError('OBJECT_CORRUPT', "the bytes do not match the object's hash")
       if (this.isFull) throw new RoostError('STORE_FULL', 'this store is full')
       const key = keyOf(name)
       const fresh = { name, bytes: bytes.slice(), putMs: machine.wallMs(), isSound: true }
@@ -127,7 +128,7 @@ export class ObjectDisk {
           try {
             examine(name)
           } catch {
-            // It was told.
+            // `examine` has already reported the damage.
           }
       },
     }

@@ -1,12 +1,12 @@
 import type { ApplyContext } from '../../overlay/replica/index.ts'
 import type { Catalog, CatalogCommand, CatalogReply } from '../../xfs/protocol/index.ts'
 
-/** Remembers the pins that were granted, beside the catalog, and sees whether their files stay, with all their copies. */
+/** Tracks granted pins independently of the catalog, and checks that pinned files keep their content and replicas. */
 export class PinWatch {
   #pins: { readonly inode: number; readonly version: number; readonly untilMs: number }[] = []
   #index = 0
 
-  /** After a command, at the first replica that comes to it; a pin that did not hold, in words. */
+  /** Checks a command the first time that any replica applies it. Describes a violated pin, if any. */
   hear(
     { rows }: Catalog,
     { command, reply }: { readonly command: CatalogCommand; readonly reply: CatalogReply },
@@ -19,9 +19,9 @@ export class PinWatch {
     this.#pins = this.#pins.filter(({ untilMs }) => untilMs > atMs)
     if (command.type === 'drop-copy' && reply.type === 'done') {
       const thinned = this.#pins.find(({ inode }) => rows.inodes.get(String(inode))?.map === command.map)
-      if (thinned) return `file ${thinned.inode} has lost a copy, ${thinned.untilMs - atMs} ms early`
+      if (thinned) return `file ${thinned.inode} lost a copy ${thinned.untilMs - atMs} ms before its pin expired`
     }
     const broken = this.#pins.find(({ inode, version }) => rows.inodes.get(String(inode))?.version !== version)
-    return broken && `file ${broken.inode} has changed by ${command.type}, ${broken.untilMs - atMs} ms early`
+    return broken && `${command.type} changed file ${broken.inode} ${broken.untilMs - atMs} ms before its pin expired`
   }
 }

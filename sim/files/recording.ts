@@ -2,24 +2,24 @@ import { asRoostError } from '../../overlay/error/index.ts'
 import type { Operation } from '../history/index.ts'
 import type { FileInput, FileOutput } from './directory-model.ts'
 
-/** What was asked of a directory. It is filled in when it is answered; what never is may have happened. */
+/** An operation in a directory's history. It is completed on reply; without a reply it may or may not have happened. */
 export interface FileOperation extends Operation<FileInput, FileOutput> {
   output: FileOutput | undefined
   return: number
-  /** It is certain that nothing came of it. */
+  /** Whether the operation certainly had no effect. */
   isVoid: boolean
 }
 
 export interface Recording {
   readonly history: FileOperation[]
-  /** The next place in the order of all calls and returns. */
+  /** Returns the next position in the total order of calls and returns. */
   readonly moment: () => number
 }
 
-/** Answers that say what a directory is like. Others say that something else went wrong. */
+/** Error codes that reveal a directory's state and so count as results. All other codes are failures. */
 const ANSWERS = ['ENOENT', 'EEXIST']
 
-/** Does something to a directory, and writes down when, and what came of it. */
+/** Runs an operation and records its call, return and outcome in the history. */
 export async function record(
   { history, moment }: Recording,
   { key, input }: Pick<FileOperation, 'key' | 'input'>,

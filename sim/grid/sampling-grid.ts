@@ -13,15 +13,15 @@ import { shortestDescriptor } from './shortest-descriptor.ts'
 
 export interface SamplingGridOptions {
   readonly nodesCount: number
-  /** Share of nodes that attack: those with the highest numbers. None by default. */
+  /** The share of nodes that attack, taken from the highest indexes. Default: 0. */
   readonly attackersShare?: number
   readonly attack?: AttackName
   readonly sampling?: Partial<SamplingOptions>
 }
 
 /**
- * Nodes that run sampling and nothing else, by number, each with a first view of nodes drawn at random: what is measured is what
- * the protocol makes of that. It is the daemon's `Sampling`, with a descriptor as short as one can be.
+ * A grid that runs only the daemon's peer sampling, with minimal descriptors. Every node starts with a random view, so
+ * measurements show how the protocol changes a random graph.
  */
 export class SamplingGrid {
   readonly nodesCount: number
@@ -32,7 +32,7 @@ export class SamplingGrid {
   readonly #options: SamplingOptions
   readonly #checker: DescriptorChecker
   readonly #commons: SamplingBatch
-  /** The place of the first of them among the nodes of the simulation; the others follow. */
+  /** The simulation's index of this grid's first node. The others follow it. */
   readonly #firstPlace: number
   readonly #descriptors: Descriptor[] = []
   readonly #samplings: (Sampling | undefined)[] = []
@@ -43,7 +43,7 @@ export class SamplingGrid {
     this.#simulation = simulation
     this.nodesCount = nodesCount
     this.#honestCount = nodesCount - Math.round(nodesCount * attackersShare)
-    // An established grid: there are no first cycles.
+    // The grid starts established, so skip the fast start-up cycles.
     this.#options = { ...SAMPLING_DEFAULTS, firstCycleCount: 0, ...options.sampling }
     this.cycleMs = this.#options.cycleMs
     this.#checker = new DescriptorChecker({ countMax: nodesCount })
@@ -66,7 +66,7 @@ export class SamplingGrid {
     return this.#simulation.ids[this.#firstPlace + index]!
   }
 
-  /** Numbers of the nodes that it knows; none of an attacker, who knows everyone. */
+  /** Returns the indexes in a node's view. An attacker's view is empty. */
   viewOf(index: number): readonly number[] {
     return (this.#samplings[index]?.view() ?? []).map(({ peer }) => this.#simulation.indexOf(peer) - this.#firstPlace)
   }

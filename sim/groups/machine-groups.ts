@@ -19,19 +19,19 @@ import { DiskTimers, type NodeHost } from '../engine/index.ts'
 const SYNC_MS = 2
 const LOOK_AGAIN_MS = 100
 
-/** Where groups are to be found by their names, and who keeps them, as far as anybody has said so. */
+/** Maps each group's name to its members, as last reported by its leader. */
 export type GroupDirectory = Map<string, { readonly id: string; members: readonly PeerId[] }>
 
 export interface MachineGroupsParts {
   readonly node: NodeHost
   readonly timers: DiskTimers
-  /** By group. What is synced outlives the machine's lives. */
+  /** One disk per group. Synced data survives restarts. */
   readonly disks: Map<string, MemoryDisk>
   readonly directory: GroupDirectory
   readonly onEvent: (event: ReplicaEvent) => void
 }
 
-/** The replica groups of a simulated machine, as its daemon gives them to a plugin. One kind is enough here. */
+/** The `Groups` service that a simulated daemon gives to a plugin. It supports one kind of group. */
 export class MachineGroups implements Groups {
   readonly #parts: MachineGroupsParts
   readonly #replicas = new Replicas()
@@ -56,7 +56,7 @@ export class MachineGroups implements Groups {
     { members = [] }: { readonly members?: readonly PeerId[] } = {},
   ): Promise<string> {
     const id = `${kind}.${name}`
-    if (this.#parts.directory.has(id)) throw new RoostError('CONFLICT', `there is a group ${id} already`)
+    if (this.#parts.directory.has(id)) throw new RoostError('CONFLICT', `group ${id} already exists`)
     this.#replicas.create(id, this.#partsOf(id), { learners: members })
     while (!this.#parts.directory.has(id)) await this.#env.sleep(LOOK_AGAIN_MS)
     return id
@@ -93,7 +93,7 @@ export class MachineGroups implements Groups {
     return states
   }
 
-  /** What a replica here keeps. */
+  /** Returns the local replica's state machine for a group. */
   serviceOf(id: string): AnyService | undefined {
     return this.#services.get(id)
   }

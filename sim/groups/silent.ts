@@ -2,5 +2,5 @@ import type { Log } from '../../overlay/env/index.ts'
 
 const silence = (): void => {}
 
-/** The log of a simulated daemon: nobody reads it. */
+/** A logger that discards everything. */
 export const SILENT: Log = { debug: silence, info: silence, warn: silence, error: silence }

@@ -1,30 +1,31 @@
 /**
- * Whether a history of concurrent operations could have happened one at a time, each at some moment between its call and its
- * return: linearizability (Herlihy and Wing, "Linearizability: A Correctness Condition for Concurrent Objects", 1990).
+ * One operation in a concurrent history. A history is linearizable if every operation can be taken to happen atomically
+ * between its call and its return (Herlihy and Wing, "Linearizability: A Correctness Condition for Concurrent Objects",
+ * 1990).
  *
- * The search is Wing and Gong's ("Testing and Verifying Concurrent Objects", 1993), with Lowe's memory of configurations
- * that were tried ("Testing for Linearizability", 2017), as in Porcupine. Operations on different keys are checked apart, since a
- * history is linearizable if each object's part of it is (locality, Herlihy and Wing).
+ * Like Porcupine, this module uses Wing and Gong's search ("Testing and Verifying Concurrent Objects", 1993) with
+ * Lowe's memoisation ("Testing for Linearizability", 2017). Keys are checked separately, because linearizability is a
+ * local property.
  */
 
 export interface Operation<Input, Output> {
   /** Operations of one key share a state. */
   readonly key: string
   readonly input: Input
-  /** What was answered; `undefined` where nobody knows: it may take effect at any time after its call, or never. */
+  /** The result, or `undefined` if unknown. The operation may then take effect at any time after its call, or never. */
   readonly output: Output | undefined
-  /** Places in one order of all calls and returns. */
+  /** The call's position in the total order of calls and returns. */
   readonly call: number
   readonly return: number
 }
 
 export interface Model<State extends string | number, Input, Output> {
   readonly initial: State
-  /** The state after an operation with this output; `undefined` where it cannot have had that output. */
+  /** Returns the state after an operation, or `undefined` if it cannot have had this output. */
   step(state: State, input: Input, output: Output | undefined): State | undefined
 }
 
-/** The first key, in words, whose operations have no order; undefined where all have. */
+/** Describes the first key whose history is not linearizable, or returns undefined if all are. */
 export function findNonlinearizable<State extends string | number, Input, Output>(
   operations: readonly Operation<Input, Output>[],
   model: Model<State, Input, Output>,
@@ -38,12 +39,12 @@ export function findNonlinearizable<State extends string | number, Input, Output
   return undefined
 }
 
-/** Before the first. */
+/** The sentinel at the start of the list. */
 interface Head<Input, Output> {
   next: Mark<Input, Output> | undefined
 }
 
-/** A call or a return in the list that the search walks; a call knows its return. */
+/** A call or return in the linked list that the search walks. A call points to its return. */
 interface Mark<Input, Output> {
   readonly number: number
   readonly operation: Operation<Input, Output>
@@ -81,7 +82,7 @@ function isLinearizable<State extends string | number, Input, Output>(
         at = at.next
       }
     } else {
-      // A return whose call was not taken: something before it was taken wrongly.
+      // This return's call has not been linearized, so an earlier choice was wrong. Backtrack.
       const last = stack.pop()
       if (last === undefined) return false
       state = last.state
@@ -94,12 +95,12 @@ function isLinearizable<State extends string | number, Input, Output>(
   return definiteLeft === 0
 }
 
-/** One bit for each operation: whether it was taken. */
+/** Toggles an operation in the bitset of linearized operations. */
 function flip(taken: Int32Array, number: number): void {
   taken[Math.floor(number / 31)]! ^= 1 << (number % 31)
 }
 
-/** Calls and returns in their order, behind a head. Who was never answered returns after everything else. */
+/** Links calls and returns in order. Operations with an unknown outcome return last. */
 function listOf<Input, Output>(operations: readonly Operation<Input, Output>[]): Head<Input, Output> {
   const marks: { readonly place: number; readonly mark: Mark<Input, Output> }[] = []
   for (const [number, operation] of operations.entries()) {

@@ -2,22 +2,22 @@ import { logGroupNameOf, LOG_GROUP_KIND, type ReplicatedJobLog } from '../../aem
 import type { Crypto, PeerId } from '../../overlay/env/index.ts'
 import type { GroupDirectory, MachineGroups } from '../groups/index.ts'
 
-/** What is seen of a grid from outside. */
+/** The simulator's global view of replica groups. */
 export interface HomeSight {
   readonly directory: GroupDirectory
-  /** Of a node that is up. */
+  /** Returns a node's groups, or undefined if it is down. */
   groupsAt(id: PeerId): MachineGroups | undefined
 }
 
-/** A node at which jobs were submitted, and what has become of its board. */
+/** Tracks a submit node and its job log group. */
 export class Home {
   readonly id: PeerId
-  /** Who could control its jobs, each time that this was seen to change. */
+  /** Every observed set of nodes allowed to control this node's jobs, oldest first. */
   readonly holders: (readonly PeerId[])[]
-  /** Who has controlled them last, and how often that was another than before. */
+  /** The node that most recently controlled the jobs. `takeoverCount` counts its changes. */
   controller: PeerId
   takeoverCount = 0
-  /** Users who wait for an answer there. */
+  /** The number of submissions here that are not yet acknowledged. */
   unansweredCount = 0
   readonly #group: string
   readonly #sight: HomeSight
@@ -29,7 +29,7 @@ export class Home {
     this.#sight = sight
   }
 
-  /** As the member has it that is up and has applied most. */
+  /** The job log of the live replica that has applied the most entries. */
   get board(): ReplicatedJobLog | undefined {
     let furthest: { readonly groups: MachineGroups; readonly appliedIndex: number } | undefined
     for (const member of this.members) {
@@ -40,31 +40,34 @@ export class Home {
     return furthest?.groups.serviceOf(this.#group) as ReplicatedJobLog | undefined
   }
 
-  /** Whether others may control its jobs. */
+  /** Whether other nodes may take over this node's jobs. */
   get isShared(): boolean {
     return (this.board?.head?.mandate.holders.length ?? 0) > 1
   }
 
-  /** Those without whom nothing is promised: the home while nobody else may control its jobs or a user waits for it, and all members where most are down. */
+  /**
+   * The nodes that must come back for the jobs to finish: the submit node if it has no delegation or has unacknowledged
+   * submissions, and all replicas if the group lacks a quorum.
+   */
   get needed(): readonly PeerId[] {
     const members = this.members
     const areMostUp = 2 * members.filter(this.#isUp).length > members.length
     return [...(this.isShared && this.unansweredCount === 0 ? [] : [this.id]), ...(areMostUp ? [] : members)]
   }
 
-  /** Whether it is up, and a member of its board is not. */
+  /** Whether the submit node is up while a replica of its job log is down. */
   get isUnmended(): boolean {
     return this.#isUp(this.id) && !this.members.every(this.#isUp)
   }
 
-  /** A node has written an event of one of its jobs. */
+  /** Records that node `by` wrote an event for one of this node's jobs. */
   noteWritten(by: PeerId, holders: readonly PeerId[]): void {
     if (this.controller !== by) this.takeoverCount++
     this.controller = by
     if (holders.length > 0 && holders !== this.holders.at(-1)) this.holders.push(holders)
   }
 
-  /** As their leader has said last. */
+  /** The replicas of the job log, as last reported by its leader. */
   get members(): readonly PeerId[] {
     return [...new Set(this.#sight.directory.get(this.#group)?.members)]
   }

@@ -21,30 +21,31 @@ import { Home } from './home.ts'
 import { Machine, type MachineBugs, type Process } from './machine.ts'
 import type { JobsGrid } from './promises.ts'
 
-/** What a node that runs jobs is made of: what it knows of others, and what it has to promise. */
+/** The inputs of a job node: its discovery service and its capacity. */
 export interface JobNodeParts {
   readonly nodes: KnownNodes
   readonly cores: number
 }
 
-/** From when to when a job ran at last. */
+/** The start and end of a job's last attempt. */
 export interface Running {
   readonly startMs: number
   readonly endMs: number
 }
 
-/** One life of a daemon, beside its service. */
+/** The state of one incarnation of a daemon, apart from its job service. */
 interface Daemon {
   readonly boards: LogGroups
   readonly groups: MachineGroups
   isOpen: boolean
-  /** What processes would tell it, while it stands still. */
+  /** Process exits buffered while the daemon is paused. */
   untold?: (() => void)[] | undefined
 }
 
 /**
- * The job side of a simulated grid: every node runs the service and the boards that a daemon runs, and has a machine whose disks and processes outlive it. A
- * node keeps the jobs that are submitted to it alone at first, then on a board of three, whose members it replaces when they are gone.
+ * The job layer of a simulated grid. Every node runs the daemon's job service and job log groups, on a machine whose
+ * disks and processes survive daemon crashes. A node stores its jobs locally at first, then in a group of three whose
+ * lost members it replaces.
  */
 export class JobNodes implements JobsGrid {
   readonly machines = new Map<PeerId, Machine>()
@@ -52,7 +53,7 @@ export class JobNodes implements JobsGrid {
   readonly acknowledged = new Map<JobId, PeerId>()
   readonly keys = new Map<JobId, string>()
   readonly feeds = new Map<JobId, readonly JobEvent[]>()
-  /** The first failure that no protocol has foreseen. */
+  /** The first internal error, if any. */
   mistake: string | undefined
   readonly homes = new Map<PeerId, Home>()
   readonly #simulation: Simulation
@@ -61,7 +62,7 @@ export class JobNodes implements JobsGrid {
   readonly #groupDisks = new Map<PeerId, Map<string, MemoryDisk>>()
   readonly #directory: GroupDirectory = new Map()
   readonly #homeOfJob = new Map<JobId, Home>()
-  /** Hashes are the same at all nodes. */
+  /** Any node's crypto. It is used only for hashing, which is the same on all nodes. */
   #crypto: Crypto | undefined
   #nonce = 0
 
@@ -70,7 +71,7 @@ export class JobNodes implements JobsGrid {
     this.#simulation = simulation
   }
 
-  /** At each start of a node. */
+  /** Builds a node's job components. Called at every start. */
   mount(host: NodeHost, { nodes, cores }: JobNodeParts): void {
     const { self, runtime } = host
     this.#crypto ??= runtime.crypto
@@ -120,7 +121,7 @@ export class JobNodes implements JobsGrid {
     })()
   }
 
-  /** The daemon is gone, and with the power its processes are too. The node itself crashes elsewhere. */
+  /** Discards a daemon's state and, in a power cut, its processes. The caller must also crash the simulated node. */
   crash(id: PeerId, { withPower }: { readonly withPower: boolean }): void {
     this.services.delete(id)
     this.#daemons.delete(id)
@@ -128,7 +129,7 @@ export class JobNodes implements JobsGrid {
     if (withPower) this.machines.get(id)!.loseProcesses()
   }
 
-  /** The daemon stands still for a while, and goes on as if nothing had been. */
+  /** Suspends a daemon for `forMs`. Its processes keep running. */
   pause(id: PeerId, forMs: number): void {
     const daemon = this.#daemons.get(id)!
     if (daemon.untold) return
@@ -142,7 +143,7 @@ export class JobNodes implements JobsGrid {
     })
   }
 
-  /** A user submits at a node, and signs anew under the same key until it is acknowledged. */
+  /** Submits a job at a node, retrying with a new signature and the same idempotency key until it is acknowledged. */
   submit(at: PeerId, description: Plain, { user, key }: { readonly user: string; readonly key: string }): void {
     const body = { controller: at, description, inputs: [], key }
     const home = this.#homeAt(at)
@@ -174,11 +175,11 @@ export class JobNodes implements JobsGrid {
   logOf(jobId: JobId): readonly JobEvent[] | undefined {
     const home = this.#homeOfJob.get(jobId)
     if (home === undefined) return undefined
-    // What is kept alone goes when all of it is on the board.
+    // The local log is deleted once it has been fully replicated.
     return this.machines.get(home.id)!.jobLogs.get(jobId) ?? home.board?.log(jobId, 1)
   }
 
-  /** Jobs that have begun at all, those that run now, and the cores that their units take. */
+  /** Counts the jobs that ever started, the jobs running now and the cores in use. */
   census(): { readonly begun: number; readonly running: number; readonly busyCores: number } {
     const begun = new Set<JobId>()
     const running = new Set<JobId>()
@@ -193,26 +194,26 @@ export class JobNodes implements JobsGrid {
     return { begun: begun.size, running: running.size, busyCores }
   }
 
-  /** Nodes at which a unit has yet to run for so long. */
+  /** Returns the nodes that have a unit with more than `leftMs` still to run. */
   runningFor(leftMs: number): PeerId[] {
     const untilMs = this.#simulation.nowMs + leftMs
     const lasts = ({ exit, dueMs }: Process): boolean => exit === undefined && dueMs > untilMs
     return [...this.machines].filter(([, { started }]) => started.some(lasts)).map(([id]) => id)
   }
 
-  /** Units for which a node that is up keeps cores, and that it has not been told to start. */
+  /** The number of units on live nodes that are confirmed but not yet started. */
   get unstartedCount(): number {
     const logs = [...this.services.keys()].flatMap((id) => [...this.machines.get(id)!.unitLogs.values()])
     return logs.filter((log) => log.at(-1)?.type === 'confirmed').length
   }
 
-  /** Units that were stopped because their lease was over. */
+  /** The number of units stopped because their lease expired. */
   get fencedCount(): number {
     return [...this.machines.values()].flatMap(({ started }) => started).filter(({ exit }) => exit?.kind === 'unleased')
       .length
   }
 
-  /** When the units of each job's last attempt ran, by its key. */
+  /** Returns the start and end of each job's last attempt, by idempotency key. */
   runnings(): ReadonlyMap<string, Running> {
     const runnings = new Map<string, Running & { readonly attempt: number }>()
     for (const { started } of this.machines.values())
@@ -228,14 +229,14 @@ export class JobNodes implements JobsGrid {
     return runnings
   }
 
-  /** As a daemon takes a submission: itself, or it hands it on to who controls its jobs. */
+  /** Accepts a submission as a daemon does: locally, or by forwarding it to the controller of the node's jobs. */
   async #handIn(at: PeerId, statement: Plain & {}): Promise<JobId> {
     const daemon = this.#daemons.get(at)
-    if (!daemon?.isOpen || daemon.untold) throw new RoostError('PEER_UNREACHABLE', 'not now')
+    if (!daemon?.isOpen || daemon.untold) throw new RoostError('PEER_UNREACHABLE', 'the submit node is unavailable')
     const holder = await daemon.boards.ownLeader()
     const requireWay = (): void => {
       if (this.#daemons.get(at) !== daemon || !this.#reaches(at, holder))
-        throw new RoostError('PEER_UNREACHABLE', 'not now')
+        throw new RoostError('PEER_UNREACHABLE', 'the controller is unreachable')
     }
     requireWay()
     const service = this.services.get(holder)!
@@ -283,17 +284,17 @@ export class JobNodes implements JobsGrid {
   }
 }
 
-/** On a node's disk once its board has its jobs. */
+/** The disk key that marks a node's jobs as moved to its job log group. */
 const ON_BOARD = 'on-board'
 const COPIES_COUNT = 3
-/** Cores are what is scarce. */
+/** Ample, so that cores are the only scarce resource. */
 const MEMORY_BYTES = 2 ** 40
-/** How long a user waits for an answer. */
+/** How long a user waits before retrying a submission. */
 const ASK_AGAIN_MS = 10_000
 
-/** Statements are as their users wrote them: who may do what is looked into elsewhere. */
+/** Accepts signed requests without checking the signature. Authorisation is tested elsewhere. */
 const believe: CheckStatement = (statement, action) => {
   const { action: meant, body, signer } = statement as { action: string; body: Plain; signer: string }
-  if (meant !== action) throw new RoostError('DENIED', 'signed for something else')
+  if (meant !== action) throw new RoostError('DENIED', 'the request was signed for a different action')
   return { owner: signer, body }
 }

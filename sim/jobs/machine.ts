@@ -24,70 +24,70 @@ import type { Simulation } from '../engine/index.ts'
 import { fetchWork, saverOf, SavedWork, type Reach } from './saved-work.ts'
 
 export interface MachineBugs {
-  /** Processes are started again by a second start, and logs forget that they were. */
+  /** Unit logs lose their start events, and a repeated start launches a second process. */
   readonly amnesia?: boolean
-  /** Of what several elements of an array write together the disk keeps all but the last. */
+  /** The disk drops the last event of a batch from several array elements. */
   readonly halfWrites?: boolean
   /** The job store acknowledges before anything is on disk. */
   readonly lyingDisk?: boolean
-  /** The ledger says now and then that it has written what it has not. */
+  /** The ledger sometimes acknowledges records without writing them. */
   readonly lyingLedger?: boolean
-  /** Units run on when their lease is over. */
+  /** Units keep running after their lease expires. */
   readonly deafShims?: boolean
-  /** A daemon is told that a process has ended when half of its time is over. */
+  /** A process's exit is reported halfway through its run. */
   readonly hastyExits?: boolean
-  /** The steady clocks of machines are half as fast as they should be. */
+  /** Monotonic clocks run at half speed. */
   readonly slowClocks?: boolean
-  /** Machines say that the sandboxes of units are kept, and drop them. */
+  /** Machines acknowledge checkpoints without storing them. */
   readonly forgetfulSavers?: boolean
 }
 
-/** The time and chance of the daemon's life that a store or launcher belongs to: nothing of it goes on after a crash. */
+/** The timers and random source of one incarnation of the daemon. Its sleeps never finish after a crash. */
 type MachineTime = Pick<CallEnv<never, never>, 'sleep' | 'rng'>
 
 export interface Process {
   readonly order: UnitOrder
-  /** In the time of the simulation. */
+  /** The start, in virtual time. */
   readonly beganMs: number
   endedMs: number
   exit: UnitExit | undefined
-  /** About when it would end if nothing happened to it. */
+  /** The approximate end, if the process is not interrupted. */
   readonly dueMs: number
-  /** How much of its work was done when it began. */
+  /** The work restored from a checkpoint at the start. */
   readonly doneMs: number
-  /** Which others its programs know of, where that has changed. */
+  /** The last peer list delivered to the unit, if it has changed since the start. */
   lineup?: PeerList
 }
 
-/** What a machine keeps while its daemon comes and goes: two stores and the processes, which run on without it. */
+/** The parts of a machine that survive daemon restarts: its stores and its processes. */
 export class Machine {
   readonly cores: number
   readonly jobLogs = new Map<JobId, JobEvent[]>()
   readonly unitLogs = new Map<UnitId, UnitEvent[]>()
-  /** When each unit was first written down, in the time of the simulation. */
+  /** The virtual time of each unit's first log entry. */
   readonly confirmedMs = new Map<UnitId, number>()
   readonly registry = new Map<PeerId, ControllerEntry>()
   readonly ledger = new Map<UnitId, UsageRecord>()
   readonly processes = new Map<UnitId, Process>()
-  /** Every process that ever began, in order. */
+  /** Every process ever started, in order. */
   readonly started: Process[] = []
-  /** What its owner has said, past times included. */
+  /** The maintenance windows set by the owner, including past ones. */
   maintenance: readonly MaintenanceWindow[] = []
-  /** Until when units may run, by the machine's own clock. */
+  /** Each unit's lease expiry, by the machine's own clock. */
   readonly #leases = new Map<UnitId, number>()
   readonly #clockRate: number
-  /** Units that stand still, with the end that came meanwhile. */
+  /** Suspended units, each with the exit to apply when it resumes, if any. */
   readonly suspended = new Map<UnitId, UnitExit | undefined>()
-  /** Those that end nothing. */
+  /** The non-terminating signals delivered so far. */
   readonly signals: { readonly unitId: UnitId; readonly signal: string }[] = []
   readonly work = new SavedWork()
-  /** Of all its logs. */
+  /** The number of appends to all logs. */
   writeCount = 0
-  /** The share of all writes that fail, and of those that land but seem to have failed. */
+  /** The share of writes that fail. The same share succeeds but reports failure. */
   diskFaultShare = 0.01
-  /** Whatever is started here fails at once. */
+  /** Makes every unit on this machine fail at once. */
   isBroken = false
-  /** Why it runs no units at all, though it has room. */
+  /** If set, the machine refuses all units for this reason, even with free capacity. */
   objection: string | undefined
   readonly #sim: Simulation
   readonly #rng: Rng
@@ -111,7 +111,7 @@ export class Machine {
     return [...this.processes.values()].filter((process) => process.exit === undefined).map((process) => process.order)
   }
 
-  /** A daemon begins: its stores and launcher are gone with it, what they wrote and started is not. */
+  /** Creates the stores and launcher for a new daemon. Their data and processes outlive it. */
   begin(
     env: MachineTime,
     onExit: (unitId: UnitId, exit: UnitExit) => void,
@@ -153,7 +153,7 @@ export class Machine {
       if (process.exit === undefined) this.#note(process, { kind: 'vanished', reason: 'the machine lost its power' })
   }
 
-  /** An append takes a moment before it lands and another before it is known to have. */
+  /** Creates a log store whose appends have one delay before the write and another before the acknowledgement. */
   #store<Id extends string, Event extends { number: number; type: string }>(
     env: MachineTime,
     logs: Map<Id, Event[]>,
@@ -167,7 +167,7 @@ export class Machine {
     const moment = (): Promise<void> => env.sleep(env.rng.below(40) / 10)
     const write = (id: Id, events: readonly Event[]): void => {
       const log = logs.get(id) ?? []
-      // What an append that seemed to have failed has left is replaced whole.
+      // Overwrite anything left by an append that was reported as failed.
       log.length = Math.min(log.length, events[0]!.number - 1)
       for (const event of events) if (!drops.includes(event.type)) log[event.number - 1] = this.#kept(event)
       if (!logs.has(id)) onBegun?.(id)
@@ -187,7 +187,7 @@ export class Machine {
         if (env.rng.real() < this.diskFaultShare) throw new RoostError('DISK_FULL', 'no space left')
         write(id, events)
         await moment()
-        if (env.rng.real() < this.diskFaultShare) throw new RoostError('STORE_FAILED', 'written, but nobody knows')
+        if (env.rng.real() < this.diskFaultShare) throw new RoostError('STORE_FAILED', 'the write was not acknowledged')
       },
       read: async (id, from) => {
         await moment()
@@ -244,7 +244,7 @@ export class Machine {
       start: async (order, leasedUntilMs) => {
         if (leasedUntilMs !== undefined) this.#lease(order.unitId, leasedUntilMs)
         await env.sleep(env.rng.below(30))
-        // Who has dropped what it was to keep gives an empty sandbox.
+        // With the `forgetfulSavers` bug, the restored sandbox is empty.
         const isSaved = order.saved && !this.#bugs.forgetfulSavers
         const doneMs = isSaved ? await fetchWork(order, order.saved!, { env, reach }) : 0
         if (this.processes.has(order.unitId) && !this.#bugs.amnesia) return
@@ -263,7 +263,7 @@ export class Machine {
       signal: async (unitId, signal) => {
         await env.sleep(1)
         if (signal !== 'TERM' && signal !== 'KILL') this.signals.push({ unitId, signal })
-        // What stands still hears of it when it goes on.
+        // A suspended process handles the signal when it resumes.
         else if (this.suspended.has(unitId)) this.suspended.set(unitId, { kind: 'signalled', signal })
         else this.#end(unitId, { kind: 'signalled', signal })
       },
@@ -292,7 +292,7 @@ export class Machine {
     }
   }
 
-  /** As the shim does it: whether the daemon lives or not, and not at once. */
+  /** Enforces a lease as the shim does: independently of the daemon, and with a small delay. */
   #lease(unitId: UnitId, untilMs: number): void {
     this.#leases.set(unitId, untilMs)
     const stopMs = this.#rng.below(LEASE_STOP_MS)
@@ -303,8 +303,9 @@ export class Machine {
   }
 
   /**
-   * `run` says what the process does: `exit CODE in MS`, or `exit CODE after MS`, which takes half as long or half as long again. With `by MS` behind it ends with 85 when it has done
-   * so much of its work, and has the rest to do when it begins with what it has left.
+   * Starts a process described by `order.run`. `exit CODE in MS` takes exactly that long, and `exit CODE after MS`
+   * takes 50% to 150% of it. With a trailing `by MS`, the process exits with 85 after that much work, and does the rest
+   * when it restarts from its checkpoint.
    */
   #begin(order: UnitOrder, doneMs: number): void {
     const [, code, how, ms, by = Infinity] = /^exit (\d+) (after|in) (\d+)(?: by (\d+))?$/.exec(String(order.run))!
@@ -347,7 +348,7 @@ export class Machine {
   }
 }
 
-/** Every process keeps one processor busy from its beginning to its end. */
+/** Returns a process's CPU time. Every process keeps one core busy throughout. */
 export function usedMs({ beganMs, endedMs }: Process, nowMs = Infinity): number {
   return Math.round(Math.min(endedMs, nowMs) - beganMs)
 }

@@ -22,32 +22,32 @@ import {
 import { usedMs, type Machine, type Process } from './machine.ts'
 import { workKey } from './saved-work.ts'
 
-/** Machines that run jobs, as far as what must hold of them can be seen from outside. */
+/** The observable state of a grid that runs jobs, which the invariants are checked against. */
 export interface JobsGrid {
   readonly machines: ReadonlyMap<PeerId, Machine>
-  /** Of the daemons that are up. In the end those that are not are gone for good, and owe nothing. */
+  /** The job services of live daemons. Daemons that are down at the end count as permanently lost. */
   readonly services: ReadonlyMap<PeerId, JobAgent>
-  /** Submissions that were acknowledged, with the node that did. */
+  /** Acknowledged jobs, with the node that acknowledged each. */
   readonly acknowledged: ReadonlyMap<JobId, PeerId>
-  /** Under which key each was submitted. */
+  /** Each job's idempotency key. */
   readonly keys: ReadonlyMap<JobId, string>
-  /** What those got who watch a job. */
+  /** The events delivered to each job's watcher. */
   readonly feeds: ReadonlyMap<JobId, readonly JobEvent[]>
-  /** Who may control the jobs of a home, after those who could before. */
+  /** Returns every set of nodes that was allowed to control a submit node's jobs, oldest first. */
   replicasOf(home: PeerId): readonly (readonly PeerId[])[]
-  /** What the disks have of a job. */
+  /** Returns a job's stored log. */
   logOf(jobId: JobId): readonly JobEvent[] | undefined
 }
 
 type Check = (grid: JobsGrid) => string | undefined
 
-/** What must hold of jobs at every moment; each gives the words of what is broken, or nothing. */
+/** The invariants that must hold at every moment. Each check describes its violation or returns undefined. */
 export const ALWAYS: Readonly<Record<string, Check>> = {
   'no unit runs twice': ofEachStart(() => {
     const seen = new Set<UnitId>()
     return ({ order: { unitId } }) => (seen.has(unitId) ? `${unitId} was started again` : void seen.add(unitId))
   }),
-  'an attempt begins when nothing of the one before runs': ofEachStart(() => {
+  'attempts of a job never overlap': ofEachStart(() => {
     const byJob = new Map<JobId, Process[]>()
     return (process) => {
       const { jobId, unitId, attempt } = process.order
@@ -61,7 +61,7 @@ export const ALWAYS: Readonly<Record<string, Check>> = {
       return other && `${unitId} and ${other.order.unitId} ran at the same time`
     }
   }),
-  'what is submitted under one key runs once': ofEachStart((grid) => {
+  'an idempotency key runs only one job': ofEachStart((grid) => {
     const ran = new Map<string, JobId>()
     return ({ order }) => {
       const id = submittedIdOf(order.jobId)
@@ -71,7 +71,7 @@ export const ALWAYS: Readonly<Record<string, Check>> = {
       return ran.get(key) === id ? undefined : `${id} and ${ran.get(key)} run under the key ${key}`
     }
   }),
-  'a job starts after those that it comes after': ofEachStart((grid) => ({ order }) => {
+  'a job starts after its dependencies': ofEachStart((grid) => ({ order }) => {
     const [submitted] = grid.logOf(submittedIdOf(order.jobId)) ?? []
     for (const { job, on } of (submitted && viewOf([submitted])?.description.after) ?? []) {
       const end = grid.logOf(job)?.at(-1)
@@ -81,9 +81,9 @@ export const ALWAYS: Readonly<Record<string, Check>> = {
     }
     return undefined
   }),
-  'no core is promised twice': ofEachWrite((id, machine) => {
+  'no core is allocated twice': ofEachWrite((id, machine) => {
     const cores = promisedOn(machine).reduce((sum, order) => sum + (order.reserved ? 0 : order.cores), 0)
-    return cores > machine.cores ? `${id} has ${machine.cores} cores and promised ${cores}` : undefined
+    return cores > machine.cores ? `${id} has ${machine.cores} cores and allocated ${cores}` : undefined
   }),
   'no core is used twice': ofEachStart((grid) => ({ order, beganMs }) => {
     const node = order.peers[order.index]!
@@ -92,16 +92,16 @@ export const ALWAYS: Readonly<Record<string, Check>> = {
     const used = running.reduce((sum, other) => sum + other.order.cores, 0)
     return used > cores ? `${node} has ${cores} cores, and with ${order.unitId} ${used} are used` : undefined
   }),
-  'no core is promised twice for a time to come': ofEachWrite((id, machine) => {
+  'no core is reserved twice': ofEachWrite((id, machine) => {
     const promised = promisedOn(machine)
     const reserved = promised.flatMap((order) => order.reserved ?? [])
     if (reserved.length === 0) return undefined
-    // What began earlier counts from the last promise on.
+    // Check a reservation that has already begun at the time of the latest allocation.
     const sinceMs = Math.max(...promised.map(({ unitId }) => machine.unitLogs.get(unitId)![0]!.atMs))
     for (const { fromMs } of reserved) {
       const atMs = Math.max(fromMs, sinceMs)
       const cores = promised.reduce((sum, order) => sum + coresAt(order, atMs, machine), 0)
-      if (cores > machine.cores) return `${id} has ${machine.cores} cores and promised ${cores} at ${atMs}`
+      if (cores > machine.cores) return `${id} has ${machine.cores} cores and allocated ${cores} at ${atMs}`
     }
     return undefined
   }),
@@ -117,13 +117,13 @@ export const ALWAYS: Readonly<Record<string, Check>> = {
           const kept = grid.machines.get(node!)?.unitLogs.get(unitId!) ?? []
           const isKept = isPromised(kept) || (kept.at(-1)?.atMs ?? 0) >= view.reserved.untilMs
           if ((state === 'starting' || state === 'running') && !isGivenBack && !isKept)
-            return `${node} does not keep ${unitId}, and was not lost`
+            return `${node} dropped ${unitId} although it was not lost`
         }
       }
       return undefined
     }
   }),
-  'a node that drains takes no unit': (grid) => {
+  'a draining node accepts no unit': (grid) => {
     for (const [id, { maintenance, unitLogs }] of grid.machines)
       for (const { fromMs, untilMs = Infinity } of maintenance)
         for (const [unitId, [first]] of unitLogs)
@@ -137,18 +137,18 @@ export const ALWAYS: Readonly<Record<string, Check>> = {
       return !(confirmedMs! <= beganMs)
     })
     if (missing === -1 || missing >= gangSize(grid, order)) return undefined
-    return `${order.unitId} was started, unit ${missing} had not confirmed`
+    return `${order.unitId} was started before unit ${missing} was confirmed`
   }),
-  'more units start only once their job has taken them': ofEachStart((grid) => ({ order }) => {
+  'added units start only after joining their job': ofEachStart((grid) => ({ order }) => {
     if (order.array || order.index < gangSize(grid, order)) return undefined
     const hasJoined = logOf(grid, order.jobId).some(
       (event) => event.type === 'joined' && event.attempt === order.attempt && event.units.includes(order.index),
     )
-    return hasJoined ? undefined : `${order.unitId} was started and has not joined`
+    return hasJoined ? undefined : `${order.unitId} was started before it joined`
   }),
 }
 
-/** What must hold once the faults are over and everything has had time to end. */
+/** The invariants that must hold after the faults have stopped and all jobs have had time to finish. */
 export const FINALLY: Readonly<Record<string, Check>> = {
   'an acknowledged job is never lost and ends': (grid) => {
     for (const jobId of grid.acknowledged.keys()) {
@@ -162,7 +162,7 @@ export const FINALLY: Readonly<Record<string, Check>> = {
     }
     return undefined
   },
-  'an array stands as its elements do': (grid) => {
+  'an array reports the states of its elements': (grid) => {
     for (const jobId of grid.acknowledged.keys()) {
       const array = viewOf(grid.logOf(jobId) ?? [])?.array
       if (!array) continue
@@ -172,11 +172,12 @@ export const FINALLY: Readonly<Record<string, Check>> = {
         if (!isFinal(state)) return `${id} is still ${state}, and its array has ended`
         told.set(state, told.get(state)! - 1)
       }
-      if ([...told.values()].some((count) => count !== 0)) return `${jobId} tells other states than its elements have`
+      if ([...told.values()].some((count) => count !== 0))
+        return `the state counts of ${jobId} differ from its elements`
     }
     return undefined
   },
-  'every exit is told as it was': (grid) => {
+  'every exit is reported correctly': (grid) => {
     for (const [jobId, log] of allPlacedLogs(grid))
       for (const event of log) {
         if (event.type !== 'unit-exited') continue
@@ -184,18 +185,19 @@ export const FINALLY: Readonly<Record<string, Check>> = {
           .get(event.node)!
           .processes.get(`${jobId}.${event.attempt}.${event.unit}` as UnitId)
         if (event.exit.kind === 'unstartable' ? process !== undefined : !sameExit(process?.exit, event.exit))
-          return `unit ${event.unit} of ${jobId}: ${JSON.stringify(event.exit)}, in truth ${JSON.stringify(process?.exit)}`
+          return `unit ${event.unit} of ${jobId}: reported ${JSON.stringify(event.exit)}, actual ${JSON.stringify(process?.exit)}`
       }
     return undefined
   },
-  'whatever ran is accounted for once': (grid) => {
+  'every unit is accounted for exactly once': (grid) => {
     for (const [node, machine] of grid.machines)
       for (const process of grid.services.has(node) ? machine.started : []) {
         const { unitId, controller: home } = process.order
         const recordsOf = (holders: readonly PeerId[]): UsageRecord[] =>
           holders.flatMap((holder) => grid.machines.get(holder)!.ledger.get(unitId) ?? [])
         const keepers = grid.replicasOf(home).findLast((holders) => 2 * recordsOf(holders).length > holders.length)
-        if (keepers === undefined) return `most of those who control the jobs of ${home} have no record of ${unitId}`
+        if (keepers === undefined)
+          return `no majority of the job log replicas of ${home} has a usage record for ${unitId}`
         const kept = recordsOf(keepers)
         const told = new Set(kept.map((record) => JSON.stringify(record)))
         const { usage, node: toldNode } = kept[0]!
@@ -204,7 +206,7 @@ export const FINALLY: Readonly<Record<string, Check>> = {
       }
     return undefined
   },
-  'a placed gang starts whole': (grid) => {
+  'all units of a placed gang start': (grid) => {
     const ran = new Set(startedOn(grid).map(({ order }) => order.unitId))
     for (const [jobId, log] of allPlacedLogs(grid)) {
       const view = viewOf(log)
@@ -214,23 +216,24 @@ export const FINALLY: Readonly<Record<string, Check>> = {
     }
     return undefined
   },
-  'units know of each other what the log says': (grid) => {
+  'peer lists match the job log': (grid) => {
     for (const { order, lineup } of startedOn(grid)) {
       const view = lineup && viewOf(logOf(grid, order.jobId).slice(0, lineup.asOf))
       const known = lineup && lineupText(lineup)
       const told = view && lineupText(peerListOf(view)!)
-      if (known !== told) return `${order.unitId} knows of ${known}, and there are ${told}`
+      if (known !== told) return `${order.unitId} has the peer list ${known}, but the log says ${told}`
     }
     return undefined
   },
-  'a job that lost a node begins anew as often as it may': (grid) => {
+  'a job is retried exactly as often as allowed': (grid) => {
     for (const [jobId, log] of allPlacedLogs(grid)) {
       const view = viewOf(log)
       if (!view || view.cancelling) continue
       const { retried, state } = view
       const { retries } = view.description
-      if (retried.nodeLoss > retries.nodeLoss || retried.exit > retries.exit) return `${jobId} began anew too often`
-      // What ran at its home before there was a board has no lease: nobody else can be sure that it is over.
+      if (retried.nodeLoss > retries.nodeLoss || retried.exit > retries.exit) return `${jobId} was retried too often`
+      // A unit started on the submit node before its log was replicated has no lease. No other node can be sure that it
+      // has stopped, so it is not retried.
       if (view.units.some((unit) => unit.state === 'lost' && !unit.leaseMs && unit.node === view.controller)) continue
       const isLeft = state === 'lost' ? retried.nodeLoss < retries.nodeLoss : retried.exit < retries.exit
       if (isLeft && (state === 'lost' || state === 'failed'))
@@ -238,7 +241,7 @@ export const FINALLY: Readonly<Record<string, Check>> = {
     }
     return undefined
   },
-  'what was saved of a job is not done again': (grid) => {
+  'checkpointed work is not repeated': (grid) => {
     for (const { order, doneMs } of startedOn(grid)) {
       const before = order.checkpoint ? lastCheckpoint(grid, order) : undefined
       if (before === undefined || order.index >= before.unitsCount) continue
@@ -250,7 +253,7 @@ export const FINALLY: Readonly<Record<string, Check>> = {
     }
     return undefined
   },
-  'nothing is left behind': (grid) => {
+  'no process or allocation is leaked': (grid) => {
     for (const [id, machine] of grid.machines) {
       if (machine.running.length > 0) return `${machine.running[0]!.unitId} still runs on ${id}`
       const free = grid.services.get(id)?.attributes()['FreeCores'] ?? machine.cores
@@ -258,7 +261,7 @@ export const FINALLY: Readonly<Record<string, Check>> = {
     }
     return undefined
   },
-  'a feed gives the log': (grid) => {
+  'an event feed matches the job log': (grid) => {
     for (const [jobId, got] of grid.feeds) {
       const log = grid.logOf(jobId) ?? []
       if (words(got) !== words(log)) return `${jobId}: the feed gave ${words(got)}, the log has ${words(log)}`
@@ -267,7 +270,10 @@ export const FINALLY: Readonly<Record<string, Check>> = {
   },
 }
 
-/** A check with a memory for each grid: a large one is looked at every second, and little of it has changed. What was broken stays so. */
+/**
+ * Makes a check incremental by giving it state for each grid, because a large grid is checked every second and changes
+ * little. A violation, once found, is reported from then on.
+ */
 function remembering(begin: (grid: JobsGrid) => () => string | undefined): Check {
   const looks = new WeakMap<JobsGrid, { readonly look: () => string | undefined; broken?: string | undefined }>()
   return (grid) => {
@@ -277,7 +283,7 @@ function remembering(begin: (grid: JobsGrid) => () => string | undefined): Check
   }
 }
 
-/** Looks at each process once, when it has just started. */
+/** Returns a check that examines each process once, soon after it starts. */
 function ofEachStart(make: (grid: JobsGrid) => (process: Process) => string | undefined): Check {
   return remembering((grid) => {
     const check = make(grid)
@@ -293,7 +299,7 @@ function ofEachStart(make: (grid: JobsGrid) => (process: Process) => string | un
   })
 }
 
-/** Looks at the machines that have written something down. */
+/** Returns a check that examines only the machines whose logs have changed. */
 function ofEachWrite(check: (id: PeerId, machine: Machine) => string | undefined): Check {
   return remembering((grid) => {
     const seenCounts: number[] = []
@@ -308,7 +314,7 @@ function ofEachWrite(check: (id: PeerId, machine: Machine) => string | undefined
   })
 }
 
-/** What is placed as one: the job itself, or each element of an array, with its log. */
+/** Returns the id and log of a job or, for an array, of each element. */
 function placedLogs(grid: JobsGrid, jobId: JobId): readonly (readonly [JobId, readonly JobEvent[]])[] {
   const log = grid.logOf(jobId) ?? []
   const array = viewOf(log)?.description.array
@@ -316,19 +322,19 @@ function placedLogs(grid: JobsGrid, jobId: JobId): readonly (readonly [JobId, re
   return [...indexesOf(array)].map((element) => [elementIdOf(jobId, element), elementEvents(log, element)])
 }
 
-/** Of all jobs that run something. */
+/** Returns the logs of all jobs and array elements, excluding reservations. */
 function allPlacedLogs(grid: JobsGrid): readonly (readonly [JobId, readonly JobEvent[]])[] {
   const jobIds = [...grid.acknowledged.keys()].filter((jobId) => !isReservation(grid.logOf(jobId) ?? []))
   return jobIds.flatMap((jobId) => placedLogs(grid, jobId))
 }
 
-/** With how many units an attempt began; those that joined later did so one by one. */
+/** Returns the number of units that an attempt started with. Later units join individually. */
 function gangSize(grid: JobsGrid, { jobId, attempt }: UnitOrder): number {
   const matched = logOf(grid, jobId).find((event) => event.type === 'matched' && event.attempt === attempt)
   return matched?.type === 'matched' ? matched.nodes.length : Infinity
 }
 
-/** The last that was there when an attempt was made. */
+/** Returns the last checkpoint taken before an attempt was placed. */
 function lastCheckpoint(grid: JobsGrid, { jobId, attempt }: UnitOrder): CheckpointedEvent | undefined {
   const log = logOf(grid, jobId)
   const matched = log.findIndex((event) => event.type === 'matched' && event.attempt === attempt)
@@ -337,7 +343,7 @@ function lastCheckpoint(grid: JobsGrid, { jobId, attempt }: UnitOrder): Checkpoi
 
 type CheckpointedEvent = Extract<JobEvent, { readonly type: 'checkpointed' }>
 
-/** Of a job or an element. */
+/** Returns the log of a job or an array element. */
 function logOf(grid: JobsGrid, jobId: JobId): readonly JobEvent[] {
   const log = grid.logOf(submittedIdOf(jobId)) ?? []
   const element = parseElementId(jobId)?.element
@@ -361,7 +367,10 @@ function isReservation([first]: readonly JobEvent[]): boolean {
   return description !== undefined && 'reserve' in description
 }
 
-/** The orders of all units to which a machine has promised something; of one reservation the latest alone, which takes the room of the others. */
+/**
+ * Returns the orders of all units with an allocation on a machine. Only a reservation's latest order counts, because it
+ * replaces the earlier ones.
+ */
 function promisedOn({ unitLogs }: Machine): readonly UnitOrder[] {
   const orders = [...unitLogs.values()].flatMap((log) => {
     const [first] = log
@@ -375,7 +384,10 @@ function promisedOn({ unitLogs }: Machine): readonly UnitOrder[] {
   return orders.filter(isLatest)
 }
 
-/** What such a unit has at a time to come, in Unix time: where it runs then, or may still run, or that is reserved. What runs in a reservation has the room of that. */
+/**
+ * Returns the cores that a unit may occupy at a future Unix time. A unit inside a reservation counts as 0, because it
+ * uses the reservation's cores.
+ */
 function coresAt(
   { unitId, cores, reserved, reservation, limits }: UnitOrder,
   atMs: number,

@@ -1,15 +1,15 @@
 import { RoostError, type CallEnv, type PeerId } from '../../overlay/index.ts'
 import type { JobId, Saver, SavedState, UnitId } from '../../aem/protocol/index.ts'
 
-/** What a machine keeps of units, its own and others': how much of its work each had done, which is all that stands in a sandbox here. */
+/** A machine's checkpoint store. A simulated checkpoint is just the amount of work done. */
 export class SavedWork {
-  /** What it keeps for others, and for itself. */
+  /** The checkpoints stored here, for units on any machine. */
   readonly kept = new Map<string, number>()
-  /** The least that it has ever said to be kept of its own units. */
+  /** The least work that this machine acknowledged for each checkpoint of its own units. */
   readonly promised = new Map<string, number>()
 }
 
-/** Who can be asked at this moment. */
+/** Returns a machine if it is reachable now. */
 export type Reach = (id: PeerId) => { readonly work: SavedWork } | undefined
 
 type Time = Pick<CallEnv<never, never>, 'sleep' | 'rng'>
@@ -21,10 +21,10 @@ export function workKey(jobId: JobId, checkpoint: number, place: number): string
 export interface SavingMachine {
   readonly work: SavedWork
   readonly reach: Reach
-  /** What a unit has done by now. */
+  /** Returns the work that a unit has done so far. */
   doneMs(unitId: UnitId): number
   jobOf(unitId: UnitId): JobId
-  /** It says that sandboxes are kept, and drops them. */
+  /** A planted bug: acknowledge checkpoints without storing them. */
   readonly isForgetful: boolean
 }
 
@@ -48,17 +48,20 @@ export function saverOf(env: Time, { work, reach, doneMs, jobOf, isForgetful }: 
         if (!isForgetful) there?.work.kept.set(key, done)
       }
       if (2 * copiesCount <= keepers.length)
-        throw new RoostError('PEER_UNREACHABLE', `${copiesCount} of ${keepers.length} nodes keep it`)
+        throw new RoostError(
+          'PEER_UNREACHABLE',
+          `only ${copiesCount} of ${keepers.length} replicas stored the checkpoint`,
+        )
       work.promised.set(key, Math.min(done, work.promised.get(key) ?? Infinity))
     },
   }
 }
 
-/** How long a unit looks for its sandbox before it cannot start. */
+/** How long a unit tries to fetch its checkpoint before its start fails. */
 const LOOK_MS_MAX = 600_000
 const LOOK_AGAIN_MS = 1_000
 
-/** What a unit begins with. */
+/** Fetches a unit's checkpointed work from any reachable replica. */
 export async function fetchWork(
   { jobId, index }: { readonly jobId: JobId; readonly index: number },
   { checkpoint, keepers }: SavedState,
@@ -72,5 +75,5 @@ export async function fetchWork(
     }
     await env.sleep(LOOK_AGAIN_MS)
   }
-  throw new RoostError('UNIT_FAILED', `nobody gives checkpoint ${checkpoint}`)
+  throw new RoostError('UNIT_FAILED', `no replica provides checkpoint ${checkpoint}`)
 }

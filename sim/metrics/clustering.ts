@@ -1,14 +1,13 @@
 import type { Rng } from '../../overlay/env/index.ts'
 import type { Graph } from './graph.ts'
 
-/** Nodes whose neighbourhoods are looked at. The larger a random graph, the rarer its triangles: one node in twenty has some 1,500 of them. */
+/** The smallest sample of nodes. Triangles get rarer as a random graph grows; a 5% sample sees about 1,500 of them. */
 const SAMPLE_COUNT_MIN = 2_000
 const SAMPLE_SHARE = 0.05
 
 /**
- * How often two neighbours of a node are neighbours themselves (Watts and Strogatz, 1998), without regard to direction: the mean
- * over the nodes that have two neighbours or more, all of them or a sample with replacement. `graph` is undirected, with
- * neighbours in ascending order.
+ * Returns the mean clustering coefficient (Watts and Strogatz, 1998) of the nodes with at least two neighbours. Large
+ * graphs are sampled with replacement. `graph` must be undirected, with sorted neighbours.
  */
 export function clustering(graph: Graph, rng: Rng): number {
   const { nodesCount, offsets } = graph
@@ -31,7 +30,7 @@ function linksAmongNeighbours({ offsets, targets }: Graph, node: number): number
   let links = 0
   for (let at = start; at < end; at++) {
     const neighbour = targets[at]!
-    // Both lists ascend: those in both are found in one walk, each pair from its smaller end.
+    // Intersect the two sorted lists in one pass, counting each pair from its smaller end.
     let [own, its] = [at + 1, offsets[neighbour]!]
     const itsEnd = offsets[neighbour + 1]!
     while (own < end && its < itsEnd) {

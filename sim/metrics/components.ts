@@ -1,8 +1,8 @@
 import type { Graph } from './graph.ts'
 
 /**
- * The sizes of the connected parts of a graph whose links count both ways, largest first, over the nodes for which `isIn`. By
- * union and find with path halving (Tarjan and van Leeuwen, 1984).
+ * Returns the sizes of the weakly connected components among the nodes that satisfy `isIn`, largest first. Uses
+ * union-find with path halving (Tarjan and van Leeuwen, 1984).
  */
 export function componentSizes({ nodesCount, offsets, targets }: Graph, isIn: (node: number) => boolean): number[] {
   const parents = Uint32Array.from({ length: nodesCount }, (_, node) => node)

@@ -1,6 +1,6 @@
 /**
- * Who knows whom, as one pair of typed arrays: the neighbours of a node are `targets` from `offsets[node]` to
- * `offsets[node + 1]`. A million nodes with views of twenty take 84 MB.
+ * A graph in compressed sparse row form: a node's neighbours are `targets` from `offsets[node]` to `offsets[node + 1]`.
+ * A million nodes with views of 20 take 84 MB.
  */
 export interface Graph {
   readonly nodesCount: number
@@ -8,17 +8,17 @@ export interface Graph {
   readonly targets: Uint32Array
 }
 
-/** What a measurement needs to know of a grid: its nodes have numbers from 0. */
+/** The views of a grid whose nodes are numbered from 0. */
 export interface Views {
   readonly nodesCount: number
   readonly isUp: (node: number) => boolean
-  /** Nodes that it knows; a negative number is somebody who is none. */
+  /** Returns the nodes in a node's view. A negative index is a peer that does not exist. */
   readonly viewOf: (node: number) => readonly number[]
-  /** How many of these, the first ones, it is handing over to another at this moment. */
+  /** Returns how many leading entries of a view are being handed over in a shuffle. */
   readonly lentCountOf?: (node: number) => number
 }
 
-/** The links of all nodes that are up. `strangerCount` are those to nobody. */
+/** Builds the graph of all live nodes' views, and counts the links to peers that do not exist. */
 export function graphOf({ nodesCount, isUp, viewOf }: Views): Graph & { readonly strangerCount: number } {
   const offsets = new Uint32Array(nodesCount + 1)
   let targets = new Uint32Array(Math.max(16, nodesCount * 24))
@@ -37,10 +37,10 @@ export function graphOf({ nodesCount, isUp, viewOf }: Views): Graph & { readonly
   return { nodesCount, offsets, targets: targets.subarray(0, count), strangerCount }
 }
 
-/** Whether a link counts: from a node to another, and its place among those of that node. */
+/** Selects links. `index` is the link's position in the source node's view. */
 export type Counts = (node: number, target: number, index: number) => boolean
 
-/** The links that count without direction, each pair of neighbours once, neighbours in ascending order. */
+/** Returns the selected links as an undirected graph, with sorted neighbours and no duplicates. */
 export function undirected({ nodesCount, offsets, targets }: Graph, counts: Counts = () => true): Graph {
   const forEachLink = (take: (node: number, target: number) => void): void => {
     for (let node = 0; node < nodesCount; node++)
@@ -55,7 +55,7 @@ export function undirected({ nodesCount, offsets, targets }: Graph, counts: Coun
   for (let node = 0; node < nodesCount; node++) starts[node + 1]! += starts[node]!
   const both = new Uint32Array(starts[nodesCount]!)
   const ends = starts.slice()
-  // Sources ascend, so that what each node gets from others ascends too; its own links are put in their places by sorting.
+  // Store each link at both ends. The lists are sorted and deduplicated below.
   forEachLink((node, target) => {
     both[ends[node]!++] = target
     both[ends[target]!++] = node

@@ -1,15 +1,14 @@
 import type { Rng } from '../../overlay/env/index.ts'
 import type { Graph } from './graph.ts'
 
-/** Links that one measurement may follow: a few seconds. It sets how many nodes are started from. */
+/** The links that one measurement may traverse, a few seconds' work. It determines the number of source nodes. */
 const STEP_COUNT_MAX = 100_000_000
 const SOURCE_COUNT_MAX = 64
 const SOURCE_COUNT_MIN = 2
 
 /**
- * The mean number of links on the shortest way between two nodes that have one, without regard to direction: from a sample of nodes
- * to all others. In graphs as regular as views are, ways from one node differ little from those of another: of two sources among
- * a million nodes the mean is known to about a hundredth.
+ * Estimates the mean shortest path between connected nodes of an undirected graph, from a sample of sources. View
+ * graphs are so regular that two sources among a million nodes give the mean to about 0.01.
  */
 export function pathLength(graph: Graph, candidates: readonly number[], rng: Rng): number {
   const { nodesCount, targets } = graph
@@ -27,7 +26,7 @@ export function pathLength(graph: Graph, candidates: readonly number[], rng: Rng
   return count === 0 ? 0 : sum / count
 }
 
-/** Breadth first: how many nodes are reached, and how far they are together. */
+/** Searches breadth first. Returns the number of nodes reached and the sum of their distances. */
 function walk(
   { nodesCount, offsets, targets }: Graph,
   source: number,

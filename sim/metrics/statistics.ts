@@ -1,4 +1,4 @@
-/** The value below which a share of the values lies, by the nearest rank; 0 where there are none. */
+/** Returns a quantile by the nearest-rank method, or 0 for an empty list. */
 export function quantile(values: readonly number[], share: number): number {
   if (values.length === 0) return 0
   const sorted = Float64Array.from(values).sort()
@@ -9,7 +9,7 @@ export function mean(values: readonly number[]): number {
   return values.length === 0 ? 0 : values.reduce((sum, value) => sum + value, 0) / values.length
 }
 
-/** The deviation of all there are, not of a sample. */
+/** Returns the population standard deviation. */
 export function deviation(values: readonly number[]): number {
   const centre = mean(values)
   return values.length === 0
@@ -17,7 +17,7 @@ export function deviation(values: readonly number[]): number {
     : Math.sqrt(values.reduce((sum, value) => sum + (value - centre) ** 2, 0) / values.length)
 }
 
-/** Deviation over mean: how unevenly a load lies. 0 where there is none. */
+/** Returns the coefficient of variation, or 0 if the mean is 0. */
 export function variation(values: readonly number[]): number {
   const centre = mean(values)
   return centre === 0 ? 0 : deviation(values) / centre

@@ -4,26 +4,28 @@ import { componentSizes } from './components.ts'
 import { graphOf, undirected, type Graph, type Views } from './graph.ts'
 import { pathLength } from './path-length.ts'
 
-/** What can be measured of the views of a grid after each cycle. Only nodes that are up are looked at. */
+/** Metrics of the live nodes' views that are cheap enough to compute every cycle. */
 export interface ViewFigures {
-  /** Deviation of how many others know a node. */
+  /** The standard deviation of the in-degree. */
   readonly inDegreeSd: number
   /** Share of links to nodes that are down. */
   readonly deadLinkShare: number
-  /** Connected parts, links counting both ways, and the share of nodes outside of the largest. */
+  /** The number of weakly connected components. `outsideLargest` is the share of nodes outside the largest. */
   readonly components: number
   readonly outsideLargest: number
-  /** Share of honest nodes' links that lead to attackers, and honest nodes that know attackers only. */
+  /**
+   * The share of honest nodes' links that lead to attackers. `eclipsed` counts honest nodes that know only attackers.
+   */
   readonly attackerShare: number
   readonly eclipsed: number
-  /** Links to nobody: to a descriptor that no node has minted. */
+  /** The number of links to peers that do not exist. */
   readonly strangers: number
 }
 
-/** What takes longer, and is estimated from a sample of nodes in large grids. */
+/** Expensive graph metrics, which are sampled in large grids. */
 export interface ShapeFigures {
   readonly clustering: number
-  /** What a random graph with as many nodes and links has. */
+  /** The clustering coefficient of a random graph with the same numbers of nodes and links. */
   readonly clusteringRandom: number
   readonly pathLength: number
 }
@@ -32,7 +34,7 @@ export interface AttackedViews extends Views {
   readonly isAttacker?: (node: number) => boolean
 }
 
-/** `all` is the graph of these views, where it is at hand. */
+/** Computes the cheap metrics. Pass `all` to reuse a graph already built from `views`. */
 export function measureViews(views: AttackedViews, all = graphOf(views)): ViewFigures {
   const inDegrees = new Uint32Array(views.nodesCount)
   let [upCount, deadCount, degreeSum] = [0, 0, 0]
@@ -61,8 +63,9 @@ export function measureViews(views: AttackedViews, all = graphOf(views)): ViewFi
 }
 
 /**
- * Of the links between nodes that are up, but for those that are being handed over. For as long as a reply travels both nodes of a shuffle hold these,
- * in triangles that would add 0.0003 to the clustering of any grid: nearly as much as 100,000 random nodes have.
+ * Computes clustering and path length over links between live nodes, except links being handed over. Both sides of a
+ * shuffle hold those while the reply is in flight. Their triangles would add 0.0003 to the clustering of any grid,
+ * almost as much as a random graph of 100,000 nodes has.
  */
 export function measureShape(views: Views, rng: Rng, all: Graph = graphOf(views)): ShapeFigures {
   const { isUp, lentCountOf = () => 0 } = views

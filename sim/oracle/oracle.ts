@@ -6,38 +6,42 @@ import { ExpressionCache, liveWire, matches, mergeAttributes } from '../../overl
 import { SELECTION_DEFAULTS } from '../../overlay/selection/index.ts'
 import { AWAY, type NodeHost, type Simulation } from '../engine/index.ts'
 
-/** What jobs ask of discovery. */
+/** The part of discovery that jobs use. */
 export interface KnownNodes extends Omit<Nodes, 'find'> {
   find(query: Pick<Query, 'where' | 'count'>, options: { readonly except?: ReadonlySet<PeerId> }): Promise<Found>
 }
 
 type Found = Pick<FindResult, 'candidates' | 'rejections'>
 
-/** Between two looks at who is there: a node that is back is known within this. */
+/** The polling interval. A node that returns is noticed within this time. */
 const LOOK_MS = 1_000
-/** So long a node is away until others take it for dead, about as daemons have it among forty. */
+/** The failure detection time, about that of a real grid of 40 daemons. */
 const DETECT_MS = 7_000
-/** The way of a question and of its answer: a few messages each. */
+/** The longest delay of a query or its answer, a few messages each. */
 const WAY_MS_MAX = 120
 
-/** What is known of one node, over all its lives. */
+/** The oracle's record of one node, across restarts. */
 interface Subject {
   readonly id: PeerId
   readonly index: number
   readonly attributes: Attributes
-  /** Its side of the network, or `AWAY`, as others take it to be; since when; and until when it was seen there. */
+  /**
+   * The node's side of the network (or `AWAY`) as others see it. It has held since `sinceMs` and was last true at
+   * `seenMs`.
+   */
   side: number
   sinceMs: number
   seenMs: number
-  /** Of this life. */
+  /** The start of the current incarnation. */
   startedMs: number
   offers: Map<string, () => Attributes>
   listeners: Set<(node: NodeInfo) => void>
 }
 
 /**
- * Stands in for discovery, whose gossip is nearly all that a large grid costs. It has the same limits: a node hears of those in its cell alone, late, and of
- * none that had gone before it started; a search finds whom it could reach, and their answers are old when they are there.
+ * Replaces discovery, whose gossip dominates the cost of a large simulation. It keeps discovery's limits: a node learns
+ * only about its own cell, with a delay, and not about nodes that left before it started. A search finds only reachable
+ * nodes, and its results are slightly stale.
  */
 export class Oracle {
   readonly #simulation: Simulation
@@ -45,13 +49,13 @@ export class Oracle {
   readonly #cells: Subject[][]
   readonly #expressions = new ExpressionCache()
 
-  /** `nodesCount` says into how many cells they are put. */
+  /** `nodesCount` determines the number of cells. */
   constructor(simulation: Simulation, nodesCount: number) {
     this.#simulation = simulation
     this.#cells = Array.from({ length: Math.ceil(nodesCount / SELECTION_DEFAULTS.cellCountMax) }, () => [])
   }
 
-  /** At each start of a node. */
+  /** Returns a node's discovery service. Called at every start. */
   mount(host: NodeHost, attributes: Attributes): KnownNodes {
     const own = this.#subjects[this.#simulation.indexOf(host.self)] ?? this.#add(host.self, attributes)
     own.startedMs = this.#simulation.nowMs
@@ -112,12 +116,12 @@ export class Oracle {
     return { id, name: id, state: isThere ? 'alive' : 'dead', sinceMs, attributes, addresses: [], sequence: 1 }
   }
 
-  /** Tells of those who have come, restarted, or been somewhere else for long enough. */
+  /** Notifies listeners of nodes that joined, restarted or have been unreachable for long enough. */
   #look(): void {
     const simulation = this.#simulation
     const { nowMs } = simulation
     simulation.act(LOOK_MS, () => this.#look())
-    /** With the side on which each was before. */
+    /** Nodes that changed sides, with their previous side. */
     const parted = new Map<Subject, number>()
     const changed = this.#subjects.filter((subject) => {
       const side = simulation.sideAt(subject.index)
@@ -132,7 +136,7 @@ export class Oracle {
     for (const other of this.#subjects) {
       if (simulation.sideAt(other.index) === AWAY) continue
       const sides = parted.has(other) ? [parted.get(other), other.side] : undefined
-      // Who is on another side now has lost those of the one, and met those of the other.
+      // A node that changed sides loses the peers on its old side and gains those on the new one.
       const met = sides && this.#cellOf(other).filter(({ side }) => sides.includes(side))
       for (const subject of met ? new Set([...changed, ...met]) : changed) {
         const info = subject !== other && this.#isNeighbour(subject, other) && this.#infoOf(subject, other)
@@ -141,7 +145,7 @@ export class Oracle {
     }
   }
 
-  /** Looks at one after another, from any on, until there are enough. */
+  /** Scans the nodes from a random start until enough match. */
   #find(where: Expression, { count, except, own, runtime }: Search): Found {
     const candidates: Candidate[] = []
     const rejections: Rejection[] = []

@@ -5,14 +5,14 @@ import {
   type AttributeValue,
 } from '../../overlay/attributes/index.ts'
 
-/** What a column of a table of machines is to a node: an attribute, and how its unit goes over into ours. */
+/** Maps a column of a machine inventory to a node attribute. */
 export interface Column {
   readonly attribute: string
-  /** Cells are divided by this. */
+  /** Converts the column's unit to the attribute's. */
   readonly divisor: number
 }
 
-/** Columns, by the names that inventories give them, that are attributes which every node understands. */
+/** Common inventory column names that map to built-in attributes. */
 const KNOWN_COLUMNS: Readonly<Record<string, Column>> = {
   site: { attribute: 'Site', divisor: 1 },
   country: { attribute: 'Country', divisor: 1 },
@@ -30,7 +30,7 @@ const KNOWN_COLUMNS: Readonly<Record<string, Column>> = {
   os_release: { attribute: 'OsVersion', divisor: 1 },
 }
 
-/** What a column of this name is: a known attribute, or a label of the same name. Undefined where it can be neither. */
+/** Maps a column name to a built-in attribute or to a label of the same name. Returns undefined if neither fits. */
 export function columnOf(name: string): Column | undefined {
   const column = KNOWN_COLUMNS[name.toLowerCase()]
   if (column !== undefined) return column
@@ -39,16 +39,18 @@ export function columnOf(name: string): Column | undefined {
   return { attribute: known?.name ?? name, divisor: 1 }
 }
 
-/** What a cell says: undefined where it is empty; an error where it cannot be a value of its column, in words. */
+/** Parses a cell. Returns undefined if it is empty, and an error if it is invalid for its column. */
 export function readCell({ attribute, divisor }: Column, cell: string): AttributeValue | undefined | Error {
   if (cell === '') return undefined
   const kind = knownAttribute(attribute)?.kind
   if (kind === 'text' || kind === 'version') return bounded(cell)
   const number = NUMBER.test(cell) ? Number(cell) / divisor : Number.NaN
   if (kind === 'integer')
-    return Number.isSafeInteger(number) ? number : new Error(`"${cell}" is not a whole number, as ${attribute} is`)
+    return Number.isSafeInteger(number)
+      ? number
+      : new Error(`"${cell}" is not a whole number, which ${attribute} requires`)
   if (kind === 'real')
-    return Number.isFinite(number) ? number : new Error(`"${cell}" is not a number, as ${attribute} is`)
+    return Number.isFinite(number) ? number : new Error(`"${cell}" is not a number, which ${attribute} requires`)
   if (Number.isFinite(number)) return number
   if (/^(true|false)$/i.test(cell)) return cell.toLowerCase() === 'true'
   return bounded(cell)
@@ -58,6 +60,6 @@ const NUMBER = /^[-+]?(\d+\.?\d*|\.\d+)(e[-+]?\d+)?$/i
 
 function bounded(cell: string): string | Error {
   return cell.length > ATTRIBUTE_TEXT_CHARS_MAX
-    ? new Error(`a text of more than ${ATTRIBUTE_TEXT_CHARS_MAX} characters`)
+    ? new Error(`the text has more than ${ATTRIBUTE_TEXT_CHARS_MAX} characters`)
     : cell
 }

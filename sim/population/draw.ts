@@ -1,11 +1,11 @@
 import { seededRng, type Rng } from '../../overlay/env/index.ts'
 
-/** What chance outside of the simulation is drawn for; each has streams of its own. */
+/** The uses of randomness outside the engine. Each has its own streams; `story` is the scenario's. */
 export type Draw = 'machine' | 'noise' | 'query' | 'question' | 'session' | 'story' | 'job'
 
 /**
- * The stream of chance of one thing: machine 12 is the same machine under one seed however many others there are, and whoever asks
- * for it first.
+ * Returns the random stream for one item. For a given seed, machine 12 is the same regardless of the grid's size or the
+ * order of calls.
  */
 export function drawsFor(seed: number, purpose: Draw, index = 0): Rng {
   let hash = Math.imul(PURPOSES.indexOf(purpose) + 1, 0x9e3779b1) ^ (seed | 0)
@@ -18,12 +18,12 @@ export function drawsFor(seed: number, purpose: Draw, index = 0): Rng {
 
 const PURPOSES: readonly Draw[] = ['machine', 'noise', 'query', 'question', 'session', 'story', 'job']
 
-/** A draw from the normal distribution of mean 0 and deviation 1 (Box and Muller, 1958). */
+/** Draws from the standard normal distribution (Box and Muller, 1958). */
 export function normal(rng: Rng): number {
   return Math.sqrt(-2 * Math.log(1 - rng.real())) * Math.cos(2 * Math.PI * rng.real())
 }
 
-/** One of `values`, each as likely as its weight says. */
+/** Picks a value in proportion to its weight, given a uniform `share` in [0, 1). */
 export function weighted<Value>(values: readonly (readonly [value: Value, weight: number])[], share: number): Value {
   let left = share * values.reduce((sum, [, weight]) => sum + weight, 0)
   for (const [value, weight] of values) {

@@ -6,17 +6,18 @@ import { drawsFor, normal } from './draw.ts'
 import type { Machine, Population } from './population.ts'
 
 /**
- * Machines from a table: the first as they stand there; beyond its size, rows drawn with replacement, whose continuous columns are
- * off by a few percent, so that a large grid is not a few hundred machines many times. A column is continuous where it has more
- * different numbers than a catalogue has entries; core counts and memory sizes stay what is sold.
+ * Builds a population from a CSV inventory. The first machines are the rows themselves. Further machines are rows
+ * sampled with replacement, with a few percent of noise on continuous columns to avoid exact duplicates. A column is
+ * continuous if it has more than `CATALOGUE_COUNT_MAX` distinct numbers, so core counts and memory sizes stay
+ * realistic.
  *
- * An empty cell is an attribute that the machine does not have. `USAGE` with file and line where the table is malformed.
+ * An empty cell means that the machine lacks the attribute. Throws `USAGE` with file and line for an invalid table.
  */
 export function machinesPopulation(text: string, file: string, seed: number): Population {
   const { header, rows } = parseCsv(text, file)
   const columns = header.map((name) => {
     const column = columnOf(name)
-    if (column === undefined) throw malformed(file, 1, `"${name}" can be no attribute`)
+    if (column === undefined) throw malformed(file, 1, `"${name}" cannot be used as an attribute`)
     return column
   })
   refuseTwice(columns, header, file)
@@ -48,9 +49,9 @@ export function machinesPopulation(text: string, file: string, seed: number): Po
   }
 }
 
-/** Two per cent: as disks of one size differ by maker, and not enough to pass for another size. */
+/** 2%: about how much disks of one nominal size differ, and too little to pass for another size. */
 const NOISE_DEVIATION = 0.02
-/** More different numbers than this are a measure and no catalogue. */
+/** A column with more distinct numbers than this is treated as continuous. */
 const CATALOGUE_COUNT_MAX = 50
 const NAME_CHARS_MAX = 64
 
@@ -72,12 +73,12 @@ function refuseTwice(columns: readonly Column[], header: readonly string[], file
   const seen = new Map<string, string>()
   for (const [index, { attribute }] of columns.entries()) {
     const before = seen.get(attribute.toLowerCase())
-    if (before !== undefined) throw malformed(file, 1, `"${before}" and "${header[index]}" are both ${attribute}`)
+    if (before !== undefined) throw malformed(file, 1, `"${before}" and "${header[index]}" both map to ${attribute}`)
     seen.set(attribute.toLowerCase(), header[index]!)
   }
 }
 
-/** What a row is called: `site.node`, as far as there are such columns; else nothing but its number tells it apart. */
+/** Returns a function that names a row `site.node` from whichever of these columns exist, or else `machine`. */
 function namer(header: readonly string[]): (cells: readonly string[]) => string {
   const places = ['site', 'node'].map((name) => header.indexOf(name)).filter((place) => place >= 0)
   return (cells) =>

@@ -1,16 +1,16 @@
 import type { Attributes } from '../../overlay/attributes/index.ts'
 
-/** One machine before it is a node. */
+/** The name and attributes of a machine that can join a simulated grid. */
 export interface Machine {
   readonly name: string
   readonly attributes: Attributes
 }
 
-/** The machines that a grid is made of, as many as are asked for: a machine is a function of the seed and its index alone. */
+/** An unlimited supply of machines. Each depends only on the seed and its index. */
 export interface Population {
-  /** As it is given on the command line. */
+  /** The value of `--population`. */
   readonly source: string
-  /** The attributes that its machines may have, in the spelling of their descriptors. */
+  /** The attributes that the machines may have, spelled as in descriptors. */
   readonly attributeNames: readonly string[]
   machine(index: number): Machine
 }

@@ -5,7 +5,7 @@ import type { Population } from './population.ts'
 import { syntheticPopulation } from './synthetic.ts'
 import { DIMENSION_COUNT_MAX, uniformPopulation } from './uniform.ts'
 
-/** `synthetic`, `uniform:D`, or a table of machines in a file. `USAGE` where it is none of them. */
+/** Parses `--population`: `synthetic`, `uniform:D` or a CSV file. Throws `USAGE` if it is invalid. */
 export function readPopulation(text: string, seed: number): Population {
   if (text === 'synthetic') return syntheticPopulation(seed)
   const uniform = /^uniform:(.*)$/.exec(text)
@@ -14,12 +14,12 @@ export function readPopulation(text: string, seed: number): Population {
   if (dimensionCount < 1 || dimensionCount > DIMENSION_COUNT_MAX)
     throw new RoostError(
       'USAGE',
-      `--population: "${text}" has no number of attributes from 1 to ${DIMENSION_COUNT_MAX}`,
+      `--population: "${text}" needs a number of attributes from 1 to ${DIMENSION_COUNT_MAX}`,
     )
   return uniformPopulation(dimensionCount, seed)
 }
 
-/** A file that a flag names, as text. `USAGE` where it cannot be read or is beyond `INPUT_CHARS_MAX`. */
+/** Reads the text file that a flag names. Throws `USAGE` if it is unreadable or exceeds `INPUT_CHARS_MAX`. */
 export function readInput(flag: string, file: string): string {
   let text: string
   try {
@@ -34,5 +34,5 @@ export function readInput(flag: string, file: string): string {
   return text
 }
 
-/** A table of a million machines. */
+/** Enough for an inventory of a million machines. */
 const INPUT_CHARS_MAX = 268_435_456

@@ -4,16 +4,16 @@ import { drawsFor, normal, weighted } from './draw.ts'
 import type { Population } from './population.ts'
 
 /**
- * Hosts as they are found on the Internet, with the skew of their resources and the correlation between them. The structure is
- * that of Heien, Kondo and Anderson, "Correlated resource models of Internet end hosts" (ICDCS 2011; TPDS 23(6), 2012), from 6.7
- * million hosts of volunteer computing: cores and memory take a few values, in proportions; speed and disk are continuous, disk
- * log-normal; memory per core and speed are correlated. Their parameters are laws of growth that end in 2010 and are not carried on
- * for sixteen years; those here are ours, set for machines of the 2020s, and stand below as a table.
+ * Generates realistic Internet hosts with skewed, correlated resources. The structure follows Heien, Kondo and
+ * Anderson, "Correlated resource models of Internet end hosts" (ICDCS 2011; TPDS 23(6), 2012), based on 6.7 million
+ * volunteer hosts. Cores and memory are discrete, speed and disk are continuous (disk is log-normal), and memory per
+ * core correlates with speed. The paper's growth laws end in 2010, so the parameters below are our own, chosen for the
+ * 2020s.
  *
- * Drawn together (a Gaussian copula): power, a machine's class, from -3 to 3 or so. Memory per core has correlation 0.3 with it,
- * speed 0.4, disk 0.35, bandwidth 0.5, and cores follow it with 0.6. GPUs and their memory hang on cores. Sites have Zipf's
- * distribution over `SITE_COUNT`, each lies in one country and zone, and a site has its own idea of what it buys: half of the
- * variance of power is the site's.
+ * A Gaussian copula ties resources to a latent "power" from about -3 to 3. The correlations with it are 0.6 for cores,
+ * 0.3 for memory per core, 0.4 for speed, 0.35 for disk and 0.5 for bandwidth. GPUs depend on the core count. Site
+ * sizes follow Zipf's law over `SITE_COUNT` sites. Each site has one country and zone, and accounts for half of the
+ * variance in power.
  */
 export function syntheticPopulation(seed: number): Population {
   const sites = Array.from({ length: SITE_COUNT }, (_, index) => drawSite(drawsFor(seed, 'story', index), index))
@@ -90,9 +90,9 @@ interface Site {
   readonly name: string
   readonly country: string
   readonly zone: string
-  /** How much stronger than usual its machines are, in deviations. */
+  /** The site's contribution to its machines' power, in standard deviations. */
   readonly power: number
-  /** How a draw of the architecture is bent: most sites have one. */
+  /** The quantile that selects the site's usual architecture. */
   readonly archShare: number
   readonly osShare: number
 }
@@ -111,7 +111,7 @@ function drawSite(rng: Rng, index: number): Site {
 
 function drawHost(site: Site, rng: Rng): Attributes {
   const power = Math.SQRT1_2 * (site.power + normal(rng))
-  /** A draw in [0, 1) that has this correlation with power. */
+  /** Draws a quantile in [0, 1) with the given correlation to power. */
   const share = (correlation: number): number =>
     standardNormalShare(correlation * power + Math.sqrt(1 - correlation ** 2) * normal(rng))
   const cores = weighted(CORES, share(0.6))
@@ -131,7 +131,7 @@ function drawHost(site: Site, rng: Rng): Attributes {
         share(0.5),
       )
     : 0
-  // Three in four machines of a site are of its usual kind.
+  // 75% of a site's machines have its usual operating system and architecture.
   const [os, osVersion] = drawOs(rng.real() < 0.75 ? site.osShare : rng.real())
   return {
     Cores: cores,
@@ -169,7 +169,7 @@ function drawOs(share: number): readonly [name: string, version: string] {
   )
 }
 
-/** The distribution function of the normal distribution, to 1e-7 (Abramowitz and Stegun, 26.2.17). */
+/** Returns the standard normal CDF, accurate to 1e-7 (Abramowitz and Stegun, 26.2.17). */
 function standardNormalShare(value: number): number {
   const t = 1 / (1 + 0.2316419 * Math.abs(value))
   const series = t * (0.31938153 + t * (-0.356563782 + t * (1.781477937 + t * (-1.821255978 + t * 1.330274429))))

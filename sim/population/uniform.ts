@@ -1,7 +1,7 @@
 import { drawsFor } from './draw.ts'
 import type { Population } from './population.ts'
 
-/** Machines with attributes a0, a1, ... that have nothing to do with each other, each evenly spread over [0, 1). */
+/** Generates machines with independent attributes a0, a1, ..., each uniform in [0, 1). */
 export function uniformPopulation(dimensionCount: number, seed: number): Population {
   const attributeNames = Array.from({ length: dimensionCount }, (_, dimension) => `a${dimension}`)
   return {
@@ -14,5 +14,5 @@ export function uniformPopulation(dimensionCount: number, seed: number): Populat
   }
 }
 
-/** Below the bound of attributes in a descriptor, with room for those that a node adds of its own. */
+/** Stays below a descriptor's attribute limit, leaving space for the attributes that a node adds itself. */
 export const DIMENSION_COUNT_MAX = 64

@@ -6,12 +6,12 @@ import { malformed } from '../population/index.ts'
 import { WANT_ALL, type Question } from './question.ts'
 import { translatePredicate } from './translate.ts'
 
-/** Queries in one file. */
+/** The limit on queries in one file. */
 const QUERY_COUNT_MAX = 10_000
 
 /**
- * Queries from a file of JSON, one object a line: `where` in the language of `roost find`, or `predicate` as SQL has it; `want`, a
- * number or `"all"`, where this one wants something else than the rest. Other fields are for others. `USAGE` with file and line.
+ * Parses queries from JSON Lines. Each object has either `where` (as for `roost find`) or `predicate` (SQL), and may
+ * override `want` with a number or `"all"`. Other fields are ignored. Throws `USAGE` with file and line.
  */
 export function readQuestions(text: string, file: string, want: number): Question[] {
   const questions: Question[] = []
@@ -27,11 +27,11 @@ export function readQuestions(text: string, file: string, want: number): Questio
       throw malformed(file, index + 1, asRoostError(thrown).message)
     }
   }
-  if (questions.length === 0) throw malformed(file, 1, 'there is no query in it')
+  if (questions.length === 0) throw malformed(file, 1, 'the file contains no query')
   return questions
 }
 
-/** A question whose answer the expression language itself gives, evaluated over one machine at a time. */
+/** Creates a query whose ground truth comes from evaluating the expression on each machine. */
 export function questionOf(where: string, count: number): Question {
   const expression = parseExpression(where)
   return { where, count, isMatch: (attributes) => matches(expression, attributes, NOWHERE) }
@@ -42,28 +42,28 @@ function readLine(line: string, want: number): Question {
   try {
     value = JSON.parse(line)
   } catch {
-    throw new RoostError('USAGE', 'this is no JSON; a line holds one object')
+    throw new RoostError('USAGE', 'invalid JSON; each line must be one object')
   }
   if (typeof value !== 'object' || value === null || Array.isArray(value))
-    throw new RoostError('USAGE', 'a line holds one object, such as {"where": "Cores >= 8"}')
+    throw new RoostError('USAGE', 'each line must be one object, such as {"where": "Cores >= 8"}')
   const { where, predicate, want: own } = value as Readonly<Record<string, unknown>>
   if ((where === undefined) === (predicate === undefined))
-    throw new RoostError('USAGE', 'a query has one of `where` and `predicate`')
+    throw new RoostError('USAGE', 'a query needs exactly one of `where` and `predicate`')
   const text = where ?? predicate
-  if (typeof text !== 'string') throw new RoostError('USAGE', 'a query is a text')
+  if (typeof text !== 'string') throw new RoostError('USAGE', 'a query must be a string')
   return questionOf(where === undefined ? translatePredicate(text) : text, own === undefined ? want : readWant(own))
 }
 
-/** How many nodes a query wants: a whole number, or `all`. */
+/** Parses the number of nodes that a query asks for: an integer or `all`. */
 export function readWant(value: unknown): number {
   if (value === 'all') return WANT_ALL
   const count = typeof value === 'string' && /^\d{1,9}$/.test(value) ? Number(value) : value
   if (typeof count === 'number' && Number.isInteger(count) && count >= 1 && count <= WANT_ALL) return count
   throw new RoostError(
     'USAGE',
-    `what is wanted is a whole number from 1 to ${WANT_ALL}, or all, not ${JSON.stringify(value)}`,
+    `the number of nodes wanted must be a whole number from 1 to ${WANT_ALL}, or all, not ${JSON.stringify(value)}`,
   )
 }
 
-/** Static attributes know no time and no chance; an expression that asks for them gets the same each time. */
+/** A fixed clock and random source for evaluating expressions over static attributes. */
 const NOWHERE = { self: '', nowMs: 0, wallMs: 0, rng: seededRng(0) } as unknown as Runtime

@@ -9,27 +9,27 @@ export interface GenerateOptions {
   readonly nodesCount: number
   readonly seed: number
   readonly queriesCount: number
-  /** How many attributes a box constrains, and the share of all nodes that it is to hold. */
+  /** The number of attributes that a query constrains. `share` is the share of nodes that should match. */
   readonly constrainCount: number
   readonly share: number
-  /** How many nodes are wanted. */
+  /** The number of nodes that each query asks for. */
   readonly want: number
 }
 
-/** Nodes that shares are measured over; to more of them a box is not fitted. */
+/** The largest sample of machines used to measure a query's selectivity. */
 const SAMPLE_COUNT_MAX = 50_000
-/** Attributes and centres that are drawn for one box; the one that comes nearest to the share is taken. */
+/** The candidate boxes drawn per query. The one closest to the target share wins. */
 const DRAW_COUNT_MAX = 12
-/** A box whose share is off by no more than this factor is near enough. */
+/** A box is accepted at once if its share is within this factor of the target. */
 const NEAR_FACTOR = 1.1
-/** Halvings of the width of a box. */
+/** The bisection steps used to fit a box's width. */
 const STEP_COUNT = 20
 
 /**
- * Boxes at random places. A node is drawn for the centre, and attributes that it has; around the centre's values each
- * attribute gets a window that holds the same share of nodes, and the windows are widened together until the box holds the share
- * of all nodes that is wanted. A window that meets the end of an attribute's range is shifted, not cut. Text has no width: it is the
- * centre's or open. Where attributes have few values a box cannot have just any share; of a dozen draws the nearest is taken.
+ * Generates random range queries (boxes) that each match about `share` of the nodes. A box is centred on a random
+ * machine and constrains some of its attributes. Each attribute gets a window that covers the same share of nodes, and
+ * the windows widen together until the target is reached. A window at the end of a range is shifted, not clipped. Text
+ * must equal the centre's value. Discrete attributes cannot reach every share, so the best of 12 draws is used.
  */
 export function generateQuestions(options: GenerateOptions): Question[] {
   const space = new Space(options.population, Math.min(options.nodesCount, SAMPLE_COUNT_MAX))
@@ -59,21 +59,21 @@ function offBy({ share }: Box, wanted: number): number {
   return share === 0 ? Infinity : Math.max(share / wanted, wanted / share)
 }
 
-/** What the machines have of one attribute, in typed arrays: shares are counted some ten thousand times. */
+/** One attribute of all sampled machines, in typed arrays because it is scanned about 10,000 times. */
 interface Values {
-  /** Of each machine its number, or NaN; and all numbers, sorted. */
+  /** Each machine's numeric value, or NaN. `sorted` has the same numbers in order. */
   readonly numbers: Float64Array
   readonly sorted: Float64Array
-  /** Of each machine its text or truth by a number of that, or NaN. */
+  /** A numeric code for each machine's text or boolean value, or NaN. */
   readonly codes: Float64Array
   readonly codeOf: ReadonlyMap<AttributeValue, number>
 }
 
-/** The machines that shares are measured over. */
+/** The sample of machines used to measure selectivity. */
 class Space {
   readonly #machines: readonly Attributes[]
   readonly #names: readonly string[]
-  /** Made when they are first needed. */
+  /** Attribute columns, built on first use. */
   readonly #values = new Map<string, Values>()
 
   constructor(population: Population, sampleCount: number) {
@@ -81,7 +81,7 @@ class Space {
     this.#names = population.attributeNames
   }
 
-  /** Undefined where the centre has too few attributes. */
+  /** Fits a box around a random machine. Returns undefined if that machine has too few attributes. */
   drawBox(constrainCount: number, share: number, rng: Rng): Box | undefined {
     const centre = this.#machines[rng.below(this.#machines.length)]!
     const names = shuffle(
@@ -156,7 +156,7 @@ function readValues(machines: readonly Attributes[], attribute: string): Values 
   return { numbers, sorted: numbers.filter((value) => !Number.isNaN(value)).sort(), codes, codeOf }
 }
 
-/** The range of values around `value` that holds a share `width` of them. */
+/** Returns the range around `value` that covers the share `width` of all values. */
 function window(sorted: Float64Array, value: number, width: number): { readonly low: number; readonly high: number } {
   const count = Math.max(1, Math.round(width * sorted.length))
   const start = Math.max(0, Math.min(firstAtLeast(sorted, value) - (count >> 1), sorted.length - count))

@@ -1,8 +1,8 @@
 import { RoostError } from '../../overlay/error/index.ts'
 
 /**
- * The predicates that inventories in databases are searched with: the conditions of SQL's WHERE over one table, without
- * arithmetic, functions and sub-queries (ISO/IEC 9075-2, section 8).
+ * A SQL WHERE condition on one table, without arithmetic, functions or subqueries (ISO/IEC 9075-2, section 8). Machine
+ * inventories are commonly searched with these.
  */
 export type Predicate =
   | { readonly kind: 'and' | 'or'; readonly left: Predicate; readonly right: Predicate }
@@ -14,7 +14,7 @@ export type Predicate =
 export type Comparison = '=' | '<>' | '<' | '<=' | '>' | '>='
 export type Literal = number | string
 
-/** Reads one predicate. `USAGE` where it is none, with the column from 1 and what was expected. */
+/** Parses a predicate. Throws `USAGE` with the column, counting from 1, and the expected token. */
 export function parsePredicate(text: string): Predicate {
   const parser = new Parser(text)
   const predicate = parser.disjunction(0)
@@ -22,7 +22,7 @@ export function parsePredicate(text: string): Predicate {
   return predicate
 }
 
-/** Brackets and NOTs within each other. */
+/** The nesting limit for parentheses and NOT. */
 const DEPTH_MAX = 64
 
 interface Token {
@@ -60,7 +60,7 @@ class Parser {
   }
 
   #negation(depth: number): Predicate {
-    if (depth > DEPTH_MAX) throw this.#fault(`at most ${DEPTH_MAX} brackets within each other`)
+    if (depth > DEPTH_MAX) throw this.#fault(`at most ${DEPTH_MAX} levels of nesting`)
     if (this.#takeWord('not')) return { kind: 'not', of: this.#negation(depth + 1) }
     if (!this.#takeSign('(')) return this.#condition()
     const inner = this.disjunction(depth + 1)
@@ -120,7 +120,7 @@ class Parser {
     const { kind } = this.#next
     if (kind === 'text') return this.#take().text
     if (kind === 'number') return Number(this.#take().text)
-    throw this.#fault('a number or a text in single quotes')
+    throw this.#fault('a number or a string in single quotes')
   }
 
   #pattern(): string {
@@ -154,7 +154,7 @@ class Parser {
       const rest = this.#text.slice(place)
       const at = place + rest.length - rest.trimStart().length
       if (rest.trim() === '') return { kind: 'end', text: 'the end', at }
-      throw fault(at, `"${rest.trim().slice(0, 10)}" is no part of a predicate`)
+      throw fault(at, `unexpected "${rest.trim().slice(0, 10)}"`)
     }
     const { number, word, name, text, sign } = found.groups!
     const at = found.index + found[0].length - found[0].trimStart().length

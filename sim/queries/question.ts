@@ -1,13 +1,13 @@
 import type { Attributes } from '../../overlay/attributes/index.ts'
 
-/** A question that a simulated user asks, and the answer that is right. */
+/** A simulated user's query, with its ground truth. */
 export interface Question {
   readonly where: string
-  /** How many nodes are wanted; `WANT_ALL` for all there are. */
+  /** The number of nodes wanted, or `WANT_ALL`. */
   readonly count: number
-  /** Whether a node with these attributes is to be found, worked out beside the protocols. */
+  /** Reports whether a node should match, independently of the protocols. */
   isMatch(attributes: Attributes): boolean
 }
 
-/** More than any grid has. */
+/** A count that asks for every matching node. */
 export const WANT_ALL = 1_000_000

@@ -3,11 +3,12 @@ import { columnOf } from '../population/index.ts'
 import { parsePredicate, type Comparison, type Literal, type Predicate } from './predicate.ts'
 
 /**
- * A predicate in the language of `roost find`, true for just those machines for which SQL's is. Both have a third truth value; but
- * text is compared here without regard to case, and exactly by `=?=`, which knows no third value. So negations are first moved
- * down to the comparisons (De Morgan holds in Kleene's logic), and a negated comparison of text asks that there be one.
+ * Translates a SQL predicate into a `roost find` expression that matches the same machines. Both languages use
+ * three-valued logic, but roost compares text case-sensitively only with `=?=`, which is two-valued. Negations are
+ * therefore pushed down to the comparisons (De Morgan's laws hold in Kleene logic), and a negated text comparison also
+ * requires the attribute to be defined.
  *
- * Columns have the names that they have in a table of machines, and numbers their unit there.
+ * The predicate uses the column names and units of a machine inventory.
  */
 export function translatePredicate(text: string): string {
   return translate(parsePredicate(text), false)
@@ -51,7 +52,7 @@ function compare(name: string, operator: Comparison, value: Literal): string {
   const text = quoted(value)
   if (operator === '=') return `${attribute} =?= ${text}`
   if (operator === '<>') return `(${attribute} =!= ${text} && ${attribute} =!= undefined)`
-  throw new RoostError('USAGE', `${name}: text is compared by = and <> only`)
+  throw new RoostError('USAGE', `${name}: text can be compared only with = and <>`)
 }
 
 const OF_NUMBERS: Readonly<Record<Comparison, string>> = {
@@ -63,25 +64,25 @@ const OF_NUMBERS: Readonly<Record<Comparison, string>> = {
   '>=': '>=',
 }
 
-/** An attribute as it stands in an expression: a label with dots, or that is a word of the language, in quotes. */
+/** Returns a column's attribute, quoted for an expression if necessary, and its unit divisor. */
 function read(name: string): { readonly attribute: string; readonly divisor: number } {
   const column = columnOf(name)
-  if (column === undefined) throw new RoostError('USAGE', `"${name}" can be no attribute`)
+  if (column === undefined) throw new RoostError('USAGE', `"${name}" cannot be used as an attribute`)
   return { attribute: attributeText(column.attribute), divisor: column.divisor }
 }
 
-/** A name as an expression has it. */
+/** Quotes an attribute name if it contains a dot or is a reserved word. */
 export function attributeText(name: string): string {
   return name.includes('.') || RESERVED.has(name.toLowerCase()) ? `'${name}'` : name
 }
 const RESERVED = new Set(['true', 'false', 'undefined', 'error', 'is', 'isnt', 'my', 'target', 'parent'])
 
-/** A text literal. */
+/** Returns a string literal of the expression language. */
 export function quoted(text: string): string {
   return `"${text.replaceAll('\\', '\\\\').replaceAll('"', '\\"')}"`
 }
 
-/** LIKE's `%` is any run of characters, `_` any one; all else is itself. */
+/** Converts a LIKE pattern to a regular expression: `%` matches any run of characters and `_` matches one. */
 function patternOf(pattern: string): string {
   const regular = [...pattern].map((character) => {
     if (character === '%') return '.*'

@@ -1,17 +1,17 @@
-/** One plot of the page: what was measured in each cycle, one line a figure. */
+/** One plot of the HTML report, with a line for each metric over the cycles. */
 export interface Chart {
   readonly title: string
-  /** What the figures count, on the axis. */
+  /** The label of the y axis. */
   readonly unit: string
-  /** Figures of one section's series, and what they are called in the legend. */
+  /** Maps the metrics of a section's series to their labels in the legend. */
   readonly lines: Readonly<Record<string, string>>
 }
 
-/** The plots of each section, in the order of the page. Those whose figures a run has none of are left out. */
+/** The plots of each section, in page order. Plots without data are omitted. */
 export const CHARTS: Readonly<Record<string, readonly Chart[]>> = {
   selection: [
     {
-      title: 'What is found',
+      title: 'Query results',
       unit: 'share',
       lines: {
         satisfied: 'satisfied queries',
@@ -19,34 +19,38 @@ export const CHARTS: Readonly<Record<string, readonly Chart[]>> = {
         recall: 'recall, all nodes',
       },
     },
-    { title: 'Nodes asked for descriptors', unit: 'contacts a query', lines: { contactsMean: 'mean' } },
-    { title: 'Upkeep of the tables', unit: 'bytes a node and cycle', lines: { bytesPerNodePerCycle: 'selection' } },
-    { title: 'State', unit: 'descriptors a node', lines: { stateDescriptorsP50: 'median' } },
+    { title: 'Nodes asked for descriptors', unit: 'contacts per query', lines: { contactsMean: 'mean' } },
+    {
+      title: 'Table maintenance traffic',
+      unit: 'bytes per node per cycle',
+      lines: { bytesPerNodePerCycle: 'selection' },
+    },
+    { title: 'State', unit: 'descriptors per node', lines: { stateDescriptorsP50: 'median' } },
   ],
   jobs: [
     { title: 'Jobs', unit: 'jobs', lines: { waiting: 'waiting', running: 'running' } },
-    { title: 'Busy cores', unit: 'share of all', lines: { busyShare: 'busy' } },
+    { title: 'Busy cores', unit: 'share of cores', lines: { busyShare: 'busy' } },
   ],
   membership: [
     { title: 'Nodes', unit: 'nodes', lines: { up: 'up' } },
     {
-      title: 'From a death until a watcher knows',
+      title: 'Failure detection time',
       unit: 'ms',
-      lines: { detectMsP50: 'median', detectMsP99: '99 of 100' },
+      lines: { detectMsP50: 'median', detectMsP99: '99th percentile' },
     },
     {
-      title: 'Who is taken for dead',
-      unit: 'times a cycle',
-      lines: { detections: 'rightly', falsePositives: 'wrongly' },
+      title: 'Nodes declared dead',
+      unit: 'count per cycle',
+      lines: { detections: 'correct', falsePositives: 'false positives' },
     },
-    { title: 'Upkeep of membership', unit: 'bytes a node and second', lines: { bytesPerNodePerSecond: 'membership' } },
+    { title: 'Membership traffic', unit: 'bytes per node per second', lines: { bytesPerNodePerSecond: 'membership' } },
   ],
   sampling: [
     { title: 'Links to nodes that are down', unit: 'share of links', lines: { deadLinkShare: 'dead' } },
-    { title: 'Outside of the largest component', unit: 'share of nodes', lines: { outsideLargest: 'outside' } },
+    { title: 'Nodes outside the largest component', unit: 'share of nodes', lines: { outsideLargest: 'outside' } },
     {
-      title: 'How unevenly nodes are known',
-      unit: 'views a node is in, deviation',
+      title: 'Spread of in-degrees',
+      unit: 'standard deviation',
       lines: { inDegreeSd: 'in-degree' },
     },
     {
@@ -54,7 +58,7 @@ export const CHARTS: Readonly<Record<string, readonly Chart[]>> = {
       unit: 'coefficient',
       lines: { clustering: 'views', clusteringRandom: 'a random graph' },
     },
-    { title: 'Shortest ways', unit: 'links', lines: { pathLength: 'mean' } },
+    { title: 'Shortest path length', unit: 'links', lines: { pathLength: 'mean' } },
     { title: 'Attackers', unit: 'share of honest links', lines: { attackerShare: 'lead to attackers' } },
     { title: 'Eclipsed nodes', unit: 'nodes', lines: { eclipsed: 'know attackers only' } },
   ],

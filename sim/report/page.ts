@@ -6,8 +6,8 @@ import { plotOf, type SeriesLists } from './plot.ts'
 import { figuresOf, SERIES, shown } from './text.ts'
 
 /**
- * One run as a page that needs nothing else: no scripts, no fonts, nothing from elsewhere. What was set and how to run it again,
- * then each section with its figures and plots. It follows the reader's light or dark, and prints.
+ * Renders a run as a self-contained HTML page without scripts or external resources. It shows the settings, the replay
+ * command, and each section's metrics and plots. It supports dark mode and printing.
  */
 export function pageOf(report: Report, { name, summary }: Scenario): string {
   const { sections, settings, replay, ...run } = report
@@ -34,7 +34,7 @@ export function pageOf(report: Report, { name, summary }: Scenario): string {
 <h2>The run</h2>
 <div class="tables">
 ${tableOf('Settings', set)}
-${tableOf('What it took', took)}
+${tableOf('Summary', took)}
 </div>
 </section>
 ${parts.join('\n')}
@@ -54,7 +54,7 @@ function sectionOf(name: string, section: Section): string {
   })
   return `<section>
 <h2>${escapeHtml(name)}</h2>
-${tableOf('Figures', rows)}
+${tableOf('Metrics', rows)}
 <div class="plots">
 ${plots.join('\n')}
 </div>

@@ -1,6 +1,6 @@
 /**
- * Just as much of a document as a plotting library needs to write SVG without a browser: elements with attributes, styles and
- * children, in order, and their text as HTML has it. Nothing is found in it again and nothing happens to it.
+ * The minimal DOM that the plotting library needs to write SVG without a browser: elements with attributes, styles and
+ * children, and HTML serialisation. It has no queries and no events.
  */
 export class PaperDocument {
   readonly documentElement = new PaperElement(this, 'html', HTML)
@@ -34,7 +34,7 @@ class PaperText {
   }
 
   toString(): string {
-    // What stands in a style sheet is no markup.
+    // The content of a style element is raw text and must not be escaped.
     return this.parentNode?.tagName === 'style' ? this.textContent : escapeHtml(this.textContent)
   }
 }
@@ -145,7 +145,7 @@ class PaperElement {
   }
 }
 
-/** Takes `style.maxWidth = ...` and `style.setProperty('max-width', ...)` alike. */
+/** Returns a style object that supports both `style.maxWidth = ...` and `style.setProperty('max-width', ...)`. */
 function styleOf(styles: Map<string, string>): object {
   const methods = {
     setProperty: (name: string, value: unknown) => void styles.set(name, String(value)),
@@ -160,7 +160,7 @@ function styleOf(styles: Map<string, string>): object {
   })
 }
 
-/** Text as it may stand in HTML, between tags and in quoted attributes. */
+/** Escapes text for HTML content and quoted attributes. */
 export function escapeHtml(text: string): string {
   return text.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;').replaceAll('"', '&quot;')
 }

@@ -6,12 +6,12 @@ export type SeriesLists = Readonly<Record<string, readonly (number | null)[]>>
 
 const WIDTH_PX = 520
 const HEIGHT_PX = 240
-/** Points of one line; of longer ones every so-manyth is drawn, which nobody sees at this width. */
+/** Longer series are downsampled to this many points, which is invisible at the plot's width. */
 const POINT_COUNT_MAX = 1_000
-/** Told apart by those who do not tell red from green, on white and on black. */
+/** A palette that is safe for red-green colour blindness, on white and on black. */
 const COLOURS = ['#3b7ddd', '#e08214', '#4d9f6f', '#b04a9c']
 
-/** The plot as SVG text; undefined where there is nothing to be seen: no figures, or all of them 0. */
+/** Renders a plot as SVG. Returns undefined if there are no values or all are 0. */
 export function plotOf({ title, unit, lines }: Chart, series: SeriesLists): string | undefined {
   const cycles = series['cycle'] ?? []
   const step = Math.ceil(cycles.length / POINT_COUNT_MAX)
@@ -40,7 +40,7 @@ export function plotOf({ title, unit, lines }: Chart, series: SeriesLists): stri
   return String(figure)
 }
 
-/** From 0; but shares like .9987 are told apart only where the axis begins near them. */
+/** Chooses the y range. It starts at 0, except for shares near 1 such as 0.9987, which need a zoomed axis. */
 function rangeOf(points: readonly { readonly value: number }[]): Pick<Plot.ScaleOptions, 'domain' | 'nice' | 'zero'> {
   const least = points.reduce((min, { value }) => Math.min(min, value), Infinity)
   const most = points.reduce((max, { value }) => Math.max(max, value), -Infinity)

@@ -1,12 +1,12 @@
 import type { Report } from '../play.ts'
 import type { Figure, Scenario, Section } from '../scenario/index.ts'
 
-/** What `--json` prints: what the run was and took, then each section by its name. */
+/** Returns the `--json` document: the run's settings and cost, followed by each section. */
 export function documentOf({ sections, ...run }: Report): object {
   return { ...run, ...sections }
 }
 
-/** The same for people, a figure a line. Of what was measured in each cycle the document and the page have more. */
+/** Formats a report as text, one metric per line. Per-cycle series appear only in JSON and HTML. */
 export function linesOf({ sections, settings, ...run }: Report, { summary }: Scenario): string {
   const set = Object.entries(settings).map(([name, text]): [string, string] => [`--${name}`, text])
   const parts = Object.entries(sections).map(
@@ -16,7 +16,7 @@ export function linesOf({ sections, settings, ...run }: Report, { summary }: Sce
   return `${summary}\n${lines([...all, ...set])}${parts.join('')}`
 }
 
-/** The single figures of a section, quantiles by `name p99`. Lists and what was measured in each cycle are left out. */
+/** Lists a section's scalar metrics, naming quantiles like `name p99`. Lists and series are omitted. */
 export function figuresOf(section: Section): [name: string, value: number | string | null][] {
   return Object.entries(section).flatMap(([name, value]): [string, number | string | null][] => {
     if (name === SERIES || Array.isArray(value)) return []
@@ -27,10 +27,10 @@ export function figuresOf(section: Section): [name: string, value: number | stri
   })
 }
 
-/** The field of a section that has lists by cycle. */
+/** The field of a section that holds its per-cycle series. */
 export const SERIES = 'series'
 
-/** A number with as many digits as anybody reads. */
+/** Formats a value, rounding fractions to four significant digits. */
 export function shown(value: number | string | null): string {
   if (value === null) return '-'
   if (typeof value === 'string') return value

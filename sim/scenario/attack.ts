@@ -7,13 +7,13 @@ import type { Scenario } from './scenario.ts'
 import { Series } from './series.ts'
 
 /**
- * Some nodes of a grid are hostile from their first moment, know everyone, and name nobody but each other: how many links of honest nodes
- * do they win, and is anybody left with attackers alone? Figures are of honest nodes' views; attackers have none. `sampling` is what
- * others of a node draw random nodes from, `shuffles` what sampling alone would give them.
+ * Some nodes are hostile from the start, know all nodes and advertise only each other. Measures their share of honest
+ * nodes' links, and whether any node is eclipsed. The section `sampling` covers the samples that other protocols use;
+ * `shuffles` shows what plain peer sampling would give.
  */
 export const attack: Scenario = {
   name: 'attack',
-  summary: 'some nodes push only each other: what they win of the views of the rest',
+  summary: "attackers advertise only each other; measures their share of honest nodes' views",
   nodes: { min: 20, max: 200_000, default: 1_000 },
   settings: { cycles: '100', attackers: '0.1:push', latency: 'uniform:20-100', loss: '' },
 
@@ -26,7 +26,7 @@ export const attack: Scenario = {
     const shuffles = new Series()
     await runCycles(stage, {
       count: settings.cycles!,
-      what: `${nodesCount} nodes, ${Math.round(share * 100)} % of them attackers`,
+      what: `${nodesCount} nodes, ${Math.round(share * 100)}% of them attackers`,
       onEnd: (cycle) => {
         sampling.measure(cycle)
         const { attackerShare, eclipsed } = measureViews(grid.shuffledViews)
@@ -51,7 +51,10 @@ export const attack: Scenario = {
   },
 }
 
-/** Nobody dies here: whether all are probed once a second or once a cycle changes how long the run takes. */
+/** No node fails here, so probing once per cycle instead of once per second only speeds up the run. */
 const PROBED_SELDOM = { membership: { probeMs: CYCLE_MS } }
-/** As other grids grow. Who has just come believes what it is told, until it has found its cell and its guests. */
+/**
+ * The same growth as in other scenarios. A new node trusts plain samples until it has found its cell and its
+ * registrations.
+ */
 const GROWTH = { growthShare: 0.3, settleCycles: 12 }

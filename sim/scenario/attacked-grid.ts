@@ -13,11 +13,11 @@ export interface AttackedGridOptions {
 }
 
 /**
- * Nodes that run what a daemon mounts for discovery, some of them hostile from their first moment: as many as the share says of those
- * that ever joined. Machines have no attributes, so that there are home cells and no others.
+ * A grid that runs the daemon's discovery, in which a fixed share of all joining nodes is hostile. Machines have no
+ * attributes, so there are only home cells.
  */
 export class AttackedGrid extends GridNodes {
-  /** What honest nodes refused, by protocol and reason. */
+  /** Counts the messages that honest nodes rejected, by protocol and reason. */
   readonly refusals = new Map<string, number>()
   readonly #options: AttackedGridOptions
   readonly #checker = new DescriptorChecker({ countMax: CHECKED_COUNT_MAX })
@@ -34,17 +34,17 @@ export class AttackedGrid extends GridNodes {
     return this.#infiltration.isAttacker(index)
   }
 
-  /** What others of a node draw random nodes from. */
+  /** The samples that each node offers to its other protocols. */
   get views(): AttackedViews {
     return this.#viewsBy((discovery) => discovery.sampled())
   }
 
-  /** What sampling alone gives. */
+  /** The views of plain peer sampling. */
   get shuffledViews(): AttackedViews {
     return this.#viewsBy((discovery) => discovery.shuffled())
   }
 
-  /** Of a node that is up. */
+  /** Returns the discovery service of a node, which must be up. */
   discoveryAt(index: number): Discovery {
     return this.#discoveries[index]!
   }
@@ -86,7 +86,7 @@ export class AttackedGrid extends GridNodes {
     this.#infiltration.learn(index, discovery.own())
   }
 
-  /** A machine is let in by the one that holds the grid's authority: the first, which is honest. */
+  /** Makes the first node one of the seeds, because every machine joins through the authority. That node is honest. */
   #throughAuthority(drawn: readonly Seed[]): readonly Seed[] {
     if (this.nodesCount === 1) return []
     return [{ peer: this.idAt(0), addresses: ADDRESSES }, ...drawn.slice(1)]
@@ -107,6 +107,6 @@ export class AttackedGrid extends GridNodes {
   }
 }
 
-/** Nobody dials in a simulation. */
+/** A placeholder, because simulated nodes never dial. */
 const ADDRESSES = ['/ip4/10.0.0.1/tcp/4001']
 const CHECKED_COUNT_MAX = 1 << 20

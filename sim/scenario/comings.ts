@@ -6,23 +6,23 @@ import { CYCLE_MS, PIECE_COUNT } from './cycles.ts'
 import type { GridNodes } from './grid-nodes.ts'
 import type { Stage } from './scenario.ts'
 
-/** Nodes that come and go. `onPiece` is to be called before each piece of a cycle. */
+/** Drives churn. Call `onStep` before each step of a cycle. */
 export interface Comings {
   onPiece(): void
 }
 
-/** What churn does to a grid. */
+/** The grid operations that churn uses. */
 export type Churned = Pick<GridNodes, 'nodesCount' | 'upCount' | 'draw' | 'add' | 'crash' | 'restart'>
 
-/** How many nodes are to be up when churn begins. `USAGE` where a trace begins with nobody. */
+/** Returns the number of nodes that are up when churn starts. Throws `USAGE` if a trace starts with none. */
 export function startCount({ nodesCount, settings: { churn } }: Stage): number {
   if (churn?.kind !== 'trace') return nodesCount
   const { present } = machinesOf(churn.nodes, nodesCount)
   if (present.length > 0) return present.length
-  throw new RoostError('USAGE', '--churn: nobody is up at the beginning of the trace, at second 0')
+  throw new RoostError('USAGE', '--churn: no node is up at second 0 of the trace')
 }
 
-/** Lets nodes come and go from now on, for so many cycles. */
+/** Starts the configured churn and keeps it going for `cycles` cycles. */
 export function beginChurn(stage: Stage, grid: Churned, cycles: number): Comings {
   const { churn } = stage.settings
   switch (churn?.kind) {
@@ -39,7 +39,7 @@ export function beginChurn(stage: Stage, grid: Churned, cycles: number): Comings
 
 const NOBODY: Comings = { onPiece: () => {} }
 
-/** Some crash and as many new ones join, evenly over the cycle. */
+/** Replaces a share of the nodes with new ones, evenly over each cycle. */
 class ShareChurn implements Comings {
   readonly #grid: Churned
   readonly #perPiece: number
@@ -60,8 +60,8 @@ class ShareChurn implements Comings {
 }
 
 /**
- * Machines that are found in the middle of their lives: those that are up have some of their session left, and beside them there are
- * as many that are down as the means of both say. Who has been down comes back with its disk.
+ * Starts session-based churn in its steady state. Live machines are partway through a session. Further machines start
+ * out down, in the ratio of mean downtime to mean uptime. A machine keeps its disk between sessions.
  */
 function beginSystem(stage: Stage, grid: Churned, { up, down }: SystemChurn, horizonMs: number): Comings {
   const after = timerUntil(stage, horizonMs)
@@ -87,7 +87,7 @@ function beginSystem(stage: Stage, grid: Churned, { up, down }: SystemChurn, hor
   return NOBODY
 }
 
-/** Each machine follows a node of the trace, which begins now; where there are more machines than nodes, several follow one. */
+/** Replays a trace from now on. If there are more machines than traced nodes, several follow the same node. */
 function beginTrace(stage: Stage, grid: Churned, nodes: readonly (readonly Session[])[], horizonMs: number): Comings {
   const at = timerUntil(stage, horizonMs)
   const { present, absent } = machinesOf(nodes, stage.nodesCount)
@@ -110,7 +110,7 @@ function beginTrace(stage: Stage, grid: Churned, nodes: readonly (readonly Sessi
   return NOBODY
 }
 
-/** What lies behind the end of the run need not wait for it. */
+/** Returns a scheduler that drops actions due after the end of the run. */
 function timerUntil({ simulation }: Stage, horizonMs: number): (delayMs: number, action: () => void) => void {
   const endMs = simulation.nowMs + horizonMs
   return (delayMs, action) => {

@@ -4,21 +4,21 @@ import { KEY_BITS, prefixMatches } from '../../overlay/layout/index.ts'
 import { SLOT_BITS, SLOT_SIZE } from '../../overlay/selection/contacts.ts'
 import { Cell, type KnownCell } from '../../overlay/selection/index.ts'
 
-/** A cell, as nodes from `start` to before `end` in the order of keys, and where contacts are for who is in it. */
+/** A cell's members and, for each contact slot, the half-open range of candidate nodes in key order. */
 interface Cut {
   readonly depth: number
   readonly members: Cell
   readonly slots: readonly (readonly [start: number, end: number])[]
 }
 
-/** All nodes of a grid in one grouping, cut into cells as they would cut themselves: in halves, until none has too many. */
+/** Divides all nodes of one grouping into cells as the protocol would: by halving until no cell is too large. */
 export class CutGrid {
   readonly #sorted: readonly Descriptor[]
-  /** Where each of them stands in what was given. */
+  /** The input index of each node in `#sorted`. */
   readonly #order: readonly number[]
-  /** In ascending order, without sign. */
+  /** The nodes' keys, unsigned and ascending. */
   readonly #keys: Uint32Array
-  /** By the place of a node in what was given. */
+  /** Each node's cell, by input index. */
   readonly #cuts: Cut[] = []
 
   constructor(nodes: readonly Descriptor[], keyOf: (node: Descriptor) => number, countMax: number) {
@@ -34,7 +34,7 @@ export class CutGrid {
     return this.#cuts[0]!.depth === 0
   }
 
-  /** What the node that was given at this place knows: everyone in its cell, and for each slot as many as it takes, by chance. */
+  /** Returns what the node at an input index should know: its whole cell, and random contacts for each slot. */
   knownTo(at: number, rng: Rng): KnownCell {
     const { depth, members, slots } = this.#cuts[at]!
     const contacts = slots.flatMap(([start, end]) =>
@@ -43,7 +43,7 @@ export class CutGrid {
     return { depth, members, contacts }
   }
 
-  /** Who is in the cell in which this key lies; undefined where nobody is. */
+  /** Returns the members of the cell that contains a key, or undefined if it is empty. */
   cellAround(key: number): Cell | undefined {
     const place = this.#placeOf(key >>> 0)
     for (const near of [place, place - 1]) {
@@ -68,7 +68,9 @@ export class CutGrid {
     }
   }
 
-  /** Where those are who share fewer bits than `depth` with a key: at each level in parts by the bits that follow. */
+  /**
+   * Returns the ranges of nodes that share fewer than `depth` bits with a key, split at each level by the next bits.
+   */
   #slotsAround(key: number, depth: number): Cut['slots'] {
     const slots: (readonly [number, number])[] = []
     for (let level = 0; level < depth; level++) {
@@ -82,7 +84,7 @@ export class CutGrid {
     return slots
   }
 
-  /** The place of the first key that is not below this one. */
+  /** Returns the position of the first key that is at least `key`. */
   #placeOf(key: number): number {
     let low = 0
     let high = this.#keys.length
@@ -95,12 +97,12 @@ export class CutGrid {
   }
 }
 
-/** How many keys share so many bits with one. */
+/** Returns the number of keys under a prefix of `depth` bits. */
 function sizeOf(depth: number): number {
   return 2 ** (KEY_BITS - depth)
 }
 
-/** The lowest of them. */
+/** Returns the lowest key that shares `depth` bits with `key`. */
 function firstKey(key: number, depth: number): number {
   return Math.floor(key / sizeOf(depth)) * sizeOf(depth)
 }

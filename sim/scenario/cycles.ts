@@ -1,17 +1,17 @@
 import { SAMPLING_DEFAULTS } from '../../overlay/sampling/index.ts'
 import type { Stage } from './scenario.ts'
 
-/** A cycle of a scenario is one of sampling. */
+/** A scenario's cycle lasts as long as a cycle of peer sampling. */
 export const CYCLE_MS = SAMPLING_DEFAULTS.cycleMs
 
-/** A cycle is run in so many pieces: what is spread over it happens between two, and so is an interrupt heard. */
+/** The steps per cycle. Gradual changes and interrupts are handled between steps. */
 export const PIECE_COUNT = 20
-/** A line of progress is written so often at most, in real time. */
+/** The minimum real time between progress lines. */
 export const TELL_MS = 2_000
 
 export interface CyclesOptions {
   readonly count: number
-  /** What is going on, for the lines of progress. */
+  /** The label for progress lines. */
   readonly what: string
   readonly onStart?: (cycle: number) => void
   readonly onPiece?: () => void
@@ -19,8 +19,8 @@ export interface CyclesOptions {
 }
 
 /**
- * Lets `count` cycles pass, numbered from 1. `onStart` is called at the beginning of each, `onPiece` before each of its pieces,
- * `onEnd` at its end. Whoever waits hears now and then how far it is, and how fast.
+ * Runs `count` cycles, numbered from 1, and reports progress. Calls `onStart` before each cycle, `onStep` before each
+ * step and `onEnd` after each cycle.
  */
 export async function runCycles(stage: Stage, options: CyclesOptions): Promise<void> {
   const { count, what, onStart, onPiece, onEnd } = options
@@ -36,7 +36,7 @@ export async function runCycles(stage: Stage, options: CyclesOptions): Promise<v
   }
 }
 
-/** Says how far it is, and how fast it went since it last said so; nothing, where that was less than `TELL_MS` ago. */
+/** Returns a function that prints progress and the recent event rate, at most once per `PROGRESS_INTERVAL_MS`. */
 export function tellerOf({ simulation, progress }: Stage): (howFar: string) => void {
   let toldMs = performance.now()
   let toldEvents = simulation.counts.events
@@ -44,7 +44,7 @@ export function tellerOf({ simulation, progress }: Stage): (howFar: string) => v
     const sinceMs = performance.now() - toldMs
     if (sinceMs < TELL_MS) return
     const { events } = simulation.counts
-    progress(`${howFar}, ${Math.round((events - toldEvents) / sinceMs)},000 events a second`)
+    progress(`${howFar}, ${Math.round((events - toldEvents) / sinceMs)},000 events per second`)
     toldMs = performance.now()
     toldEvents = events
   }

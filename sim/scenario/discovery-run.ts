@@ -13,13 +13,13 @@ import type { Section, Stage } from './scenario.ts'
 import { SelectionFigures } from './selection-figures.ts'
 
 export interface RunHooks {
-  /** At the beginning of each cycle, from 1. */
+  /** Called before each cycle, numbered from 1. */
   readonly onStart?: (cycle: number) => void
 }
 
 /**
- * A grid of whole discoveries that has grown and settled, and then so many cycles of it: nodes come and go, some are killed, questions
- * are asked, all as the settings say, and everything is measured. What else happens is the scenario's.
+ * The common part of the discovery scenarios. It builds a settled grid, then applies the configured churn, kills and
+ * queries while measuring each cycle. Scenarios add their own faults through hooks.
  */
 export class DiscoveryRun {
   readonly grid: DiscoveryGrid
@@ -44,7 +44,7 @@ export class DiscoveryRun {
     this.sampling = new SamplingFigures(stage, () => this.grid.views)
   }
 
-  /** A grid of so many nodes that has settled: as many as the stage says, where nothing else is. */
+  /** Builds a settled grid. Its size defaults to the number of nodes that are up when the run starts. */
   static async begin(stage: Stage, nodesCount = startCount(stage)): Promise<DiscoveryRun> {
     const run = new DiscoveryRun(stage, nodesCount)
     if (stage.settings.start === 'established') await establish(stage, run.grid, nodesCount)
@@ -52,7 +52,7 @@ export class DiscoveryRun {
     return run
   }
 
-  /** Plays the cycles, and waits for the last answers. */
+  /** Runs all cycles and waits for outstanding queries. */
   async play({ onStart }: RunHooks = {}): Promise<void> {
     const { grid } = this
     const { simulation, settings } = this.#stage
@@ -80,10 +80,10 @@ export class DiscoveryRun {
     this.#requireRecovered()
   }
 
-  /** All nodes that are up are in one connected part. */
+  /** Fails the run unless all live nodes form one connected component. */
   requireWhole(): void {
     const components = this.sampling.series.last('components')!
-    this.#stage.simulation.require('the grid is one', components === 1, `it is in ${components} parts`)
+    this.#stage.simulation.require('the grid is connected', components === 1, `it has ${components} components`)
   }
 
   get selectionSection(): Section {
@@ -92,10 +92,10 @@ export class DiscoveryRun {
 
   #kill(share: number): void {
     const killedCount = this.grid.kill(share)
-    this.#stage.progress(`${killedCount} nodes die, ${this.grid.upCount} are left`)
+    this.#stage.progress(`killed ${killedCount} nodes, ${this.grid.upCount} remain`)
   }
 
-  /** Half of all nodes vanishing at once leaves one connected grid that answers queries. */
+  /** Checks that the grid is connected and answers queries after losing up to half of its nodes at once. */
   #requireRecovered(): void {
     const { kill } = this.#stage.settings
     const recovered = (kill?.cycle ?? 0) + RECOVERY_CYCLES
@@ -104,20 +104,20 @@ export class DiscoveryRun {
     const empty = this.questions.outcomes.find(
       ({ cycle, rightCount, settledCount }) => cycle >= recovered && settledCount > 0 && rightCount === 0,
     )
-    const words = `nobody of ${empty?.settledCount} is found for ${empty?.question.where}`
+    const words = `none of ${empty?.settledCount} matching nodes was found for ${empty?.question.where}`
     this.#stage.simulation.require('the grid answers queries', empty === undefined, words)
   }
 }
 
-/** As much as a grid that people join on their own. */
+/** Models a grid that people join at their own pace. */
 const GROWTH = { growthShare: 0.3, settleCycles: 12 }
 
-/** Tables of which the median is looked at, and how much it may have changed since cycles ago, once they are full. */
+/** The tables sampled to detect convergence. Their median size may change by `TABLE_CHANGE_MAX` over `TABLE_CYCLES`. */
 const TABLE_COUNT = 64
 const TABLE_CHANGE_MAX = 0.01
 const TABLE_CYCLES = 8
 
-/** Says after each cycle whether tables have stopped to grow: new layouts are agreed upon and filled in tens of seconds. */
+/** Returns a per-cycle check for whether tables have stopped growing. A new layout takes tens of seconds to fill. */
 function settlingOf(grid: DiscoveryGrid): () => boolean {
   const medians: number[] = []
   return () => {

@@ -24,16 +24,16 @@ import type { Stage } from './scenario.ts'
 const { cellCountMax, groupingCellShare, groupingCount, attributesPerGrouping } = SELECTION_DEFAULTS
 
 /**
- * Adds nodes until there are `count`, all at once, and tells each what it would have heard in an hour: who is in its cells, as a member or as a guest,
- * some in others, and the layout. From there on gossip keeps it up, and mends what was told otherwise than it would have come about. To grow is what
- * takes a large grid longest.
+ * Adds nodes up to `count` at once, and gives each the state that an hour of gossip would: its cells' members and
+ * registrations, contacts in other cells, and the layout. Gossip then maintains and corrects that state. This skips
+ * growth, the slowest phase of a large run.
  */
 export async function establish(stage: Stage, grid: DiscoveryGrid, count: number): Promise<void> {
   const { rng } = stage.simulation
-  stage.progress(`${count} nodes begin with what they would know`)
+  stage.progress(`starting ${count} nodes with converged tables`)
   while (grid.nodesCount < count) grid.add()
   const everyone = grid.up.map((index) => grid.discoveryAt(index).own())
-  // Neighbours one after another: what they are told is mostly the same, and near at hand in memory.
+  // Process neighbours consecutively. They receive mostly the same data, which then stays in the CPU cache.
   everyone.sort((one, other) => keyOf(one) - keyOf(other))
   const home = new CutGrid(everyone, keyOf, cellCountMax)
   const layout = home.isOneCell ? undefined : layoutOf(everyone, rng, grid.runtime)
@@ -48,13 +48,13 @@ export async function establish(stage: Stage, grid: DiscoveryGrid, count: number
     const cells = [home, ...cuts].map((cut) => cut.knownTo(at, rng))
     const known = { layout, cells, sample: draw(everyone, rng) }
     grid.discoveryAt(grid.indexOf(peer)).settle(known, guests.of(cells[0]!.members))
-    // What its protocols have to say of that, the node hears when this has returned: not of all nodes at once.
+    // Yield, so that each node's events are delivered now instead of piling up.
     await undefined
   }
   await runCycles(stage, { count: SETTLE_CYCLES, what: 'settling' })
 }
 
-/** Who is guest in which home cell. */
+/** The secure peer sampling registrations of each home cell. */
 class GuestLists {
   readonly #home: CutGrid
   readonly #books = new Map<Cell, RegistrationTable>()
@@ -80,7 +80,7 @@ class GuestLists {
   }
 }
 
-/** As some node would have proposed it long ago. */
+/** Returns a layout as a node would have proposed it an hour ago. */
 function layoutOf(everyone: readonly Descriptor[], rng: Rng, runtime: Runtime): Layout {
   const { self, crypto, nowMs, wallMs } = runtime
   const met = new Sample()
@@ -89,14 +89,14 @@ function layoutOf(everyone: readonly Descriptor[], rng: Rng, runtime: Runtime): 
   return proposeLayout(options, { self, crypto, rng: runtime.rng, nowMs, wallMs: wallMs - LAYOUT_AGE_MS })
 }
 
-/** Some of all, perhaps one twice. */
+/** Samples descriptors with replacement. */
 function draw(everyone: readonly Descriptor[], rng: Rng): Descriptor[] {
   return Array.from({ length: SAMPLE_COUNT_MAX }, () => everyone[rng.below(everyone.length)]!)
 }
 
-/** Enough to fill nearly all places of a sample. */
+/** Enough descriptors to fill almost every slot of a sample. */
 const LAYOUT_SAMPLE_COUNT = 4 * SAMPLE_COUNT_MAX
-/** Gossip has mended by then what was told otherwise than it would have come about. */
+/** Enough cycles for gossip to correct the precomputed state. */
 const SETTLE_CYCLES = 3
-/** Old enough for queries to go by it. */
+/** Old enough for queries to use the layout. */
 const LAYOUT_AGE_MS = 3_600_000

@@ -3,16 +3,16 @@ import type { Simulation } from '../engine/index.ts'
 import { VOLUME, type FilesGrid } from '../files/index.ts'
 import { CYCLE_MS } from './cycles.ts'
 
-/** Whoever crashes is back after this at the latest. */
+/** The longest downtime after a crash. */
 export const AWAY_MS_MAX = 30_000
 const SPLIT_MS_MAX = 20_000
 const FULL_MS_MAX = 20_000
 const PAUSE_MS_MAX = 8_000
-/** Two days either way: longer than anything is kept by the clock. */
+/** Clocks jump by up to two days either way, more than any wall-clock retention period. */
 const JUMP_MS_MAX = 48 * 3_600_000
 const SLOW_FACTOR = 20
 const KEEPERS_COUNT_MIN = 3
-/** With fewer a volume would not survive its one bad disk. */
+/** With fewer copies, a volume would not survive the one faulty disk. */
 const COPIES_COUNT_MIN = 2
 
 type Counts = Record<
@@ -30,8 +30,8 @@ type Counts = Record<
 >
 
 /**
- * What goes wrong with machines that share files. All may crash, but of one alone at a time the disk is bad: with two copies that must be there, that is
- * what a volume survives.
+ * Injects faults into machines that share files. Any machine may crash, but only one has a faulty disk, which is what a
+ * write quorum of 2 tolerates.
  */
 export class FileFaults {
   readonly counts: Counts = {
@@ -49,7 +49,7 @@ export class FileFaults {
   readonly #simulation: Simulation
   readonly #grid: FilesGrid
   readonly #paused = new Set<PeerId>()
-  /** By how much clocks have jumped. */
+  /** The net jump of each machine's wall clock. */
   readonly #jumpedMs = new Map<PeerId, number>()
   #isSplit = false
   #isOver = false
@@ -59,11 +59,13 @@ export class FileFaults {
     this.#grid = grid
   }
 
-  /** This share of the machines is struck within a cycle; `unlucky` is the one with the bad disk. */
+  /**
+   * Schedules faults for a share of the machines within the next cycle. `unlucky` is the machine with the faulty disk.
+   */
   strike(share: number, unlucky: PeerId): void {
     this.#isOver = false
     const { rng } = this.#simulation
-    // No run goes without these two.
+    // Make sure that every run has a clock jump and a partition with a membership change.
     if (share > 0 && this.counts.clockJumps === 0)
       this.#simulation.act(rng.below(CYCLE_MS), () => this.#jump(this.#grid.ids[rng.below(this.#grid.ids.length)]!))
     if (share > 0 && this.counts.changes === 0) this.#simulation.act(rng.below(CYCLE_MS), () => this.#split())
@@ -71,7 +73,7 @@ export class FileFaults {
       this.#simulation.act(rng.below(CYCLE_MS), () => this.#strikeOne(unlucky))
   }
 
-  /** From now on nothing does, and everyone is back whose disks are to be had. */
+  /** Stops injecting faults and restores the network, clocks and disk modes. Crashed machines restart on their own. */
   end(): void {
     this.#isOver = true
     this.#isSplit = false
@@ -123,7 +125,7 @@ export class FileFaults {
     this.#simulation.pause(id, rng.below(2) === 0 ? 'held' : 'lost')
     this.#simulation.act(rng.below(PAUSE_MS_MAX), () => {
       this.#paused.delete(id)
-      // It may have lost its power meanwhile.
+      // The machine may have crashed during the pause.
       if (this.#simulation.isUp(id) && this.#grid.machines.get(id)!.daemon === life) this.#simulation.resume(id)
     })
   }
@@ -145,7 +147,7 @@ export class FileFaults {
     )
   }
 
-  /** Its owner thinks better of it, perhaps half way. */
+  /** Drains a store for a random time, so that the drain may be cancelled halfway. */
   #drain(id: PeerId): void {
     const machine = this.#grid.machines.get(id)!
     this.#forAWhile(
@@ -155,7 +157,7 @@ export class FileFaults {
     )
   }
 
-  /** The volume is to have fewer copies, until the story wants others. */
+  /** Lowers the volume's number of copies until the scenario sets it again. */
   #trim(): void {
     this.counts.trims++
     this.#grid.daemons[0]?.volume.execute('done', { type: 'set-policy', copiesCount: COPIES_COUNT_MIN }).catch(() => {})
@@ -167,7 +169,10 @@ export class FileFaults {
     this.#simulation.act(this.#simulation.rng.below(msMax), end)
   }
 
-  /** Into two parts, or so that one part is heard and hears nothing; and while that lasts somebody changes who keeps the catalog, and where objects lie. */
+  /**
+   * Partitions the network, sometimes in one direction only. Meanwhile changes the catalog's replicas and rebalances
+   * objects.
+   */
   #split(): void {
     if (this.#isSplit) return
     const { rng, network, ids } = this.#simulation
@@ -184,7 +189,7 @@ export class FileFaults {
     })
   }
 
-  /** By the first machine's user, who has made the volume. */
+  /** Requests a rebalance as the first machine's user, who owns the volume. */
   #rebalance(): void {
     this.#grid.daemons[0]?.volume.execute('done', { type: 'rebalance' }).catch(() => {})
   }
@@ -205,7 +210,7 @@ export class FileFaults {
     if (peer !== undefined) volume.change(action, peer).catch(() => {})
   }
 
-  /** Bits change, syncs are said and not done, or the machine gets another disk. */
+  /** Injects bit rot, fakes syncs or replaces the machine's disk. */
   #damage(id: PeerId): void {
     this.counts.damages++
     const { rng } = this.#simulation

@@ -17,45 +17,50 @@ import { AWAY_MS_MAX, FileFaults } from './file-faults.ts'
 import { CYCLE_MS } from './cycles.ts'
 import type { Scenario, Sections, Stage } from './scenario.ts'
 
-/** So many cycles ask for one directory: a history is judged directory by directory, and what was never answered makes it slow to judge. */
+/**
+ * Users move to a new directory after this many cycles. Histories are checked per directory, and operations with
+ * unknown outcomes make a long one slow to check.
+ */
 const CYCLES_A_DIRECTORY = 3
-/** What a user waits at most before the next operation. */
+/** The longest pause between a user's operations. */
 const BREAK_MS = 600
 const FORMING_MS = 30_000
-/** What one who asks is kept waiting for at most. */
+/** The timeout of one operation. */
 const OPERATION_MS = 120_000
-/** How soon all copies are there again when all machines are. */
+/** The deadline for restoring all replicas once all machines are up. */
 const REPAIR_MS = 10 * 60_000
-/** The same where one is not coming back: it is given 15 minutes. */
+/** The deadline for restoring all replicas after a machine is lost, including its 15-minute grace period. */
 const REPLACE_MS = 40 * 60_000
-/** With room for one file of more than one object, and hardly for that. */
+/** The quota barely fits one file of more than one object. */
 const POLICY = { copiesCount: 3, quorumCount: 2, quotaBytes: 1_048_576 + 100 } as const
-/** Of what is done in a strict volume, one thing in so many is done to a file that stays open. */
+/** In a strict volume, one operation in this many uses a long-lived file handle. */
 const HANDLE_EVERY = 4
-/** Of one object in so many the copy on the bad disk is damaged when all but one are to go. */
+/** Before trimming to one copy, one object in this many is corrupted on the faulty disk. */
 const ROTTEN_EVERY = 2
-/** Of users, where the volume is encrypted. */
+/** The users' key, if the volume is encrypted. */
 const KEY = new Uint8Array(32).fill(0xa5)
-/** How soon a daemon that has begun has a user. */
+/** How often restarted daemons are given a user. */
 const EMPLOY_MS = 1_000
-/** How often stores look for what nobody wants. */
+/** The interval between garbage collections. */
 const COLLECT_MS = 10_000
-/** How long stores keep what nobody wants at the end of a run: not for hours, but longer than a copy that is being made takes to be named. */
+/**
+ * The grace period of the final garbage collection. It must exceed the time that a new replica takes to reach the
+ * catalog.
+ */
 const GRACE_MS = 60_000
-/** How long machines sleep that are suspended together. */
+/** The clock jump that simulates suspending all machines together. */
 const SLEPT_MS = 2 * 86_400_000
-/** Longer than clocks have been ahead: what was put by one counts as young until then. */
+/** Exceeds all earlier clock jumps, so that objects stamped by a fast clock no longer count as recent. */
 const LATER_MS = 60 * 86_400_000
-/** How long after a volume is well its keeper has looked at it again, and nothing is kept any more for who might still read what has gone. */
+/** Long enough for the catalog's leader to recheck the volume, and for data retained for readers to expire. */
 const LOOK_MS = 70 * 60_000
-/** How long machines go on after they all slept for days, and how often they look for what nobody wants then. */
+/** The length of the phase in which all clocks keep jumping, with a garbage collection every `AWAKE_COLLECT_MS`. */
 const AWAKE_MS = 10_000
 const AWAKE_COLLECT_MS = 500
 
 export const files: Scenario = {
   name: 'files',
-  summary:
-    'machines share files while all goes wrong that can: is what is read what was written, and is all of it there in the end',
+  summary: 'machines share files under crashes, partitions and disk faults; checks consistency and durability',
   nodes: { min: 5, max: 50, default: 6 },
   settings: { cycles: '12', faults: '0.5', latency: 'uniform:1-10', loss: '0.01' },
   play: (stage) => new FilesStory(stage).play(),
@@ -68,22 +73,22 @@ class FilesStory {
   readonly #isStrict: boolean
   readonly #faults: FileFaults
   readonly #history: FileOperation[] = []
-  /** The same of files that stay open. */
+  /** The history of operations on long-lived file handles. */
   readonly #strictHistory: FileOperation[] = []
   #moment = 0
-  /** In which directory all work now; none while nobody does. */
+  /** The directory that all users work in, or empty while they are idle. */
   #directory = ''
   #isOver = false
-  /** What was read in snapshots when they were made. */
+  /** The contents of each snapshot when it was taken. */
   readonly #snapshots = new Map<string, string>()
-  /** Those who have a user. */
+  /** The daemons that already have a user. */
   readonly #used = new Set<FileDaemon>()
 
   constructor(stage: Stage) {
     this.#stage = stage
     const { simulation, nodesCount } = stage
     simulation.network.duplicateShare = 0.01
-    // Half of all volumes are encrypted, and half are strict.
+    // Half of all runs use an encrypted volume and, independently, half use a strict one.
     this.#key = stage.samples.below(2) === 0 ? KEY : undefined
     this.#isStrict = stage.samples.below(2) === 0
     this.#grid = new FilesGrid(simulation, nodesCount, { key: this.#key })
@@ -105,7 +110,7 @@ class FilesStory {
     this.#directory = ''
     this.#faults.end()
     await simulation.run(AWAY_MS_MAX)
-    progress('all are back')
+    progress('all machines are up again')
     await this.#wantCopies(POLICY.copiesCount)
     const repairedMs = await this.#restore(REPAIR_MS)
     this.#directory = directories.at(-1)!
@@ -118,15 +123,15 @@ class FilesStory {
     await this.#collectAll()
     await this.#drain()
     const taken = await simulation.converse(() => forgeFormer(this.#grid.daemons), REPLACE_MS)
-    simulation.require('only who may puts objects', taken === undefined, taken ?? '')
+    simulation.require('stores reject unauthorised writes', taken === undefined, taken ?? '')
     const [gone, another] = sample(this.#grid.ids, 2, rng)
     this.#grid.crash(gone!)
-    progress('one is gone for good')
+    progress('one machine is permanently lost')
     const replacedMs = await this.#restore(REPLACE_MS)
     this.#grid.crash(another!)
     await this.#readAll(directories)
-    this.#requireOrder('who opens a file reads what was written last', this.#history)
-    this.#requireOrder('in a strict volume each write is seen at once', this.#strictHistory)
+    this.#requireOrder('opening a file shows the last write', this.#history)
+    this.#requireOrder('writes to a strict volume are visible at once', this.#strictHistory)
     return {
       files: {
         operations: this.#history.length,
@@ -166,14 +171,14 @@ class FilesStory {
     return directories
   }
 
-  /** Gives each daemon a user, and soon also those that have begun since. */
+  /** Starts a user on every daemon, and keeps doing so for daemons that restart. */
   #employ(): void {
     if (this.#isOver) return
     this.#stage.simulation.act(EMPLOY_MS, () => this.#employ())
     for (const daemon of this.#grid.daemons) {
       if (this.#used.has(daemon)) continue
       this.#used.add(daemon)
-      // A daemon that ends takes them along.
+      // Both loops end when their daemon does.
       this.#use(daemon).catch(() => {})
       this.#collect(daemon).catch(() => {})
     }
@@ -199,28 +204,29 @@ class FilesStory {
 
   #userOf(daemon: FileDaemon): FileUser {
     const onWritten = (bytes: Uint8Array, outcome: 'acknowledged' | 'failed'): void => {
-      if (this.#grid.isBare(bytes)) this.#grid.blame('what is encrypted is in no store as it is', 'it is in one')
+      if (this.#grid.isBare(bytes))
+        this.#grid.blame('stores never receive plaintext of an encrypted volume', 'a store has a plaintext chunk')
       if (outcome === 'acknowledged' && !this.#grid.wereTold(bytes))
-        this.#grid.blame('what is acknowledged is on enough disks', 'it was on fewer')
+        this.#grid.blame('acknowledged writes reach the write quorum', 'too few disks have the data')
     }
     const parts = { history: this.#history, rng: daemon.runtime.rng, moment: () => this.#moment++, onWritten }
     const isOwner = daemon.self === this.#grid.ids[0]
     return new FileUser({ ...parts, ...(isOwner && { snapshots: this.#snapshots }) }, daemon)
   }
 
-  /** Somebody tries to put an object where he may not. */
+  /** Makes a random node attempt unauthorised writes. */
   #steal(): void {
     const [thief, other, store] = sample(this.#grid.daemons, 3, this.#stage.simulation.rng)
     if (store === undefined) return
     forge({ thief: thief!, other: other!, store }, this.#grid).then(
-      (taken) => void (taken !== undefined && this.#grid.blame('only who may puts objects', taken)),
+      (taken) => void (taken !== undefined && this.#grid.blame('stores reject unauthorised writes', taken)),
       () => {},
     )
   }
 
   /**
-   * In the middle of all that is done the clocks of all machines are days ahead, as when they were suspended together: what was put a moment ago looks as if nobody
-   * had wanted it for long.
+   * Moves all clocks days ahead during ongoing writes, as if all machines had been suspended. Objects that were just
+   * written then look like old garbage.
    */
   async #sleepTogether(): Promise<void> {
     const { simulation } = this.#stage
@@ -233,15 +239,15 @@ class FilesStory {
     }
   }
 
-  /** Some days later, for all clocks. */
+  /** Moves all clocks ahead by `LATER_MS`. */
   async #age(): Promise<void> {
     const { simulation } = this.#stage
     for (const id of this.#grid.ids) simulation.jumpWall(id, LATER_MS)
-    // Until its keeper has looked at the volume again.
+    // Wait for the catalog's leader to recheck the volume.
     await simulation.run(LOOK_MS)
   }
 
-  /** One copy of each object is to stay, but for those of files that are pinned; nobody knows yet that many on one disk are damaged. */
+  /** Trims unpinned objects to one copy, while many replicas on one disk have undetected corruption. */
   async #trim(unlucky: PeerId, pinned: string): Promise<void> {
     const { simulation } = this.#stage
     const { volume } = this.#grid.daemons[0]!
@@ -251,10 +257,10 @@ class FilesStory {
     }
     this.#grid.machines.get(unlucky)!.disk.rot(simulation.rng, ROTTEN_EVERY)
     await this.#wantCopies(1)
-    await this.#waitFor('copies that are too many go', () => this.#grid.surplus, REPAIR_MS)
+    await this.#waitFor('surplus replicas are removed', () => this.#grid.surplus, REPAIR_MS)
   }
 
-  /** A machine leaves that has the only copies of some objects, while the volume gets its others back. */
+  /** Drains a machine that has the only replica of some objects, while the number of copies is raised again. */
   async #drain(): Promise<void> {
     const machine = this.#grid.machines.get(pick(this.#grid.ids, this.#stage.simulation.rng)!)!
     machine.isLeaving = true
@@ -263,7 +269,7 @@ class FilesStory {
     machine.isLeaving = false
   }
 
-  /** By who has made the volume. */
+  /** Sets the volume's number of copies, as its owner. */
   async #wantCopies(copiesCount: number): Promise<void> {
     const { volume } = this.#grid.daemons[0]!
     const quorumCount = Math.min(copiesCount, POLICY.quorumCount)
@@ -271,13 +277,13 @@ class FilesStory {
     await this.#stage.simulation.converse(() => volume.execute('done', policy), OPERATION_MS)
   }
 
-  /** What nobody wants goes, and nothing else. */
+  /** Runs garbage collection and checks that it removes exactly the unreferenced objects. */
   async #collectAll(): Promise<void> {
     const { simulation } = this.#stage
     const untilMs = simulation.nowMs + REPAIR_MS
-    // Nothing goes while damaged copies are still being mended.
+    // Garbage collection waits while damaged replicas are being repaired.
     const isAwaited = (): boolean => this.#grid.orphan !== undefined && simulation.nowMs < untilMs
-    // Twice at least: the second look is the first to remove, be it what it must not.
+    // Run at least two passes, because only the second can remove anything, rightly or wrongly.
     for (let looksCount = 0; looksCount < 2 || isAwaited(); looksCount++) {
       await simulation.run(GRACE_MS)
       for (const { collector } of this.#grid.daemons)
@@ -285,16 +291,16 @@ class FilesStory {
     }
     const { orphan, disagreement } = this.#grid
     simulation.require('replicas are equal', disagreement === undefined, disagreement ?? '')
-    simulation.require('what nobody wants goes', orphan === undefined, orphan ?? '')
+    simulation.require('unreferenced objects are collected', orphan === undefined, orphan ?? '')
   }
 
-  /** Waits until each object has its copies where the catalog says, and nothing else is kept; how long it took. */
+  /** Scrubs all stores and waits until every object is fully replicated. Returns the time taken. */
   #restore(boundMs: number): Promise<number> {
     for (const { store } of this.#grid.daemons) store.scrub()
-    return this.#waitFor('copies are made anew', () => this.#grid.lacking, boundMs)
+    return this.#waitFor('lost replicas are repaired', () => this.#grid.lacking, boundMs)
   }
 
-  /** Until nothing is amiss any more; how long it took. */
+  /** Waits until a check reports no problem and returns the time taken. Fails the run after `boundMs`. */
   async #waitFor(promise: string, amiss: () => string | undefined, boundMs: number): Promise<number> {
     const { simulation } = this.#stage
     const beganMs = simulation.nowMs
@@ -314,11 +320,11 @@ class FilesStory {
       for (const name of NAMES) {
         const read = (): Promise<FileOperation> => user.do(directory, { type: 'read', name })
         const { output } = await simulation.converse(read, OPERATION_MS)
-        simulation.require('what was written can be read', output !== undefined, `${directory}/${name} cannot`)
+        simulation.require('written files stay readable', output !== undefined, `cannot read ${directory}/${name}`)
       }
     for (const [path, content] of this.#snapshots) {
       const found = await simulation.converse(() => user.readAll(path), OPERATION_MS)
-      simulation.require('a snapshot stays as it was', found === content, `${path} has ${found}, and had ${content}`)
+      simulation.require('snapshots never change', found === content, `${path} changed from ${content} to ${found}`)
     }
   }
 }

@@ -4,10 +4,10 @@ import { RECOVERY_CYCLES } from './recovery.ts'
 import type { Scenario } from './scenario.ts'
 import { SELECTION_SETTINGS } from './selection.ts'
 
-/** A small grid, and then everybody comes at once: twenty for each that is there. */
+/** A small grid grows to 20 times its size in an instant. */
 export const flashCrowd: Scenario = {
   name: 'flash-crowd',
-  summary: 'nineteen in twenty nodes join at the same moment: how soon everybody is found',
+  summary: '95% of the nodes join at once; measures how soon queries find them',
   nodes: { min: 20, max: 100_000, default: 400 },
   settings: { ...SELECTION_SETTINGS, want: 'all', cycles: '30' },
 

@@ -1,37 +1,38 @@
 import type { PeerId } from '../../overlay/env/index.ts'
 import type { NodeHost, Simulation } from '../engine/index.ts'
 
-/** A node that is up already, as one that joins through it is told of it. */
+/** A live node that a new node joins through. */
 export interface Seed {
   readonly peer: PeerId
   readonly addresses: readonly string[]
 }
 
 /**
- * The nodes of a grid by number, in the order in which they came: who is up, since when, and one drawn among them, each in no time
- * however many there are. A node joins through a few that are up already, drawn at random, as people do who were invited by
- * whom they know. What a node runs, who extends this says. The simulation has no other nodes.
+ * Tracks a grid's nodes by index, with constant-time access to their status and to a random live node. A new node joins
+ * through a few random live nodes. Subclasses decide what a node runs. The simulation must have no other nodes.
  */
 export abstract class GridNodes {
   protected readonly simulation: Simulation
-  /** Nodes that are up, in no order, and where each stands there; -1 where it is down. */
+  /** The live nodes, unordered. `#placeInUp` gives each node's position here, or -1 if it is down. */
   readonly #up: number[] = []
   readonly #placeInUp: number[] = []
   readonly #sinceMs: number[] = []
-  /** One for all: a million functions would take a hundred megabytes. */
+  /** Shared by all nodes, because a million closures would take 100 MB. */
   readonly #mountAny = (host: NodeHost): void => this.mount(this.indexOf(host.self), host, () => this.#drawSeeds())
 
   constructor(simulation: Simulation) {
     this.simulation = simulation
   }
 
-  /** Mounts what a node runs, at each of its starts. `drawSeeds` is for one that knows nobody: a million do not keep theirs. */
+  /**
+   * Mounts a node's protocols at every start. Seeds are drawn on demand, so that a million nodes need not store theirs.
+   */
   protected abstract mount(index: number, host: NodeHost, drawSeeds: () => readonly Seed[]): void
 
-  /** Where a node is reached. */
+  /** Returns a node's addresses. */
   protected abstract addressesOf(index: number): readonly string[]
 
-  /** Nodes that there ever were. */
+  /** The number of nodes ever added. */
   get nodesCount(): number {
     return this.#sinceMs.length
   }
@@ -40,12 +41,12 @@ export abstract class GridNodes {
     return this.#up.length
   }
 
-  /** Numbers of those that are up, in no order. */
+  /** The indexes of the live nodes, unordered. */
   get up(): readonly number[] {
     return this.#up
   }
 
-  /** Adds a node. Returns its number. */
+  /** Adds a node and returns its index. */
   add(): number {
     const index = this.nodesCount
     this.#sinceMs.push(0)
@@ -77,7 +78,7 @@ export abstract class GridNodes {
     return (this.#placeInUp[index] ?? -1) >= 0
   }
 
-  /** Since when the node has been up, or down. */
+  /** Returns when a node last started or crashed. */
   sinceMs(index: number): number {
     return this.#sinceMs[index]!
   }
@@ -86,12 +87,12 @@ export abstract class GridNodes {
     return this.simulation.ids[index]!
   }
 
-  /** The number of a node, or -1. */
+  /** Returns a node's index, or -1. */
   indexOf(id: PeerId): number {
     return this.simulation.indexOf(id)
   }
 
-  /** Up to `count` different nodes that are up, at random. */
+  /** Samples up to `count` distinct live nodes. */
   draw(count: number): number[] {
     const drawn = new Set<number>()
     const countMax = Math.min(count, this.#up.length)
@@ -99,7 +100,7 @@ export abstract class GridNodes {
     return [...drawn]
   }
 
-  /** Crashes a share of those that are up, at once. Returns how many. */
+  /** Crashes a share of the live nodes at once and returns their number. */
   kill(share: number): number {
     const doomed = this.draw(Math.floor(share * this.upCount))
     for (const index of doomed) this.crash(index)
@@ -117,5 +118,5 @@ export abstract class GridNodes {
   }
 }
 
-/** Through how many nodes one joins. */
+/** The number of seeds that a node joins through. */
 const SEED_COUNT = 3

@@ -23,19 +23,19 @@ import { numberedColumns } from './numbered-columns.ts'
 
 export interface GridOptions {
   readonly population: Population
-  /** Whether nodes will start again, with what they kept on their disk. */
+  /** Whether nodes persist their state, because they will restart. */
   readonly keepsDisks?: boolean
   readonly infiltration?: Infiltration | undefined
-  /** Called with each node that starts, at each of its starts; it may mount more. */
+  /** Called at every start of a node. It may mount further protocols. */
   readonly onStart?: (index: number, discovery: Discovery, host: NodeHost) => void
 }
 
-/** Nodes that run what a daemon mounts: node 7 is the population's eighth machine. */
+/** A grid that runs the daemon's full discovery stack. Node i is machine i of the population. */
 export class DiscoveryGrid extends GridNodes {
-  /** What nodes refused, by protocol and reason. */
+  /** Counts rejected messages by protocol and reason. */
   readonly refusals = new Map<string, number>()
   readonly #options: GridOptions
-  /** What one node has verified or worked out, all take from it: signatures and plans are the same for everyone. */
+  /** Caches shared by all nodes, because signature checks and query plans give the same result everywhere. */
   readonly #shared = {
     checker: new DescriptorChecker({ countMax: CHECKED_COUNT_MAX }),
     layouts: new LayoutChecker(),
@@ -45,7 +45,10 @@ export class DiscoveryGrid extends GridNodes {
     columns: numberedColumns(),
     slices: new Interning<Slice>(),
   }
-  /** Not where some lie: what nodes of one commons tell each other passes no host. */
+  /**
+   * Batched peer sampling. It is off if there are attackers, because batched messages bypass the host that tampers with
+   * them.
+   */
   readonly #commons: SamplingBatch | undefined
   readonly #attributes: Attributes[] = []
   readonly #addresses: (readonly string[])[] = []
@@ -77,7 +80,7 @@ export class DiscoveryGrid extends GridNodes {
     return this.#options.infiltration?.isAttacker(index) ?? false
   }
 
-  /** Those of the first node. */
+  /** The first node's runtime. */
   get runtime(): Runtime {
     return this.#runtime!
   }
@@ -88,7 +91,7 @@ export class DiscoveryGrid extends GridNodes {
     return index
   }
 
-  /** What a life held in memory is gone with it. */
+  /** Crashes a node and frees its in-memory state. */
   override crash(index: number): void {
     super.crash(index)
     this.#discoveries[index] = undefined
@@ -98,7 +101,7 @@ export class DiscoveryGrid extends GridNodes {
     return (this.#attributes[index] ??= this.#options.population.machine(index).attributes)
   }
 
-  /** Of a node that is up. */
+  /** Returns the discovery service of a node, which must be up. */
   discoveryAt(index: number): Discovery {
     return this.#discoveries[index]!
   }
@@ -143,12 +146,15 @@ export class DiscoveryGrid extends GridNodes {
   }
 }
 
-/** Garbage may take the room of the nodes that a grid lacks of so many: a small one is seldom collected, and 100,000 that are established stay within 6 GB. */
+/**
+ * The heap budget, in nodes. Garbage may fill the unused part, so small grids rarely collect and 100,000 established
+ * nodes stay within 6 GB.
+ */
 const HEAP_NODES_COUNT = 110_000
-/** Nodes that join until that is worked out anew. */
+/** The garbage allowance is recomputed after this many joins. */
 const TUNED_EVERY = 1_000
 const CHECKED_COUNT_MAX = 1 << 20
-/** Whoever ever joins counts. Room that is not used costs nothing. */
+/** The limit on nodes ever added. Unused capacity takes no memory. */
 const NODES_COUNT_MAX = 1 << 19
-/** Reasons that are told apart; more are not counted. */
+/** The limit on distinct rejection reasons. Further reasons are not counted. */
 const REASON_COUNT_MAX = 64

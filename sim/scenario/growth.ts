@@ -2,15 +2,15 @@ import { CYCLE_MS, PIECE_COUNT, runCycles } from './cycles.ts'
 import type { GridNodes } from './grid-nodes.ts'
 import type { Stage } from './scenario.ts'
 
-/** So many are there at first. */
+/** The number of nodes that start together. */
 const FIRST_COUNT = 500
 
 export interface GrowthOptions {
   /** A grid grows by this share in each cycle. */
   readonly growthShare: number
-  /** Cycles after the last node has joined until it is looked at: what is still being learned of the last is learned by then. */
+  /** The cycles to wait after the last join before measuring. */
   readonly settleCycles: number
-  /** Asked after each of these cycles, and of up to `SETTLE_CYCLES_MAX` more while it says no. */
+  /** Polled after each settling cycle. While it returns false, up to `SETTLE_CYCLES_MAX` more cycles run. */
   readonly isSettled?: () => boolean
 }
 
@@ -35,6 +35,6 @@ export async function grow(stage: Stage, grid: GridNodes, count: number, options
   const look = (): void => void (isSettled = options.isSettled?.() ?? true)
   await runCycles(stage, { count: options.settleCycles, what: 'settling', onEnd: look })
   for (let more = 0; more < SETTLE_CYCLES_MAX && !isSettled; more++)
-    await runCycles(stage, { count: 1, what: 'settling on', onEnd: look })
+    await runCycles(stage, { count: 1, what: 'still settling', onEnd: look })
   stage.progress(`${grid.upCount} nodes have settled after ${Math.round(stage.simulation.nowMs / CYCLE_MS)} cycles`)
 }

@@ -14,7 +14,7 @@ import { slowStores } from './slow-stores.ts'
 import { smoke } from './smoke.ts'
 import { swizzle } from './swizzle.ts'
 
-/** Everything that `roost sim run` can play, by name. */
+/** The scenarios of `roost sim run`, by name. */
 export const SCENARIOS: ReadonlyMap<string, Scenario> = new Map(
   [
     smoke,

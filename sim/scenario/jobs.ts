@@ -22,32 +22,32 @@ import { OracleGrid } from './oracle-grid.ts'
 import type { Scenario, Section, Sections, Stage } from './scenario.ts'
 import { Series } from './series.ts'
 
-/** So many cores' worth of jobs come for each core: there is a queue all the time. */
+/** The offered load per core. It exceeds 1, so there is always a queue. */
 const LOAD = 1.2
-/** What one unit takes at most: most machines have as many. A wider job has several units, which start together. */
+/** The most cores per unit, which most machines have. A wider job becomes a gang of several units. */
 const UNIT_CORES_MAX = 4
-/** No job wants more than this share of all cores, nor more units than there are machines for. */
+/** The largest share of all cores that one job may request. A job also never has more units than there are machines. */
 const WIDEST_SHARE = 0.1
-/** Of a machine whose population says nothing of cores. */
+/** The core count of a machine without a `Cores` attribute. */
 const CORES = 8
-/** Of the jobs of a user, those that are submitted at any node. */
+/** The share of a user's jobs that are submitted at a random node instead of the usual one. */
 const ELSEWHERE_SHARE = 0.03
-/** Jobs that outlast a lease, for each node. */
+/** The number of jobs per node that run longer than a lease. */
 const LASTING_SHARE = 0.01
-/** When nothing goes wrong any more, all jobs must have ended within this, or as many times the time in which they came. */
+/** After the faults stop, all jobs must end within this time plus `CALM_FACTOR` times the submission period. */
 const CALM_MS = 600_000
 const CALM_FACTOR = 4
-/** After the last has ended, what nodes still owe each other is told. */
+/** The time for outstanding messages to be delivered after the last job ends. */
 const TIDY_MS = 60_000
 
 /**
- * People submit jobs at nodes of a grid that finds room for them over its own overlay, while daemons crash, machines lose their power or
- * stand still, clocks jump and the network splits. No acknowledged job may be lost, no unit run twice, no core be promised twice.
- * How long jobs wait is held against what one scheduler that knows everything would make of the same jobs on one machine of as many cores.
+ * Users submit jobs while daemons crash, machines lose power or stall, clocks jump and the network splits. Checks that
+ * no acknowledged job is lost, no unit runs twice and no core is allocated twice. Compares wait times with a central
+ * scheduler that runs the same jobs on one machine with the same total cores.
  */
 export const jobs: Scenario = {
   name: 'jobs',
-  summary: 'jobs are submitted all over a grid in trouble: is one lost or run twice, and how long do they wait',
+  summary: 'jobs run under faults; checks that none is lost or runs twice, and measures wait times',
   nodes: { min: 4, max: 10_000, default: 50 },
   settings: {
     cycles: '24',
@@ -63,7 +63,7 @@ export const jobs: Scenario = {
   play: (stage) => playJobs(stage),
 }
 
-/** `bugs` are for tests to plant. */
+/** Runs the jobs scenario. Tests pass `bugs` to show that the invariants catch them. */
 export async function playJobs(stage: Stage, bugs: MachineBugs = {}): Promise<Sections> {
   const { simulation, nodesCount, settings } = stage
   const cycles = settings.cycles!
@@ -105,18 +105,23 @@ export async function playJobs(stage: Stage, bugs: MachineBugs = {}): Promise<Se
     boundMs: CALM_MS + CALM_FACTOR * cycles * CYCLE_MS,
   })
   const openCount = all.length - nodes.acknowledged.size
-  simulation.require('who submits is answered', openCount === 0, `${openCount} jobs were never acknowledged`)
+  simulation.require('every submission is acknowledged', openCount === 0, `${openCount} jobs were never acknowledged`)
   await simulation.run(TIDY_MS)
   const unrun = [...nodes.acknowledged.keys()].find((id) => !hasRun(id, nodes))
-  simulation.require('every job runs to its end', unrun === undefined, `${unrun} has not`)
-  simulation.require('nothing fails that nobody has foreseen', nodes.mistake === undefined, nodes.mistake ?? '')
+  simulation.require('every job runs to completion', unrun === undefined, `${unrun} did not`)
+  simulation.require('no internal error occurs', nodes.mistake === undefined, nodes.mistake ?? '')
   const homes = [...nodes.homes.values()]
   const unmendedCount = (): number => homes.filter(({ isUnmended }) => isUnmended).length
-  await passUntilNone(stage, unmendedCount, { what: 'boards lack a member', boundMs: CALM_MS })
-  simulation.require('who is gone from a board is replaced', unmendedCount() === 0, `not on ${unmendedCount()} boards`)
-  // Who confirmed a unit before its home had a board knows nobody else to ask, and keeps its word for so long.
+  await passUntilNone(stage, unmendedCount, { what: 'job log groups lack a replica', boundMs: CALM_MS })
+  simulation.require(
+    'lost job log replicas are replaced',
+    unmendedCount() === 0,
+    `${unmendedCount()} groups still lack one`,
+  )
+  // A worker that confirmed a unit before the job log was replicated knows no other controller to ask, so it keeps the
+  // allocation until it times out.
   await passUntilNone(stage, () => nodes.unstartedCount, {
-    what: 'units are only confirmed',
+    what: 'units are confirmed but not started',
     boundMs: CONFIRMED_MS_MAX,
   })
   for (const [name, check] of Object.entries({ ...ALWAYS, ...FINALLY })) {
@@ -143,7 +148,7 @@ export async function playJobs(stage: Stage, bugs: MachineBugs = {}): Promise<Se
 type Submitted = Pick<WorkloadJob, 'id' | 'user' | 'cores' | 'submitMs' | 'runMs' | 'limitMs'>
 type Grid = DiscoveryGrid | OracleGrid
 
-/** Nodes that know of each other as much as they will, and have no jobs yet. */
+/** Builds a settled grid with no jobs. */
 async function gather(stage: Stage, jobNodes: JobNodes): Promise<Grid> {
   const { simulation, settings } = stage
   const nodesCount = startCount(stage)
@@ -163,8 +168,8 @@ async function gather(stage: Stage, jobNodes: JobNodes): Promise<Grid> {
 }
 
 /**
- * Fitted jobs are over before a lease is, and would never show whether a unit is stopped before it begins elsewhere. These are of one core, few, and
- * left out where waiting is compared.
+ * Returns a few single-core jobs that outlast a lease. The scaled workload's jobs are too short to test whether a unit
+ * is fenced before it restarts elsewhere. These jobs are excluded from the wait time comparison.
  */
 function lastingJobs(nodesCount: number, durationMs: number): Submitted[] {
   const runMs = durationMs + LEASE_MS + LEASE_STOP_MS
@@ -172,7 +177,10 @@ function lastingJobs(nodesCount: number, durationMs: number): Submitted[] {
   return Array.from({ length: count }, (_, user) => ({ id: -1 - user, user, cores: 1, submitMs: 0, runMs }))
 }
 
-/** What ran at its home before there was a board has no lease, and is lost with that. */
+/**
+ * Reports whether a job finished. A job may be lost only with its submit node, if it started there without a lease
+ * before its log was replicated.
+ */
 function hasRun(id: JobId, nodes: JobNodes): boolean {
   const view = viewOf(nodes.logOf(id) ?? [])
   if (view === undefined) return false
@@ -181,10 +189,13 @@ function hasRun(id: JobId, nodes: JobNodes): boolean {
   return state === 'done' || units.some(({ exit }) => exit?.kind === 'timeout')
 }
 
-/** Where a user submits next: mostly at his usual node, for which he waits when it is down, until that has left the grid. */
+/**
+ * Returns a function that picks a user's submit node. Users mostly stay with one node, even while it is down, until it
+ * leaves the grid.
+ */
 function homesOfUsers({ rng }: Simulation, grid: Grid, misfortunes: Misfortunes): (user: number) => PeerId {
   const usual = new Map<number, number>()
-  // Where all are down it is tried until the first is back.
+  // If all nodes are down, retry at node 0 until it is back.
   const any = (): number => grid.draw(1)[0] ?? 0
   return (user) => {
     if (!usual.has(user) || misfortunes.hasLeft(usual.get(user)!)) usual.set(user, any())
@@ -214,14 +225,16 @@ function submit(job: Submitted, at: PeerId, nodes: JobNodes): void {
   nodes.submit(at, description, { user: userId(job.user), key: String(job.id) })
 }
 
-/** In the letters of key ids, of which `0` is none. */
+/** Returns a well-formed key id for a user. Base58 has no `0`. */
 function userId(user: number): string {
   return `12D3KooW${String(user).replaceAll('0', 'z').padStart(44, 'u')}`
 }
 
 const RETRY_COUNT = 100
 
-/** Looks once a cycle: to look at every job after every event would cost more than the jobs. */
+/**
+ * Runs until `openCount` is 0 or the time is up. Polls once per cycle, because checking after every event is too slow.
+ */
 async function passUntilNone(
   stage: Stage,
   openCount: () => number,
@@ -231,7 +244,7 @@ async function passUntilNone(
   const beganMs = simulation.nowMs
   let toldMs = performance.now()
   const tell = (): void =>
-    progress(`calm for ${Math.round((simulation.nowMs - beganMs) / 1_000)} s: ${openCount()} ${what}`)
+    progress(`${Math.round((simulation.nowMs - beganMs) / 1_000)} s without faults: ${openCount()} ${what}`)
   while (openCount() > 0 && simulation.nowMs < beganMs + boundMs) {
     await simulation.run(CYCLE_MS)
     if (performance.now() - toldMs < TELL_MS) continue

@@ -6,10 +6,10 @@ import { SamplingFigures } from './sampling-figures.ts'
 import type { Scenario } from './scenario.ts'
 import { viewsOf } from './sampling-views.ts'
 
-/** A share of all nodes dies in one moment. Those that are left must stay one grid, and forget the dead. */
+/** A share of all nodes fails at once. The survivors must stay connected and drop their dead links. */
 export const massacre: Scenario = {
   name: 'massacre',
-  summary: 'half of the nodes, or more, die at once: is what is left one grid, and when has it forgotten them',
+  summary: 'many nodes fail at once; checks that the rest stay connected, and measures how fast dead links vanish',
   nodes: { min: 4, max: 1_000_000, default: 10_000 },
   settings: { cycles: '50', kill: '0.5@10', latency: 'uniform:20-100', loss: '' },
 
@@ -27,14 +27,14 @@ export const massacre: Scenario = {
         if (cycle !== killCycle) return
         const doomed = shuffle([...Array.from({ length: nodesCount }).keys()], simulation.rng).slice(0, killedCount)
         for (const index of doomed) grid.crash(index)
-        progress(`${killedCount} nodes die, ${nodesCount - killedCount} are left`)
+        progress(`killed ${killedCount} nodes, ${nodesCount - killedCount} remain`)
       },
       onEnd: (cycle) => figures.measure(cycle),
     })
     const { series } = figures
     if (share <= 0.5 && cycles >= killCycle + RECOVERY_CYCLES) {
       const components = series.last('components')!
-      simulation.require('what is left is one grid', components === 1, `it is in ${components} parts`)
+      simulation.require('the survivors stay connected', components === 1, `they form ${components} components`)
     }
     const cyclesUntil = (name: string, is: (value: number) => boolean): number | null => {
       const found = series.firstCycle(name, is, killCycle)

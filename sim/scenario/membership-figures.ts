@@ -8,13 +8,10 @@ import type { Section } from './scenario.ts'
 import { Series } from './series.ts'
 import { TrafficGauge } from './traffic.ts'
 
-/** Nodes whose word on others is listened to; of larger grids every so-manyth. */
+/** The limit on nodes whose failure detectors are observed. Larger grids are sampled evenly. */
 const WATCHER_COUNT_MAX = 5_000
 
-/**
- * The figures of membership: how long after a node has gone those that watch it take it for dead, each of them counted, and how
- * often they take one for dead that is up.
- */
+/** Measures membership: each observer's failure detection time, and the number of false positives. */
 export class MembershipFigures {
   readonly series = new Series()
   readonly #simulation: Simulation
@@ -33,7 +30,7 @@ export class MembershipFigures {
     this.#stride = Math.ceil(nodesCount / WATCHER_COUNT_MAX)
   }
 
-  /** To be called with each node at each of its starts. */
+  /** Observes a node's failure detector. Call it at every start. */
   watch(index: number, discovery: Discovery): void {
     if (index % this.#stride !== 0) return
     discovery.watch(({ id, state }) => {
@@ -41,13 +38,13 @@ export class MembershipFigures {
     })
   }
 
-  /** From now on it counts. */
+  /** Starts counting. */
   begin(grid: DiscoveryGrid): void {
     this.#grid = grid
     this.#gauge = new TrafficGauge(this.#simulation, 'membership')
   }
 
-  /** To be called at the end of each cycle, numbered from 1. */
+  /** Records a cycle, numbered from 1. Call it at the cycle's end. */
   measure(cycle: number): void {
     const bytes = this.#gauge!.take()
     const nodeSeconds = (this.#grid!.upCount * CYCLE_MS) / 1_000
@@ -90,7 +87,7 @@ export class MembershipFigures {
   }
 }
 
-/** Null where nobody died. */
+/** Returns a quantile, or null if there are no values. */
 function quantileOf(values: readonly number[], share: number): number | null {
   return values.length === 0 ? null : quantile(values, share)
 }

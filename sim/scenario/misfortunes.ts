@@ -6,25 +6,34 @@ import type { Churned } from './comings.ts'
 import { CYCLE_MS } from './cycles.ts'
 import type { GridNodes } from './grid-nodes.ts'
 
-/** Most faults are over within the grace that nodes give each other, or a lease. The others may outlast that, and the time in which its units have ended. */
+/**
+ * Most faults end within a grace period or lease. Long faults may outlast the lease and the time needed to stop its
+ * units.
+ */
 const SHORT_MS_MAX = 20_000
 const LONG_MS_MAX = 90_000
 const LONG_SHARE = 0.25
 const JUMP_MS_MAX = 3_600_000
-/** A split strikes all nodes, so a larger grid has no more of them than one of so many: one of a thousand would never be whole. */
+/**
+ * Larger grids get no more partitions than one of this size. A partition affects all nodes, so a grid of 1,000 would
+ * otherwise always be split.
+ */
 const SPLIT_NODES_COUNT = 50
 
-/** Among a thousand nodes chance alone would seldom strike who controls jobs, or who runs a unit that outlasts a lease. */
+/**
+ * The share of faults aimed at controllers; `WORKERS_SHARE` aims at nodes with long units. In a large grid, uniform
+ * faults would rarely hit either.
+ */
 const CONTROLLERS_SHARE = 0.25
 const WORKERS_SHARE = 0.125
 
-/** What went wrong how often. */
+/** The number of injected faults of each kind. */
 type Counts = Record<
   'crashes' | 'powerCuts' | 'pauses' | 'clockJumps' | 'isolations' | 'partitions' | 'departures',
   number
 >
 
-/** What goes wrong with the nodes of a grid that runs jobs. Everyone comes back, but for those whom churn has taken. */
+/** Injects faults into a grid that runs jobs. All nodes recover, except those removed by churn. */
 export class Misfortunes {
   readonly counts: Readonly<Counts> & Counts = {
     crashes: 0,
@@ -39,10 +48,13 @@ export class Misfortunes {
   readonly #grid: GridNodes
   readonly #nodes: JobNodes
   readonly #departed = new Set<number>()
-  /** The first is half of all nodes, the others are one each. A place that is over stays, empty: who is on a side keeps its number. */
+  /**
+   * The sides of the partition: first half of the grid, then single isolated nodes. A healed side stays as an empty
+   * entry, so that the others keep their numbers.
+   */
   readonly #sides: (readonly PeerId[])[] = [[]]
   #isOver = false
-  /** When the last fault so far ends. */
+  /** The end of the last fault scheduled so far. */
   #overMs = 0
 
   constructor(simulation: Simulation, grid: GridNodes, nodes: JobNodes) {
@@ -51,14 +63,14 @@ export class Misfortunes {
     this.#nodes = nodes
   }
 
-  /** Something goes wrong with this share of all nodes, spread over a cycle. */
+  /** Schedules faults for a share of all nodes within the next cycle. */
   strike(share: number): void {
     const { rng } = this.#simulation
     for (let due = share * this.#grid.nodesCount; due > rng.real(); due--)
       this.#simulation.act(rng.below(CYCLE_MS), () => this.#strikeOne())
   }
 
-  /** The grid for churn to work on: who leaves it switches the machine off. */
+  /** The grid as churn sees it. A departure powers the machine off. */
   get churned(): Churned {
     const grid = this.#grid
     return {
@@ -82,7 +94,10 @@ export class Misfortunes {
     return this.#departed.has(index)
   }
 
-  /** Nothing more does, and what has runs its course. Of those who have left only these come back then without whom nothing is promised of some job. */
+  /**
+   * Stops injecting faults and waits for the current ones to end. Departed nodes return only if a job needs them to
+   * finish.
+   */
   async end(): Promise<void> {
     this.#isOver = true
     await this.#simulation.run(Math.max(0, this.#overMs - this.#simulation.nowMs))
@@ -149,14 +164,14 @@ export class Misfortunes {
     this.#simulation.jumpWall(this.#grid.idAt(victim), this.#simulation.rng.below(2 * JUMP_MS_MAX) - JUMP_MS_MAX)
   }
 
-  /** It runs on, and hears nobody. */
+  /** Cuts a running node off from all others. */
   #isolate(victim: number): void {
     this.counts.isolations++
     const free = this.#sides.findIndex((side, place) => place > 0 && side.length === 0)
     this.#cutOff(free === -1 ? this.#sides.length : free, [this.#grid.idAt(victim)])
   }
 
-  /** Into two halves, unless it is in two already. */
+  /** Splits the grid into two halves, unless it is already split. */
   #split(): void {
     if (this.#sides[0]!.length > 0) return
     const { rng, ids } = this.#simulation

@@ -2,8 +2,9 @@ import assert from 'node:assert'
 import { hashOf, type Column, type Columns, type Descriptor, type NoteBytes } from '../../overlay/descriptor/index.ts'
 
 /**
- * Columns that hold numbers in the place of descriptors, in three bytes where a reference takes eight. A node has 1,500 rows of contacts, members and
- * samples that it shares with nobody, and the garbage collector has none of these to follow. A descriptor that ever stood in one stays until the run ends.
+ * Returns columns that store descriptors as 3-byte numbers instead of 8-byte references. Each node has 1,500 private
+ * rows of contacts, members and samples, which the garbage collector then need not trace. A descriptor that was ever
+ * stored is kept until the run ends.
  */
 export function numberedColumns(): Columns {
   const register = new Register()
@@ -11,7 +12,7 @@ export function numberedColumns(): Columns {
 }
 
 const NUMBER_BYTES = 3
-/** As many descriptors would not fit the heap of `roost sim`. */
+/** More descriptors than would fit in the heap of `roost sim`. */
 const NUMBER_COUNT_MAX = 2 ** (8 * NUMBER_BYTES)
 const NOBODY = 0
 const SLOTS_START = 64
@@ -21,7 +22,10 @@ class NumberedColumn implements Column {
   length = 0
   readonly #register: Register
   readonly #noteBytes: NoteBytes
-  /** Number and note of each row. All in one buffer, since each costs some 350 bytes beside what it holds, and many columns have a hundred rows. */
+  /**
+   * Each row's number and note. They share a buffer, because a buffer has about 350 bytes of overhead and many columns
+   * have only 100 rows.
+   */
   #rows = NO_ROWS
 
   constructor(register: Register, noteBytes: NoteBytes) {
@@ -65,23 +69,23 @@ class NumberedColumn implements Column {
   }
 }
 
-/** Descriptors by number, and back: open addressing by their hashes, in less memory than a map would have to be fetched from. */
+/** Maps numbers to descriptors and back. Open addressing touches less memory than a `Map`. */
 class Register {
   readonly descriptors: (Descriptor | undefined)[] = [undefined]
-  /** At most half of them are taken. */
+  /** The hash table, at most half full. */
   #slots = new Int32Array(SLOTS_START)
 
   numberOf(descriptor: Descriptor): number {
     const slot = this.#slotOf(descriptor)
     if (this.#slots[slot] !== NOBODY) return this.#slots[slot]!
     const number = this.descriptors.push(descriptor) - 1
-    assert(number < NUMBER_COUNT_MAX, 'more descriptors than there are numbers')
+    assert(number < NUMBER_COUNT_MAX, 'too many descriptors')
     this.#slots[slot] = number
     if (2 * number > this.#slots.length) this.#grow()
     return number
   }
 
-  /** Where its number stands, or would. */
+  /** Returns a descriptor's slot, or the free slot where it belongs. */
   #slotOf(descriptor: Descriptor): number {
     const slots = this.#slots
     const mask = slots.length - 1

@@ -6,13 +6,13 @@ import { GridNodes } from './grid-nodes.ts'
 
 export interface OracleGridOptions {
   readonly population: Population
-  /** How many there will be, about. */
+  /** The approximate final number of nodes. */
   readonly nodesCount: number
-  /** Called with each node that starts, at each of its starts, to mount what it runs. */
+  /** Mounts a node's protocols at every start. */
   readonly onStart: (index: number, nodes: KnownNodes, host: NodeHost) => void
 }
 
-/** Nodes that do not gossip, and hear of each other from an oracle. */
+/** A grid whose nodes learn about each other from an oracle instead of gossip. */
 export class OracleGrid extends GridNodes {
   readonly #options: OracleGridOptions
   readonly #oracle: Oracle

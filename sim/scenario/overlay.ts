@@ -4,14 +4,14 @@ import { DiscoveryGrid } from './grid.ts'
 import type { Scenario, Stage } from './scenario.ts'
 
 /**
- * The protocols of the overlay as a daemon mounts them (sampling, membership, selection, live attributes), from the first hello
- * to the loss of half of the grid and its return. What is asked at each step: do all that are up take just those that are up
- * for alive, how long did it take, and does a query find what there is?
+ * Runs the daemon's overlay (sampling, membership, selection and live attributes) while nodes join, half of them fail,
+ * and those return. Measures how soon all nodes agree on the live set at each step, and whether a query finds all
+ * matches.
  */
 export const overlay: Scenario = {
   name: 'overlay',
-  summary: 'nodes join, half of them die at once, the rest answer queries, the dead return',
-  // All of one cell: each has a word on all others.
+  summary: 'nodes join, half of them fail, the rest answer a query, and the failed nodes return',
+  // Small enough for one cell, so every node tracks all others.
   nodes: { min: 4, max: 500, default: 32 },
   settings: { latency: 'uniform:20-100', loss: '' },
 
@@ -23,12 +23,12 @@ export const overlay: Scenario = {
 
     const doomed = shuffle([...grid.up], simulation.rng).slice(0, Math.floor(nodesCount / 2))
     for (const index of doomed) grid.crash(index)
-    progress(`${doomed.length} nodes are gone`)
-    const loss = await agree(stage, grid, 'knows who is gone')
+    progress(`killed ${doomed.length} nodes`)
+    const loss = await agree(stage, grid, 'detected the failures')
     const query = await ask(stage, grid)
 
     for (const index of doomed) grid.restart(index)
-    const comeback = await agree(stage, grid, 'back')
+    const comeback = await agree(stage, grid, 'saw the nodes return')
     const figures = {
       joinMs: join.tookMs,
       joinAgreement: join.agreement,
@@ -56,7 +56,7 @@ const MACHINES: Population = {
   machine: (index) => ({ name: `node${index}`, attributes: { Cores: coresOf(index) } }),
 }
 
-/** The share of nodes that are up which take just those that are up for alive. */
+/** Returns the share of live nodes whose list of live nodes is exactly right. */
 function agreementOf(grid: DiscoveryGrid): number {
   const up = new Set(grid.up.map((index) => grid.idAt(index)))
   const agreeing = grid.up.filter((index) => {
@@ -69,7 +69,7 @@ function agreementOf(grid: DiscoveryGrid): number {
   return agreeing.length / up.size
 }
 
-/** Waits until all agree, or long enough. `tookMs` is -1 where they never did. */
+/** Waits until all nodes agree on the live set. `tookMs` is -1 after a timeout. */
 async function agree(
   { simulation, progress }: Stage,
   grid: DiscoveryGrid,
@@ -82,11 +82,11 @@ async function agree(
     agreement = agreementOf(grid)
   }
   const tookMs = simulation.nowMs - startedMs
-  progress(`${(agreement * 100).toFixed(1)} % ${what} after ${(tookMs / 1_000).toFixed(1)} s`)
+  progress(`${(agreement * 100).toFixed(1)}% ${what} after ${(tookMs / 1_000).toFixed(1)} s`)
   return { tookMs: agreement === 1 ? tookMs : -1, agreement }
 }
 
-/** One node asks for all machines of some size: how many of them it found, and how many it should not have. */
+/** Queries for all machines with at least 8 cores, and measures recall and wrong results. */
 async function ask(
   { simulation }: Stage,
   grid: DiscoveryGrid,

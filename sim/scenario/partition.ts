@@ -4,13 +4,10 @@ import { RECOVERY_CYCLES } from './recovery.ts'
 import type { Scenario } from './scenario.ts'
 import { SELECTION_SETTINGS } from './selection.ts'
 
-/**
- * The network falls into two halves, and heals. While it is split each half finds but its own; what is asked is whether the halves
- * find each other again, and how soon.
- */
+/** The network splits into two halves and heals. Measures whether and how soon the halves find each other again. */
 export const partition: Scenario = {
   name: 'partition',
-  summary: 'the network splits into two halves, and heals: do they grow together',
+  summary: 'the network splits in two and heals; checks that the halves merge again',
   nodes: { min: 8, max: 100_000, default: 200 },
   settings: { ...SELECTION_SETTINGS, want: 'all', cycles: '60' },
 
@@ -41,7 +38,7 @@ export const partition: Scenario = {
   },
 }
 
-/** The first cycles from one on in which views connect the grid, and in which whoever asks finds nearly all there are. */
+/** Returns the first cycles, from `fromCycle` on, in which the views are connected and queries reach 99% recall. */
 export function whenWhole(
   run: DiscoveryRun,
   fromCycle: number,

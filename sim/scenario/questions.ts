@@ -7,26 +7,26 @@ import { CYCLE_MS, PIECE_COUNT, tellerOf } from './cycles.ts'
 import type { DiscoveryGrid } from './grid.ts'
 import type { Stage } from './scenario.ts'
 
-/** A node that has been up for so long is one that everybody may be expected to find. */
+/** Queries are expected to find any node that has been up this long. */
 const SETTLED_MS = 2 * CYCLE_MS
 const ASKERS_DRAWN = 8
-/** How long a question may take, and how much longer for each node that it wants: each is asked itself whether it lives. */
+/** The base timeout of a query. `WANTED_MS` is added per node wanted, because each match is contacted to confirm it. */
 export const FIND_MS_MAX = 10_000
 const WANTED_MS = 1
 
-/** What came of one question. */
+/** The outcome of one query. */
 export interface Outcome {
   readonly question: Question
-  /** In which cycle it was asked, from 1. */
+  /** The cycle in which the query started, counting from 1. */
   readonly cycle: number
   readonly tookMs: number
-  /** Nodes asked for descriptors, and how many steps that took one after another. */
+  /** The number of nodes asked for descriptors. `roundTripCount` counts the sequential rounds. */
   readonly contactCount: number
   readonly roundTripCount: number
-  /** Answers that are right; and those that do not match, were down, or came twice. */
+  /** The number of correct results. `wrongCount` counts those that do not match, were down or are duplicates. */
   readonly rightCount: number
   readonly wrongCount: number
-  /** Matching nodes that were up when the answer was there, and of them those that had been up long enough to be known. */
+  /** Matching nodes that were up when the query ended. `settledCount` counts those up long enough to be known. */
   readonly liveCount: number
   readonly liveRightCount: number
   readonly settledCount: number
@@ -34,19 +34,19 @@ export interface Outcome {
 }
 
 /**
- * Asks a grid questions from nodes drawn at random among those that have settled, and judges the answers by what the nodes are in truth. The truth is worked out
- * beside the protocols, over the attributes of all nodes.
+ * Runs queries from random settled nodes and scores the results against the ground truth, which is computed directly
+ * from all nodes' attributes.
  */
 export class Questions {
   readonly outcomes: Outcome[] = []
-  /** Askers that crashed before they had an answer. */
+  /** Queries whose node crashed before they finished. */
   lostCount = 0
   readonly #stage: Stage
   readonly #grid: DiscoveryGrid
   readonly #truths = new Map<Question, Truth>()
-  /** Questions whose moment has not come. */
+  /** Queries that are scheduled but have not started. */
   #plannedCount = 0
-  /** For each that is being asked, whether its asker is still there: what a crashed node was waiting for never ends. */
+  /** For each running query, a check that its node is still up. A crashed node's query never settles. */
   readonly #open = new Set<() => boolean>()
   #failure: RoostError | undefined
 
@@ -56,7 +56,7 @@ export class Questions {
   }
 
   /**
-   * Has all questions that the stage sets asked, evenly over `cycles` cycles. The call for each cycle, from 1, starts its share.
+   * Spreads the configured queries evenly over `cycles`. Call the result at the start of each cycle, counting from 1.
    */
   planFor(cycles: number): (cycle: number) => void {
     const { questions = [] } = this.#stage.settings
@@ -67,7 +67,7 @@ export class Questions {
     }
   }
 
-  /** Asks one question at some moment of the cycle that begins now. */
+  /** Schedules a query at a random time in the cycle that starts now. */
   ask(question: Question, cycle: number): void {
     const { simulation } = this.#stage
     this.#plannedCount++
@@ -79,14 +79,14 @@ export class Questions {
     })
   }
 
-  /** Somebody honest who has been up long enough to know others, as far as such are easily found. */
+  /** Picks an honest node to query from, preferring one that has settled. */
   #drawAsker(): number | undefined {
     const bornMs = this.#stage.simulation.nowMs - SETTLED_MS
     const drawn = this.#grid.draw(ASKERS_DRAWN).filter((index) => !this.#grid.isAttacker(index))
     return drawn.find((index) => this.#grid.sinceMs(index) <= bornMs) ?? drawn[0]
   }
 
-  /** Lets time pass until every question has its answer, or its asker is gone. */
+  /** Runs until every query has finished or lost its node. */
   async finish(): Promise<void> {
     const isOver = (): boolean => {
       for (const isThere of this.#open) if (isThere()) return false
@@ -97,22 +97,26 @@ export class Questions {
     const endMs = simulation.nowMs + boundMs
     const tell = tellerOf(this.#stage)
     while (!(await simulation.until(isOver, CYCLE_MS / PIECE_COUNT))) {
-      simulation.require('no query hangs', simulation.nowMs < endMs, `one is open after ${boundMs} ms`)
-      tell(`waiting for answers: ${this.outcomes.length} are there, ${this.#open.size} open`)
+      simulation.require('no query hangs', simulation.nowMs < endMs, `a query is still running after ${boundMs} ms`)
+      tell(`waiting for queries: ${this.outcomes.length} finished, ${this.#open.size} running`)
     }
     this.lostCount += this.#open.size
     this.#open.clear()
     this.requireSound()
   }
 
-  /** That no answer so far was wrong, and that no node failed at a question. */
+  /** Fails the run if any query so far threw or returned a wrong result. */
   requireSound(): void {
     const { simulation } = this.#stage
     const failure = this.#failure
-    simulation.require('a node that is asked answers', failure === undefined, `${failure?.message} (${failure?.code})`)
+    simulation.require(
+      'queries on live nodes do not fail',
+      failure === undefined,
+      `${failure?.message} (${failure?.code})`,
+    )
     const wrong = this.outcomes.find(({ wrongCount }) => wrongCount > 0)
     const words = `${wrong?.wrongCount} wrong answers to ${wrong?.question.where}`
-    simulation.require('who is found matches and lives', wrong === undefined, words)
+    simulation.require('query results are live and match', wrong === undefined, words)
   }
 
   #askAt(asker: number, question: Question, cycle: number): void {
@@ -129,7 +133,7 @@ export class Questions {
           this.#open.delete(isThere)
         },
         (thrown: unknown) => {
-          // Whoever is gone has nothing to answer for; what fails on a node that is there is a mistake.
+          // A failure is a bug only if the querying node is still up.
           if (isThere()) this.#failure ??= asRoostError(thrown)
           if (this.#open.delete(isThere)) this.lostCount++
         },
@@ -155,7 +159,7 @@ export class Questions {
     }
     let [liveCount, liveRightCount, settledCount, settledRightCount] = [0, 0, 0, 0]
     for (const index of this.#matching(question)) {
-      // Attackers may hide as they like.
+      // Attackers can hide, so they do not count towards recall.
       if (!grid.isUp(index) || grid.isAttacker(index)) continue
       liveCount++
       if (right.has(index)) liveRightCount++
@@ -178,14 +182,14 @@ export class Questions {
     }
   }
 
-  /** Its number, where it is a node that matches and that was up at some time since the question was asked. */
+  /** Returns a candidate's index if it matches and was up at some time during the query. */
   #rightIndex({ id }: Candidate, question: Question, startedMs: number): number | undefined {
     const index = this.#grid.indexOf(id)
     if (index < 0 || !question.isMatch(this.#grid.attributesAt(index))) return undefined
     return this.#grid.isUp(index) || this.#grid.sinceMs(index) >= startedMs ? index : undefined
   }
 
-  /** All nodes that match, whether they are up or not. A node's attributes stay, so that each is looked at once. */
+  /** Returns all matching nodes, up or down. Attributes never change, so each node is evaluated once. */
   #matching(question: Question): readonly number[] {
     let truth = this.#truths.get(question)
     if (truth === undefined) this.#truths.set(question, (truth = { seenCount: 0, indices: [] }))
@@ -200,12 +204,12 @@ interface Truth {
   readonly indices: number[]
 }
 
-/** Whether a question got as many as it wanted, or all that had been up long enough to be known. */
+/** Reports whether a query found as many nodes as it wanted, or else all settled matches. */
 export function isSatisfied({ question, rightCount, settledCount, settledRightCount }: Outcome): boolean {
   return rightCount >= question.count || settledRightCount === settledCount
 }
 
-/** The figures of questions: what they cost, and how good the answers were. */
+/** Summarises the cost and quality of queries. */
 export function judged(outcomes: readonly Outcome[]): {
   readonly queries: number
   readonly contacts: { readonly mean: number; readonly p50: number; readonly p99: number }
@@ -234,7 +238,7 @@ export function judged(outcomes: readonly Outcome[]): {
 
 type Count = 'liveRightCount' | 'liveCount' | 'settledRightCount' | 'settledCount' | 'wrongCount'
 
-/** Of all that there were; null where nobody asked for all. */
+/** Returns the ratio of two counts summed over all outcomes, or null if there are none. */
 function shareOf(outcomes: readonly Outcome[], part: Count, whole: Count): number | null {
   if (outcomes.length === 0) return null
   const total = sum(outcomes, whole)

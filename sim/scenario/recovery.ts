@@ -1,2 +1,2 @@
-/** Cycles after a disaster until the grid must be whole again. */
+/** The cycles within which a grid must be connected again after a mass failure or partition. */
 export const RECOVERY_CYCLES = 20

@@ -13,7 +13,7 @@ import {
 import { DiskTimers, diskWire, type NodeHost, type Simulation } from '../engine/index.ts'
 import { Registers, type RegisterCommand, type RegisterQuery } from './replica-register.ts'
 
-/** A sync of a disk takes so long, and a half more by chance; a read half of it. */
+/** The base time of a disk sync, with up to 50% jitter on top. A read takes half as long. */
 const SYNC_MS = 2
 
 export type RegisterClient = GroupClient<RegisterCommand, number, RegisterQuery>
@@ -24,23 +24,23 @@ export interface Group {
   readonly users: readonly User[]
 }
 
-/** Who asks a group, from a node that is none of its members. */
+/** A client of a group, on a node outside the group. */
 export interface User {
   readonly client: RegisterClient
   readonly env: GroupEnv
 }
 
-/** Two: when the network is split there may be one on either side. */
+/** Two clients per group, so that a partition can have one on each side. */
 const USERS_COUNT = 2
 
 interface Machine {
   readonly id: PeerId
-  /** By group. What is synced outlives the machine's lives. */
+  /** One disk per group. Synced data survives restarts. */
   readonly disks: Map<string, MemoryDisk>
   replicas: Replicas | undefined
 }
 
-/** Machines that keep replica groups on their disks, and the users of each group, on nodes of their own. */
+/** Machines that host replica groups, plus separate nodes for each group's clients. */
 export class ReplicaGrid {
   readonly groups: Group[] = []
   readonly #simulation: Simulation
@@ -74,12 +74,12 @@ export class ReplicaGrid {
     return this.#machines.get(id)!.replicas?.status(group)?.role === 'leader'
   }
 
-  /** As far as any member knows. */
+  /** Returns the highest commit index among a group's live members. */
   commitIndex({ name, members }: Group): number {
     return Math.max(0, ...members.map((id) => this.#machines.get(id)!.replicas?.status(name)?.commitIndex ?? 0))
   }
 
-  /** The power fails: of what waited for a disk a part has reached it. */
+  /** Simulates a power cut. Only some of the pending writes reach the disk. */
   crash(id: PeerId): void {
     if (!this.#simulation.isUp(id)) return
     const machine = this.#machines.get(id)!
@@ -137,5 +137,5 @@ function diskOf({ disks }: Machine, group: string): MemoryDisk {
 }
 
 function answersNothing(): never {
-  throw new RoostError('PROTOCOL_UNKNOWN', 'nothing is asked here')
+  throw new RoostError('PROTOCOL_UNKNOWN', 'client nodes serve no requests')
 }

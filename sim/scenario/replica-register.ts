@@ -2,7 +2,7 @@ import { shape } from '../../overlay/env/index.ts'
 import { SnapshotTable, type DefinedValue, type ReplicatedService } from '../../overlay/replica/index.ts'
 import type { Model } from '../history/index.ts'
 
-/** Numbers by name: what the groups of a simulation keep. */
+/** Sets a named integer register, the state that simulated groups replicate. */
 export interface RegisterCommand {
   readonly key: string
   readonly value: number
@@ -36,7 +36,7 @@ export class Registers implements ReplicatedService<RegisterCommand, number, Reg
   }
 }
 
-/** What was asked of a register: a value to be set, or none to read it. */
+/** An operation on a register: a value to write, or `read`. */
 export type RegisterInput = number | 'read'
 
 export const registerModel: Model<number, RegisterInput, number> = {

@@ -7,14 +7,17 @@ import { registerModel, type RegisterInput } from './replica-register.ts'
 import type { Scenario } from './scenario.ts'
 
 const CYCLE_MS = 5_000
-/** A machine that lost its power is back after this. */
+/** The downtime after a power cut. */
 const AWAY_MS = 12_000
-/** What a user of a group waits at most before the next operation. */
+/** The longest pause between a client's operations. */
 const BREAK_MS = 100
 const OPERATION_MS = 10_000
-/** A group that answers none of its users for longer is away. */
+/** A group counts as unavailable once it has answered no client for this long. */
 const ANSWER_MS = 1_000
-/** So many cycles ask for one key, longer than machines are away; what was never answered on it makes its history slow to judge. */
+/**
+ * Clients change keys after this many cycles. That spans a machine's downtime, but limits the operations with unknown
+ * outcomes, which make a history slow to check.
+ */
 const CYCLES_A_KEY = 5
 const MEMBERS_COUNT = 3
 const MAJORITY_COUNT = 2
@@ -22,14 +25,12 @@ const FORMING_MS = 30_000
 const CALM_CYCLES = 4
 
 /**
- * Replica groups of three on many machines, each asked by two users all the time. Machines lose their power, leaders first; then the network
- * is in two halves for a while; then some die at once and come back. What groups answered is judged as one history: it must be
- * linearizable, whatever happened.
+ * Runs Raft groups of three on many machines, each with two busy clients. Leaders lose power, the network splits in
+ * two, and then many machines fail at once and return. Every group's history must be linearizable.
  */
 export const replica: Scenario = {
   name: 'replica',
-  summary:
-    'machines with replica groups lose their power, and the network splits: do groups go on, and is what they say true',
+  summary: 'Raft groups run under power cuts and partitions; checks linearizability and measures failover',
   nodes: { min: 3, max: 3_000, default: 30 },
   settings: { cycles: '30', kill: '0.3@20', latency: 'uniform:1-10', loss: '0.01' },
 
@@ -59,7 +60,7 @@ export const replica: Scenario = {
       const here = up.filter((id) => half.includes(id)).length
       return Math.max(here, up.length - here) >= MAJORITY_COUNT
     }
-    /** Groups that have a majority again after `bringBack` could not have had a leader before. */
+    /** Runs `bringBack` and restarts the failover timer of each group that regains its quorum. */
     const rejoining = (bringBack: () => void): void => {
       const cutOff = groups.filter((group) => !hasMajority(group))
       bringBack()
@@ -76,7 +77,7 @@ export const replica: Scenario = {
     for (let number = 1; number <= cycles; number++) {
       const mayCrash = number <= third || (number > 2 * third && number <= cycles - CALM_CYCLES)
       if (mayCrash) {
-        // A leader of one group, and any machine of another: two of three members are hardly ever away at once.
+        // Crash one group's leader per cycle, so that a group rarely loses two members at once.
         const [one] = sample(groups, 1, simulation.rng)
         const leader = one!.members.find((id) => grid.leads(id, one!.name))
         if (leader !== undefined) crash(leader)
@@ -95,7 +96,7 @@ export const replica: Scenario = {
       if (number === settings.kill?.cycle) {
         const doomed = sample(grid.ids, Math.floor(settings.kill.share * nodesCount), simulation.rng)
         for (const id of doomed) crash(id)
-        progress(`${doomed.length} lose their power`)
+        progress(`${doomed.length} machines lose power`)
       }
       await simulation.run(CYCLE_MS)
     }
@@ -104,7 +105,7 @@ export const replica: Scenario = {
     let isSettled = false
     void Promise.all(operating).then(() => (isSettled = true))
     await simulation.until(() => isSettled, 2 * OPERATION_MS)
-    simulation.require('every operation ends', isSettled, 'a user still waits')
+    simulation.require('every operation ends', isSettled, 'a client is still waiting')
     for (const watch of watches) watch.end(simulation.nowMs)
     for (const { history, group } of watches) {
       const broken = findNonlinearizable(history, registerModel)
@@ -112,7 +113,7 @@ export const replica: Scenario = {
     }
     if (cycles > 2 * CALM_CYCLES + (settings.kill?.cycle ?? 0))
       for (const { isAway, group } of watches)
-        simulation.require('a group whose members are back answers', !isAway, `${group.name} is silent`)
+        simulation.require('a group is available once its members return', !isAway, `${group.name} does not answer`)
     const operations = watches.flatMap(({ history }) => history)
     const tookMs = watches.flatMap((watch) => watch.tookMs)
     const lastedMs = groups.length * (simulation.nowMs - beganMs)
@@ -133,11 +134,11 @@ export const replica: Scenario = {
   },
 }
 
-/** Who led what, and how long a group whose leader was lost had none, though a majority of it was there. */
+/** Tracks each term's leader, and how long groups with a quorum take to replace a lost leader. */
 class ReplicaFigures {
   readonly takeoverMs: number[] = []
   crashCount = 0
-  /** Two leaders of one term, in words. */
+  /** Describes two leaders in the same term, if that happened. */
   broken: string | undefined
   readonly #leaders = new Map<string, PeerId>()
   readonly #lostMs = new Map<string, number>()
@@ -146,7 +147,7 @@ class ReplicaFigures {
     this.#lostMs.set(group, nowMs)
   }
 
-  /** A majority is there again. */
+  /** Records that a group has regained its quorum. */
   canLead(group: string, nowMs: number): void {
     if (this.#lostMs.has(group)) this.#lostMs.set(group, nowMs)
   }
@@ -162,12 +163,12 @@ class ReplicaFigures {
   }
 }
 
-/** What one group was asked and answered. */
+/** Drives one group's clients and records their history. */
 class GroupWatch {
   readonly group: Group
   readonly history: Operation<RegisterInput, number>[] = []
   readonly tookMs: number[] = []
-  /** For how long in all nothing was answered, beyond `ANSWER_MS` each time. */
+  /** The total unavailability: the sum of all gaps between replies, less `ANSWER_MS` each. */
   awayMs = 0
   #answeredMs: number
   #endMs = Infinity
@@ -179,7 +180,7 @@ class GroupWatch {
     this.#answeredMs = nowMs
   }
 
-  /** Nothing has been answered for as long as an operation is waited for. */
+  /** Whether the group had been silent for longer than an operation's timeout when the run ended. */
   get isAway(): boolean {
     return this.#endMs - this.#answeredMs > OPERATION_MS + ANSWER_MS
   }
@@ -189,7 +190,7 @@ class GroupWatch {
     this.awayMs += Math.max(0, nowMs - this.#answeredMs - OPERATION_MS)
   }
 
-  /** One operation after another, each with a value that no other has. */
+  /** Runs reads and writes in sequence. Every write has a unique value. */
   async operate(user: User, story: { isOver(): boolean; cycle(): number }): Promise<void> {
     const { env } = user
     while (!story.isOver()) {

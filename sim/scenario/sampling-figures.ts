@@ -2,12 +2,12 @@ import { type AttackedViews, graphOf, measureShape, measureViews } from '../metr
 import type { Section, Stage } from './scenario.ts'
 import { Series } from './series.ts'
 
-/** In large grids clustering and paths take longer than the cycles between: they are looked at so often in a run. */
+/** How many times per run a large grid's clustering and path length are measured, which takes longer than a cycle. */
 const SHAPE_COUNT = 20
-/** Up to so many nodes they are looked at in each cycle. */
+/** Up to this many nodes, clustering and path length are measured every cycle. */
 const SHAPE_NODES_MAX = 2_000
 
-/** The figures of sampling: of the views of all nodes, as a graph, in each cycle and at the end. */
+/** Measures the graph of peer sampling views, per cycle and at the end. */
 export class SamplingFigures {
   readonly series = new Series()
   readonly #stage: Stage
@@ -20,12 +20,18 @@ export class SamplingFigures {
     this.#cycles = stage.settings.cycles!
   }
 
-  /** To be called at the end of each cycle, numbered from 1. Nobody forges a descriptor: whoever is known is a node. */
+  /**
+   * Records a cycle, numbered from 1, and checks that no view contains a forged descriptor. Call it at the cycle's end.
+   */
   measure(cycle: number): void {
     const views = this.#views()
     const graph = graphOf(views)
     const { strangers, ...figures } = measureViews(views, graph)
-    this.#stage.simulation.require('whoever is known is a node', strangers === 0, `${strangers} links lead to nobody`)
+    this.#stage.simulation.require(
+      'views contain only real nodes',
+      strangers === 0,
+      `${strangers} links lead to unknown peers`,
+    )
     const everyCycles = views.nodesCount <= SHAPE_NODES_MAX ? 1 : Math.ceil(this.#cycles / SHAPE_COUNT)
     const isLast = cycle === this.#cycles
     const shape = isLast || cycle % everyCycles === 0 ? measureShape(views, this.#stage.samples, graph) : {}

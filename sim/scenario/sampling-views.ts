@@ -2,7 +2,7 @@ import type { Simulation } from '../engine/index.ts'
 import type { SamplingGrid } from '../grid/index.ts'
 import type { AttackedViews } from '../metrics/index.ts'
 
-/** What is measured of a grid of sampling alone. Its nodes are all that the simulation has, in the same order. */
+/** Returns the views of a sampling-only grid. The simulation must have no other nodes. */
 export function viewsOf(grid: SamplingGrid, simulation: Simulation): AttackedViews {
   return {
     nodesCount: grid.nodesCount,

@@ -5,10 +5,10 @@ import { SamplingFigures } from './sampling-figures.ts'
 import type { Scenario } from './scenario.ts'
 import { ViewGrid } from './view-grid.ts'
 
-/** Sampling alone, from the first hello on: how random are the views, and how well do they keep. */
+/** Runs peer sampling alone in a growing grid, and measures how random the views become and remain. */
 export const sampling: Scenario = {
   name: 'sampling',
-  summary: 'nodes join in waves and gossip: are their views as random as they should be',
+  summary: 'nodes join in waves and gossip; measures how random their views are',
   nodes: { min: 4, max: 1_000_000, default: 10_000 },
   settings: { cycles: '50', churn: '', latency: 'uniform:20-100', loss: '' },
 
@@ -30,5 +30,7 @@ export const sampling: Scenario = {
   },
 }
 
-/** Views mend so fast that a grid may double in each cycle; by then the first short cycles of the last to join are over. */
+/**
+ * Views converge fast enough for the grid to double every cycle. Settling covers the last nodes' fast start-up cycles.
+ */
 const GROWTH = { growthShare: 1, settleCycles: 10 }

@@ -6,19 +6,19 @@ import type { Population } from '../population/index.ts'
 import type { Question } from '../queries/index.ts'
 import type { WorkloadJob } from '../workload/index.ts'
 
-/** A story that is told to a grid, and what is measured of it. */
+/** A script of events for a simulated grid, with its measurements. */
 export interface Scenario {
   readonly name: string
   /** One line for `roost sim list`. */
   readonly summary: string
   readonly nodes: { readonly min: number; readonly max: number; readonly default: number }
-  /** What else can be set, each with its default as on the command line; '' where it is not set by default. */
+  /** The supported settings, with defaults as typed on the command line. An empty string means off by default. */
   readonly settings: Readonly<Partial<Record<SettingName, string>>>
-  /** Runs it to its end. A promise that is broken on the way is a `SIMULATION_VIOLATION`. */
+  /** Runs the scenario. Rejects with `SIMULATION_VIOLATION` if an invariant fails. */
   play(stage: Stage): Promise<Sections>
 }
 
-/** What scenarios can be told, by the names of their flags. */
+/** The scenario settings, named after their flags. */
 export type SettingName =
   | 'cycles'
   | 'churn'
@@ -36,7 +36,7 @@ export type SettingName =
   | 'discovery'
   | 'start'
 
-/** The settings of one run, read. Those that a scenario names with a default are there. */
+/** The parsed settings of a run. A setting is always present if the scenario has a default for it. */
 export interface Settings {
   readonly cycles?: number
   readonly churn?: Churn
@@ -50,26 +50,26 @@ export interface Settings {
   readonly start?: Start
 }
 
-/** How a grid comes to be: it grows from some hundreds of nodes, or all are there at once and know what they would know after an hour. */
+/** Whether a grid grows from a few hundred nodes, or starts at full size with the state of an hour's gossip. */
 export type Start = 'grown' | 'established'
 
-/** What a scenario is played on. */
+/** The simulation and settings that a scenario runs with. */
 export interface Stage {
   readonly simulation: Simulation
   readonly nodesCount: number
   readonly settings: Settings
-  /** For what is no part of the run: which nodes a measurement samples. A draw from it changes no trace. */
+  /** A random stream for measurements, such as sampling nodes. Drawing from it does not affect the trace. */
   readonly samples: Rng
-  /** A line about how far it is, for whoever waits. */
+  /** Prints a progress line. */
   progress(text: string): void
 }
 
-/** The figures of one part of the overlay, or of the story itself, by its name: `sampling`, `membership`, `selection`, `massacre`. */
+/** A run's metrics, grouped by protocol or scenario: `sampling`, `membership`, `selection`, `massacre` and so on. */
 export type Sections = Readonly<Record<string, Section>>
 
 export type Figure = number | string | null | readonly (number | null)[]
 
-/** Figures, quantiles of figures, and what was measured in each cycle: lists of one length, null where a cycle has no figure. */
+/** Scalars, quantiles and per-cycle series. All series have the same length, with null for a cycle without a value. */
 export interface Section {
   readonly [name: string]: Figure | Readonly<Record<string, Figure>>
 }

@@ -6,14 +6,14 @@ import type { Section } from './scenario.ts'
 import { Series } from './series.ts'
 import { TrafficGauge } from './traffic.ts'
 
-/** The figures of selection: what questions cost and how good their answers were, and what it takes to be ready for them. */
+/** Measures resource selection: the cost and quality of queries, and the traffic and state needed to serve them. */
 export class SelectionFigures {
   readonly #grid: DiscoveryGrid
   readonly #questions: Questions
   readonly #gauge: TrafficGauge
-  /** Questions that each node had answered before, by its number. */
+  /** The requests that each node had answered when measuring began, by index. */
   readonly #answeredBefore = new Map<number, number>()
-  /** Of each cycle: what is seen at its end. */
+  /** The measurements taken at the end of each cycle. */
   readonly #cycles: Readonly<Record<string, number>>[] = []
 
   constructor(simulation: Simulation, grid: DiscoveryGrid, questions: Questions) {
@@ -23,7 +23,7 @@ export class SelectionFigures {
     for (const index of grid.up) this.#answeredBefore.set(index, answeredBy(grid, index))
   }
 
-  /** To be called at the end of each cycle. */
+  /** Records a cycle. Call it at the cycle's end. */
   measure(): void {
     const { upCount } = this.#grid
     const bytesPerNode = upCount === 0 ? 0 : this.#gauge.take() / upCount
@@ -37,7 +37,7 @@ export class SelectionFigures {
     })
   }
 
-  /** After the last question has its answer. */
+  /** The report section. Read it after all queries have finished. */
   get section(): Section {
     const states = this.#states()
     const loads = this.#loads()
@@ -53,7 +53,7 @@ export class SelectionFigures {
     }
   }
 
-  /** Questions that each node has answered so far. */
+  /** Returns the number of requests that each live node has answered since measuring began. */
   #loads(): number[] {
     return this.#grid.up.map((index) => answeredBy(this.#grid, index) - (this.#answeredBefore.get(index) ?? 0))
   }
@@ -69,7 +69,7 @@ export class SelectionFigures {
     return groupings.map((attributes) => attributes.join('+')).join(' ')
   }
 
-  /** Questions stand in the cycle in which they were asked. */
+  /** Builds the series, attributing each query to the cycle in which it started. */
   #series(): Section['series'] {
     const series = new Series()
     for (const [at, seen] of this.#cycles.entries()) {

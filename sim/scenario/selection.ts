@@ -1,7 +1,7 @@
 import { DiscoveryRun } from './discovery-run.ts'
 import type { Scenario, Sections, Stage } from './scenario.ts'
 
-/** What selection can be told, whatever else happens to the grid. */
+/** The default settings of all scenarios that run queries. */
 export const SELECTION_SETTINGS = {
   population: 'uniform:16',
   queries: '200',
@@ -15,19 +15,21 @@ export const SELECTION_SETTINGS = {
   attackers: '',
 } as const
 
-/** Whole discoveries, as daemons mount them: what a query costs and how good its answer is, on tables that gossip has built, or keeps up. */
+/**
+ * Runs the daemon's full discovery stack, and measures the cost and quality of queries on tables maintained by gossip.
+ */
 export const selection: Scenario = {
   name: 'selection',
-  summary: 'queries by users of a grid: what they cost, and whether they find what there is',
+  summary: 'users query the grid; measures cost and recall',
   nodes: { min: 4, max: 200_000, default: 1_000 },
   settings: { ...SELECTION_SETTINGS, cycles: '20', start: 'grown' },
   play: playSelection,
 }
 
-/** The same while nodes come and go. */
+/** The selection scenario with nodes joining and leaving. */
 export const churn: Scenario = {
   name: 'churn',
-  summary: 'nodes come and go all the time: is who is there found, and who is gone forgotten',
+  summary: 'nodes join and leave continuously; measures recall and failure detection',
   nodes: { min: 4, max: 200_000, default: 500 },
   settings: { ...SELECTION_SETTINGS, cycles: '20', churn: '0.01', want: 'all', start: 'grown' },
   play: playSelection,

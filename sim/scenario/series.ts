@@ -1,11 +1,11 @@
 import type { Figure } from './scenario.ts'
 
-/** Lists by cycle, all of one length: what a cycle has no figure for is null there. */
+/** Per-cycle series of equal length, with null for a cycle without a value. */
 export class Series {
   readonly #lists = new Map<string, (number | null)[]>()
   #length = 0
 
-  /** Adds the figures of one cycle, numbered by whoever counts. */
+  /** Appends one cycle's values. */
   add(cycle: number, figures: Readonly<Record<string, number | null>>): void {
     for (const [name, value] of Object.entries({ cycle, ...figures })) {
       let list = this.#lists.get(name)
@@ -16,18 +16,18 @@ export class Series {
     for (const list of this.#lists.values()) if (list.length < this.#length) list.push(null)
   }
 
-  /** What a figure last was; undefined where it never was. */
+  /** Returns a metric's latest value, if it has any. */
   last(name: string): number | undefined {
     return this.#lists.get(name)?.findLast((value) => value !== null) ?? undefined
   }
 
-  /** The most that a figure ever was; undefined where it never was. */
+  /** Returns a metric's maximum, if it has any value. */
   max(name: string): number | undefined {
     const values = (this.#lists.get(name) ?? []).filter((value) => value !== null)
     return values.length === 0 ? undefined : values.reduce((most, value) => Math.max(most, value))
   }
 
-  /** The first cycle in which a figure was as `is` says, of those from `first` on. */
+  /** Returns the first cycle, from `first` on, in which a metric satisfies `is`. */
   firstCycle(name: string, is: (value: number) => boolean, first = 0): number | undefined {
     const cycles = this.#lists.get('cycle') ?? []
     const values = this.#lists.get(name) ?? []

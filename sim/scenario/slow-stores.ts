@@ -6,18 +6,17 @@ import type { Scenario, Section, Sections, Stage } from './scenario.ts'
 
 const POLICY = { copiesCount: 3, quorumCount: 2 } as const
 const FILES_COUNT = 40
-/** By each reader, while one machine is slow. */
+/** Reads per reader and cycle. */
 const READS_COUNT = 40
 const SLOW_FACTOR = 20
 const BOUND_MS = 10 * 60_000
-/** Of all requests, so many may go to a second store, and some at once beside that. */
+/** The share of requests that may be hedged, in addition to a burst of `HEDGE_BURST_COUNT`. */
 const SECOND_SHARE = 0.05
 const SECONDS_COUNT = 10
 
 export const slowStores: Scenario = {
   name: 'slow-stores',
-  summary:
-    'one machine that keeps files is slow, each time another: how long is a file waited for, with hedged reads and without',
+  summary: 'one store at a time is slow; measures read latency with and without hedging',
   nodes: { min: 5, max: 50, default: 8 },
   settings: { cycles: '30', latency: 'uniform:1-10', loss: '0' },
   async play({ simulation, settings, nodesCount, progress }: Stage): Promise<Sections> {
@@ -25,7 +24,7 @@ export const slowStores: Scenario = {
     await simulation.run(5_000)
     const [user] = grid.daemons
     const paths = await simulation.converse(() => writeFiles(user!), BOUND_MS)
-    progress('files are written')
+    progress('wrote the files')
     const alone = { reader: new FileReader(user!.parts, { isOff: true }), waitedMs: [] as number[] }
     const hedged = { reader: new FileReader(user!.parts), waitedMs: [] as number[] }
     for (let cycle = 0; cycle < settings.cycles!; cycle++) {
@@ -41,12 +40,12 @@ export const slowStores: Scenario = {
     const { hedgedCount } = hedged.reader.hedging
     const readsCount = hedged.waitedMs.length
     const isFew = hedgedCount <= SECONDS_COUNT + SECOND_SHARE * readsCount
-    simulation.require('few are asked twice', isFew, `${hedgedCount} of ${readsCount}`)
+    simulation.require('few reads are hedged', isFew, `${hedgedCount} of ${readsCount}`)
     const [before, after] = [alone, hedged].map(({ waitedMs }) => quantile(waitedMs, 0.99)) as [number, number]
     simulation.require(
-      'a slow store is not waited for',
+      'hedging halves the 99th percentile of read latency',
       after < before / 2,
-      `${after} ms, and ${before} by one store alone`,
+      `${after} ms with hedging, ${before} ms without`,
     )
     return {
       files: { reads: readsCount, secondRequests: hedgedCount },
@@ -68,10 +67,10 @@ async function writeFiles({ volumes, member, volume, writer }: FileDaemon): Prom
   return paths
 }
 
-/** How long the bytes of a file are waited for, once it is open. */
+/** Returns the time taken to read a file once it is open. */
 async function read({ volume, runtime }: FileDaemon, reader: FileReader, path: string): Promise<number> {
   const file = await reader.open(volume, path)
-  // What its catalog says is another matter.
+  // Keep catalog requests out of the measurement.
   await Promise.all([volume.known(), volume.capability('read')])
   const beganMs = runtime.nowMs
   for await (const _bytes of file.read(0, file.entry.sizeBytes, new Abort()));

@@ -3,13 +3,13 @@ import type { Simulation } from '../engine/index.ts'
 import type { Scenario } from './scenario.ts'
 
 /**
- * Whether the simulator itself is in order: a rumour is told to one node and spreads by gossip (Demers et al., "Epidemic
- * Algorithms for Replicated Database Maintenance", 1987, section 1.4) over a network that loses, doubles and reorders, while a
- * tenth of the nodes crash, restart and have to hear it again. In the end everybody knows it, and nobody knows another.
+ * Tests the simulator itself. A rumour spreads by gossip (Demers et al., "Epidemic Algorithms for Replicated Database
+ * Maintenance", 1987, section 1.4) over a network that drops, duplicates and reorders messages, while 10% of the nodes
+ * crash and restart. In the end every node must have the rumour, unaltered.
  */
 export const smoke: Scenario = {
   name: 'smoke',
-  summary: 'a rumour spreads over a bad network while nodes crash and restart',
+  summary: 'a rumour spreads over a lossy network while nodes crash and restart',
   nodes: { min: 2, max: 1_000_000, default: 1_000 },
   settings: { latency: 'uniform:20-100' },
 
@@ -20,7 +20,7 @@ export const smoke: Scenario = {
     const gossips = addGossips(simulation, nodesCount)
     const knowingCount = (): number => count(gossips.values(), (gossip) => gossip.rumour !== undefined)
     simulation.invariant(
-      'nobody knows a rumour that was never told',
+      'the rumour is never altered',
       () => {
         for (const [id, { rumour }] of gossips)
           if (rumour !== undefined && rumour !== RUMOUR) return `${id} knows ${rumour}`
@@ -30,7 +30,7 @@ export const smoke: Scenario = {
     )
     simulation.act(0, () => gossips.get(simulation.ids[0]!)!.learn(RUMOUR))
     await simulation.run(3 * GOSSIP_MS)
-    progress(`${knowingCount()} of ${nodesCount} know it; crashing some`)
+    progress(`${knowingCount()} of ${nodesCount} nodes have the rumour; crashing some`)
 
     const unlucky = sample(simulation.ids.slice(1), Math.floor(nodesCount * CRASH_SHARE), rng)
     for (const id of unlucky) simulation.crash(id)
@@ -39,9 +39,9 @@ export const smoke: Scenario = {
     const restartedAtMs = simulation.nowMs
 
     await waitFor(simulation, () => knowingCount() === nodesCount)
-    const outcome = `${knowingCount()} of ${nodesCount} know it`
+    const outcome = `${knowingCount()} of ${nodesCount} nodes have the rumour`
     progress(outcome)
-    simulation.require('everybody hears the rumour in the end', knowingCount() === nodesCount, outcome)
+    simulation.require('the rumour reaches all nodes', knowingCount() === nodesCount, outcome)
     return {
       smoke: {
         crashedCount: unlucky.length,
@@ -72,7 +72,7 @@ const rumourWire: Wire<Rumour> = {
   parse: (value) => rumourShape(value, 'rumour'),
 }
 
-/** Tells what it knows to one contact a round. */
+/** Pushes the rumour to one random contact per round. */
 class Gossip implements Protocol<Rumour, 'gossip', never> {
   rumour: number | undefined
   readonly #contacts: readonly PeerId[]
@@ -100,7 +100,7 @@ class Gossip implements Protocol<Rumour, 'gossip', never> {
   }
 }
 
-/** One on each node, each with a few contacts: the next in a circle, so that all are connected, and some at random. */
+/** Adds the nodes. Each knows its successor in a ring, which keeps them connected, and a few random nodes. */
 function addGossips(simulation: Simulation, nodesCount: number): Map<PeerId, Gossip> {
   const gossips = new Map<PeerId, Gossip>()
   const ids = Array.from({ length: nodesCount }, () => simulation.drawId())
@@ -121,7 +121,7 @@ function addGossips(simulation: Simulation, nodesCount: number): Map<PeerId, Gos
   return gossips
 }
 
-/** Looks once a round: looking at every node after every event would cost more than the run. */
+/** Polls `done` once per round, because scanning all nodes after every event would cost more than the run. */
 async function waitFor(simulation: Simulation, done: () => boolean): Promise<void> {
   for (let waitedMs = 0; waitedMs < WAIT_MS_MAX && !done(); waitedMs += GOSSIP_MS) await simulation.run(GOSSIP_MS)
 }

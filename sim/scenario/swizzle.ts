@@ -6,13 +6,13 @@ import type { Scenario } from './scenario.ts'
 import { SELECTION_SETTINGS } from './selection.ts'
 
 /**
- * The network connections of some nodes stop one by one, and come back one by one in another order: each moment has other nodes that
- * cannot reach each other, which finds what a single clean failure does not. After FoundationDB's simulation, whose "swizzle-clogging"
- * this is (Zhou et al., "FoundationDB: A Distributed Unbundled Transactional Key Value Store", SIGMOD 2021, section 4).
+ * Disconnects some nodes one by one, then reconnects them in a different order. The shifting partitions find bugs that
+ * a single clean failure does not. This is FoundationDB's "swizzle-clogging" (Zhou et al., "FoundationDB: A Distributed
+ * Unbundled Transactional Key Value Store", SIGMOD 2021, section 4).
  */
 export const swizzle: Scenario = {
   name: 'swizzle',
-  summary: 'links of a third of the nodes stop one by one, and revive in another order',
+  summary: 'a third of the nodes are disconnected one by one, then reconnected in a different order',
   nodes: { min: 6, max: 20_000, default: 100 },
   settings: { ...SELECTION_SETTINGS, want: 'all', cycles: '60' },
 
@@ -33,7 +33,7 @@ export const swizzle: Scenario = {
         for (const index of reviving.slice(0, reviveEnd)) stopped.delete(index)
         tell()
         if (cycle === phaseCycles) stage.progress(`${stopped.size} nodes are cut off`)
-        if (cycle === 2 * phaseCycles) stage.progress('all are back')
+        if (cycle === 2 * phaseCycles) stage.progress('all nodes are reconnected')
       },
     })
     const healedCycle = 2 * phaseCycles

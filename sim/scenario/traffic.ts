@@ -1,19 +1,21 @@
 import type { Simulation } from '../engine/index.ts'
 
-/** Counts the bytes of one protocol from a moment on. */
+/** Measures the bytes that one protocol sends between readings. */
 export class TrafficGauge {
   readonly #simulation: Simulation
   readonly #name: string
   #sinceBytes: number
 
-  /** `name` is the protocol's, as it stands in `/roost/NAME/1`. */
+  /** `name` is the NAME in the protocol id `/roost/NAME/1`. */
   constructor(simulation: Simulation, name: string) {
     this.#simulation = simulation
     this.#name = name
     this.#sinceBytes = this.#bytes()
   }
 
-  /** Bytes since it was asked last; where few were sent an estimate may have come down meanwhile, and then it is none. */
+  /**
+   * Returns the bytes sent since the last call. The total is an estimate and can fall, in which case this returns 0.
+   */
   take(): number {
     const bytes = this.#bytes()
     const taken = Math.max(0, bytes - this.#sinceBytes)

@@ -5,7 +5,7 @@ import { ADDRESSES, shortestDescriptor } from '../grid/index.ts'
 import type { Views } from '../metrics/index.ts'
 import { GridNodes, type Seed } from './grid-nodes.ts'
 
-/** Nodes that run sampling alone, as a daemon does beside much else: a million of them fit into one process. */
+/** A growing grid that runs only peer sampling. A million nodes fit in one process. */
 export class ViewGrid extends GridNodes {
   readonly #keepsDisks: boolean
   readonly #checker = new DescriptorChecker({ countMax: CHECKED_COUNT_MAX })
@@ -40,7 +40,7 @@ export class ViewGrid extends GridNodes {
   protected override mount(index: number, host: NodeHost, drawSeeds: () => readonly Seed[]): void {
     const kept = this.#keepsDisks ? host.disk.read('sampling') : undefined
     const { runtime } = host
-    // Rounded as its expiry is: two starts within a millisecond must not say different things under one number.
+    // Round the sequence number like the expiry, so that two starts in one millisecond produce the same descriptor.
     const own = shortestDescriptor(Math.round(runtime.wallMs), this.#checker, runtime)
     const sampling = new Sampling(
       { own, checker: this.#checker, batch: this.#commons },
@@ -55,5 +55,5 @@ export class ViewGrid extends GridNodes {
 }
 
 const CHECKED_COUNT_MAX = 1 << 20
-/** More than ever join, newcomers included; memory that no node needs is not touched. */
+/** Exceeds the number of nodes ever added, even with churn. Unused capacity takes no memory. */
 const NODES_COUNT_MAX = 1 << 21

@@ -3,13 +3,13 @@ import { Heap } from '../../aem/protocol/scheduling/heap.ts'
 import type { WorkloadJob } from './workload.ts'
 
 /**
- * What one scheduler that knows everything would make of a workload, on one machine of so many cores: the baselines that a grid is held
- * against. `fcfs` starts jobs strictly in the order in which they became ready. `easy` lets those past the first that either end by the
- * moment when it will have its cores, or take cores that it leaves over (Lifka, JSSPP 1995; Mu'alem and Feitelson, IEEE TPDS 12(6), 2001).
+ * The baseline policies of a central scheduler on one large machine. `fcfs` starts jobs strictly in the order in which
+ * they became ready. `easy` backfills a later job if it ends before the first job's reservation or uses only spare
+ * cores (Lifka, JSSPP 1995; Mu'alem and Feitelson, IEEE TPDS 12(6), 2001).
  *
- * Schedulers know limits, not run times. A job without a limit is expected to run for ever: it passes only on what is left over, and
- * behind it nobody knows when the first will start, so that then nobody passes on time. Nothing takes time but the jobs. Memory
- * does not count: logs seldom have it.
+ * The scheduler knows time limits, not run times. A job without a limit is assumed to run for ever, so it backfills
+ * only on spare cores. If the first job waits for such a job, its start is unknown and no job backfills on time.
+ * Scheduling itself takes no time. Memory is ignored, because logs rarely record it.
  */
 export type Policy = 'fcfs' | 'easy'
 
@@ -17,13 +17,13 @@ export const POLICIES: readonly Policy[] = ['fcfs', 'easy']
 
 export interface Scheduled {
   readonly job: WorkloadJob
-  /** When it was submitted, and all that it comes after had ended. */
+  /** The time at which the job had been submitted and all its dependencies had ended. */
   readonly readyMs: number
   readonly startMs: number
   readonly endMs: number
 }
 
-/** Every job, in the order of their starts. `USAGE` where one needs more cores than there are, or jobs wait for each other. */
+/** Schedules all jobs and returns them in start order. Throws `USAGE` for an oversized job or a dependency cycle. */
 export function scheduleCentrally(jobs: readonly WorkloadJob[], cores: number, policy: Policy): Scheduled[] {
   const wide = jobs.find((job) => job.cores > cores)
   if (wide) throw new RoostError('USAGE', `job ${wide.id} needs ${wide.cores} cores, the machine has ${cores}`)
@@ -37,17 +37,17 @@ export function scheduleCentrally(jobs: readonly WorkloadJob[], cores: number, p
     for (const job of arrivals.takeAt(nowMs)) machine.queue(job, nowMs)
     scheduled.push(...machine.start(nowMs))
   }
-  if (scheduled.length < jobs.length) throw new RoostError('USAGE', 'jobs wait for each other')
+  if (scheduled.length < jobs.length) throw new RoostError('USAGE', 'the jobs have a dependency cycle')
   return scheduled
 }
 
-/** When jobs become ready: at their submission, or when the last that they come after has ended and their user has thought about it. */
+/** Releases jobs when they are ready: at submission, or after their last dependency plus the user's think time. */
 class Arrivals {
   readonly #ready = new Heap<{ readonly job: WorkloadJob; readonly atMs: number }>(
     (one, other) => one.atMs - other.atMs || one.job.id - other.job.id,
   )
   readonly #followers = new Map<number, WorkloadJob[]>()
-  /** How many a job still waits for. */
+  /** Each job's number of unfinished dependencies. */
   readonly #missing = new Map<number, number>()
 
   constructor(jobs: readonly WorkloadJob[]) {
@@ -136,7 +136,7 @@ class Machine {
     return started
   }
 
-  /** From when there will be so many cores, if limits are all that is known, and how many more than these. */
+  /** Returns when `cores` cores will be free according to time limits, and how many are then spare. */
   #reserve(cores: number): { fromMs: number; spare: number } {
     const ends = Array.from(this.#running, ({ job, startMs }) => ({
       atMs: startMs + (job.limitMs ?? Infinity),

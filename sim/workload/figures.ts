@@ -1,21 +1,21 @@
 import { mean, quantile } from '../metrics/index.ts'
 import type { Scheduled } from './central.ts'
 
-/** How good a schedule was, whoever made it. */
+/** Quality metrics of a schedule. */
 export interface ScheduleFigures {
   readonly jobs: number
-  /** From when a job could have started. */
+  /** The time from becoming ready to starting. */
   readonly waitMs: { readonly mean: number; readonly p50: number; readonly p99: number }
   /** See `boundedSlowdown`. */
   readonly slowdown: { readonly mean: number; readonly p50: number; readonly p99: number }
-  /** Busy cores, as a share of all, from the first job's coming to the last one's end. */
+  /** The share of cores that are busy, from the first arrival to the last completion. */
   readonly utilisation: number
   readonly makespanMs: number
-  /** Jain's index over the mean slowdowns of users: 1 where all fare alike, 1/n where one alone suffers. */
+  /** Jain's index of the users' mean slowdowns: 1 if all are equal, and 1/n if one user bears all of it. */
   readonly fairness: number
 }
 
-/** Jobs shorter than this count as if they ran so long: who waits a second for a job of a millisecond has not suffered a thousandfold. */
+/** The minimum run time used for slowdowns, so that tiny jobs do not dominate the mean. */
 export const SLOWDOWN_BOUND_MS = 10_000
 
 export function measureSchedule(scheduled: readonly Scheduled[], cores: number): ScheduleFigures {
@@ -35,12 +35,18 @@ export function measureSchedule(scheduled: readonly Scheduled[], cores: number):
   }
 }
 
-/** Time from ready to end over run time, where shorter runs count as `SLOWDOWN_BOUND_MS`; at least 1 (Feitelson et al., JSSPP 1997). */
+/**
+ * Returns response time divided by run time, with run times raised to `SLOWDOWN_BOUND_MS`. The result is at least 1
+ * (Feitelson et al., JSSPP 1997).
+ */
 export function boundedSlowdown({ readyMs, startMs, endMs }: Scheduled): number {
   return Math.max(1, (endMs - readyMs) / Math.max(endMs - startMs, SLOWDOWN_BOUND_MS))
 }
 
-/** Jain, Chiu and Hawe, "A quantitative measure of fairness and discrimination", DEC-TR-301, 1984; 1 for none. */
+/**
+ * Returns Jain's fairness index, or 1 for no values (Jain, Chiu and Hawe, "A quantitative measure of fairness and
+ * discrimination", DEC-TR-301, 1984).
+ */
 export function jain(values: readonly number[]): number {
   const squares = values.reduce((sum, value) => sum + value * value, 0)
   const sum = values.reduce((total, value) => total + value, 0)

@@ -1,20 +1,19 @@
 import type { WorkloadJob } from './workload.ts'
 
 export interface Fit {
-  /** From the first job's coming to the last one's. */
+  /** The time from the first submission to the last. */
   readonly durationMs: number
-  /** What the jobs are to run on. */
+  /** The total number of cores. */
   readonly cores: number
-  /** Wider jobs take so many. */
+  /** Wider jobs are narrowed to this many cores. */
   readonly coresMax: number
-  /** The share of the cores that the jobs would keep busy if they came as they do for ever. */
+  /** The offered load: the share of the cores that the jobs would keep busy in the long run. */
   readonly load: number
 }
 
 /**
- * The same jobs, on other cores and in another time: a log of weeks, in minutes. They come in their rhythm, all quicker by one factor, and run
- * and are limited shorter by another. None runs longer than a
- * quarter of the time: one of a few jobs may be longer than all the others together.
+ * Rescales a workload, for example to replay weeks of a log in minutes. One factor scales arrival times, and another
+ * scales run times and limits. Run times are capped at a quarter of the duration, so that no single job dominates.
  */
 export function fitWorkload(jobs: readonly WorkloadJob[], { durationMs, cores, coresMax, load }: Fit): WorkloadJob[] {
   const spanMs = Math.max(1, (jobs.at(-1)?.submitMs ?? 0) - (jobs[0]?.submitMs ?? 0))
@@ -23,7 +22,7 @@ export function fitWorkload(jobs: readonly WorkloadJob[], { durationMs, cores, c
   const narrow = jobs.map((job) => ({ ...job, cores: Math.min(job.cores, coresMax), runMs: Math.max(1, job.runMs) }))
   const loadOf = (length: number): number =>
     narrow.reduce((sum, job) => sum + job.cores * Math.min(job.runMs * length, longestMs), 0) / (cores * durationMs)
-  // Where even the shortest would run as long as any may, there are too few.
+  // At this factor even the shortest job hits the cap. A small workload may still fall short of the load.
   const lengthMax = longestMs / Math.min(...narrow.map(({ runMs }) => runMs))
   const length = factorFor((factor) => loadOf(factor) >= load, lengthMax)
   return narrow.map((job) => ({
@@ -35,10 +34,10 @@ export function fitWorkload(jobs: readonly WorkloadJob[], { durationMs, cores, c
   }))
 }
 
-/** Who gives a limit gives a second at least. */
+/** The shortest time limit that a user would set. */
 const LIMIT_MS_MIN = 1_000
 
-/** The least factor that is enough, by halving; the largest where none is. */
+/** Bisects for the smallest sufficient factor. Returns `factorMax` if none suffices. */
 function factorFor(isEnough: (factor: number) => boolean, factorMax: number): number {
   let [low, high] = [0, factorMax]
   for (let step = 0; step < HALVINGS; step++) {

@@ -7,8 +7,8 @@ const CHUNK_BYTES = 64 * 1024
 const LINE_CHARS_MAX = 16_384
 
 /**
- * The lines of a file that a flag names, without their ends (LF or CRLF), a piece of the file in memory at a time: archives of jobs
- * have many millions. `USAGE` where it cannot be read, or a line has more than `LINE_CHARS_MAX` characters.
+ * Streams the lines of the file that a flag names, without their LF or CRLF, because job archives have millions. Throws
+ * `USAGE` if the file is unreadable or a line exceeds `LINE_CHARS_MAX`.
  */
 export function* readLines(flag: string, file: string): Generator<string> {
   const handle = attempt(flag, file, () => openSync(file, 'r'))

@@ -2,10 +2,10 @@ import { drawsFor, weighted } from '../population/index.ts'
 import type { WorkloadJob } from './workload.ts'
 
 /**
- * Jobs as logs of shared machines have them, in their coarsest features (Lublin and Feitelson, JPDC 63(11), 2003; Feitelson, "Workload
- * Modeling for Computer Systems Performance Evaluation", 2015): a quarter are serial and most others take a power of two cores; run
- * times spread over four orders of magnitude; users ask for several times what they need; a few users have most jobs. They
- * come one by one, as chance has it, with no day and no night.
+ * Generates jobs with the main features of cluster logs (Lublin and Feitelson, JPDC 63(11), 2003; Feitelson, "Workload
+ * Modeling for Computer Systems Performance Evaluation", 2015). A quarter are serial, and most others use a power of
+ * two cores. Run times span four orders of magnitude, limits are overestimated several times, and a few users submit
+ * most jobs. Arrivals are a Poisson process with no daily cycle.
  */
 export function madeUpWorkload(count: number, seed: number): WorkloadJob[] {
   let submitMs = 0
@@ -32,7 +32,7 @@ const RUN_MS_MIN = 5_000
 const RUN_MS_MAX = 50_000_000
 const OVERESTIMATE_MAX = 5
 
-/** Value and weight. */
+/** Core counts with their weights. */
 const CORES = [
   [1, 25],
   [2, 12],

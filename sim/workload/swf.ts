@@ -1,23 +1,23 @@
 import { malformed } from '../population/index.ts'
 
 /**
- * One job as the Standard Workload Format has it (version 2.2: Chapin et al., "Benchmarks and standards for the evaluation of parallel job
- * schedulers", JSSPP 1999; Feitelson's Parallel Workloads Archive keeps it). Absent is what the file gives as -1.
+ * One job in Standard Workload Format 2.2 (Chapin et al., "Benchmarks and standards for the evaluation of parallel job
+ * schedulers", JSSPP 1999; maintained by Feitelson's Parallel Workloads Archive). Fields given as -1 are omitted.
  */
 export interface SwfRecord {
   readonly line: number
   readonly job: number
-  /** Since the log began. */
+  /** Seconds since the start of the log. */
   readonly submitS: number
   readonly waitS?: number
   readonly runS?: number
   readonly processors?: number
   readonly cpuS?: number
-  /** Of each processor. */
+  /** Memory used per processor. */
   readonly usedMemoryKib?: number
   readonly askedProcessors?: number
   readonly askedS?: number
-  /** Of each processor. */
+  /** Memory requested per processor. */
   readonly askedMemoryKib?: number
   /** 0 failed, 1 completed, 2 to 4 parts of a job that was checkpointed, 5 cancelled. */
   readonly status?: number
@@ -26,15 +26,15 @@ export interface SwfRecord {
   readonly executable?: number
   readonly queue?: number
   readonly partition?: number
-  /** Jobs that must have ended before it starts. The format has one; several with `&` between are taken too. */
+  /** The job's dependencies. The format allows one; this parser also accepts several joined by `&`. */
   readonly after: readonly number[]
-  /** Between their end and its submission. */
+  /** The time between the end of the dependencies and the submission. */
   readonly thinkS?: number
 }
 
-/** What the comments above the jobs say. */
+/** The metadata in the comments at the top of a log. */
 export interface SwfHeader {
-  /** Every `; Name: value`, the first of a name. */
+  /** All `; Name: value` lines. If a name repeats, the first value counts. */
   readonly fields: ReadonlyMap<string, string>
   readonly processorsMax?: number
   readonly nodesMax?: number
@@ -46,7 +46,7 @@ const HEADER_FIELDS_MAX = 1_000
 const PRECEDING_COUNT_MAX = 1_000
 const NUMBER_MAX = 1e15
 
-/** The columns, in the order of the format. Times and memory are at times given with a fraction, the rest is whole. */
+/** The format's columns, in order. Times and memory may have a fraction; the others are integers. */
 const COLUMNS = [
   { name: 'job', isInteger: true, words: 'job number' },
   { name: 'submitS', isInteger: false, words: 'submit time' },
@@ -70,8 +70,8 @@ const COLUMNS = [
 const AFTER_PLACE = COLUMNS.findIndex(({ name }) => name === 'after')
 
 /**
- * Jobs from lines of text, one by one as they are asked for. Columns beyond the 18 are others', and so is a line of column names above
- * the first job. `USAGE` with file and line where a field is missing or no number, or where a job waits for one that is not above it.
+ * Parses jobs lazily. Ignores columns after the 18th, and a line of column names before the first job. Throws `USAGE`
+ * with file and line for a missing or non-numeric field, or a dependency on a later job.
  */
 export function readSwf(lines: Iterable<string>, file: string): { header: SwfHeader; records: Iterable<SwfRecord> } {
   const source = numbered(lines)

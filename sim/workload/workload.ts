@@ -3,19 +3,19 @@ import { malformed } from '../population/index.ts'
 import { readLines } from './lines.ts'
 import { readSwf, type SwfHeader, type SwfRecord } from './swf.ts'
 
-/** A job to be scheduled: what its user asked for, and what became known only at its end. Times begin with the first job. */
+/** A job to schedule, with its requests and its actual run time. Times are relative to the first submission. */
 export interface WorkloadJob {
   readonly id: number
   readonly submitMs: number
   readonly cores: number
   readonly runMs: number
-  /** What its user asked for; it never runs longer. */
+  /** The requested time limit, which `runMs` never exceeds. */
   readonly limitMs?: number
-  /** Of the whole job. */
+  /** The memory of the whole job. */
   readonly memoryBytes: number
-  /** Users and jobs without one are each other's; -1. */
+  /** The user's number. Jobs without a user share -1. */
   readonly user: number
-  /** Jobs of this workload that must have ended, `thinkMs` before. */
+  /** Jobs of this workload that must have ended `thinkMs` earlier. */
   readonly after: readonly number[]
   readonly thinkMs: number
 }
@@ -24,43 +24,46 @@ export interface Workload {
   readonly header: SwfHeader
   /** In the order of submission. */
   readonly jobs: readonly WorkloadJob[]
-  /** Cores of the machine that the log is of; of the widest job where the log does not say. */
+  /** The cores of the logged machine or, if the log does not say, of the widest job. */
   readonly cores: number
   readonly omitted: {
-    /** Cancelled before it started, or without a run time or processors. */
+    /** Jobs cancelled before they started, or without a run time or processor count. */
     readonly neverRan: number
-    /** Beyond `coresMax`, or what the log says the machine has. */
+    /** Jobs wider than `coresMax` or than the logged machine. */
     readonly tooWide: number
-    /** Of other users, or outside of the time. */
+    /** Jobs excluded by the user or time filter. */
     readonly unwanted: number
   }
-  /** Jobs that the log has running beyond their limit; they are cut there. */
+  /** The number of jobs whose logged run time was truncated to their limit. */
   readonly cutCount: number
 }
 
 export interface WorkloadFilter {
-  /** The first so many that are not omitted. */
+  /** Stops after this many jobs have been kept. */
   readonly countMax?: number
   readonly coresMax?: number
   readonly users?: ReadonlySet<number>
-  /** Of the log's time. */
+  /** The start of the time window, relative to the start of the log. */
   readonly fromMs?: number
   readonly untilMs?: number
-  /** Jobs arrive so many times as fast: 2 doubles the load, with the same jobs. */
+  /** Multiplies the arrival rate: 2 doubles the load with the same jobs. */
   readonly loadFactor?: number
 }
 
-/** Jobs of one workload: what a simulation keeps in memory. */
+/** The limit on jobs in a workload, which is held in memory. */
 export const JOBS_COUNT_MAX = 2_000_000
 
-/** The jobs of a file. `USAGE` with file and line where it is none, has no job that ran, a number twice, or more than `JOBS_COUNT_MAX`. */
+/**
+ * Reads a workload file. Throws `USAGE` with file and line if it is malformed, has no usable job, repeats a job number
+ * or exceeds `JOBS_COUNT_MAX`.
+ */
 export function readWorkload(flag: string, file: string, filter: WorkloadFilter = {}): Workload {
   return workloadOf(readLines(flag, file), file, filter)
 }
 
 export function workloadOf(lines: Iterable<string>, file: string, filter: WorkloadFilter = {}): Workload {
   const loadFactor = filter.loadFactor ?? 1
-  if (!(loadFactor > 0)) throw new RoostError('USAGE', `a load of ${loadFactor} times is none`)
+  if (!(loadFactor > 0)) throw new RoostError('USAGE', `the load factor must be positive, not ${loadFactor}`)
   const { header, records } = readSwf(lines, file)
   const coresMax = Math.min(filter.coresMax ?? Infinity, header.processorsMax ?? Infinity)
   const omitted = { neverRan: 0, tooWide: 0, unwanted: 0 }
@@ -68,7 +71,7 @@ export function workloadOf(lines: Iterable<string>, file: string, filter: Worklo
   const kept = new Map<number, WorkloadJob>()
   let cutCount = 0
   for (const record of records) {
-    if (seen.has(record.job)) throw malformed(file, record.line, `there is a job ${record.job} already`)
+    if (seen.has(record.job)) throw malformed(file, record.line, `duplicate job number ${record.job}`)
     if (seen.size === JOBS_COUNT_MAX) throw malformed(file, record.line, `more than ${JOBS_COUNT_MAX} jobs`)
     seen.add(record.job)
     const cores = coresOf(record)
@@ -81,13 +84,13 @@ export function workloadOf(lines: Iterable<string>, file: string, filter: Worklo
     }
     if (kept.size === filter.countMax) break
   }
-  if (kept.size === 0) throw malformed(file, 1, 'there is no job in it that ran and is wanted')
+  if (kept.size === 0) throw malformed(file, 1, 'the file has no job that ran and matches the filter')
   const jobs = inTime([...kept.values()], loadFactor)
   const widest = jobs.reduce((most, { cores }) => Math.max(most, cores), 1)
   return { header, jobs, cores: filter.coresMax ?? header.processorsMax ?? widest, omitted, cutCount }
 }
 
-/** The share of the cores that the jobs would keep busy if they came as they do for ever; above 1 the queue grows. */
+/** Returns the share of the cores that the jobs would keep busy in the long run. Above 1 the queue grows. */
 export function offeredLoad(jobs: readonly WorkloadJob[], cores: number): number {
   const spanMs = (jobs.at(-1)?.submitMs ?? 0) - (jobs[0]?.submitMs ?? 0)
   const workMs = jobs.reduce((sum, { cores: taken, runMs }) => sum + taken * runMs, 0)
@@ -99,12 +102,12 @@ function isWanted({ submitS, user }: SwfRecord, { users, fromMs, untilMs }: Work
   return (!users || users.has(user ?? -1)) && atMs >= (fromMs ?? 0) && atMs < (untilMs ?? Infinity)
 }
 
-/** What was asked for; what it got where nobody said. A job that asks for none runs on none. */
+/** Returns the requested processors, or else the allocated ones. Returns undefined if both are missing or 0. */
 function coresOf({ askedProcessors, processors }: SwfRecord): number | undefined {
   return askedProcessors || processors || undefined
 }
 
-/** A limit of 0 is none. */
+/** Returns the time limit in seconds. A limit of 0 means unlimited. */
 function limitOf({ askedS }: SwfRecord): number {
   return askedS || Infinity
 }
@@ -119,7 +122,7 @@ function jobOf(record: SwfRecord, cores: number, runS: number, known: ReadonlyMa
     ...(limitS === Infinity ? {} : { limitMs: limitS * 1_000 }),
     memoryBytes: (record.askedMemoryKib ?? 0) * 1_024 * cores,
     user: record.user ?? -1,
-    // A log may begin after a job that another waits for, and that job may be omitted: neither can be waited for.
+    // Drop dependencies on jobs that precede the log or were omitted.
     after: record.after.filter((job) => known.has(job)),
     thinkMs: (record.thinkS ?? 0) * 1_000,
   }

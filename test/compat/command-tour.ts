@@ -45,7 +45,10 @@ class Tour {
 
   #note(line: string, output: string): any {
     // A stream prints several documents, each starting in the first column.
-    const documents = output.split(/^(?=[{[])/m).filter(Boolean).map((text): unknown => JSON.parse(text))
+    const documents = output
+      .split(/^(?=[{[])/m)
+      .filter(Boolean)
+      .map((text): unknown => JSON.parse(text))
     this.fields.push(...documents.flatMap((document) => fieldsOfValue(document, `${line} $`)))
     return documents.at(-1)
   }
@@ -86,7 +89,8 @@ async function tourJobs(tour: Tour): Promise<void> {
   const { node, values } = tour
   values['DONE'] = await node.submit({ name: 'env', run: 'env | tee out', stage: { out: ['out'] }, labels: { a: 'b' } })
   await tour.run('wait DONE', 'show DONE', 'events DONE', 'logs DONE', 'get DONE --to results', 'ps --all')
-  for (const [name] of (await node.text(`logs ${values['DONE']}`)).matchAll(/^ROOST_\w+/gm)) tour.fields.push(`a job sees ${name}`)
+  for (const [name] of (await node.text(`logs ${values['DONE']}`)).matchAll(/^ROOST_\w+/gm))
+    tour.fields.push(`a job sees ${name}`)
   await tour.run('usage --by user', 'submit --dry-run job.yaml', 'job convert --to jsdl job.yaml', 'submit job.yaml')
   await tour.run('run --array 1-2 -- true', 'forgive')
   await tour.run('reserve create --from 10h --for 1h --cores 1 --name course', 'reserve ls', 'reserve show course')

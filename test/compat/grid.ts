@@ -97,7 +97,11 @@ export async function startGrid(grid: Grid, build: Build): Promise<void> {
 /** Waits until every node sees all nodes alive. */
 export async function waitForMembers(grid: Grid): Promise<void> {
   for (const node of grid)
-    await until(`${node.name} sees all nodes`, async () => (await node.ask('/status')).nodes.alive === grid.length, WAIT_MS_MAX)
+    await until(
+      `${node.name} sees all nodes`,
+      async () => (await node.ask('/status')).nodes.alive === grid.length,
+      WAIT_MS_MAX,
+    )
 }
 
 /** Kills the daemons and removes their directories. */
@@ -114,7 +118,8 @@ export const POLICY = 'forbid (principal, action == Action::"fs.make", resource 
  */
 export function waitForStores(node: GridNode, volume: string): Promise<void> {
   const probe = { stdin: String(performance.now()).repeat(20_000) }
-  const canWrite = async (): Promise<boolean> => (await node.runWith(probe, 'fs', 'put', '-', `${volume}:/probe-${node.name}`)).status === 0
+  const canWrite = async (): Promise<boolean> =>
+    (await node.runWith(probe, 'fs', 'put', '-', `${volume}:/probe-${node.name}`)).status === 0
   return until(`${node.name} reaches the write quorum`, canWrite, WAIT_MS_MAX)
 }
 

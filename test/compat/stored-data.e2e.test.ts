@@ -22,14 +22,19 @@ async function fillVolume(volume: string): Promise<void> {
   await n1.text(`fs attr ${volume}:/large run=7`)
 }
 
-async function submitJobs(): Promise<Record<'done' | 'failed' | 'array' | 'queued' | 'held' | 'running' | 'saved', string>> {
+async function submitJobs(): Promise<
+  Record<'done' | 'failed' | 'array' | 'queued' | 'held' | 'running' | 'saved', string>
+> {
   const ids = {
     done: await n1.submit({ run: 'echo result | tee out', where: 'Name == "n2"', stage: { out: ['out'] } }),
     failed: await n1.submit({ run: 'exit 3', labels: { team: 'film' } }),
     array: await n1.submit({ run: 'true', array: '1-3' }),
     queued: await n1.submit({ run: 'cat small', where: 'Ready == true', stage: { from: { small: 'secret:/small' } } }),
     held: await n1.submit({ run: 'true', where: 'Ready == true' }),
-    running: await n1.submit({ run: `echo start | tee -a ${n1.home}/starts; ${n1.loopUntil('finish')}; echo end`, nodes: 3 }),
+    running: await n1.submit({
+      run: `echo start | tee -a ${n1.home}/starts; ${n1.loopUntil('finish')}; echo end`,
+      nodes: 3,
+    }),
     saved: await n1.submit({
       run: `test -e state && exit; touch state; echo yes >${n1.home}/saved; ${n1.loopUntil('never')}`,
       checkpoint: true,
@@ -95,7 +100,9 @@ test.each(VOLUMES)('reads and extends the files of volume %s, and reads its snap
 })
 
 test('matches the stored labels and enforces the stored policy', async () => {
-  expect((await n3.json('find', 'Site == "lyon" && gpu.driver == 550', '-n', '1')).nodes).toMatchObject([{ name: 'n2' }])
+  expect((await n3.json('find', 'Site == "lyon" && gpu.driver == 550', '-n', '1')).nodes).toMatchObject([
+    { name: 'n2' },
+  ])
   expect((await n3.run('fs', 'mk', 'forbidden')).status).toBe(4)
 })
 

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 /** Real inputs, read in place. */
 const folder = process.env['ROOST_CASES'] ?? join(import.meta.dirname, '../../../shared/cases')
 
-/** The path of a real input, or undefined, said aloud, where it is not on this machine. */
+/** Returns the path of a real input file. If it is missing, prints a note and returns undefined. */
 export function casePath(name: string): string | undefined {
   const path = join(folder, name)
   if (existsSync(path)) return path

@@ -12,14 +12,14 @@ const folder = mkdtempSync(join(tmpdir(), 'roost-sim-'))
 afterAll(() => rmSync(folder, { recursive: true, force: true }))
 afterEach(() => vi.restoreAllMocks())
 
-/** A file with this text. */
+/** Writes a temporary file and returns its path. */
 function file(name: string, text: string): string {
   const path = join(folder, name)
   writeFileSync(path, text)
   return path
 }
 
-/** Runs the command with its output caught. */
+/** Runs `roost sim` and captures its output. */
 async function sim(...args: string[]): Promise<{ status: number; stdout: string; stderr: string }> {
   let [stdout, stderr] = ['', '']
   vi.spyOn(process.stdout, 'write').mockImplementation((text) => ((stdout += String(text)), true))
@@ -29,7 +29,7 @@ async function sim(...args: string[]): Promise<{ status: number; stdout: string;
   return { status, stdout, stderr }
 }
 
-test('a run prints one document with what it took and what came of it', async () => {
+test('--json prints one document with the cost and results of a run', async () => {
   const { status, stdout, stderr } = await sim('run', 'smoke', '--nodes', '50', '--seed', '7', '--json')
   expect(status).toBe(0)
   const document = JSON.parse(stdout) as Record<string, unknown>
@@ -40,7 +40,7 @@ test('a run prints one document with what it took and what came of it', async ()
   expect(stderr).toContain('replay: roost sim run smoke --nodes 50 --seed 7\n')
 })
 
-test('a seed gives the same trace each time, and without one a fresh seed is drawn and told', async () => {
+test('a run without --seed prints a new seed that reproduces its trace', async () => {
   const runs = [
     await sim('run', 'smoke', '--nodes', '50', '--json'),
     await sim('run', 'smoke', '--nodes', '50', '--json'),
@@ -54,7 +54,7 @@ test('a seed gives the same trace each time, and without one a fresh seed is dra
   expect((JSON.parse(replayed.stdout) as { traceHash: string }).traceHash).toBe(first!.traceHash)
 })
 
-test('what was set stands in the line that replays it, and in the document with the defaults beside it', async () => {
+test('the replay command has the given settings, and the document adds the defaults', async () => {
   const args = ['run', 'sampling', '--nodes', '20', '--seed', '3', '--cycles', '2', '--loss', '0.1', '--codec']
   const { stdout } = await sim(...args, '--json')
   expect(JSON.parse(stdout)).toMatchObject({
@@ -64,13 +64,13 @@ test('what was set stands in the line that replays it, and in the document with 
   })
 })
 
-test('people get lines instead', async () => {
+test('prints text without --json', async () => {
   const { stdout } = await sim('run', 'smoke', '--nodes', '20', '--seed', '7')
   expect(stdout).toMatch(/^ {2}traceHash +[0-9a-f]{16}$/m)
   expect(stdout).toMatch(/^smoke\n {2}crashedCount +2$/m)
 })
 
-test('a page is written when it is asked for', async () => {
+test('--report writes an HTML page', async () => {
   const page = join(folder, 'run.html')
   const { status } = await sim('run', 'sampling', '--nodes', '30', '--cycles', '3', '--seed', '1', '--report', page)
   expect(status).toBe(0)
@@ -79,7 +79,7 @@ test('a page is written when it is asked for', async () => {
 
 const SELECTION = ['run', 'selection', '--nodes', '10']
 
-describe('what cannot be meant is USAGE: exit 2, nothing on stdout', () => {
+describe('invalid input fails with USAGE, exit status 2 and nothing on stdout', () => {
   const trace = file('trace.csv', 'node,start_s,end_s\na,0,10\nb,later,20\n')
   const machines = file('machines.csv', 'cores,site\n8,x\n8\n')
   const queries = file('queries.jsonl', '{"where": "true"}\n{"where": "Cores >="}\n')
@@ -87,49 +87,57 @@ describe('what cannot be meant is USAGE: exit 2, nothing on stdout', () => {
 
   test.each([
     ['an unknown scenario', ['run', 'storm'], 'there is no scenario "storm"'],
-    ['a scenario that was nearly named', ['run', 'masacre'], 'did you mean massacre?'],
+    ['a misspelt scenario', ['run', 'masacre'], 'did you mean massacre?'],
     ['too few nodes', ['run', 'smoke', '--nodes', '1'], '"1" is not a whole number from 2'],
     ['too many nodes', ['run', 'overlay', '--nodes', '1000000'], 'to 500'],
-    ['half a node', ['run', 'smoke', '--nodes', '2.5'], '"2.5" is not a whole number'],
-    ['a seed that is no number', ['run', 'smoke', '--seed', 'x'], '--seed: "x"'],
+    ['a fractional node count', ['run', 'smoke', '--nodes', '2.5'], '"2.5" is not a whole number'],
+    ['a non-numeric seed', ['run', 'smoke', '--seed', 'x'], '--seed: "x"'],
     ['no cycles', ['run', 'sampling', '--cycles', '0'], '--cycles: "0"'],
-    ['more than all', ['run', 'massacre', '--kill', '1.5@2'], '--kill: "1.5" is not a share'],
-    ['a death without a time', ['run', 'massacre', '--kill', '0.5'], 'is not SHARE@CYCLE'],
+    ['a kill share above 1', ['run', 'massacre', '--kill', '1.5@2'], '--kill: "1.5" is not a share'],
+    ['a kill without a cycle', ['run', 'massacre', '--kill', '0.5'], 'is not SHARE@CYCLE'],
     [
-      'a death after the end',
+      'a kill after the last cycle',
       ['run', 'massacre', '--cycles', '5', '--kill', '0.5@9'],
-      'cycle 9 of 0.5@9 lies after the last, which is 5',
+      'cycle 9 of 0.5@9 is after the last cycle (5)',
     ],
-    ['a loss of all', ['run', 'sampling', '--loss', '1'], '--loss: "1" is not a share'],
-    ['a latency of nothing', ['run', 'smoke', '--latency', 'slow'], '--latency: "slow"'],
-    ['churn by nobody', ['run', 'churn', '--churn', 'sky'], '--churn: "sky" is no share'],
-    ['a trace that is malformed', ['run', 'churn', '--churn', trace], `${trace}, line 3: "later"`],
+    ['total message loss', ['run', 'sampling', '--loss', '1'], '--loss: "1" is not a share'],
+    ['an unknown latency model', ['run', 'smoke', '--latency', 'slow'], '--latency: "slow"'],
+    ['an unknown churn model', ['run', 'churn', '--churn', 'sky'], '--churn: "sky" is not a share'],
+    ['a malformed trace', ['run', 'churn', '--churn', trace], `${trace}, line 3: "later"`],
     [
-      'a trace that begins with nobody',
+      'a trace that starts with no nodes',
       ['run', 'churn', '--nodes', '5', '--churn', late],
-      'nobody is up at the beginning',
+      'no node is up at second 0',
     ],
-    ['machines that are malformed', [...SELECTION, '--population', machines], `${machines}, line 3: 1 cells`],
     [
-      'machines that are not there',
-      [...SELECTION, '--population', 'none.csv'],
-      '--population: there is no file none.csv',
+      'a malformed inventory',
+      [...SELECTION, '--population', machines],
+      `${machines}, line 3: expected 2 cells, found 1`,
     ],
-    ['a population that has no size', [...SELECTION, '--population', 'uniform:'], '"uniform:" has no number'],
-    ['queries that are malformed', [...SELECTION, '--queries', queries], `${queries}, line 2`],
+    ['a missing inventory', [...SELECTION, '--population', 'none.csv'], '--population: there is no file none.csv'],
+    [
+      'a uniform population without dimensions',
+      [...SELECTION, '--population', 'uniform:'],
+      '"uniform:" needs a number',
+    ],
+    ['a malformed query file', [...SELECTION, '--queries', queries], `${queries}, line 2`],
     ['no queries', [...SELECTION, '--queries', '0'], '--queries: "0"'],
     ['more attributes than there are', [...SELECTION, '--constrain', '17'], 'from 0 to 16'],
-    ['boxes of nobody', [...SELECTION, '--share', '0'], '--share: "0" is not a share above 0'],
-    ['boxes where queries are given', [...SELECTION, '--queries', queries, '--share', '0.1'], '--share shapes queries'],
-    ['a want of nobody', [...SELECTION, '--want', '0'], '--want: '],
+    ['a query share of 0', [...SELECTION, '--share', '0'], '--share: "0" is not a share above 0'],
+    [
+      '--share with a query file',
+      [...SELECTION, '--queries', queries, '--share', '0.1'],
+      '--share applies only to generated queries',
+    ],
+    ['zero nodes wanted', [...SELECTION, '--want', '0'], '--want: '],
     [
       'a setting of another scenario',
       ['run', 'smoke', '--kill', '0.5@1'],
-      '--kill: the scenario smoke has no use for it',
+      '--kill: the scenario smoke does not support this flag',
     ],
-    ['two ways for messages', ['run', 'smoke', '--codec', '--strict'], 'give one of them'],
-    ['a page where none can be', ['run', 'smoke', '--report', '/nowhere/run.html'], '--report: cannot write'],
-    ['a page that is a folder', ['run', 'smoke', '--report', folder], '--report: cannot write'],
+    ['two codec modes', ['run', 'smoke', '--codec', '--strict'], 'use only one of them'],
+    ['a report in a missing directory', ['run', 'smoke', '--report', '/nowhere/run.html'], '--report: cannot write'],
+    ['a report path that is a directory', ['run', 'smoke', '--report', folder], '--report: cannot write'],
     ['an unknown flag', ['run', 'smoke', '--frob'], "unknown option '--frob'"],
     ['no scenario', ['run'], "missing required argument 'scenario'"],
     ['an unknown command', ['walk'], "unknown command 'walk'"],
@@ -141,14 +149,14 @@ describe('what cannot be meant is USAGE: exit 2, nothing on stdout', () => {
     expect(stdout).toBe('')
   })
 
-  test('as a record with file and line, where --json asks for one', async () => {
+  test('--json reports the error with file and line', async () => {
     const { status, stderr } = await sim(...SELECTION, '--population', machines, '--json')
     expect(status).toBe(2)
     expect(JSON.parse(stderr)).toMatchObject({ code: 'USAGE', file: machines, line: 3 })
   })
 })
 
-test('list names every scenario with what it can be told', async () => {
+test('list shows every scenario with its settings', async () => {
   const { status, stdout } = await sim('list', '--json')
   expect(status).toBe(0)
   const { scenarios } = JSON.parse(stdout) as { scenarios: { name: string; settings: object }[] }
@@ -156,7 +164,7 @@ test('list names every scenario with what it can be told', async () => {
   expect(scenarios.find(({ name }) => name === 'massacre')!.settings).toMatchObject({ kill: '0.5@10', loss: '' })
 })
 
-test('--json may stand before the command, as with all others', () => {
+test('accepts --json before the command', () => {
   const printed = (...args: string[]): unknown => JSON.parse(execFileSync(launcher, args, { stdio: 'pipe' }).toString())
   expect(printed('--json', 'sim', 'list')).toHaveProperty('scenarios')
   expect(printed('--json', 'sim', 'run', 'smoke', '--nodes', '20', '--seed', '1')).toMatchObject({ nodes: 20 })
@@ -179,7 +187,7 @@ test('ctrl-c ends a run with 130 and nothing on stdout', async () => {
   expect(stdout).toBe('')
 })
 
-test('a simulation has a heap of 16 GiB, unless NODE_OPTIONS names another', () => {
+test('the heap limit is 16 GiB unless NODE_OPTIONS sets one', () => {
   const teller = file(
     'heap.cjs',
     "console.log('%d', require('node:v8').getHeapStatistics().heap_size_limit); process.exit()",

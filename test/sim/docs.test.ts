@@ -38,7 +38,7 @@ test('docs/guides/simulator.md says what each figure is', async () => {
 const readme = readFileSync(join(import.meta.dirname, '../../sim/README.md'), 'utf8')
 const commands = [cli, simulator, readme].flatMap((text) => text.match(/^ *(\$ )?roost sim run .*$/gm) ?? [])
 
-test.each(commands)('%s can be meant', (line) => {
+test.each(commands)('%s is a valid command', (line) => {
   const [name, ...flags] = line
     .replace(/^.*sim run /, '')
     .replace(/#.*$/, '')
@@ -57,7 +57,7 @@ test.each(commands)('%s can be meant', (line) => {
   expect(() => readSettings(scenario, given, { seed: 1, nodesCount })).not.toThrow()
 })
 
-test('every scenario understands its own defaults', () => {
+test('every scenario accepts its own defaults', () => {
   for (const scenario of SCENARIOS.values())
     expect(() => readSettings(scenario, {}, { seed: 1, nodesCount: scenario.nodes.min })).not.toThrow()
 })

@@ -108,16 +108,16 @@ describe('a two-unit gang with a replicated log, whose controller crashes at var
 describe('each invariant detects an injected bug', () => {
   const PLANTED: readonly (readonly [string, Bugs])[] = [
     ['no unit runs twice', { amnesia: true }],
-    ['a job that lost a node begins anew as often as it may', { secretLeases: true }],
-    ['no core is promised twice', { boast: 3 }],
+    ['a job is retried exactly as often as allowed', { secretLeases: true }],
+    ['no core is allocated twice', { boast: 3 }],
     ['a gang starts only when all have confirmed', { blindFaith: true }],
-    ['a placed gang starts whole', { halfStarts: true }],
+    ['all units of a placed gang start', { halfStarts: true }],
     ['an acknowledged job is never lost and ends', { lyingDisk: true }],
     ['an acknowledged job is never lost and ends', { acksBeforeCommit: true }],
-    ['every exit is told as it was', { garbledExits: true }],
-    ['whatever ran is accounted for once', { lyingLedger: true }],
-    ['nothing is left behind', { neverLetGo: true }],
-    ['a feed gives the log', { shortReads: true }],
+    ['every exit is reported correctly', { garbledExits: true }],
+    ['every unit is accounted for exactly once', { lyingLedger: true }],
+    ['no process or allocation is leaked', { neverLetGo: true }],
+    ['an event feed matches the job log', { shortReads: true }],
   ]
   test.each(PLANTED)('%s: %o', async (promise, bugs) => {
     const broken = new Set<string>()

@@ -4,7 +4,7 @@ import { drawsFor } from '../../../sim/population/index.ts'
 
 const DRAW_COUNT = 40_000
 
-/** Mean and variance as the textbooks have them. */
+/** Distributions with their textbook mean and variance. */
 const CASES: readonly (readonly [Distribution, { mean: number; variance: number }])[] = [
   [
     { kind: 'exponential', mean: 3 },
@@ -32,29 +32,25 @@ const CASES: readonly (readonly [Distribution, { mean: number; variance: number 
   ],
 ]
 
-test.each(CASES)('%o has its mean and its variance', (distribution, { mean, variance }) => {
+test.each(CASES)('%o has the expected mean and variance', (distribution, { mean, variance }) => {
   expect(meanOf(distribution)).toBeCloseTo(mean, 3)
   const rng = drawsFor(1, 'session')
   const draws = Array.from({ length: DRAW_COUNT }, () => draw(distribution, rng))
   expect(draws.every((value) => value >= 0 && Number.isFinite(value))).toBe(true)
   const found = draws.reduce((sum, value) => sum + value, 0) / DRAW_COUNT
   const foundVariance = draws.reduce((sum, value) => sum + (value - found) ** 2, 0) / DRAW_COUNT
-  // Five standard errors of the mean; the variance of heavy tails is known much worse.
+  // Allow five standard errors for the mean. The variance of a heavy tail converges much more slowly.
   expect(Math.abs(found - mean)).toBeLessThan(5 * Math.sqrt(variance / DRAW_COUNT))
   expect(foundVariance / variance).toBeGreaterThan(0.8)
   expect(foundVariance / variance).toBeLessThan(1.25)
 })
 
-test.each(CASES)(
-  'what is left of %o, found at some moment, is as renewal theory has it',
-  (distribution, { mean, variance }) => {
-    const rng = drawsFor(2, 'session')
-    const count = DRAW_COUNT / 4
-    const found =
-      Array.from({ length: count }, () => drawResidual(distribution, rng)).reduce((sum, value) => sum + value, 0) /
-      count
-    const expected = (variance + mean ** 2) / (2 * mean)
-    expect(found / expected).toBeGreaterThan(0.85)
-    expect(found / expected).toBeLessThan(1.1)
-  },
-)
+test.each(CASES)('the mean residual time of %o matches renewal theory', (distribution, { mean, variance }) => {
+  const rng = drawsFor(2, 'session')
+  const count = DRAW_COUNT / 4
+  const found =
+    Array.from({ length: count }, () => drawResidual(distribution, rng)).reduce((sum, value) => sum + value, 0) / count
+  const expected = (variance + mean ** 2) / (2 * mean)
+  expect(found / expected).toBeGreaterThan(0.85)
+  expect(found / expected).toBeLessThan(1.1)
+})

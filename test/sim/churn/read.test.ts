@@ -17,11 +17,11 @@ function refusal(action: () => unknown): { message: string; line: number | undef
     expect((thrown as RoostError).code).toBe('USAGE')
     return { message: (thrown as RoostError).message, line: (thrown as RoostError).line }
   }
-  throw new Error('it was taken')
+  throw new Error('expected an error')
 }
 
 describe('a trace', () => {
-  test('gives the sessions of each node in the order of time, whatever the order of columns and rows', () => {
+  test("yields each node's sessions in time order, for any order of columns and rows", () => {
     const text = 'end_s,site,node,start_s\n30,x,b,20\n10,x,a,0\n5.5,x,b,1\n'
     expect(readTrace(text, 't.csv')).toEqual([
       [
@@ -33,14 +33,14 @@ describe('a trace', () => {
   })
 
   test.each([
-    ['a column that is missing', 'node,start_s\na,0\n', 1, 'no column "end_s"'],
-    ['a time that is none', 'node,start_s,end_s\na,0,1\nb,soon,2\n', 3, '"soon" is not a time'],
-    ['a session that ends before it starts', 'node,start_s,end_s\na,5,2\n', 2, 'does not start at 5'],
+    ['a missing column', 'node,start_s\na,0\n', 1, 'no column "end_s"'],
+    ['an invalid time', 'node,start_s,end_s\na,0,1\nb,soon,2\n', 3, '"soon" is not a time'],
+    ['a session that ends before it starts', 'node,start_s,end_s\na,5,2\n', 2, 'must be after its start (5)'],
     ['a node without a name', 'node,start_s,end_s\n,5,6\n', 2, 'no name'],
-    ['sessions that overlap', 'node,start_s,end_s\na,0,9\nb,0,1\na,5,12\n', 4, 'session of line 2'],
-    ['a row that is too short', 'node,start_s,end_s\na,0\n', 2, '2 cells under 3 columns'],
+    ['sessions that overlap', 'node,start_s,end_s\na,0,9\nb,0,1\na,5,12\n', 4, 'overlaps the one on line 2'],
+    ['a row that is too short', 'node,start_s,end_s\na,0\n', 2, 'expected 3 cells, found 2'],
     ['nothing', '', 1, 'empty'],
-  ])('with %s is refused with its line', (_, text, line, words) => {
+  ])('with %s is rejected with the line number', (_, text, line, words) => {
     const fault = refusal(() => readTrace(text, 'trace.csv'))
     expect(fault.line).toBe(line)
     expect(fault.message).toContain(`trace.csv, line ${line}`)
@@ -48,8 +48,8 @@ describe('a trace', () => {
   })
 })
 
-describe('what --churn takes', () => {
-  test('is a share, a system, a file of fits or a trace', () => {
+describe('--churn', () => {
+  test('accepts a share, a system, a file of fits or a trace', () => {
     const fits = join(folder, 'fits.json')
     const distribution = { exponential: { mean: 2 } }
     writeFileSync(
@@ -66,16 +66,16 @@ describe('what --churn takes', () => {
   })
 
   test.each([
-    ['a share beyond all churn', '0.9', 'from 0 to'],
-    ['a share below nothing', '-0.1', 'from 0 to'],
-    ['a system that nobody knows', 'skype', 'is no share'],
-    ['a file that is not there', 'none.csv', 'there is no file'],
-    ['fits that are not there', 'none.json', 'there is no file'],
-  ])('is not %s', (_, text, words) => {
+    ['a share that is too large', '0.9', 'from 0 to'],
+    ['a negative share', '-0.1', 'from 0 to'],
+    ['an unknown system', 'skype', 'is not a share, a known system'],
+    ['a missing trace', 'none.csv', 'there is no file'],
+    ['a missing file of fits', 'none.json', 'there is no file'],
+  ])('rejects %s', (_, text, words) => {
     expect(refusal(() => readChurn(text)).message).toContain(words)
   })
 
-  test('names the system that was meant', () => {
+  test('suggests the closest system name', () => {
     expect(() => readChurn('skpe06')).toThrow(expect.objectContaining({ hint: 'did you mean skype06?' }))
   })
 })
@@ -85,7 +85,7 @@ describe('a file of fits', () => {
   const good = { weibull: { shape: 1, scale: 2 } }
 
   test.each([
-    ['that is no JSON', '[\n{"system": }\n]', 2, 'no JSON'],
+    ['that is not JSON', '[\n{"system": }\n]', 2, 'invalid JSON'],
     ['without fits', fits({}), undefined, 'availability: there is no fit'],
     [
       'with an impossible parameter',
@@ -94,7 +94,7 @@ describe('a file of fits', () => {
       'shape',
     ],
     [
-      'in a unit of its own',
+      'with an unknown unit',
       fits({ unit: 'fortnights', availability: good, unavailability: good }),
       undefined,
       'fortnights',
@@ -106,17 +106,17 @@ describe('a file of fits', () => {
     expect(fault.message).toContain(words)
   })
 
-  test('without the system that is asked for names those that it has', () => {
+  test('lists its systems if the requested one is missing', () => {
     const text = JSON.stringify([{ system: 'Lab' }, { system: 'Cave' }])
     expect(() => readSystem(text, 'fits.json', 'House')).toThrow(
       expect.objectContaining({ hint: expect.stringContaining('Lab, Cave') }),
     )
-    expect(refusal(() => readSystem(text, 'fits.json')).message).toContain('which system?')
+    expect(refusal(() => readSystem(text, 'fits.json')).message).toContain('describes several systems')
   })
 })
 
 const fitsPath = casePath('churn/fta-fits-public.json')
-test.skipIf(fitsPath === undefined)('systems known by name are as they were published', () => {
+test.skipIf(fitsPath === undefined)('the built-in systems match the published fits', () => {
   const text = readCase(fitsPath!)
   for (const name of SYSTEM_NAMES) {
     const published = readSystem(text, fitsPath!, name)

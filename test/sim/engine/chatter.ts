@@ -16,7 +16,7 @@ export const chatterWire: Wire<Saying> = {
   parse: (value) => sayingShape(value, 'saying'),
 }
 
-/** Says a number to somebody at random now and then, and notes what it hears. */
+/** A test protocol that periodically sends a counter to a random peer and records what it receives. */
 export class Chatter implements Protocol<Saying, string, string> {
   readonly heard: { readonly from: PeerId; readonly count: number; readonly atMs: number }[] = []
   readonly woken: { readonly timer: string; readonly atMs: number }[] = []
@@ -58,7 +58,7 @@ export class Chatter implements Protocol<Saying, string, string> {
   }
 }
 
-/** A simulation with `count` nodes that each have a chatter, and the newest chatter of each. */
+/** Creates `count` nodes that run `Chatter`. `at` returns a node's current instance. */
 export function chatterGrid(
   options: SimulationOptions,
   { count, everyMs, also }: { count: number; everyMs?: number; also?: (node: NodeHost, chatter: Chatter) => void },

@@ -6,7 +6,7 @@ const VIRTUAL_BOUND_MS = 120_000
 
 envSuite('the simulator, strict', async () => simulatedWorld({ seed: 1, passage: 'strict' }))
 envSuite('the simulator, through the codec', async () => simulatedWorld({ seed: 2, passage: { encode, decode } }))
-envSuite('the simulator, on a network that doubles and delays', async () =>
+envSuite('the simulator, on a network that duplicates and delays', async () =>
   simulatedWorld({ seed: 3, passage: { encode, decode }, duplicateShare: 0.3 }),
 )
 
@@ -21,7 +21,7 @@ function simulatedWorld(options: SimulationOptions): EnvHarness {
     advance: (ms) => simulation.run(ms),
     until: async (done) => {
       if (!(await simulation.until(done, VIRTUAL_BOUND_MS)))
-        throw new Error(`it did not come about within ${VIRTUAL_BOUND_MS} ms of virtual time`)
+        throw new Error(`the condition did not hold within ${VIRTUAL_BOUND_MS} ms of virtual time`)
     },
     close: async () => {},
   }

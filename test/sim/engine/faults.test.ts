@@ -8,7 +8,7 @@ const STEADY = { seed: 1, latency: constantLatency(10) }
 const seeds = fc.integer({ min: 0, max: 2 ** 32 })
 
 describe('a crash', () => {
-  test('loses timers, what was in memory and what was on its way to the node', async () => {
+  test('loses timers, memory and messages in flight to the node', async () => {
     const { simulation, ids, at } = chatterGrid(STEADY, { count: 2 })
     const before = at(1)
     before.env.wakeAfter(5, 'never')
@@ -23,7 +23,7 @@ describe('a crash', () => {
     expect(at(1).counts).toEqual([2])
   })
 
-  test('leaves the disk as it was written, and a monotonic clock that begins anew', async () => {
+  test('keeps the disk and resets the monotonic clock', async () => {
     const startsMs: number[] = []
     const lives: unknown[] = []
     const { simulation, ids } = chatterGrid(STEADY, {
@@ -42,7 +42,7 @@ describe('a crash', () => {
     expect(startsMs).toEqual([0, 0])
   })
 
-  test('no message reaches a node that is down, whatever happens when', async () => {
+  test('stops all delivery to the node, for any order of crashes and restarts', async () => {
     const script = fc.array(
       fc.record({ node: fc.integer({ min: 0, max: 4 }), afterMs: fc.integer({ min: 1, max: 80 }) }),
     )
@@ -63,7 +63,7 @@ describe('a crash', () => {
             },
           },
         )
-        simulation.invariant('the dead hear nothing', () => heardWhileDown[0])
+        simulation.invariant('crashed nodes receive nothing', () => heardWhileDown[0])
         for (const { node, afterMs } of faults) {
           const id = ids[node]!
           if (simulation.isUp(id)) simulation.crash(id)
@@ -86,7 +86,7 @@ describe('the network', () => {
     expect(at(1).heard[0]).toMatchObject({ atMs: 10, count: 1 })
   })
 
-  test('takes as long as a function of the pair says', async () => {
+  test('accepts a latency function of the two peers', async () => {
     const { simulation, ids, at } = chatterGrid(
       { seed: 1, latency: (from) => (from === ids[0] ? 5 : 50) },
       { count: 2 },
@@ -97,7 +97,7 @@ describe('the network', () => {
     expect([at(1).heard[0]!.atMs, at(0).heard[0]!.atMs]).toEqual([5, 50])
   })
 
-  test('lets messages overtake each other when latency varies, and never when it does not', async () => {
+  test('reorders messages only if the latency varies', async () => {
     const sent = Array.from({ length: 50 }, (_, index) => index)
     for (const [latency, isOrdered] of [
       [uniformLatency({ minMs: 1, maxMs: 50 }), false],
@@ -111,7 +111,7 @@ describe('the network', () => {
     }
   })
 
-  test('loses and doubles the share that it is told to', async () => {
+  test('drops and duplicates the configured shares of messages', async () => {
     const { simulation, ids, at } = chatterGrid({ ...STEADY, lossShare: 0.25, duplicateShare: 0.5 }, { count: 2 })
     for (let count = 0; count < 4_000; count++) at(0).say(ids[1]!, count)
     await simulation.run(100)
@@ -123,7 +123,7 @@ describe('the network', () => {
     expect(at(1).counts).not.toContain(9_999)
   })
 
-  test('lets nothing pass between the sides of a partition until it is healed', async () => {
+  test('blocks traffic across a partition until it heals', async () => {
     await fc.assert(
       fc.asyncProperty(
         seeds,
@@ -144,7 +144,7 @@ describe('the network', () => {
     )
   })
 
-  test('lets a one-way partition be crossed one way', async () => {
+  test('delivers in one direction across a one-way partition', async () => {
     const { simulation, ids, at } = chatterGrid(STEADY, { count: 2 })
     simulation.network.partition([[ids[0]!], [ids[1]!]], { oneWay: true })
     at(0).say(ids[1]!, 1)
@@ -153,7 +153,7 @@ describe('the network', () => {
     expect([at(0).counts, at(1).counts]).toEqual([[], [1]])
   })
 
-  test('cuts and mends one link in one direction', async () => {
+  test('cuts and restores one direction of a link', async () => {
     const { simulation, ids, at } = chatterGrid(STEADY, { count: 3 })
     const [a, b, c] = ids as [PeerId, PeerId, PeerId]
     simulation.network.cut(a, b)
@@ -167,7 +167,7 @@ describe('the network', () => {
     expect([at(0).counts, at(1).counts, at(2).counts]).toEqual([[3], [4], [2]])
   })
 
-  test('still delivers what was under way when the link was cut', async () => {
+  test('delivers messages that were in flight when the link was cut', async () => {
     const { simulation, ids, at } = chatterGrid(STEADY, { count: 2 })
     at(0).say(ids[1]!, 1)
     simulation.network.cut(ids[0]!, ids[1]!)
@@ -175,7 +175,7 @@ describe('the network', () => {
     expect(at(1).counts).toEqual([1])
   })
 
-  test('makes everything to and from a slow node take longer', async () => {
+  test('delays all traffic to and from a slow node', async () => {
     const { simulation, ids, at } = chatterGrid(STEADY, { count: 2 })
     simulation.network.slow(ids[1]!, 7)
     at(0).say(ids[1]!, 1)
@@ -190,7 +190,7 @@ describe('the network', () => {
 })
 
 describe('a pause', () => {
-  test('of a laptop: overdue timers fire at once on waking, in order, and messages are lost', async () => {
+  test('of a laptop loses messages and fires overdue timers in order on resume', async () => {
     const { simulation, ids, at } = chatterGrid(STEADY, { count: 2 })
     for (const [timer, afterMs] of Object.entries({ first: 20, second: 30, later: 200 }))
       at(1).env.wakeAfter(afterMs, timer)
@@ -209,7 +209,7 @@ describe('a pause', () => {
     expect(at(1).heard).toEqual([])
   })
 
-  test('of a process: messages are found on waking', async () => {
+  test('of a process delivers buffered messages on resume', async () => {
     const { simulation, ids, at } = chatterGrid(STEADY, { count: 2 })
     simulation.pause(ids[1]!, 'held')
     for (let count = 0; count < 3; count++) at(0).say(ids[1]!, count)
@@ -220,7 +220,7 @@ describe('a pause', () => {
     expect(at(1).counts).toEqual([0, 1, 2])
   })
 
-  test('ends with a crash: what was set aside is gone', async () => {
+  test('loses its buffered events in a crash', async () => {
     const { simulation, ids, at } = chatterGrid(STEADY, { count: 2 })
     simulation.pause(ids[1]!, 'held')
     at(0).say(ids[1]!, 1)
@@ -233,7 +233,7 @@ describe('a pause', () => {
 })
 
 describe('wall clocks', () => {
-  test('are wrong by up to the skew, and jump, while monotonic time stays as it is', async () => {
+  test('can be skewed and can jump without affecting monotonic time', async () => {
     const { simulation, ids, at } = chatterGrid({ ...STEADY, wallSkewMsMax: 5_000, wallStartMs: 1e12 }, { count: 20 })
     await simulation.run(1_000)
     const offsets = ids.map((_, index) => at(index).env.wallMs - 1e12 - 1_000)

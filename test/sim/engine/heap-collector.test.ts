@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { HeapCollector } from '../../../sim/engine/heap-collector.ts'
 
-test('a heap is collected, the young first, when it or its typed arrays have grown by a share of what lives', () => {
+test('runs minor and then major collections when the heap or its typed arrays grow by the allowed share', () => {
   const sizes = { oldBytes: 1_000, externalBytes: 500 }
   const collected: string[] = []
   const collector = new HeapCollector({ measure: () => ({ ...sizes }), collect: (one) => void collected.push(one) })

@@ -10,13 +10,13 @@ describe('coordinate latency', () => {
   const rng = rngFor(1, 'network')
   const pair = (from: number, to: number): number => base(from, to, rng)
 
-  test('has the mean over all pairs that it was given', () => {
+  test('has the configured mean over all pairs', () => {
     let sum = 0
     for (let from = 0; from < NODES; from++) for (let to = 0; to < NODES; to++) if (from !== to) sum += pair(from, to)
     expect(sum / NODES / (NODES - 1) / 100).toBeCloseTo(1, 1)
   })
 
-  test('is the same both ways, and is that of two access links at least', () => {
+  test('is symmetric and includes both access links', () => {
     fc.assert(
       fc.property(fc.nat(1e6), fc.nat(1e6), (from, to) => {
         expect(pair(from, to)).toBe(pair(to, from))
@@ -25,7 +25,7 @@ describe('coordinate latency', () => {
     )
   })
 
-  test('keeps the triangle: a way round is never shorter', () => {
+  test('satisfies the triangle inequality', () => {
     fc.assert(
       fc.property(fc.nat(1e6), fc.nat(1e6), fc.nat(1e6), (a, b, c) => {
         expect(pair(a, b) + pair(b, c)).toBeGreaterThanOrEqual(pair(a, c) - 1e-9)
@@ -41,7 +41,7 @@ describe('coordinate latency', () => {
     expect(coordinateLatency({ meanMs: 100, jitterShare: 0 }).bind(8)(1, 2, rng)).not.toBe(pair(1, 2))
   })
 
-  test('gives these times on every machine', () => {
+  test('gives the same values on every machine', () => {
     expect([pair(0, 1), pair(2, 3), pair(100_000, 5)].map((ms) => ms.toFixed(6))).toMatchInlineSnapshot(`
       [
         "125.038662",
@@ -52,14 +52,14 @@ describe('coordinate latency', () => {
   })
 })
 
-describe('a latency by its text', () => {
+describe('parseLatency', () => {
   const times = (text: string): number[] => {
     const rng = rngFor(3, 'network')
     const latency = parseLatency(text).bind(3)
     return Array.from({ length: 200 }, (_, index) => latency(index, index + 1, rng))
   }
 
-  test('names the three models', () => {
+  test('parses all three models', () => {
     const rng = rngFor(3, 'network')
     const uniform = uniformLatency({ minMs: 20, maxMs: 200 }).bind(3)
     expect(times('uniform:20-200')).toEqual(times('uniform:20-200').map((_, index) => uniform(index, index + 1, rng)))
@@ -68,7 +68,7 @@ describe('a latency by its text', () => {
     expect(times('constant:0.5')[0]).toBe(0.5)
   })
 
-  test('is refused with USAGE where it makes no sense', () => {
+  test('rejects invalid models with USAGE', () => {
     for (const text of [
       '',
       'constant',
@@ -89,7 +89,7 @@ describe('a latency by its text', () => {
       expect(() => parseLatency(text), text).toThrow(expect.objectContaining({ code: 'USAGE' }))
   })
 
-  test('never throws anything else, whatever the text', () => {
+  test('throws only USAGE, for any text', () => {
     fc.assert(
       fc.property(fc.oneof(fc.string(), fc.stringMatching(/^[a-z]{0,11}:[0-9.-]{0,20}$/)), (text) => {
         try {

@@ -23,7 +23,7 @@ const plain = fc.letrec<{ value: Plain }>((tie) => ({
 })).value
 
 describe('plain values in the simulator', () => {
-  test('are measured as the codec writes them', () => {
+  test('have the size that the codec produces', () => {
     fc.assert(
       fc.property(plain, (value) => {
         expect(plainBytes(value)).toBe(encode(value).length)
@@ -31,7 +31,7 @@ describe('plain values in the simulator', () => {
     )
   })
 
-  test('have equal hashes just when they have equal bytes', () => {
+  test('have equal hashes exactly if their encodings are equal', () => {
     const crypto = new SimulatedCrypto('anybody', 1)
     fc.assert(
       fc.property(plain, plain, (one, other) => {
@@ -43,7 +43,7 @@ describe('plain values in the simulator', () => {
 })
 
 describe('rng', () => {
-  test('is drawn below its bound, each value as likely', () => {
+  test('draws uniformly below the bound', () => {
     const rng = rngFor(1, 'node', 1)
     for (const bound of [1, 2, 3, 10, 2 ** 31, 2 ** 32])
       for (let draw = 0; draw < 100; draw++) expect(rng.below(bound)).toBeLessThan(bound)
@@ -57,7 +57,7 @@ describe('rng', () => {
     expect(new Set(streams.map((rng) => rng.next())).size).toBe(4)
   })
 
-  test('names nodes in the form of peer ids', () => {
+  test('generates distinct, well-formed peer ids', () => {
     const rng = rngFor(1, 'names')
     const names = Array.from({ length: 1_000 }, () => shape.peerId(drawPeerId(rng), 'id'))
     expect(new Set(names).size).toBe(1_000)

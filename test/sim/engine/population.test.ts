@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { rngFor } from '../../../sim/engine/index.ts'
 import { chatterGrid } from './chatter.ts'
 
-test('who is up is told by count, by place and by chance, through crashes, pauses and restarts', () => {
+test('counts, lists and samples the live nodes consistently across crashes, stops and restarts', () => {
   fc.assert(
     fc.property(fc.array(fc.nat(9), { maxLength: 40 }), (faults) => {
       const { simulation, ids } = chatterGrid({ seed: 1 }, { count: 10 })
@@ -31,7 +31,7 @@ test('a paused node is up', () => {
   expect([simulation.upCount, simulation.isUp(ids[1]!), simulation.isUpAt(1)]).toEqual([3, true, true])
 })
 
-test('the last few of many are still drawn', () => {
+test('samples live nodes when almost all are down', () => {
   const { simulation, ids } = chatterGrid({ seed: 1 }, { count: 100 })
   for (const id of ids.slice(2)) simulation.crash(id)
   const rng = rngFor(1, 'scenario')

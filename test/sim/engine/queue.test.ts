@@ -14,7 +14,7 @@ const delays = fc.oneof(
 const steps = fc.array(fc.oneof(fc.record({ add: delays }), fc.record({ takeWithin: delays })), { maxLength: 300 })
 
 describe('EventQueue', () => {
-  test('has the events of a millisecond foreseen before the first of them is taken, however many they are', () => {
+  test('prefetches all events of a millisecond before taking the first', () => {
     const foreseen: number[][] = []
     const queue = new EventQueue(PLENTY, ({ targets, payloads, count }) =>
       foreseen.push(...Array.from({ length: count }, (_, index) => [targets[index]!, payloads[index]!])),
@@ -26,7 +26,7 @@ describe('EventQueue', () => {
     expect(foreseen).toEqual(near)
   })
 
-  test('takes events by time, and those of one time in the order in which they were added', () => {
+  test('orders events by time, then by insertion', () => {
     fc.assert(
       fc.property(steps, (script) => {
         const queue = new EventQueue(PLENTY)
@@ -58,7 +58,7 @@ describe('EventQueue', () => {
     )
   })
 
-  test('keeps every field of an event apart from its neighbours, through growth', () => {
+  test('preserves all fields of every event as it grows', () => {
     const queue = new EventQueue(PLENTY)
     const count = 5_000
     for (let id = 0; id < count; id++) queue.add(count - id, id % 7, id, id + 1, id + 2, id % 5, { id })
@@ -69,7 +69,7 @@ describe('EventQueue', () => {
     }
   })
 
-  test('refuses one event more than its bound with BUSY, and takes events again once there is room', () => {
+  test('throws BUSY when full, and accepts events again after one is taken', () => {
     const queue = new EventQueue(3)
     for (let id = 0; id < 3; id++) queue.add(id, 1, id, 1, 0, 0, undefined)
     expect(() => queue.add(9, 1, 3, 1, 0, 0, undefined)).toThrow(expect.objectContaining({ code: 'BUSY' }))
@@ -78,7 +78,7 @@ describe('EventQueue', () => {
     expect(queue.count).toBe(3)
   })
 
-  test.each([1, 2 ** 10, 2 ** 20, 2 ** 30])('uses its rows again, where events come every %d ticks', (gapTicks) => {
+  test.each([1, 2 ** 10, 2 ** 20, 2 ** 30])('reuses its rows if events come every %d ticks', (gapTicks) => {
     const queue = new EventQueue(PLENTY)
     const bytesBefore = process.memoryUsage().arrayBuffers
     for (let turn = 0; turn < 200_000; turn++) {
@@ -88,7 +88,7 @@ describe('EventQueue', () => {
     expect(process.memoryUsage().arrayBuffers - bytesBefore).toBeLessThan(2 ** 20)
   })
 
-  test('forgets what it has handed out', () => {
+  test('releases a payload once it has been read', () => {
     const queue = new EventQueue(PLENTY)
     queue.add(1, 1, 0, 1, 0, 0, { large: true })
     queue.take(Infinity)

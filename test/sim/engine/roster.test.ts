@@ -4,7 +4,7 @@ import { rngFor } from '../../../sim/engine/index.ts'
 import { drawPeerId } from '../../../sim/engine/names.ts'
 import { Roster } from '../../../sim/engine/roster.ts'
 
-test('a roster finds whom it has taken in, and nobody else, whatever they are called', () => {
+test('a roster finds exactly the ids added, even if their hashes collide', () => {
   const rng = rngFor(1, 'names')
   const alike = Array.from({ length: 3_000 }, (_, index) => `the same beginning ${index}`)
   const drawn = Array.from({ length: 3_000 }, () => drawPeerId(rng))
@@ -35,7 +35,7 @@ test('a roster agrees with a map', () => {
   )
 })
 
-test('a roster refuses a name that is taken', () => {
+test('a roster rejects a duplicate id', () => {
   const roster = new Roster()
   roster.add('somebody')
   expect(() => roster.add('somebody')).toThrow('two nodes have the id somebody')

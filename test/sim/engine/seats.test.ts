@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { Seats } from '../../../sim/engine/seats.ts'
 
-test('seats say who is at a place, whether nodes take them in order or not', () => {
+test('maps places to nodes, whether or not they are assigned in order', () => {
   const takings = fc.array(fc.record({ place: fc.nat(5), shift: fc.constantFrom(0, 0, 0, 1, 200) }), { maxLength: 40 })
   fc.assert(
     fc.property(takings, (script) => {

@@ -5,7 +5,7 @@ import { decode, encode } from '../../../node/codec/index.ts'
 import { constantLatency, Simulation, type SimulationOptions } from '../../../sim/engine/index.ts'
 import { chatterGrid, chatterWire } from './chatter.ts'
 
-/** A run with a bit of everything. */
+/** Runs a simulation with loss, duplication, crashes, a partition and a pause. */
 async function stormyRun(options: SimulationOptions): Promise<Simulation> {
   const { simulation, ids } = chatterGrid(
     { lossShare: 0.1, duplicateShare: 0.1, ...options },
@@ -25,7 +25,7 @@ async function stormyRun(options: SimulationOptions): Promise<Simulation> {
 }
 
 describe('a seed', () => {
-  test('gives the same trace each time, and another seed another', async () => {
+  test('always gives the same trace, which differs from that of another seed', async () => {
     await fc.assert(
       fc.asyncProperty(fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER - 1 }), async (seed) => {
         const [first, second, other] = [
@@ -42,12 +42,12 @@ describe('a seed', () => {
     )
   })
 
-  test('gives this trace on every machine', async () => {
+  test('gives the same trace on every machine', async () => {
     expect((await stormyRun({ seed: 42 })).traceHash).toBe('fd49b464a58aeeed')
     expect((await stormyRun({ seed: 42, passage: { encode, decode } })).traceHash).toBe('fdd2968644f191ad')
   })
 
-  test('gives the same events whether messages cross as they are, strictly or as bytes', async () => {
+  test('gives the same events in all codec modes', async () => {
     const runs = [
       await stormyRun({ seed: 7 }),
       await stormyRun({ seed: 7, passage: 'strict' }),
@@ -57,7 +57,7 @@ describe('a seed', () => {
     for (const counts of others) expect(counts).toEqual(plain)
   })
 
-  test('gives each purpose its own chance: one more draw in a protocol shifts no latency and no other node', async () => {
+  test('gives independent streams: an extra draw in a protocol affects neither latencies nor other nodes', async () => {
     const arrivals = async (drawsCount: number): Promise<number[]> => {
       const { simulation, ids, at } = chatterGrid({ seed: 5 }, { count: 3 })
       for (let draw = 0; draw < drawsCount; draw++) at(0).env.rng.next()
@@ -69,8 +69,8 @@ describe('a seed', () => {
   })
 })
 
-describe('conversations', () => {
-  test('continue to their end between two events, however long their chains of promises', async () => {
+describe('asynchronous tasks', () => {
+  test('run their promise chains to completion between events', async () => {
     const log: string[] = []
     const simulation = new Simulation({ seed: 1 })
     simulation.addNode({
@@ -93,7 +93,7 @@ describe('conversations', () => {
     expect(log).toEqual(['continued at 10', 'an event', 'again at 15'])
   })
 
-  test('converse gives the value, the error, or TIMEOUT', async () => {
+  test('runTask returns the value, rethrows the error, or times out', async () => {
     const { simulation } = chatterGrid({ seed: 1 }, { count: 1 })
     expect(await simulation.converse(async () => 7, 1_000)).toBe(7)
     const failing = simulation.converse(() => Promise.reject(new RoostError('DENIED', 'no')), 1_000)
@@ -103,27 +103,27 @@ describe('conversations', () => {
 })
 
 describe('a run ends', () => {
-  test('at the first event that breaks an invariant, with seed, time and the line that replays it', async () => {
+  test('at the first violated invariant, reporting the seed, time and replay command', async () => {
     const planted = { seed: 9, latency: constantLatency(10), replay: 'roost sim run x --seed 9' }
     const { simulation, ids, at } = chatterGrid(planted, { count: 2 })
-    simulation.invariant('nobody hears of 13', () => (at(1).counts.includes(13) ? 'node 1 has' : undefined))
+    simulation.invariant('no node receives 13', () => (at(1).counts.includes(13) ? 'node 1 has' : undefined))
     at(0).say(ids[1]!, 12)
     await simulation.run(100)
     at(0).say(ids[1]!, 13)
     const failed = await simulation.run(100).catch((thrown: unknown) => thrown)
     expect(failed).toMatchObject({
       code: 'SIMULATION_VIOLATION',
-      message: 'nobody hears of 13: node 1 has (seed 9, at 110.000 ms)',
+      message: 'no node receives 13: node 1 has (seed 9, at 110.000 ms)',
       hint: 'replay: roost sim run x --seed 9',
-      data: { invariant: 'nobody hears of 13', seed: 9, timeMs: 110, replay: 'roost sim run x --seed 9' },
+      data: { invariant: 'no node receives 13', seed: 9, timeMs: 110, replay: 'roost sim run x --seed 9' },
     })
     await expect(simulation.run(1)).rejects.toBe(failed)
   })
 
-  test('at the next look when a periodic invariant is broken, also with no event in between', async () => {
+  test('at the next check of a violated periodic invariant, even without events', async () => {
     const { simulation } = chatterGrid({ seed: 1 }, { count: 1 })
     let looksCount = 0
-    simulation.invariant('fewer than three looks', () => (++looksCount < 3 ? undefined : 'that was the third'), {
+    simulation.invariant('fewer than three checks', () => (++looksCount < 3 ? undefined : 'that was the third'), {
       everyMs: 100,
     })
     await simulation.run(150)
@@ -132,7 +132,7 @@ describe('a run ends', () => {
     await expect(simulation.run(100)).rejects.toMatchObject({ code: 'SIMULATION_VIOLATION' })
   })
 
-  test('when a protocol throws, with what it threw as the cause', async () => {
+  test('when a protocol throws, with the exception as the cause', async () => {
     const mistake = new TypeError('undefined is not a function')
     const { simulation, ids, at } = chatterGrid({ seed: 1 }, { count: 2 })
     at(1).receive = () => {
@@ -142,7 +142,7 @@ describe('a run ends', () => {
     await expect(simulation.run(1_000)).rejects.toMatchObject({ code: 'SIMULATION_VIOLATION', cause: mistake })
   })
 
-  test('when more events are pending than its bound allows', async () => {
+  test('when too many events are pending', async () => {
     const { simulation, ids, at } = chatterGrid({ seed: 1, eventsPendingMax: 100 }, { count: 2 })
     at(1).receive = (from, message, env) => {
       env.send(from, message)
@@ -155,8 +155,8 @@ describe('a run ends', () => {
   })
 })
 
-describe('strict passage', () => {
-  test('freezes what is sent: whoever changes it afterwards fails there', async () => {
+describe('strict mode', () => {
+  test('freezes sent messages, so that mutating one throws', async () => {
     const { simulation, ids, at } = chatterGrid({ seed: 1, passage: 'strict' }, { count: 2 })
     const message = { type: 'saying', count: 1 } as { type: 'saying'; count: number }
     at(0).env.send(ids[1]!, message)

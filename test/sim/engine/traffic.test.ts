@@ -13,7 +13,7 @@ const questions: CallWire<string, string> = {
   parseReply: (value) => String(value),
 }
 
-/** A few messages, a call that is answered and one that fails. */
+/** Sends a few messages, one successful call and one failing call, and returns the traffic. */
 async function talk(options: Omit<SimulationOptions, 'seed'>): Promise<Record<string, unknown>> {
   const envs = new Map<PeerId, CallEnv<string, string>>()
   const { simulation, ids, at } = chatterGrid(
@@ -42,14 +42,14 @@ async function talk(options: Omit<SimulationOptions, 'seed'>): Promise<Record<st
 }
 
 describe('traffic', () => {
-  test('is counted by wire, messages and both ways of calls, alike however they cross', async () => {
+  test('counts messages, requests and replies per wire, equally in all codec modes', async () => {
     const plain = await talk({})
     expect(plain).toEqual(await talk({ passage: 'strict' }))
     expect(plain).toEqual(await talk({ passage: { encode, decode } }))
     expect(plain).toMatchObject({ [chatterWire.id]: { messages: 11 }, [questions.id]: { messages: 4 } })
   })
 
-  test('counts what is lost on the way as sent, and what is too large to be sent not at all', async () => {
+  test('counts dropped messages but not oversized ones', async () => {
     const { simulation, ids, at } = chatterGrid({ seed: 1, passage: 'strict', lossShare: 1 }, { count: 2 })
     at(0).say(ids[1]!, 1)
     at(0).env.send(ids[1]!, { type: 'saying', count: 'x'.repeat(9_999) } as never)
@@ -58,7 +58,7 @@ describe('traffic', () => {
 })
 
 describe('a meter', () => {
-  test('estimates the bytes of many messages from a few of them, also where large and small ones take turns', () => {
+  test('estimates total bytes from samples, even if message sizes are periodic', () => {
     for (const period of [1, 2, 3, 4, 64, 65]) {
       const rng = rngFor(period, 'scenario')
       const meter = new Meter()
@@ -74,7 +74,7 @@ describe('a meter', () => {
     }
   })
 
-  test('counts the first messages one by one, and never runs back', () => {
+  test('measures the first messages exactly, and its total keeps growing', () => {
     const meter = new Meter()
     let before = 0
     for (let count = 0; count < 1_000; count++) {

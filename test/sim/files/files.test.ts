@@ -33,12 +33,12 @@ async function run(seed: number, given = {}): Promise<Report> {
   return play(scenario, { nodesCount: 6, seed, passage: 'plain', given: short, progress: () => {} })
 }
 
-test('what was written is read, by whoever opens it, whatever goes wrong', async () => {
+test('reads see earlier writes under all injected faults', async () => {
   const figures = (await run(1)).sections['files']!
   expect(figures['answered']).toBeGreaterThan(0.5 * (figures['operations'] as number))
 })
 
-/** Puts something else in the place of a method; it is given what was there. */
+/** Replaces a method with a buggy version, which receives the original. */
 function plant<Owner extends object>(
   owner: Owner,
   method: keyof Owner & string,
@@ -50,35 +50,35 @@ function plant<Owner extends object>(
   })
 }
 
-/** Changes what stores do. */
+/** Overrides methods of every object store. */
 function plantInStores(change: (disk: ObjectDisk) => object): void {
   plant(ObjectDisk.prototype, 'open', (disk, [machine], whole) => Object.assign(whole(machine), change(disk)))
 }
 
-const READ = 'who opens a file reads what was written last'
+const READ = 'opening a file shows the last write'
 
-/** Most are found by the first; some break another promise there. */
+/** The first seed catches most bugs. Some violate a different invariant first and need more seeds. */
 const SEEDS_COUNT_MAX = 8
 
-/** Each of what files promise, with a fault that breaks it. */
+/** Planted bugs, each with the invariant that must catch it. */
 const FAULTS: readonly (readonly [fault: string, broken: string, plant: () => void])[] = [
   [
-    'a store acknowledges what it has not written',
-    'what is acknowledged is on enough disks',
+    'a store acknowledges an object without writing it',
+    'acknowledged writes reach the write quorum',
     () => plantInStores(() => ({ put: async () => {} })),
   ],
   [
-    'an encrypted volume is written to as any other',
-    'what is encrypted is in no store as it is',
+    'an encrypted volume is written as plaintext',
+    'stores never receive plaintext of an encrypted volume',
     () => {
       const asItIs = (bytes: Uint8Array): Uint8Array => bytes
       plant(VolumeSession.prototype, 'cipher', async () => ({ isPlain: true, encrypt: asItIs, decrypt: asItIs }))
     },
   ],
   [
-    'a catalog answers from memory',
-    // What it remembers has gone from all stores in the end.
-    'what was written can be read',
+    'a catalog serves stale cached entries',
+    // The objects of the stale entries are eventually garbage-collected.
+    'written files stay readable',
     () => {
       const first = new Map<string, unknown>()
       plant(Catalog.prototype, 'read', (_catalog, [query, peer], whole) => {
@@ -90,7 +90,7 @@ const FAULTS: readonly (readonly [fault: string, broken: string, plant: () => vo
     },
   ],
   [
-    'bytes are not those of their hash',
+    'a read returns corrupt bytes',
     READ,
     () =>
       plant(FileReader.prototype, 'open', async (_reader, given, whole) => {
@@ -102,7 +102,7 @@ const FAULTS: readonly (readonly [fault: string, broken: string, plant: () => vo
       }),
   ],
   [
-    'who writes a part of a file does not hear that others have changed it',
+    'a partial write ignores concurrent changes',
     READ,
     () =>
       plant(Catalog.prototype, 'apply', (catalog, [command, context], whole) => {
@@ -113,7 +113,7 @@ const FAULTS: readonly (readonly [fault: string, broken: string, plant: () => vo
       }),
   ],
   [
-    'the pieces of a change come into a file one after another',
+    'a write is applied in several steps',
     READ,
     () =>
       plant(FileHandles.prototype, 'write', async (handles, [volume, { path, from }, body, options], whole) => {
@@ -126,32 +126,32 @@ const FAULTS: readonly (readonly [fault: string, broken: string, plant: () => vo
       }),
   ],
   [
-    'an open file of a strict volume is as that of any other',
-    'in a strict volume each write is seen at once',
+    'a strict volume buffers writes',
+    'writes to a strict volume are visible at once',
     () =>
       plant(FileHandles.prototype, 'open', (_handles, [volume, path, options], whole) =>
         whole(volume, path, { ...options, isWriteThrough: false }),
       ),
   ],
   [
-    'whoever stands for election has won',
+    'every candidate wins its election',
     'a term has one leader',
     () => vi.spyOn(Election.prototype, 'isWon', 'get').mockReturnValue(true),
   ],
   [
-    'a leader needs no majority, to stay one or to commit',
-    'all replicas have one log',
+    'a leader stays in office and commits without a quorum',
+    'all replicas apply the same log',
     () => {
       plant(Leader.prototype, 'heartbeat', (_leadership, given, whole) => whole(...given) || true)
       plant(ReplicaCore.prototype, 'append', (core, given, whole) => {
         const entry = whole(...given)
-        // Once who has asked for it is waiting.
+        // Commit only after the proposer has started waiting.
         if (entry.type === 'command') queueMicrotask(() => core.commit(entry.index))
         return entry
       })
     },
   ],
-  ['a directory may be moved into itself', 'is in itself', () => plant(Tree.prototype, 'isWithin', () => false)],
+  ['a directory may be moved into itself', 'is its own ancestor', () => plant(Tree.prototype, 'isWithin', () => false)],
   [
     'a file is moved in two steps',
     READ,
@@ -163,12 +163,12 @@ const FAULTS: readonly (readonly [fault: string, broken: string, plant: () => vo
         return copied
       }),
   ],
+  ['retried commands are not deduplicated', READ, () => plant(Sessions.prototype, 'recall', () => undefined)],
   [
-    'a command that is sent again is taken for a new one',
-    READ,
-    () => plant(Sessions.prototype, 'recall', () => undefined),
+    'a moved file keeps its old name',
+    'the directory tree is well formed',
+    () => plant(Tree.prototype, 'detach', () => undefined),
   ],
-  ['a moved file keeps its old name', 'a tree is a tree', () => plant(Tree.prototype, 'detach', () => undefined)],
   [
     'a command is applied twice',
     READ,
@@ -179,12 +179,12 @@ const FAULTS: readonly (readonly [fault: string, broken: string, plant: () => vo
       }),
   ],
   [
-    'signatures are not looked at',
-    'only who may puts objects',
+    'signatures are not verified',
+    'stores reject unauthorised writes',
     () => plant(SimulatedCrypto.prototype, 'verify', () => true),
   ],
   [
-    'anybody may sign capabilities',
+    'any node may sign capabilities',
     'that its holder has signed',
     () => {
       const askers = new Map<unknown, Set<string>>()
@@ -196,8 +196,8 @@ const FAULTS: readonly (readonly [fault: string, broken: string, plant: () => vo
     },
   ],
   [
-    'whoever has kept the catalog may sign for good',
-    'who does not keep the catalog now',
+    'former catalog replicas may still sign',
+    'which is not a catalog replica',
     () => {
       const ever = new Map<string, Set<string>>()
       plant(Catalog.prototype, 'read', (_catalog, [query, peer], whole) => {
@@ -209,7 +209,7 @@ const FAULTS: readonly (readonly [fault: string, broken: string, plant: () => vo
     },
   ],
   [
-    'stores do not hear of a new epoch',
+    'stores miss a new epoch',
     'that was revoked',
     () =>
       plant(Catalog.prototype, 'read', (_catalog, [query, peer], whole) => {
@@ -219,16 +219,16 @@ const FAULTS: readonly (readonly [fault: string, broken: string, plant: () => vo
       }),
   ],
   [
-    'a second name is not counted',
-    'counts its names wrong',
+    'hard links are not counted',
+    'has a link count that differs from its names',
     () =>
       plant(Tree.prototype, 'setInode', (_tree, [number, inode], whole) =>
         whole(number, inode.type === 'file' ? { ...inode, linksCount: 1 } : inode),
       ),
   ],
   [
-    'a store signs for what it has without looking at it',
-    'the last sound copy stays',
+    'a store acknowledges an existing object without verifying it',
+    'the last intact replica is never dropped',
     () =>
       plant(ObjectDisk.prototype, 'open', (_disk, [machine], whole) => {
         const store = whole(machine)
@@ -238,19 +238,19 @@ const FAULTS: readonly (readonly [fault: string, broken: string, plant: () => vo
         }
       }),
   ],
-  ['nobody trims', 'copies that are too many go', () => plant(Copies.prototype, 'trim', async () => {})],
-  ['what is pinned is trimmed too', 'has lost a copy', () => plant(Pins.prototype, 'isOnMap', () => false)],
+  ['replicas are never trimmed', 'surplus replicas are removed', () => plant(Copies.prototype, 'trim', async () => {})],
+  ['pinned files are trimmed', 'lost a copy', () => plant(Pins.prototype, 'isOnMap', () => false)],
   [
-    'nobody hears that a store leaves',
-    'copies are made anew',
+    'a draining store goes unnoticed',
+    'lost replicas are repaired',
     () =>
       plant(Neighbours.prototype, 'find', (_nodes, [query, options], whole) =>
         whole(query.where === DRAINING_ATTRIBUTE ? { where: 'false' } : query, options),
       ),
   ],
   [
-    'a store does not hear what is wanted of it',
-    'what is wanted stays',
+    'the catalog reports no referenced objects to a store',
+    'referenced objects are never collected',
     () =>
       plant(Catalog.prototype, 'read', (_catalog, given, whole) =>
         given[0].type === 'held' ? { type: 'held', hashes: [] } : whole(...given),
@@ -258,18 +258,18 @@ const FAULTS: readonly (readonly [fault: string, broken: string, plant: () => vo
   ],
   [
     'a pin ends a second early',
-    'a pin holds',
+    'pinned files are protected',
     () => plant(Pins.prototype, 'of', (_pins, [inode, atMs], whole) => whole(inode, atMs + 1_000)),
   ],
   [
-    'what others have reserved is not counted',
-    'what is reserved is there',
+    "other users' reservations are ignored",
+    'reservations fit within the quota',
     () => plant(Quota.prototype, 'reservations', () => []),
   ],
-  ['nobody mends', 'copies are made anew', () => plant(Repair.prototype, 'round', async () => true)],
+  ['repair does nothing', 'lost replicas are repaired', () => plant(Repair.prototype, 'round', async () => true)],
   [
-    'a quota is not looked at',
-    'a quota holds',
+    'the quota is ignored',
+    'the quota is never exceeded',
     () =>
       plant(Catalog.prototype, 'apply', (catalog, given, whole) => {
         const { quotaBytes, ...volume } = catalog.volume ?? {}
@@ -284,11 +284,11 @@ const FAULTS: readonly (readonly [fault: string, broken: string, plant: () => vo
   ],
   [
     'nothing is ever removed',
-    'what nobody wants goes',
+    'unreferenced objects are collected',
     () => plantInStores(() => ({ deleteOlder: async () => false })),
   ],
   [
-    'a replica goes by a clock of its own',
+    'each replica uses its own clock',
     'replicas are equal',
     () => {
       const clocks = new Map<unknown, number>()
@@ -314,8 +314,8 @@ const FAULTS: readonly (readonly [fault: string, broken: string, plant: () => vo
       }),
   ],
   [
-    'what was given up is taken for whole',
-    'what is acknowledged is on enough disks',
+    'an aborted write is committed',
+    'acknowledged writes reach the write quorum',
     () =>
       plant(FileWriter.prototype, 'write', (_writer, [volume, path, body, { signal, ...options }], whole) => {
         const begun = async function* (): AsyncGenerator<Uint8Array, void> {
@@ -327,23 +327,23 @@ const FAULTS: readonly (readonly [fault: string, broken: string, plant: () => vo
       }),
   ],
   [
-    'what a snapshot has is forgotten with its file',
-    'is going to lose its bytes',
+    'removing a file frees data that a snapshot uses',
+    'is marked for deletion',
     () => plant(FileMaps.prototype, 'retire', (_maps, [map, atMs], whole) => whole(map, atMs, 'none of them')),
   ],
   [
-    'a snapshot goes on as the volume does',
-    'a snapshot stays as it was',
+    'a snapshot shares mutable state with its volume',
+    'snapshots never change',
     () => plant(SortedTable.prototype, 'clone', (table) => table),
   ],
   [
-    'a crash takes what was synced',
-    'copies are made anew',
+    'a crash loses synced objects',
+    'lost replicas are repaired',
     () => plant(ObjectDisk.prototype, 'crash', (disk) => disk.replace()),
   ],
 ]
 
-describe('it is found out when', () => {
+describe('an invariant fails if', () => {
   test.each(FAULTS)('%s', async (_fault, broken, plantFault) => {
     plantFault()
     let found = 'nothing'

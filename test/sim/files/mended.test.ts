@@ -2,18 +2,18 @@ import { expect, test } from 'vitest'
 import { Simulation } from '../../../sim/engine/index.ts'
 import { FilesGrid, FileUser, VOLUME, type FileDaemon } from '../../../sim/files/index.ts'
 
-/** What runs of `files` have found, each as a story of its own. */
+/** The virtual time allowed for each step of these regression tests, whose bugs the `files` scenario found. */
 
 const BOUND_MS = 30 * 60_000
 
 interface Story {
   readonly simulation: Simulation
   readonly grid: FilesGrid
-  /** What becomes of a file that is written, or read, at a machine. */
+  /** Writes or reads the test file at a machine and returns the result. */
   use(type: 'write' | 'read', at?: FileDaemon): Promise<string | undefined>
 }
 
-/** Six machines, a volume and a file in it. */
+/** Creates six machines and a volume with one fully replicated file. */
 async function begin(seed: number): Promise<Story> {
   const simulation = new Simulation({ seed })
   const grid = new FilesGrid(simulation, 6)
@@ -35,7 +35,7 @@ async function begin(seed: number): Promise<Story> {
   return { simulation, grid, use }
 }
 
-test('a machine that comes back with an empty disk is given its objects again', async () => {
+test('repairs the replicas of a machine that returns with an empty disk', async () => {
   const { simulation, grid } = await begin(1)
   const id = grid.ids.find((one) => grid.machines.get(one)!.disk.names.length > 0)!
   grid.crash(id)
@@ -45,7 +45,7 @@ test('a machine that comes back with an empty disk is given its objects again', 
   expect(await simulation.until(() => grid.lacking === undefined, BOUND_MS)).toBe(true)
 })
 
-test('a catalog that four nodes keep goes back to three, also when one of them is gone', async () => {
+test('shrinks a catalog from four replicas to three, even if one is down', async () => {
   const { simulation, grid } = await begin(2)
   const group = grid.daemons.flatMap(({ groups }) => groups.list()).find(({ role }) => role === 'leader')!
   const keepers = group.configuration.voters.map(({ peer }) => peer)
@@ -56,7 +56,7 @@ test('a catalog that four nodes keep goes back to three, also when one of them i
   expect(await simulation.until(() => grid.lacking === undefined, BOUND_MS)).toBe(true)
 })
 
-test('two who each take away one of four keepers leave three', async () => {
+test('two concurrent removals from four catalog replicas leave three', async () => {
   const { simulation, grid } = await begin(2)
   const group = () => grid.daemons.flatMap(({ groups }) => groups.list()).find(({ role }) => role === 'leader')!
   const others = (): string[] =>
@@ -78,14 +78,14 @@ test('two who each take away one of four keepers leave three', async () => {
   expect(others()).toHaveLength(2)
 })
 
-test('what is written while all clocks go wrong is not taken for what nobody wants', async () => {
+test('does not collect the objects of a write during which all clocks jump', async () => {
   const { simulation, grid, use } = await begin(5)
   const [writer] = grid.daemons
   const execute = writer!.volume.execute.bind(writer!.volume)
-  // Its objects are on their stores, and no file has them yet.
+  // At this point the objects are stored, but no file references them yet.
   writer!.volume.execute = async (type, command) => {
     for (const id of grid.ids) simulation.jumpWall(id, 3 * 86_400_000)
-    // Long enough for the volume to be looked after again.
+    // Wait for another pass of the repair loop.
     await writer!.sleep(120_000)
     await Promise.all(grid.daemons.map(({ collector }) => collector.collect()))
     return execute(type, command)
@@ -95,7 +95,7 @@ test('what is written while all clocks go wrong is not taken for what nobody wan
   expect(grid.lacking).toBeUndefined()
 })
 
-test('files can be used as soon as machines wake up that have slept for days', async () => {
+test('files are usable immediately after all machines were suspended for days', async () => {
   const { simulation, grid, use } = await begin(3)
   for (const id of grid.ids) simulation.jumpWall(id, 3 * 86_400_000)
   expect(await use('read')).toBe('text1.{4}')

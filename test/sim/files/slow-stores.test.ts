@@ -14,18 +14,18 @@ const run = (): Promise<Report> =>
     progress: () => {},
   })
 
-test('nobody waits for a store that is slow, and few requests are sent twice', async () => {
+test('hedging avoids a slow store with few extra requests', async () => {
   const { hedgedMs, aloneMs } = (await run()).sections
   expect(hedgedMs!['p99']).toBeLessThan(0.3 * (aloneMs!['p99'] as number))
 })
 
-test('it is found out when all wait, and when most requests are sent twice', async () => {
+test('the scenario fails if reads are never hedged, or mostly hedged', async () => {
   const first = Hedging.prototype.first
   vi.spyOn(Hedging.prototype, 'first').mockImplementation(function (this: Hedging, stores, ...rest) {
     return first.call(this, stores.slice(0, 1), ...rest) as never
   })
-  await expect(run()).rejects.toThrow('a slow store is not waited for')
+  await expect(run()).rejects.toThrow('hedging halves the 99th percentile of read latency')
   vi.restoreAllMocks()
   vi.spyOn(Hedging.prototype, 'hedgedCount', 'get').mockReturnValue(400)
-  await expect(run()).rejects.toThrow('few are asked twice')
+  await expect(run()).rejects.toThrow('few reads are hedged')
 })

@@ -22,8 +22,8 @@ async function played(options: SamplingGridOptions, cycles = CYCLES) {
   return { simulation, grid, views, run, figures: await run(cycles) }
 }
 
-describe('a grid of samplings', () => {
-  test('nobody is known by many more than others are, and neighbours are no more acquainted than strangers', async () => {
+describe('a sampling-only grid', () => {
+  test('has even in-degrees and the clustering of a random graph', async () => {
     const { simulation, views, figures } = await played({ nodesCount: 1_000 })
     expect(figures.inDegreeSd).toBeLessThan(4.5)
     expect(figures.components).toBe(1)
@@ -31,7 +31,7 @@ describe('a grid of samplings', () => {
     expect(clustering).toBeLessThan(1.1 * clusteringRandom)
   })
 
-  test('dead links are under one in a hundred within twenty cycles of losing half', async () => {
+  test('has under 1% dead links 20 cycles after losing half of its nodes', async () => {
     const { grid, run } = await played({ nodesCount: 1_000 })
     for (let index = 0; index < 1_000; index += 2) grid.crash(index)
     const { deadLinkShare, outsideLargest } = await run(20)
@@ -46,7 +46,7 @@ describe('a grid of samplings', () => {
 })
 
 describe('attackers', () => {
-  test.each(SAMPLING_ATTACKS)('who %s are in views, and nothing that they send ends a run', async (attack) => {
+  test.each(SAMPLING_ATTACKS)('enter views with the %s attack, without crashing the run', async (attack) => {
     const { grid, figures } = await played({ nodesCount: 200, attackersShare: 0.1, attack }, 10)
     expect(grid.isAttacker(199)).toBe(true)
     expect(grid.isAttacker(179)).toBe(false)

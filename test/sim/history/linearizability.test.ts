@@ -16,17 +16,17 @@ function operation(input: Input, output: number | undefined, call: number, end: 
 }
 
 describe('the checker', () => {
-  test('takes a read that overlaps a write for one before or after it', () => {
+  test('orders a read before or after an overlapping write', () => {
     const write = operation({ write: 1 }, 1, 0, 3)
     for (const seen of [0, 1])
       expect(findNonlinearizable([write, operation('read', seen, 1, 2)], register)).toBeUndefined()
   })
 
-  test('refuses a read of what was overwritten before it began', () => {
+  test('rejects a stale read', () => {
     expect(findNonlinearizable([operation({ write: 1 }, 1, 0, 1), operation('read', 0, 2, 3)], register)).toContain('x')
   })
 
-  test('refuses a new value that is seen before an old one', () => {
+  test('rejects reading an old value after a new one', () => {
     const history = [operation({ write: 1 }, 1, 0, 9), operation('read', 1, 1, 2), operation('read', 0, 3, 4)]
     expect(findNonlinearizable(history, register)).toBeDefined()
   })
@@ -40,7 +40,7 @@ describe('the checker', () => {
     expect(findNonlinearizable([lost, operation('read', 1, 2, 3), operation('read', 0, 4, 5)], register)).toBeDefined()
   })
 
-  test('law: it says of small histories what trying all orders says', () => {
+  test('agrees with brute force on small histories', () => {
     fc.assert(
       fc.property(histories, (history) => {
         expect(findNonlinearizable(history, register) === undefined).toBe(hasOrder(history, register.initial))
@@ -67,14 +67,14 @@ const histories = fc
       operation(
         write ? { write: value } : 'read',
         !write || isKnown ? value : undefined,
-        // No two marks in one place.
+        // Keep all call and return positions distinct.
         call * 10 + index,
         (call + length) * 10 + index + 0.5,
       ),
     ),
   )
 
-/** Every order of every choice of the unknown ones, tried. */
+/** Tries every order, with every subset of the operations whose outcome is unknown. */
 function hasOrder(left: readonly Operation<Input, number>[], state: number): boolean {
   const definite = left.filter(({ output }) => output !== undefined)
   if (definite.length === 0) return true

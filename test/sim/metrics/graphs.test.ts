@@ -30,7 +30,7 @@ function graph(views: readonly (readonly number[])[]): Graph {
   return undirected(graphOf(viewsOf(views)))
 }
 
-/** Each knows the `reach` next ones. */
+/** Returns a ring in which each node links to the next `reach` nodes. */
 function ring(count: number, reach: number): number[][] {
   return Array.from({ length: count }, (_, node) =>
     Array.from({ length: reach }, (_each, step) => (node + step + 1) % count),
@@ -45,47 +45,47 @@ describe('known graphs', () => {
     expect(componentSizes(complete, () => true)).toEqual([6])
   })
 
-  test('a circle has no triangles, and ways of a quarter of it', () => {
+  test('a ring has no triangles, and a mean path of a quarter of its length', () => {
     const circle = graph(ring(101, 1))
     expect(clustering(circle, rng)).toBe(0)
-    // Each distance from 1 to 50 twice.
+    // Each distance from 1 to 50 occurs twice.
     expect(pathLength(circle, [...Array.from({ length: 101 }).keys()], rng)).toBe(25.5)
   })
 
-  test('a circle in which each knows the next two is clustered by half', () => {
+  test('a ring with links to the next two nodes has a clustering of 0.5', () => {
     // Watts and Strogatz: 3(k - 2) / 4(k - 1) with k = 4 neighbours.
     expect(clustering(graph(ring(50, 2)), rng)).toBe(0.5)
   })
 
-  test('a star has no triangles and ways of nearly two', () => {
+  test('a star has no triangles and a mean path of almost 2', () => {
     const star = graph([[], [0], [0], [0], [0]])
     expect(clustering(star, rng)).toBe(0)
     expect(pathLength(star, [0, 1, 2, 3, 4], rng)).toBeCloseTo((4 * 1 + 4 * (1 + 3 * 2)) / 20)
   })
 
-  test('links count once, whoever has them', () => {
+  test('duplicate and reverse links count once', () => {
     const { targets } = graph([[1, 1], [0], []])
     expect([...targets]).toEqual([1, 0])
   })
 
-  test('parts are counted by their nodes, largest first', () => {
+  test('component sizes are listed largest first', () => {
     expect(componentSizes(graph([[1], [], [3], [4], [], []]), () => true)).toEqual([3, 2, 1])
   })
 })
 
 describe('views of a grid', () => {
-  test('links to the dead are counted among all, and connect nobody', () => {
-    // 0 - 2 - 1, and the one between is down.
+  test('dead links are counted but do not connect nodes', () => {
+    // Nodes 0 and 1 are linked only through node 2, which is down.
     const figures = measureViews(viewsOf([[2], [2], [0, 1]], [2]))
     expect(figures).toMatchObject({ deadLinkShare: 1, components: 2, outsideLargest: 0.5 })
   })
 
-  test('where all are known equally often the in-degree does not deviate', () => {
+  test('the in-degree deviation is 0 only if all in-degrees are equal', () => {
     expect(measureViews(viewsOf(ring(20, 4))).inDegreeSd).toBe(0)
     expect(measureViews(viewsOf([[1], [0], [0], [0]])).inDegreeSd).toBeCloseTo(Math.sqrt(1.5))
   })
 
-  test('attackers are counted in the views of the honest', () => {
+  test('attackers are counted only in honest views', () => {
     const views = viewsOf([[1, 2], [3], [3, 0], [0]])
     expect(measureViews({ ...views, isAttacker: (node) => node === 3 })).toMatchObject({
       attackerShare: 2 / 5,
@@ -93,11 +93,11 @@ describe('views of a grid', () => {
     })
   })
 
-  test('somebody who is no node is no link, and is counted', () => {
+  test('unknown peers are counted separately from links', () => {
     expect(measureViews(viewsOf([[1, -1], [0]]))).toMatchObject({ deadLinkShare: 0, components: 1, strangers: 1 })
   })
 
-  test('an empty grid has figures too', () => {
+  test('an empty grid has zero metrics', () => {
     expect(measureViews(viewsOf([]))).toMatchObject({ components: 0, outsideLargest: 0 })
     expect(measureShape(viewsOf([[]], [0]), rng)).toEqual({ clustering: 0, clusteringRandom: 0, pathLength: 0 })
   })
@@ -108,7 +108,7 @@ describe('views of a grid', () => {
     expect(measureShape({ ...views, lentCountOf: (node) => (node === 0 ? 1 : 0) }, rng).clustering).toBe(0)
   })
 
-  test('random views are clustered as a random graph is, and their ways are short', () => {
+  test('random views have the clustering and short paths of a random graph', () => {
     const count = 3_000
     const draws = drawsFor(7, 'story')
     const views = Array.from({ length: count }, () => Array.from({ length: 20 }, () => draws.below(count)))

@@ -18,7 +18,7 @@ lille,b-1,16,,32000000000,,,ivt
 describe('machines from a table', () => {
   const population = machinesPopulation(MACHINES, 'machines.csv', 1)
 
-  test('are what its columns say, in units of ours, and without what a cell leaves open', () => {
+  test('get attributes from their columns, with units converted and empty cells omitted', () => {
     expect(population.machine(0)).toEqual({
       name: 'lyon.a-1',
       attributes: {
@@ -31,29 +31,29 @@ describe('machines from a table', () => {
     })
   })
 
-  test('beyond the table are drawn from it', () => {
+  test('are resampled once the rows run out', () => {
     const names = new Set(Array.from({ length: 50 }, (_, index) => population.machine(2 + index).attributes['node']))
     expect(names).toEqual(new Set(['a-1', 'b-1']))
   })
 
   test.each([
-    ['a header alone', 'cores\n', 1, 'nothing below the header'],
-    ['two columns of one name', 'cores,cores\n1,2\n', 1, 'two columns'],
-    ['two columns that are one attribute', 'cores,Cores\n1,2\n', 1, 'are both Cores'],
-    ['a column that can be no attribute', 'a b\n1\n', 1, '"a b" can be no attribute'],
+    ['a header alone', 'cores\n', 1, 'no rows below the header'],
+    ['two columns of one name', 'cores,cores\n1,2\n', 1, 'duplicate column'],
+    ['two columns for one attribute', 'cores,Cores\n1,2\n', 1, 'both map to Cores'],
+    ['an invalid column name', 'a b\n1\n', 1, '"a b" cannot be used as an attribute'],
     ['half a core', 'cores\n8\n2.5\n', 3, 'is not a whole number'],
     ['a speed in words', 'clock_hz\nfast\n', 2, 'is not a number'],
-    ['a row that is too long', 'cores,site\n8,x\n8,x,y\n', 3, '3 cells under 2 columns'],
-    ['a quote that does not end', 'site\nx\n"y\n', 3, 'a quote that does not end'],
-  ])('with %s are refused with the line', (_, text, line, words) => {
+    ['a row that is too long', 'cores,site\n8,x\n8,x,y\n', 3, 'expected 2 cells, found 3'],
+    ['an unterminated quote', 'site\nx\n"y\n', 3, 'unterminated quote'],
+  ])('with %s are rejected with the line number', (_, text, line, words) => {
     const fault = expect(() => machinesPopulation(text, 'machines.csv', 1))
     fault.toThrow(expect.objectContaining({ code: 'USAGE', line, file: 'machines.csv' }))
     fault.toThrow(words)
   })
 })
 
-describe('a table', () => {
-  test('has cells in quotes, with separators, quotes and line ends in them, and says where each row begins', () => {
+describe('parseCsv', () => {
+  test('reads quoted separators, quotes and line breaks, and tracks line numbers', () => {
     const table = parseCsv('\uFEFFa,b\r\n"x, ""y""\nz",1\r\n\r\n2,"3"', 't.csv')
     expect(table).toEqual({
       header: ['a', 'b'],
@@ -64,7 +64,7 @@ describe('a table', () => {
     })
   })
 
-  test('of any cells is read as it was written', () => {
+  test('round-trips arbitrary cells', () => {
     const cell = fc.string({ unit: fc.constantFrom('a', '1', ',', '"', '\n', ' ', 'é') })
     const row = fc.tuple(cell, cell)
     fc.assert(
@@ -75,7 +75,7 @@ describe('a table', () => {
     )
   })
 
-  test('of any text is read, or refused with a line of it', () => {
+  test('either parses arbitrary text or rejects it with a line number', () => {
     const text = fc.string({ unit: fc.constantFrom('a', ',', '"', '\n', '\r', ' ') })
     fc.assert(
       fc.property(text, (table) => {
@@ -97,7 +97,7 @@ describe.each([
   ['synthetic', syntheticPopulation],
   ['a table', (seed: number) => machinesPopulation(MACHINES, 'm.csv', seed)],
 ])('a population that is %s', (_, populationFor) => {
-  test('has the same machine under one number each time, and a seed others', () => {
+  test('derives each machine from the seed and index alone', () => {
     const [one, again, other] = [populationFor(5), populationFor(5), populationFor(6)]
     const indices = [900, 3, 41]
     const machines = indices.map((index) => one.machine(index))
@@ -107,7 +107,7 @@ describe.each([
     )
   })
 
-  test('has machines that may be nodes, with the attributes that it names', () => {
+  test('has valid names and only the attributes that it declares', () => {
     const population = populationFor(1)
     for (let index = 0; index < 300; index++) {
       const { name, attributes } = population.machine(index)
@@ -125,10 +125,13 @@ describe('synthetic hosts', () => {
   test('are skewed: most are small, some are very large', () => {
     const [cores, memory] = [numbers('Cores').toSorted(ascending), numbers('Memory').toSorted(ascending)]
     for (const sorted of [cores, memory])
-      expect(sorted.at(-60)! / sorted[sorted.length >> 1]!, 'the largest hundredth over the median').toBeGreaterThan(5)
+      expect(
+        sorted.at(-60)! / sorted[sorted.length >> 1]!,
+        'the 99th percentile divided by the median',
+      ).toBeGreaterThan(5)
   })
 
-  test('are correlated: who has many cores has much memory, a faster network and more often a GPU', () => {
+  test('are correlated: more cores go with more memory, bandwidth and GPUs', () => {
     expect(correlation(numbers('Cores').map(Math.log), numbers('Memory').map(Math.log))).toBeGreaterThan(0.5)
     expect(correlation(numbers('Cores').map(Math.log), numbers('Bandwidth').map(Math.log))).toBeGreaterThan(0.15)
     const shareWithGpus = (some: Attributes[]): number =>
@@ -139,14 +142,14 @@ describe('synthetic hosts', () => {
     )
   })
 
-  test('stand at sites, of which few have many', () => {
+  test('are concentrated in a few large sites', () => {
     const counts = Object.values(Object.groupBy(hosts, (host) => host['Site'] as string)).map((some) => some!.length)
     expect(counts.length).toBeGreaterThan(100)
     expect(Math.max(...counts) / hosts.length).toBeGreaterThan(0.1)
   })
 })
 
-test.skipIf(machinesPath === undefined)('real machines keep what is sold, and differ in what is measured', () => {
+test.skipIf(machinesPath === undefined)('resampling real machines adds noise only to continuous columns', () => {
   const COUNT = 939
   const population = machinesPopulation(readCase(machinesPath!), machinesPath!, 1)
   const valuesOf = (name: string, from: number, to: number): Set<unknown> =>
@@ -161,7 +164,7 @@ test.skipIf(machinesPath === undefined)('real machines keep what is sold, and di
 })
 
 test.each(['uniform:0', 'uniform:', 'uniform:x', 'uniform:1000', '/nowhere/machines.csv'])(
-  '%s is no population',
+  'rejects the population %s',
   (text) => {
     expect(() => readPopulation(text, 1)).toThrow(expect.objectContaining({ code: 'USAGE' }))
   },

@@ -21,10 +21,10 @@ function generated(options: Partial<GenerateOptions>): ReturnType<typeof generat
 describe.each([
   ['uniform', uniformPopulation(16, 1), [0.125, 0.0125, 0.005]],
   ['synthetic', syntheticPopulation(1), [0.125, 0.0125]],
-] as const)('boxes among %s nodes', (_, population, shares) => {
+] as const)('generated queries over %s nodes', (_, population, shares) => {
   const nodes = Array.from({ length: NODES_COUNT }, (_each, index) => population.machine(index).attributes)
 
-  test.each([...shares])('hold a share of about %s of them', (share) => {
+  test.each([...shares])('match a share of about %s', (share) => {
     const found = generated({ population, share }).map(({ isMatch }) => nodes.filter(isMatch).length / NODES_COUNT)
     const median = found.toSorted((one, other) => one - other)[found.length >> 1]!
     expect(median / share).toBeGreaterThan(0.8)
@@ -32,7 +32,7 @@ describe.each([
     expect(Math.min(...found)).toBeGreaterThan(0)
   })
 
-  test('say in the language of queries what they are', () => {
+  test('have an expression that agrees with their ground truth', () => {
     for (const { where, isMatch } of generated({ population, queriesCount: 8 })) {
       const evaluated = questionOf(where, 1)
       expect(nodes.filter(evaluated.isMatch)).toEqual(nodes.filter(isMatch))
@@ -46,14 +46,14 @@ describe.each([
   })
 })
 
-test('boxes are the same under one seed, and others under another', () => {
+test('generated queries depend only on the seed', () => {
   const wheres = (seed: number): string[] => generated({ seed }).map(({ where }) => where)
   expect(wheres(1)).toEqual(wheres(1))
   expect(wheres(1)).not.toEqual(wheres(2))
   expect(new Set(wheres(1)).size).toBe(20)
 })
 
-test('boxes lie at the ends of the range as well as in its middle', () => {
+test("generated queries reach both ends of an attribute's range", () => {
   const lows = generated({ constrainCount: 1, share: 0.1, queriesCount: 200 }).map(({ where }) =>
     Number(/>= (\S+)/.exec(where)![1]),
   )
@@ -61,7 +61,7 @@ test('boxes lie at the ends of the range as well as in its middle', () => {
   expect(Math.max(...lows)).toBeGreaterThan(0.85)
 })
 
-test('where nodes have few attributes a box has all that its centre has', () => {
+test('generated queries can use all attributes of a small inventory', () => {
   const population = machinesPopulation('cores,site\n8,a\n16,b\n', 'm.csv', 1)
   for (const { where } of generated({ population, constrainCount: 2, share: 0.5, queriesCount: 5 }))
     expect(where).toMatch(/Cores >= \d+ && Cores <= \d+|Site =\?= "[ab]"/)

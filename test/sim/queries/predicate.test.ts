@@ -4,7 +4,7 @@ import { questionOf, readQuestions, readWant, translatePredicate, WANT_ALL } fro
 
 const MACHINE: Attributes = { Cores: 8, CpuSpeed: 2_400, Site: 'Lyon', 'gpu.driver': 550, model: 'Xeon (Gold) 5.0' }
 
-/** Whether a predicate is true of the machine. */
+/** Evaluates a SQL predicate on `MACHINE`. */
 function holds(predicate: string): boolean {
   return questionOf(translatePredicate(predicate), 1).isMatch(MACHINE)
 }
@@ -42,7 +42,7 @@ describe('a predicate', () => {
     ['not gpus < 1', false],
     ['cpu_vendor is null and site is not null', true],
     ["site = 'Ly''on'", false],
-  ])('%s is %s, as SQL has it, where an empty cell is null', (predicate, is) => {
+  ])('%s is %s as in SQL, with missing attributes as null', (predicate, is) => {
     expect(holds(predicate)).toBe(is)
   })
 
@@ -56,18 +56,18 @@ describe('a predicate', () => {
     ["site in ('a'", 'expected `,` or `)`'],
     ['site is 8', 'expected `null`'],
     ['cores >= $8', 'column 10'],
-    ["site = 'open", 'is no part of a predicate'],
-    ["site < 'm'", 'compared by = and <>'],
+    ["site = 'open", `unexpected "'open"`],
+    ["site < 'm'", 'compared only with = and <>'],
     ['', 'expected a column'],
-    [`${'('.repeat(100)}cores = 1${')'.repeat(100)}`, 'brackets'],
-  ])('that is "%s" is refused', (predicate, words) => {
+    [`${'('.repeat(100)}cores = 1${')'.repeat(100)}`, 'levels of nesting'],
+  ])('"%s" is rejected', (predicate, words) => {
     expect(() => translatePredicate(predicate)).toThrow(words)
     expect(() => translatePredicate(predicate)).toThrow(expect.objectContaining({ code: 'USAGE' }))
   })
 })
 
 describe('a file of queries', () => {
-  test('has them in both languages, and may say what each wants', () => {
+  test('accepts both query languages and a count per query', () => {
     const text =
       '{"where": "Cores >= 8", "want": 3}\n\n{"predicate": "cores >= 8", "count": 930}\n{"where": "true", "want": "all"}'
     const questions = readQuestions(text, 'q.jsonl', 50)
@@ -80,21 +80,21 @@ describe('a file of queries', () => {
   })
 
   test.each([
-    ['what is no JSON', 'cores >= 8', 1, 'no JSON'],
+    ['invalid JSON', 'cores >= 8', 1, 'invalid JSON'],
     ['no object', '{"where": "true"}\n[1]', 2, 'one object'],
     ['neither form', '{"where": "true"}\n{"count": 1}', 2, 'one of `where` and `predicate`'],
     ['both forms', '{"where": "true", "predicate": "cores = 1"}', 1, 'one of'],
-    ['an expression that is none', '\n{"where": "Cores >="}', 2, 'line 2'],
-    ['a predicate that is none', '{"predicate": "cores >="}', 1, 'column 9'],
-    ['more than all', '{"where": "true", "want": 0}', 1, 'from 1 to'],
+    ['an invalid expression', '\n{"where": "Cores >="}', 2, 'line 2'],
+    ['an invalid predicate', '{"predicate": "cores >="}', 1, 'column 9'],
+    ['a count of 0', '{"where": "true", "want": 0}', 1, 'from 1 to'],
     ['nothing', '\n\n', 1, 'no query'],
-  ])('with %s is refused with its line', (_, text, line, words) => {
+  ])('with %s is rejected with the line number', (_, text, line, words) => {
     const reading = expect(() => readQuestions(text, 'q.jsonl', 50))
     reading.toThrow(expect.objectContaining({ code: 'USAGE', line, file: 'q.jsonl' }))
     reading.toThrow(words)
   })
 
-  test.each(['0', '-1', '1.5', 'some', '1000001'])('%s is no number of nodes to want', (text) => {
+  test.each(['0', '-1', '1.5', 'some', '1000001'])('rejects %s as the number of nodes wanted', (text) => {
     expect(() => readWant(text)).toThrow(expect.objectContaining({ code: 'USAGE' }))
   })
 })

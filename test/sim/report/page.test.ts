@@ -5,7 +5,7 @@ import { SCENARIOS } from '../../../sim/scenario/index.ts'
 
 const scenario = SCENARIOS.get('churn')!
 
-test('a page has the settings, the line that replays it, figures and plots, and needs nothing else', async () => {
+test('the report is self-contained and shows the settings, replay command, metrics and plots', async () => {
   const given = { cycles: '3', queries: '6', share: '0.3', churn: '0.1' }
   const report = await play(scenario, { nodesCount: 16, seed: 1, passage: 'plain', given, progress: () => {} })
   const page = pageOf(report, scenario)
@@ -30,7 +30,7 @@ test('a page has the settings, the line that replays it, figures and plots, and 
   expect(page).toContain('prefers-color-scheme: dark')
 })
 
-test('what users write is text in it, and no markup', () => {
+test('the report escapes user input', () => {
   const page = pageOf(
     {
       scenario: 'churn',

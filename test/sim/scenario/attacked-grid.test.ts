@@ -5,8 +5,8 @@ import { measureViews, type ViewFigures } from '../../../sim/metrics/index.ts'
 import { AttackedGrid, type AttackedGridOptions } from '../../../sim/scenario/attacked-grid.ts'
 
 /**
- * Cells so small that a few hundred nodes have many, and not so small that by chance alone one of them has half as many guests as members.
- * Nobody needs to be probed once a second.
+ * Cells small enough that a few hundred nodes form many, but large enough that random variation does not leave one with
+ * half as many registrations as members. Slower probing saves time.
  */
 const SMALL_CELLS = { selection: { cellCountMax: 96, cellCountMin: 24 }, membership: { probeMs: 2_000 } }
 const CYCLE_MS = 5_000
@@ -37,7 +37,7 @@ class Story {
     return measureViews(this.grid.views)
   }
 
-  /** Honest nodes that have a fair choice. */
+  /** The number of honest nodes that have an unbiased sample. */
   get fairCount(): number {
     return this.grid.up.filter((index) => !this.grid.isAttacker(index) && this.isFair(index)).length
   }
@@ -47,7 +47,7 @@ class Story {
   }
 }
 
-describe('a tenth of all nodes, hostile from the first moment of a grid of many cells', () => {
+describe('10% attackers in a grid of many cells', () => {
   async function besieged(attack: AttackName, count: number, seed = 1): Promise<Story> {
     const story = new Story({ attackersShare: 0.1, attack, seed })
     story.add(count)
@@ -55,8 +55,8 @@ describe('a tenth of all nodes, hostile from the first moment of a grid of many 
     return story
   }
 
-  test('are about a tenth of what honest nodes draw from, in every cycle, where they are all that sampling knows', async () => {
-    // Thirty attackers stand in a few more views in one grid and in a few less in another, as the hashes of their names fall.
+  test('get about 10% of the secure samples in every cycle, although they dominate plain sampling', async () => {
+    // Average over several grids, because the share of 30 attackers varies with the hashes of their ids.
     const stories = await Promise.all([1, 2, 3, 4].map((seed) => besieged('push', 300, seed)))
     for (let cycle = 0; cycle < 6; cycle++) {
       const figures = await Promise.all(stories.map((story) => story.cycles(1)))
@@ -66,14 +66,14 @@ describe('a tenth of all nodes, hostile from the first moment of a grid of many 
     for (const { grid } of stories) expect(measureViews(grid.shuffledViews).attackerShare).toBeGreaterThan(0.5)
   })
 
-  test.each(SAMPLING_ATTACKS)('win nothing by what is called %s', async (attack) => {
+  test.each(SAMPLING_ATTACKS)('gain nothing from the %s attack', async (attack) => {
     const story = await besieged(attack, 160)
     const { attackerShare, eclipsed } = await story.cycles(1)
     expect(attackerShare).toBeLessThan(0.13)
     expect(eclipsed).toBe(0)
   })
 
-  test('do not keep newcomers from their cells and guests, nor those who come back', async () => {
+  test('cannot stop new or restarted nodes from getting unbiased samples', async () => {
     const story = await besieged('push', 200)
     const back = story.grid.draw(20)
     for (const index of back) story.grid.crash(index)
@@ -89,8 +89,8 @@ describe('a tenth of all nodes, hostile from the first moment of a grid of many 
   })
 })
 
-describe('nearly a fifth of all nodes, hostile in a grid of sixteen cells that grows', () => {
-  test('keep no newcomer in a cell of their own', async () => {
+describe('18% attackers in a growing grid of 16 cells', () => {
+  test('eclipse no new node', async () => {
     const discovery = { selection: { cellCountMax: 48, cellCountMin: 12 }, membership: { probeMs: CYCLE_MS } }
     const story = new Story({ attackersShare: 0.18, discovery })
     story.add(500)
@@ -100,8 +100,8 @@ describe('nearly a fifth of all nodes, hostile in a grid of sixteen cells that g
   })
 })
 
-describe('a grid of many cells where all are honest', () => {
-  test('has views of guests in which everybody stands as often, and nothing is refused', async () => {
+describe('an honest grid of many cells', () => {
+  test('has even in-degrees and rejects no message', async () => {
     const story = new Story()
     story.add(300)
     const { inDegreeSd, components } = await story.cycles(14)
@@ -111,7 +111,7 @@ describe('a grid of many cells where all are honest', () => {
     expect([...story.grid.refusals]).toEqual([])
   })
 
-  test('washes out the dead within twenty cycles of losing half, and is one grid all the while', async () => {
+  test('stays connected after losing half of its nodes, and drops dead links within 20 cycles', async () => {
     const story = new Story()
     story.add(300)
     await story.cycles(14)
@@ -122,7 +122,7 @@ describe('a grid of many cells where all are honest', () => {
     expect(components).toBe(1)
   })
 
-  test('grows out of one cell, and into fewer again', async () => {
+  test('keeps unbiased samples as cells split and merge', async () => {
     const story = new Story()
     story.add(30)
     await story.cycles(6)
@@ -140,7 +140,7 @@ describe('a grid of many cells where all are honest', () => {
     expect(story.fairCount).toBe(54)
   })
 
-  test('is itself again a minute after all of it restarted', async () => {
+  test('recovers within a minute after all nodes restart', async () => {
     const story = new Story()
     story.add(200)
     await story.cycles(16)
@@ -152,7 +152,7 @@ describe('a grid of many cells where all are honest', () => {
     expect(story.fairCount).toBe(200)
   })
 
-  test('shuts nobody out whose clock is wrong by minutes', async () => {
+  test('tolerates clocks that are minutes apart', async () => {
     const story = new Story({ wallSkewMsMax: 150_000 })
     story.add(200)
     const { components, inDegreeSd } = await story.cycles(24)

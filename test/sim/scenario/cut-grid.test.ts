@@ -4,7 +4,7 @@ import { commonPrefix } from '../../../overlay/layout/index.ts'
 import { Simulation } from '../../../sim/engine/index.ts'
 import { CutGrid } from '../../../sim/scenario/cut-grid.ts'
 
-/** Nodes with these keys, whatever their names are. */
+/** Creates descriptors and assigns them the given keys, regardless of their ids. */
 function nodesWith(keys: readonly number[]): { readonly nodes: Descriptor[]; keyOf: (node: Descriptor) => number } {
   const keyOf = new Map<Descriptor, number>()
   const simulation = new Simulation({ seed: 1 })
@@ -16,9 +16,9 @@ function nodesWith(keys: readonly number[]): { readonly nodes: Descriptor[]; key
   return { nodes: [...keyOf.keys()], keyOf: (node) => keyOf.get(node)! }
 }
 
-test('each node knows all who share the bits of its cell, and contacts for all the others', () => {
+test('each node gets its whole cell and contacts for every other level', () => {
   const { rng } = new Simulation({ seed: 2 })
-  // Half of them crowd in a sixteenth of all keys, on the side of the negative ones.
+  // Half of the keys fall into one sixteenth of the key space, among the negative values.
   const keys = Array.from({ length: 200 }, (_, index) =>
     index % 2 === 0 ? rng.next() | 0 : (rng.next() >>> 4) | (1 << 31),
   )
@@ -36,7 +36,7 @@ test('each node knows all who share the bits of its cell, and contacts for all t
     expect(levelsOf(contacts)).toEqual(levelsOf(nodes.filter((node) => !members.includes(node))))
   }
   expect(depths.size).toBeGreaterThan(2)
-  // A key that nobody has lies in the cell of its neighbours all the same, or in one where nobody is.
+  // An unused key belongs to its neighbours' cell or to an empty one.
   for (let tries = 0; tries < 200; tries++) {
     const key = rng.next() | 0
     const around = keys.findIndex((own, at) => commonPrefix(own, key) >= cut.knownTo(at, rng).depth)
@@ -44,7 +44,7 @@ test('each node knows all who share the bits of its cell, and contacts for all t
   }
 })
 
-test('nodes that are all alike are one cell, however many', () => {
+test('nodes with identical keys form one cell, even above the size limit', () => {
   const { nodes, keyOf } = nodesWith(Array.from({ length: 5 }, () => -7))
   const { members, contacts } = new CutGrid(nodes, keyOf, 2).knownTo(0, new Simulation({ seed: 1 }).rng)
   expect(members.count).toBe(5)

@@ -5,7 +5,7 @@ import { CYCLE_MS } from '../../../sim/scenario/cycles.ts'
 import { establish } from '../../../sim/scenario/established.ts'
 import { DiscoveryGrid } from '../../../sim/scenario/grid.ts'
 
-test('who begins in the midst of a grid has a fair choice of guests, as many as gossip keeps up', async () => {
+test('an established grid starts with unbiased samples and as many registrations as gossip maintains', async () => {
   const simulation = new Simulation({ seed: 1 })
   const grid = new DiscoveryGrid(simulation, { population: uniformPopulation(4, 1) })
   const stage = { simulation, nodesCount: 600, settings: {}, samples: drawsFor(1, 'story'), progress: () => {} }

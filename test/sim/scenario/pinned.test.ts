@@ -4,8 +4,8 @@ import { SCENARIOS } from '../../../sim/scenario/index.ts'
 import type { GivenSettings } from '../../../sim/settings.ts'
 
 /**
- * The same on every machine. A change of a protocol, or of the engine's order, gives other traces: whoever means it has
- * the new ones written here by `npx vitest run test/sim/scenario/pinned.test.ts -u`.
+ * Returns a run's trace hash, which is the same on every machine. Changing a protocol or the engine's event order
+ * changes it. If that is intended, update the hashes with `npx vitest run test/sim/scenario/pinned.test.ts -u`.
  */
 async function traceOf(name: string, nodesCount: number, given: GivenSettings): Promise<string> {
   const scenario = SCENARIOS.get(name)!
@@ -13,17 +13,17 @@ async function traceOf(name: string, nodesCount: number, given: GivenSettings): 
   return traceHash
 }
 
-test('the trace of smoke', async () => {
+test('keeps the trace of smoke', async () => {
   expect(await traceOf('smoke', 50, {})).toMatchInlineSnapshot(`"f08df03b58526374"`)
 })
 
-test('the trace of sampling, with churn from measured sessions', async () => {
+test('keeps the trace of sampling with measured churn', async () => {
   expect(await traceOf('sampling', 40, { cycles: '2', churn: 'websites02' })).toMatchInlineSnapshot(
     `"7bf7eca365aacef3"`,
   )
 })
 
-test('the trace of selection, among synthetic hosts that have places', async () => {
+test('keeps the trace of selection with synthetic hosts and coordinate latency', async () => {
   const given = { cycles: '2', queries: '5', share: '0.3', population: 'synthetic', latency: 'coordinates:80' }
   expect(await traceOf('selection', 12, given)).toMatchInlineSnapshot(`"c6a6e45871d843df"`)
 })

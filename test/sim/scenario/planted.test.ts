@@ -7,7 +7,7 @@ import type { Stage } from '../../../sim/scenario/scenario.ts'
 
 const selection = SCENARIOS.get('selection')!
 
-/** Plays selection with something wrong in it. */
+/** Runs the selection scenario with a planted fault. */
 async function playWith(
   planted: (stage: Stage) => Promise<unknown>,
   given: PlayOptions['given'] = {},
@@ -23,7 +23,7 @@ async function playWith(
   return await play(scenario, { nodesCount: 8, seed: 1, passage: 'plain', given: all, progress: () => {} })
 }
 
-describe('a promise that is broken ends the run, with the line that replays it', () => {
+describe('a violated invariant ends the run and reports the replay command', () => {
   const violation = (invariant: string): object =>
     expect.objectContaining({
       code: 'SIMULATION_VIOLATION',
@@ -32,25 +32,25 @@ describe('a promise that is broken ends the run, with the line that replays it',
       data: expect.objectContaining({ invariant, seed: 1 }),
     })
 
-  test('an answer that does not match', async () => {
+  test('a result that does not match its query', async () => {
     const wrong = { ...questionOf('true', 5), isMatch: () => false }
     const played = playWith(async (stage) => {
       const run = await DiscoveryRun.begin({ ...stage, settings: { ...stage.settings, questions: [wrong] } })
       await run.play()
     })
-    await expect(played).rejects.toEqual(violation('who is found matches and lives'))
+    await expect(played).rejects.toEqual(violation('query results are live and match'))
   })
 
-  test('a question that a node fails at', async () => {
+  test('a query that throws', async () => {
     const impossible = { ...questionOf('true', 5), count: -1 }
     const played = playWith(async (stage) => {
       const run = await DiscoveryRun.begin({ ...stage, settings: { ...stage.settings, questions: [impossible] } })
       await run.play()
     })
-    await expect(played).rejects.toEqual(violation('a node that is asked answers'))
+    await expect(played).rejects.toEqual(violation('queries on live nodes do not fail'))
   })
 
-  test('a grid that stays in two parts', async () => {
+  test('a partition that never heals', async () => {
     const played = playWith(
       async (stage) => {
         const run = await DiscoveryRun.begin(stage)
@@ -61,6 +61,6 @@ describe('a promise that is broken ends the run, with the line that replays it',
       },
       { cycles: '14' },
     )
-    await expect(played).rejects.toEqual(violation('the grid is one'))
+    await expect(played).rejects.toEqual(violation('the grid is connected'))
   })
 })

@@ -9,7 +9,7 @@ import { readSettings } from '../../../sim/settings.ts'
 
 const ASKED_COUNT = 200
 
-/** A small grid that is asked for all of its nodes, many times within the next cycle. */
+/** Builds a small grid and schedules many queries for all its nodes within the next cycle. */
 async function asked(progress: (line: string) => void = () => {}) {
   const size = { seed: 1, nodesCount: 20 }
   const { settings, network } = readSettings(churn, { start: 'established', queries: '1' }, size)
@@ -21,18 +21,18 @@ async function asked(progress: (line: string) => void = () => {}) {
   return { simulation, questions, grid }
 }
 
-test('who waits for the last answers hears how many are there', async () => {
+test('reports progress while waiting for the last queries', async () => {
   const lines: string[] = []
   const { simulation, questions } = await asked((line) => lines.push(line))
-  // As slow as a large grid: a second of its time takes one of ours.
+  // Make real time follow virtual time, as it roughly does in a large grid.
   using _clock = vi.spyOn(performance, 'now').mockImplementation(() => simulation.nowMs)
   await questions.finish()
-  const counts = lines.flatMap((line) => /^waiting for answers: (\d+) are there/.exec(line)?.[1] ?? []).map(Number)
+  const counts = lines.flatMap((line) => /^waiting for queries: (\d+) finished/.exec(line)?.[1] ?? []).map(Number)
   expect(counts).toHaveLength(Math.floor(CYCLE_MS / TELL_MS))
   expect(counts[1]).toBeGreaterThan(counts[0]!)
 })
 
-test('a question whose asker has crashed is not waited for', async () => {
+test('does not wait for the queries of crashed nodes', async () => {
   const { simulation, questions, grid } = await asked()
   await simulation.run(CYCLE_MS)
   grid.kill(0.9)

@@ -12,7 +12,7 @@ async function run(seed: number, options: Partial<PlayOptions> = {}): Promise<Re
   return await play(scenario, { nodesCount: 12, passage: 'plain', progress: () => {}, ...options, seed, given })
 }
 
-test('groups go on while machines lose their power and the network splits, and what they say is linearizable', async () => {
+test('groups stay available and linearizable under power cuts and partitions', async () => {
   const { sections } = await run(1)
   const figures = sections['replica']! as Record<string, any>
   expect(figures).toMatchObject({ groups: 4, linearizable: 'yes' })
@@ -27,7 +27,7 @@ test('the run is the same through the codec', async () => {
   expect(coded.sections['replica']).toEqual(plain.sections['replica'])
 })
 
-test('nothing that was answered is lost when nearly all machines lose their power at once; disks that forget are found out', async () => {
+test('acknowledged writes survive a near-total power cut, and a disk that loses entries is detected', async () => {
   const given = { kill: '0.99@6' }
   expect((await run(4, { given })).sections['replica']).toMatchObject({ linearizable: 'yes' })
   const whole = Object.getOwnPropertyDescriptor(MemoryDisk.prototype, 'stored')!.get!

@@ -24,7 +24,7 @@ async function run(
   return await play(SCENARIOS.get(name)!, { nodesCount, seed, passage, given, progress: () => {} })
 }
 
-test('overlay: all agree after joining, after losing half, and after its return, and find what there is', async () => {
+test('overlay: nodes agree after joining, losing half and regaining it, and a query finds all matches', async () => {
   const { sections } = await run('overlay', 24, {}, { seed: 3, passage: 'strict' })
   expect(sections['overlay']).toMatchObject({
     joinAgreement: 1,
@@ -37,7 +37,7 @@ test('overlay: all agree after joining, after losing half, and after its return,
   })
 })
 
-test('sampling: views are as random as a random graph, with every figure of the document', async () => {
+test('sampling: views resemble a random graph, and the report has every metric', async () => {
   const { sections } = await run('sampling', 300, { cycles: '6' })
   const figures = sections['sampling']! as Record<string, number>
   expect(figures).toMatchObject({ deadLinkShare: 0, components: 1, outsideLargest: 0, attackerShare: 0, eclipsed: 0 })
@@ -47,7 +47,7 @@ test('sampling: views are as random as a random graph, with every figure of the 
   expect(sections['sampling']!['series']).toMatchObject({ cycle: [1, 2, 3, 4, 5, 6], components: [1, 1, 1, 1, 1, 1] })
 })
 
-test('massacre: what is left is one grid that forgets the dead', async () => {
+test('massacre: the survivors stay connected and drop dead links', async () => {
   const { sections } = await run('massacre', 200, { cycles: '25', kill: '0.5@2' })
   expect(sections['massacre']).toMatchObject({ killedCount: 100, connectedAfterCycles: 1 })
   expect(sections['sampling']).toMatchObject({ components: 1, outsideLargest: 0 })
@@ -57,7 +57,7 @@ test('massacre: what is left is one grid that forgets the dead', async () => {
   expect(deadLinkShare!.at(-1)).toBeLessThan(0.01)
 })
 
-test('selection: attackers who hide the honest cost some of them, and nobody is found who does not match', async () => {
+test('selection: attackers reduce recall slightly but cause no wrong results', async () => {
   const given = { cycles: '2', share: '0.1', want: 'all', queries: '40', start: 'established' }
   const { selection, sampling } = (await run('selection', 1_200, { ...given, attackers: '0.1' })).sections
   expect(selection).toMatchObject({ wrong: 0 })
@@ -66,13 +66,13 @@ test('selection: attackers who hide the honest cost some of them, and nobody is 
   expect(sampling!['attackerShare']).toBeCloseTo(0.1, 1)
 })
 
-test.each(['partition', 'swizzle', 'flash-crowd'])('%s: nodes may come, go and die meanwhile', async (name) => {
+test.each(['partition', 'swizzle', 'flash-crowd'])('%s: can be combined with churn and kills', async (name) => {
   const { sections } = await run(name, 40, { cycles: '44', churn: '0.01', kill: '0.2@3', queries: '20' })
   expect(sections['sampling']).toMatchObject({ components: 1 })
   expect(sections['membership']!['detections']).toBeGreaterThan(0)
 })
 
-test('membership: the dead are found, and nobody else', async () => {
+test('membership: detects all failures without false positives', async () => {
   const { sections } = await run('membership', 30, { cycles: '8', kill: '0.1@2' })
   const { detections, detectMs, falsePositives, bytesPerNodePerSecond } = sections['membership']! as {
     detections: number
@@ -87,7 +87,7 @@ test('membership: the dead are found, and nobody else', async () => {
   expect(bytesPerNodePerSecond).toBeGreaterThan(0)
 })
 
-test('selection: a small grid answers on the spot, and nothing is wrong or missing', async () => {
+test('selection: a small grid answers locally with full recall', async () => {
   const { sections } = await run('selection', 40, { cycles: '4', queries: '20', share: '0.1', want: 'all' })
   expect(sections['selection']).toMatchObject({
     queries: 20,
@@ -99,18 +99,19 @@ test('selection: a small grid answers on the spot, and nothing is wrong or missi
   })
 })
 
-test('selection: a grid may begin with full tables, and finds everybody', async () => {
+test('selection: an established grid has full recall', async () => {
   const given = { cycles: '1', queries: '40', share: '0.05', want: 'all', start: 'established' }
   const { sections } = await run('selection', 600, given)
   const { contacts, stateDescriptors } = sections['selection'] as unknown as Record<string, Record<string, number>>
   expect(sections['selection']).toMatchObject({ queries: 40, recall: 1, satisfied: 1, wrong: 0 })
-  // Half of the grid in the home cell, and in four groupings a quarter each; one that has grown asks as many.
+  // A node knows half of the grid from its home cell, and a quarter in each of four groupings. A grown grid needs the
+  // same number of contacts.
   expect(stateDescriptors!['p50']).toBeGreaterThan(600 / 2 + 4 * (600 / 4))
   expect(contacts!['mean']).toBeGreaterThan(1)
   expect(contacts!['mean']).toBeLessThan(3)
 })
 
-test('churn: who is there is found while a tenth comes and goes in each cycle', async () => {
+test('churn: recall stays high while 10% of the nodes are replaced per cycle', async () => {
   const { sections } = await run('churn', 40, { cycles: '6', churn: '0.1', queries: '30', share: '0.2' })
   const { recallSettled, wrong, queries, askersLost } = sections['selection']! as Record<string, number>
   expect(wrong).toBe(0)
@@ -119,7 +120,7 @@ test('churn: who is there is found while a tenth comes and goes in each cycle', 
   expect(sections['membership']!['detections']).toBeGreaterThan(100)
 })
 
-test('selection: half of the nodes die at once, and what is left is one grid that answers', async () => {
+test('selection: the grid stays connected and answers queries after losing half of its nodes', async () => {
   const given = { cycles: '24', kill: '0.5@2', queries: '48', share: '0.3', want: 'all' }
   const { selection, sampling } = (await run('selection', 40, given)).sections
   const series = selection!['series'] as Record<string, number[]>
@@ -129,7 +130,7 @@ test('selection: half of the nodes die at once, and what is left is one grid tha
   expect(series['stateDescriptorsMax']!.at(-1)).toBeLessThan(series['stateDescriptorsMax']![0]!)
 })
 
-test('churn: nodes come and go as a trace says', async () => {
+test('churn: nodes follow a trace', async () => {
   const trace = join(mkdtempSync(join(tmpdir(), 'roost-trace-')), 'sessions.csv')
   onTestFinished(() => rmSync(dirname(trace), { recursive: true }))
   writeFileSync(trace, 'node,start_s,end_s\na,0,99\nb,0,7\nb,17,99\nc,12,99\n')
@@ -137,17 +138,21 @@ test('churn: nodes come and go as a trace says', async () => {
   expect(sections['selection']!['series']).toMatchObject({ up: [20, 10, 20, 30] })
 })
 
-test.skipIf(!machines || !queries || !log)('real machines are asked real queries, and run a real log', async () => {
-  const { selection } = (await run('selection', 60, { cycles: '2', population: machines!, queries: queries! })).sections
-  expect(selection).toMatchObject({ satisfied: 1, wrong: 0 })
-  const given = { cycles: '4', workload: log!, discovery: 'oracle' }
-  const { jobs, fcfs, easy } = (await run('jobs', 20, given)).sections
-  expect(jobs!['submitted']).toBeGreaterThan(0)
-  for (const section of [jobs, fcfs, easy])
-    expect(section).toMatchObject({ ran: jobs!['submitted'], fairness: expect.any(Number) })
-})
+test.skipIf(!machines || !queries || !log)(
+  'runs real queries on a real inventory, and replays a real job log',
+  async () => {
+    const { selection } = (await run('selection', 60, { cycles: '2', population: machines!, queries: queries! }))
+      .sections
+    expect(selection).toMatchObject({ satisfied: 1, wrong: 0 })
+    const given = { cycles: '4', workload: log!, discovery: 'oracle' }
+    const { jobs, fcfs, easy } = (await run('jobs', 20, given)).sections
+    expect(jobs!['submitted']).toBeGreaterThan(0)
+    for (const section of [jobs, fcfs, easy])
+      expect(section).toMatchObject({ ran: jobs!['submitted'], fairness: expect.any(Number) })
+  },
+)
 
-test('attack: those who push only each other win no more of views than they are', async () => {
+test('attack: attackers get no more than their share of the views', async () => {
   const { attack } = (await run('attack', 100, { cycles: '6' })).sections
   expect(attack).toMatchObject({ attack: 'push', eclipsedMax: 0 })
   expect(attack!['attackerShareMax']).toBeGreaterThan(0.05)
@@ -160,19 +165,19 @@ test('partition: the halves find each other again', async () => {
   expect(sections['partition']!['foundCycle']).toBeTypeOf('number')
 })
 
-test('flash-crowd: everybody who comes at once is found', async () => {
+test('flash-crowd: queries find all nodes that joined at once', async () => {
   const { sections } = await run('flash-crowd', 60, { cycles: '22', queries: '30', share: '0.2' })
   expect(sections['flash-crowd']).toMatchObject({ firstCount: 3, crowdCount: 57 })
   expect(sections['flash-crowd']!['foundCycle']).toBeTypeOf('number')
 })
 
-test('swizzle: links that stop one by one and revive in another order leave one grid', async () => {
+test('swizzle: the grid is connected after all links return', async () => {
   const { sections } = await run('swizzle', 18, { cycles: '44', queries: '30', share: '0.3' })
   expect(sections['swizzle']).toMatchObject({ stoppedCount: 6, healedCycle: 22 })
   expect(sections['sampling']).toMatchObject({ components: 1 })
 })
 
-test('jobs: all run once and end, whatever goes wrong, about as soon as one machine would run them', async () => {
+test('jobs: every job runs once and finishes under faults', async () => {
   const given = { cycles: '10', workload: '120', faults: '0.1' }
   const { sections } = await run('jobs', 10, given)
   const { crashes, powerCuts, waitMs, utilisation } = sections['jobs']! as Record<string, number> & {
@@ -187,7 +192,7 @@ test('jobs: all run once and end, whatever goes wrong, about as soon as one mach
   expect(calm).toMatchObject({ ran: 120, crashes: 0 })
 })
 
-test('jobs: with an oracle for discovery too, while controllers crash and nodes leave for good', async () => {
+test('jobs: all finish with oracle discovery while controllers crash and nodes leave', async () => {
   const given = { cycles: '12', workload: '60', faults: '0.05', churn: '0.02', discovery: 'oracle' }
   const { sections, settings } = await run('jobs', 40, given)
   const figures = sections['jobs']! as Record<string, number>
@@ -198,9 +203,9 @@ test('jobs: with an oracle for discovery too, while controllers crash and nodes 
 })
 
 test.each([
-  ['an attempt begins when nothing of the one before runs', { deafShims: true }],
+  ['attempts of a job never overlap', { deafShims: true }],
   ['no core is used twice', { hastyExits: true }],
-])('jobs: that %s is seen to fail on machines with %o', async (promise, bugs) => {
+])('jobs: the invariant "%s" catches the bug %o', async (promise, bugs) => {
   const planted = { ...SCENARIOS.get('jobs')!, play: (stage: Stage) => playJobs(stage, bugs) }
   const given = { cycles: '12', workload: '20', faults: '0.2', discovery: 'oracle' }
   const playAll = async (): Promise<void> => {
@@ -210,7 +215,7 @@ test.each([
   await expect(playAll()).rejects.toThrow(promise)
 })
 
-test('what is set of queries that are made up is no setting of those of a file', () => {
+test('omits the settings of generated queries if queries come from a file', () => {
   const { selection } = Object.fromEntries(SCENARIOS)
   expect(settingsInForce(selection!, { want: '5' })).toMatchObject({ constrain: '3', share: '0.0125', want: '5' })
   expect(settingsInForce(selection!, { queries: 'some.jsonl' })).not.toHaveProperty('constrain')
@@ -234,7 +239,7 @@ describe('a run is a function of its seed', () => {
     expect(other.traceHash).not.toBe(one.traceHash)
   })
 
-  test('and comes to the same figures where all crosses as bytes', async () => {
+  test('and gives the same metrics through the codec', async () => {
     const given = { cycles: '2', queries: '5', share: '0.3' }
     const [plain, bytes] = [await run('selection', 16, given), await run('selection', 16, given, { passage: codec })]
     for (const name of ['recall', 'satisfied', 'wrong', 'contacts', 'findMs', 'stateDescriptors'])
@@ -242,14 +247,14 @@ describe('a run is a function of its seed', () => {
   })
 })
 
-test('sampling: who was there first is known no better than others, soon after a grid has grown twentyfold', async () => {
+test('sampling: in-degrees even out soon after the grid grows 20-fold', async () => {
   const { sections } = await run('sampling', 10_000, { cycles: '15' })
   const { inDegreeSd, clustering, clusteringRandom } = sections['sampling'] as Record<string, number>
   expect(inDegreeSd).toBeLessThan(4.5)
   expect(clustering! / clusteringRandom!).toBeLessThan(1.1)
 })
 
-test('massacre: after nine of ten have died, those who knew only each other find the rest', async () => {
+test('massacre: isolated survivors rejoin after 90% of the nodes fail', async () => {
   const { sections } = await run('massacre', 20_000, { cycles: '30', kill: '0.9@10' })
   expect(sections['sampling']!['outsideLargest']).toBeLessThan(0.001)
 })

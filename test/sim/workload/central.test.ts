@@ -40,7 +40,7 @@ const workloads = fc
     }),
   )
 
-/** The most cores in use at one moment. */
+/** Returns the peak number of cores in use. */
 function peakOf(scheduled: readonly Scheduled[]): number {
   const changes = scheduled.flatMap(({ job: { cores }, startMs, endMs }) => [
     { atMs: startMs, cores },
@@ -52,7 +52,7 @@ function peakOf(scheduled: readonly Scheduled[]): number {
   return peak
 }
 
-/** The same machine, planned by the queue that nodes have. */
+/** Schedules the jobs on one machine with a real node's wait queue, and returns their start times. */
 function scheduleByQueue(jobs: readonly WorkloadJob[], cores: number): Record<number, number> {
   const queue = new UnitQueue({ capacity: { cores, memoryBytes: 0 }, factorOf: () => 1 })
   const jobOf = new Map(jobs.map((each) => [String(each.id).padStart(9, '0'), each]))
@@ -82,8 +82,9 @@ function scheduleByQueue(jobs: readonly WorkloadJob[], cores: number): Record<nu
   }
 }
 
-describe('by hand, on 4 cores', () => {
-  // 1 takes 3 cores for 10; 2 wants all 4; 3 ends with 1; 4 would outlast it; 5 comes when all are waiting.
+describe('small examples on 4 cores', () => {
+  // Job 1 takes 3 cores for 10 ms, and job 2 needs all 4. Job 3 fits beside job 1, job 4 is too long, and job 5 arrives
+  // late.
   const jobs = [
     job(1, { cores: 3, runMs: 10 }),
     job(2, { cores: 4, runMs: 5 }),
@@ -96,11 +97,11 @@ describe('by hand, on 4 cores', () => {
     expect(startsOf(jobs, 4, 'fcfs')).toEqual({ 1: 0, 2: 10, 3: 15, 4: 15, 5: 15 })
   })
 
-  test('backfill fills it with what is over in time', () => {
+  test('backfill fills the gap with a job that ends in time', () => {
     expect(startsOf(jobs, 4, 'easy')).toEqual({ 1: 0, 2: 10, 3: 0, 4: 15, 5: 15 })
   })
 
-  test('backfill lets pass what needs only cores that the first leaves, until they are gone', () => {
+  test('backfill starts long jobs on spare cores until none are left', () => {
     const spare = [
       job(1, { cores: 2, runMs: 10 }),
       job(2, { cores: 3, runMs: 10 }),
@@ -115,13 +116,13 @@ describe('by hand, on 4 cores', () => {
     expect(startsOf(early, 4, 'easy')).toEqual({ 1: 0, 2: 3 })
   })
 
-  test('behind a job without limit nobody passes on time', () => {
+  test('no job backfills on time while the first waits for a job without a limit', () => {
     const { limitMs: _, ...endless } = job(1, { cores: 3, runMs: 10 })
     const list = [endless, job(2, { cores: 4 }), job(3, { cores: 1, runMs: 1 })]
     expect(startsOf(list, 4, 'easy')).toEqual({ 1: 0, 2: 10, 3: 20 })
   })
 
-  test('a job waits for those that it comes after, and its user thinks', () => {
+  test('a job waits for its dependencies and the think time', () => {
     const chain = [job(1), job(2, { after: [1], thinkMs: 5 }), job(3, { after: [1, 2], submitMs: 100 })]
     expect(scheduleCentrally(chain, 4, 'fcfs')).toMatchObject([
       { startMs: 0 },
@@ -130,16 +131,16 @@ describe('by hand, on 4 cores', () => {
     ])
   })
 
-  test('jobs that are too wide, or that wait for each other, are refused', () => {
+  test('rejects oversized jobs and dependency cycles', () => {
     expect(() => scheduleCentrally([job(1, { cores: 5 })], 4, 'easy')).toThrow(/job 1 needs 5 cores/)
     expect(() => scheduleCentrally([job(1, { after: [2] }), job(2, { after: [1] })], 4, 'fcfs')).toThrow(
-      /wait for each other/,
+      /dependency cycle/,
     )
   })
 })
 
-describe.each(POLICIES)('%s, whatever comes', (policy) => {
-  test('runs every job once, when it is ready, on cores that no other has', () => {
+describe.each(POLICIES)('%s on random workloads', (policy) => {
+  test('runs every job once, after it is ready, without overcommitting cores', () => {
     fc.assert(
       fc.property(workloads, (jobs) => {
         const scheduled = scheduleCentrally(jobs, 8, policy)
@@ -156,7 +157,7 @@ describe.each(POLICIES)('%s, whatever comes', (policy) => {
   })
 })
 
-test('first come, first served never lets one pass another', () => {
+test('first come, first served starts jobs in order', () => {
   fc.assert(
     fc.property(workloads, (jobs) => {
       const scheduled = scheduleCentrally(jobs, 8, 'fcfs')
@@ -166,7 +167,7 @@ test('first come, first served never lets one pass another', () => {
   )
 })
 
-test('a node of all cores, planned by its queue, starts each job when central backfill does', () => {
+test("a node's wait queue gives the same schedule as central backfill", () => {
   const plain = workloads.map((jobs) =>
     jobs
       .map((each): WorkloadJob => ({ ...each, after: [], limitMs: each.limitMs ?? each.runMs + 50 }))
@@ -188,20 +189,20 @@ describe('figures', () => {
     endMs,
   })
 
-  test('a slowdown is bounded below by 1, and for short jobs by what ten seconds would have suffered', () => {
+  test('bounded slowdown is at least 1 and counts short jobs as 10 s', () => {
     expect(boundedSlowdown(ran(0, 0, 60_000))).toBe(1)
     expect(boundedSlowdown(ran(0, 60_000, 120_000))).toBe(2)
     expect(boundedSlowdown(ran(0, 1_000, 1_001))).toBe(1)
     expect(boundedSlowdown(ran(0, 99_000, 100_000))).toBe(10)
   })
 
-  test('fairness is 1 where all fare alike, and 1/n where one has it all', () => {
+  test('fairness is 1 for equal values and 1/n if only one is positive', () => {
     expect(jain([3, 3, 3])).toBeCloseTo(1, 12)
     expect(jain([1, 0, 0, 0])).toBe(0.25)
     expect(jain([])).toBe(1)
   })
 
-  test('are those of the schedule', () => {
+  test('summarise a schedule', () => {
     const figures = measureSchedule([ran(0, 0, 20_000), ran(10_000, 20_000, 40_000, 2)], 4)
     expect(figures).toEqual({
       jobs: 2,
@@ -218,7 +219,7 @@ describe('figures', () => {
 describe('on real logs', () => {
   const hpc2n = casePath('workload/hpc2n-sample.swf')
   test.skipIf(!hpc2n).each([1, 1.5, 2])(
-    'at load times %d, backfill lets jobs wait less than first come, first served',
+    'at %d times the load, backfill waits less than first come, first served',
     (loadFactor) => {
       const { jobs, cores } = readWorkload('--workload', hpc2n!, { loadFactor })
       const [fcfs, easy] = POLICIES.map((policy) => {
@@ -233,13 +234,13 @@ describe('on real logs', () => {
     },
   )
 
-  test.skipIf(!hpc2n)('a node of all cores, planned by its queue, starts each job when central backfill does', () => {
+  test.skipIf(!hpc2n)("a node's wait queue gives the same schedule as central backfill", () => {
     const { jobs, cores } = readWorkload('--workload', hpc2n!)
     expect(scheduleByQueue(jobs, cores)).toEqual(startsOf(jobs, cores, 'easy'))
   })
 
   const graphs = casePath('workload/FIT-jaros2.swf')
-  test.skipIf(!graphs).each(POLICIES)('%s starts no task before those that it comes after', (policy) => {
+  test.skipIf(!graphs).each(POLICIES)('%s starts no job before its dependencies end', (policy) => {
     const { jobs, cores } = readWorkload('--workload', graphs!)
     const ends = new Map<number, number>()
     for (const { job: each, startMs, endMs } of scheduleCentrally(jobs, cores, policy)) {

@@ -3,7 +3,7 @@ import { fitWorkload, madeUpWorkload, offeredLoad } from '../../../sim/workload/
 
 const FIT = { durationMs: 120_000, cores: 800, coresMax: 16, load: 1.2 }
 
-test('a workload of hours is played in minutes: as many cores are wanted, in the same rhythm', () => {
+test('scales a workload to the target duration and load', () => {
   const jobs = madeUpWorkload(2_000, 7)
   const fitted = fitWorkload(jobs, FIT)
   expect(fitted[0]!.submitMs).toBeCloseTo((jobs[0]!.submitMs * 120_000) / (jobs.at(-1)!.submitMs - jobs[0]!.submitMs))
@@ -14,12 +14,12 @@ test('a workload of hours is played in minutes: as many cores are wanted, in the
   for (const { runMs, limitMs } of fitted) expect(limitMs).toBeGreaterThanOrEqual(runMs)
 })
 
-test('a few jobs run as long as any may, and leave cores free', () => {
+test('a workload too small for the load runs every job at the cap', () => {
   const fitted = fitWorkload(madeUpWorkload(3, 7), FIT)
   expect(fitted.map(({ runMs }) => runMs)).toEqual([30_000, 30_000, 30_000])
 })
 
-test('jobs that are made up are the same under one seed, however many there are', () => {
+test('synthetic jobs depend on the seed but not on their count', () => {
   expect(madeUpWorkload(5, 3)).toEqual(madeUpWorkload(9, 3).slice(0, 5))
   expect(madeUpWorkload(5, 4)).not.toEqual(madeUpWorkload(5, 3))
 })

@@ -10,7 +10,7 @@ import { casePath } from '../cases.ts'
 const folder = mkdtempSync(join(tmpdir(), 'roost-workload-'))
 afterAll(() => rmSync(folder, { recursive: true, force: true }))
 
-/** A job of so many processors; the fields by their number, from 1, where they differ. */
+/** Returns an SWF line. `fields` overrides columns by number, counting from 1. */
 function job(id: number, fields: Readonly<Record<number, string | number>> = {}): string {
   const cells = [id, 0, -1, 60, 2, -1, -1, 2, 100, -1, 1, 1, 1, -1, -1, -1, -1, -1]
   return cells.map((cell, index) => fields[index + 1] ?? cell).join(' ')
@@ -24,11 +24,11 @@ function refusal(action: () => unknown): RoostError {
     expect((thrown as RoostError).code).toBe('USAGE')
     return thrown as RoostError
   }
-  throw new Error('it was taken')
+  throw new Error('expected an error')
 }
 
 describe('a file in Standard Workload Format', () => {
-  test('gives what its comments say, and each job with its line', () => {
+  test('yields its header and each job with its line number', () => {
     const lines = [
       '; Version: 2.2',
       ';   MaxProcs:  240 ',
@@ -60,7 +60,7 @@ describe('a file in Standard Workload Format', () => {
     ])
   })
 
-  test('is read a job at a time', () => {
+  test('is parsed lazily', () => {
     let readCount = 0
     const endless = function* (): Generator<string> {
       for (;;) yield job(++readCount)
@@ -72,13 +72,13 @@ describe('a file in Standard Workload Format', () => {
 
   test.each([
     ['too few fields', '1 2 3', '3 fields'],
-    ['a time that is none', job(2, { 4: 'soon' }), 'field 4 (run time) is "soon"'],
+    ['an invalid time', job(2, { 4: 'soon' }), 'field 4 (run time) is "soon"'],
     ['half a processor', job(2, { 8: 1.5 }), 'field 8 (requested processors) is "1.5", not a whole number'],
-    ['a number in another writing', job(2, { 4: '1e3' }), 'field 4'],
+    ['scientific notation', job(2, { 4: '1e3' }), 'field 4'],
     ['no submit time', job(2, { 2: -1 }), 'no submit time'],
-    ['a number that two have', job(1), 'a job 1 already'],
+    ['a duplicate job number', job(1), 'duplicate job number 1'],
     ['a job that waits for itself', job(2, { 17: 2 }), 'waits for job 2, which does not precede it'],
-    ['a job that waits for words', job(2, { 17: '1&x' }), '"x" is not the number'],
+    ['a non-numeric dependency', job(2, { 17: '1&x' }), '"x" is not the number'],
   ])('with %s is refused with file and line', (_, line, words) => {
     const fault = refusal(() => workloadOf([';', job(1), line], 'bad.swf'))
     expect(fault.line).toBe(3)
@@ -86,7 +86,7 @@ describe('a file in Standard Workload Format', () => {
     expect(fault.message).toContain(words)
   })
 
-  test('gives a workload or a typed error, whatever is in it', () => {
+  test('yields a workload or a typed error for any content', () => {
     const cell = fc.oneof(
       fc.integer({ min: -1, max: 300 }).map(String),
       fc.constantFrom('x', '1&2', '-', '1.5', ';', ''),
@@ -117,7 +117,7 @@ describe('a workload', () => {
     job(5, { 2: 140, 9: -1, 10: 1024, 17: '1&3', 18: 10 }),
   ]
 
-  test('begins with its first job and is in the order of time; limits are kept, and what never ran is left out', () => {
+  test('starts at 0, is sorted by submission, enforces limits and omits jobs that never ran', () => {
     const { jobs, cores, omitted, cutCount } = workloadOf(lines, 'a.swf')
     expect(cores).toBe(8)
     expect(omitted).toEqual({ neverRan: 1, tooWide: 1, unwanted: 0 })
@@ -130,14 +130,14 @@ describe('a workload', () => {
     ])
   })
 
-  test('is what was wanted of it', () => {
+  test('can be filtered by user, time, width and count', () => {
     const idsOf = (filter: Parameters<typeof workloadOf>[2]): number[] =>
       workloadOf(lines, 'a.swf', filter).jobs.map(({ id }) => id)
     expect(idsOf({ users: new Set([5]) })).toEqual([1])
     expect(idsOf({ fromMs: 140_000, untilMs: 300_000 })).toEqual([5])
     expect(idsOf({ coresMax: 2 })).toEqual([1, 5])
     expect(idsOf({ countMax: 2 })).toEqual([1, 2])
-    expect(refusal(() => idsOf({ users: new Set([6]) })).message).toContain('no job in it that ran and is wanted')
+    expect(refusal(() => idsOf({ users: new Set([6]) })).message).toContain('no job that ran and matches the filter')
   })
 
   test('at twice the load is the same jobs in half the time', () => {
@@ -151,7 +151,7 @@ describe('a workload', () => {
 })
 
 describe('a file on disk', () => {
-  test('may end its lines as it likes, and is the same whatever pieces it is read in', () => {
+  test('is read correctly with CRLF line ends and across chunks', () => {
     const file = join(folder, 'long.swf')
     const all = Array.from({ length: 5_000 }, (_, index) => job(index + 1, { 2: index }))
     writeFileSync(file, `; Note: Umeå\r\n${all.join('\r\n')}`)
@@ -160,7 +160,7 @@ describe('a file on disk', () => {
     expect(header.fields.get('Note')).toBe('Umeå')
   })
 
-  test('that is not there, is none, or has no end is refused', () => {
+  test('is rejected if it is missing, is a directory or has an overlong line', () => {
     expect(refusal(() => readWorkload('--workload', join(folder, 'none.swf'))).message).toMatch(
       /--workload: there is no file/,
     )
@@ -173,7 +173,7 @@ describe('a file on disk', () => {
 
 describe('real logs', () => {
   const hpc2n = casePath('workload/hpc2n-sample.swf')
-  test.skipIf(!hpc2n)('of a cluster: all its jobs, but those that never ran', () => {
+  test.skipIf(!hpc2n)('reads every job of a cluster log that ran', () => {
     const { jobs, cores, omitted, header } = readWorkload('--workload', hpc2n!)
     expect(cores).toBe(240)
     expect(header).toMatchObject({ processorsMax: 240, nodesMax: 240, unixStartS: 1_027_839_845 })
@@ -183,7 +183,7 @@ describe('real logs', () => {
   })
 
   const graphs = casePath('workload/FIT-jaros2.swf')
-  test.skipIf(!graphs)('with a line of names and jobs that wait for several', () => {
+  test.skipIf(!graphs)('reads a log with column names and multiple dependencies', () => {
     const { jobs } = readWorkload('--workload', graphs!)
     expect(jobs.length).toBe(12)
     expect(jobs[5]!.after).toEqual([1, 2, 3, 4, 5])

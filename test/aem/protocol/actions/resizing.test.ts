@@ -203,9 +203,9 @@ describe.each(KINDS)('jobs %s that owners and programs resize under faults', (_w
 })
 
 test.each([
-  ['more units start only once their job has taken them', { rashness: true }],
-  ['units know of each other what the log says', { ghosts: true }],
-  ['nothing is left behind', { neverLetGo: true }],
+  ['added units start only after joining their job', { rashness: true }],
+  ['peer lists match the job log', { ghosts: true }],
+  ['no process or allocation is leaked', { neverLetGo: true }],
 ])('the invariant "%s" detects %o', async (promise, bugs) => {
   let broken = ''
   for (let seed = 1; seed <= 20 && !broken.includes(promise); seed++)

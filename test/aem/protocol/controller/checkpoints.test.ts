@@ -175,7 +175,7 @@ describe.each([
 
 test('the invariants detect replicas that discard checkpoints', async () => {
   const broken = faultRun(2_000, { bugs: { forgetfulSavers: true } })
-  await expect(broken).rejects.toThrow('what was saved of a job is not done again')
+  await expect(broken).rejects.toThrow('checkpointed work is not repeated')
 })
 
 /** Runs a minute of faults while jobs checkpoint themselves and are checkpointed, migrated and restarted. */

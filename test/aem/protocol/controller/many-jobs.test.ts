@@ -103,9 +103,9 @@ test('a held array starts no more elements until it is released, even across a r
 
 describe('each invariant detects an injected bug', () => {
   test.each<readonly [string, Bugs]>([
-    ['a job starts after those that it comes after', { impatience: true }],
-    ['an array stands as its elements do', { halfWrites: true }],
-    ['what is submitted under one key runs once', { keylessness: true }],
+    ['a job starts after its dependencies', { impatience: true }],
+    ['an array reports the states of its elements', { halfWrites: true }],
+    ['an idempotency key runs only one job', { keylessness: true }],
   ])('%s: %o', async (promise, bugs) => {
     let broken = ''
     for (let seed = 1; seed <= 20 && !broken.includes(promise); seed++)

@@ -212,8 +212,8 @@ describe.each([
 
 describe('each invariant detects an injected bug', () => {
   const PLANTED: readonly (readonly [string, Bugs])[] = [
-    ['no core is promised twice for a time to come', { boast: 3 }],
-    ['no core is promised twice for a time to come', { shortMemory: true }],
+    ['no core is reserved twice', { boast: 3 }],
+    ['no core is reserved twice', { shortMemory: true }],
     ['a confirmed reservation holds unless its node dies', { blindFaith: true }],
   ]
   test.each(PLANTED)('%s: %o', async (promise, bugs) => {

@@ -104,7 +104,7 @@ describe('rolling maintenance with crashes and message loss', () => {
 
   test('the invariants detect nodes that ignore their maintenance windows', async () => {
     await expect(drainingGrid({ seed: 1, bugs: { deafNodes: true } })).rejects.toThrow(
-      'a node that drains takes no unit',
+      'a draining node accepts no unit',
     )
   })
 })
