@@ -17,9 +17,9 @@ import { SELECTION_DEFAULTS } from '../overlay/selection/index.ts'
 import { Simulation } from '../sim/engine/index.ts'
 import { drawsFor, uniformPopulation } from '../sim/population/index.ts'
 import { generateQuestions, type Question } from '../sim/queries/index.ts'
-import { establish } from '../sim/scenario/established.ts'
-import { DiscoveryGrid } from '../sim/scenario/grid.ts'
-import { grow } from '../sim/scenario/growth.ts'
+import { establish } from '../sim/scenario/phases/established.ts'
+import { DiscoveryGrid } from '../sim/scenario/grids/discovery-grid.ts'
+import { grow } from '../sim/scenario/phases/growth.ts'
 import { header, quick, row } from './support/report.ts'
 
 const STATIC_MODEL: readonly (readonly [share: number, contacts: number])[] = [

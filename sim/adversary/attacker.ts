@@ -2,7 +2,7 @@ import type { Descriptor } from '../../overlay/descriptor/index.ts'
 import type { Env, PeerId, Protocol } from '../../overlay/env/index.ts'
 import type { SamplingMessage } from '../../overlay/sampling/index.ts'
 import type { Collusion } from './collusion.ts'
-import { fresh } from './sampling-lies.ts'
+import { fresh } from './sampling-attack.ts'
 
 /**
  * A simulated node that abuses the peer sampling protocol. Its messages are well formed and correctly signed, because

@@ -13,9 +13,9 @@ import { secureSamplingWire } from '../../overlay/secure-sampling/index.ts'
 import { samplingWire } from '../../overlay/sampling/index.ts'
 import { questionWire, selectionWire, type Answer, type Question } from '../../overlay/selection/index.ts'
 import type { Collusion } from './collusion.ts'
-import { GuestsLies } from './guests-lies.ts'
-import { SamplingLies } from './sampling-lies.ts'
-import { omitting, SelectionLies } from './selection-lies.ts'
+import { GuestsLies } from './secure-sampling-attack.ts'
+import { SamplingLies } from './sampling-attack.ts'
+import { omitting, SelectionLies } from './selection-attack.ts'
 
 /** Hooks that let a hostile node add to or override the behaviour of one protocol. */
 export interface Lies<Message> {

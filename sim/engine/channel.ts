@@ -1,5 +1,5 @@
 import type { Protocol } from '../../overlay/env/index.ts'
-import type { CrowdDesk } from './crowd-desk.ts'
+import type { CrowdDesk } from './batch/batch-runner.ts'
 import type { ProtocolEnv } from './protocol-env.ts'
 import { Meter } from './traffic.ts'
 

@@ -16,7 +16,7 @@ import type { Clock } from './clock.ts'
 import { ServiceEnv } from './rpc.ts'
 import { SimulatedCrypto } from './crypto.ts'
 import { Disk } from './disk.ts'
-import type { HeldEvents } from './held.ts'
+import type { HeldEvents } from './pause-buffer.ts'
 import type { Kernel } from './kernel.ts'
 import { ProtocolEnv } from './protocol-env.ts'
 

@@ -5,9 +5,9 @@ import { RngStream } from './rng.ts'
 import type { Channel } from './channel.ts'
 import type { Kernel } from './kernel.ts'
 import type { NodeState } from './node.ts'
-import type { Parcel, Passage } from './passage.ts'
-import * as layout from './rows.ts'
-import { stow } from './stowage.ts'
+import type { Parcel, Passage } from './codec-mode.ts'
+import * as layout from './queue/rows.ts'
+import { stow } from './memory/hash-packing.ts'
 
 const { KIND } = layout
 

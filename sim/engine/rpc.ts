@@ -3,8 +3,8 @@ import type { CallEnv, CallOptions, CallWire, Crypto, PeerId, Rng, Service } fro
 import { asRoostError, errorFromRecord, RoostError, type ErrorRecord } from '../../overlay/error/index.ts'
 import type { Kernel } from './kernel.ts'
 import type { NodeState } from './node.ts'
-import type { Parcel } from './passage.ts'
-import { KIND } from './rows.ts'
+import type { Parcel } from './codec-mode.ts'
+import { KIND } from './queue/rows.ts'
 
 /** The limit on concurrent requests per service. Further requests are rejected with `BUSY`. */
 export const ANSWERS_OPEN_MAX = 1_024

@@ -17,9 +17,9 @@ import type { MemoryDisk } from '../../overlay/replica/index.ts'
 import { AWAY, DiskTimers, diskWire, type NodeHost, type Simulation } from '../engine/index.ts'
 import { MachineGroups, SILENT, type GroupDirectory } from '../groups/index.ts'
 import type { KnownNodes } from '../oracle/index.ts'
-import { Home } from './home.ts'
+import { Home } from './submit-node.ts'
 import { Machine, type MachineBugs, type Process } from './machine.ts'
-import type { JobsGrid } from './promises.ts'
+import type { JobsGrid } from './invariants.ts'
 
 /** The inputs of a job node: its discovery service and its capacity. */
 export interface JobNodeParts {

@@ -21,7 +21,7 @@ import {
   type UsageRecord,
 } from '../../aem/protocol/index.ts'
 import type { Simulation } from '../engine/index.ts'
-import { fetchWork, saverOf, SavedWork, type Reach } from './saved-work.ts'
+import { fetchWork, saverOf, SavedWork, type Reach } from './checkpoints.ts'
 
 export interface MachineBugs {
   /** Unit logs lose their start events, and a repeated start launches a second process. */

@@ -3,7 +3,7 @@ import { seededRng, type Runtime } from '../../overlay/env/index.ts'
 import { asRoostError, RoostError } from '../../overlay/error/index.ts'
 import { matches } from '../../overlay/live/index.ts'
 import { malformed } from '../population/index.ts'
-import { WANT_ALL, type Question } from './question.ts'
+import { WANT_ALL, type Question } from './query.ts'
 import { translatePredicate } from './translate.ts'
 
 /** The limit on queries in one file. */

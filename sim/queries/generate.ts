@@ -1,7 +1,7 @@
 import type { Attributes, AttributeValue } from '../../overlay/attributes/index.ts'
 import { shuffle, type Rng } from '../../overlay/env/index.ts'
 import { drawsFor, type Population } from '../population/index.ts'
-import type { Question } from './question.ts'
+import type { Question } from './query.ts'
 import { attributeText, quoted } from './translate.ts'
 
 export interface GenerateOptions {

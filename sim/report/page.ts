@@ -1,7 +1,7 @@
 import type { Report } from '../play.ts'
 import type { Scenario, Section } from '../scenario/index.ts'
 import { CHARTS } from './charts.ts'
-import { escapeHtml } from './paper.ts'
+import { escapeHtml } from './minimal-dom.ts'
 import { plotOf, type SeriesLists } from './plot.ts'
 import { figuresOf, SERIES, shown } from './text.ts'
 

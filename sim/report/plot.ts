@@ -1,6 +1,6 @@
 import * as Plot from '@observablehq/plot'
 import type { Chart } from './charts.ts'
-import { PaperDocument } from './paper.ts'
+import { PaperDocument } from './minimal-dom.ts'
 
 export type SeriesLists = Readonly<Record<string, readonly (number | null)[]>>
 

@@ -40,7 +40,7 @@ import { FrameReader } from '../../node/net/frame.ts'
 import { JOIN_BYTES_MAX } from '../../node/net/join.ts'
 import { TUNNEL_HEAD_BYTES_MAX } from '../../node/net/tunnel.ts'
 import { readAuthority } from '../../node/vo/check.ts'
-import { drawPeerId } from '../../sim/engine/names.ts'
+import { drawPeerId } from '../../sim/engine/peer-ids.ts'
 import { SimulatedCrypto } from '../../sim/engine/crypto.ts'
 import { goldenProtocols } from '../golden/examples.ts'
 

@@ -1,6 +1,6 @@
 import { seededRng, type Env, type PeerId } from '../../../overlay/index.ts'
 import { SimulatedCrypto } from '../../../sim/engine/crypto.ts'
-import { drawPeerId } from '../../../sim/engine/names.ts'
+import { drawPeerId } from '../../../sim/engine/peer-ids.ts'
 
 const names = seededRng(7)
 

@@ -7,8 +7,8 @@ import { Simulation } from '../../../sim/engine/index.ts'
 import { mean } from '../../../sim/metrics/index.ts'
 import { drawsFor, uniformPopulation } from '../../../sim/population/index.ts'
 import { generateQuestions, type Question } from '../../../sim/queries/index.ts'
-import { establish } from '../../../sim/scenario/established.ts'
-import { DiscoveryGrid } from '../../../sim/scenario/grid.ts'
+import { establish } from '../../../sim/scenario/phases/established.ts'
+import { DiscoveryGrid } from '../../../sim/scenario/grids/discovery-grid.ts'
 
 const [seed, nodesCount] = [1, 3_000]
 const MATCH_COUNT = 100

@@ -3,7 +3,7 @@ import { mintDescriptor, seededRng, type Attributes, type Descriptor, type PeerI
 import { proposeLayout, type Layout } from '../../../overlay/layout/index.ts'
 import { Popularity } from '../../../overlay/layout/popularity.ts'
 import { Sample } from '../../../overlay/layout/sample.ts'
-import { drawPeerId } from '../../../sim/engine/names.ts'
+import { drawPeerId } from '../../../sim/engine/peer-ids.ts'
 import { HandEnv, peerIds } from '../descriptor/hand-env.ts'
 
 export const env = new HandEnv<never, never, never>(peerIds(1)[0]!)

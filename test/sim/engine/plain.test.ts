@@ -5,7 +5,7 @@ import { encode } from '../../../node/codec/index.ts'
 import { SimulatedCrypto } from '../../../sim/engine/crypto.ts'
 import { plainBytes } from '../../../sim/engine/size.ts'
 import { rngFor } from '../../../sim/engine/index.ts'
-import { drawPeerId } from '../../../sim/engine/names.ts'
+import { drawPeerId } from '../../../sim/engine/peer-ids.ts'
 
 const plain = fc.letrec<{ value: Plain }>((tie) => ({
   value: fc.oneof(

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { EventQueue } from '../../../sim/engine/queue.ts'
+import { EventQueue } from '../../../sim/engine/queue/queue.ts'
 
 const PLENTY = 1_000_000
 

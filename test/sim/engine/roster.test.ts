@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { rngFor } from '../../../sim/engine/index.ts'
-import { drawPeerId } from '../../../sim/engine/names.ts'
+import { drawPeerId } from '../../../sim/engine/peer-ids.ts'
 import { Roster } from '../../../sim/engine/roster.ts'
 
 test('a roster finds exactly the ids added, even if their hashes collide', () => {

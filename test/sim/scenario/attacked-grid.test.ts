@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { SAMPLING_ATTACKS, type AttackName } from '../../../sim/adversary/index.ts'
 import { Simulation, uniformLatency, type SimulationOptions } from '../../../sim/engine/index.ts'
 import { measureViews, type ViewFigures } from '../../../sim/metrics/index.ts'
-import { AttackedGrid, type AttackedGridOptions } from '../../../sim/scenario/attacked-grid.ts'
+import { AttackedGrid, type AttackedGridOptions } from '../../../sim/scenario/grids/attacked-grid.ts'
 
 /**
  * Cells small enough that a few hundred nodes form many, but large enough that random variation does not leave one with

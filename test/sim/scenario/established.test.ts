@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
 import { Simulation } from '../../../sim/engine/index.ts'
 import { drawsFor, uniformPopulation } from '../../../sim/population/index.ts'
-import { CYCLE_MS } from '../../../sim/scenario/cycles.ts'
-import { establish } from '../../../sim/scenario/established.ts'
-import { DiscoveryGrid } from '../../../sim/scenario/grid.ts'
+import { CYCLE_MS } from '../../../sim/scenario/phases/cycles.ts'
+import { establish } from '../../../sim/scenario/phases/established.ts'
+import { DiscoveryGrid } from '../../../sim/scenario/grids/discovery-grid.ts'
 
 test('an established grid starts with unbiased samples and as many registrations as gossip maintains', async () => {
   const simulation = new Simulation({ seed: 1 })

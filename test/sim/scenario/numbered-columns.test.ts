@@ -1,4 +1,4 @@
-import { numberedColumns } from '../../../sim/scenario/numbered-columns.ts'
+import { numberedColumns } from '../../../sim/scenario/grids/numbered-columns.ts'
 import { columnSuite } from '../../suite/column.ts'
 
 columnSuite(numberedColumns)

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { play, type PlayOptions } from '../../../sim/play.ts'
 import { questionOf } from '../../../sim/queries/index.ts'
-import { DiscoveryRun } from '../../../sim/scenario/discovery-run.ts'
+import { DiscoveryRun } from '../../../sim/scenario/overlay/discovery-run.ts'
 import { SCENARIOS, type Scenario } from '../../../sim/scenario/index.ts'
 import type { Stage } from '../../../sim/scenario/scenario.ts'
 

@@ -5,7 +5,7 @@ import type { PeerId } from '../../../../overlay/index.ts'
 import { Simulation } from '../../../../sim/engine/index.ts'
 import { ALWAYS, FINALLY, JobNodes } from '../../../../sim/jobs/index.ts'
 import { uniformPopulation } from '../../../../sim/population/index.ts'
-import { OracleGrid } from '../../../../sim/scenario/oracle-grid.ts'
+import { OracleGrid } from '../../../../sim/scenario/grids/oracle-grid.ts'
 import { USER } from '../job-grid.ts'
 
 /** Time within which a failed replica is replaced. */

@@ -4,7 +4,7 @@ import type { Attributes, Plain } from '../../../../overlay/index.ts'
 import { Simulation } from '../../../../sim/engine/index.ts'
 import { JobNodes } from '../../../../sim/jobs/index.ts'
 import type { KnownNodes } from '../../../../sim/oracle/index.ts'
-import { OracleGrid } from '../../../../sim/scenario/oracle-grid.ts'
+import { OracleGrid } from '../../../../sim/scenario/grids/oracle-grid.ts'
 import { USER } from '../job-grid.ts'
 
 const LONG = 'exit 0 in 100000000'

@@ -1,6 +1,6 @@
 import { seededRng, STATEMENT_CONTEXT, statementToSign, type PeerId } from '../../../../overlay/index.ts'
 import { SimulatedCrypto } from '../../../../sim/engine/crypto.ts'
-import { drawPeerId } from '../../../../sim/engine/names.ts'
+import { drawPeerId } from '../../../../sim/engine/peer-ids.ts'
 import {
   Catalog,
   USE_ACTION,

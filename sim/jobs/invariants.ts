@@ -1,0 +1,407 @@
+import type { PeerId } from '../../overlay/env/index.ts'
+import {
+  elementEvents,
+  elementIdOf,
+  groupsOf,
+  indexesOf,
+  isFinal,
+  peerListOf,
+  ownUnits,
+  parseElementId,
+  submittedIdOf,
+  viewOf,
+  type JobEvent,
+  type JobId,
+  type JobAgent,
+  type PeerList,
+  type UnitEvent,
+  type UnitId,
+  type UnitOrder,
+  type UsageRecord,
+} from '../../aem/protocol/index.ts'
+import { usedMs, type Machine, type Process } from './machine.ts'
+import { workKey } from './checkpoints.ts'
+
+/** The observable state of a grid that runs jobs, which the invariants are checked against. */
+export interface JobsGrid {
+  readonly machines: ReadonlyMap<PeerId, Machine>
+  /** The job services of live daemons. Daemons that are down at the end count as permanently lost. */
+  readonly services: ReadonlyMap<PeerId, JobAgent>
+  /** Acknowledged jobs, with the node that acknowledged each. */
+  readonly acknowledged: ReadonlyMap<JobId, PeerId>
+  /** Each job's idempotency key. */
+  readonly keys: ReadonlyMap<JobId, string>
+  /** The events delivered to each job's watcher. */
+  readonly feeds: ReadonlyMap<JobId, readonly JobEvent[]>
+  /** Returns every set of nodes that was allowed to control a submit node's jobs, oldest first. */
+  replicasOf(home: PeerId): readonly (readonly PeerId[])[]
+  /** Returns a job's stored log. */
+  logOf(jobId: JobId): readonly JobEvent[] | undefined
+}
+
+type Check = (grid: JobsGrid) => string | undefined
+
+/** The invariants that must hold at every moment. Each check describes its violation or returns undefined. */
+export const ALWAYS: Readonly<Record<string, Check>> = {
+  'no unit runs twice': ofEachStart(() => {
+    const seen = new Set<UnitId>()
+    return ({ order: { unitId } }) => (seen.has(unitId) ? `${unitId} was started again` : void seen.add(unitId))
+  }),
+  'attempts of a job never overlap': ofEachStart(() => {
+    const byJob = new Map<JobId, Process[]>()
+    return (process) => {
+      const { jobId, unitId, attempt } = process.order
+      const before = byJob.get(jobId) ?? []
+      const other = before.find(
+        ({ order, beganMs, endedMs }) =>
+          order.attempt !== attempt && beganMs < process.endedMs && process.beganMs < endedMs,
+      )
+      before.push(process)
+      byJob.set(jobId, before)
+      return other && `${unitId} and ${other.order.unitId} ran at the same time`
+    }
+  }),
+  'an idempotency key runs only one job': ofEachStart((grid) => {
+    const ran = new Map<string, JobId>()
+    return ({ order }) => {
+      const id = submittedIdOf(order.jobId)
+      const key = grid.keys.get(id)
+      if (key === undefined) return undefined
+      if (!ran.has(key)) ran.set(key, id)
+      return ran.get(key) === id ? undefined : `${id} and ${ran.get(key)} run under the key ${key}`
+    }
+  }),
+  'a job starts after its dependencies': ofEachStart((grid) => ({ order }) => {
+    const [submitted] = grid.logOf(submittedIdOf(order.jobId)) ?? []
+    for (const { job, on } of (submitted && viewOf([submitted])?.description.after) ?? []) {
+      const end = grid.logOf(job)?.at(-1)
+      if (end?.type !== 'ended') return `${order.unitId} was started before ${job} had ended`
+      if (on !== 'any' && (on === 'done') !== (end.state === 'done'))
+        return `${order.unitId} was started though ${job} ended as ${end.state}`
+    }
+    return undefined
+  }),
+  'no core is allocated twice': ofEachWrite((id, machine) => {
+    const cores = promisedOn(machine).reduce((sum, order) => sum + (order.reserved ? 0 : order.cores), 0)
+    return cores > machine.cores ? `${id} has ${machine.cores} cores and allocated ${cores}` : undefined
+  }),
+  'no core is used twice': ofEachStart((grid) => ({ order, beganMs }) => {
+    const node = order.peers[order.index]!
+    const { started, cores } = grid.machines.get(node)!
+    const running = started.filter((other) => other.beganMs <= beganMs && beganMs < other.endedMs)
+    const used = running.reduce((sum, other) => sum + other.order.cores, 0)
+    return used > cores ? `${node} has ${cores} cores, and with ${order.unitId} ${used} are used` : undefined
+  }),
+  'no core is reserved twice': ofEachWrite((id, machine) => {
+    const promised = promisedOn(machine)
+    const reserved = promised.flatMap((order) => order.reserved ?? [])
+    if (reserved.length === 0) return undefined
+    // Check a reservation that has already begun at the time of the latest allocation.
+    const sinceMs = Math.max(...promised.map(({ unitId }) => machine.unitLogs.get(unitId)![0]!.atMs))
+    for (const { fromMs } of reserved) {
+      const atMs = Math.max(fromMs, sinceMs)
+      const cores = promised.reduce((sum, order) => sum + coresAt(order, atMs, machine), 0)
+      if (cores > machine.cores) return `${id} has ${machine.cores} cores and allocated ${cores} at ${atMs}`
+    }
+    return undefined
+  }),
+  'a confirmed reservation holds unless its node dies': remembering((grid) => {
+    const others = new Set<JobId>()
+    return () => {
+      for (const jobId of grid.acknowledged.keys()) {
+        const log = others.has(jobId) ? [] : (grid.logOf(jobId) ?? [])
+        if (log.length > 0 && !isReservation(log)) others.add(jobId)
+        const view = isReservation(log) ? viewOf(log) : undefined
+        if (!view?.reserved || view.placement !== 'placed' || view.cancelling || isFinal(view.state)) continue
+        for (const { state, node, unitId, isGivenBack } of view.units) {
+          const kept = grid.machines.get(node!)?.unitLogs.get(unitId!) ?? []
+          const isKept = isPromised(kept) || (kept.at(-1)?.atMs ?? 0) >= view.reserved.untilMs
+          if ((state === 'starting' || state === 'running') && !isGivenBack && !isKept)
+            return `${node} dropped ${unitId} although it was not lost`
+        }
+      }
+      return undefined
+    }
+  }),
+  'a draining node accepts no unit': (grid) => {
+    for (const [id, { maintenance, unitLogs }] of grid.machines)
+      for (const { fromMs, untilMs = Infinity } of maintenance)
+        for (const [unitId, [first]] of unitLogs)
+          if (first?.type === 'confirmed' && !first.order.reserved && fromMs <= first.atMs && first.atMs < untilMs)
+            return `${id} took ${unitId} during its maintenance`
+    return undefined
+  },
+  'a gang starts only when all have confirmed': ofEachStart((grid) => ({ order, beganMs }) => {
+    const missing = order.peers.findIndex((peer, index) => {
+      const confirmedMs = grid.machines.get(peer)!.confirmedMs.get(`${order.jobId}.${order.attempt}.${index}`)
+      return !(confirmedMs! <= beganMs)
+    })
+    if (missing === -1 || missing >= gangSize(grid, order)) return undefined
+    return `${order.unitId} was started before unit ${missing} was confirmed`
+  }),
+  'added units start only after joining their job': ofEachStart((grid) => ({ order }) => {
+    if (order.array || order.index < gangSize(grid, order)) return undefined
+    const hasJoined = logOf(grid, order.jobId).some(
+      (event) => event.type === 'joined' && event.attempt === order.attempt && event.units.includes(order.index),
+    )
+    return hasJoined ? undefined : `${order.unitId} was started before it joined`
+  }),
+}
+
+/** The invariants that must hold after the faults have stopped and all jobs have had time to finish. */
+export const FINALLY: Readonly<Record<string, Check>> = {
+  'an acknowledged job is never lost and ends': (grid) => {
+    for (const jobId of grid.acknowledged.keys()) {
+      const log = grid.logOf(jobId)
+      if (!log || log.length === 0) return `job ${jobId} is gone`
+      const gap = Array.from(log).findIndex((event, index) => event?.number !== index + 1)
+      if (gap !== -1) return `the log of ${jobId} has a gap at ${gap + 1}`
+      const view = viewOf(log)!
+      if (!isFinal(view.state)) return `job ${jobId} is still ${view.state}: ${view.reason}`
+      if (log.filter((event) => event.type === 'ended').length !== 1) return `job ${jobId} ended more than once`
+    }
+    return undefined
+  },
+  'an array reports the states of its elements': (grid) => {
+    for (const jobId of grid.acknowledged.keys()) {
+      const array = viewOf(grid.logOf(jobId) ?? [])?.array
+      if (!array) continue
+      const told = new Map(groupsOf(array).map(({ state, count }) => [state, count]))
+      for (const [id, log] of placedLogs(grid, jobId)) {
+        const { state } = viewOf(log)!
+        if (!isFinal(state)) return `${id} is still ${state}, and its array has ended`
+        told.set(state, told.get(state)! - 1)
+      }
+      if ([...told.values()].some((count) => count !== 0))
+        return `the state counts of ${jobId} differ from its elements`
+    }
+    return undefined
+  },
+  'every exit is reported correctly': (grid) => {
+    for (const [jobId, log] of allPlacedLogs(grid))
+      for (const event of log) {
+        if (event.type !== 'unit-exited') continue
+        const process = grid.machines
+          .get(event.node)!
+          .processes.get(`${jobId}.${event.attempt}.${event.unit}` as UnitId)
+        if (event.exit.kind === 'unstartable' ? process !== undefined : !sameExit(process?.exit, event.exit))
+          return `unit ${event.unit} of ${jobId}: reported ${JSON.stringify(event.exit)}, actual ${JSON.stringify(process?.exit)}`
+      }
+    return undefined
+  },
+  'every unit is accounted for exactly once': (grid) => {
+    for (const [node, machine] of grid.machines)
+      for (const process of grid.services.has(node) ? machine.started : []) {
+        const { unitId, controller: home } = process.order
+        const recordsOf = (holders: readonly PeerId[]): UsageRecord[] =>
+          holders.flatMap((holder) => grid.machines.get(holder)!.ledger.get(unitId) ?? [])
+        const keepers = grid.replicasOf(home).findLast((holders) => 2 * recordsOf(holders).length > holders.length)
+        if (keepers === undefined)
+          return `no majority of the job log replicas of ${home} has a usage record for ${unitId}`
+        const kept = recordsOf(keepers)
+        const told = new Set(kept.map((record) => JSON.stringify(record)))
+        const { usage, node: toldNode } = kept[0]!
+        if (told.size !== 1 || toldNode !== node || usage.userMs !== usedMs(process))
+          return `${unitId} used ${usedMs(process)} ms on ${node}, and its records say ${[...told].join(' and ')}`
+      }
+    return undefined
+  },
+  'all units of a placed gang start': (grid) => {
+    const ran = new Set(startedOn(grid).map(({ order }) => order.unitId))
+    for (const [jobId, log] of allPlacedLogs(grid)) {
+      const view = viewOf(log)
+      if (!view || view.placement !== 'placed' || view.cancelling || view.state === 'lost') continue
+      const idle = ownUnits(view).find(({ unitId }) => !ran.has(unitId!))
+      if (idle) return `unit ${idle.index} of ${view.units.length} of ${jobId} never ran`
+    }
+    return undefined
+  },
+  'peer lists match the job log': (grid) => {
+    for (const { order, lineup } of startedOn(grid)) {
+      const view = lineup && viewOf(logOf(grid, order.jobId).slice(0, lineup.asOf))
+      const known = lineup && lineupText(lineup)
+      const told = view && lineupText(peerListOf(view)!)
+      if (known !== told) return `${order.unitId} has the peer list ${known}, but the log says ${told}`
+    }
+    return undefined
+  },
+  'a job is retried exactly as often as allowed': (grid) => {
+    for (const [jobId, log] of allPlacedLogs(grid)) {
+      const view = viewOf(log)
+      if (!view || view.cancelling) continue
+      const { retried, state } = view
+      const { retries } = view.description
+      if (retried.nodeLoss > retries.nodeLoss || retried.exit > retries.exit) return `${jobId} was retried too often`
+      // A unit started on the submit node before its log was replicated has no lease. No other node can be sure that it
+      // has stopped, so it is not retried.
+      if (view.units.some((unit) => unit.state === 'lost' && !unit.leaseMs && unit.node === view.controller)) continue
+      const isLeft = state === 'lost' ? retried.nodeLoss < retries.nodeLoss : retried.exit < retries.exit
+      if (isLeft && (state === 'lost' || state === 'failed'))
+        return `${jobId} is ${state} after ${JSON.stringify(retried)} of ${JSON.stringify(retries)}`
+    }
+    return undefined
+  },
+  'checkpointed work is not repeated': (grid) => {
+    for (const { order, doneMs } of startedOn(grid)) {
+      const before = order.checkpoint ? lastCheckpoint(grid, order) : undefined
+      if (before === undefined || order.index >= before.unitsCount) continue
+      const key = workKey(order.jobId, before.checkpoint, order.index)
+      const promised = [...grid.machines.values()].map(({ work }) => work.promised.get(key) ?? Infinity)
+      const savedMs = Math.min(...promised)
+      if (!(doneMs >= savedMs))
+        return `${order.unitId} began with ${doneMs} ms of its work, and ${savedMs} ms were saved`
+    }
+    return undefined
+  },
+  'no process or allocation is leaked': (grid) => {
+    for (const [id, machine] of grid.machines) {
+      if (machine.running.length > 0) return `${machine.running[0]!.unitId} still runs on ${id}`
+      const free = grid.services.get(id)?.attributes()['FreeCores'] ?? machine.cores
+      if (free !== machine.cores) return `${id} has ${free} of ${machine.cores} cores free`
+    }
+    return undefined
+  },
+  'an event feed matches the job log': (grid) => {
+    for (const [jobId, got] of grid.feeds) {
+      const log = grid.logOf(jobId) ?? []
+      if (words(got) !== words(log)) return `${jobId}: the feed gave ${words(got)}, the log has ${words(log)}`
+    }
+    return undefined
+  },
+}
+
+/**
+ * Makes a check incremental by giving it state for each grid, because a large grid is checked every second and changes
+ * little. A violation, once found, is reported from then on.
+ */
+function remembering(begin: (grid: JobsGrid) => () => string | undefined): Check {
+  const looks = new WeakMap<JobsGrid, { readonly look: () => string | undefined; broken?: string | undefined }>()
+  return (grid) => {
+    if (!looks.has(grid)) looks.set(grid, { look: begin(grid) })
+    const memory = looks.get(grid)!
+    return (memory.broken ??= memory.look())
+  }
+}
+
+/** Returns a check that examines each process once, soon after it starts. */
+function ofEachStart(make: (grid: JobsGrid) => (process: Process) => string | undefined): Check {
+  return remembering((grid) => {
+    const check = make(grid)
+    const seenCounts: number[] = []
+    return () => {
+      let [at, broken] = [0, undefined as string | undefined]
+      for (const { started } of grid.machines.values()) {
+        for (let next = seenCounts[at] ?? 0; next < started.length; next++) broken ??= check(started[next]!)
+        seenCounts[at++] = started.length
+      }
+      return broken
+    }
+  })
+}
+
+/** Returns a check that examines only the machines whose logs have changed. */
+function ofEachWrite(check: (id: PeerId, machine: Machine) => string | undefined): Check {
+  return remembering((grid) => {
+    const seenCounts: number[] = []
+    return () => {
+      let [at, broken] = [0, undefined as string | undefined]
+      for (const [id, machine] of grid.machines) {
+        if (machine.writeCount !== seenCounts[at]) broken ??= check(id, machine)
+        seenCounts[at++] = machine.writeCount
+      }
+      return broken
+    }
+  })
+}
+
+/** Returns the id and log of a job or, for an array, of each element. */
+function placedLogs(grid: JobsGrid, jobId: JobId): readonly (readonly [JobId, readonly JobEvent[]])[] {
+  const log = grid.logOf(jobId) ?? []
+  const array = viewOf(log)?.description.array
+  if (!array) return [[jobId, log]]
+  return [...indexesOf(array)].map((element) => [elementIdOf(jobId, element), elementEvents(log, element)])
+}
+
+/** Returns the logs of all jobs and array elements, excluding reservations. */
+function allPlacedLogs(grid: JobsGrid): readonly (readonly [JobId, readonly JobEvent[]])[] {
+  const jobIds = [...grid.acknowledged.keys()].filter((jobId) => !isReservation(grid.logOf(jobId) ?? []))
+  return jobIds.flatMap((jobId) => placedLogs(grid, jobId))
+}
+
+/** Returns the number of units that an attempt started with. Later units join individually. */
+function gangSize(grid: JobsGrid, { jobId, attempt }: UnitOrder): number {
+  const matched = logOf(grid, jobId).find((event) => event.type === 'matched' && event.attempt === attempt)
+  return matched?.type === 'matched' ? matched.nodes.length : Infinity
+}
+
+/** Returns the last checkpoint taken before an attempt was placed. */
+function lastCheckpoint(grid: JobsGrid, { jobId, attempt }: UnitOrder): CheckpointedEvent | undefined {
+  const log = logOf(grid, jobId)
+  const matched = log.findIndex((event) => event.type === 'matched' && event.attempt === attempt)
+  return log.slice(0, matched).findLast((event) => event.type === 'checkpointed')
+}
+
+type CheckpointedEvent = Extract<JobEvent, { readonly type: 'checkpointed' }>
+
+/** Returns the log of a job or an array element. */
+function logOf(grid: JobsGrid, jobId: JobId): readonly JobEvent[] {
+  const log = grid.logOf(submittedIdOf(jobId)) ?? []
+  const element = parseElementId(jobId)?.element
+  return element === undefined ? log : elementEvents(log, element)
+}
+
+function lineupText({ peers, absent = [] }: PeerList): string {
+  return peers.flatMap((node, index) => (absent.includes(index) ? [] : [`${index}:${node}`])).join(' ')
+}
+
+function startedOn(grid: JobsGrid): Process[] {
+  return [...grid.machines.values()].flatMap((machine) => machine.started)
+}
+
+function isPromised(log: readonly UnitEvent[]): boolean {
+  return log.length > 0 && !log.some((event) => event?.type === 'exited' || event?.type === 'released')
+}
+
+function isReservation([first]: readonly JobEvent[]): boolean {
+  const { description } = (first?.type === 'submitted' ? first.body : {}) as { readonly description?: object }
+  return description !== undefined && 'reserve' in description
+}
+
+/**
+ * Returns the orders of all units with an allocation on a machine. Only a reservation's latest order counts, because it
+ * replaces the earlier ones.
+ */
+function promisedOn({ unitLogs }: Machine): readonly UnitOrder[] {
+  const orders = [...unitLogs.values()].flatMap((log) => {
+    const [first] = log
+    return first?.type === 'confirmed' && isPromised(log) ? [first.order] : []
+  })
+  const isLatest = ({ reserved, jobId, attempt, index }: UnitOrder): boolean => {
+    const isAfter = (other: UnitOrder): boolean =>
+      other.attempt > attempt || (other.attempt === attempt && other.index > index)
+    return !reserved || !orders.some((other) => other.jobId === jobId && isAfter(other))
+  }
+  return orders.filter(isLatest)
+}
+
+/**
+ * Returns the cores that a unit may occupy at a future Unix time. A unit inside a reservation counts as 0, because it
+ * uses the reservation's cores.
+ */
+function coresAt(
+  { unitId, cores, reserved, reservation, limits }: UnitOrder,
+  atMs: number,
+  { unitLogs }: Machine,
+): number {
+  if (reservation !== undefined) return 0
+  if (reserved) return reserved.fromMs <= atMs && atMs < reserved.untilMs ? cores : 0
+  return unitLogs.get(unitId)![0]!.atMs + (limits.timeMs ?? Infinity) > atMs ? cores : 0
+}
+
+function sameExit(one: unknown, other: unknown): boolean {
+  return JSON.stringify(one) === JSON.stringify(other)
+}
+
+function words(events: readonly JobEvent[]): string {
+  return events.map((event) => `${event.number}:${event.type}`).join(' ')
+}

@@ -1,0 +1,160 @@
+import type { Attributes } from '../../../overlay/attributes/index.ts'
+import { DescriptorChecker } from '../../../overlay/descriptor/index.ts'
+import { createDiscovery, type Discovery } from '../../../overlay/discovery/index.ts'
+import { Interning, type Runtime } from '../../../overlay/env/index.ts'
+import type { Slice } from '../../../overlay/secure-sampling/index.ts'
+import { ExpressionCache } from '../../../overlay/live/index.ts'
+import { DAEMON_PROBE_TIMEOUTS } from '../../../overlay/membership/index.ts'
+import { LayoutChecker } from '../../../overlay/layout/index.ts'
+import { SAMPLING_DEFAULTS, SamplingBatch } from '../../../overlay/sampling/index.ts'
+import { PlanCache, type Block } from '../../../overlay/selection/index.ts'
+import type { Infiltration } from '../../adversary/index.ts'
+import {
+  collectByHeapSize,
+  collectIntoHoles,
+  fillNarrowHolesFirst,
+  type NodeHost,
+  type Simulation,
+} from '../../engine/index.ts'
+import type { AttackedViews } from '../../metrics/index.ts'
+import type { Population } from '../../population/index.ts'
+import { GridNodes, type Seed } from './grid-nodes.ts'
+import { numberedColumns } from './numbered-columns.ts'
+
+export interface GridOptions {
+  readonly population: Population
+  /** Whether nodes persist their state, because they will restart. */
+  readonly keepsDisks?: boolean
+  readonly infiltration?: Infiltration | undefined
+  /** Called at every start of a node. It may mount further protocols. */
+  readonly onStart?: (index: number, discovery: Discovery, host: NodeHost) => void
+}
+
+/** A grid that runs the daemon's full discovery stack. Node i is machine i of the population. */
+export class DiscoveryGrid extends GridNodes {
+  /** Counts rejected messages by protocol and reason. */
+  readonly refusals = new Map<string, number>()
+  readonly #options: GridOptions
+  /** Caches shared by all nodes, because signature checks and query plans give the same result everywhere. */
+  readonly #shared = {
+    checker: new DescriptorChecker({ countMax: CHECKED_COUNT_MAX }),
+    layouts: new LayoutChecker(),
+    expressions: new ExpressionCache(),
+    plans: new PlanCache(),
+    blocks: new Interning<Block>(),
+    columns: numberedColumns(),
+    slices: new Interning<Slice>(),
+  }
+  /**
+   * Batched peer sampling. It is off if there are attackers, because batched messages bypass the host that tampers with
+   * them.
+   */
+  readonly #commons: SamplingBatch | undefined
+  readonly #attributes: Attributes[] = []
+  readonly #addresses: (readonly string[])[] = []
+  readonly #discoveries: (Discovery | undefined)[] = []
+  #runtime: Runtime | undefined
+
+  constructor(simulation: Simulation, options: GridOptions) {
+    super(simulation)
+    this.#options = options
+    if (!options.infiltration)
+      this.#commons = new SamplingBatch({ viewSize: SAMPLING_DEFAULTS.viewSize, nodesCountMax: NODES_COUNT_MAX })
+    collectByHeapSize()
+    fillNarrowHolesFirst()
+  }
+
+  get views(): AttackedViews {
+    return {
+      nodesCount: this.nodesCount,
+      isUp: (index) => this.isUp(index),
+      isAttacker: (index) => this.isAttacker(index),
+      viewOf: (index) =>
+        this.discoveryAt(index)
+          .sampled()
+          .map(({ peer }) => this.indexOf(peer)),
+    }
+  }
+
+  isAttacker(index: number): boolean {
+    return this.#options.infiltration?.isAttacker(index) ?? false
+  }
+
+  /** The first node's runtime. */
+  get runtime(): Runtime {
+    return this.#runtime!
+  }
+
+  override add(): number {
+    const index = super.add()
+    if (this.nodesCount % TUNED_EVERY === 0) collectIntoHoles(HEAP_NODES_COUNT / this.upCount - 1)
+    return index
+  }
+
+  /** Crashes a node and frees its in-memory state. */
+  override crash(index: number): void {
+    super.crash(index)
+    this.#discoveries[index] = undefined
+  }
+
+  attributesAt(index: number): Attributes {
+    return (this.#attributes[index] ??= this.#options.population.machine(index).attributes)
+  }
+
+  /** Returns the discovery service of a node, which must be up. */
+  discoveryAt(index: number): Discovery {
+    return this.#discoveries[index]!
+  }
+
+  protected override addressesOf(index: number): readonly string[] {
+    return (this.#addresses[index] ??= [`/ip4/10.${index >> 16}.${(index >> 8) & 255}.${index & 255}/tcp/4001`])
+  }
+
+  protected override mount(index: number, host: NodeHost, drawSeeds: () => readonly Seed[]): void {
+    const { population, keepsDisks = false, infiltration, onStart } = this.#options
+    this.#runtime ??= host.runtime
+    const kept = keepsDisks ? host.disk.read('discovery') : undefined
+    const { name, attributes } = population.machine(index)
+    const discovery = createDiscovery(
+      {
+        host: infiltration?.hostOf(index, host) ?? host,
+        onAddress: () => {},
+        ...(keepsDisks && { store: (value) => host.disk.write('discovery', value) }),
+        onEvent: (event) => {
+          if (event.type === 'refused') this.#noteRefusal(`${event.protocol}: ${event.reason}`)
+        },
+      },
+      {
+        name,
+        addresses: this.addressesOf(index),
+        attributes,
+        seeds: kept === undefined ? drawSeeds() : [],
+        kept,
+        membership: DAEMON_PROBE_TIMEOUTS,
+        ...this.#shared,
+        ...(this.#commons && { batch: this.#commons }),
+      },
+    )
+    this.#discoveries[index] = discovery
+    infiltration?.learn(index, discovery.own())
+    onStart?.(index, discovery, host)
+  }
+
+  #noteRefusal(reason: string): void {
+    if (this.refusals.size < REASON_COUNT_MAX || this.refusals.has(reason))
+      this.refusals.set(reason, (this.refusals.get(reason) ?? 0) + 1)
+  }
+}
+
+/**
+ * The heap budget, in nodes. Garbage may fill the unused part, so small grids rarely collect and 100,000 established
+ * nodes stay within 6 GB.
+ */
+const HEAP_NODES_COUNT = 110_000
+/** The garbage allowance is recomputed after this many joins. */
+const TUNED_EVERY = 1_000
+const CHECKED_COUNT_MAX = 1 << 20
+/** The limit on nodes ever added. Unused capacity takes no memory. */
+const NODES_COUNT_MAX = 1 << 19
+/** The limit on distinct rejection reasons. Further reasons are not counted. */
+const REASON_COUNT_MAX = 64

@@ -1,0 +1,272 @@
+import { CONFIRMED_MS_MAX, LEASE_MS, LEASE_STOP_MS } from '../../../aem/protocol/base/timing.ts'
+import { viewOf, type JobId } from '../../../aem/protocol/index.ts'
+import type { PeerId } from '../../../overlay/env/index.ts'
+import type { NodeHost, Simulation } from '../../engine/index.ts'
+import { ALWAYS, FINALLY, JobNodes, type MachineBugs } from '../../jobs/index.ts'
+import type { KnownNodes } from '../../oracle/index.ts'
+import {
+  fitWorkload,
+  measureSchedule,
+  scheduleCentrally,
+  type Policy,
+  type Scheduled,
+  type WorkloadJob,
+} from '../../workload/index.ts'
+import { beginChurn, startCount } from '../phases/churn.ts'
+import { CYCLE_MS, runCycles, TELL_MS } from '../phases/cycles.ts'
+import { establish } from '../phases/established.ts'
+import { DiscoveryGrid } from '../grids/discovery-grid.ts'
+import { grow } from '../phases/growth.ts'
+import { Misfortunes } from './job-faults.ts'
+import { OracleGrid } from '../grids/oracle-grid.ts'
+import type { Scenario, Section, Sections, Stage } from '../scenario.ts'
+import { Series } from '../measurements/series.ts'
+
+/** The offered load per core. It exceeds 1, so there is always a queue. */
+const LOAD = 1.2
+/** The most cores per unit, which most machines have. A wider job becomes a gang of several units. */
+const UNIT_CORES_MAX = 4
+/** The largest share of all cores that one job may request. A job also never has more units than there are machines. */
+const WIDEST_SHARE = 0.1
+/** The core count of a machine without a `Cores` attribute. */
+const CORES = 8
+/** The share of a user's jobs that are submitted at a random node instead of the usual one. */
+const ELSEWHERE_SHARE = 0.03
+/** The number of jobs per node that run longer than a lease. */
+const LASTING_SHARE = 0.01
+/** After the faults stop, all jobs must end within this time plus `CALM_FACTOR` times the submission period. */
+const CALM_MS = 600_000
+const CALM_FACTOR = 4
+/** The time for outstanding messages to be delivered after the last job ends. */
+const TIDY_MS = 60_000
+
+/**
+ * Users submit jobs while daemons crash, machines lose power or stall, clocks jump and the network splits. Checks that
+ * no acknowledged job is lost, no unit runs twice and no core is allocated twice. Compares wait times with a central
+ * scheduler that runs the same jobs on one machine with the same total cores.
+ */
+export const jobs: Scenario = {
+  name: 'jobs',
+  summary: 'jobs run under faults; checks that none is lost or runs twice, and measures wait times',
+  nodes: { min: 4, max: 10_000, default: 50 },
+  settings: {
+    cycles: '24',
+    workload: '1000',
+    faults: '0.02',
+    churn: '',
+    population: 'synthetic',
+    latency: 'uniform:1-40',
+    loss: '',
+    discovery: 'gossip',
+    start: 'grown',
+  },
+  play: (stage) => playJobs(stage),
+}
+
+/** Runs the jobs scenario. Tests pass `bugs` to show that the invariants catch them. */
+export async function playJobs(stage: Stage, bugs: MachineBugs = {}): Promise<Sections> {
+  const { simulation, nodesCount, settings } = stage
+  const cycles = settings.cycles!
+  const nodes = new JobNodes(simulation, bugs)
+  const grid = await gather(stage, nodes)
+  const cores = grid.up.reduce((sum, index) => sum + coresOf(grid, index), 0)
+  const gangCoresMax = UNIT_CORES_MAX * grid.up.filter((index) => coresOf(grid, index) >= UNIT_CORES_MAX).length
+  const workload = fitWorkload(settings.workload!, {
+    durationMs: cycles * CYCLE_MS,
+    cores,
+    coresMax: Math.max(UNIT_CORES_MAX, Math.min(gangCoresMax, Math.floor(WIDEST_SHARE * cores))),
+    load: LOAD,
+  }).map((job) => ({ ...job, cores: unitsOf(job).count * unitsOf(job).cores, after: [] }))
+  for (const [name, check] of Object.entries(ALWAYS)) simulation.invariant(name, () => check(nodes), { everyMs: 1_000 })
+
+  const beganMs = simulation.nowMs
+  const series = new Series()
+  const misfortunes = new Misfortunes(simulation, grid, nodes)
+  const homeOf = homesOfUsers(simulation, grid, misfortunes)
+  const all = [...workload, ...lastingJobs(nodesCount, cycles * CYCLE_MS)]
+  for (const job of all) simulation.act(job.submitMs, () => submit(job, homeOf(job.user), nodes))
+  const comings = beginChurn(stage, misfortunes.churned, cycles)
+  await runCycles(stage, {
+    count: cycles,
+    what: `${workload.length} jobs on ${cores} cores of ${nodesCount} nodes`,
+    onStart: () => misfortunes.strike(settings.faults!),
+    onPiece: () => comings.onPiece(),
+    onEnd: (cycle) => {
+      const { begun, running, busyCores } = nodes.census()
+      const dueCount = all.filter(({ submitMs }) => submitMs < simulation.nowMs - beganMs).length
+      series.add(cycle, { waiting: dueCount - begun, running, busyShare: busyCores / cores })
+    },
+  })
+  await misfortunes.end()
+  const hasEnded = (id: JobId): boolean => nodes.logOf(id)?.at(-1)?.type === 'ended'
+  const unendedCount = (): number => all.length - [...nodes.acknowledged.keys()].filter(hasEnded).length
+  await passUntilNone(stage, unendedCount, {
+    what: 'jobs have not ended',
+    boundMs: CALM_MS + CALM_FACTOR * cycles * CYCLE_MS,
+  })
+  const openCount = all.length - nodes.acknowledged.size
+  simulation.require('every submission is acknowledged', openCount === 0, `${openCount} jobs were never acknowledged`)
+  await simulation.run(TIDY_MS)
+  const unrun = [...nodes.acknowledged.keys()].find((id) => !hasRun(id, nodes))
+  simulation.require('every job runs to completion', unrun === undefined, `${unrun} did not`)
+  simulation.require('no internal error occurs', nodes.mistake === undefined, nodes.mistake ?? '')
+  const homes = [...nodes.homes.values()]
+  const unmendedCount = (): number => homes.filter(({ isUnmended }) => isUnmended).length
+  await passUntilNone(stage, unmendedCount, { what: 'job log groups lack a replica', boundMs: CALM_MS })
+  simulation.require(
+    'lost job log replicas are replaced',
+    unmendedCount() === 0,
+    `${unmendedCount()} groups still lack one`,
+  )
+  // A worker that confirmed a unit before the job log was replicated knows no other controller to ask, so it keeps the
+  // allocation until it times out.
+  await passUntilNone(stage, () => nodes.unstartedCount, {
+    what: 'units are confirmed but not started',
+    boundMs: CONFIRMED_MS_MAX,
+  })
+  for (const [name, check] of Object.entries({ ...ALWAYS, ...FINALLY })) {
+    const broken = check(nodes)
+    simulation.require(name, broken === undefined, broken ?? '')
+  }
+  return {
+    jobs: {
+      ...figuresOf(ranAs(workload, nodes, beganMs), cores),
+      submitted: workload.length,
+      cores,
+      ...misfortunes.counts,
+      homes: homes.length,
+      boards: homes.filter(({ isShared }) => isShared).length,
+      fenced: nodes.fencedCount,
+      takeovers: homes.reduce((sum, { takeoverCount }) => sum + takeoverCount, 0),
+      series: series.document,
+    },
+    fcfs: figuresOf(centrally(workload, cores, 'fcfs'), cores),
+    easy: figuresOf(centrally(workload, cores, 'easy'), cores),
+  }
+}
+
+type Submitted = Pick<WorkloadJob, 'id' | 'user' | 'cores' | 'submitMs' | 'runMs' | 'limitMs'>
+type Grid = DiscoveryGrid | OracleGrid
+
+/** Builds a settled grid with no jobs. */
+async function gather(stage: Stage, jobNodes: JobNodes): Promise<Grid> {
+  const { simulation, settings } = stage
+  const nodesCount = startCount(stage)
+  const population = settings.population!
+  const onStart = (index: number, nodes: KnownNodes, host: NodeHost): void =>
+    jobNodes.mount(host, { nodes, cores: coresOf(grid, index) })
+  const grid: Grid =
+    settings.discovery === 'oracle'
+      ? new OracleGrid(simulation, { population, nodesCount, onStart })
+      : new DiscoveryGrid(simulation, { population, keepsDisks: true, onStart })
+  if (grid instanceof OracleGrid) {
+    while (grid.nodesCount < nodesCount) grid.add()
+    await simulation.run(CYCLE_MS)
+  } else if (settings.start === 'established') await establish(stage, grid, nodesCount)
+  else await grow(stage, grid, nodesCount, { growthShare: 1, settleCycles: 12 })
+  return grid
+}
+
+/**
+ * Returns a few single-core jobs that outlast a lease. The scaled workload's jobs are too short to test whether a unit
+ * is fenced before it restarts elsewhere. These jobs are excluded from the wait time comparison.
+ */
+function lastingJobs(nodesCount: number, durationMs: number): Submitted[] {
+  const runMs = durationMs + LEASE_MS + LEASE_STOP_MS
+  const count = 1 + Math.ceil(nodesCount * LASTING_SHARE)
+  return Array.from({ length: count }, (_, user) => ({ id: -1 - user, user, cores: 1, submitMs: 0, runMs }))
+}
+
+/**
+ * Reports whether a job finished. A job may be lost only with its submit node, if it started there without a lease
+ * before its log was replicated.
+ */
+function hasRun(id: JobId, nodes: JobNodes): boolean {
+  const view = viewOf(nodes.logOf(id) ?? [])
+  if (view === undefined) return false
+  const { state, units, controller } = view
+  if (state === 'lost') return units.some((unit) => unit.state === 'lost' && !unit.leaseMs && unit.node === controller)
+  return state === 'done' || units.some(({ exit }) => exit?.kind === 'timeout')
+}
+
+/**
+ * Returns a function that picks a user's submit node. Users mostly stay with one node, even while it is down, until it
+ * leaves the grid.
+ */
+function homesOfUsers({ rng }: Simulation, grid: Grid, misfortunes: Misfortunes): (user: number) => PeerId {
+  const usual = new Map<number, number>()
+  // If all nodes are down, retry at node 0 until it is back.
+  const any = (): number => grid.draw(1)[0] ?? 0
+  return (user) => {
+    if (!usual.has(user) || misfortunes.hasLeft(usual.get(user)!)) usual.set(user, any())
+    return grid.idAt(rng.real() < ELSEWHERE_SHARE ? any() : usual.get(user)!)
+  }
+}
+
+function coresOf(grid: Grid, index: number): number {
+  const { Cores: cores } = grid.attributesAt(index)
+  return typeof cores === 'number' ? cores : CORES
+}
+
+function unitsOf(job: Submitted): { readonly count: number; readonly cores: number } {
+  const count = Math.ceil(job.cores / UNIT_CORES_MAX)
+  return { count, cores: Math.ceil(job.cores / count) }
+}
+
+function submit(job: Submitted, at: PeerId, nodes: JobNodes): void {
+  const { count, cores } = unitsOf(job)
+  const description = {
+    run: `exit 0 in ${job.runMs}`,
+    nodes: count,
+    cores,
+    ...(job.limitMs !== undefined && { limits: { time: `${Math.ceil(job.limitMs / 1_000)}s` } }),
+    retry: { 'node-loss': RETRY_COUNT },
+  }
+  nodes.submit(at, description, { user: userId(job.user), key: String(job.id) })
+}
+
+/** Returns a well-formed key id for a user. Base58 has no `0`. */
+function userId(user: number): string {
+  return `12D3KooW${String(user).replaceAll('0', 'z').padStart(44, 'u')}`
+}
+
+const RETRY_COUNT = 100
+
+/**
+ * Runs until `openCount` is 0 or the time is up. Polls once per cycle, because checking after every event is too slow.
+ */
+async function passUntilNone(
+  stage: Stage,
+  openCount: () => number,
+  { what, boundMs }: { readonly what: string; readonly boundMs: number },
+): Promise<void> {
+  const { simulation, progress } = stage
+  const beganMs = simulation.nowMs
+  let toldMs = performance.now()
+  const tell = (): void =>
+    progress(`${Math.round((simulation.nowMs - beganMs) / 1_000)} s without faults: ${openCount()} ${what}`)
+  while (openCount() > 0 && simulation.nowMs < beganMs + boundMs) {
+    await simulation.run(CYCLE_MS)
+    if (performance.now() - toldMs < TELL_MS) continue
+    tell()
+    toldMs = performance.now()
+  }
+  tell()
+}
+
+function ranAs(workload: readonly WorkloadJob[], nodes: JobNodes, beganMs: number): Scheduled[] {
+  const runnings = nodes.runnings()
+  return workload.flatMap((job) => {
+    const running = runnings.get(String(job.id))
+    return running === undefined ? [] : [{ job, readyMs: beganMs + job.submitMs, ...running }]
+  })
+}
+
+function centrally(workload: readonly WorkloadJob[], cores: number, policy: Policy): Scheduled[] {
+  return scheduleCentrally(workload, cores, policy)
+}
+
+function figuresOf(scheduled: readonly Scheduled[], cores: number): Section {
+  const { jobs: ranCount, waitMs, slowdown, utilisation, makespanMs, fairness } = measureSchedule(scheduled, cores)
+  return { ran: ranCount, waitMs, slowdown, utilisation, makespanMs, fairness }
+}

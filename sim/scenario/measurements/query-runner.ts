@@ -1,0 +1,250 @@
+import type { Candidate, FindResult } from '../../../overlay/discovery/index.ts'
+import { shuffle } from '../../../overlay/env/index.ts'
+import { asRoostError, type RoostError } from '../../../overlay/error/index.ts'
+import { mean, quantile } from '../../metrics/index.ts'
+import { type Question, WANT_ALL } from '../../queries/index.ts'
+import { CYCLE_MS, PIECE_COUNT, tellerOf } from '../phases/cycles.ts'
+import type { DiscoveryGrid } from '../grids/discovery-grid.ts'
+import type { Stage } from '../scenario.ts'
+
+/** Queries are expected to find any node that has been up this long. */
+const SETTLED_MS = 2 * CYCLE_MS
+const ASKERS_DRAWN = 8
+/** The base timeout of a query. `WANTED_MS` is added per node wanted, because each match is contacted to confirm it. */
+export const FIND_MS_MAX = 10_000
+const WANTED_MS = 1
+
+/** The outcome of one query. */
+export interface Outcome {
+  readonly question: Question
+  /** The cycle in which the query started, counting from 1. */
+  readonly cycle: number
+  readonly tookMs: number
+  /** The number of nodes asked for descriptors. `roundTripCount` counts the sequential rounds. */
+  readonly contactCount: number
+  readonly roundTripCount: number
+  /** The number of correct results. `wrongCount` counts those that do not match, were down or are duplicates. */
+  readonly rightCount: number
+  readonly wrongCount: number
+  /** Matching nodes that were up when the query ended. `settledCount` counts those up long enough to be known. */
+  readonly liveCount: number
+  readonly liveRightCount: number
+  readonly settledCount: number
+  readonly settledRightCount: number
+}
+
+/**
+ * Runs queries from random settled nodes and scores the results against the ground truth, which is computed directly
+ * from all nodes' attributes.
+ */
+export class Questions {
+  readonly outcomes: Outcome[] = []
+  /** Queries whose node crashed before they finished. */
+  lostCount = 0
+  readonly #stage: Stage
+  readonly #grid: DiscoveryGrid
+  readonly #truths = new Map<Question, Truth>()
+  /** Queries that are scheduled but have not started. */
+  #plannedCount = 0
+  /** For each running query, a check that its node is still up. A crashed node's query never settles. */
+  readonly #open = new Set<() => boolean>()
+  #failure: RoostError | undefined
+
+  constructor(stage: Stage, grid: DiscoveryGrid) {
+    this.#stage = stage
+    this.#grid = grid
+  }
+
+  /**
+   * Spreads the configured queries evenly over `cycles`. Call the result at the start of each cycle, counting from 1.
+   */
+  planFor(cycles: number): (cycle: number) => void {
+    const { questions = [] } = this.#stage.settings
+    const all = shuffle([...questions], this.#stage.simulation.rng)
+    return (cycle) => {
+      const [first, end] = [cycle - 1, cycle].map((bound) => Math.round((bound * all.length) / cycles))
+      for (const question of all.slice(first, end)) this.ask(question, cycle)
+    }
+  }
+
+  /** Schedules a query at a random time in the cycle that starts now. */
+  ask(question: Question, cycle: number): void {
+    const { simulation } = this.#stage
+    this.#plannedCount++
+    simulation.act(simulation.rng.real() * CYCLE_MS, () => {
+      this.#plannedCount--
+      const asker = this.#drawAsker()
+      if (asker === undefined) this.lostCount++
+      else this.#askAt(asker, question, cycle)
+    })
+  }
+
+  /** Picks an honest node to query from, preferring one that has settled. */
+  #drawAsker(): number | undefined {
+    const bornMs = this.#stage.simulation.nowMs - SETTLED_MS
+    const drawn = this.#grid.draw(ASKERS_DRAWN).filter((index) => !this.#grid.isAttacker(index))
+    return drawn.find((index) => this.#grid.sinceMs(index) <= bornMs) ?? drawn[0]
+  }
+
+  /** Runs until every query has finished or lost its node. */
+  async finish(): Promise<void> {
+    const isOver = (): boolean => {
+      for (const isThere of this.#open) if (isThere()) return false
+      return this.#plannedCount === 0
+    }
+    const { simulation } = this.#stage
+    const boundMs = 2 * this.#timeoutMs(WANT_ALL)
+    const endMs = simulation.nowMs + boundMs
+    const tell = tellerOf(this.#stage)
+    while (!(await simulation.until(isOver, CYCLE_MS / PIECE_COUNT))) {
+      simulation.require('no query hangs', simulation.nowMs < endMs, `a query is still running after ${boundMs} ms`)
+      tell(`waiting for queries: ${this.outcomes.length} finished, ${this.#open.size} running`)
+    }
+    this.lostCount += this.#open.size
+    this.#open.clear()
+    this.requireSound()
+  }
+
+  /** Fails the run if any query so far threw or returned a wrong result. */
+  requireSound(): void {
+    const { simulation } = this.#stage
+    const failure = this.#failure
+    simulation.require(
+      'queries on live nodes do not fail',
+      failure === undefined,
+      `${failure?.message} (${failure?.code})`,
+    )
+    const wrong = this.outcomes.find(({ wrongCount }) => wrongCount > 0)
+    const words = `${wrong?.wrongCount} wrong answers to ${wrong?.question.where}`
+    simulation.require('query results are live and match', wrong === undefined, words)
+  }
+
+  #askAt(asker: number, question: Question, cycle: number): void {
+    const startedMs = this.#stage.simulation.nowMs
+    const aliveMs = this.#grid.sinceMs(asker)
+    const isThere = (): boolean => this.#grid.isUp(asker) && this.#grid.sinceMs(asker) === aliveMs
+    this.#open.add(isThere)
+    this.#grid
+      .discoveryAt(asker)
+      .find({ where: question.where, count: question.count }, { timeoutMs: this.#timeoutMs(question.count) })
+      .then(
+        (result) => {
+          this.outcomes.push(this.#judge(result, question, { cycle, startedMs }))
+          this.#open.delete(isThere)
+        },
+        (thrown: unknown) => {
+          // A failure is a bug only if the querying node is still up.
+          if (isThere()) this.#failure ??= asRoostError(thrown)
+          if (this.#open.delete(isThere)) this.lostCount++
+        },
+      )
+  }
+
+  #timeoutMs(wantedCount: number): number {
+    return FIND_MS_MAX + WANTED_MS * Math.min(wantedCount, this.#grid.upCount)
+  }
+
+  #judge(
+    { candidates, explanation }: FindResult,
+    question: Question,
+    { cycle, startedMs }: { readonly cycle: number; readonly startedMs: number },
+  ): Outcome {
+    const grid = this.#grid
+    const right = new Set<number>()
+    let wrongCount = 0
+    for (const candidate of candidates) {
+      const index = this.#rightIndex(candidate, question, startedMs)
+      if (index === undefined || right.has(index)) wrongCount++
+      else right.add(index)
+    }
+    let [liveCount, liveRightCount, settledCount, settledRightCount] = [0, 0, 0, 0]
+    for (const index of this.#matching(question)) {
+      // Attackers can hide, so they do not count towards recall.
+      if (!grid.isUp(index) || grid.isAttacker(index)) continue
+      liveCount++
+      if (right.has(index)) liveRightCount++
+      if (grid.sinceMs(index) > startedMs - SETTLED_MS) continue
+      settledCount++
+      if (right.has(index)) settledRightCount++
+    }
+    return {
+      question,
+      cycle,
+      tookMs: this.#stage.simulation.nowMs - startedMs,
+      contactCount: explanation.contactCount,
+      roundTripCount: explanation.roundTripCount,
+      rightCount: right.size,
+      wrongCount,
+      liveCount,
+      liveRightCount,
+      settledCount,
+      settledRightCount,
+    }
+  }
+
+  /** Returns a candidate's index if it matches and was up at some time during the query. */
+  #rightIndex({ id }: Candidate, question: Question, startedMs: number): number | undefined {
+    const index = this.#grid.indexOf(id)
+    if (index < 0 || !question.isMatch(this.#grid.attributesAt(index))) return undefined
+    return this.#grid.isUp(index) || this.#grid.sinceMs(index) >= startedMs ? index : undefined
+  }
+
+  /** Returns all matching nodes, up or down. Attributes never change, so each node is evaluated once. */
+  #matching(question: Question): readonly number[] {
+    let truth = this.#truths.get(question)
+    if (truth === undefined) this.#truths.set(question, (truth = { seenCount: 0, indices: [] }))
+    for (; truth.seenCount < this.#grid.nodesCount; truth.seenCount++)
+      if (question.isMatch(this.#grid.attributesAt(truth.seenCount))) truth.indices.push(truth.seenCount)
+    return truth.indices
+  }
+}
+
+interface Truth {
+  seenCount: number
+  readonly indices: number[]
+}
+
+/** Reports whether a query found as many nodes as it wanted, or else all settled matches. */
+export function isSatisfied({ question, rightCount, settledCount, settledRightCount }: Outcome): boolean {
+  return rightCount >= question.count || settledRightCount === settledCount
+}
+
+/** Summarises the cost and quality of queries. */
+export function judged(outcomes: readonly Outcome[]): {
+  readonly queries: number
+  readonly contacts: { readonly mean: number; readonly p50: number; readonly p99: number }
+  readonly roundTrips: { readonly p50: number; readonly p99: number }
+  readonly findMs: { readonly p50: number; readonly p99: number }
+  readonly recall: number | null
+  readonly recallSettled: number | null
+  readonly satisfied: number | null
+  readonly wrong: number
+} {
+  const contacts = outcomes.map(({ contactCount }) => contactCount)
+  const roundTrips = outcomes.map(({ roundTripCount }) => roundTripCount)
+  const tookMs = outcomes.map((outcome) => outcome.tookMs)
+  const forAll = outcomes.filter(({ question }) => question.count >= WANT_ALL)
+  return {
+    queries: outcomes.length,
+    contacts: { mean: mean(contacts), p50: quantile(contacts, 0.5), p99: quantile(contacts, 0.99) },
+    roundTrips: { p50: quantile(roundTrips, 0.5), p99: quantile(roundTrips, 0.99) },
+    findMs: { p50: quantile(tookMs, 0.5), p99: quantile(tookMs, 0.99) },
+    recall: shareOf(forAll, 'liveRightCount', 'liveCount'),
+    recallSettled: shareOf(forAll, 'settledRightCount', 'settledCount'),
+    satisfied: outcomes.length === 0 ? null : mean(outcomes.map((outcome) => (isSatisfied(outcome) ? 1 : 0))),
+    wrong: sum(outcomes, 'wrongCount'),
+  }
+}
+
+type Count = 'liveRightCount' | 'liveCount' | 'settledRightCount' | 'settledCount' | 'wrongCount'
+
+/** Returns the ratio of two counts summed over all outcomes, or null if there are none. */
+function shareOf(outcomes: readonly Outcome[], part: Count, whole: Count): number | null {
+  if (outcomes.length === 0) return null
+  const total = sum(outcomes, whole)
+  return total === 0 ? 1 : sum(outcomes, part) / total
+}
+
+function sum(outcomes: readonly Outcome[], field: Count): number {
+  return outcomes.reduce((total, outcome) => total + outcome[field], 0)
+}

@@ -1,0 +1,56 @@
+import { type AttackedViews, graphOf, measureShape, measureViews } from '../../metrics/index.ts'
+import type { Section, Stage } from '../scenario.ts'
+import { Series } from './series.ts'
+
+/** How many times per run a large grid's clustering and path length are measured, which takes longer than a cycle. */
+const SHAPE_COUNT = 20
+/** Up to this many nodes, clustering and path length are measured every cycle. */
+const SHAPE_NODES_MAX = 2_000
+
+/** Measures the graph of peer sampling views, per cycle and at the end. */
+export class SamplingFigures {
+  readonly series = new Series()
+  readonly #stage: Stage
+  readonly #views: () => AttackedViews
+  readonly #cycles: number
+
+  constructor(stage: Stage, views: () => AttackedViews) {
+    this.#stage = stage
+    this.#views = views
+    this.#cycles = stage.settings.cycles!
+  }
+
+  /**
+   * Records a cycle, numbered from 1, and checks that no view contains a forged descriptor. Call it at the cycle's end.
+   */
+  measure(cycle: number): void {
+    const views = this.#views()
+    const graph = graphOf(views)
+    const { strangers, ...figures } = measureViews(views, graph)
+    this.#stage.simulation.require(
+      'views contain only real nodes',
+      strangers === 0,
+      `${strangers} links lead to unknown peers`,
+    )
+    const everyCycles = views.nodesCount <= SHAPE_NODES_MAX ? 1 : Math.ceil(this.#cycles / SHAPE_COUNT)
+    const isLast = cycle === this.#cycles
+    const shape = isLast || cycle % everyCycles === 0 ? measureShape(views, this.#stage.samples, graph) : {}
+    this.series.add(cycle, { ...figures, ...shape })
+  }
+
+  get section(): Section {
+    const last = (name: string): number | null => this.series.last(name) ?? null
+    return {
+      inDegreeSd: last('inDegreeSd'),
+      clustering: last('clustering'),
+      clusteringRandom: last('clusteringRandom'),
+      pathLength: last('pathLength'),
+      deadLinkShare: last('deadLinkShare'),
+      components: last('components'),
+      outsideLargest: last('outsideLargest'),
+      attackerShare: last('attackerShare'),
+      eclipsed: last('eclipsed'),
+      series: this.series.document,
+    }
+  }
+}

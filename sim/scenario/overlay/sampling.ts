@@ -1,0 +1,36 @@
+import { beginChurn, startCount } from '../phases/churn.ts'
+import { runCycles } from '../phases/cycles.ts'
+import { grow } from '../phases/growth.ts'
+import { SamplingFigures } from '../measurements/sampling-figures.ts'
+import type { Scenario } from '../scenario.ts'
+import { ViewGrid } from '../grids/view-grid.ts'
+
+/** Runs peer sampling alone in a growing grid, and measures how random the views become and remain. */
+export const sampling: Scenario = {
+  name: 'sampling',
+  summary: 'nodes join in waves and gossip; measures how random their views are',
+  nodes: { min: 4, max: 1_000_000, default: 10_000 },
+  settings: { cycles: '50', churn: '', latency: 'uniform:20-100', loss: '' },
+
+  async play(stage) {
+    const { simulation, settings } = stage
+    const cycles = settings.cycles!
+    const keepsDisks = settings.churn !== undefined && settings.churn.kind !== 'share'
+    const grid = new ViewGrid(simulation, { keepsDisks })
+    await grow(stage, grid, startCount(stage), GROWTH)
+    const figures = new SamplingFigures(stage, () => grid.views)
+    const comings = beginChurn(stage, grid, cycles)
+    await runCycles(stage, {
+      count: cycles,
+      what: `${grid.upCount} nodes`,
+      onPiece: () => comings.onPiece(),
+      onEnd: (cycle) => figures.measure(cycle),
+    })
+    return { sampling: figures.section }
+  },
+}
+
+/**
+ * Views converge fast enough for the grid to double every cycle. Settling covers the last nodes' fast start-up cycles.
+ */
+const GROWTH = { growthShare: 1, settleCycles: 10 }
