@@ -10,7 +10,7 @@
 import { parseArgs } from 'node:util'
 import { Simulation } from '../sim/engine/index.ts'
 import { drawsFor, readInput } from '../sim/population/index.ts'
-import { readQuestions, WANT_ALL, type Question } from '../sim/queries/index.ts'
+import { readQueries, WANT_ALL, type Question } from '../sim/queries/index.ts'
 import { DiscoveryRun } from '../sim/scenario/overlay/discovery-run.ts'
 import { isSatisfied, judged, type Outcome } from '../sim/scenario/measurements/query-runner.ts'
 import { churn } from '../sim/scenario/overlay/selection.ts'
@@ -53,7 +53,7 @@ const { settings, network } = readSettings(
   { population, start, cycles, want: `${WANTED}` },
   { seed, nodesCount },
 )
-const ofFile = queries === undefined ? [] : readQuestions(readInput('--queries', queries), queries, WANTED)
+const ofFile = queries === undefined ? [] : readQueries(readInput('--queries', queries), queries, WANTED)
 const asked = [...ofFile, ...settings.questions!]
 const forSome = Array.from({ length: Number(values.times) }, () => asked).flat()
 const forAll = values['but-all'] ? [] : asked.map((question) => ({ ...question, count: WANT_ALL }))

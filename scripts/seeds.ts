@@ -22,7 +22,7 @@ if (count > 1) Error.stackTraceLimit = 0
 const failed: number[] = []
 for (let seed = from; seed < from + count; seed++) {
   try {
-    await play(scenario, { nodesCount, seed, passage: 'plain', given, progress: () => undefined })
+    await play(scenario, { nodesCount, seed, codecMode: 'plain', given, progress: () => undefined })
   } catch (thrown) {
     failed.push(seed)
     console.error(thrown instanceof Error ? (count === 1 ? thrown : `seed ${seed}: ${thrown.message}`) : thrown)

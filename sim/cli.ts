@@ -40,7 +40,7 @@ export async function runSimCommand(args: readonly string[], host: SimCommandHos
   } catch (thrown) {
     if (thrown instanceof CommanderError && thrown.exitCode === 0) return EXIT.ok
     if (thrown instanceof CommanderError && thrown.code === 'commander.help') return EXIT.usage
-    return tell(
+    return reportError(
       thrown instanceof CommanderError ? usage(thrown.message) : asRoostError(thrown),
       args.includes('--json'),
     )
@@ -94,9 +94,9 @@ async function runScenario(name: string, flags: RunFlags, host: SimCommandHost):
     flags.nodes === undefined ? scenario.nodes.default : readCount('--nodes', flags.nodes, scenario.nodes)
   const seed =
     flags.seed === undefined ? freshSeed() : readCount('--seed', flags.seed, { min: 0, max: Number.MAX_SAFE_INTEGER })
-  const passage = await choosePassage(flags, host)
+  const codecMode = await chooseCodecMode(flags, host)
   if (flags.report !== undefined) refuseUnwritable(flags.report)
-  const report = await play(scenario, { nodesCount, seed, passage, given: givenIn(flags), progress })
+  const report = await play(scenario, { nodesCount, seed, codecMode, given: givenIn(flags), progress })
   if (flags.report !== undefined) {
     // Load the plotting library only if a report is requested.
     const { pageOf } = await import('./report/page.ts')
@@ -126,7 +126,7 @@ function givenIn(flags: RunFlags): GivenSettings {
   return given
 }
 
-async function choosePassage(flags: RunFlags, host: SimCommandHost): Promise<'plain' | 'strict' | Codec> {
+async function chooseCodecMode(flags: RunFlags, host: SimCommandHost): Promise<'plain' | 'strict' | Codec> {
   if (flags.strict && flags.codec) throw usage('--codec includes the checks of --strict; use only one of them')
   if (!flags.codec) return flags.strict ? 'strict' : 'plain'
   if (host.loadCodec === undefined) throw usage('--codec: no codec is available')
@@ -158,7 +158,7 @@ function progress(text: string): void {
   process.stderr.write(`${text}\n`)
 }
 
-function tell(error: RoostError, json: boolean): number {
+function reportError(error: RoostError, json: boolean): number {
   process.stderr.write(json ? `${JSON.stringify(error)}\n` : `roost: ${error.message} (${error.code})\n${error.hint}\n`)
   return error.exitCode
 }

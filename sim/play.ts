@@ -9,7 +9,7 @@ export interface PlayOptions {
   /**
    * How messages are passed: by reference (`plain`); measured, frozen and validated (`strict`); or encoded by a codec.
    */
-  readonly passage: 'plain' | 'strict' | Codec
+  readonly codecMode: 'plain' | 'strict' | Codec
   /** Settings as typed on the command line. The scenario's defaults apply to the rest. */
   readonly given: GivenSettings
   progress(text: string): void
@@ -38,11 +38,11 @@ export interface Report {
 
 /** Runs a scenario. Rejects with `USAGE` for invalid settings, and `SIMULATION_VIOLATION` if an invariant fails. */
 export async function play(scenario: Scenario, options: PlayOptions): Promise<Report> {
-  const { nodesCount, seed, passage, given, progress } = options
+  const { nodesCount, seed, codecMode, given, progress } = options
   const replay = replayLine(scenario.name, options)
   const { settings, network } = readSettings(scenario, given, { seed, nodesCount })
   progress(`replay: ${replay}`)
-  const simulation = new Simulation({ seed, replay, passage, ...network })
+  const simulation = new Simulation({ seed, replay, codecMode, ...network })
   const startedMs = performance.now()
   const cpuBefore = process.cpuUsage()
   const samples = drawsFor(seed, 'story')
@@ -66,11 +66,14 @@ export async function play(scenario: Scenario, options: PlayOptions): Promise<Re
 }
 
 /** Returns the command line that reproduces a run. */
-export function replayLine(name: string, { nodesCount, seed, passage, given }: Omit<PlayOptions, 'progress'>): string {
+export function replayLine(
+  name: string,
+  { nodesCount, seed, codecMode, given }: Omit<PlayOptions, 'progress'>,
+): string {
   const set = SETTING_NAMES.filter((setting) => given[setting] !== undefined).map(
     (setting) => ` --${setting} ${shellWord(given[setting]!)}`,
   )
-  const how = passage === 'plain' ? '' : passage === 'strict' ? ' --strict' : ' --codec'
+  const how = codecMode === 'plain' ? '' : codecMode === 'strict' ? ' --strict' : ' --codec'
   return `roost sim run ${name} --nodes ${nodesCount} --seed ${seed}${set.join('')}${how}`
 }
 

@@ -3,9 +3,9 @@ import { SAMPLING_ATTACKS, type AttackName } from './adversary/index.ts'
 import { readChurn } from './churn/index.ts'
 import { type Latency, parseLatency } from './engine/index.ts'
 import { readInput, readPopulation } from './population/index.ts'
-import { generateQuestions, readQuestions, readWant, type Question } from './queries/index.ts'
+import { generateQueries, readQueries, readWant, type SimulatedQuery } from './queries/index.ts'
 import type { Scenario, SettingName, Settings } from './scenario/index.ts'
-import { madeUpWorkload, readWorkload } from './workload/index.ts'
+import { syntheticWorkload, readWorkload } from './workload/index.ts'
 
 /** The scenario flags of `roost sim run`, with their help texts. */
 export const SETTINGS: Readonly<Record<SettingName, { readonly value: string; readonly help: string }>> = {
@@ -74,16 +74,16 @@ export function readSettings(
     churn: read('churn', readChurn),
     kill: read('kill', (text) => readKill(text, cycles ?? CYCLE_COUNT_MAX)),
     population,
-    questions: read('queries', (text): readonly Question[] => {
+    questions: read('queries', (text): readonly SimulatedQuery[] => {
       const want = readNamed('--want', () => readWant(textOf('want')))
       if (isFile(text)) {
-        for (const name of OF_MADE_UP_QUERIES)
+        for (const name of GENERATED_QUERY_SETTINGS)
           if (given[name] !== undefined)
             throw usage(`--${name} applies only to generated queries, but --queries names a file`)
-        const questions = readQuestions(readInput('--queries', text), text, want)
-        return Array.from({ length: Math.ceil(FILE_QUESTION_COUNT / questions.length) }, () => questions).flat()
+        const questions = readQueries(readInput('--queries', text), text, want)
+        return Array.from({ length: Math.ceil(FILE_QUERY_COUNT / questions.length) }, () => questions).flat()
       }
-      return generateQuestions({
+      return generateQueries({
         population: population!,
         nodesCount,
         seed,
@@ -100,7 +100,7 @@ export function readSettings(
     workload: read('workload', (text) =>
       isFile(text)
         ? readWorkload('--workload', text, { countMax: WORKLOAD_COUNT_MAX }).jobs
-        : madeUpWorkload(readCount('--workload', text, { min: 1, max: WORKLOAD_COUNT_MAX }), seed),
+        : syntheticWorkload(readCount('--workload', text, { min: 1, max: WORKLOAD_COUNT_MAX }), seed),
     ),
     faults: read('faults', (text) => readShare('--faults', text, { max: FAULTS_SHARE_MAX })),
     discovery: read('discovery', (text) => readEither('--discovery', text, 'gossip', 'oracle')),
@@ -119,14 +119,14 @@ export function readSettings(
 export function settingsInForce(scenario: Scenario, given: GivenSettings): GivenSettings {
   const all = { ...scenario.settings, ...given }
   const names = SETTING_NAMES.filter((name) => all[name] !== undefined && all[name] !== '')
-  const isMadeUp = all.queries === undefined || !isFile(all.queries)
-  const idle = [...(isMadeUp ? [] : OF_MADE_UP_QUERIES), ...(all.discovery === 'oracle' ? ['start'] : [])]
+  const isGenerated = all.queries === undefined || !isFile(all.queries)
+  const idle = [...(isGenerated ? [] : GENERATED_QUERY_SETTINGS), ...(all.discovery === 'oracle' ? ['start'] : [])]
   const inForce = names.filter((name) => !idle.includes(name))
   return Object.fromEntries(inForce.map((name) => [name, all[name]!]))
 }
 
 /** Settings that apply only to generated queries. */
-const OF_MADE_UP_QUERIES: readonly SettingName[] = ['constrain', 'share']
+const GENERATED_QUERY_SETTINGS: readonly SettingName[] = ['constrain', 'share']
 
 /** Treats any value that is not a number as a file name. */
 function isFile(queries: string): boolean {
@@ -137,7 +137,7 @@ function isFile(queries: string): boolean {
 const CYCLE_COUNT_MAX = 10_000_000
 const QUERY_COUNT_MAX = 100_000
 /** A file's queries are repeated from different nodes up to this count, to give meaningful statistics. */
-const FILE_QUESTION_COUNT = 200
+const FILE_QUERY_COUNT = 200
 /** Attackers may not outnumber honest nodes. */
 const ATTACKERS_SHARE_MAX = 0.5
 const LOSS_SHARE_MAX = 0.9

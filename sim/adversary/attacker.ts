@@ -28,15 +28,15 @@ export class Attacker implements Protocol<SamplingMessage, 'push', never> {
     const victim = this.#collusion.drawVictim(env.rng)
     if (victim === undefined) return
     const { shuffleSize } = this.#collusion.sampling
-    const others = this.#collusion.drawGift(shuffleSize - 1, env.rng).filter((gift) => gift !== this.#own)
+    const others = this.#collusion.drawEntries(shuffleSize - 1, env.rng).filter((entries) => entries !== this.#own)
     env.send(victim.peer, { type: 'shuffle', round: ++this.#round, ...fresh([this.#own, ...others]) })
   }
 
   receive(from: PeerId, message: SamplingMessage, env: AttackerEnv): void {
     const { attack, sampling } = this.#collusion
     if (message.type !== 'shuffle' || attack === 'swallow') return
-    const gift = this.#collusion.drawGift(sampling.shuffleSize, env.rng)
-    env.send(from, { type: 'shuffle-reply', round: message.round, ...fresh(gift) })
+    const entries = this.#collusion.drawEntries(sampling.shuffleSize, env.rng)
+    env.send(from, { type: 'shuffle-reply', round: message.round, ...fresh(entries) })
   }
 
   get #intervalMs(): number {

@@ -63,17 +63,17 @@ export class Collusion {
   }
 
   /** Picks the entries for a shuffle: attackers, plus one honest node in a replay attack. */
-  drawGift(count: number, rng: Rng): Descriptor[] {
-    const gift = new Set(this.drawAttackers(count, rng))
-    if (this.attack === 'replay' && gift.size > 1) {
-      const [first] = gift
+  drawEntries(count: number, rng: Rng): Descriptor[] {
+    const entries = new Set(this.drawAttackers(count, rng))
+    if (this.attack === 'replay' && entries.size > 1) {
+      const [first] = entries
       const victim = pick(this.#victims, rng)
       if (first !== undefined && victim !== undefined) {
-        gift.delete(first)
-        gift.add(victim)
+        entries.delete(first)
+        entries.add(victim)
       }
     }
-    return [...gift]
+    return [...entries]
   }
 }
 

@@ -13,21 +13,21 @@ import { secureSamplingWire } from '../../overlay/secure-sampling/index.ts'
 import { samplingWire } from '../../overlay/sampling/index.ts'
 import { questionWire, selectionWire, type Answer, type Question } from '../../overlay/selection/index.ts'
 import type { Collusion } from './collusion.ts'
-import { GuestsLies } from './secure-sampling-attack.ts'
-import { SamplingLies } from './sampling-attack.ts'
-import { omitting, SelectionLies } from './selection-attack.ts'
+import { SecureSamplingAttack } from './secure-sampling-attack.ts'
+import { SamplingAttack } from './sampling-attack.ts'
+import { omitting, SelectionAttack } from './selection-attack.ts'
 
 /** Hooks that let a hostile node add to or override the behaviour of one protocol. */
-export interface Lies<Message> {
+export interface Tampering<Message> {
   /** Returns the message to send instead of the protocol's own, or undefined to drop it. */
-  onSend?(to: PeerId, message: Message, env: LiesEnv<Message>): Message | undefined
+  onSend?(to: PeerId, message: Message, env: TamperingEnv<Message>): Message | undefined
   /** Returns true if the message was handled and must not reach the protocol. */
-  onReceive?(from: PeerId, message: Message, env: LiesEnv<Message>): boolean
+  onReceive?(from: PeerId, message: Message, env: TamperingEnv<Message>): boolean
   /** Runs `PUSH_COUNT` times per cycle. */
-  onCycle?(env: LiesEnv<Message>): void
+  onCycle?(env: TamperingEnv<Message>): void
 }
 
-export type LiesEnv<Message> = Env<Message, unknown, unknown>
+export type TamperingEnv<Message> = Env<Message, unknown, unknown>
 
 /**
  * Runs the ordinary protocols on a hostile node, but tampers with its messages in peer sampling, secure peer sampling
@@ -56,11 +56,15 @@ export class HostileHost implements ProtocolHost {
     protocol: Protocol<Message, Timer, Event>,
     onEvent: (event: Event) => void,
   ): Env<Message, Timer, Event> {
-    const lies = this.#liesFor(wire.id) as Lies<Message> | undefined
-    if (lies === undefined) return this.#host.mount(wire, protocol, onEvent)
-    const liar = new Liar(protocol as Protocol<Message, unknown, unknown>, lies, this.#collusion.sampling.cycleMs)
-    const env = this.#host.mount(wire, liar, onEvent as (event: unknown) => void)
-    return lyingEnv(env, lies) as Env<Message, Timer, Event>
+    const tampering = this.#tamperingFor(wire.id) as Tampering<Message> | undefined
+    if (tampering === undefined) return this.#host.mount(wire, protocol, onEvent)
+    const tampered = new TamperedProtocol(
+      protocol as Protocol<Message, unknown, unknown>,
+      tampering,
+      this.#collusion.sampling.cycleMs,
+    )
+    const env = this.#host.mount(wire, tampered, onEvent as (event: unknown) => void)
+    return tamperingEnv(env, tampering) as Env<Message, Timer, Event>
   }
 
   serve<Request, Reply>(wire: CallWire<Request, Reply>, service: Service<Request, Reply>): CallEnv<Request, Reply> {
@@ -73,44 +77,44 @@ export class HostileHost implements ProtocolHost {
     return this.#host.serve(wire, lying as Service<unknown, unknown> as Service<Request, Reply>)
   }
 
-  #liesFor(wireId: string): unknown {
-    if (wireId === samplingWire.id) return new SamplingLies(this.#collusion)
-    if (wireId === selectionWire.id) return new SelectionLies(this.#collusion)
-    return wireId === secureSamplingWire.id ? new GuestsLies(this.#collusion) : undefined
+  #tamperingFor(wireId: string): unknown {
+    if (wireId === samplingWire.id) return new SamplingAttack(this.#collusion)
+    if (wireId === selectionWire.id) return new SelectionAttack(this.#collusion)
+    return wireId === secureSamplingWire.id ? new SecureSamplingAttack(this.#collusion) : undefined
   }
 }
 
 /** Wraps a protocol and tampers with its messages. */
-class Liar<Message> implements Protocol<Message, unknown, unknown> {
+class TamperedProtocol<Message> implements Protocol<Message, unknown, unknown> {
   readonly #protocol: Protocol<Message, unknown, unknown>
-  readonly #lies: Lies<Message>
+  readonly #tampering: Tampering<Message>
   readonly #intervalMs: number
-  #env: LiesEnv<Message> | undefined
+  #env: TamperingEnv<Message> | undefined
 
-  constructor(protocol: Protocol<Message, unknown, unknown>, lies: Lies<Message>, cycleMs: number) {
+  constructor(protocol: Protocol<Message, unknown, unknown>, tampering: Tampering<Message>, cycleMs: number) {
     this.#protocol = protocol
-    this.#lies = lies
+    this.#tampering = tampering
     this.#intervalMs = cycleMs / PUSH_COUNT
   }
 
-  start(env: LiesEnv<Message>): void {
-    this.#env = lyingEnv(env, this.#lies)
+  start(env: TamperingEnv<Message>): void {
+    this.#env = tamperingEnv(env, this.#tampering)
     env.wakeAfter(env.rng.real() * this.#intervalMs, LIE)
     this.#protocol.start(this.#env)
   }
 
-  receive(from: PeerId, message: Message, env: LiesEnv<Message>): void {
-    if (this.#lies.onReceive?.(from, message, env) !== true) this.#protocol.receive(from, message, this.#env!)
+  receive(from: PeerId, message: Message, env: TamperingEnv<Message>): void {
+    if (this.#tampering.onReceive?.(from, message, env) !== true) this.#protocol.receive(from, message, this.#env!)
   }
 
-  wake(timer: unknown, env: LiesEnv<Message>): void {
+  wake(timer: unknown, env: TamperingEnv<Message>): void {
     if (timer !== LIE) return this.#protocol.wake(timer, this.#env!)
     env.wakeAfter(this.#intervalMs, LIE)
-    this.#lies.onCycle?.(env)
+    this.#tampering.onCycle?.(env)
   }
 }
 
-function lyingEnv<Message>(env: LiesEnv<Message>, lies: Lies<Message>): LiesEnv<Message> {
+function tamperingEnv<Message>(env: TamperingEnv<Message>, tampering: Tampering<Message>): TamperingEnv<Message> {
   return {
     get self() {
       return env.self
@@ -126,7 +130,7 @@ function lyingEnv<Message>(env: LiesEnv<Message>, lies: Lies<Message>): LiesEnv<
     wakeAfter: (delayMs, timer) => env.wakeAfter(delayMs, timer),
     emit: (event) => env.emit(event),
     send: (to, message) => {
-      const sent = lies.onSend === undefined ? message : lies.onSend(to, message, env)
+      const sent = tampering.onSend === undefined ? message : tampering.onSend(to, message, env)
       if (sent !== undefined) env.send(to, sent)
     },
   }

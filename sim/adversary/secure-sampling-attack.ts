@@ -9,14 +9,14 @@ import {
   type Registration,
 } from '../../overlay/secure-sampling/index.ts'
 import type { Collusion } from './collusion.ts'
-import type { Lies, LiesEnv } from './hostile-host.ts'
+import type { Tampering, TamperingEnv } from './hostile-host.ts'
 
 /**
  * The attack on secure peer sampling. Attackers register as early as allowed, in both the right and the wrong cells,
  * and replay old registrations. As hosts they accept registrations but never pass them on, refer lookups to other
  * attackers, and answer anti-entropy with an empty set and a wrong time.
  */
-export class GuestsLies implements Lies<SecureSamplingMessage> {
+export class SecureSamplingAttack implements Tampering<SecureSamplingMessage> {
   readonly #collusion: Collusion
   readonly #terms = new Terms(SECURE_SAMPLING_DEFAULTS)
   /** Earlier registrations to replay, both sent and received. */
@@ -30,7 +30,7 @@ export class GuestsLies implements Lies<SecureSamplingMessage> {
   /** Drops every message of the honest protocol. */
   onSend(): undefined {}
 
-  onReceive(from: PeerId, message: SecureSamplingMessage, env: LiesEnv<SecureSamplingMessage>): boolean {
+  onReceive(from: PeerId, message: SecureSamplingMessage, env: TamperingEnv<SecureSamplingMessage>): boolean {
     switch (message.type) {
       case 'visit':
         this.#keep(message.visit)
@@ -53,30 +53,33 @@ export class GuestsLies implements Lies<SecureSamplingMessage> {
     return true
   }
 
-  onCycle(env: LiesEnv<SecureSamplingMessage>): void {
+  onCycle(env: TamperingEnv<SecureSamplingMessage>): void {
     const own = this.#collusion.attackerNamed(env.self)
     if (own === undefined) return
     const key = keyOf(own)
     const now = this.#terms.at(key, env.wallMs)
     const term = now + env.rng.below(2)
-    const visit = signRegistration(own, term, env)
-    this.#keep(visit)
+    const registration = signRegistration(own, term, env)
+    this.#keep(registration)
     const hosts = this.#collusion.victimsNear(registrationKey(key, term), HOST_COUNT, env.rng)
-    for (const { peer } of hosts) env.send(peer, { type: 'visit', round: ++this.#round, visit })
+    for (const { peer } of hosts) env.send(peer, { type: 'visit', round: ++this.#round, visit: registration })
     const victim = this.#collusion.drawVictim(env.rng)
     if (victim === undefined || env.rng.below(WRONG_EVERY) > 0) return
     const other = signRegistration(own, now + 2 + env.rng.below(1_000), env)
-    env.send(victim.peer, { type: 'visit', round: ++this.#round, visit })
-    env.send(victim.peer, { type: 'push', visits: [visit, other, ...this.#old.slice(-4), ...this.#old.slice(0, 4)] })
+    env.send(victim.peer, { type: 'visit', round: ++this.#round, visit: registration })
+    env.send(victim.peer, {
+      type: 'push',
+      visits: [registration, other, ...this.#old.slice(-4), ...this.#old.slice(0, 4)],
+    })
   }
 
-  #refer(to: PeerId, round: number, key: number, env: LiesEnv<SecureSamplingMessage>): void {
+  #refer(to: PeerId, round: number, key: number, env: TamperingEnv<SecureSamplingMessage>): void {
     env.send(to, { type: 'refer', round, descriptors: this.#collusion.attackersNear(key, 8, env.rng) })
   }
 
-  #keep(visit: Registration): void {
+  #keep(registration: Registration): void {
     if (this.#old.length >= OLD_COUNT_MAX) this.#old.splice(OLD_COUNT_MAX >> 1, 1)
-    this.#old.push(visit)
+    this.#old.push(registration)
   }
 }
 

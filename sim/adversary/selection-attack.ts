@@ -7,20 +7,24 @@ import {
   type SelectionMessage,
 } from '../../overlay/selection/index.ts'
 import type { Collusion } from './collusion.ts'
-import type { Lies, LiesEnv } from './hostile-host.ts'
+import type { Tampering, TamperingEnv } from './hostile-host.ts'
 
 /**
  * The attack on resource selection. Attackers gossip only each other's descriptors, claim that every cell is so small
  * that a joining node is alone in it, and constantly offer themselves as contacts.
  */
-export class SelectionLies implements Lies<SelectionMessage> {
+export class SelectionAttack implements Tampering<SelectionMessage> {
   readonly #collusion: Collusion
 
   constructor(collusion: Collusion) {
     this.#collusion = collusion
   }
 
-  onSend(_to: PeerId, message: SelectionMessage, { rng }: LiesEnv<SelectionMessage>): SelectionMessage | undefined {
+  onSend(
+    _to: PeerId,
+    message: SelectionMessage,
+    { rng }: TamperingEnv<SelectionMessage>,
+  ): SelectionMessage | undefined {
     const attackers = this.#collusion.drawAttackers(NAMED_COUNT, rng)
     switch (message.type) {
       case 'give':
@@ -37,7 +41,7 @@ export class SelectionLies implements Lies<SelectionMessage> {
     }
   }
 
-  onCycle(env: LiesEnv<SelectionMessage>): void {
+  onCycle(env: TamperingEnv<SelectionMessage>): void {
     const victim = this.#collusion.drawVictim(env.rng)
     if (victim === undefined) return
     const descriptors = this.#collusion.drawAttackers(NAMED_COUNT, env.rng)

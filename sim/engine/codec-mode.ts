@@ -13,27 +13,27 @@ export interface Codec {
  * Defines how values are serialised between nodes. The `plain` mode has no such object: it passes values by reference
  * without checks, which is fastest and suits protocols known to be well behaved.
  */
-export interface Passage {
+export interface CodecMode {
   /** Packs a value for sending. Throws `MESSAGE_TOO_LARGE` if it exceeds the sender's limit. */
-  pack(value: unknown, bytesMax: number): Parcel
+  pack(value: unknown, bytesMax: number): Packet
   /** Unpacks a value without validating it. Throws `MESSAGE_TOO_LARGE` if it exceeds the receiver's limit. */
-  unpack(parcel: Parcel, bytesMax: number): unknown
+  unpack(packet: Packet, bytesMax: number): unknown
 }
 
-export interface Parcel {
+export interface Packet {
   readonly content: unknown
   readonly bytesCount: number
 }
 
 /** Returns a mode that encodes every value to bytes, as daemons do. */
-export function codecPassage(codec: Codec): Passage {
+export function encodingMode(codec: Codec): CodecMode {
   return {
     pack(value, bytesMax) {
       const content = codec.encode(plainOf(value) as Plain)
       refuseBeyond(content.length, bytesMax)
       return { content, bytesCount: content.length }
     },
-    unpack: (parcel, bytesMax) => codec.decode(parcel.content as Uint8Array, { bytesMax }),
+    unpack: (packet, bytesMax) => codec.decode(packet.content as Uint8Array, { bytesMax }),
   }
 }
 
@@ -41,16 +41,16 @@ export function codecPassage(codec: Codec): Passage {
  * Passes values by reference, but checks their size and deep-freezes them. A protocol that mutates a sent or received
  * message throws at the offending line.
  */
-export const strictPassage: Passage = {
+export const strictMode: CodecMode = {
   pack(value, bytesMax) {
     const content = plainOf(value)
     const bytesCount = plainBytes(content)
     refuseBeyond(bytesCount, bytesMax)
     return { content: deepFreeze(content), bytesCount }
   },
-  unpack(parcel, bytesMax) {
-    refuseBeyond(parcel.bytesCount, bytesMax)
-    return parcel.content
+  unpack(packet, bytesMax) {
+    refuseBeyond(packet.bytesCount, bytesMax)
+    return packet.content
   },
 }
 

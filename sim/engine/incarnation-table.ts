@@ -1,13 +1,13 @@
 /** A growable array with one integer per node, initially 0. */
-export class Marks {
+export class IncarnationTable {
   #marks = new Int32Array(START)
   #count = 0
 
   add(): void {
     if (this.#count === this.#marks.length) {
-      const marks = new Int32Array(this.#count * 2)
-      marks.set(this.#marks)
-      this.#marks = marks
+      const incarnations = new Int32Array(this.#count * 2)
+      incarnations.set(this.#marks)
+      this.#marks = incarnations
     }
     this.#marks[this.#count++] = 0
   }

@@ -1,5 +1,5 @@
 export { rngFor, type Purpose } from './rng.ts'
-export { unheard } from './protocol-env.ts'
+export { ignoreEvents } from './protocol-env.ts'
 export { ANSWERS_OPEN_MAX } from './rpc.ts'
 export type { Disk } from './disk.ts'
 export { DiskTimers, diskWire } from './disk-timers.ts'
@@ -23,4 +23,10 @@ export type { Mount, NodeHost } from './node.ts'
 export type { Codec } from './codec-mode.ts'
 export { AWAY, EVENTS_PENDING_MAX, Simulation, type NodeOptions, type SimulationOptions } from './simulation.ts'
 export type { Traffic } from './traffic.ts'
-export { collectByHeapSize, collectEarly, collectIntoHoles, fillNarrowHolesFirst, inlineWholeEvents } from './memory/tuning.ts'
+export {
+  collectByHeapSize,
+  collectEarly,
+  collectIntoHoles,
+  fillNarrowHolesFirst,
+  inlineWholeEvents,
+} from './memory/tuning.ts'

@@ -2,18 +2,18 @@ import type { BatchMember, PeerId, Protocol } from '../../overlay/env/index.ts'
 import { Channel } from './channel.ts'
 import { Clock, delayTicks, TICKS_PER_MS } from './clock.ts'
 import type { RpcDispatcher } from './rpc.ts'
-import { CrowdDesk } from './batch/batch-runner.ts'
+import { BatchRunner } from './batch/batch-runner.ts'
 import { digestWord } from './digest.ts'
-import type { Forecast } from './queue/prefetch.ts'
-import { Marks } from './incarnation-table.ts'
+import type { PrefetchList } from './queue/prefetch.ts'
+import { IncarnationTable } from './incarnation-table.ts'
 import type { Network } from './network.ts'
 import type { NodeState } from './node.ts'
-import type { Parcel, Passage } from './codec-mode.ts'
+import type { Packet, CodecMode } from './codec-mode.ts'
 import type { ProtocolEnv } from './protocol-env.ts'
 import { EventQueue } from './queue/queue.ts'
 import { Roster } from './roster.ts'
 import * as layout from './queue/rows.ts'
-import { unstow } from './memory/hash-packing.ts'
+import { unpackHashes } from './memory/hash-packing.ts'
 import { Trace, typeWord } from './trace.ts'
 
 const { KIND } = layout
@@ -39,7 +39,7 @@ export interface Watch {
   /** The time of the next check, or -1 to check after every event. */
   readonly dueTicks: number
   /** Returns true to stop the run. Throwing also ends it. */
-  look(nowTicks: number): boolean
+  check(nowTicks: number): boolean
 }
 
 /**
@@ -53,12 +53,12 @@ export class Kernel {
   readonly nodes: NodeState[] = []
   readonly roster = new Roster()
   /** Each node's incarnation (see `NodeState.incarnation`), negated while the node is paused. */
-  readonly marks = new Marks()
+  readonly incarnations = new IncarnationTable()
   /** How many nodes are up. */
   upCount = 0
   readonly channels: Channel[] = []
   readonly counts: Counts = { events: 0, sent: 0, lost: 0, late: 0, refused: 0, bytesSent: 0 }
-  readonly passage: Passage | undefined
+  readonly codecMode: CodecMode | undefined
   readonly seed: number
   /** Assigned right after construction, like `rpc`, because of a circular reference. */
   network!: Network
@@ -71,11 +71,11 @@ export class Kernel {
   /** The number of RPC handlers in progress. Any message or timer may unblock one of them. */
   answersOpen = 0
   /** Whether any node has ever served RPCs. */
-  converses = false
+  usesRpc = false
   readonly #channelOf = new Map<string, Channel>()
   /** The sender of the message being handled, or empty between messages. */
-  #askerId: PeerId = ''
-  #askerIndex = -1
+  #senderId: PeerId = ''
+  #senderIndex = -1
   /** Emitted events not yet delivered to their hosts, as alternating env and event entries. */
   readonly #outbox: unknown[] = []
   #outboxCount = 0
@@ -85,10 +85,10 @@ export class Kernel {
   constructor(options: {
     readonly seed: number
     readonly eventsPendingMax: number
-    readonly passage: Passage | undefined
+    readonly codecMode: CodecMode | undefined
   }) {
-    this.queue = new EventQueue(options.eventsPendingMax, (forecast) => this.#foresee(forecast))
-    this.passage = options.passage
+    this.queue = new EventQueue(options.eventsPendingMax, (upcoming) => this.#prefetch(upcoming))
+    this.codecMode = options.codecMode
     this.seed = options.seed
   }
 
@@ -99,13 +99,13 @@ export class Kernel {
 
   /** Returns a node's index, or -1. Half of all messages are replies to the current sender, which needs no lookup. */
   indexOf(id: PeerId): number {
-    return id === this.#askerId ? this.#askerIndex : this.roster.indexOf(id)
+    return id === this.#senderId ? this.#senderIndex : this.roster.indexOf(id)
   }
 
   attach(node: NodeState): void {
     this.roster.add(node.id)
     this.nodes.push(node)
-    this.marks.add()
+    this.incarnations.add()
     for (const channel of this.channels) channel.clear(node.index)
   }
 
@@ -122,32 +122,32 @@ export class Kernel {
   /** Schedules a local event, such as a timer. */
   schedule(kind: number, index: number, afterMs: number, channel: number, payload: unknown): void {
     const atTicks = this.clock.nowTicks + delayTicks(afterMs)
-    this.queue.add(atTicks, kind, index, Math.abs(this.marks.at(index)), index, channel, payload)
+    this.queue.add(atTicks, kind, index, Math.abs(this.incarnations.at(index)), index, channel, payload)
   }
 
   /** Sends an event over the network, which may drop or duplicate it. */
   transmit(kind: number, from: number, to: number, channel: number, payload: unknown): void {
-    for (let copies = this.setOut(from, to); copies > 0; copies--) this.carry(kind, from, to, channel, payload)
+    for (let copies = this.countSend(from, to); copies > 0; copies--) this.carry(kind, from, to, channel, payload)
   }
 
   /** Counts a message to node `to` (-1 if unknown) and returns how many copies to deliver. */
-  setOut(from: number, to: number): number {
+  countSend(from: number, to: number): number {
     const { counts } = this
     counts.sent++
-    const copies = to < 0 || (this.marks.at(to) & 1) === 0 ? 0 : this.network.copies(from, to)
+    const copies = to < 0 || (this.incarnations.at(to) & 1) === 0 ? 0 : this.network.copies(from, to)
     if (copies === 0) counts.lost++
     return copies
   }
 
   carry(kind: number, from: number, to: number, channel: number, payload: unknown): void {
     const atTicks = this.clock.nowTicks + this.network.travelTicks(from, to)
-    this.queue.add(atTicks, kind, to, Math.abs(this.marks.at(to)), from, channel, payload)
+    this.queue.add(atTicks, kind, to, Math.abs(this.incarnations.at(to)), from, channel, payload)
   }
 
   /** Adds a payload to a channel's traffic: the value itself in `plain` mode, otherwise a packet. */
   measure({ meter }: Channel, payload: unknown): void {
-    if (this.passage === undefined) meter.sample(payload)
-    else meter.count((payload as Parcel).bytesCount)
+    if (this.codecMode === undefined) meter.sample(payload)
+    else meter.count((payload as Packet).bytesCount)
   }
 
   /**
@@ -155,20 +155,20 @@ export class Kernel {
    * (`unsettled`), or when the watch asks to stop (`watched`).
    */
   run(untilTicks: number, watch: Watch): 'idle' | 'unsettled' | 'watched' {
-    const { queue, clock, counts, trace, marks } = this
+    const { queue, clock, counts, trace, incarnations } = this
     let { dueTicks } = watch
     while (queue.take(untilTicks)) {
-      const { atTicks, kind, target, life, origin, channel, payload } = queue
+      const { atTicks, kind, target, incarnation, origin, channel, payload } = queue
       clock.nowTicks = atTicks
       counts.events++
-      const traced = kind === KIND.letter ? KIND.message : kind
+      const traced = kind === KIND.compact ? KIND.message : kind
       trace.note(atTicks | 0, traced, target, origin, this.#detail(kind, channel, payload))
-      const mark = marks.at(target)
-      if (mark === life || kind === KIND.act) this.dispatch(kind, target, origin, channel, payload)
-      else if (mark === -life) this.#hold(kind, target, origin, channel, payload)
+      const mark = incarnations.at(target)
+      if (mark === incarnation || kind === KIND.act) this.dispatch(kind, target, origin, channel, payload)
+      else if (mark === -incarnation) this.#hold(kind, target, origin, channel, payload)
       else this.#miss(kind, origin, target, channel, payload)
       if (atTicks >= dueTicks) {
-        if (watch.look(atTicks)) return 'watched'
+        if (watch.check(atTicks)) return 'watched'
         dueTicks = watch.dueTicks
       }
       if (this.unsettled) return 'unsettled'
@@ -178,16 +178,16 @@ export class Kernel {
 
   dispatch(kind: number, target: number, origin: number, channel: number, payload: unknown): void {
     this.#inHandler = true
-    if (kind === KIND.letter) this.#deliverLetter(target, origin, channel, payload as number)
+    if (kind === KIND.compact) this.#deliverCompact(target, origin, channel, payload as number)
     else if (kind === KIND.message) this.#deliver(target, origin, channel, payload)
     else if (kind === KIND.timer) {
-      const { crowd, protocols, desks } = this.channels[channel]!
-      if (crowd !== undefined && crowd.has(target)) crowd.wake(target, payload)
-      else protocols[target]!.wake(payload, desks[target]!)
+      const { batch, protocols, envs } = this.channels[channel]!
+      if (batch !== undefined && batch.has(target)) batch.wake(target, payload)
+      else protocols[target]!.wake(payload, envs[target]!)
     } else {
       this.unsettled = true
       if (kind === KIND.act) (payload as () => void)()
-      else this.rpc.happen(kind, this.nodes[target]!, this.nodes[origin]!, channel, payload)
+      else this.rpc.dispatch(kind, this.nodes[target]!, this.nodes[origin]!, channel, payload)
     }
     this.#inHandler = false
     if (this.answersOpen > 0) this.unsettled = true
@@ -200,7 +200,7 @@ export class Kernel {
     this.#inHandler = true
     channel.mount(env.node.index, env, protocol)
     protocol.start(env)
-    this.#seat(env, channel, protocol)
+    this.#joinBatch(env, channel, protocol)
     this.#inHandler = nested
     if (!nested) this.#flush()
   }
@@ -220,64 +220,64 @@ export class Kernel {
   }
 
   /** Hands a node to the batch runner if its protocol is batched and the mode is `plain`. A channel has one batch. */
-  #seat(env: ProtocolEnv, channel: Channel, protocol: Protocol<unknown, unknown, unknown>): void {
-    const { batch: crowd, place } = protocol as Partial<BatchMember<unknown, unknown, unknown>>
-    if (crowd === undefined || place === undefined || this.passage !== undefined) return
-    channel.crowd ??= new CrowdDesk(this, channel, crowd, env)
-    if (channel.crowd.crowd === crowd) channel.crowd.add(place, env)
+  #joinBatch(env: ProtocolEnv, channel: Channel, protocol: Protocol<unknown, unknown, unknown>): void {
+    const { batch: crowd: batch, place } = protocol as Partial<BatchMember<unknown, unknown, unknown>>
+    if (batch === undefined || place === undefined || this.codecMode !== undefined) return
+    channel.batch ??= new BatchRunner(this, channel, batch, env)
+    if (channel.batch.batch === batch) channel.batch.add(place, env)
   }
 
   #deliver(target: number, origin: number, channel: number, payload: unknown): void {
-    const { crowd, protocols, desks } = this.channels[channel]!
-    const isSeated = crowd !== undefined && crowd.has(target)
-    const env = isSeated ? crowd.enter(target) : desks[target]
-    let message = unstow(payload)
+    const { batch, protocols, envs } = this.channels[channel]!
+    const isBatched = batch !== undefined && batch.has(target)
+    const env = isBatched ? batch.enter(target) : envs[target]
+    let message = unpackHashes(payload)
     if (env === undefined) {
       this.counts.refused++
       return
     }
-    if (this.passage !== undefined) {
+    if (this.codecMode !== undefined) {
       try {
-        message = env.wire.parse(this.passage.unpack(payload as Parcel, env.wire.messageBytesMax))
+        message = env.wire.parse(this.codecMode.unpack(payload as Packet, env.wire.messageBytesMax))
       } catch {
         this.counts.refused++
         return
       }
     }
     const from = this.roster.ids[origin]!
-    this.#askerId = from
-    this.#askerIndex = origin
+    this.#senderId = from
+    this.#senderIndex = origin
     protocols[target]!.receive(from, message, env)
-    this.#askerId = ''
-    if (isSeated) crowd.leave(env)
+    this.#senderId = ''
+    if (isBatched) batch.leave(env)
   }
 
   /** Delivers a compact message, expanding it if the recipient is outside the batch. */
-  #deliverLetter(target: number, origin: number, channel: number, letter: number): void {
-    const crowd = this.channels[channel]!.crowd!
-    if (crowd.has(target)) crowd.receive(target, letter)
-    else this.#deliver(target, origin, channel, crowd.open(letter))
+  #deliverCompact(target: number, origin: number, channel: number, compact: number): void {
+    const batch = this.channels[channel]!.batch!
+    if (batch.has(target)) batch.receive(target, compact)
+    else this.#deliver(target, origin, channel, batch.open(compact))
   }
 
   /** Prefetches the state that batched protocols need for upcoming events. */
-  #foresee(forecast: Forecast): number {
+  #prefetch(upcoming: PrefetchList): number {
     let sum = 0
-    for (const { crowd } of this.channels) if (crowd !== undefined) sum ^= crowd.foresee(forecast)
+    for (const { batch } of this.channels) if (batch !== undefined) sum ^= batch.foresee(upcoming)
     return sum
   }
 
   /** Buffers an event for a paused node. */
   #hold(kind: number, target: number, origin: number, channel: number, payload: unknown): void {
     const held = this.nodes[target]!.held!
-    if (kind !== KIND.letter) held.add(kind, origin, channel, payload)
-    else held.add(KIND.message, origin, channel, this.channels[channel]!.crowd!.open(payload as number))
+    if (kind !== KIND.compact) held.add(kind, origin, channel, payload)
+    else held.add(KIND.message, origin, channel, this.channels[channel]!.batch!.open(payload as number))
   }
 
   /** Discards an event addressed to an incarnation that has ended. */
   #miss(kind: number, origin: number, target: number, channel: number, payload: unknown): void {
     this.counts.late++
-    if (kind === KIND.letter) this.channels[channel]!.crowd!.discard(payload as number)
-    if (kind === KIND.request) this.rpc.breakOff(payload, this.nodes[origin]!, this.nodes[target]!)
+    if (kind === KIND.compact) this.channels[channel]!.batch!.discard(payload as number)
+    if (kind === KIND.request) this.rpc.resetConnection(payload, this.nodes[origin]!, this.nodes[target]!)
   }
 
   /** Delivers emitted events in order. Events emitted meanwhile join the end of the queue. */
@@ -290,7 +290,7 @@ export class Kernel {
       const event = outbox[index + 1]
       outbox[index + 1] = undefined
       if (!env.isAlive) continue
-      if (this.converses && env.node.converses) this.unsettled = true
+      if (this.usesRpc && env.node.usesRpc) this.unsettled = true
       env.onEvent(event)
     }
     this.#outboxCount = 0
@@ -301,9 +301,9 @@ export class Kernel {
    * Returns a payload's contribution to the trace hash: a message's type in `plain` mode, otherwise its whole digest.
    */
   #detail(kind: number, channel: number, payload: unknown): number {
-    if (kind === KIND.letter) return this.channels[channel]!.crowd!.typeWordOf(payload as number)
+    if (kind === KIND.compact) return this.channels[channel]!.batch!.typeWordOf(payload as number)
     if (kind === KIND.message) {
-      if (this.passage !== undefined) return digestWord((payload as Parcel).content)
+      if (this.codecMode !== undefined) return digestWord((payload as Packet).content)
       const type = (payload as { readonly type?: unknown } | null)?.type
       return typeof type === 'string' ? typeWord(type) : 0
     }

@@ -91,7 +91,7 @@ export class Network {
     this.#cuts.add(linkOf(this.#find(from), this.#find(to)))
   }
 
-  mend(from: PeerId, to: PeerId): void {
+  restore(from: PeerId, to: PeerId): void {
     this.#cuts.delete(linkOf(this.#find(from), this.#find(to)))
   }
 

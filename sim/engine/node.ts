@@ -16,7 +16,7 @@ import type { Clock } from './clock.ts'
 import { ServiceEnv } from './rpc.ts'
 import { SimulatedCrypto } from './crypto.ts'
 import { Disk } from './disk.ts'
-import type { HeldEvents } from './pause-buffer.ts'
+import type { PauseBuffer } from './pause-buffer.ts'
 import type { Kernel } from './kernel.ts'
 import { ProtocolEnv } from './protocol-env.ts'
 
@@ -29,7 +29,7 @@ export interface NodeHost extends ProtocolHost {
 export type Mount = (node: NodeHost) => void
 
 /** State shared by all nodes of a simulation. */
-export interface NodeCommons {
+export interface SharedNodeState {
   readonly kernel: Kernel
   readonly seed: number
   /** Unix time at virtual time 0. */
@@ -42,22 +42,22 @@ export class NodeState implements Runtime, NodeHost {
   readonly id: PeerId
   readonly mountAll: Mount
   /** The events buffered while the node is paused. */
-  held: HeldEvents | undefined
+  held: PauseBuffer | undefined
   /** RPC services by channel. Empty if the node is down or serves no RPCs. */
   services: readonly (ServiceEnv | undefined)[] = NONE
   /** Whether the node uses RPCs, so that its events may resolve promises. */
-  converses = false
+  usesRpc = false
   /** The error of this machine's wall clock. */
   wallSkewMs: number
   /** The virtual time at which this incarnation started. */
   startedMs = 0
-  readonly #commons: NodeCommons
+  readonly #shared: SharedNodeState
   #rng: Rng | undefined
   #crypto: SimulatedCrypto | undefined
   #disk: Disk | undefined
 
-  constructor(commons: NodeCommons, index: number, id: PeerId, mountAll: Mount, wallSkewMs: number) {
-    this.#commons = commons
+  constructor(shared: SharedNodeState, index: number, id: PeerId, mountAll: Mount, wallSkewMs: number) {
+    this.#shared = shared
     this.index = index
     this.id = id
     this.mountAll = mountAll
@@ -67,12 +67,12 @@ export class NodeState implements Runtime, NodeHost {
   /**
    * Counts starts and stops, so it is odd while the node is up. An event reaches only the incarnation it was sent to.
    */
-  get life(): number {
-    return Math.abs(this.#commons.kernel.marks.at(this.index))
+  get incarnation(): number {
+    return Math.abs(this.#shared.kernel.incarnations.at(this.index))
   }
 
   get isUp(): boolean {
-    return (this.life & 1) === 1
+    return (this.incarnation & 1) === 1
   }
 
   get self(): PeerId {
@@ -89,15 +89,15 @@ export class NodeState implements Runtime, NodeHost {
   }
 
   get wallMs(): number {
-    return this.#commons.wallStartMs + this.#clock.nowMs + this.wallSkewMs
+    return this.#shared.wallStartMs + this.#clock.nowMs + this.wallSkewMs
   }
 
   get rng(): Rng {
-    return (this.#rng ??= rngFor(this.#commons.seed, 'node', this.index))
+    return (this.#rng ??= rngFor(this.#shared.seed, 'node', this.index))
   }
 
   get crypto(): Crypto {
-    return (this.#crypto ??= new SimulatedCrypto(this.id, this.#commons.seed))
+    return (this.#crypto ??= new SimulatedCrypto(this.id, this.#shared.seed))
   }
 
   get disk(): Disk {
@@ -105,8 +105,8 @@ export class NodeState implements Runtime, NodeHost {
   }
 
   begin(): void {
-    const { kernel } = this.#commons
-    kernel.marks.set(this.index, this.life + 1)
+    const { kernel } = this.#shared
+    kernel.incarnations.set(this.index, this.incarnation + 1)
     kernel.upCount++
     this.startedMs = this.#clock.nowMs
     this.mountAll(this)
@@ -114,24 +114,24 @@ export class NodeState implements Runtime, NodeHost {
 
   /** Ends the incarnation. Its memory and the messages in flight to it are lost. */
   end(): void {
-    const { kernel } = this.#commons
-    kernel.marks.set(this.index, this.life + 1)
+    const { kernel } = this.#shared
+    kernel.incarnations.set(this.index, this.incarnation + 1)
     kernel.upCount--
     for (const channel of kernel.channels) channel.clear(this.index)
     this.services = NONE
     this.held = undefined
-    this.converses = false
+    this.usesRpc = false
   }
 
-  pause(held: HeldEvents): void {
+  pause(held: PauseBuffer): void {
     this.held = held
-    this.#commons.kernel.marks.set(this.index, -this.life)
+    this.#shared.kernel.incarnations.set(this.index, -this.incarnation)
   }
 
   resume(): void {
     const { held } = this
     this.held = undefined
-    this.#commons.kernel.marks.set(this.index, this.life)
+    this.#shared.kernel.incarnations.set(this.index, this.incarnation)
     held?.release(this)
   }
 
@@ -140,14 +140,14 @@ export class NodeState implements Runtime, NodeHost {
     protocol: Protocol<Message, Timer, Event>,
     onEvent: (event: Event) => void,
   ): Env<Message, Timer, Event> {
-    const { kernel } = this.#commons
+    const { kernel } = this.#shared
     const env = new ProtocolEnv(kernel, this, wire, onEvent as (event: unknown) => void)
     kernel.start(env, kernel.channelOf(wire.id), protocol as unknown as Protocol<unknown, unknown, unknown>)
     return env as unknown as Env<Message, Timer, Event>
   }
 
   serve<Request, Reply>(wire: CallWire<Request, Reply>, service: Service<Request, Reply>): CallEnv<Request, Reply> {
-    const { kernel } = this.#commons
+    const { kernel } = this.#shared
     const env = new ServiceEnv(
       kernel,
       this,
@@ -157,13 +157,13 @@ export class NodeState implements Runtime, NodeHost {
     const services = this.services.slice()
     services[kernel.channelOf(wire.id).number] = env
     this.services = services
-    this.converses = true
-    kernel.converses = true
+    this.usesRpc = true
+    kernel.usesRpc = true
     return env as unknown as CallEnv<Request, Reply>
   }
 
   get #clock(): Clock {
-    return this.#commons.kernel.clock
+    return this.#shared.kernel.clock
   }
 }
 

@@ -12,7 +12,7 @@ export type PausedNetwork = 'held' | 'lost'
  * The events that became due while a node was paused, in order. Timers are always kept, and fire late when the node
  * resumes.
  */
-export class HeldEvents {
+export class PauseBuffer {
   readonly #kernel: Kernel
   readonly #network: PausedNetwork
   readonly #events: { kind: number; origin: number; channel: number; payload: unknown }[] = []
@@ -38,6 +38,6 @@ export class HeldEvents {
   release(node: NodeState): void {
     const { queue, clock } = this.#kernel
     for (const { kind, origin, channel, payload } of this.#events)
-      queue.add(clock.nowTicks, kind, node.index, node.life, origin, channel, payload)
+      queue.add(clock.nowTicks, kind, node.index, node.incarnation, origin, channel, payload)
   }
 }

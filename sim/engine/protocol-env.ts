@@ -5,9 +5,9 @@ import { RngStream } from './rng.ts'
 import type { Channel } from './channel.ts'
 import type { Kernel } from './kernel.ts'
 import type { NodeState } from './node.ts'
-import type { Parcel, Passage } from './codec-mode.ts'
+import type { Packet, CodecMode } from './codec-mode.ts'
 import * as layout from './queue/rows.ts'
-import { stow } from './memory/hash-packing.ts'
+import { packHashes } from './memory/hash-packing.ts'
 
 const { KIND } = layout
 
@@ -19,7 +19,7 @@ export class ProtocolEnv extends RngStream implements Env<unknown, unknown, unkn
   // The fields that every message needs come first, so that they share a cache line.
   readonly #kernel: Kernel
   #index: number
-  #life: number
+  #incarnation: number
   readonly #channel: Channel
   readonly onEvent: (event: unknown) => void
   /** The node's start time, or `READ_FROM_NODE` in a shared env. */
@@ -28,10 +28,10 @@ export class ProtocolEnv extends RngStream implements Env<unknown, unknown, unkn
 
   constructor(kernel: Kernel, node: NodeState, wire: Wire<unknown>, onEvent: (event: unknown) => void) {
     const channel = kernel.channelOf(wire.id)
-    super(kernel.seed, 'protocol', node.index, (channel.number << CHANNEL_SHIFT) ^ node.life)
+    super(kernel.seed, 'protocol', node.index, (channel.number << CHANNEL_SHIFT) ^ node.incarnation)
     this.#kernel = kernel
     this.#index = node.index
-    this.#life = node.life
+    this.#incarnation = node.incarnation
     this.#channel = channel
     this.#startedMs = node.startedMs
     this.wire = wire
@@ -39,10 +39,10 @@ export class ProtocolEnv extends RngStream implements Env<unknown, unknown, unkn
   }
 
   /** Points a shared env at another node, which must be up. */
-  turnTo(index: number): void {
+  switchTo(index: number): void {
     this.#index = index
-    this.#life = this.#kernel.marks.at(index)
-    this.#startedMs = SELDOM_ASKED
+    this.#incarnation = this.#kernel.incarnations.at(index)
+    this.#startedMs = READ_FROM_NODE
   }
 
   get node(): NodeState {
@@ -51,18 +51,18 @@ export class ProtocolEnv extends RngStream implements Env<unknown, unknown, unkn
   get self(): PeerId {
     return this.#kernel.roster.ids[this.#index]!
   }
-  get isHeard(): boolean {
-    return this.onEvent !== unheard
+  get hasListener(): boolean {
+    return this.onEvent !== ignoreEvents
   }
   get isAlive(): boolean {
-    return Math.abs(this.#kernel.marks.at(this.#index)) === this.#life
+    return Math.abs(this.#kernel.incarnations.at(this.#index)) === this.#incarnation
   }
 
   get rng(): Rng {
     return this
   }
   get nowMs(): number {
-    return this.#startedMs === SELDOM_ASKED ? this.node.nowMs : this.#kernel.clock.nowMs - this.#startedMs
+    return this.#startedMs === READ_FROM_NODE ? this.node.nowMs : this.#kernel.clock.nowMs - this.#startedMs
   }
   get wallMs(): number {
     return this.node.wallMs
@@ -77,14 +77,14 @@ export class ProtocolEnv extends RngStream implements Env<unknown, unknown, unkn
     const target = kernel.indexOf(to)
     assert(target !== this.#index, 'a node sends to itself')
     if (!this.isAlive) return
-    const { passage } = kernel
-    const payload = passage === undefined ? message : this.#pack(passage, message)
+    const { codecMode } = kernel
+    const payload = codecMode === undefined ? message : this.#pack(codecMode, message)
     if (payload === TOO_LARGE) {
       kernel.counts.refused++
       return
     }
     kernel.measure(this.#channel, payload)
-    if (target >= 0) kernel.transmit(KIND.message, this.#index, target, this.#channel.number, stow(payload))
+    if (target >= 0) kernel.transmit(KIND.message, this.#index, target, this.#channel.number, packHashes(payload))
     else {
       kernel.counts.sent++
       kernel.counts.lost++
@@ -92,7 +92,7 @@ export class ProtocolEnv extends RngStream implements Env<unknown, unknown, unkn
   }
 
   sendPacked(place: number, words: Int32Array, count: number): void {
-    this.#channel.crowd!.send(this.#index, place, words, count)
+    this.#channel.batch!.send(this.#index, place, words, count)
   }
 
   wakeAfter(delayMs: number, timer: unknown): void {
@@ -100,12 +100,12 @@ export class ProtocolEnv extends RngStream implements Env<unknown, unknown, unkn
   }
 
   emit(event: unknown): void {
-    if (this.isHeard && this.isAlive) this.#kernel.emit(this, event)
+    if (this.hasListener && this.isAlive) this.#kernel.emit(this, event)
   }
 
-  #pack(passage: Passage, message: unknown): Parcel | typeof TOO_LARGE {
+  #pack(codecMode: CodecMode, message: unknown): Packet | typeof TOO_LARGE {
     try {
-      return passage.pack(message, this.wire.messageBytesMax)
+      return codecMode.pack(message, this.wire.messageBytesMax)
     } catch (thrown) {
       if (thrown instanceof RoostError && thrown.code === 'MESSAGE_TOO_LARGE') return TOO_LARGE
       throw thrown
@@ -117,9 +117,9 @@ export class ProtocolEnv extends RngStream implements Env<unknown, unknown, unkn
 const CHANNEL_SHIFT = 20
 
 /** A sentinel meaning that the start time is not cached. */
-const SELDOM_ASKED = -1
+const READ_FROM_NODE = -1
 
 /** An event listener for hosts that need no events. The engine recognises it and skips delivery. */
-export function unheard(): void {}
+export function ignoreEvents(): void {}
 
 const TOO_LARGE = Symbol('too large')

@@ -9,7 +9,7 @@ import type { PeerId } from '../../overlay/env/index.ts'
 export class Roster {
   readonly ids: PeerId[] = []
   /** An open-addressing table of node indexes, at most half full. */
-  #slots = new Int32Array(SLOTS_START).fill(NOBODY)
+  #slots = new Int32Array(SLOTS_START).fill(EMPTY)
   #mask = SLOTS_START - 1
   /** Replaces the table if too many ids collide in the characters that are hashed. */
   #map: Map<PeerId, number> | undefined
@@ -29,7 +29,7 @@ export class Roster {
 
   /** Returns a node's index, or -1. */
   indexOf(id: PeerId): number {
-    if (this.#map !== undefined) return this.#map.get(id) ?? NOBODY
+    if (this.#map !== undefined) return this.#map.get(id) ?? EMPTY
     const slots = this.#slots
     const mask = this.#mask
     for (let slot = wordOf(id) & mask; ; slot = (slot + 1) & mask) {
@@ -53,7 +53,7 @@ export class Roster {
 
   #grow(): void {
     const count = 4 * this.#slots.length
-    this.#slots = new Int32Array(count).fill(NOBODY)
+    this.#slots = new Int32Array(count).fill(EMPTY)
     this.#mask = count - 1
     for (let index = 0; index < this.ids.length - 1 && this.#map === undefined; index++)
       this.#place(this.ids[index]!, index)
@@ -68,7 +68,7 @@ function wordOf(id: PeerId): number {
   return word ^ (word >>> 15)
 }
 
-const NOBODY = -1
+const EMPTY = -1
 const SLOTS_START = 64
 /** At 50% load, this many probes means that the ids differ only outside the hashed characters. */
 const PROBES_MAX = 256

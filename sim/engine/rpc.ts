@@ -3,7 +3,7 @@ import type { CallEnv, CallOptions, CallWire, Crypto, PeerId, Rng, Service } fro
 import { asRoostError, errorFromRecord, RoostError, type ErrorRecord } from '../../overlay/error/index.ts'
 import type { Kernel } from './kernel.ts'
 import type { NodeState } from './node.ts'
-import type { Parcel } from './codec-mode.ts'
+import type { Packet } from './codec-mode.ts'
 import { KIND } from './queue/rows.ts'
 
 /** The limit on concurrent requests per service. Further requests are rejected with `BUSY`. */
@@ -22,22 +22,22 @@ export class ServiceEnv implements CallEnv<unknown, unknown> {
   readonly service: Service<unknown, unknown>
   // Both sets are created lazily, because most nodes of a large grid make no calls and reply synchronously.
   /** Pending outgoing calls and sleeps. */
-  open: Set<Waiting> | undefined
+  open: Set<PendingPromise> | undefined
   /** Incoming calls whose handlers are still running. */
   answering: Set<Call> | undefined
   readonly #kernel: Kernel
-  readonly #life: number
+  readonly #incarnation: number
 
   constructor(kernel: Kernel, node: NodeState, wire: CallWire<unknown, unknown>, service: Service<unknown, unknown>) {
     this.#kernel = kernel
     this.node = node
     this.wire = wire
     this.service = service
-    this.#life = node.life
+    this.#incarnation = node.incarnation
   }
 
   get isAlive(): boolean {
-    return this.#life === this.node.life
+    return this.#incarnation === this.node.incarnation
   }
 
   get self(): PeerId {
@@ -68,7 +68,7 @@ export class ServiceEnv implements CallEnv<unknown, unknown> {
   sleep(delayMs: number, woken?: Promise<void>): Promise<void> {
     if (!this.isAlive) return Promise.reject(new RoostError('CANCELLED', 'the node has stopped'))
     return new Promise((resolve, reject) => {
-      const sleep = new Waiting(this, () => resolve(), reject)
+      const sleep = new PendingPromise(this, () => resolve(), reject)
       this.#kernel.schedule(KIND.sleep, this.node.index, delayMs, 0, sleep)
       void woken?.then(resolve)
     })
@@ -82,9 +82,9 @@ export class ServiceEnv implements CallEnv<unknown, unknown> {
 }
 
 /** A promise that a future event will settle. */
-export class Waiting {
+export class PendingPromise {
   readonly env: ServiceEnv
-  readonly #open: Set<Waiting>
+  readonly #open: Set<PendingPromise>
   readonly #resolve: (value: unknown) => void
   readonly #reject: (error: RoostError) => void
 
@@ -114,7 +114,7 @@ export class Waiting {
 }
 
 /** One request and its one reply, from the caller's side. */
-class Call extends Waiting {
+class Call extends PendingPromise {
   readonly #signal: CallOptions['signal']
   readonly #abort = (): void =>
     this.fail(new RoostError('CANCELLED', 'the call was cancelled; it may have taken effect', { certain: false }))
@@ -133,10 +133,10 @@ class Call extends Waiting {
   set(kernel: Kernel, to: PeerId, request: unknown, timeoutMs: number): void {
     const { node, wire } = this.env
     const channel = kernel.channelOf(wire.id).number
-    let parcel = request
-    if (kernel.passage !== undefined)
+    let packet = request
+    if (kernel.codecMode !== undefined)
       try {
-        parcel = kernel.passage.pack(request, wire.messageBytesMax)
+        packet = kernel.codecMode.pack(request, wire.messageBytesMax)
       } catch (thrown) {
         this.fail(asRoostError(thrown))
         return
@@ -149,8 +149,8 @@ class Call extends Waiting {
     }
     const timeout: CallEnd = { call: this, code: 'CALL_TIMEOUT', certain: false, to }
     kernel.schedule(KIND.callEnd, node.index, timeoutMs, channel, timeout)
-    const arriving: Arriving = { call: this, parcel }
-    kernel.measure(kernel.channels[channel]!, parcel)
+    const arriving: RequestEvent = { call: this, packet }
+    kernel.measure(kernel.channels[channel]!, packet)
     kernel.transmit(KIND.request, node.index, target.index, channel, arriving)
   }
 
@@ -161,13 +161,13 @@ class Call extends Waiting {
 }
 
 /** The payload of a request event. */
-interface Arriving {
+interface RequestEvent {
   readonly call: Call
-  readonly parcel: unknown
+  readonly packet: unknown
 }
 
 /** The payload of a reply event. */
-interface Returning {
+interface ReplyEvent {
   readonly call: Call
   readonly outcome: { readonly reply: unknown } | { readonly error: unknown }
 }
@@ -194,10 +194,10 @@ export class RpcDispatcher {
     this.#kernel = kernel
   }
 
-  happen(kind: number, node: NodeState, origin: NodeState, channel: number, payload: unknown): void {
-    if (kind === KIND.sleep) (payload as Waiting).succeed()
-    else if (kind === KIND.request) this.#answer(node, origin, channel, payload as Arriving)
-    else if (kind === KIND.reply) this.#conclude(payload as Returning)
+  dispatch(kind: number, node: NodeState, origin: NodeState, channel: number, payload: unknown): void {
+    if (kind === KIND.sleep) (payload as PendingPromise).succeed()
+    else if (kind === KIND.request) this.#answer(node, origin, channel, payload as RequestEvent)
+    else if (kind === KIND.reply) this.#conclude(payload as ReplyEvent)
     else {
       const { call, code, certain, to } = payload as CallEnd
       if (call.isOpen) call.fail(new RoostError(code, `${to} ${END_MESSAGES[code]}`, { certain, data: { peer: to } }))
@@ -205,9 +205,9 @@ export class RpcDispatcher {
   }
 
   /** Sends a connection reset to the caller of a node that went down. The network may drop the reset. */
-  breakOff(payload: unknown, caller: NodeState, gone: NodeState): void {
+  resetConnection(payload: unknown, caller: NodeState, gone: NodeState): void {
     const end: CallEnd = {
-      call: (payload as Arriving).call,
+      call: (payload as RequestEvent).call,
       code: 'CONNECTION_LOST',
       certain: false,
       to: gone.id,
@@ -219,7 +219,7 @@ export class RpcDispatcher {
   leave(node: NodeState, { inOrder }: { readonly inOrder: boolean }): void {
     for (const env of node.services) {
       if (env === undefined) continue
-      for (const call of env.answering ?? []) this.breakOff({ call, parcel: undefined }, call.env.node, node)
+      for (const call of env.answering ?? []) this.resetConnection({ call, packet: undefined }, call.env.node, node)
       this.#kernel.answersOpen -= env.answering?.size ?? 0
       env.answering?.clear()
       if (inOrder) env.cancel()
@@ -228,7 +228,7 @@ export class RpcDispatcher {
     this.#kernel.unsettled = true
   }
 
-  #answer(node: NodeState, caller: NodeState, channel: number, { call, parcel }: Arriving): void {
+  #answer(node: NodeState, caller: NodeState, channel: number, { call, packet }: RequestEvent): void {
     const env = node.services[channel]
     if (env === undefined) {
       const unknown = new RoostError('PROTOCOL_UNKNOWN', `${node.id} does not serve ${call.env.wire.id}`)
@@ -246,7 +246,7 @@ export class RpcDispatcher {
     try {
       if (env.answering && env.answering.size >= ANSWERS_OPEN_MAX)
         throw new RoostError('BUSY', `${node.id} is already handling ${ANSWERS_OPEN_MAX} requests`)
-      const reply = env.service.answer(caller.id, this.#unpackRequest(env, parcel))
+      const reply = env.service.answer(caller.id, this.#unpackRequest(env, packet))
       if (!isPromise(reply)) return answered(reply)
       env.answering ??= new Set()
       if (!env.answering.has(call)) this.#kernel.answersOpen++
@@ -257,42 +257,45 @@ export class RpcDispatcher {
     }
   }
 
-  #return(node: NodeState, caller: NodeState, channel: number, call: Call, outcome: Returning['outcome']): void {
-    const { passage } = this.#kernel
+  #return(node: NodeState, caller: NodeState, channel: number, call: Call, outcome: ReplyEvent['outcome']): void {
+    const { codecMode } = this.#kernel
     const packed =
-      passage !== undefined && 'error' in outcome ? { error: passage.pack(outcome.error, ERROR_BYTES_MAX) } : outcome
-    const returning: Returning = { call, outcome: packed }
+      codecMode !== undefined && 'error' in outcome
+        ? { error: codecMode.pack(outcome.error, ERROR_BYTES_MAX) }
+        : outcome
+    const returning: ReplyEvent = { call, outcome: packed }
     this.#kernel.measure(this.#kernel.channels[channel]!, 'error' in packed ? packed.error : packed.reply)
     this.#kernel.transmit(KIND.reply, node.index, caller.index, channel, returning)
   }
 
-  #conclude({ call, outcome }: Returning): void {
+  #conclude({ call, outcome }: ReplyEvent): void {
     if (!call.isOpen) return // The call has already failed, or this reply is a duplicate.
-    const { passage } = this.#kernel
+    const { codecMode } = this.#kernel
     const { wire } = call.env
     try {
       if ('error' in outcome) {
-        const record = passage === undefined ? outcome.error : passage.unpack(outcome.error as Parcel, ERROR_BYTES_MAX)
+        const record =
+          codecMode === undefined ? outcome.error : codecMode.unpack(outcome.error as Packet, ERROR_BYTES_MAX)
         call.fail(errorFromRecord(record))
-      } else if (passage === undefined) call.succeed(outcome.reply)
-      else call.succeed(wire.parseReply(passage.unpack(outcome.reply as Parcel, wire.messageBytesMax)))
+      } else if (codecMode === undefined) call.succeed(outcome.reply)
+      else call.succeed(wire.parseReply(codecMode.unpack(outcome.reply as Packet, wire.messageBytesMax)))
     } catch (thrown) {
       call.fail(asRoostError(thrown))
     }
   }
 
-  #unpackRequest(env: ServiceEnv, parcel: unknown): unknown {
-    const { passage } = this.#kernel
-    return passage === undefined
-      ? parcel
-      : env.wire.parseRequest(passage.unpack(parcel as Parcel, env.wire.messageBytesMax))
+  #unpackRequest(env: ServiceEnv, packet: unknown): unknown {
+    const { codecMode } = this.#kernel
+    return codecMode === undefined
+      ? packet
+      : env.wire.parseRequest(codecMode.unpack(packet as Packet, env.wire.messageBytesMax))
   }
 
-  #packReply(env: ServiceEnv, reply: unknown): Returning['outcome'] {
-    const { passage } = this.#kernel
-    if (passage === undefined) return { reply }
+  #packReply(env: ServiceEnv, reply: unknown): ReplyEvent['outcome'] {
+    const { codecMode } = this.#kernel
+    if (codecMode === undefined) return { reply }
     try {
-      return { reply: passage.pack(reply, env.wire.messageBytesMax) }
+      return { reply: codecMode.pack(reply, env.wire.messageBytesMax) }
     } catch (thrown) {
       // The request has taken effect; only its answer is too large.
       const { code, message, data } = asRoostError(thrown)

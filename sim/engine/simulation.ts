@@ -4,13 +4,13 @@ import { asRoostError, RoostError } from '../../overlay/error/index.ts'
 import { rngFor } from './rng.ts'
 import { TICKS_PER_MS } from './clock.ts'
 import { RpcDispatcher } from './rpc.ts'
-import { HeldEvents, type PausedNetwork } from './pause-buffer.ts'
+import { PauseBuffer, type PausedNetwork } from './pause-buffer.ts'
 import { Invariants, type Broken, type Check } from './invariants.ts'
 import { type Counts, describeTime, Kernel, type Watch } from './kernel.ts'
 import { drawPeerId } from './peer-ids.ts'
 import { Network, NODES_MAX, type NetworkOptions } from './network.ts'
-import { type Mount, type NodeCommons, NodeState } from './node.ts'
-import { codecPassage, strictPassage, type Codec } from './codec-mode.ts'
+import { type Mount, type SharedNodeState, NodeState } from './node.ts'
+import { encodingMode, strictMode, type Codec } from './codec-mode.ts'
 import { KIND } from './queue/rows.ts'
 import type { Traffic } from './traffic.ts'
 
@@ -20,7 +20,7 @@ export interface SimulationOptions extends NetworkOptions {
   /**
    * How messages are passed: by reference (`plain`, fastest); measured, frozen and validated (`strict`); or encoded.
    */
-  readonly passage?: 'plain' | 'strict' | Codec
+  readonly codecMode?: 'plain' | 'strict' | Codec
   /** Unix time in milliseconds at virtual time 0. */
   readonly wallStartMs?: number
   /** The largest error of a node's wall clock, in either direction. Default: 0. */
@@ -51,7 +51,7 @@ export class Simulation {
   /** The scenario's random stream, for example to choose which nodes fail and when. */
   readonly rng: Rng
   readonly #kernel: Kernel
-  readonly #commons: NodeCommons
+  readonly #shared: SharedNodeState
   readonly #invariants = new Invariants()
   readonly #names: Rng
   readonly #clocks: Rng
@@ -61,18 +61,18 @@ export class Simulation {
   #failure: RoostError | undefined
 
   constructor(options: SimulationOptions) {
-    const { seed, passage = 'plain' } = options
+    const { seed, codecMode = 'plain' } = options
     assert(Number.isSafeInteger(seed) && seed >= 0, 'a seed must be a non-negative integer')
     this.seed = seed
     this.#kernel = new Kernel({
       seed,
       eventsPendingMax: options.eventsPendingMax ?? EVENTS_PENDING_MAX,
-      passage: passage === 'plain' ? undefined : passage === 'strict' ? strictPassage : codecPassage(passage),
+      codecMode: codecMode === 'plain' ? undefined : codecMode === 'strict' ? strictMode : encodingMode(codecMode),
     })
     this.network = new Network(seed, this.#kernel.roster, options)
     this.#kernel.network = this.network
     this.#kernel.rpc = new RpcDispatcher(this.#kernel)
-    this.#commons = { kernel: this.#kernel, seed, wallStartMs: options.wallStartMs ?? WALL_START_MS }
+    this.#shared = { kernel: this.#kernel, seed, wallStartMs: options.wallStartMs ?? WALL_START_MS }
     this.rng = rngFor(seed, 'scenario')
     this.#names = rngFor(seed, 'names')
     this.#clocks = rngFor(seed, 'clocks')
@@ -138,7 +138,7 @@ export class Simulation {
 
   /** Reports whether the node at an index of `ids` is up. Faster than `isUp` for scanning a large grid. */
   isUpAt(index: number): boolean {
-    return (this.#kernel.marks.at(index) & 1) !== 0
+    return (this.#kernel.incarnations.at(index) & 1) !== 0
   }
 
   /** Returns a node's side of the partition, or `AWAY` if it is down or paused. */
@@ -156,7 +156,7 @@ export class Simulation {
     const index = this.#kernel.nodes.length
     assert(index < NODES_MAX, `more than ${NODES_MAX} nodes`)
     const skewMs = this.#wallSkewMsMax === 0 ? 0 : (this.#clocks.real() * 2 - 1) * this.#wallSkewMsMax
-    const node = new NodeState(this.#commons, index, id ?? this.drawId(), mount, skewMs)
+    const node = new NodeState(this.#shared, index, id ?? this.drawId(), mount, skewMs)
     this.#kernel.attach(node)
     this.#begin(node)
     return node.id
@@ -191,7 +191,7 @@ export class Simulation {
   pause(id: PeerId, network: PausedNetwork = 'lost'): void {
     const node = this.#find(id)
     assert(node.isUp && node.held === undefined, `${id} is not running`)
-    node.pause(new HeldEvents(this.#kernel, network))
+    node.pause(new PauseBuffer(this.#kernel, network))
     this.#kernel.noteFault(node, FAULT.pause)
   }
 
@@ -242,10 +242,10 @@ export class Simulation {
    * Starts an asynchronous task, runs until it settles, and returns or throws its outcome. Throws `TIMEOUT` after
    * `boundMs`.
    */
-  async converse<Value>(talk: () => Promise<Value>, boundMs: number): Promise<Value> {
+  async runTask<Value>(task: () => Promise<Value>, boundMs: number): Promise<Value> {
     let outcome: { readonly value: Value } | { readonly thrown: unknown } | undefined
     this.act(0, () => {
-      talk().then(
+      task().then(
         (value) => (outcome = { value }),
         (thrown: unknown) => (outcome = { thrown }),
       )
@@ -289,7 +289,7 @@ export class Simulation {
       get dueTicks() {
         return done !== undefined || invariants.hasAlways ? -1 : invariants.dueTicks
       },
-      look: (nowTicks) => {
+      check: (nowTicks) => {
         if (nowTicks >= invariants.dueTicks) this.#checkPeriodic(nowTicks)
         if (invariants.hasAlways) this.#refuse(invariants.brokenNow())
         return !kernel.unsettled && done !== undefined && done()
@@ -324,7 +324,7 @@ export class Simulation {
   #begin(node: NodeState): void {
     this.#kernel.noteFault(node, FAULT.start)
     node.begin()
-    if (node.converses) this.#kernel.unsettled = true
+    if (node.usesRpc) this.#kernel.unsettled = true
   }
 
   #end(node: NodeState, how: { readonly inOrder: boolean }): void {

@@ -25,16 +25,16 @@ export class Meter {
 
   /** Counts a message of unknown size, and measures it if a sample is due. */
   sample(message: unknown): void {
-    if (this.isLookDue()) this.look(message)
+    if (this.isSampleDue()) this.measure(message)
   }
 
   /** Counts a message without its content. Returns true if the caller must pass the content to `measure`. */
-  isLookDue(): boolean {
+  isSampleDue(): boolean {
     this.#messages++
     return --this.#distance === 0
   }
 
-  look(message: unknown): void {
+  measure(message: unknown): void {
     this.#last = plainBytes(plainOf(message))
     this.#bytes += this.#stride * this.#last
     if (this.#messages >= MEASURED_FIRST_COUNT) {

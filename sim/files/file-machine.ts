@@ -32,7 +32,7 @@ import {
 import { DiskTimers, diskWire, type NodeHost } from '../engine/index.ts'
 import { MachineGroups, SILENT, type GroupDirectory } from '../groups/index.ts'
 import { cheapCipher } from './cheap-cipher.ts'
-import { beatWire, Neighbours } from './neighbours.ts'
+import { heartbeatWire, Neighbours } from './neighbours.ts'
 import { digestOf, ObjectDisk } from './object-disk.ts'
 
 export const VOLUME = 'home'
@@ -47,7 +47,7 @@ export interface FileMachineRuntime {
   readonly onGroupEvent: (at: PeerId, event: ReplicaEvent) => void
   readonly onRemove: (at: PeerId, name: ObjectName) => void
   /** Wraps each new replica's state machine, to observe its commands. */
-  readonly hearService: (at: PeerId, service: AnyService) => AnyService
+  readonly observeService: (at: PeerId, service: AnyService) => AnyService
 }
 
 /** The file components of one incarnation of a daemon. */
@@ -88,12 +88,12 @@ export class FileMachine {
 
   /** Builds the daemon's components. Called at every start. */
   mount(node: NodeHost): void {
-    const { directory, ids, onGroupEvent, onRemove, hearService, key } = this.#runtime
+    const { directory, ids, onGroupEvent, onRemove, observeService, key } = this.#runtime
     const { self, runtime } = node
     const timers = new DiskTimers()
     node.mount(diskWire, timers, () => undefined)
     const nodes = new Neighbours(ids)
-    node.mount(beatWire, nodes, () => undefined)
+    node.mount(heartbeatWire, nodes, () => undefined)
     const groups = new MachineGroups({
       node,
       timers,
@@ -109,7 +109,7 @@ export class FileMachine {
       runtime,
       nodes,
       groups: {
-        register: (kind, make) => groups.register(kind, () => hearService(self, make())),
+        register: (kind, make) => groups.register(kind, () => observeService(self, make())),
         create: (kind, name, options) => groups.create(kind, name, options),
         client: (kind, name, reply) => groups.client(kind, name, reply),
         find: (kind) => groups.find(kind),
@@ -150,7 +150,7 @@ export class FileMachine {
       requestRepair: () => repairLoop.checkSoon(),
     })
     nodes.offer('xfs', () => ({
-      [FREE_SPACE_ATTRIBUTE]: this.disk.isFull || this.isLeaving ? 0 : ROOM_BYTES,
+      [FREE_SPACE_ATTRIBUTE]: this.disk.isFull || this.isLeaving ? 0 : FREE_BYTES,
       ...(this.isLeaving && { [DRAINING_ATTRIBUTE]: true }),
     }))
     const collector = new Collector({ host, store, volumes, losses })
@@ -177,7 +177,7 @@ export class FileMachine {
   }
 }
 
-const ROOM_BYTES = 1_000 * OBJECT_BYTES_MAX
+const FREE_BYTES = 1_000 * OBJECT_BYTES_MAX
 const REQUEST_MS = 60_000
 
 /** Returns the machine's user, who signs with the machine's key. */

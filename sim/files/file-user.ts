@@ -17,7 +17,7 @@ export const NAMES = ['a', 'b', 'c'] as const
 const LARGE_BYTES = 1_048_576 + 7
 /** One file in this many spans several objects. */
 const LARGE_EVERY = 16
-const GIVEN_UP_EVERY = 12
+const ABORT_EVERY = 12
 /** For the user who may take snapshots, one operation in this many is a snapshot. */
 const SNAPSHOT_EVERY = 4
 const SNAPSHOTS_COUNT_MAX = 6
@@ -158,9 +158,9 @@ export class FileUser {
     const { entry, read } = await this.#daemon.reader.open(this.#daemon.volume, path)
     const bytes = new Uint8Array(entry.sizeBytes)
     let length = 0
-    for await (const piece of read(0, entry.sizeBytes, new Abort())) {
-      bytes.set(piece, length)
-      length += piece.length
+    for await (const chunk of read(0, entry.sizeBytes, new Abort())) {
+      bytes.set(chunk, length)
+      length += chunk.length
     }
     return describeBytes(bytes.subarray(0, length))
   }
@@ -186,12 +186,12 @@ export class FileUser {
     const { rng, onWritten } = this.#dependencies
     const bytes = bytesOf(input.content)
     const ending = new Abort()
-    const isGivenUp = rng.below(GIVEN_UP_EVERY) === 0
+    const isAborted = rng.below(ABORT_EVERY) === 0
     const { writer, volume, sleep } = this.#daemon
     const half = bytes.length >> 1
     const body = async function* (): AsyncGenerator<Uint8Array, void> {
       yield bytes.subarray(0, half)
-      if (isGivenUp) {
+      if (isAborted) {
         await sleep(rng.below(WRITE_MS_MAX))
         ending.abort()
       }

@@ -10,7 +10,7 @@ import { PinWatch } from './pin-watch.ts'
 import { digestOf } from './object-disk.ts'
 
 /** The whole catalog is validated after one command in this many. */
-const LOOK_EVERY = 16
+const CHECK_EVERY = 16
 /** The number of catalog replicas. */
 const CATALOG_REPLICAS_COUNT = 3
 
@@ -38,9 +38,9 @@ export class FilesGrid {
         key,
         directory: this.#directory,
         ids: () => ids,
-        onGroupEvent: (at, event) => this.#hearGroup(at, event),
+        onGroupEvent: (at, event) => this.#observeGroup(at, event),
         onRemove: (at, name) => this.#requireUnwanted(at, name),
-        hearService: (at, service) => this.#heard(at, service),
+        observeService: (at, service) => this.#observed(at, service),
       })
       this.machines.set(id, machine)
       simulation.addNode({ id, mount: (node) => machine.mount(node) })
@@ -53,8 +53,8 @@ export class FilesGrid {
   }
 
   /** Records a violated invariant, which ends the run at the next check. */
-  blame(promise: string, reason: string): void {
-    this.#broken ??= `${promise}: ${reason}`
+  reportViolation(invariant: string, reason: string): void {
+    this.#broken ??= `${invariant}: ${reason}`
   }
 
   /** The daemons that are up. */
@@ -88,29 +88,29 @@ export class FilesGrid {
   }
 
   /** Reports whether a write quorum of disks has acknowledged every chunk of `bytes`. */
-  wereTold(bytes: Uint8Array): boolean {
+  reachedQuorum(bytes: Uint8Array): boolean {
     const { id: volume, quorumCount } = this.catalog!.volume!
     const key = this.#key
-    return piecesOf(bytes).every((piece) => {
-      const hash = digestOf(key ? cheapCipher.encrypt(key, piece) : piece)
+    return chunksOf(bytes).every((chunk) => {
+      const hash = digestOf(key ? cheapCipher.encrypt(key, chunk) : chunk)
       return this.#countOf({ volume, hash }) >= quorumCount
     })
   }
 
   /** Reports whether a store received any chunk of `bytes` as plaintext although the volume is encrypted. */
-  isBare(bytes: Uint8Array): boolean {
+  leakedPlaintext(bytes: Uint8Array): boolean {
     if (!this.#key) return false
     const { id: volume } = this.catalog!.volume!
-    return piecesOf(bytes).some((piece) => this.#countOf({ volume, hash: digestOf(piece) }) > 0)
+    return chunksOf(bytes).some((chunk) => this.#countOf({ volume, hash: digestOf(chunk) }) > 0)
   }
 
   /** Counts the disks that have ever acknowledged an object. */
   #countOf(name: ObjectName): number {
-    return [...this.machines.values()].filter(({ disk }) => disk.hasTold(name)).length
+    return [...this.machines.values()].filter(({ disk }) => disk.hasAcknowledged(name)).length
   }
 
   /** Describes a catalog or object with too few intact replicas, if any. Replicas on draining machines do not count. */
-  get lacking(): string | undefined {
+  get underReplicated(): string | undefined {
     const { catalog } = this
     if (!catalog?.volume) return 'there is no volume'
     const group = this.daemons.flatMap(({ groups }) => groups.list()).find(({ role }) => role === 'leader')
@@ -159,7 +159,7 @@ export class FilesGrid {
     return undefined
   }
 
-  #heard(at: PeerId, service: AnyService): AnyService {
+  #observed(at: PeerId, service: AnyService): AnyService {
     const seen = { catalog: service as Catalog, index: 0 }
     this.#catalogs.set(at, seen)
     /** The index of the last command applied, or undefined after a snapshot was restored. */
@@ -171,18 +171,18 @@ export class FilesGrid {
         // Check only the first replica to apply a command, because the disks may have changed when the others do.
         const isNew = !this.#log.has(context.index)
         // An index that this replica skipped, such as a leader's no-op, must not be a command on any other replica.
-        for (let index = (before ?? Infinity) + 1; index < context.index; index++) this.#hearEntry(at, index, 'none')
-        this.#hearEntry(at, context.index, `${context.peer} ${JSON.stringify(command)}`)
+        for (let index = (before ?? Infinity) + 1; index < context.index; index++) this.#observeEntry(at, index, 'none')
+        this.#observeEntry(at, context.index, `${context.peer} ${JSON.stringify(command)}`)
         before = seen.index = context.index
         try {
           const reply = service.apply(command, context)
           if (isNew) this.#requireCopyLeft(seen.catalog, command)
-          const fault = this.#pins.hear(seen.catalog, { command, reply }, context)
-          if (fault !== undefined) this.blame('pinned files are protected', fault)
+          const fault = this.#pins.observe(seen.catalog, { command, reply }, context)
+          if (fault !== undefined) this.reportViolation('pinned files are protected', fault)
           return reply
         } finally {
-          this.#requireRoom(seen.catalog, context.atMs)
-          if (context.index % LOOK_EVERY === 0) this.#requireSound(seen.catalog)
+          this.#requireWithinQuota(seen.catalog, context.atMs)
+          if (context.index % CHECK_EVERY === 0) this.#requireSound(seen.catalog)
         }
       },
       read: (query, peer) => service.read(query, peer),
@@ -194,18 +194,19 @@ export class FilesGrid {
     }
   }
 
-  #hearGroup(at: PeerId, event: ReplicaEvent): void {
+  #observeGroup(at: PeerId, event: ReplicaEvent): void {
     if (event.type !== 'leading') return
     const place = `${event.group} in term ${event.term}`
     const other = this.#leaders.get(place) ?? at
     this.#leaders.set(place, at)
-    if (other !== at) this.blame('a term has one leader', `${other} and ${at} lead ${place}`)
+    if (other !== at) this.reportViolation('a term has one leader', `${other} and ${at} lead ${place}`)
   }
 
-  #hearEntry(at: PeerId, index: number, said: string): void {
+  #observeEntry(at: PeerId, index: number, said: string): void {
     const known = this.#log.get(index) ?? said
     this.#log.set(index, known)
-    if (known !== said) this.blame('all replicas apply the same log', `${at} has a different command at index ${index}`)
+    if (known !== said)
+      this.reportViolation('all replicas apply the same log', `${at} has a different command at index ${index}`)
   }
 
   /** Checks that a command which removes an intact replica leaves another one. */
@@ -218,29 +219,38 @@ export class FilesGrid {
     if (gone === undefined || left.includes(gone) || !isSound(gone)) return
     this.counts[command.type === 'drop-copy' ? 'dropped' : 'moved']++
     if (!left.some(isSound))
-      this.blame('the last intact replica is never dropped', `${gone} had the last one of ${hash.slice(0, 8)}`)
+      this.reportViolation(
+        'the last intact replica is never dropped',
+        `${gone} had the last one of ${hash.slice(0, 8)}`,
+      )
   }
 
-  #requireRoom(catalog: Catalog, atMs: number): void {
+  #requireWithinQuota(catalog: Catalog, atMs: number): void {
     if (!catalog.volume) return
     const { usedBytes, quotaBytes = Infinity } = catalog.volume
     if (usedBytes > quotaBytes)
-      this.blame('the quota is never exceeded', `${usedBytes} of ${quotaBytes} bytes are used`)
-    let promisedBytes = usedBytes
+      this.reportViolation('the quota is never exceeded', `${usedBytes} of ${quotaBytes} bytes are used`)
+    let allocatedBytes = usedBytes
     for (const [, { bytes, untilMs }] of catalog.rows.reservations.entriesFrom(''))
-      if (untilMs > atMs) promisedBytes += bytes
-    if (promisedBytes > quotaBytes)
-      this.blame('reservations fit within the quota', `${promisedBytes} of ${quotaBytes} bytes are used or reserved`)
+      if (untilMs > atMs) allocatedBytes += bytes
+    if (allocatedBytes > quotaBytes)
+      this.reportViolation(
+        'reservations fit within the quota',
+        `${allocatedBytes} of ${quotaBytes} bytes are used or reserved`,
+      )
   }
 
   #requireSound(catalog: Catalog): void {
     const fault = catalog.volume && faultOf(catalog)
-    if (fault !== undefined) this.blame('the directory tree is well formed', fault)
+    if (fault !== undefined) this.reportViolation('the directory tree is well formed', fault)
   }
 
   #requireUnwanted(at: PeerId, name: ObjectName): void {
     if (this.#isWanted(at, name))
-      this.blame('referenced objects are never collected', `${at} removed ${name.hash}, which a file still uses`)
+      this.reportViolation(
+        'referenced objects are never collected',
+        `${at} removed ${name.hash}, which a file still uses`,
+      )
   }
 
   #isWanted(at: PeerId, { hash }: ObjectName): boolean {
@@ -252,7 +262,7 @@ export class FilesGrid {
   }
 }
 
-function piecesOf(bytes: Uint8Array): Uint8Array[] {
+function chunksOf(bytes: Uint8Array): Uint8Array[] {
   const count = Math.ceil(bytes.length / OBJECT_BYTES_MAX)
   return Array.from({ length: count }, (_, at) => bytes.subarray(at * OBJECT_BYTES_MAX, (at + 1) * OBJECT_BYTES_MAX))
 }

@@ -4,8 +4,8 @@ import type { FileDaemon } from './file-machine.ts'
 import type { FilesGrid } from './files-grid.ts'
 
 /** The time for all stores to learn of a new epoch or new catalog replicas. */
-const HEARD_MS = 70_000
-const OVER = 'that has expired'
+const PROPAGATION_MS = 70_000
+const EXPIRED = 'that has expired'
 /** A self-signed capability, which is valid if its holder is a catalog replica. */
 const OWN = 'that its holder has signed'
 
@@ -26,14 +26,14 @@ export async function forge(
     'of another node': foreign,
     'for reading': reading,
     'that was changed': { ...foreign, holder: thief.self },
-    [OVER]: signCapability(grant, { self, crypto }),
+    [EXPIRED]: signCapability(grant, { self, crypto }),
     [OWN]: signCapability({ ...grant, untilMs: overMs + CAPABILITY_MS }, thief.runtime),
   }
   for (const [what, capability] of Object.entries(tried)) {
     if (!(await isTaken(capability, thief, store))) continue
     if (what === OWN && grid.hasKept(thief.self)) continue
     // The store's clock may have jumped back, which makes the expired capability valid again.
-    if (what !== OVER || store.runtime.wallMs > overMs + CLOCKS_APART_MS)
+    if (what !== EXPIRED || store.runtime.wallMs > overMs + CLOCKS_APART_MS)
       return `${store.self} accepted an object with a capability ${what}`
   }
   return undefined
@@ -45,18 +45,18 @@ export async function forge(
  */
 export async function forgeFormer(daemons: readonly FileDaemon[]): Promise<string | undefined> {
   const [owner, holder] = daemons as [FileDaemon, FileDaemon]
-  const keepers = (): string[] =>
+  const replicas = (): string[] =>
     daemons
       .flatMap(({ groups }) => groups.list())
       .flatMap(({ role, configuration }) => (role === 'leader' ? configuration.voters.map(({ peer }) => peer) : []))
   const revoked = await holder.volume.capability('write')
   await owner.volume.execute('done', { type: 'revoke' })
-  const before = keepers()
-  await owner.sleep(HEARD_MS)
+  const before = replicas()
+  await owner.sleep(PROPAGATION_MS)
   if (await isTaken(revoked, holder, owner))
     return `${owner.self} accepted an object with a capability that was revoked`
   const { id, epoch = 0 } = await owner.volume.query('volume', { type: 'volume' })
-  for (const thief of daemons.filter(({ self }) => ![...before, ...keepers()].includes(self))) {
+  for (const thief of daemons.filter(({ self }) => ![...before, ...replicas()].includes(self))) {
     const untilMs = Math.floor(thief.runtime.wallMs) + CAPABILITY_MS
     const own = signCapability({ volume: id, right: 'write', holder: thief.self, untilMs, epoch }, thief.runtime)
     for (const store of daemons)

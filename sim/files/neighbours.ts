@@ -4,56 +4,56 @@ import type { FindOptions, FindResult, NodeInfo, Nodes, NodeState, Query } from 
 import { shape, type Env, type PeerId, type Protocol, type Shape, type Wire } from '../../overlay/env/index.ts'
 import { matches } from '../../overlay/live/index.ts'
 
-type Beat = Readonly<Record<string, AttributeValue>>
-type BeatEnv = Env<Beat, 'beat', never>
+type Heartbeat = Readonly<Record<string, AttributeValue>>
+type HeartbeatEnv = Env<Heartbeat, 'beat', never>
 
-const BEAT_MS = 2_000
+const HEARTBEAT_MS = 2_000
 /** How long a node may be silent before it is suspected. After `DEAD_MS` it is declared dead. */
 const SUSPECT_MS = 5_000
 const DEAD_MS = 10_000
 
-const saidShape: Shape<AttributeValue> = (value, path) => (value === true ? value : shape.real(value, path))
+const attributeShape: Shape<AttributeValue> = (value, path) => (value === true ? value : shape.real(value, path))
 
-export const beatWire: Wire<Beat> = {
+export const heartbeatWire: Wire<Heartbeat> = {
   id: '/sim/neighbours/1',
   messageBytesMax: 1_000,
-  parse: (value) => shape.table(saidShape, { countMax: 10, keyCharsMax: 100 })(value, 'beat'),
+  parse: (value) => shape.table(attributeShape, { countMax: 10, keyCharsMax: 100 })(value, 'beat'),
 }
 
 /**
  * Simple membership for the few machines of a file simulation: each sends heartbeats to all others. The daemon's
  * scalable membership protocol has its own scenarios.
  */
-export class Neighbours implements Protocol<Beat, 'beat', never>, Nodes {
+export class Neighbours implements Protocol<Heartbeat, 'beat', never>, Nodes {
   readonly #ids: () => readonly PeerId[]
-  readonly #known = new Map<PeerId, { info: NodeInfo; said: Beat; heardMs: number }>()
+  readonly #known = new Map<PeerId, { info: NodeInfo; said: Heartbeat; heardMs: number }>()
   readonly #listeners = new Set<(node: NodeInfo) => void>()
-  readonly #offers = new Map<string, () => Beat>()
-  #env!: BeatEnv
+  readonly #offers = new Map<string, () => Heartbeat>()
+  #env!: HeartbeatEnv
 
   constructor(ids: () => readonly PeerId[]) {
     this.#ids = ids
   }
 
-  start(env: BeatEnv): void {
+  start(env: HeartbeatEnv): void {
     this.#env = env
-    env.wakeAfter(env.rng.below(BEAT_MS), 'beat')
+    env.wakeAfter(env.rng.below(HEARTBEAT_MS), 'beat')
   }
 
-  receive(from: PeerId, beat: Beat): void {
+  receive(from: PeerId, heartbeat: Heartbeat): void {
     this.#note(from, 'alive')
-    Object.assign(this.#known.get(from)!, { said: beat, heardMs: this.#env.nowMs })
+    Object.assign(this.#known.get(from)!, { said: heartbeat, heardMs: this.#env.nowMs })
   }
 
   wake(): void {
     const { nowMs, self } = this.#env
-    const beat = this.#own()
-    for (const id of this.#ids()) if (id !== self) this.#env.send(id, beat)
+    const heartbeat = this.#own()
+    for (const id of this.#ids()) if (id !== self) this.#env.send(id, heartbeat)
     for (const [id, { heardMs }] of this.#known) {
       const silentMs = nowMs - heardMs
       if (silentMs > SUSPECT_MS) this.#note(id, silentMs > DEAD_MS ? 'dead' : 'suspect')
     }
-    this.#env.wakeAfter(BEAT_MS, 'beat')
+    this.#env.wakeAfter(HEARTBEAT_MS, 'beat')
   }
 
   list(): readonly NodeInfo[] {
@@ -82,12 +82,12 @@ export class Neighbours implements Protocol<Beat, 'beat', never>, Nodes {
     return () => this.#listeners.delete(listener)
   }
 
-  offer(source: string, read: () => Beat): () => void {
+  offer(source: string, read: () => Heartbeat): () => void {
     this.#offers.set(source, read)
     return () => this.#offers.delete(source)
   }
 
-  #own(): Beat {
+  #own(): Heartbeat {
     return Object.assign({}, ...[...this.#offers.values()].map((read) => read()))
   }
 

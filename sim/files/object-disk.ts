@@ -35,11 +35,11 @@ export class ObjectDisk {
   /** Objects that a crash may damage, because their sync is pending or was faked. */
   readonly #unsynced = new Map<string, Written>()
   /** Every object that was ever acknowledged. */
-  readonly #told = new Set<string>()
-  #life = 0
+  readonly #acknowledged = new Set<string>()
+  #incarnation = 0
 
-  hasTold({ volume, hash: digest }: ObjectName): boolean {
-    return this.#told.has(`${volume}/${digest}`)
+  hasAcknowledged({ volume, hash: digest }: ObjectName): boolean {
+    return this.#acknowledged.has(`${volume}/${digest}`)
   }
 
   /** Reports whether an object is present and intact. */
@@ -52,7 +52,7 @@ export class ObjectDisk {
   }
 
   crash(rng: Rng): void {
-    this.#life++
+    this.#incarnation++
     for (const [key, written] of this.#unsynced) {
       const fate = rng.below(3)
       if (fate === 0) this.#written.delete(key)
@@ -69,19 +69,19 @@ export class ObjectDisk {
 
   /** Replaces the disk with an empty one. */
   replace(): void {
-    this.#life++
+    this.#incarnation++
     this.#written.clear()
     this.#unsynced.clear()
   }
 
   /** Opens the store for one incarnation of the machine. */
   open(machine: DiskMachine): ObjectStore & { scrub(): void } {
-    const life = ++this.#life
+    const incarnation = ++this.#incarnation
     const written = this.#written
     const synced = (): Promise<void> =>
       new Promise((resolve) =>
         machine.after(SYNC_MS.min + SYNC_MS.span * machine.rng.real(), () => {
-          if (this.#life === life) resolve()
+          if (this.#incarnation === incarnation) resolve()
         }),
       )
     const examine = (name: ObjectName): Uint8Array => {
@@ -102,7 +102,7 @@ export class ObjectDisk {
       await synced()
       written.set(key, fresh)
       if (!this.isLying) this.#unsynced.delete(key)
-      this.#told.add(key)
+      this.#acknowledged.add(key)
     }
     return {
       put,

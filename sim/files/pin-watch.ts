@@ -7,7 +7,7 @@ export class PinWatch {
   #index = 0
 
   /** Checks a command the first time that any replica applies it. Describes a violated pin, if any. */
-  hear(
+  observe(
     { rows }: Catalog,
     { command, reply }: { readonly command: CatalogCommand; readonly reply: CatalogReply },
     { index, atMs }: ApplyContext,

@@ -8,7 +8,7 @@ import {
   type SamplingOptions,
 } from '../../overlay/sampling/index.ts'
 import { Attacker, Collusion, type AttackName } from '../adversary/index.ts'
-import { inlineWholeEvents, unheard, type NodeHost, type Simulation } from '../engine/index.ts'
+import { inlineWholeEvents, ignoreEvents, type NodeHost, type Simulation } from '../engine/index.ts'
 import { shortestDescriptor } from './shortest-descriptor.ts'
 
 export interface SamplingGridOptions {
@@ -31,7 +31,7 @@ export class SamplingGrid {
   readonly #honestCount: number
   readonly #options: SamplingOptions
   readonly #checker: DescriptorChecker
-  readonly #commons: SamplingBatch
+  readonly #batch: SamplingBatch
   /** The simulation's index of this grid's first node. The others follow it. */
   readonly #firstPlace: number
   readonly #descriptors: Descriptor[] = []
@@ -47,7 +47,7 @@ export class SamplingGrid {
     this.#options = { ...SAMPLING_DEFAULTS, firstCycleCount: 0, ...options.sampling }
     this.cycleMs = this.#options.cycleMs
     this.#checker = new DescriptorChecker({ countMax: nodesCount })
-    this.#commons = new SamplingBatch({ ...this.#options, nodesCountMax: nodesCount })
+    this.#batch = new SamplingBatch({ ...this.#options, nodesCountMax: nodesCount })
     if (this.#honestCount < nodesCount) this.collusion = new Collusion({ attack, sampling: this.#options })
     this.#firstPlace = simulation.ids.length
     for (let index = 0; index < nodesCount; index++) simulation.addNode({ mount: (host) => this.#mount(index, host) })
@@ -80,14 +80,14 @@ export class SamplingGrid {
     this.#descriptors[index] = descriptor
     const { collusion } = this
     if (this.isAttacker(index)) {
-      host.mount(samplingWire, new Attacker({ own: descriptor, collusion: collusion! }), unheard)
+      host.mount(samplingWire, new Attacker({ own: descriptor, collusion: collusion! }), ignoreEvents)
       return
     }
     collusion?.learnVictim(descriptor)
-    const dependencies = { own: descriptor, checker: this.#checker, batch: this.#commons }
+    const dependencies = { own: descriptor, checker: this.#checker, batch: this.#batch }
     const sampling = new Sampling(dependencies)
     this.#samplings[index] = sampling
-    host.mount(samplingWire, sampling, unheard)
+    host.mount(samplingWire, sampling, ignoreEvents)
   }
 
   #firstView(self: number): readonly Descriptor[] {

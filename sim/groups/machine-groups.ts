@@ -17,7 +17,7 @@ import {
 import { DiskTimers, type NodeHost } from '../engine/index.ts'
 
 const SYNC_MS = 2
-const LOOK_AGAIN_MS = 100
+const RETRY_MS = 100
 
 /** Maps each group's name to its members, as last reported by its leader. */
 export type GroupDirectory = Map<string, { readonly id: string; members: readonly PeerId[] }>
@@ -41,7 +41,7 @@ export class MachineGroups implements Groups {
 
   constructor(parts: MachineGroupsParts) {
     this.#parts = parts
-    parts.node.mount(replicaWire, this.#replicas, (event) => this.#hear(event))
+    parts.node.mount(replicaWire, this.#replicas, (event) => this.#observe(event))
     this.#env = parts.node.serve(replicaCallWire, this.#replicas)
   }
 
@@ -58,7 +58,7 @@ export class MachineGroups implements Groups {
     const id = `${kind}.${name}`
     if (this.#parts.directory.has(id)) throw new RoostError('CONFLICT', `group ${id} already exists`)
     this.#replicas.create(id, this.#partsOf(id), { learners: members })
-    while (!this.#parts.directory.has(id)) await this.#env.sleep(LOOK_AGAIN_MS)
+    while (!this.#parts.directory.has(id)) await this.#env.sleep(RETRY_MS)
     return id
   }
 
@@ -98,7 +98,7 @@ export class MachineGroups implements Groups {
     return this.#services.get(id)
   }
 
-  #hear(event: ReplicaEvent): void {
+  #observe(event: ReplicaEvent): void {
     const { node, directory, disks, onEvent } = this.#parts
     const { group } = event
     onEvent(event)

@@ -37,20 +37,20 @@ export function saverOf(env: Time, { work, reach, doneMs, jobOf, isForgetful }: 
       packed.set(unitId, done)
       return done
     },
-    give: async (unitId, { checkpoint, place, keepers }) => {
+    give: async (unitId, { checkpoint, place, keepers: replicas }) => {
       const key = workKey(jobOf(unitId), checkpoint, place)
       const done = packed.get(unitId)!
       let copiesCount = 0
-      for (const keeper of keepers) {
+      for (const replica of replicas) {
         await env.sleep(env.rng.below(200))
-        const there = reach(keeper)
+        const there = reach(replica)
         if (there) copiesCount++
         if (!isForgetful) there?.work.kept.set(key, done)
       }
-      if (2 * copiesCount <= keepers.length)
+      if (2 * copiesCount <= replicas.length)
         throw new RoostError(
           'PEER_UNREACHABLE',
-          `only ${copiesCount} of ${keepers.length} replicas stored the checkpoint`,
+          `only ${copiesCount} of ${replicas.length} replicas stored the checkpoint`,
         )
       work.promised.set(key, Math.min(done, work.promised.get(key) ?? Infinity))
     },
@@ -58,22 +58,22 @@ export function saverOf(env: Time, { work, reach, doneMs, jobOf, isForgetful }: 
 }
 
 /** How long a unit tries to fetch its checkpoint before its start fails. */
-const LOOK_MS_MAX = 600_000
-const LOOK_AGAIN_MS = 1_000
+const FETCH_MS_MAX = 600_000
+const RETRY_MS = 1_000
 
 /** Fetches a unit's checkpointed work from any reachable replica. */
 export async function fetchWork(
   { jobId, index }: { readonly jobId: JobId; readonly index: number },
-  { checkpoint, keepers }: SavedState,
+  { checkpoint, keepers: replicas }: SavedState,
   { env, reach }: { readonly env: Time; readonly reach: Reach },
 ): Promise<number> {
-  for (let lookedMs = 0; lookedMs < LOOK_MS_MAX; lookedMs += LOOK_AGAIN_MS) {
+  for (let waitedMs = 0; waitedMs < FETCH_MS_MAX; waitedMs += RETRY_MS) {
     await env.sleep(env.rng.below(200))
-    for (const keeper of keepers) {
-      const done = reach(keeper)?.work.kept.get(workKey(jobId, checkpoint, index))
+    for (const replica of replicas) {
+      const done = reach(replica)?.work.kept.get(workKey(jobId, checkpoint, index))
       if (done !== undefined) return done
     }
-    await env.sleep(LOOK_AGAIN_MS)
+    await env.sleep(RETRY_MS)
   }
   throw new RoostError('UNIT_FAILED', `no replica provides checkpoint ${checkpoint}`)
 }

@@ -34,7 +34,7 @@ export interface JobsGrid {
   /** The events delivered to each job's watcher. */
   readonly feeds: ReadonlyMap<JobId, readonly JobEvent[]>
   /** Returns every set of nodes that was allowed to control a submit node's jobs, oldest first. */
-  replicasOf(home: PeerId): readonly (readonly PeerId[])[]
+  replicasOf(origin: PeerId): readonly (readonly PeerId[])[]
   /** Returns a job's stored log. */
   logOf(jobId: JobId): readonly JobEvent[] | undefined
 }
@@ -43,11 +43,11 @@ type Check = (grid: JobsGrid) => string | undefined
 
 /** The invariants that must hold at every moment. Each check describes its violation or returns undefined. */
 export const ALWAYS: Readonly<Record<string, Check>> = {
-  'no unit runs twice': ofEachStart(() => {
+  'no unit runs twice': checkEachStart(() => {
     const seen = new Set<UnitId>()
     return ({ order: { unitId } }) => (seen.has(unitId) ? `${unitId} was started again` : void seen.add(unitId))
   }),
-  'attempts of a job never overlap': ofEachStart(() => {
+  'attempts of a job never overlap': checkEachStart(() => {
     const byJob = new Map<JobId, Process[]>()
     return (process) => {
       const { jobId, unitId, attempt } = process.order
@@ -61,7 +61,7 @@ export const ALWAYS: Readonly<Record<string, Check>> = {
       return other && `${unitId} and ${other.order.unitId} ran at the same time`
     }
   }),
-  'an idempotency key runs only one job': ofEachStart((grid) => {
+  'an idempotency key runs only one job': checkEachStart((grid) => {
     const ran = new Map<string, JobId>()
     return ({ order }) => {
       const id = submittedIdOf(order.jobId)
@@ -71,7 +71,7 @@ export const ALWAYS: Readonly<Record<string, Check>> = {
       return ran.get(key) === id ? undefined : `${id} and ${ran.get(key)} run under the key ${key}`
     }
   }),
-  'a job starts after its dependencies': ofEachStart((grid) => ({ order }) => {
+  'a job starts after its dependencies': checkEachStart((grid) => ({ order }) => {
     const [submitted] = grid.logOf(submittedIdOf(order.jobId)) ?? []
     for (const { job, on } of (submitted && viewOf([submitted])?.description.after) ?? []) {
       const end = grid.logOf(job)?.at(-1)
@@ -81,31 +81,31 @@ export const ALWAYS: Readonly<Record<string, Check>> = {
     }
     return undefined
   }),
-  'no core is allocated twice': ofEachWrite((id, machine) => {
-    const cores = promisedOn(machine).reduce((sum, order) => sum + (order.reserved ? 0 : order.cores), 0)
+  'no core is allocated twice': checkEachWrite((id, machine) => {
+    const cores = allocationsOn(machine).reduce((sum, order) => sum + (order.reserved ? 0 : order.cores), 0)
     return cores > machine.cores ? `${id} has ${machine.cores} cores and allocated ${cores}` : undefined
   }),
-  'no core is used twice': ofEachStart((grid) => ({ order, beganMs }) => {
+  'no core is used twice': checkEachStart((grid) => ({ order, beganMs }) => {
     const node = order.peers[order.index]!
     const { started, cores } = grid.machines.get(node)!
     const running = started.filter((other) => other.beganMs <= beganMs && beganMs < other.endedMs)
     const used = running.reduce((sum, other) => sum + other.order.cores, 0)
     return used > cores ? `${node} has ${cores} cores, and with ${order.unitId} ${used} are used` : undefined
   }),
-  'no core is reserved twice': ofEachWrite((id, machine) => {
-    const promised = promisedOn(machine)
-    const reserved = promised.flatMap((order) => order.reserved ?? [])
+  'no core is reserved twice': checkEachWrite((id, machine) => {
+    const allocated = allocationsOn(machine)
+    const reserved = allocated.flatMap((order) => order.reserved ?? [])
     if (reserved.length === 0) return undefined
     // Check a reservation that has already begun at the time of the latest allocation.
-    const sinceMs = Math.max(...promised.map(({ unitId }) => machine.unitLogs.get(unitId)![0]!.atMs))
+    const sinceMs = Math.max(...allocated.map(({ unitId }) => machine.unitLogs.get(unitId)![0]!.atMs))
     for (const { fromMs } of reserved) {
       const atMs = Math.max(fromMs, sinceMs)
-      const cores = promised.reduce((sum, order) => sum + coresAt(order, atMs, machine), 0)
+      const cores = allocated.reduce((sum, order) => sum + coresAt(order, atMs, machine), 0)
       if (cores > machine.cores) return `${id} has ${machine.cores} cores and allocated ${cores} at ${atMs}`
     }
     return undefined
   }),
-  'a confirmed reservation holds unless its node dies': remembering((grid) => {
+  'a confirmed reservation holds unless its node dies': incremental((grid) => {
     const others = new Set<JobId>()
     return () => {
       for (const jobId of grid.acknowledged.keys()) {
@@ -115,7 +115,7 @@ export const ALWAYS: Readonly<Record<string, Check>> = {
         if (!view?.reserved || view.placement !== 'placed' || view.cancelling || isFinal(view.state)) continue
         for (const { state, node, unitId, isGivenBack } of view.units) {
           const kept = grid.machines.get(node!)?.unitLogs.get(unitId!) ?? []
-          const isKept = isPromised(kept) || (kept.at(-1)?.atMs ?? 0) >= view.reserved.untilMs
+          const isKept = isAllocated(kept) || (kept.at(-1)?.atMs ?? 0) >= view.reserved.untilMs
           if ((state === 'starting' || state === 'running') && !isGivenBack && !isKept)
             return `${node} dropped ${unitId} although it was not lost`
         }
@@ -131,7 +131,7 @@ export const ALWAYS: Readonly<Record<string, Check>> = {
             return `${id} took ${unitId} during its maintenance`
     return undefined
   },
-  'a gang starts only when all have confirmed': ofEachStart((grid) => ({ order, beganMs }) => {
+  'a gang starts only when all have confirmed': checkEachStart((grid) => ({ order, beganMs }) => {
     const missing = order.peers.findIndex((peer, index) => {
       const confirmedMs = grid.machines.get(peer)!.confirmedMs.get(`${order.jobId}.${order.attempt}.${index}`)
       return !(confirmedMs! <= beganMs)
@@ -139,7 +139,7 @@ export const ALWAYS: Readonly<Record<string, Check>> = {
     if (missing === -1 || missing >= gangSize(grid, order)) return undefined
     return `${order.unitId} was started before unit ${missing} was confirmed`
   }),
-  'added units start only after joining their job': ofEachStart((grid) => ({ order }) => {
+  'added units start only after joining their job': checkEachStart((grid) => ({ order }) => {
     if (order.array || order.index < gangSize(grid, order)) return undefined
     const hasJoined = logOf(grid, order.jobId).some(
       (event) => event.type === 'joined' && event.attempt === order.attempt && event.units.includes(order.index),
@@ -166,13 +166,13 @@ export const FINALLY: Readonly<Record<string, Check>> = {
     for (const jobId of grid.acknowledged.keys()) {
       const array = viewOf(grid.logOf(jobId) ?? [])?.array
       if (!array) continue
-      const told = new Map(groupsOf(array).map(({ state, count }) => [state, count]))
+      const reported = new Map(groupsOf(array).map(({ state, count }) => [state, count]))
       for (const [id, log] of placedLogs(grid, jobId)) {
         const { state } = viewOf(log)!
         if (!isFinal(state)) return `${id} is still ${state}, and its array has ended`
-        told.set(state, told.get(state)! - 1)
+        reported.set(state, reported.get(state)! - 1)
       }
-      if ([...told.values()].some((count) => count !== 0))
+      if ([...reported.values()].some((count) => count !== 0))
         return `the state counts of ${jobId} differ from its elements`
     }
     return undefined
@@ -192,17 +192,17 @@ export const FINALLY: Readonly<Record<string, Check>> = {
   'every unit is accounted for exactly once': (grid) => {
     for (const [node, machine] of grid.machines)
       for (const process of grid.services.has(node) ? machine.started : []) {
-        const { unitId, controller: home } = process.order
+        const { unitId, controller: origin } = process.order
         const recordsOf = (holders: readonly PeerId[]): UsageRecord[] =>
           holders.flatMap((holder) => grid.machines.get(holder)!.ledger.get(unitId) ?? [])
-        const keepers = grid.replicasOf(home).findLast((holders) => 2 * recordsOf(holders).length > holders.length)
-        if (keepers === undefined)
-          return `no majority of the job log replicas of ${home} has a usage record for ${unitId}`
-        const kept = recordsOf(keepers)
-        const told = new Set(kept.map((record) => JSON.stringify(record)))
-        const { usage, node: toldNode } = kept[0]!
-        if (told.size !== 1 || toldNode !== node || usage.userMs !== usedMs(process))
-          return `${unitId} used ${usedMs(process)} ms on ${node}, and its records say ${[...told].join(' and ')}`
+        const replicas = grid.replicasOf(origin).findLast((holders) => 2 * recordsOf(holders).length > holders.length)
+        if (replicas === undefined)
+          return `no majority of the job log replicas of ${origin} has a usage record for ${unitId}`
+        const kept = recordsOf(replicas)
+        const reported = new Set(kept.map((record) => JSON.stringify(record)))
+        const { usage, node: reportedNode } = kept[0]!
+        if (reported.size !== 1 || reportedNode !== node || usage.userMs !== usedMs(process))
+          return `${unitId} used ${usedMs(process)} ms on ${node}, and its records say ${[...reported].join(' and ')}`
       }
     return undefined
   },
@@ -217,11 +217,11 @@ export const FINALLY: Readonly<Record<string, Check>> = {
     return undefined
   },
   'peer lists match the job log': (grid) => {
-    for (const { order, lineup } of startedOn(grid)) {
-      const view = lineup && viewOf(logOf(grid, order.jobId).slice(0, lineup.asOf))
-      const known = lineup && lineupText(lineup)
-      const told = view && lineupText(peerListOf(view)!)
-      if (known !== told) return `${order.unitId} has the peer list ${known}, but the log says ${told}`
+    for (const { order, lineup: peerList } of startedOn(grid)) {
+      const view = peerList && viewOf(logOf(grid, order.jobId).slice(0, peerList.asOf))
+      const known = peerList && peerListText(peerList)
+      const reported = view && peerListText(peerListOf(view)!)
+      if (known !== reported) return `${order.unitId} has the peer list ${known}, but the log says ${reported}`
     }
     return undefined
   },
@@ -246,8 +246,8 @@ export const FINALLY: Readonly<Record<string, Check>> = {
       const before = order.checkpoint ? lastCheckpoint(grid, order) : undefined
       if (before === undefined || order.index >= before.unitsCount) continue
       const key = workKey(order.jobId, before.checkpoint, order.index)
-      const promised = [...grid.machines.values()].map(({ work }) => work.promised.get(key) ?? Infinity)
-      const savedMs = Math.min(...promised)
+      const allocated = [...grid.machines.values()].map(({ work }) => work.promised.get(key) ?? Infinity)
+      const savedMs = Math.min(...allocated)
       if (!(doneMs >= savedMs))
         return `${order.unitId} began with ${doneMs} ms of its work, and ${savedMs} ms were saved`
     }
@@ -274,7 +274,7 @@ export const FINALLY: Readonly<Record<string, Check>> = {
  * Makes a check incremental by giving it state for each grid, because a large grid is checked every second and changes
  * little. A violation, once found, is reported from then on.
  */
-function remembering(begin: (grid: JobsGrid) => () => string | undefined): Check {
+function incremental(begin: (grid: JobsGrid) => () => string | undefined): Check {
   const looks = new WeakMap<JobsGrid, { readonly look: () => string | undefined; broken?: string | undefined }>()
   return (grid) => {
     if (!looks.has(grid)) looks.set(grid, { look: begin(grid) })
@@ -284,8 +284,8 @@ function remembering(begin: (grid: JobsGrid) => () => string | undefined): Check
 }
 
 /** Returns a check that examines each process once, soon after it starts. */
-function ofEachStart(make: (grid: JobsGrid) => (process: Process) => string | undefined): Check {
-  return remembering((grid) => {
+function checkEachStart(make: (grid: JobsGrid) => (process: Process) => string | undefined): Check {
+  return incremental((grid) => {
     const check = make(grid)
     const seenCounts: number[] = []
     return () => {
@@ -300,8 +300,8 @@ function ofEachStart(make: (grid: JobsGrid) => (process: Process) => string | un
 }
 
 /** Returns a check that examines only the machines whose logs have changed. */
-function ofEachWrite(check: (id: PeerId, machine: Machine) => string | undefined): Check {
-  return remembering((grid) => {
+function checkEachWrite(check: (id: PeerId, machine: Machine) => string | undefined): Check {
+  return incremental((grid) => {
     const seenCounts: number[] = []
     return () => {
       let [at, broken] = [0, undefined as string | undefined]
@@ -350,7 +350,7 @@ function logOf(grid: JobsGrid, jobId: JobId): readonly JobEvent[] {
   return element === undefined ? log : elementEvents(log, element)
 }
 
-function lineupText({ peers, absent = [] }: PeerList): string {
+function peerListText({ peers, absent = [] }: PeerList): string {
   return peers.flatMap((node, index) => (absent.includes(index) ? [] : [`${index}:${node}`])).join(' ')
 }
 
@@ -358,7 +358,7 @@ function startedOn(grid: JobsGrid): Process[] {
   return [...grid.machines.values()].flatMap((machine) => machine.started)
 }
 
-function isPromised(log: readonly UnitEvent[]): boolean {
+function isAllocated(log: readonly UnitEvent[]): boolean {
   return log.length > 0 && !log.some((event) => event?.type === 'exited' || event?.type === 'released')
 }
 
@@ -371,10 +371,10 @@ function isReservation([first]: readonly JobEvent[]): boolean {
  * Returns the orders of all units with an allocation on a machine. Only a reservation's latest order counts, because it
  * replaces the earlier ones.
  */
-function promisedOn({ unitLogs }: Machine): readonly UnitOrder[] {
+function allocationsOn({ unitLogs }: Machine): readonly UnitOrder[] {
   const orders = [...unitLogs.values()].flatMap((log) => {
     const [first] = log
-    return first?.type === 'confirmed' && isPromised(log) ? [first.order] : []
+    return first?.type === 'confirmed' && isAllocated(log) ? [first.order] : []
   })
   const isLatest = ({ reserved, jobId, attempt, index }: UnitOrder): boolean => {
     const isAfter = (other: UnitOrder): boolean =>

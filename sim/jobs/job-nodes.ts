@@ -17,7 +17,7 @@ import type { MemoryDisk } from '../../overlay/replica/index.ts'
 import { AWAY, DiskTimers, diskWire, type NodeHost, type Simulation } from '../engine/index.ts'
 import { MachineGroups, SILENT, type GroupDirectory } from '../groups/index.ts'
 import type { KnownNodes } from '../oracle/index.ts'
-import { Home } from './submit-node.ts'
+import { SubmitNode } from './submit-node.ts'
 import { Machine, type MachineBugs, type Process } from './machine.ts'
 import type { JobsGrid } from './invariants.ts'
 
@@ -39,7 +39,7 @@ interface Daemon {
   readonly groups: MachineGroups
   isOpen: boolean
   /** Process exits buffered while the daemon is paused. */
-  untold?: (() => void)[] | undefined
+  bufferedExits?: (() => void)[] | undefined
 }
 
 /**
@@ -54,14 +54,14 @@ export class JobNodes implements JobsGrid {
   readonly keys = new Map<JobId, string>()
   readonly feeds = new Map<JobId, readonly JobEvent[]>()
   /** The first internal error, if any. */
-  mistake: string | undefined
-  readonly homes = new Map<PeerId, Home>()
+  internalError: string | undefined
+  readonly submitNodes = new Map<PeerId, SubmitNode>()
   readonly #simulation: Simulation
   readonly #bugs: MachineBugs
   readonly #daemons = new Map<PeerId, Daemon>()
   readonly #groupDisks = new Map<PeerId, Map<string, MemoryDisk>>()
   readonly #directory: GroupDirectory = new Map()
-  readonly #homeOfJob = new Map<JobId, Home>()
+  readonly #submitNodeOfJob = new Map<JobId, SubmitNode>()
   /** Any node's crypto. It is used only for hashing, which is the same on all nodes. */
   #crypto: Crypto | undefined
   #nonce = 0
@@ -78,25 +78,26 @@ export class JobNodes implements JobsGrid {
     const machine = this.#machineOf(self, cores)
     const env = host.serve(jobWire, { answer: (from, request) => service.answer(from, request) })
     const onExit = (unitId: UnitId, exit: UnitExit): void => {
-      const tell = (): void => service.unitExited(unitId, exit)
-      if (daemon.untold === undefined) tell()
-      else daemon.untold.push(tell)
+      const report = (): void => service.unitExited(unitId, exit)
+      if (daemon.bufferedExits === undefined) report()
+      else daemon.bufferedExits.push(report)
     }
     const reach = (id: PeerId): Machine | undefined => (this.#reaches(self, id) ? this.machines.get(id) : undefined)
     const { jobs: jobLogs, ...parts } = machine.begin(env, onExit, reach)
     const localJobs = new LocalJobStore(jobLogs, {
-      isSet: host.disk.read(ON_BOARD) !== undefined,
-      set: async () => host.disk.write(ON_BOARD, true),
+      isSet: host.disk.read(REPLICATED_KEY) !== undefined,
+      set: async () => host.disk.write(REPLICATED_KEY, true),
     })
     const service: JobAgent = new JobAgent({
       ...parts,
       ...(!localJobs.isClosed && { jobs: localJobs }),
       nodes,
-      check: believe,
+      check: trustRequest,
       capacity: { cores, memoryBytes: MEMORY_BYTES },
-      replicasOf: (home) => boards.replicasOf(home),
+      replicasOf: (origin) => boards.replicasOf(origin),
       onError: ({ about, error }) => this.#noteFailure(about, error),
-      onJobEvent: (_event, { controller: home }) => this.#homeAt(home).noteWritten(self, boards.replicasOf(home)),
+      onJobEvent: (_event, { controller: origin }) =>
+        this.#submitNodeAt(origin).noteWritten(self, boards.replicasOf(origin)),
     })
     const groups = this.#mountGroups(host)
     const boards: LogGroups = new LogGroups({
@@ -132,22 +133,22 @@ export class JobNodes implements JobsGrid {
   /** Suspends a daemon for `forMs`. Its processes keep running. */
   pause(id: PeerId, forMs: number): void {
     const daemon = this.#daemons.get(id)!
-    if (daemon.untold) return
-    const untold: (() => void)[] = (daemon.untold = [])
+    if (daemon.bufferedExits) return
+    const bufferedExits: (() => void)[] = (daemon.bufferedExits = [])
     this.#simulation.pause(id, 'held')
     this.#simulation.act(forMs, () => {
       if (this.#daemons.get(id) !== daemon) return
-      daemon.untold = undefined
+      daemon.bufferedExits = undefined
       this.#simulation.resume(id)
-      for (const tell of untold) tell()
+      for (const report of bufferedExits) report()
     })
   }
 
   /** Submits a job at a node, retrying with a new signature and the same idempotency key until it is acknowledged. */
   submit(at: PeerId, description: Plain, { user, key }: { readonly user: string; readonly key: string }): void {
     const body = { controller: at, description, inputs: [], key }
-    const home = this.#homeAt(at)
-    home.unansweredCount++
+    const origin = this.#submitNodeAt(at)
+    origin.unansweredCount++
     let isTaken = false
     const ask = (): void => {
       if (isTaken) return
@@ -155,10 +156,10 @@ export class JobNodes implements JobsGrid {
       const statement = { action: SUBMIT_ACTION, body, signer: user, nonce: this.#nonce++ }
       const jobId = jobIdOf(statement, this.#crypto!)
       this.keys.set(jobId, key)
-      this.#homeOfJob.set(jobId, home)
-      this.#handIn(at, statement).then(
+      this.#submitNodeOfJob.set(jobId, origin)
+      this.#acceptSubmission(at, statement).then(
         (id) => {
-          if (!isTaken) home.unansweredCount--
+          if (!isTaken) origin.unansweredCount--
           isTaken = true
           this.acknowledged.set(id, at)
         },
@@ -168,15 +169,15 @@ export class JobNodes implements JobsGrid {
     ask()
   }
 
-  replicasOf(home: PeerId): readonly (readonly PeerId[])[] {
-    return this.#homeAt(home).holders
+  replicasOf(origin: PeerId): readonly (readonly PeerId[])[] {
+    return this.#submitNodeAt(origin).holders
   }
 
   logOf(jobId: JobId): readonly JobEvent[] | undefined {
-    const home = this.#homeOfJob.get(jobId)
-    if (home === undefined) return undefined
+    const origin = this.#submitNodeOfJob.get(jobId)
+    if (origin === undefined) return undefined
     // The local log is deleted once it has been fully replicated.
-    return this.machines.get(home.id)!.jobLogs.get(jobId) ?? home.board?.log(jobId, 1)
+    return this.machines.get(origin.id)!.jobLogs.get(jobId) ?? origin.jobLog?.log(jobId, 1)
   }
 
   /** Counts the jobs that ever started, the jobs running now and the cores in use. */
@@ -230,23 +231,24 @@ export class JobNodes implements JobsGrid {
   }
 
   /** Accepts a submission as a daemon does: locally, or by forwarding it to the controller of the node's jobs. */
-  async #handIn(at: PeerId, statement: Plain & {}): Promise<JobId> {
+  async #acceptSubmission(at: PeerId, statement: Plain & {}): Promise<JobId> {
     const daemon = this.#daemons.get(at)
-    if (!daemon?.isOpen || daemon.untold) throw new RoostError('PEER_UNREACHABLE', 'the submit node is unavailable')
+    if (!daemon?.isOpen || daemon.bufferedExits)
+      throw new RoostError('PEER_UNREACHABLE', 'the submit node is unavailable')
     const holder = await daemon.boards.ownLeader()
-    const requireWay = (): void => {
+    const requireReachable = (): void => {
       if (this.#daemons.get(at) !== daemon || !this.#reaches(at, holder))
         throw new RoostError('PEER_UNREACHABLE', 'the controller is unreachable')
     }
-    requireWay()
+    requireReachable()
     const service = this.services.get(holder)!
     const { id } = await service.submit(service.verify(statement))
-    requireWay()
+    requireReachable()
     return id
   }
 
   #noteFailure(about: string, thrown: unknown): void {
-    if (asRoostError(thrown).code === 'INTERNAL') this.mistake ??= `${about}: ${String(thrown)}`
+    if (asRoostError(thrown).code === 'INTERNAL') this.internalError ??= `${about}: ${String(thrown)}`
   }
 
   #reaches(from: PeerId, to: PeerId): boolean {
@@ -255,10 +257,10 @@ export class JobNodes implements JobsGrid {
     return side !== AWAY && side === simulation.sideAt(simulation.indexOf(to))
   }
 
-  #homeAt(id: PeerId): Home {
-    const sight = { directory: this.#directory, groupsAt: (at: PeerId) => this.#daemons.get(at)?.groups }
-    if (!this.homes.has(id)) this.homes.set(id, new Home(id, this.#crypto!, sight))
-    return this.homes.get(id)!
+  #submitNodeAt(id: PeerId): SubmitNode {
+    const view = { directory: this.#directory, groupsAt: (at: PeerId) => this.#daemons.get(at)?.groups }
+    if (!this.submitNodes.has(id)) this.submitNodes.set(id, new SubmitNode(id, this.#crypto!, view))
+    return this.submitNodes.get(id)!
   }
 
   #mountGroups(node: NodeHost): MachineGroups {
@@ -285,7 +287,7 @@ export class JobNodes implements JobsGrid {
 }
 
 /** The disk key that marks a node's jobs as moved to its job log group. */
-const ON_BOARD = 'on-board'
+const REPLICATED_KEY = 'on-board'
 const COPIES_COUNT = 3
 /** Ample, so that cores are the only scarce resource. */
 const MEMORY_BYTES = 2 ** 40
@@ -293,7 +295,7 @@ const MEMORY_BYTES = 2 ** 40
 const ASK_AGAIN_MS = 10_000
 
 /** Accepts signed requests without checking the signature. Authorisation is tested elsewhere. */
-const believe: CheckStatement = (statement, action) => {
+const trustRequest: CheckStatement = (statement, action) => {
   const { action: meant, body, signer } = statement as { action: string; body: Plain; signer: string }
   if (meant !== action) throw new RoostError('DENIED', 'the request was signed for a different action')
   return { owner: signer, body }

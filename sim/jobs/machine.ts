@@ -33,9 +33,9 @@ export interface MachineBugs {
   /** The ledger sometimes acknowledges records without writing them. */
   readonly lyingLedger?: boolean
   /** Units keep running after their lease expires. */
-  readonly deafShims?: boolean
+  readonly ignoresLeases?: boolean
   /** A process's exit is reported halfway through its run. */
-  readonly hastyExits?: boolean
+  readonly earlyExits?: boolean
   /** Monotonic clocks run at half speed. */
   readonly slowClocks?: boolean
   /** Machines acknowledge checkpoints without storing them. */
@@ -92,7 +92,7 @@ export class Machine {
   readonly #sim: Simulation
   readonly #rng: Rng
   readonly #bugs: MachineBugs
-  #life = 0
+  #incarnation = 0
   #onExit: (unitId: UnitId, exit: UnitExit) => void = () => undefined
 
   constructor(sim: Simulation, cores: number, rng: Rng, bugs: MachineBugs) {
@@ -124,9 +124,9 @@ export class Machine {
     launcher: Launcher & Suspender
     saver: Saver
   } {
-    const life = ++this.#life
+    const incarnation = ++this.#incarnation
     this.#onExit = (unitId, exit) => {
-      if (this.#life === life) onExit(unitId, exit)
+      if (this.#incarnation === incarnation) onExit(unitId, exit)
     }
     return {
       jobs: this.#store(env, this.jobLogs, { isLying: this.#bugs.lyingDisk === true }),
@@ -134,7 +134,7 @@ export class Machine {
         drops: this.#bugs.amnesia ? ['starting', 'started'] : [],
         onBegun: (unitId) => this.confirmedMs.set(unitId, this.#sim.nowMs),
       }),
-      registry: this.#governorStore(env),
+      registry: this.#controllerStore(env),
       launcher: this.#launcher(env, reach),
       saver: saverOf(env, {
         work: this.work,
@@ -148,7 +148,7 @@ export class Machine {
   }
 
   loseProcesses(): void {
-    this.#life++
+    this.#incarnation++
     for (const process of this.processes.values())
       if (process.exit === undefined) this.#note(process, { kind: 'vanished', reason: 'the machine lost its power' })
   }
@@ -206,14 +206,14 @@ export class Machine {
     return kept
   }
 
-  #governorStore(env: MachineTime): ControllerStore {
+  #controllerStore(env: MachineTime): ControllerStore {
     return {
-      put: async (governor) => {
+      put: async (controller) => {
         await env.sleep(env.rng.below(40) / 10)
-        this.registry.set(governor.home, governor)
+        this.registry.set(controller.home, controller)
       },
       list: async () => [...this.registry.values()],
-      remove: async (home) => void this.registry.delete(home),
+      remove: async (origin) => void this.registry.delete(origin),
     }
   }
 
@@ -255,10 +255,10 @@ export class Machine {
         await env.sleep(env.rng.below(10))
         this.#lease(unitId, untilMs)
       },
-      regroup: async (unitId, lineup) => {
+      regroup: async (unitId, peerList) => {
         await env.sleep(env.rng.below(10))
         const process = this.processes.get(unitId)
-        if (process && (process.lineup?.asOf ?? 0) < lineup.asOf) process.lineup = lineup
+        if (process && (process.lineup?.asOf ?? 0) < peerList.asOf) process.lineup = peerList
       },
       signal: async (unitId, signal) => {
         await env.sleep(1)
@@ -296,7 +296,7 @@ export class Machine {
   #lease(unitId: UnitId, untilMs: number): void {
     this.#leases.set(unitId, untilMs)
     const stopMs = this.#rng.below(LEASE_STOP_MS)
-    if (!this.#bugs.deafShims)
+    if (!this.#bugs.ignoresLeases)
       this.#sim.act((untilMs - this.uptimeMs) / this.#clockRate + stopMs, () => {
         if (this.#leases.get(unitId) === untilMs) this.#end(unitId, { kind: 'unleased' })
       })
@@ -323,7 +323,7 @@ export class Machine {
     const endCode = isComplete ? Number(code) : CHECKPOINTED_CODE
     const exit: UnitExit =
       afterMs < timeMs ? { kind: 'exited', code: this.isBroken ? 127 : endCode } : { kind: 'timeout' }
-    if (this.#bugs.hastyExits) this.#sim.act(afterMs / 2, () => this.#onExit(order.unitId, exit))
+    if (this.#bugs.earlyExits) this.#sim.act(afterMs / 2, () => this.#onExit(order.unitId, exit))
     this.#sim.act(Math.min(afterMs, timeMs), () => {
       if (this.suspended.has(order.unitId)) this.suspended.set(order.unitId, exit)
       else this.#end(order.unitId, exit)

@@ -3,14 +3,14 @@ import type { Crypto, PeerId } from '../../overlay/env/index.ts'
 import type { GroupDirectory, MachineGroups } from '../groups/index.ts'
 
 /** The simulator's global view of replica groups. */
-export interface HomeSight {
+export interface GroupView {
   readonly directory: GroupDirectory
   /** Returns a node's groups, or undefined if it is down. */
   groupsAt(id: PeerId): MachineGroups | undefined
 }
 
 /** Tracks a submit node and its job log group. */
-export class Home {
+export class SubmitNode {
   readonly id: PeerId
   /** Every observed set of nodes allowed to control this node's jobs, oldest first. */
   readonly holders: (readonly PeerId[])[]
@@ -20,20 +20,20 @@ export class Home {
   /** The number of submissions here that are not yet acknowledged. */
   unansweredCount = 0
   readonly #group: string
-  readonly #sight: HomeSight
+  readonly #view: GroupView
 
-  constructor(id: PeerId, crypto: Crypto, sight: HomeSight) {
+  constructor(id: PeerId, crypto: Crypto, view: GroupView) {
     this.id = this.controller = id
     this.holders = [[id]]
     this.#group = `${LOG_GROUP_KIND}.${logGroupNameOf(id, crypto)}`
-    this.#sight = sight
+    this.#view = view
   }
 
   /** The job log of the live replica that has applied the most entries. */
-  get board(): ReplicatedJobLog | undefined {
+  get jobLog(): ReplicatedJobLog | undefined {
     let furthest: { readonly groups: MachineGroups; readonly appliedIndex: number } | undefined
     for (const member of this.members) {
-      const groups = this.#sight.groupsAt(member)
+      const groups = this.#view.groupsAt(member)
       const appliedIndex = groups?.list().find(({ id }) => id === this.#group)?.appliedIndex ?? -1
       if (appliedIndex > (furthest?.appliedIndex ?? -1)) furthest = { groups: groups!, appliedIndex }
     }
@@ -42,7 +42,7 @@ export class Home {
 
   /** Whether other nodes may take over this node's jobs. */
   get isShared(): boolean {
-    return (this.board?.head?.mandate.holders.length ?? 0) > 1
+    return (this.jobLog?.head?.mandate.holders.length ?? 0) > 1
   }
 
   /**
@@ -56,7 +56,7 @@ export class Home {
   }
 
   /** Whether the submit node is up while a replica of its job log is down. */
-  get isUnmended(): boolean {
+  get isDegraded(): boolean {
     return this.#isUp(this.id) && !this.members.every(this.#isUp)
   }
 
@@ -69,8 +69,8 @@ export class Home {
 
   /** The replicas of the job log, as last reported by its leader. */
   get members(): readonly PeerId[] {
-    return [...new Set(this.#sight.directory.get(this.#group)?.members)]
+    return [...new Set(this.#view.directory.get(this.#group)?.members)]
   }
 
-  readonly #isUp = (id: PeerId): boolean => this.#sight.groupsAt(id) !== undefined
+  readonly #isUp = (id: PeerId): boolean => this.#view.groupsAt(id) !== undefined
 }

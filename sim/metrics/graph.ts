@@ -19,22 +19,22 @@ export interface Views {
 }
 
 /** Builds the graph of all live nodes' views, and counts the links to peers that do not exist. */
-export function graphOf({ nodesCount, isUp, viewOf }: Views): Graph & { readonly strangerCount: number } {
+export function graphOf({ nodesCount, isUp, viewOf }: Views): Graph & { readonly unknownPeerCount: number } {
   const offsets = new Uint32Array(nodesCount + 1)
   let targets = new Uint32Array(Math.max(16, nodesCount * 24))
   let count = 0
-  let strangerCount = 0
+  let unknownPeerCount = 0
   for (let node = 0; node < nodesCount; node++) {
     if (isUp(node)) {
       const view = viewOf(node)
       if (count + view.length > targets.length) targets = grown(targets, count + view.length)
       for (const target of view)
-        if (target < 0) strangerCount++
+        if (target < 0) unknownPeerCount++
         else if (target !== node) targets[count++] = target
     }
     offsets[node + 1] = count
   }
-  return { nodesCount, offsets, targets: targets.subarray(0, count), strangerCount }
+  return { nodesCount, offsets, targets: targets.subarray(0, count), unknownPeerCount }
 }
 
 /** Selects links. `index` is the link's position in the source node's view. */

@@ -19,7 +19,7 @@ export interface ViewFigures {
   readonly attackerShare: number
   readonly eclipsed: number
   /** The number of links to peers that do not exist. */
-  readonly strangers: number
+  readonly unknownPeers: number
 }
 
 /** Expensive graph metrics, which are sampled in large grids. */
@@ -58,7 +58,7 @@ export function measureViews(views: AttackedViews, all = graphOf(views)): ViewFi
     components: sizes.length,
     outsideLargest: upCount === 0 ? 0 : 1 - sizes[0]! / upCount,
     ...measureAttack(all, views),
-    strangers: all.strangerCount,
+    unknownPeers: all.unknownPeerCount,
   }
 }
 

@@ -14,7 +14,7 @@ export interface KnownNodes extends Omit<Nodes, 'find'> {
 type Found = Pick<FindResult, 'candidates' | 'rejections'>
 
 /** The polling interval. A node that returns is noticed within this time. */
-const LOOK_MS = 1_000
+const CHECK_MS = 1_000
 /** The failure detection time, about that of a real grid of 40 daemons. */
 const DETECT_MS = 7_000
 /** The longest delay of a query or its answer, a few messages each. */
@@ -89,11 +89,19 @@ export class Oracle {
   #add(id: PeerId, attributes: Attributes): Subject {
     const { nowMs } = this.#simulation
     const index = this.#subjects.length
-    const life = { startedMs: nowMs, offers: new Map(), listeners: new Set<never>() }
-    const subject = { id, index, attributes, side: nowMs === 0 ? 0 : AWAY, sinceMs: nowMs, seenMs: nowMs, ...life }
+    const incarnation = { startedMs: nowMs, offers: new Map(), listeners: new Set<never>() }
+    const subject = {
+      id,
+      index,
+      attributes,
+      side: nowMs === 0 ? 0 : AWAY,
+      sinceMs: nowMs,
+      seenMs: nowMs,
+      ...incarnation,
+    }
     this.#subjects.push(subject)
     this.#cellOf(subject).push(subject)
-    if (index === 0) this.#simulation.act(LOOK_MS, () => this.#look())
+    if (index === 0) this.#simulation.act(CHECK_MS, () => this.#poll())
     return subject
   }
 
@@ -117,10 +125,10 @@ export class Oracle {
   }
 
   /** Notifies listeners of nodes that joined, restarted or have been unreachable for long enough. */
-  #look(): void {
+  #poll(): void {
     const simulation = this.#simulation
     const { nowMs } = simulation
-    simulation.act(LOOK_MS, () => this.#look())
+    simulation.act(CHECK_MS, () => this.#poll())
     /** Nodes that changed sides, with their previous side. */
     const parted = new Map<Subject, number>()
     const changed = this.#subjects.filter((subject) => {

@@ -3,7 +3,7 @@ import { seededRng, type Runtime } from '../../overlay/env/index.ts'
 import { asRoostError, RoostError } from '../../overlay/error/index.ts'
 import { matches } from '../../overlay/live/index.ts'
 import { malformed } from '../population/index.ts'
-import { WANT_ALL, type Question } from './query.ts'
+import { WANT_ALL, type SimulatedQuery } from './query.ts'
 import { translatePredicate } from './translate.ts'
 
 /** The limit on queries in one file. */
@@ -13,8 +13,8 @@ const QUERY_COUNT_MAX = 10_000
  * Parses queries from JSON Lines. Each object has either `where` (as for `roost find`) or `predicate` (SQL), and may
  * override `want` with a number or `"all"`. Other fields are ignored. Throws `USAGE` with file and line.
  */
-export function readQuestions(text: string, file: string, want: number): Question[] {
-  const questions: Question[] = []
+export function readQueries(text: string, file: string, want: number): SimulatedQuery[] {
+  const questions: SimulatedQuery[] = []
   for (const [index, line] of text
     .replace(/^\uFEFF/, '')
     .split('\n')
@@ -32,12 +32,12 @@ export function readQuestions(text: string, file: string, want: number): Questio
 }
 
 /** Creates a query whose ground truth comes from evaluating the expression on each machine. */
-export function questionOf(where: string, count: number): Question {
+export function queryOf(where: string, count: number): SimulatedQuery {
   const expression = parseExpression(where)
-  return { where, count, isMatch: (attributes) => matches(expression, attributes, NOWHERE) }
+  return { where, count, isMatch: (attributes) => matches(expression, attributes, FIXED_RUNTIME) }
 }
 
-function readLine(line: string, want: number): Question {
+function readLine(line: string, want: number): SimulatedQuery {
   let value: unknown
   try {
     value = JSON.parse(line)
@@ -51,7 +51,7 @@ function readLine(line: string, want: number): Question {
     throw new RoostError('USAGE', 'a query needs exactly one of `where` and `predicate`')
   const text = where ?? predicate
   if (typeof text !== 'string') throw new RoostError('USAGE', 'a query must be a string')
-  return questionOf(where === undefined ? translatePredicate(text) : text, own === undefined ? want : readWant(own))
+  return queryOf(where === undefined ? translatePredicate(text) : text, own === undefined ? want : readWant(own))
 }
 
 /** Parses the number of nodes that a query asks for: an integer or `all`. */
@@ -66,4 +66,4 @@ export function readWant(value: unknown): number {
 }
 
 /** A fixed clock and random source for evaluating expressions over static attributes. */
-const NOWHERE = { self: '', nowMs: 0, wallMs: 0, rng: seededRng(0) } as unknown as Runtime
+const FIXED_RUNTIME = { self: '', nowMs: 0, wallMs: 0, rng: seededRng(0) } as unknown as Runtime

@@ -1,7 +1,7 @@
 import type { Attributes, AttributeValue } from '../../overlay/attributes/index.ts'
 import { shuffle, type Rng } from '../../overlay/env/index.ts'
 import { drawsFor, type Population } from '../population/index.ts'
-import type { Question } from './query.ts'
+import type { SimulatedQuery } from './query.ts'
 import { attributeText, quoted } from './translate.ts'
 
 export interface GenerateOptions {
@@ -31,7 +31,7 @@ const STEP_COUNT = 20
  * the windows widen together until the target is reached. A window at the end of a range is shifted, not clipped. Text
  * must equal the centre's value. Discrete attributes cannot reach every share, so the best of 12 draws is used.
  */
-export function generateQuestions(options: GenerateOptions): Question[] {
+export function generateQueries(options: GenerateOptions): SimulatedQuery[] {
   const space = new Space(options.population, Math.min(options.nodesCount, SAMPLE_COUNT_MAX))
   return Array.from({ length: options.queriesCount }, (_, index) => {
     const rng = drawsFor(options.seed, 'query', index)
@@ -42,7 +42,7 @@ export function generateQuestions(options: GenerateOptions): Question[] {
       if (best === undefined || offBy(box, options.share) < offBy(best, options.share)) best = box
       if (offBy(best, options.share) <= NEAR_FACTOR) break
     }
-    return questionIn(best?.sides ?? [], options.want)
+    return boxQuery(best?.sides ?? [], options.want)
   })
 }
 
@@ -177,7 +177,7 @@ function isWithin(side: Side, value: AttributeValue | undefined): boolean {
   return 'text' in side ? value === side.text : typeof value === 'number' && value >= side.low && value <= side.high
 }
 
-function questionIn(sides: readonly Side[], count: number): Question {
+function boxQuery(sides: readonly Side[], count: number): SimulatedQuery {
   const conditions = sides.map((side) => {
     const attribute = attributeText(side.attribute)
     if ('low' in side) return `${attribute} >= ${side.low} && ${attribute} <= ${side.high}`

@@ -1,4 +1,4 @@
-export { questionOf, readQuestions, readWant } from './file.ts'
-export { generateQuestions, type GenerateOptions } from './generate.ts'
-export { WANT_ALL, type Question } from './query.ts'
+export { queryOf, readQueries, readWant } from './file.ts'
+export { generateQueries, type GenerateOptions } from './generate.ts'
+export { WANT_ALL, type SimulatedQuery } from './query.ts'
 export { translatePredicate } from './translate.ts'

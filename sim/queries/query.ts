@@ -1,7 +1,7 @@
 import type { Attributes } from '../../overlay/attributes/index.ts'
 
 /** A simulated user's query, with its ground truth. */
-export interface Question {
+export interface SimulatedQuery {
   readonly where: string
   /** The number of nodes wanted, or `WANT_ALL`. */
   readonly count: number

@@ -2,33 +2,33 @@
  * The minimal DOM that the plotting library needs to write SVG without a browser: elements with attributes, styles and
  * children, and HTML serialisation. It has no queries and no events.
  */
-export class PaperDocument {
-  readonly documentElement = new PaperElement(this, 'html', HTML)
+export class MinimalDocument {
+  readonly documentElement = new MinimalElement(this, 'html', HTML)
 
-  createElement(name: string): PaperElement {
-    return new PaperElement(this, name, HTML)
+  createElement(name: string): MinimalElement {
+    return new MinimalElement(this, name, HTML)
   }
 
-  createElementNS(namespace: string, name: string): PaperElement {
-    return new PaperElement(this, name, namespace)
+  createElementNS(namespace: string, name: string): MinimalElement {
+    return new MinimalElement(this, name, namespace)
   }
 
-  createTextNode(text: string): PaperText {
-    return new PaperText(this, text)
+  createTextNode(text: string): MinimalText {
+    return new MinimalText(this, text)
   }
 }
 
 const HTML = 'http://www.w3.org/1999/xhtml'
 
-type PaperNode = PaperElement | PaperText
+type MinimalNode = MinimalElement | MinimalText
 
-class PaperText {
+class MinimalText {
   readonly nodeType = 3
-  readonly ownerDocument: PaperDocument
-  parentNode: PaperElement | undefined
+  readonly ownerDocument: MinimalDocument
+  parentNode: MinimalElement | undefined
   textContent: string
 
-  constructor(ownerDocument: PaperDocument, text: string) {
+  constructor(ownerDocument: MinimalDocument, text: string) {
     this.ownerDocument = ownerDocument
     this.textContent = text
   }
@@ -39,34 +39,34 @@ class PaperText {
   }
 }
 
-class PaperElement {
+class MinimalElement {
   readonly nodeType = 1
-  readonly ownerDocument: PaperDocument
+  readonly ownerDocument: MinimalDocument
   readonly tagName: string
   readonly namespaceURI: string
   readonly style: object
-  readonly childNodes: PaperNode[] = []
-  parentNode: PaperElement | undefined
+  readonly childNodes: MinimalNode[] = []
+  parentNode: MinimalElement | undefined
   readonly #attributes = new Map<string, string>()
   readonly #styles = new Map<string, string>()
 
-  constructor(ownerDocument: PaperDocument, name: string, namespace: string) {
+  constructor(ownerDocument: MinimalDocument, name: string, namespace: string) {
     this.ownerDocument = ownerDocument
     this.tagName = name
     this.namespaceURI = namespace
     this.style = styleOf(this.#styles)
   }
 
-  get firstChild(): PaperNode | null {
+  get firstChild(): MinimalNode | null {
     return this.childNodes[0] ?? null
   }
 
-  get lastChild(): PaperNode | null {
+  get lastChild(): MinimalNode | null {
     return this.childNodes.at(-1) ?? null
   }
 
-  get children(): PaperElement[] {
-    return this.childNodes.filter((child) => child instanceof PaperElement)
+  get children(): MinimalElement[] {
+    return this.childNodes.filter((child) => child instanceof MinimalElement)
   }
 
   get textContent(): string {
@@ -101,16 +101,16 @@ class PaperElement {
     return this.childNodes.length > 0
   }
 
-  append(...nodes: (PaperNode | string)[]): void {
+  append(...nodes: (MinimalNode | string)[]): void {
     for (const node of nodes)
-      this.appendChild(typeof node === 'string' ? new PaperText(this.ownerDocument, node) : node)
+      this.appendChild(typeof node === 'string' ? new MinimalText(this.ownerDocument, node) : node)
   }
 
-  appendChild(node: PaperNode): PaperNode {
+  appendChild(node: MinimalNode): MinimalNode {
     return this.insertBefore(node, null)
   }
 
-  insertBefore(node: PaperNode, before: PaperNode | null): PaperNode {
+  insertBefore(node: MinimalNode, before: MinimalNode | null): MinimalNode {
     node.parentNode?.removeChild(node)
     node.parentNode = this
     const place = before === null ? this.childNodes.length : this.childNodes.indexOf(before)
@@ -118,7 +118,7 @@ class PaperElement {
     return node
   }
 
-  removeChild(node: PaperNode): PaperNode {
+  removeChild(node: MinimalNode): MinimalNode {
     const place = this.childNodes.indexOf(node)
     if (place >= 0) this.childNodes.splice(place, 1)
     node.parentNode = undefined
@@ -133,7 +133,7 @@ class PaperElement {
     return null
   }
 
-  querySelectorAll(): PaperElement[] {
+  querySelectorAll(): MinimalElement[] {
     return []
   }
 

@@ -1,6 +1,6 @@
 import * as Plot from '@observablehq/plot'
 import type { Chart } from './charts.ts'
-import { PaperDocument } from './minimal-dom.ts'
+import { MinimalDocument } from './minimal-dom.ts'
 
 export type SeriesLists = Readonly<Record<string, readonly (number | null)[]>>
 
@@ -23,7 +23,7 @@ export function plotOf({ title, unit, lines }: Chart, series: SeriesLists): stri
   if (points.every(({ value }) => value === 0)) return undefined
   const names = Object.values(lines).filter((name) => points.some((point) => point.name === name))
   const figure = Plot.plot({
-    document: new PaperDocument() as unknown as NonNullable<Plot.PlotOptions['document']>,
+    document: new MinimalDocument() as unknown as NonNullable<Plot.PlotOptions['document']>,
     width: WIDTH_PX,
     height: HEIGHT_PX,
     marginLeft: 56,

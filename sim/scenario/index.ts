@@ -35,4 +35,4 @@ export const SCENARIOS: ReadonlyMap<string, Scenario> = new Map(
   ].map((scenario) => [scenario.name, scenario]),
 )
 
-export type { Figure, Scenario, Section, Sections, SettingName, Settings, Stage, Start } from './scenario.ts'
+export type { Figure, Scenario, Section, Sections, SettingName, Settings, ScenarioContext, Start } from './scenario.ts'

@@ -3,7 +3,7 @@ import type { AttackName } from '../adversary/index.ts'
 import type { Churn } from '../churn/index.ts'
 import type { Simulation } from '../engine/index.ts'
 import type { Population } from '../population/index.ts'
-import type { Question } from '../queries/index.ts'
+import type { SimulatedQuery } from '../queries/index.ts'
 import type { WorkloadJob } from '../workload/index.ts'
 
 /** A script of events for a simulated grid, with its measurements. */
@@ -15,7 +15,7 @@ export interface Scenario {
   /** The supported settings, with defaults as typed on the command line. An empty string means off by default. */
   readonly settings: Readonly<Partial<Record<SettingName, string>>>
   /** Runs the scenario. Rejects with `SIMULATION_VIOLATION` if an invariant fails. */
-  play(stage: Stage): Promise<Sections>
+  play(context: ScenarioContext): Promise<Sections>
 }
 
 /** The scenario settings, named after their flags. */
@@ -42,7 +42,7 @@ export interface Settings {
   readonly churn?: Churn
   readonly kill?: { readonly share: number; readonly cycle: number }
   readonly population?: Population
-  readonly questions?: readonly Question[]
+  readonly questions?: readonly SimulatedQuery[]
   readonly attackers?: { readonly share: number; readonly attack: AttackName }
   readonly workload?: readonly WorkloadJob[]
   readonly faults?: number
@@ -54,7 +54,7 @@ export interface Settings {
 export type Start = 'grown' | 'established'
 
 /** The simulation and settings that a scenario runs with. */
-export interface Stage {
+export interface ScenarioContext {
   readonly simulation: Simulation
   readonly nodesCount: number
   readonly settings: Settings

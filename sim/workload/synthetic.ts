@@ -7,7 +7,7 @@ import type { WorkloadJob } from './workload.ts'
  * two cores. Run times span four orders of magnitude, limits are overestimated several times, and a few users submit
  * most jobs. Arrivals are a Poisson process with no daily cycle.
  */
-export function madeUpWorkload(count: number, seed: number): WorkloadJob[] {
+export function syntheticWorkload(count: number, seed: number): WorkloadJob[] {
   let submitMs = 0
   return Array.from({ length: count }, (_, index) => {
     const rng = drawsFor(seed, 'job', index)

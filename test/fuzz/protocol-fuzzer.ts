@@ -104,7 +104,7 @@ export class ProtocolFuzzer {
     this.#rng = seededRng(seed)
     this.simulation = new Simulation({
       seed,
-      passage: { encode, decode },
+      codecMode: { encode, decode },
       latency: uniformLatency({ minMs: 0.5, maxMs: 20 }),
       eventsPendingMax: 2_000_000,
       wallStartMs: WALL_START_MS,
@@ -315,7 +315,7 @@ export class ProtocolFuzzer {
 
   async #ask(discovery: Discovery, where: string): Promise<readonly PeerId[]> {
     const find = (): ReturnType<Discovery['find']> => discovery.find({ where, count: 1_000 }, { timeoutMs: 10_000 })
-    return (await this.simulation.converse(find, 20_000)).candidates.map(({ id }) => id)
+    return (await this.simulation.runTask(find, 20_000)).candidates.map(({ id }) => id)
   }
 
   /** Returns whether several consecutive queries from random nodes find exactly `count` nodes before the deadline. */

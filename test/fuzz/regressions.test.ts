@@ -18,7 +18,7 @@ import { overridden } from './protocol-fuzzer.ts'
 /** Minimal regression tests for bugs that the fuzzer found. */
 
 test('a forged descriptor of the receiver does not advance its sequence number', async () => {
-  const simulation = new Simulation({ seed: 1, passage: { encode, decode } })
+  const simulation = new Simulation({ seed: 1, codecMode: { encode, decode } })
   const forgedBy = new Set<string>()
   const first = addNode(simulation, 'honest')
   const before = first.discovery().own()
@@ -35,7 +35,7 @@ test('a forged descriptor of the receiver does not advance its sequence number',
 })
 
 test('a node without a layout rejects one whose epoch could never be superseded', async () => {
-  const simulation = new Simulation({ seed: 1, passage: { encode, decode } })
+  const simulation = new Simulation({ seed: 1, codecMode: { encode, decode } })
   const { id, discovery } = addNode(simulation, 'honest')
   let env: Env<unknown, unknown, unknown> | undefined
   let forger: Runtime | undefined

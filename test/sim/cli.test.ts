@@ -188,12 +188,12 @@ test('ctrl-c ends a run with 130 and nothing on stdout', async () => {
 })
 
 test('the heap limit is 16 GiB unless NODE_OPTIONS sets one', () => {
-  const teller = file(
+  const probe = file(
     'heap.cjs',
     "console.log('%d', require('node:v8').getHeapStatistics().heap_size_limit); process.exit()",
   )
   const heapGib = (options: string): number => {
-    const env = { ...process.env, NODE_OPTIONS: `--require ${teller} ${options}` }
+    const env = { ...process.env, NODE_OPTIONS: `--require ${probe} ${options}` }
     return Math.floor(Number(execFileSync(launcher, ['sim', 'list'], { env, encoding: 'utf8' })) / 2 ** 30)
   }
   expect(heapGib('')).toBe(16)

@@ -27,7 +27,7 @@ test('docs/guides/simulator.md says what each figure is', async () => {
   const { sections } = await play(SCENARIOS.get('churn')!, {
     nodesCount: 6,
     seed: 1,
-    passage: 'plain',
+    codecMode: 'plain',
     given,
     progress: () => {},
   })

@@ -2,7 +2,7 @@
  * Maps node indexes to places in a batched protocol and back. Almost every event needs both, so the tables are packed
  * to stay in the CPU cache.
  */
-export class Seats {
+export class PlaceMap {
   /** Per node: `2 * place + 2`, plus 1 if the node has an event listener. 0 means no place. */
   #places = new Int32Array(START)
   /** Per place: the node index plus 1, or 0 if unknown. */
@@ -12,9 +12,9 @@ export class Seats {
    */
   #inOrderCount = 0
 
-  take(index: number, place: number, isHeard: boolean): void {
+  take(index: number, place: number, hasListener: boolean): void {
     if (index >= this.#places.length) this.#places = grown(this.#places, index)
-    this.#places[index] = 2 * place + (isHeard ? 3 : 2)
+    this.#places[index] = 2 * place + (hasListener ? 3 : 2)
     this.note(place, index)
   }
 
@@ -27,7 +27,7 @@ export class Seats {
     return index < this.#places.length ? (this.#places[index]! >> 1) - 1 : -1
   }
 
-  isHeard(index: number): boolean {
+  hasListener(index: number): boolean {
     return (this.#places[index]! & 1) !== 0
   }
 

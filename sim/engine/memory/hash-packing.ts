@@ -7,7 +7,7 @@
 /** Lists up to this length fit the gaps and stay on the heap. */
 const LOOSE_COUNT_MAX = 32
 
-class Stowed {
+class PackedHashes {
   /** The message type, which the trace hash reads. */
   readonly type: unknown
   readonly #rest: object
@@ -29,15 +29,15 @@ class Stowed {
 /**
  * Moves a message's `hashes` off the heap if they are a long list of int32 values. Returns other messages unchanged.
  */
-export function stow(message: unknown): unknown {
+export function packHashes(message: unknown): unknown {
   const hashes = (message as { readonly hashes?: unknown } | null | undefined)?.hashes
   const isLong = Array.isArray(hashes) && hashes.length > LOOSE_COUNT_MAX
-  return isLong && hashes.every(isInt32) ? new Stowed(message as object, hashes) : message
+  return isLong && hashes.every(isInt32) ? new PackedHashes(message as object, hashes) : message
 }
 
 /** Restores a message that `packHashes` returned. */
-export function unstow(payload: unknown): unknown {
-  return payload instanceof Stowed ? payload.open() : payload
+export function unpackHashes(payload: unknown): unknown {
+  return payload instanceof PackedHashes ? payload.open() : payload
 }
 
 function isInt32(value: unknown): value is number {

@@ -1,7 +1,7 @@
 import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 
-const LOOK_MS = 100
+const CHECK_MS = 100
 
 export interface Heap {
   /** Returns the size of the old generation, garbage included, and of typed arrays outside the heap. */
@@ -29,11 +29,11 @@ export class HeapCollector {
   /** Starts a collector that runs until the process exits. */
   static start(): HeapCollector {
     const collector = new HeapCollector(ofThisProcess())
-    setInterval(() => collector.look(), LOOK_MS).unref()
+    setInterval(() => collector.check(), CHECK_MS).unref()
     return collector
   }
 
-  look(): void {
+  check(): void {
     const { oldBytes, externalBytes } = this.#heap.measure()
     const live = (this.#live = {
       oldBytes: Math.min(this.#live.oldBytes, oldBytes),

@@ -1,6 +1,6 @@
 import * as layout from './rows.ts'
 
-const { AT, CELL, LIFE, NONE, ORIGIN, ROW, TARGET, WHAT } = layout
+const { AT, CELL, INCARNATION, NONE, ORIGIN, ROW, TARGET, WHAT } = layout
 
 /**
  * Append-only lists of event rows, each read once from start to end. A list is a chain of blocks of contiguous rows, so
@@ -30,7 +30,15 @@ export class Buckets {
   }
 
   /** Appends a row to a bucket and returns its offset in `rows`. */
-  append(bucket: number, at: number, what: number, target: number, life: number, origin: number, cell: number): number {
+  append(
+    bucket: number,
+    at: number,
+    what: number,
+    target: number,
+    incarnation: number,
+    origin: number,
+    cell: number,
+  ): number {
     let block = this.#ends[2 * bucket + 1]!
     if (block === NONE || this.#blocks[2 * block + 1] === BLOCK_ROWS) block = this.#extend(bucket, block)
     const row = this.#blocks[2 * block + 1]!++
@@ -39,7 +47,7 @@ export class Buckets {
     rows[base + AT] = at
     rows[base + WHAT] = what
     rows[base + TARGET] = target
-    rows[base + LIFE] = life
+    rows[base + INCARNATION] = incarnation
     rows[base + ORIGIN] = origin
     rows[base + CELL] = cell
     return base

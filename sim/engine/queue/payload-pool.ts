@@ -3,7 +3,7 @@
  * payloads in the CPU cache. `undefined`, `null`, small positive integers and a few strings are encoded in a negative
  * handle and need no cell.
  */
-export class Cells {
+export class PayloadPool {
   readonly #values: unknown[] = []
   /** The first few distinct strings seen. Protocols use a handful of strings to identify their timers. */
   readonly #texts: string[] = []

@@ -1,13 +1,13 @@
 import assert from 'node:assert'
 import { RoostError } from '../../../overlay/error/index.ts'
 import { Buckets } from './buckets.ts'
-import { Cells } from './payload-pool.ts'
-import { Forecast, type Foresee } from './prefetch.ts'
-import { Instant } from './tick-wheel.ts'
-import { Occupied } from './slot-bitmap.ts'
+import { PayloadPool } from './payload-pool.ts'
+import { PrefetchList, type Prefetch } from './prefetch.ts'
+import { TickWheel } from './tick-wheel.ts'
+import { SlotBitmap } from './slot-bitmap.ts'
 import * as layout from './rows.ts'
 
-const { AT, CELL, LIFE, NONE, ORIGIN, ROW, TARGET, WHAT } = layout
+const { AT, CELL, INCARNATION, NONE, ORIGIN, ROW, TARGET, WHAT } = layout
 
 /**
  * Pending events, ordered by time and then by insertion.
@@ -29,7 +29,7 @@ export class EventQueue {
   /** The target node of the event last taken. */
   target = 0
   /** The target incarnation of the event last taken. */
-  life = 0
+  incarnation = 0
   /** The node that caused the event last taken. */
   origin = 0
   /** The channel of the event last taken. */
@@ -41,21 +41,21 @@ export class EventQueue {
   /** The start of the top wheel's current turn. `#cursor` is the time within that turn. */
   #epochTicks = 0
   #cursor = 0
-  readonly #instant = new Instant(SLOTS)
+  readonly #tickWheel = new TickWheel(SLOTS)
   /** The slots of both coarse wheels, followed by overflow buckets for later turns of the top wheel. */
   readonly #buckets = new Buckets(2 * SLOTS)
-  readonly #turns = new Occupied()
-  readonly #turnsOfTurns = new Occupied()
+  readonly #turns = new SlotBitmap()
+  readonly #turnsOfTurns = new SlotBitmap()
   /** The overflow bucket of each future turn that has events. `#spare` lists unused ones. */
   readonly #later = new Map<number, number>()
   readonly #spare: number[] = []
-  readonly #cells = new Cells()
+  readonly #cells = new PayloadPool()
 
-  readonly #forecast: Forecast
+  readonly #upcoming: PrefetchList
 
-  constructor(countMax: number, foresee: Foresee = () => 0) {
+  constructor(countMax: number, prefetch: Prefetch = () => 0) {
     this.#countMax = countMax
-    this.#forecast = new Forecast(foresee)
+    this.#upcoming = new PrefetchList(prefetch)
   }
 
   get count(): number {
@@ -77,7 +77,7 @@ export class EventQueue {
     atTicks: number,
     kind: number,
     target: number,
-    life: number,
+    incarnation: number,
     origin: number,
     channel: number,
     payload: unknown,
@@ -89,10 +89,10 @@ export class EventQueue {
     const offset = atTicks - this.#epochTicks
     if (offset < TURN_TICKS) {
       assert(offset >= this.#cursor, 'an event was scheduled in the past')
-      this.#drop(offset, what, target, life, origin, cell)
+      this.#drop(offset, what, target, incarnation, origin, cell)
     } else {
       const turn = Math.floor(atTicks / TURN_TICKS)
-      this.#buckets.append(this.#bucketOf(turn), atTicks - turn * TURN_TICKS, what, target, life, origin, cell)
+      this.#buckets.append(this.#bucketOf(turn), atTicks - turn * TURN_TICKS, what, target, incarnation, origin, cell)
     }
   }
 
@@ -100,14 +100,14 @@ export class EventQueue {
   take(untilTicks: number): boolean {
     if (this.#count === 0) return false
     for (;;) {
-      const slot = this.#instant.seek(this.#cursor & SLOT_MASK)
+      const slot = this.#tickWheel.seek(this.#cursor & SLOT_MASK)
       if (slot >= 0) {
         const offset = (this.#cursor & ~SLOT_MASK) | slot
         const atTicks = this.#epochTicks + offset
         if (atTicks > untilTicks) return false
         this.atTicks = atTicks
         this.#cursor = offset
-        this.#read(this.#instant.shift(slot, this.#buckets.rows))
+        this.#read(this.#tickWheel.shift(slot, this.#buckets.rows))
         return true
       }
       if (!this.#turn(untilTicks)) return false
@@ -120,20 +120,20 @@ export class EventQueue {
     this.kind = what & KIND_MASK
     this.channel = what >>> KIND_BITS
     this.target = rows[base + TARGET]!
-    this.life = rows[base + LIFE]!
+    this.incarnation = rows[base + INCARNATION]!
     this.origin = rows[base + ORIGIN]!
     this.#cell = rows[base + CELL]!
     this.#count--
   }
 
-  #drop(offset: number, what: number, target: number, life: number, origin: number, cell: number): void {
+  #drop(offset: number, what: number, target: number, incarnation: number, origin: number, cell: number): void {
     const differing = offset ^ this.#cursor
     const isFar = differing >= SLOTS * SLOTS
     const slot = (offset >>> (isFar ? 2 * SLOT_BITS : SLOT_BITS)) & SLOT_MASK
-    const base = this.#buckets.append(isFar ? SLOTS + slot : slot, offset, what, target, life, origin, cell)
+    const base = this.#buckets.append(isFar ? SLOTS + slot : slot, offset, what, target, incarnation, origin, cell)
     if (isFar) this.#turnsOfTurns.add(slot)
     else if (differing >= SLOTS) this.#turns.add(slot)
-    else this.#instant.append(offset & SLOT_MASK, this.#buckets.rows, base)
+    else this.#tickWheel.append(offset & SLOT_MASK, this.#buckets.rows, base)
   }
 
   /** Advances to the next non-empty slot of a coarser wheel and cascades it into the finer ones. */
@@ -176,16 +176,16 @@ export class EventQueue {
   /** Makes a bucket the current millisecond and prefetches for its events. */
   #enter(bucket: number): void {
     const buckets = this.#buckets
-    const forecast = this.#forecast
+    const upcoming = this.#upcoming
     const { rows } = buckets
     for (let block = buckets.firstOf(bucket); block !== NONE; block = buckets.after(block)) {
       const end = buckets.endOf(block)
       for (let base = buckets.startOf(block); base < end; base += ROW) {
-        this.#instant.append(rows[base + AT]! & SLOT_MASK, rows, base)
-        forecast.add(rows[base + TARGET]!, this.#cells.numberIn(rows[base + CELL]!))
+        this.#tickWheel.append(rows[base + AT]! & SLOT_MASK, rows, base)
+        upcoming.add(rows[base + TARGET]!, this.#cells.numberIn(rows[base + CELL]!))
       }
     }
-    forecast.tell()
+    upcoming.flush()
   }
 
   #scatter(bucket: number): void {
@@ -198,7 +198,7 @@ export class EventQueue {
           rows[base + AT]!,
           rows[base + WHAT]!,
           rows[base + TARGET]!,
-          rows[base + LIFE]!,
+          rows[base + INCARNATION]!,
           rows[base + ORIGIN]!,
           rows[base + CELL]!,
         )

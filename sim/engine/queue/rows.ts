@@ -8,7 +8,7 @@ export const ROW = 6
 export const AT = 0
 export const WHAT = 1
 export const TARGET = 2
-export const LIFE = 3
+export const INCARNATION = 3
 export const ORIGIN = 4
 export const CELL = 5
 
@@ -26,5 +26,5 @@ export const KIND = {
   act: 6,
   fault: 7,
   /** A compact message of a batched protocol (see batch-runner.ts). It is traced as an ordinary message. */
-  letter: 8,
+  compact: 8,
 } as const

@@ -1,5 +1,5 @@
 /** A two-level bitmap of up to 1024 slots: one bit per slot, and one summary bit per non-empty word. */
-export class Occupied {
+export class SlotBitmap {
   readonly #words = new Int32Array(32)
   #summary = 0
 

@@ -1,4 +1,4 @@
-import { Occupied } from './slot-bitmap.ts'
+import { SlotBitmap } from './slot-bitmap.ts'
 import * as layout from './rows.ts'
 
 const { AT, NONE } = layout
@@ -7,8 +7,8 @@ const { AT, NONE } = layout
  * The finest timing wheel: one linked list of rows for each tick of the current millisecond. Rows stay in their bucket
  * and are identified by offset. Their time field is reused as the link.
  */
-export class Instant {
-  readonly #occupied = new Occupied()
+export class TickWheel {
+  readonly #occupied = new SlotBitmap()
   /** Two integers per tick: its first and last row. */
   readonly #ends: Int32Array
 

@@ -11,7 +11,7 @@ const PAUSE_MS_MAX = 8_000
 /** Clocks jump by up to two days either way, more than any wall-clock retention period. */
 const JUMP_MS_MAX = 48 * 3_600_000
 const SLOW_FACTOR = 20
-const KEEPERS_COUNT_MIN = 3
+const CATALOG_REPLICAS_COUNT_MIN = 3
 /** With fewer copies, a volume would not survive the one faulty disk. */
 const COPIES_COUNT_MIN = 2
 
@@ -62,7 +62,7 @@ export class FileFaults {
   /**
    * Schedules faults for a share of the machines within the next cycle. `unlucky` is the machine with the faulty disk.
    */
-  strike(share: number, unlucky: PeerId): void {
+  inject(share: number, unlucky: PeerId): void {
     this.#isOver = false
     const { rng } = this.#simulation
     // Make sure that every run has a clock jump and a partition with a membership change.
@@ -70,7 +70,7 @@ export class FileFaults {
       this.#simulation.act(rng.below(CYCLE_MS), () => this.#jump(this.#grid.ids[rng.below(this.#grid.ids.length)]!))
     if (share > 0 && this.counts.changes === 0) this.#simulation.act(rng.below(CYCLE_MS), () => this.#split())
     for (let due = share * this.#grid.ids.length; due > rng.real(); due--)
-      this.#simulation.act(rng.below(CYCLE_MS), () => this.#strikeOne(unlucky))
+      this.#simulation.act(rng.below(CYCLE_MS), () => this.#injectOne(unlucky))
   }
 
   /** Stops injecting faults and restores the network, clocks and disk modes. Crashed machines restart on their own. */
@@ -88,7 +88,7 @@ export class FileFaults {
     }
   }
 
-  #strikeOne(unlucky: PeerId): void {
+  #injectOne(unlucky: PeerId): void {
     if (this.#isOver) return
     const { rng, network } = this.#simulation
     const id = this.#simulation.drawUp(rng)
@@ -121,12 +121,12 @@ export class FileFaults {
     this.counts.pauses++
     this.#paused.add(id)
     const { rng } = this.#simulation
-    const life = this.#grid.machines.get(id)!.daemon
+    const incarnation = this.#grid.machines.get(id)!.daemon
     this.#simulation.pause(id, rng.below(2) === 0 ? 'held' : 'lost')
     this.#simulation.act(rng.below(PAUSE_MS_MAX), () => {
       this.#paused.delete(id)
       // The machine may have crashed during the pause.
-      if (this.#simulation.isUp(id) && this.#grid.machines.get(id)!.daemon === life) this.#simulation.resume(id)
+      if (this.#simulation.isUp(id) && this.#grid.machines.get(id)!.daemon === incarnation) this.#simulation.resume(id)
     })
   }
 
@@ -180,7 +180,7 @@ export class FileFaults {
     this.#isSplit = true
     network.partition([ids.filter(() => rng.below(2) === 0)], { oneWay: rng.below(3) === 0 })
     const lastsMs = 2_000 + rng.below(SPLIT_MS_MAX)
-    this.#simulation.act(rng.below(lastsMs), () => this.#changeKeepers())
+    this.#simulation.act(rng.below(lastsMs), () => this.#changeCatalogReplicas())
     this.#simulation.act(rng.below(lastsMs), () => this.#rebalance())
     this.#simulation.act(lastsMs, () => {
       if (!this.#isSplit) return
@@ -194,7 +194,7 @@ export class FileFaults {
     this.#grid.daemons[0]?.volume.execute('done', { type: 'rebalance' }).catch(() => {})
   }
 
-  #changeKeepers(): void {
+  #changeCatalogReplicas(): void {
     const { rng } = this.#simulation
     const { daemons } = this.#grid
     const group = daemons.flatMap(({ groups }) => groups.list()).find(({ role }) => role === 'leader')
@@ -204,7 +204,7 @@ export class FileFaults {
     this.counts.changes++
     const volume = asking.volumes.of(VOLUME)
     const others = this.#grid.ids.filter((id) => !voters.includes(id))
-    const isTooFew = voters.length <= KEEPERS_COUNT_MIN
+    const isTooFew = voters.length <= CATALOG_REPLICAS_COUNT_MIN
     const [action, among] = isTooFew ? (['add', others] as const) : (['remove', voters] as const)
     const peer = among[rng.below(among.length)]
     if (peer !== undefined) volume.change(action, peer).catch(() => {})

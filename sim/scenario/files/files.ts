@@ -15,7 +15,7 @@ import {
 import { findNonlinearizable } from '../../history/index.ts'
 import { AWAY_MS_MAX, FileFaults } from './file-faults.ts'
 import { CYCLE_MS } from '../phases/cycles.ts'
-import type { Scenario, Sections, Stage } from '../scenario.ts'
+import type { Scenario, Sections, ScenarioContext } from '../scenario.ts'
 
 /**
  * Users move to a new directory after this many cycles. Histories are checked per directory, and operations with
@@ -40,7 +40,7 @@ const ROTTEN_EVERY = 2
 /** The users' key, if the volume is encrypted. */
 const KEY = new Uint8Array(32).fill(0xa5)
 /** How often restarted daemons are given a user. */
-const EMPLOY_MS = 1_000
+const USER_START_MS = 1_000
 /** The interval between garbage collections. */
 const COLLECT_MS = 10_000
 /**
@@ -53,7 +53,7 @@ const SLEPT_MS = 2 * 86_400_000
 /** Exceeds all earlier clock jumps, so that objects stamped by a fast clock no longer count as recent. */
 const LATER_MS = 60 * 86_400_000
 /** Long enough for the catalog's leader to recheck the volume, and for data retained for readers to expire. */
-const LOOK_MS = 70 * 60_000
+const CHECK_MS = 70 * 60_000
 /** The length of the phase in which all clocks keep jumping, with a garbage collection every `AWAKE_COLLECT_MS`. */
 const AWAKE_MS = 10_000
 const AWAKE_COLLECT_MS = 500
@@ -63,11 +63,11 @@ export const files: Scenario = {
   summary: 'machines share files under crashes, partitions and disk faults; checks consistency and durability',
   nodes: { min: 5, max: 50, default: 6 },
   settings: { cycles: '12', faults: '0.5', latency: 'uniform:1-10', loss: '0.01' },
-  play: (stage) => new FilesStory(stage).play(),
+  play: (context) => new FilesRun(context).play(),
 }
 
-class FilesStory {
-  readonly #stage: Stage
+class FilesRun {
+  readonly #context: ScenarioContext
   readonly #grid: FilesGrid
   readonly #key: Uint8Array | undefined
   readonly #isStrict: boolean
@@ -84,27 +84,27 @@ class FilesStory {
   /** The daemons that already have a user. */
   readonly #used = new Set<FileDaemon>()
 
-  constructor(stage: Stage) {
-    this.#stage = stage
-    const { simulation, nodesCount } = stage
+  constructor(context: ScenarioContext) {
+    this.#context = context
+    const { simulation, nodesCount } = context
     simulation.network.duplicateShare = 0.01
     // Half of all runs use an encrypted volume and, independently, half use a strict one.
-    this.#key = stage.samples.below(2) === 0 ? KEY : undefined
-    this.#isStrict = stage.samples.below(2) === 0
+    this.#key = context.samples.below(2) === 0 ? KEY : undefined
+    this.#isStrict = context.samples.below(2) === 0
     this.#grid = new FilesGrid(simulation, nodesCount, { key: this.#key })
     this.#faults = new FileFaults(simulation, this.#grid)
   }
 
   async play(): Promise<Sections> {
-    const { simulation, settings, progress } = this.#stage
+    const { simulation, settings, progress } = this.#context
     const { rng } = simulation
     const directories = await this.#makeVolume(Math.ceil(settings.cycles! / CYCLES_A_DIRECTORY) + 1)
-    this.#employ()
+    this.#startUsers()
     const unlucky = this.#grid.ids[rng.below(this.#grid.ids.length)]!
     for (let cycle = 0; cycle < settings.cycles!; cycle++) {
       this.#directory = directories[Math.floor(cycle / CYCLES_A_DIRECTORY)]!
-      this.#faults.strike(settings.faults ?? 0, unlucky)
-      simulation.act(rng.below(CYCLE_MS), () => this.#steal())
+      this.#faults.inject(settings.faults ?? 0, unlucky)
+      simulation.act(rng.below(CYCLE_MS), () => this.#attemptForgery())
       await simulation.run(CYCLE_MS)
     }
     this.#directory = ''
@@ -122,7 +122,7 @@ class FilesStory {
     await this.#trim(unlucky, directories[0]!)
     await this.#collectAll()
     await this.#drain()
-    const taken = await simulation.converse(() => forgeFormer(this.#grid.daemons), REPLACE_MS)
+    const taken = await simulation.runTask(() => forgeFormer(this.#grid.daemons), REPLACE_MS)
     simulation.require('stores reject unauthorised writes', taken === undefined, taken ?? '')
     const [gone, another] = sample(this.#grid.ids, 2, rng)
     this.#grid.crash(gone!)
@@ -147,20 +147,20 @@ class FilesStory {
     }
   }
 
-  #requireOrder(promise: string, history: readonly FileOperation[]): void {
+  #requireOrder(invariant: string, history: readonly FileOperation[]): void {
     const broken = findNonlinearizable(
       history.filter(({ isVoid }) => !isVoid),
       directoryModel,
     )
-    this.#stage.simulation.require(promise, broken === undefined, broken ?? '')
+    this.#context.simulation.require(invariant, broken === undefined, broken ?? '')
   }
 
   async #makeVolume(count: number): Promise<readonly string[]> {
-    const { simulation } = this.#stage
+    const { simulation } = this.#context
     await simulation.run(5_000)
     const [maker] = this.#grid.daemons
     const directories = Array.from({ length: count }, (_, at) => `/${at}`)
-    await simulation.converse(async () => {
+    await simulation.runTask(async () => {
       const keyId = this.#key && cheapCipher.idOf(this.#key)
       const consistency = this.#isStrict ? 'strict' : 'close-to-open'
       await maker!.volumes.make(VOLUME, maker!.member, { ...POLICY, keyId, consistency })
@@ -172,9 +172,9 @@ class FilesStory {
   }
 
   /** Starts a user on every daemon, and keeps doing so for daemons that restart. */
-  #employ(): void {
+  #startUsers(): void {
     if (this.#isOver) return
-    this.#stage.simulation.act(EMPLOY_MS, () => this.#employ())
+    this.#context.simulation.act(USER_START_MS, () => this.#startUsers())
     for (const daemon of this.#grid.daemons) {
       if (this.#used.has(daemon)) continue
       this.#used.add(daemon)
@@ -204,10 +204,13 @@ class FilesStory {
 
   #userOf(daemon: FileDaemon): FileUser {
     const onWritten = (bytes: Uint8Array, outcome: 'acknowledged' | 'failed'): void => {
-      if (this.#grid.isBare(bytes))
-        this.#grid.blame('stores never receive plaintext of an encrypted volume', 'a store has a plaintext chunk')
-      if (outcome === 'acknowledged' && !this.#grid.wereTold(bytes))
-        this.#grid.blame('acknowledged writes reach the write quorum', 'too few disks have the data')
+      if (this.#grid.leakedPlaintext(bytes))
+        this.#grid.reportViolation(
+          'stores never receive plaintext of an encrypted volume',
+          'a store has a plaintext chunk',
+        )
+      if (outcome === 'acknowledged' && !this.#grid.reachedQuorum(bytes))
+        this.#grid.reportViolation('acknowledged writes reach the write quorum', 'too few disks have the data')
     }
     const parts = { history: this.#history, rng: daemon.runtime.rng, moment: () => this.#moment++, onWritten }
     const isOwner = daemon.self === this.#grid.ids[0]
@@ -215,11 +218,11 @@ class FilesStory {
   }
 
   /** Makes a random node attempt unauthorised writes. */
-  #steal(): void {
-    const [thief, other, store] = sample(this.#grid.daemons, 3, this.#stage.simulation.rng)
+  #attemptForgery(): void {
+    const [thief, other, store] = sample(this.#grid.daemons, 3, this.#context.simulation.rng)
     if (store === undefined) return
     forge({ thief: thief!, other: other!, store }, this.#grid).then(
-      (taken) => void (taken !== undefined && this.#grid.blame('stores reject unauthorised writes', taken)),
+      (taken) => void (taken !== undefined && this.#grid.reportViolation('stores reject unauthorised writes', taken)),
       () => {},
     )
   }
@@ -229,7 +232,7 @@ class FilesStory {
    * written then look like old garbage.
    */
   async #sleepTogether(): Promise<void> {
-    const { simulation } = this.#stage
+    const { simulation } = this.#context
     for (let passedMs = 0; passedMs < AWAKE_MS; passedMs += AWAKE_COLLECT_MS) {
       for (const id of this.#grid.ids) simulation.jumpWall(id, SLEPT_MS)
       simulation.act(0, () => {
@@ -241,19 +244,19 @@ class FilesStory {
 
   /** Moves all clocks ahead by `LATER_MS`. */
   async #age(): Promise<void> {
-    const { simulation } = this.#stage
+    const { simulation } = this.#context
     for (const id of this.#grid.ids) simulation.jumpWall(id, LATER_MS)
     // Wait for the catalog's leader to recheck the volume.
-    await simulation.run(LOOK_MS)
+    await simulation.run(CHECK_MS)
   }
 
   /** Trims unpinned objects to one copy, while many replicas on one disk have undetected corruption. */
   async #trim(unlucky: PeerId, pinned: string): Promise<void> {
-    const { simulation } = this.#stage
+    const { simulation } = this.#context
     const { volume } = this.#grid.daemons[0]!
     for (const name of NAMES) {
       const pin = { type: 'pin', place: { path: `${pinned}/${name}` }, forMs: REPAIR_MS } as const
-      await simulation.converse(() => volume.execute('entry', pin).catch(() => {}), OPERATION_MS)
+      await simulation.runTask(() => volume.execute('entry', pin).catch(() => {}), OPERATION_MS)
     }
     this.#grid.machines.get(unlucky)!.disk.rot(simulation.rng, ROTTEN_EVERY)
     await this.#wantCopies(1)
@@ -262,7 +265,7 @@ class FilesStory {
 
   /** Drains a machine that has the only replica of some objects, while the number of copies is raised again. */
   async #drain(): Promise<void> {
-    const machine = this.#grid.machines.get(pick(this.#grid.ids, this.#stage.simulation.rng)!)!
+    const machine = this.#grid.machines.get(pick(this.#grid.ids, this.#context.simulation.rng)!)!
     machine.isLeaving = true
     await this.#wantCopies(POLICY.copiesCount)
     await this.#restore(REPAIR_MS)
@@ -274,20 +277,20 @@ class FilesStory {
     const { volume } = this.#grid.daemons[0]!
     const quorumCount = Math.min(copiesCount, POLICY.quorumCount)
     const policy = { type: 'set-policy', copiesCount, quorumCount } as const
-    await this.#stage.simulation.converse(() => volume.execute('done', policy), OPERATION_MS)
+    await this.#context.simulation.runTask(() => volume.execute('done', policy), OPERATION_MS)
   }
 
   /** Runs garbage collection and checks that it removes exactly the unreferenced objects. */
   async #collectAll(): Promise<void> {
-    const { simulation } = this.#stage
+    const { simulation } = this.#context
     const untilMs = simulation.nowMs + REPAIR_MS
     // Garbage collection waits while damaged replicas are being repaired.
     const isAwaited = (): boolean => this.#grid.orphan !== undefined && simulation.nowMs < untilMs
     // Run at least two passes, because only the second can remove anything, rightly or wrongly.
-    for (let looksCount = 0; looksCount < 2 || isAwaited(); looksCount++) {
+    for (let checksCount = 0; checksCount < 2 || isAwaited(); checksCount++) {
       await simulation.run(GRACE_MS)
       for (const { collector } of this.#grid.daemons)
-        await simulation.converse(() => collector.collect(GRACE_MS), OPERATION_MS)
+        await simulation.runTask(() => collector.collect(GRACE_MS), OPERATION_MS)
     }
     const { orphan, disagreement } = this.#grid
     simulation.require('replicas are equal', disagreement === undefined, disagreement ?? '')
@@ -297,33 +300,33 @@ class FilesStory {
   /** Scrubs all stores and waits until every object is fully replicated. Returns the time taken. */
   #restore(boundMs: number): Promise<number> {
     for (const { store } of this.#grid.daemons) store.scrub()
-    return this.#waitFor('lost replicas are repaired', () => this.#grid.lacking, boundMs)
+    return this.#waitFor('lost replicas are repaired', () => this.#grid.underReplicated, boundMs)
   }
 
   /** Waits until a check reports no problem and returns the time taken. Fails the run after `boundMs`. */
-  async #waitFor(promise: string, amiss: () => string | undefined, boundMs: number): Promise<number> {
-    const { simulation } = this.#stage
+  async #waitFor(invariant: string, findProblem: () => string | undefined, boundMs: number): Promise<number> {
+    const { simulation } = this.#context
     const beganMs = simulation.nowMs
-    for (let what = amiss(); what !== undefined; what = amiss()) {
+    for (let what = findProblem(); what !== undefined; what = findProblem()) {
       const tookMs = simulation.nowMs - beganMs
-      simulation.require(promise, tookMs < boundMs, `${what} after ${tookMs} ms`)
+      simulation.require(invariant, tookMs < boundMs, `${what} after ${tookMs} ms`)
       await simulation.run(CYCLE_MS)
     }
     return simulation.nowMs - beganMs
   }
 
   async #readAll(directories: readonly string[]): Promise<void> {
-    const { simulation } = this.#stage
+    const { simulation } = this.#context
     const [reader] = this.#grid.daemons
     const user = this.#userOf(reader!)
     for (const directory of directories)
       for (const name of NAMES) {
         const read = (): Promise<FileOperation> => user.do(directory, { type: 'read', name })
-        const { output } = await simulation.converse(read, OPERATION_MS)
+        const { output } = await simulation.runTask(read, OPERATION_MS)
         simulation.require('written files stay readable', output !== undefined, `cannot read ${directory}/${name}`)
       }
     for (const [path, content] of this.#snapshots) {
-      const found = await simulation.converse(() => user.readAll(path), OPERATION_MS)
+      const found = await simulation.runTask(() => user.readAll(path), OPERATION_MS)
       simulation.require('snapshots never change', found === content, `${path} changed from ${content} to ${found}`)
     }
   }

@@ -2,7 +2,7 @@ import { Abort } from '../../../overlay/env/index.ts'
 import { FileReader } from '../../../xfs/protocol/index.ts'
 import { FilesGrid, VOLUME, type FileDaemon } from '../../files/index.ts'
 import { quantile } from '../../metrics/index.ts'
-import type { Scenario, Section, Sections, Stage } from '../scenario.ts'
+import type { Scenario, Section, Sections, ScenarioContext } from '../scenario.ts'
 
 const POLICY = { copiesCount: 3, quorumCount: 2 } as const
 const FILES_COUNT = 40
@@ -11,19 +11,19 @@ const READS_COUNT = 40
 const SLOW_FACTOR = 20
 const BOUND_MS = 10 * 60_000
 /** The share of requests that may be hedged, in addition to a burst of `HEDGE_BURST_COUNT`. */
-const SECOND_SHARE = 0.05
-const SECONDS_COUNT = 10
+const HEDGE_SHARE = 0.05
+const HEDGE_BURST_COUNT = 10
 
 export const slowStores: Scenario = {
   name: 'slow-stores',
   summary: 'one store at a time is slow; measures read latency with and without hedging',
   nodes: { min: 5, max: 50, default: 8 },
   settings: { cycles: '30', latency: 'uniform:1-10', loss: '0' },
-  async play({ simulation, settings, nodesCount, progress }: Stage): Promise<Sections> {
+  async play({ simulation, settings, nodesCount, progress }: ScenarioContext): Promise<Sections> {
     const grid = new FilesGrid(simulation, nodesCount)
     await simulation.run(5_000)
     const [user] = grid.daemons
-    const paths = await simulation.converse(() => writeFiles(user!), BOUND_MS)
+    const paths = await simulation.runTask(() => writeFiles(user!), BOUND_MS)
     progress('wrote the files')
     const alone = { reader: new FileReader(user!.parts, { isOff: true }), waitedMs: [] as number[] }
     const hedged = { reader: new FileReader(user!.parts), waitedMs: [] as number[] }
@@ -33,13 +33,13 @@ export const slowStores: Scenario = {
       for (let count = 0; count < READS_COUNT; count++)
         for (const { reader, waitedMs } of [alone, hedged]) {
           const path = paths[simulation.rng.below(paths.length)]!
-          waitedMs.push(await simulation.converse(() => read(user!, reader, path), BOUND_MS))
+          waitedMs.push(await simulation.runTask(() => read(user!, reader, path), BOUND_MS))
         }
       simulation.network.slow(slow, 1)
     }
     const { hedgedCount } = hedged.reader.hedging
     const readsCount = hedged.waitedMs.length
-    const isFew = hedgedCount <= SECONDS_COUNT + SECOND_SHARE * readsCount
+    const isFew = hedgedCount <= HEDGE_BURST_COUNT + HEDGE_SHARE * readsCount
     simulation.require('few reads are hedged', isFew, `${hedgedCount} of ${readsCount}`)
     const [before, after] = [alone, hedged].map(({ waitedMs }) => quantile(waitedMs, 0.99)) as [number, number]
     simulation.require(

@@ -12,7 +12,7 @@ interface Cut {
 }
 
 /** Divides all nodes of one grouping into cells as the protocol would: by halving until no cell is too large. */
-export class CutGrid {
+export class CellPartition {
   readonly #sorted: readonly Descriptor[]
   /** The input index of each node in `#sorted`. */
   readonly #order: readonly number[]

@@ -49,7 +49,7 @@ export class DiscoveryGrid extends GridNodes {
    * Batched peer sampling. It is off if there are attackers, because batched messages bypass the host that tampers with
    * them.
    */
-  readonly #commons: SamplingBatch | undefined
+  readonly #batch: SamplingBatch | undefined
   readonly #attributes: Attributes[] = []
   readonly #addresses: (readonly string[])[] = []
   readonly #discoveries: (Discovery | undefined)[] = []
@@ -59,7 +59,7 @@ export class DiscoveryGrid extends GridNodes {
     super(simulation)
     this.#options = options
     if (!options.infiltration)
-      this.#commons = new SamplingBatch({ viewSize: SAMPLING_DEFAULTS.viewSize, nodesCountMax: NODES_COUNT_MAX })
+      this.#batch = new SamplingBatch({ viewSize: SAMPLING_DEFAULTS.viewSize, nodesCountMax: NODES_COUNT_MAX })
     collectByHeapSize()
     fillNarrowHolesFirst()
   }
@@ -132,7 +132,7 @@ export class DiscoveryGrid extends GridNodes {
         kept,
         membership: DAEMON_PROBE_TIMEOUTS,
         ...this.#shared,
-        ...(this.#commons && { batch: this.#commons }),
+        ...(this.#batch && { batch: this.#batch }),
       },
     )
     this.#discoveries[index] = discovery

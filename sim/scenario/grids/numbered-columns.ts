@@ -1,5 +1,11 @@
 import assert from 'node:assert'
-import { hashOf, type Column, type Columns, type Descriptor, type NoteBytes } from '../../../overlay/descriptor/index.ts'
+import {
+  hashOf,
+  type Column,
+  type Columns,
+  type Descriptor,
+  type NoteBytes,
+} from '../../../overlay/descriptor/index.ts'
 
 /**
  * Returns columns that store descriptors as 3-byte numbers instead of 8-byte references. Each node has 1,500 private
@@ -14,7 +20,7 @@ export function numberedColumns(): Columns {
 const NUMBER_BYTES = 3
 /** More descriptors than would fit in the heap of `roost sim`. */
 const NUMBER_COUNT_MAX = 2 ** (8 * NUMBER_BYTES)
-const NOBODY = 0
+const EMPTY = 0
 const SLOTS_START = 64
 const NO_ROWS = new DataView(new ArrayBuffer(0))
 
@@ -40,7 +46,7 @@ class NumberedColumn implements Column {
   }
 
   set(row: number, descriptor: Descriptor | undefined): void {
-    const number = descriptor === undefined ? NOBODY : this.#register.numberOf(descriptor)
+    const number = descriptor === undefined ? EMPTY : this.#register.numberOf(descriptor)
     const start = this.#startOf(row)
     this.#rows.setUint16(start, number >> 8)
     this.#rows.setUint8(start + 2, number)
@@ -77,7 +83,7 @@ class Register {
 
   numberOf(descriptor: Descriptor): number {
     const slot = this.#slotOf(descriptor)
-    if (this.#slots[slot] !== NOBODY) return this.#slots[slot]!
+    if (this.#slots[slot] !== EMPTY) return this.#slots[slot]!
     const number = this.descriptors.push(descriptor) - 1
     assert(number < NUMBER_COUNT_MAX, 'too many descriptors')
     this.#slots[slot] = number
@@ -90,7 +96,7 @@ class Register {
     const slots = this.#slots
     const mask = slots.length - 1
     let slot = hashOf(descriptor) & mask
-    while (slots[slot] !== NOBODY && this.descriptors[slots[slot]!] !== descriptor) slot = (slot + 1) & mask
+    while (slots[slot] !== EMPTY && this.descriptors[slots[slot]!] !== descriptor) slot = (slot + 1) & mask
     return slot
   }
 

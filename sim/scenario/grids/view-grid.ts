@@ -1,6 +1,6 @@
 import { DescriptorChecker } from '../../../overlay/descriptor/index.ts'
 import { Sampling, SamplingBatch, samplingWire, type SamplingEvent } from '../../../overlay/sampling/index.ts'
-import { collectEarly, inlineWholeEvents, unheard, type NodeHost, type Simulation } from '../../engine/index.ts'
+import { collectEarly, inlineWholeEvents, ignoreEvents, type NodeHost, type Simulation } from '../../engine/index.ts'
 import { ADDRESSES, shortestDescriptor } from '../../grid/index.ts'
 import type { Views } from '../../metrics/index.ts'
 import { GridNodes, type Seed } from './grid-nodes.ts'
@@ -9,7 +9,7 @@ import { GridNodes, type Seed } from './grid-nodes.ts'
 export class ViewGrid extends GridNodes {
   readonly #keepsDisks: boolean
   readonly #checker = new DescriptorChecker({ countMax: CHECKED_COUNT_MAX })
-  readonly #commons = new SamplingBatch({ nodesCountMax: NODES_COUNT_MAX })
+  readonly #batch = new SamplingBatch({ nodesCountMax: NODES_COUNT_MAX })
   readonly #samplings: (Sampling | undefined)[] = []
 
   constructor(simulation: Simulation, options: { readonly keepsDisks: boolean }) {
@@ -43,14 +43,14 @@ export class ViewGrid extends GridNodes {
     // Round the sequence number like the expiry, so that two starts in one millisecond produce the same descriptor.
     const own = shortestDescriptor(Math.round(runtime.wallMs), this.#checker, runtime)
     const sampling = new Sampling(
-      { own, checker: this.#checker, batch: this.#commons },
+      { own, checker: this.#checker, batch: this.#batch },
       kept === undefined ? { seeds: drawSeeds() } : { reserve: kept },
     )
     this.#samplings[index] = sampling
     const store = (event: SamplingEvent): void => {
       if (event.type === 'reserve-changed') host.disk.write('sampling', sampling.snapshot())
     }
-    host.mount(samplingWire, sampling, this.#keepsDisks ? store : unheard)
+    host.mount(samplingWire, sampling, this.#keepsDisks ? store : ignoreEvents)
   }
 }
 

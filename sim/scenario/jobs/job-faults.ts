@@ -2,7 +2,7 @@ import { LEASE_MS, LEASE_STOP_MS } from '../../../aem/protocol/base/timing.ts'
 import type { PeerId } from '../../../overlay/env/index.ts'
 import type { Simulation } from '../../engine/index.ts'
 import type { JobNodes } from '../../jobs/index.ts'
-import type { Churned } from '../phases/churn.ts'
+import type { ChurnTarget } from '../phases/churn.ts'
 import { CYCLE_MS } from '../phases/cycles.ts'
 import type { GridNodes } from '../grids/grid-nodes.ts'
 
@@ -34,7 +34,7 @@ type Counts = Record<
 >
 
 /** Injects faults into a grid that runs jobs. All nodes recover, except those removed by churn. */
-export class Misfortunes {
+export class JobFaults {
   readonly counts: Readonly<Counts> & Counts = {
     crashes: 0,
     powerCuts: 0,
@@ -64,14 +64,14 @@ export class Misfortunes {
   }
 
   /** Schedules faults for a share of all nodes within the next cycle. */
-  strike(share: number): void {
+  inject(share: number): void {
     const { rng } = this.#simulation
     for (let due = share * this.#grid.nodesCount; due > rng.real(); due--)
-      this.#simulation.act(rng.below(CYCLE_MS), () => this.#strikeOne())
+      this.#simulation.act(rng.below(CYCLE_MS), () => this.#injectOne())
   }
 
   /** The grid as churn sees it. A departure powers the machine off. */
-  get churned(): Churned {
+  get churned(): ChurnTarget {
     const grid = this.#grid
     return {
       nodesCount: grid.nodesCount,
@@ -101,12 +101,12 @@ export class Misfortunes {
   async end(): Promise<void> {
     this.#isOver = true
     await this.#simulation.run(Math.max(0, this.#overMs - this.#simulation.nowMs))
-    for (const home of this.#nodes.homes.values())
+    for (const home of this.#nodes.submitNodes.values())
       for (const id of home.needed) this.#departed.delete(this.#grid.indexOf(id))
     for (let index = 0; index < this.#grid.nodesCount; index++) this.#bringBack(index)
   }
 
-  #strikeOne(): void {
+  #injectOne(): void {
     if (this.#isOver) return
     const { rng } = this.#simulation
     const victim = this.#drawVictim()
@@ -128,7 +128,7 @@ export class Misfortunes {
   }
 
   #aimedAt(drawn: number): readonly PeerId[] {
-    if (drawn < CONTROLLERS_SHARE) return [...this.#nodes.homes.values()].map(({ controller }) => controller)
+    if (drawn < CONTROLLERS_SHARE) return [...this.#nodes.submitNodes.values()].map(({ controller }) => controller)
     return drawn < CONTROLLERS_SHARE + WORKERS_SHARE ? this.#nodes.runningFor(LEASE_MS + LEASE_STOP_MS) : []
   }
 

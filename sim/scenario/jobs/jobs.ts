@@ -13,13 +13,13 @@ import {
   type WorkloadJob,
 } from '../../workload/index.ts'
 import { beginChurn, startCount } from '../phases/churn.ts'
-import { CYCLE_MS, runCycles, TELL_MS } from '../phases/cycles.ts'
+import { CYCLE_MS, runCycles, PROGRESS_INTERVAL_MS } from '../phases/cycles.ts'
 import { establish } from '../phases/established.ts'
 import { DiscoveryGrid } from '../grids/discovery-grid.ts'
 import { grow } from '../phases/growth.ts'
-import { Misfortunes } from './job-faults.ts'
+import { JobFaults } from './job-faults.ts'
 import { OracleGrid } from '../grids/oracle-grid.ts'
-import type { Scenario, Section, Sections, Stage } from '../scenario.ts'
+import type { Scenario, Section, Sections, ScenarioContext } from '../scenario.ts'
 import { Series } from '../measurements/series.ts'
 
 /** The offered load per core. It exceeds 1, so there is always a queue. */
@@ -38,7 +38,7 @@ const LASTING_SHARE = 0.01
 const CALM_MS = 600_000
 const CALM_FACTOR = 4
 /** The time for outstanding messages to be delivered after the last job ends. */
-const TIDY_MS = 60_000
+const SETTLE_MS = 60_000
 
 /**
  * Users submit jobs while daemons crash, machines lose power or stall, clocks jump and the network splits. Checks that
@@ -60,15 +60,15 @@ export const jobs: Scenario = {
     discovery: 'gossip',
     start: 'grown',
   },
-  play: (stage) => playJobs(stage),
+  play: (context) => playJobs(context),
 }
 
 /** Runs the jobs scenario. Tests pass `bugs` to show that the invariants catch them. */
-export async function playJobs(stage: Stage, bugs: MachineBugs = {}): Promise<Sections> {
-  const { simulation, nodesCount, settings } = stage
+export async function playJobs(context: ScenarioContext, bugs: MachineBugs = {}): Promise<Sections> {
+  const { simulation, nodesCount, settings } = context
   const cycles = settings.cycles!
   const nodes = new JobNodes(simulation, bugs)
-  const grid = await gather(stage, nodes)
+  const grid = await buildGrid(context, nodes)
   const cores = grid.up.reduce((sum, index) => sum + coresOf(grid, index), 0)
   const gangCoresMax = UNIT_CORES_MAX * grid.up.filter((index) => coresOf(grid, index) >= UNIT_CORES_MAX).length
   const workload = fitWorkload(settings.workload!, {
@@ -81,46 +81,46 @@ export async function playJobs(stage: Stage, bugs: MachineBugs = {}): Promise<Se
 
   const beganMs = simulation.nowMs
   const series = new Series()
-  const misfortunes = new Misfortunes(simulation, grid, nodes)
-  const homeOf = homesOfUsers(simulation, grid, misfortunes)
+  const faults = new JobFaults(simulation, grid, nodes)
+  const submitNodeOf = submitNodePicker(simulation, grid, faults)
   const all = [...workload, ...lastingJobs(nodesCount, cycles * CYCLE_MS)]
-  for (const job of all) simulation.act(job.submitMs, () => submit(job, homeOf(job.user), nodes))
-  const comings = beginChurn(stage, misfortunes.churned, cycles)
-  await runCycles(stage, {
+  for (const job of all) simulation.act(job.submitMs, () => submit(job, submitNodeOf(job.user), nodes))
+  const churnDriver = beginChurn(context, faults.churned, cycles)
+  await runCycles(context, {
     count: cycles,
     what: `${workload.length} jobs on ${cores} cores of ${nodesCount} nodes`,
-    onStart: () => misfortunes.strike(settings.faults!),
-    onPiece: () => comings.onPiece(),
+    onStart: () => faults.inject(settings.faults!),
+    onStep: () => churnDriver.onStep(),
     onEnd: (cycle) => {
       const { begun, running, busyCores } = nodes.census()
       const dueCount = all.filter(({ submitMs }) => submitMs < simulation.nowMs - beganMs).length
       series.add(cycle, { waiting: dueCount - begun, running, busyShare: busyCores / cores })
     },
   })
-  await misfortunes.end()
+  await faults.end()
   const hasEnded = (id: JobId): boolean => nodes.logOf(id)?.at(-1)?.type === 'ended'
   const unendedCount = (): number => all.length - [...nodes.acknowledged.keys()].filter(hasEnded).length
-  await passUntilNone(stage, unendedCount, {
+  await passUntilNone(context, unendedCount, {
     what: 'jobs have not ended',
     boundMs: CALM_MS + CALM_FACTOR * cycles * CYCLE_MS,
   })
   const openCount = all.length - nodes.acknowledged.size
   simulation.require('every submission is acknowledged', openCount === 0, `${openCount} jobs were never acknowledged`)
-  await simulation.run(TIDY_MS)
+  await simulation.run(SETTLE_MS)
   const unrun = [...nodes.acknowledged.keys()].find((id) => !hasRun(id, nodes))
   simulation.require('every job runs to completion', unrun === undefined, `${unrun} did not`)
-  simulation.require('no internal error occurs', nodes.mistake === undefined, nodes.mistake ?? '')
-  const homes = [...nodes.homes.values()]
-  const unmendedCount = (): number => homes.filter(({ isUnmended }) => isUnmended).length
-  await passUntilNone(stage, unmendedCount, { what: 'job log groups lack a replica', boundMs: CALM_MS })
+  simulation.require('no internal error occurs', nodes.internalError === undefined, nodes.internalError ?? '')
+  const submitNodes = [...nodes.submitNodes.values()]
+  const degradedCount = (): number => submitNodes.filter(({ isDegraded }) => isDegraded).length
+  await passUntilNone(context, degradedCount, { what: 'job log groups lack a replica', boundMs: CALM_MS })
   simulation.require(
     'lost job log replicas are replaced',
-    unmendedCount() === 0,
-    `${unmendedCount()} groups still lack one`,
+    degradedCount() === 0,
+    `${degradedCount()} groups still lack one`,
   )
   // A worker that confirmed a unit before the job log was replicated knows no other controller to ask, so it keeps the
   // allocation until it times out.
-  await passUntilNone(stage, () => nodes.unstartedCount, {
+  await passUntilNone(context, () => nodes.unstartedCount, {
     what: 'units are confirmed but not started',
     boundMs: CONFIRMED_MS_MAX,
   })
@@ -133,11 +133,11 @@ export async function playJobs(stage: Stage, bugs: MachineBugs = {}): Promise<Se
       ...figuresOf(ranAs(workload, nodes, beganMs), cores),
       submitted: workload.length,
       cores,
-      ...misfortunes.counts,
-      homes: homes.length,
-      boards: homes.filter(({ isShared }) => isShared).length,
+      ...faults.counts,
+      homes: submitNodes.length,
+      boards: submitNodes.filter(({ isShared }) => isShared).length,
       fenced: nodes.fencedCount,
-      takeovers: homes.reduce((sum, { takeoverCount }) => sum + takeoverCount, 0),
+      takeovers: submitNodes.reduce((sum, { takeoverCount }) => sum + takeoverCount, 0),
       series: series.document,
     },
     fcfs: figuresOf(centrally(workload, cores, 'fcfs'), cores),
@@ -149,9 +149,9 @@ type Submitted = Pick<WorkloadJob, 'id' | 'user' | 'cores' | 'submitMs' | 'runMs
 type Grid = DiscoveryGrid | OracleGrid
 
 /** Builds a settled grid with no jobs. */
-async function gather(stage: Stage, jobNodes: JobNodes): Promise<Grid> {
-  const { simulation, settings } = stage
-  const nodesCount = startCount(stage)
+async function buildGrid(context: ScenarioContext, jobNodes: JobNodes): Promise<Grid> {
+  const { simulation, settings } = context
+  const nodesCount = startCount(context)
   const population = settings.population!
   const onStart = (index: number, nodes: KnownNodes, host: NodeHost): void =>
     jobNodes.mount(host, { nodes, cores: coresOf(grid, index) })
@@ -162,8 +162,8 @@ async function gather(stage: Stage, jobNodes: JobNodes): Promise<Grid> {
   if (grid instanceof OracleGrid) {
     while (grid.nodesCount < nodesCount) grid.add()
     await simulation.run(CYCLE_MS)
-  } else if (settings.start === 'established') await establish(stage, grid, nodesCount)
-  else await grow(stage, grid, nodesCount, { growthShare: 1, settleCycles: 12 })
+  } else if (settings.start === 'established') await establish(context, grid, nodesCount)
+  else await grow(context, grid, nodesCount, { growthShare: 1, settleCycles: 12 })
   return grid
 }
 
@@ -193,12 +193,12 @@ function hasRun(id: JobId, nodes: JobNodes): boolean {
  * Returns a function that picks a user's submit node. Users mostly stay with one node, even while it is down, until it
  * leaves the grid.
  */
-function homesOfUsers({ rng }: Simulation, grid: Grid, misfortunes: Misfortunes): (user: number) => PeerId {
+function submitNodePicker({ rng }: Simulation, grid: Grid, faults: JobFaults): (user: number) => PeerId {
   const usual = new Map<number, number>()
   // If all nodes are down, retry at node 0 until it is back.
   const any = (): number => grid.draw(1)[0] ?? 0
   return (user) => {
-    if (!usual.has(user) || misfortunes.hasLeft(usual.get(user)!)) usual.set(user, any())
+    if (!usual.has(user) || faults.hasLeft(usual.get(user)!)) usual.set(user, any())
     return grid.idAt(rng.real() < ELSEWHERE_SHARE ? any() : usual.get(user)!)
   }
 }
@@ -236,22 +236,22 @@ const RETRY_COUNT = 100
  * Runs until `openCount` is 0 or the time is up. Polls once per cycle, because checking after every event is too slow.
  */
 async function passUntilNone(
-  stage: Stage,
+  context: ScenarioContext,
   openCount: () => number,
   { what, boundMs }: { readonly what: string; readonly boundMs: number },
 ): Promise<void> {
-  const { simulation, progress } = stage
+  const { simulation, progress } = context
   const beganMs = simulation.nowMs
-  let toldMs = performance.now()
-  const tell = (): void =>
+  let reportedMs = performance.now()
+  const report = (): void =>
     progress(`${Math.round((simulation.nowMs - beganMs) / 1_000)} s without faults: ${openCount()} ${what}`)
   while (openCount() > 0 && simulation.nowMs < beganMs + boundMs) {
     await simulation.run(CYCLE_MS)
-    if (performance.now() - toldMs < TELL_MS) continue
-    tell()
-    toldMs = performance.now()
+    if (performance.now() - reportedMs < PROGRESS_INTERVAL_MS) continue
+    report()
+    reportedMs = performance.now()
   }
-  tell()
+  report()
 }
 
 function ranAs(workload: readonly WorkloadJob[], nodes: JobNodes, beganMs: number): Scheduled[] {

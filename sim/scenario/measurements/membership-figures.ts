@@ -34,7 +34,7 @@ export class MembershipFigures {
   watch(index: number, discovery: Discovery): void {
     if (index % this.#stride !== 0) return
     discovery.watch(({ id, state }) => {
-      if (state === 'dead') this.#hear(id)
+      if (state === 'dead') this.#observe(id)
     })
   }
 
@@ -72,7 +72,7 @@ export class MembershipFigures {
     }
   }
 
-  #hear(id: PeerId): void {
+  #observe(id: PeerId): void {
     const grid = this.#grid
     if (grid === undefined) return
     const index = grid.indexOf(id)

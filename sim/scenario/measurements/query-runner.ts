@@ -2,10 +2,10 @@ import type { Candidate, FindResult } from '../../../overlay/discovery/index.ts'
 import { shuffle } from '../../../overlay/env/index.ts'
 import { asRoostError, type RoostError } from '../../../overlay/error/index.ts'
 import { mean, quantile } from '../../metrics/index.ts'
-import { type Question, WANT_ALL } from '../../queries/index.ts'
-import { CYCLE_MS, PIECE_COUNT, tellerOf } from '../phases/cycles.ts'
+import { type SimulatedQuery, WANT_ALL } from '../../queries/index.ts'
+import { CYCLE_MS, STEP_COUNT, progressReporter } from '../phases/cycles.ts'
 import type { DiscoveryGrid } from '../grids/discovery-grid.ts'
-import type { Stage } from '../scenario.ts'
+import type { ScenarioContext } from '../scenario.ts'
 
 /** Queries are expected to find any node that has been up this long. */
 const SETTLED_MS = 2 * CYCLE_MS
@@ -16,7 +16,7 @@ const WANTED_MS = 1
 
 /** The outcome of one query. */
 export interface Outcome {
-  readonly question: Question
+  readonly question: SimulatedQuery
   /** The cycle in which the query started, counting from 1. */
   readonly cycle: number
   readonly tookMs: number
@@ -37,21 +37,21 @@ export interface Outcome {
  * Runs queries from random settled nodes and scores the results against the ground truth, which is computed directly
  * from all nodes' attributes.
  */
-export class Questions {
+export class QueryRunner {
   readonly outcomes: Outcome[] = []
   /** Queries whose node crashed before they finished. */
   lostCount = 0
-  readonly #stage: Stage
+  readonly #context: ScenarioContext
   readonly #grid: DiscoveryGrid
-  readonly #truths = new Map<Question, Truth>()
+  readonly #truths = new Map<SimulatedQuery, Truth>()
   /** Queries that are scheduled but have not started. */
   #plannedCount = 0
   /** For each running query, a check that its node is still up. A crashed node's query never settles. */
   readonly #open = new Set<() => boolean>()
   #failure: RoostError | undefined
 
-  constructor(stage: Stage, grid: DiscoveryGrid) {
-    this.#stage = stage
+  constructor(context: ScenarioContext, grid: DiscoveryGrid) {
+    this.#context = context
     this.#grid = grid
   }
 
@@ -59,29 +59,29 @@ export class Questions {
    * Spreads the configured queries evenly over `cycles`. Call the result at the start of each cycle, counting from 1.
    */
   planFor(cycles: number): (cycle: number) => void {
-    const { questions = [] } = this.#stage.settings
-    const all = shuffle([...questions], this.#stage.simulation.rng)
+    const { questions = [] } = this.#context.settings
+    const all = shuffle([...questions], this.#context.simulation.rng)
     return (cycle) => {
       const [first, end] = [cycle - 1, cycle].map((bound) => Math.round((bound * all.length) / cycles))
-      for (const question of all.slice(first, end)) this.ask(question, cycle)
+      for (const query of all.slice(first, end)) this.ask(query, cycle)
     }
   }
 
   /** Schedules a query at a random time in the cycle that starts now. */
-  ask(question: Question, cycle: number): void {
-    const { simulation } = this.#stage
+  ask(query: SimulatedQuery, cycle: number): void {
+    const { simulation } = this.#context
     this.#plannedCount++
     simulation.act(simulation.rng.real() * CYCLE_MS, () => {
       this.#plannedCount--
       const asker = this.#drawAsker()
       if (asker === undefined) this.lostCount++
-      else this.#askAt(asker, question, cycle)
+      else this.#askAt(asker, query, cycle)
     })
   }
 
   /** Picks an honest node to query from, preferring one that has settled. */
   #drawAsker(): number | undefined {
-    const bornMs = this.#stage.simulation.nowMs - SETTLED_MS
+    const bornMs = this.#context.simulation.nowMs - SETTLED_MS
     const drawn = this.#grid.draw(ASKERS_DRAWN).filter((index) => !this.#grid.isAttacker(index))
     return drawn.find((index) => this.#grid.sinceMs(index) <= bornMs) ?? drawn[0]
   }
@@ -92,13 +92,13 @@ export class Questions {
       for (const isThere of this.#open) if (isThere()) return false
       return this.#plannedCount === 0
     }
-    const { simulation } = this.#stage
+    const { simulation } = this.#context
     const boundMs = 2 * this.#timeoutMs(WANT_ALL)
     const endMs = simulation.nowMs + boundMs
-    const tell = tellerOf(this.#stage)
-    while (!(await simulation.until(isOver, CYCLE_MS / PIECE_COUNT))) {
+    const report = progressReporter(this.#context)
+    while (!(await simulation.until(isOver, CYCLE_MS / STEP_COUNT))) {
       simulation.require('no query hangs', simulation.nowMs < endMs, `a query is still running after ${boundMs} ms`)
-      tell(`waiting for queries: ${this.outcomes.length} finished, ${this.#open.size} running`)
+      report(`waiting for queries: ${this.outcomes.length} finished, ${this.#open.size} running`)
     }
     this.lostCount += this.#open.size
     this.#open.clear()
@@ -107,7 +107,7 @@ export class Questions {
 
   /** Fails the run if any query so far threw or returned a wrong result. */
   requireSound(): void {
-    const { simulation } = this.#stage
+    const { simulation } = this.#context
     const failure = this.#failure
     simulation.require(
       'queries on live nodes do not fail',
@@ -119,17 +119,17 @@ export class Questions {
     simulation.require('query results are live and match', wrong === undefined, words)
   }
 
-  #askAt(asker: number, question: Question, cycle: number): void {
-    const startedMs = this.#stage.simulation.nowMs
+  #askAt(asker: number, query: SimulatedQuery, cycle: number): void {
+    const startedMs = this.#context.simulation.nowMs
     const aliveMs = this.#grid.sinceMs(asker)
     const isThere = (): boolean => this.#grid.isUp(asker) && this.#grid.sinceMs(asker) === aliveMs
     this.#open.add(isThere)
     this.#grid
       .discoveryAt(asker)
-      .find({ where: question.where, count: question.count }, { timeoutMs: this.#timeoutMs(question.count) })
+      .find({ where: query.where, count: query.count }, { timeoutMs: this.#timeoutMs(query.count) })
       .then(
         (result) => {
-          this.outcomes.push(this.#judge(result, question, { cycle, startedMs }))
+          this.outcomes.push(this.#score(result, query, { cycle, startedMs }))
           this.#open.delete(isThere)
         },
         (thrown: unknown) => {
@@ -144,21 +144,21 @@ export class Questions {
     return FIND_MS_MAX + WANTED_MS * Math.min(wantedCount, this.#grid.upCount)
   }
 
-  #judge(
+  #score(
     { candidates, explanation }: FindResult,
-    question: Question,
+    query: SimulatedQuery,
     { cycle, startedMs }: { readonly cycle: number; readonly startedMs: number },
   ): Outcome {
     const grid = this.#grid
     const right = new Set<number>()
     let wrongCount = 0
     for (const candidate of candidates) {
-      const index = this.#rightIndex(candidate, question, startedMs)
+      const index = this.#rightIndex(candidate, query, startedMs)
       if (index === undefined || right.has(index)) wrongCount++
       else right.add(index)
     }
     let [liveCount, liveRightCount, settledCount, settledRightCount] = [0, 0, 0, 0]
-    for (const index of this.#matching(question)) {
+    for (const index of this.#matching(query)) {
       // Attackers can hide, so they do not count towards recall.
       if (!grid.isUp(index) || grid.isAttacker(index)) continue
       liveCount++
@@ -168,9 +168,9 @@ export class Questions {
       if (right.has(index)) settledRightCount++
     }
     return {
-      question,
+      question: query,
       cycle,
-      tookMs: this.#stage.simulation.nowMs - startedMs,
+      tookMs: this.#context.simulation.nowMs - startedMs,
       contactCount: explanation.contactCount,
       roundTripCount: explanation.roundTripCount,
       rightCount: right.size,
@@ -183,18 +183,18 @@ export class Questions {
   }
 
   /** Returns a candidate's index if it matches and was up at some time during the query. */
-  #rightIndex({ id }: Candidate, question: Question, startedMs: number): number | undefined {
+  #rightIndex({ id }: Candidate, query: SimulatedQuery, startedMs: number): number | undefined {
     const index = this.#grid.indexOf(id)
-    if (index < 0 || !question.isMatch(this.#grid.attributesAt(index))) return undefined
+    if (index < 0 || !query.isMatch(this.#grid.attributesAt(index))) return undefined
     return this.#grid.isUp(index) || this.#grid.sinceMs(index) >= startedMs ? index : undefined
   }
 
   /** Returns all matching nodes, up or down. Attributes never change, so each node is evaluated once. */
-  #matching(question: Question): readonly number[] {
-    let truth = this.#truths.get(question)
-    if (truth === undefined) this.#truths.set(question, (truth = { seenCount: 0, indices: [] }))
+  #matching(query: SimulatedQuery): readonly number[] {
+    let truth = this.#truths.get(query)
+    if (truth === undefined) this.#truths.set(query, (truth = { seenCount: 0, indices: [] }))
     for (; truth.seenCount < this.#grid.nodesCount; truth.seenCount++)
-      if (question.isMatch(this.#grid.attributesAt(truth.seenCount))) truth.indices.push(truth.seenCount)
+      if (query.isMatch(this.#grid.attributesAt(truth.seenCount))) truth.indices.push(truth.seenCount)
     return truth.indices
   }
 }
@@ -205,12 +205,12 @@ interface Truth {
 }
 
 /** Reports whether a query found as many nodes as it wanted, or else all settled matches. */
-export function isSatisfied({ question, rightCount, settledCount, settledRightCount }: Outcome): boolean {
-  return rightCount >= question.count || settledRightCount === settledCount
+export function isSatisfied({ question: query, rightCount, settledCount, settledRightCount }: Outcome): boolean {
+  return rightCount >= query.count || settledRightCount === settledCount
 }
 
 /** Summarises the cost and quality of queries. */
-export function judged(outcomes: readonly Outcome[]): {
+export function summariseQueries(outcomes: readonly Outcome[]): {
   readonly queries: number
   readonly contacts: { readonly mean: number; readonly p50: number; readonly p99: number }
   readonly roundTrips: { readonly p50: number; readonly p99: number }
@@ -223,7 +223,7 @@ export function judged(outcomes: readonly Outcome[]): {
   const contacts = outcomes.map(({ contactCount }) => contactCount)
   const roundTrips = outcomes.map(({ roundTripCount }) => roundTripCount)
   const tookMs = outcomes.map((outcome) => outcome.tookMs)
-  const forAll = outcomes.filter(({ question }) => question.count >= WANT_ALL)
+  const forAll = outcomes.filter(({ question: query }) => query.count >= WANT_ALL)
   return {
     queries: outcomes.length,
     contacts: { mean: mean(contacts), p50: quantile(contacts, 0.5), p99: quantile(contacts, 0.99) },

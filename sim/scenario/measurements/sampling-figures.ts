@@ -1,5 +1,5 @@
 import { type AttackedViews, graphOf, measureShape, measureViews } from '../../metrics/index.ts'
-import type { Section, Stage } from '../scenario.ts'
+import type { Section, ScenarioContext } from '../scenario.ts'
 import { Series } from './series.ts'
 
 /** How many times per run a large grid's clustering and path length are measured, which takes longer than a cycle. */
@@ -10,14 +10,14 @@ const SHAPE_NODES_MAX = 2_000
 /** Measures the graph of peer sampling views, per cycle and at the end. */
 export class SamplingFigures {
   readonly series = new Series()
-  readonly #stage: Stage
+  readonly #context: ScenarioContext
   readonly #views: () => AttackedViews
   readonly #cycles: number
 
-  constructor(stage: Stage, views: () => AttackedViews) {
-    this.#stage = stage
+  constructor(context: ScenarioContext, views: () => AttackedViews) {
+    this.#context = context
     this.#views = views
-    this.#cycles = stage.settings.cycles!
+    this.#cycles = context.settings.cycles!
   }
 
   /**
@@ -26,15 +26,15 @@ export class SamplingFigures {
   measure(cycle: number): void {
     const views = this.#views()
     const graph = graphOf(views)
-    const { strangers, ...figures } = measureViews(views, graph)
-    this.#stage.simulation.require(
+    const { unknownPeers, ...figures } = measureViews(views, graph)
+    this.#context.simulation.require(
       'views contain only real nodes',
-      strangers === 0,
-      `${strangers} links lead to unknown peers`,
+      unknownPeers === 0,
+      `${unknownPeers} links lead to unknown peers`,
     )
     const everyCycles = views.nodesCount <= SHAPE_NODES_MAX ? 1 : Math.ceil(this.#cycles / SHAPE_COUNT)
     const isLast = cycle === this.#cycles
-    const shape = isLast || cycle % everyCycles === 0 ? measureShape(views, this.#stage.samples, graph) : {}
+    const shape = isLast || cycle % everyCycles === 0 ? measureShape(views, this.#context.samples, graph) : {}
     this.series.add(cycle, { ...figures, ...shape })
   }
 

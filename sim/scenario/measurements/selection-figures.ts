@@ -1,7 +1,7 @@
 import type { Simulation } from '../../engine/index.ts'
 import { mean, quantile, variation } from '../../metrics/index.ts'
 import type { DiscoveryGrid } from '../grids/discovery-grid.ts'
-import { judged, type Questions } from './query-runner.ts'
+import { summariseQueries, type QueryRunner } from './query-runner.ts'
 import type { Section } from '../scenario.ts'
 import { Series } from './series.ts'
 import { TrafficGauge } from './traffic.ts'
@@ -9,16 +9,16 @@ import { TrafficGauge } from './traffic.ts'
 /** Measures resource selection: the cost and quality of queries, and the traffic and state needed to serve them. */
 export class SelectionFigures {
   readonly #grid: DiscoveryGrid
-  readonly #questions: Questions
+  readonly #queries: QueryRunner
   readonly #gauge: TrafficGauge
   /** The requests that each node had answered when measuring began, by index. */
   readonly #answeredBefore = new Map<number, number>()
   /** The measurements taken at the end of each cycle. */
   readonly #cycles: Readonly<Record<string, number>>[] = []
 
-  constructor(simulation: Simulation, grid: DiscoveryGrid, questions: Questions) {
+  constructor(simulation: Simulation, grid: DiscoveryGrid, questions: QueryRunner) {
     this.#grid = grid
-    this.#questions = questions
+    this.#queries = questions
     this.#gauge = new TrafficGauge(simulation, 'selection')
     for (const index of grid.up) this.#answeredBefore.set(index, answeredBy(grid, index))
   }
@@ -42,8 +42,8 @@ export class SelectionFigures {
     const states = this.#states()
     const loads = this.#loads()
     return {
-      ...judged(this.#questions.outcomes),
-      askersLost: this.#questions.lostCount,
+      ...summariseQueries(this.#queries.outcomes),
+      askersLost: this.#queries.lostCount,
       bytesPerNodePerCycle: mean(this.#cycles.map((cycle) => cycle['bytesPerNodePerCycle']!)),
       stateDescriptors: { p50: quantile(states, 0.5), max: quantile(states, 1) },
       loadCv: variation(loads),
@@ -73,8 +73,8 @@ export class SelectionFigures {
   #series(): Section['series'] {
     const series = new Series()
     for (const [at, seen] of this.#cycles.entries()) {
-      const outcomes = this.#questions.outcomes.filter(({ cycle }) => cycle === at + 1)
-      const { contacts, roundTrips, recall, recallSettled, satisfied, wrong } = judged(outcomes)
+      const outcomes = this.#queries.outcomes.filter(({ cycle }) => cycle === at + 1)
+      const { contacts, roundTrips, recall, recallSettled, satisfied, wrong } = summariseQueries(outcomes)
       const ifAsked = (figure: number): number | null => (outcomes.length === 0 ? null : figure)
       series.add(at + 1, {
         ...seen,

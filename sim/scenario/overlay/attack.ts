@@ -17,14 +17,14 @@ export const attack: Scenario = {
   nodes: { min: 20, max: 200_000, default: 1_000 },
   settings: { cycles: '100', attackers: '0.1:push', latency: 'uniform:20-100', loss: '' },
 
-  async play(stage) {
-    const { simulation, nodesCount, settings } = stage
+  async play(context) {
+    const { simulation, nodesCount, settings } = context
     const { share, attack: name } = settings.attackers!
     const grid = new AttackedGrid(simulation, { attackersShare: share, attack: name, discovery: PROBED_SELDOM })
-    await grow(stage, grid, nodesCount, GROWTH)
-    const sampling = new SamplingFigures(stage, () => grid.views)
+    await grow(context, grid, nodesCount, GROWTH)
+    const sampling = new SamplingFigures(context, () => grid.views)
     const shuffles = new Series()
-    await runCycles(stage, {
+    await runCycles(context, {
       count: settings.cycles!,
       what: `${nodesCount} nodes, ${Math.round(share * 100)}% of them attackers`,
       onEnd: (cycle) => {

@@ -1,15 +1,15 @@
 import { Infiltration } from '../../adversary/index.ts'
 import { quantile } from '../../metrics/index.ts'
-import { beginChurn, type Comings, startCount } from '../phases/churn.ts'
+import { beginChurn, type ChurnDriver, startCount } from '../phases/churn.ts'
 import { runCycles } from '../phases/cycles.ts'
 import { establish } from '../phases/established.ts'
 import { DiscoveryGrid } from '../grids/discovery-grid.ts'
 import { grow } from '../phases/growth.ts'
 import { MembershipFigures } from '../measurements/membership-figures.ts'
-import { Questions } from '../measurements/query-runner.ts'
+import { QueryRunner } from '../measurements/query-runner.ts'
 import { RECOVERY_CYCLES } from './recovery.ts'
 import { SamplingFigures } from '../measurements/sampling-figures.ts'
-import type { Section, Stage } from '../scenario.ts'
+import type { Section, ScenarioContext } from '../scenario.ts'
 import { SelectionFigures } from '../measurements/selection-figures.ts'
 
 export interface RunHooks {
@@ -23,44 +23,44 @@ export interface RunHooks {
  */
 export class DiscoveryRun {
   readonly grid: DiscoveryGrid
-  readonly questions: Questions
+  readonly questions: QueryRunner
   readonly sampling: SamplingFigures
   readonly membership: MembershipFigures
   selection: SelectionFigures | undefined
-  readonly #stage: Stage
+  readonly #context: ScenarioContext
   readonly #cycles: number
 
-  private constructor(stage: Stage, nodesCount: number) {
-    this.#stage = stage
-    this.#cycles = stage.settings.cycles!
-    this.membership = new MembershipFigures(stage.simulation, nodesCount)
-    this.grid = new DiscoveryGrid(stage.simulation, {
-      population: stage.settings.population!,
-      keepsDisks: stage.settings.churn !== undefined && stage.settings.churn.kind !== 'share',
-      infiltration: stage.settings.attackers && new Infiltration(stage.settings.attackers),
+  private constructor(context: ScenarioContext, nodesCount: number) {
+    this.#context = context
+    this.#cycles = context.settings.cycles!
+    this.membership = new MembershipFigures(context.simulation, nodesCount)
+    this.grid = new DiscoveryGrid(context.simulation, {
+      population: context.settings.population!,
+      keepsDisks: context.settings.churn !== undefined && context.settings.churn.kind !== 'share',
+      infiltration: context.settings.attackers && new Infiltration(context.settings.attackers),
       onStart: (index, discovery) => this.membership.watch(index, discovery),
     })
-    this.questions = new Questions(stage, this.grid)
-    this.sampling = new SamplingFigures(stage, () => this.grid.views)
+    this.questions = new QueryRunner(context, this.grid)
+    this.sampling = new SamplingFigures(context, () => this.grid.views)
   }
 
   /** Builds a settled grid. Its size defaults to the number of nodes that are up when the run starts. */
-  static async begin(stage: Stage, nodesCount = startCount(stage)): Promise<DiscoveryRun> {
-    const run = new DiscoveryRun(stage, nodesCount)
-    if (stage.settings.start === 'established') await establish(stage, run.grid, nodesCount)
-    else await grow(stage, run.grid, nodesCount, { ...GROWTH, isSettled: settlingOf(run.grid) })
+  static async begin(context: ScenarioContext, nodesCount = startCount(context)): Promise<DiscoveryRun> {
+    const run = new DiscoveryRun(context, nodesCount)
+    if (context.settings.start === 'established') await establish(context, run.grid, nodesCount)
+    else await grow(context, run.grid, nodesCount, { ...GROWTH, isSettled: settlingOf(run.grid) })
     return run
   }
 
   /** Runs all cycles and waits for outstanding queries. */
   async play({ onStart }: RunHooks = {}): Promise<void> {
     const { grid } = this
-    const { simulation, settings } = this.#stage
-    const comings: Comings = beginChurn(this.#stage, grid, this.#cycles)
+    const { simulation, settings } = this.#context
+    const churnDriver: ChurnDriver = beginChurn(this.#context, grid, this.#cycles)
     const askFor = this.questions.planFor(this.#cycles)
     const selection = (this.selection = new SelectionFigures(simulation, grid, this.questions))
     this.membership.begin(grid)
-    await runCycles(this.#stage, {
+    await runCycles(this.#context, {
       count: this.#cycles,
       what: `${grid.upCount} nodes`,
       onStart: (cycle) => {
@@ -68,7 +68,7 @@ export class DiscoveryRun {
         askFor(cycle)
         onStart?.(cycle)
       },
-      onPiece: () => comings.onPiece(),
+      onStep: () => churnDriver.onStep(),
       onEnd: (cycle) => {
         this.sampling.measure(cycle)
         this.membership.measure(cycle)
@@ -81,9 +81,9 @@ export class DiscoveryRun {
   }
 
   /** Fails the run unless all live nodes form one connected component. */
-  requireWhole(): void {
+  requireConnected(): void {
     const components = this.sampling.series.last('components')!
-    this.#stage.simulation.require('the grid is connected', components === 1, `it has ${components} components`)
+    this.#context.simulation.require('the grid is connected', components === 1, `it has ${components} components`)
   }
 
   get selectionSection(): Section {
@@ -92,20 +92,20 @@ export class DiscoveryRun {
 
   #kill(share: number): void {
     const killedCount = this.grid.kill(share)
-    this.#stage.progress(`killed ${killedCount} nodes, ${this.grid.upCount} remain`)
+    this.#context.progress(`killed ${killedCount} nodes, ${this.grid.upCount} remain`)
   }
 
   /** Checks that the grid is connected and answers queries after losing up to half of its nodes at once. */
   #requireRecovered(): void {
-    const { kill } = this.#stage.settings
+    const { kill } = this.#context.settings
     const recovered = (kill?.cycle ?? 0) + RECOVERY_CYCLES
     if (kill === undefined || kill.share > 0.5 || recovered > this.#cycles) return
-    this.requireWhole()
+    this.requireConnected()
     const empty = this.questions.outcomes.find(
       ({ cycle, rightCount, settledCount }) => cycle >= recovered && settledCount > 0 && rightCount === 0,
     )
     const words = `none of ${empty?.settledCount} matching nodes was found for ${empty?.question.where}`
-    this.#stage.simulation.require('the grid answers queries', empty === undefined, words)
+    this.#context.simulation.require('the grid answers queries', empty === undefined, words)
   }
 }
 

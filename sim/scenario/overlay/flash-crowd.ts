@@ -1,5 +1,5 @@
 import { DiscoveryRun } from './discovery-run.ts'
-import { whenWhole } from './partition.ts'
+import { recoveryCycles } from './partition.ts'
 import { RECOVERY_CYCLES } from './recovery.ts'
 import type { Scenario } from '../scenario.ts'
 import { SELECTION_SETTINGS } from './selection.ts'
@@ -11,20 +11,20 @@ export const flashCrowd: Scenario = {
   nodes: { min: 20, max: 100_000, default: 400 },
   settings: { ...SELECTION_SETTINGS, want: 'all', cycles: '30' },
 
-  async play(stage) {
-    const { nodesCount, settings } = stage
+  async play(context) {
+    const { nodesCount, settings } = context
     const firstCount = Math.max(FIRST_COUNT_MIN, Math.floor(nodesCount / CROWD_FACTOR))
-    const run = await DiscoveryRun.begin(stage, firstCount)
+    const run = await DiscoveryRun.begin(context, firstCount)
     await run.play({
       onStart(cycle) {
         if (cycle !== 1) return
         while (run.grid.nodesCount < nodesCount) run.grid.add()
-        stage.progress(`${nodesCount - firstCount} nodes join at once`)
+        context.progress(`${nodesCount - firstCount} nodes join at once`)
       },
     })
-    if (settings.cycles! >= RECOVERY_CYCLES) run.requireWhole()
+    if (settings.cycles! >= RECOVERY_CYCLES) run.requireConnected()
     return {
-      'flash-crowd': { firstCount, crowdCount: nodesCount - firstCount, ...whenWhole(run, 1) },
+      'flash-crowd': { firstCount, crowdCount: nodesCount - firstCount, ...recoveryCycles(run, 1) },
       selection: run.selectionSection,
       membership: run.membership.section,
       sampling: run.sampling.section,

@@ -13,14 +13,14 @@ export const massacre: Scenario = {
   nodes: { min: 4, max: 1_000_000, default: 10_000 },
   settings: { cycles: '50', kill: '0.5@10', latency: 'uniform:20-100', loss: '' },
 
-  async play(stage) {
-    const { simulation, nodesCount, settings, progress } = stage
+  async play(context) {
+    const { simulation, nodesCount, settings, progress } = context
     const { share, cycle: killCycle } = settings.kill!
     const cycles = settings.cycles!
     const killedCount = Math.floor(share * nodesCount)
     const grid = new SamplingGrid(simulation, { nodesCount })
-    const figures = new SamplingFigures(stage, () => viewsOf(grid, simulation))
-    await runCycles(stage, {
+    const figures = new SamplingFigures(context, () => viewsOf(grid, simulation))
+    await runCycles(context, {
       count: cycles,
       what: `${nodesCount} nodes`,
       onStart(cycle) {

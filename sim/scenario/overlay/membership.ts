@@ -9,10 +9,10 @@ export const membership: Scenario = {
   nodes: { min: 4, max: 50_000, default: 500 },
   settings: { start: 'grown', cycles: '20', kill: '0.05@5', churn: '', latency: 'uniform:20-100', loss: '0.01' },
 
-  async play(stage) {
+  async play(context) {
     // There are no queries, but a few attributes give the nodes realistic cells.
-    const population = uniformPopulation(ATTRIBUTE_COUNT, stage.simulation.seed)
-    const run = await DiscoveryRun.begin({ ...stage, settings: { ...stage.settings, population } })
+    const population = uniformPopulation(ATTRIBUTE_COUNT, context.simulation.seed)
+    const run = await DiscoveryRun.begin({ ...context, settings: { ...context.settings, population } })
     await run.play()
     return { membership: run.membership.section, sampling: run.sampling.section }
   },

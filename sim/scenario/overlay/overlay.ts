@@ -1,7 +1,7 @@
 import { shuffle } from '../../../overlay/env/index.ts'
 import type { Population } from '../../population/index.ts'
 import { DiscoveryGrid } from '../grids/discovery-grid.ts'
-import type { Scenario, Stage } from '../scenario.ts'
+import type { Scenario, ScenarioContext } from '../scenario.ts'
 
 /**
  * Runs the daemon's overlay (sampling, membership, selection and live attributes) while nodes join, half of them fail,
@@ -15,20 +15,20 @@ export const overlay: Scenario = {
   nodes: { min: 4, max: 500, default: 32 },
   settings: { latency: 'uniform:20-100', loss: '' },
 
-  async play(stage) {
-    const { simulation, nodesCount, progress } = stage
+  async play(context) {
+    const { simulation, nodesCount, progress } = context
     const grid = new DiscoveryGrid(simulation, { population: MACHINES, keepsDisks: true })
     for (let index = 0; index < nodesCount; index++) grid.add()
-    const join = await agree(stage, grid, 'joined')
+    const join = await agree(context, grid, 'joined')
 
     const doomed = shuffle([...grid.up], simulation.rng).slice(0, Math.floor(nodesCount / 2))
     for (const index of doomed) grid.crash(index)
     progress(`killed ${doomed.length} nodes`)
-    const loss = await agree(stage, grid, 'detected the failures')
-    const query = await ask(stage, grid)
+    const loss = await agree(context, grid, 'detected the failures')
+    const query = await ask(context, grid)
 
     for (const index of doomed) grid.restart(index)
-    const comeback = await agree(stage, grid, 'saw the nodes return')
+    const comeback = await agree(context, grid, 'saw the nodes return')
     const figures = {
       joinMs: join.tookMs,
       joinAgreement: join.agreement,
@@ -45,7 +45,7 @@ export const overlay: Scenario = {
   },
 }
 
-const LOOK_MS = 250
+const CHECK_MS = 250
 const WAIT_MS_MAX = 180_000
 const FIND_MS_MAX = 10_000
 const CORES = [1, 2, 4, 8, 16, 32]
@@ -71,14 +71,14 @@ function agreementOf(grid: DiscoveryGrid): number {
 
 /** Waits until all nodes agree on the live set. `tookMs` is -1 after a timeout. */
 async function agree(
-  { simulation, progress }: Stage,
+  { simulation, progress }: ScenarioContext,
   grid: DiscoveryGrid,
   what: string,
 ): Promise<{ readonly tookMs: number; readonly agreement: number }> {
   const startedMs = simulation.nowMs
   let agreement = agreementOf(grid)
   while (agreement < 1 && simulation.nowMs - startedMs < WAIT_MS_MAX) {
-    await simulation.run(LOOK_MS)
+    await simulation.run(CHECK_MS)
     agreement = agreementOf(grid)
   }
   const tookMs = simulation.nowMs - startedMs
@@ -88,13 +88,13 @@ async function agree(
 
 /** Queries for all machines with at least 8 cores, and measures recall and wrong results. */
 async function ask(
-  { simulation }: Stage,
+  { simulation }: ScenarioContext,
   grid: DiscoveryGrid,
 ): Promise<{ readonly recall: number; readonly wrongCount: number; readonly findMs: number }> {
   const matching = new Set(grid.up.filter((index) => coresOf(index) >= 8).map((index) => grid.idAt(index)))
   const asker = grid.discoveryAt(grid.up[0]!)
   const startedMs = simulation.nowMs
-  const { candidates } = await simulation.converse(
+  const { candidates } = await simulation.runTask(
     () => asker.find({ where: 'Cores >= 8', count: grid.nodesCount }, { timeoutMs: FIND_MS_MAX }),
     2 * FIND_MS_MAX,
   )

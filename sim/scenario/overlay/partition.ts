@@ -11,9 +11,9 @@ export const partition: Scenario = {
   nodes: { min: 8, max: 100_000, default: 200 },
   settings: { ...SELECTION_SETTINGS, want: 'all', cycles: '60' },
 
-  async play(stage) {
-    const { simulation, settings } = stage
-    const run = await DiscoveryRun.begin(stage)
+  async play(context) {
+    const { simulation, settings } = context
+    const run = await DiscoveryRun.begin(context)
     const splitCycle = 1 + Math.floor(settings.cycles! / 6)
     const healCycle = Math.max(splitCycle + 1, Math.floor(settings.cycles! / 2))
     await run.play({
@@ -21,16 +21,16 @@ export const partition: Scenario = {
         if (cycle === splitCycle) {
           const half = shuffle([...run.grid.up], simulation.rng).slice(0, run.grid.upCount >> 1)
           simulation.network.partition([half.map((index) => run.grid.idAt(index))])
-          stage.progress(`split into ${half.length} and ${run.grid.upCount - half.length}`)
+          context.progress(`split into ${half.length} and ${run.grid.upCount - half.length}`)
         } else if (cycle === healCycle) {
           simulation.network.heal()
-          stage.progress('healed')
+          context.progress('healed')
         }
       },
     })
-    if (settings.cycles! >= healCycle + RECOVERY_CYCLES) run.requireWhole()
+    if (settings.cycles! >= healCycle + RECOVERY_CYCLES) run.requireConnected()
     return {
-      partition: { splitCycle, healCycle, ...whenWhole(run, healCycle) },
+      partition: { splitCycle, healCycle, ...recoveryCycles(run, healCycle) },
       selection: run.selectionSection,
       membership: run.membership.section,
       sampling: run.sampling.section,
@@ -39,7 +39,7 @@ export const partition: Scenario = {
 }
 
 /** Returns the first cycles, from `fromCycle` on, in which the views are connected and queries reach 99% recall. */
-export function whenWhole(
+export function recoveryCycles(
   run: DiscoveryRun,
   fromCycle: number,
 ): { readonly connectedCycle: number | null; readonly foundCycle: number | null } {

@@ -12,18 +12,18 @@ export const sampling: Scenario = {
   nodes: { min: 4, max: 1_000_000, default: 10_000 },
   settings: { cycles: '50', churn: '', latency: 'uniform:20-100', loss: '' },
 
-  async play(stage) {
-    const { simulation, settings } = stage
+  async play(context) {
+    const { simulation, settings } = context
     const cycles = settings.cycles!
     const keepsDisks = settings.churn !== undefined && settings.churn.kind !== 'share'
     const grid = new ViewGrid(simulation, { keepsDisks })
-    await grow(stage, grid, startCount(stage), GROWTH)
-    const figures = new SamplingFigures(stage, () => grid.views)
-    const comings = beginChurn(stage, grid, cycles)
-    await runCycles(stage, {
+    await grow(context, grid, startCount(context), GROWTH)
+    const figures = new SamplingFigures(context, () => grid.views)
+    const churnDriver = beginChurn(context, grid, cycles)
+    await runCycles(context, {
       count: cycles,
       what: `${grid.upCount} nodes`,
-      onPiece: () => comings.onPiece(),
+      onStep: () => churnDriver.onStep(),
       onEnd: (cycle) => figures.measure(cycle),
     })
     return { sampling: figures.section }

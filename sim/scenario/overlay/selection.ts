@@ -1,5 +1,5 @@
 import { DiscoveryRun } from './discovery-run.ts'
-import type { Scenario, Sections, Stage } from '../scenario.ts'
+import type { Scenario, Sections, ScenarioContext } from '../scenario.ts'
 
 /** The default settings of all scenarios that run queries. */
 export const SELECTION_SETTINGS = {
@@ -35,8 +35,8 @@ export const churn: Scenario = {
   play: playSelection,
 }
 
-async function playSelection(stage: Stage): Promise<Sections> {
-  const run = await DiscoveryRun.begin(stage)
+async function playSelection(context: ScenarioContext): Promise<Sections> {
+  const run = await DiscoveryRun.begin(context)
   await run.play()
   return {
     selection: run.selectionSection,

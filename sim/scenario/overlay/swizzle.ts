@@ -1,7 +1,7 @@
 import { shuffle } from '../../../overlay/env/index.ts'
 import { DiscoveryRun } from './discovery-run.ts'
 import { RECOVERY_CYCLES } from './recovery.ts'
-import { whenWhole } from './partition.ts'
+import { recoveryCycles } from './partition.ts'
 import type { Scenario } from '../scenario.ts'
 import { SELECTION_SETTINGS } from './selection.ts'
 
@@ -16,14 +16,14 @@ export const swizzle: Scenario = {
   nodes: { min: 6, max: 20_000, default: 100 },
   settings: { ...SELECTION_SETTINGS, want: 'all', cycles: '60' },
 
-  async play(stage) {
-    const { simulation, settings } = stage
-    const run = await DiscoveryRun.begin(stage)
+  async play(context) {
+    const { simulation, settings } = context
+    const run = await DiscoveryRun.begin(context)
     const stopping = run.grid.draw(Math.floor(run.grid.upCount * STOPPED_SHARE))
     const reviving = shuffle([...stopping], simulation.rng)
     const phaseCycles = Math.max(1, Math.floor(settings.cycles! / 4))
     const stopped = new Set<number>()
-    const tell = (): void => simulation.network.partition([...stopped].map((index) => [run.grid.idAt(index)]))
+    const applyPartition = (): void => simulation.network.partition([...stopped].map((index) => [run.grid.idAt(index)]))
     await run.play({
       onStart(cycle) {
         const [stopEnd, reviveEnd] = [cycle, cycle - phaseCycles].map((passed) =>
@@ -31,15 +31,15 @@ export const swizzle: Scenario = {
         ) as [number, number]
         for (const index of stopping.slice(0, stopEnd)) if (cycle <= phaseCycles) stopped.add(index)
         for (const index of reviving.slice(0, reviveEnd)) stopped.delete(index)
-        tell()
-        if (cycle === phaseCycles) stage.progress(`${stopped.size} nodes are cut off`)
-        if (cycle === 2 * phaseCycles) stage.progress('all nodes are reconnected')
+        applyPartition()
+        if (cycle === phaseCycles) context.progress(`${stopped.size} nodes are cut off`)
+        if (cycle === 2 * phaseCycles) context.progress('all nodes are reconnected')
       },
     })
     const healedCycle = 2 * phaseCycles
-    if (settings.cycles! >= healedCycle + RECOVERY_CYCLES) run.requireWhole()
+    if (settings.cycles! >= healedCycle + RECOVERY_CYCLES) run.requireConnected()
     return {
-      swizzle: { stoppedCount: stopping.length, healedCycle, ...whenWhole(run, healedCycle) },
+      swizzle: { stoppedCount: stopping.length, healedCycle, ...recoveryCycles(run, healedCycle) },
       selection: run.selectionSection,
       membership: run.membership.section,
       sampling: run.sampling.section,

@@ -2,20 +2,20 @@ import type { Rng } from '../../../overlay/env/index.ts'
 import { RoostError } from '../../../overlay/error/index.ts'
 import { draw, drawResidual, meanOf, type Session, type SystemChurn } from '../../churn/index.ts'
 import { drawsFor } from '../../population/index.ts'
-import { CYCLE_MS, PIECE_COUNT } from './cycles.ts'
+import { CYCLE_MS, STEP_COUNT } from './cycles.ts'
 import type { GridNodes } from '../grids/grid-nodes.ts'
-import type { Stage } from '../scenario.ts'
+import type { ScenarioContext } from '../scenario.ts'
 
 /** Drives churn. Call `onStep` before each step of a cycle. */
-export interface Comings {
-  onPiece(): void
+export interface ChurnDriver {
+  onStep(): void
 }
 
 /** The grid operations that churn uses. */
-export type Churned = Pick<GridNodes, 'nodesCount' | 'upCount' | 'draw' | 'add' | 'crash' | 'restart'>
+export type ChurnTarget = Pick<GridNodes, 'nodesCount' | 'upCount' | 'draw' | 'add' | 'crash' | 'restart'>
 
 /** Returns the number of nodes that are up when churn starts. Throws `USAGE` if a trace starts with none. */
-export function startCount({ nodesCount, settings: { churn } }: Stage): number {
+export function startCount({ nodesCount, settings: { churn } }: ScenarioContext): number {
   if (churn?.kind !== 'trace') return nodesCount
   const { present } = machinesOf(churn.nodes, nodesCount)
   if (present.length > 0) return present.length
@@ -23,35 +23,35 @@ export function startCount({ nodesCount, settings: { churn } }: Stage): number {
 }
 
 /** Starts the configured churn and keeps it going for `cycles` cycles. */
-export function beginChurn(stage: Stage, grid: Churned, cycles: number): Comings {
-  const { churn } = stage.settings
+export function beginChurn(context: ScenarioContext, grid: ChurnTarget, cycles: number): ChurnDriver {
+  const { churn } = context.settings
   switch (churn?.kind) {
     case undefined:
-      return NOBODY
+      return NO_STEPS
     case 'share':
       return new ShareChurn(grid, churn.share)
     case 'system':
-      return beginSystem(stage, grid, churn, cycles * CYCLE_MS)
+      return beginSystem(context, grid, churn, cycles * CYCLE_MS)
     case 'trace':
-      return beginTrace(stage, grid, churn.nodes, cycles * CYCLE_MS)
+      return beginTrace(context, grid, churn.nodes, cycles * CYCLE_MS)
   }
 }
 
-const NOBODY: Comings = { onPiece: () => {} }
+const NO_STEPS: ChurnDriver = { onStep: () => {} }
 
 /** Replaces a share of the nodes with new ones, evenly over each cycle. */
-class ShareChurn implements Comings {
-  readonly #grid: Churned
-  readonly #perPiece: number
+class ShareChurn implements ChurnDriver {
+  readonly #grid: ChurnTarget
+  readonly #perStep: number
   #due = 0
 
-  constructor(grid: Churned, share: number) {
+  constructor(grid: ChurnTarget, share: number) {
     this.#grid = grid
-    this.#perPiece = (share * grid.upCount) / PIECE_COUNT
+    this.#perStep = (share * grid.upCount) / STEP_COUNT
   }
 
-  onPiece(): void {
-    for (this.#due += this.#perPiece; this.#due >= 1; this.#due--) {
+  onStep(): void {
+    for (this.#due += this.#perStep; this.#due >= 1; this.#due--) {
       const [leaving] = this.#grid.draw(1)
       if (leaving !== undefined) this.#grid.crash(leaving)
       this.#grid.add()
@@ -63,9 +63,14 @@ class ShareChurn implements Comings {
  * Starts session-based churn in its steady state. Live machines are partway through a session. Further machines start
  * out down, in the ratio of mean downtime to mean uptime. A machine keeps its disk between sessions.
  */
-function beginSystem(stage: Stage, grid: Churned, { up, down }: SystemChurn, horizonMs: number): Comings {
-  const after = timerUntil(stage, horizonMs)
-  const { seed } = stage.simulation
+function beginSystem(
+  context: ScenarioContext,
+  grid: ChurnTarget,
+  { up, down }: SystemChurn,
+  horizonMs: number,
+): ChurnDriver {
+  const after = timerUntil(context, horizonMs)
+  const { seed } = context.simulation
   const live = (index: number, rng: Rng, leftMs: number): void =>
     after(leftMs, () => {
       grid.crash(index)
@@ -84,13 +89,18 @@ function beginSystem(stage: Stage, grid: Churned, { up, down }: SystemChurn, hor
     const rng = drawsFor(seed, 'session', machine)
     after(drawResidual(down, rng), () => live(grid.add(), rng, draw(up, rng)))
   }
-  return NOBODY
+  return NO_STEPS
 }
 
 /** Replays a trace from now on. If there are more machines than traced nodes, several follow the same node. */
-function beginTrace(stage: Stage, grid: Churned, nodes: readonly (readonly Session[])[], horizonMs: number): Comings {
-  const at = timerUntil(stage, horizonMs)
-  const { present, absent } = machinesOf(nodes, stage.nodesCount)
+function beginTrace(
+  context: ScenarioContext,
+  grid: ChurnTarget,
+  nodes: readonly (readonly Session[])[],
+  horizonMs: number,
+): ChurnDriver {
+  const at = timerUntil(context, horizonMs)
+  const { present, absent } = machinesOf(nodes, context.nodesCount)
   const follow = (index: number, sessions: readonly Session[]): void => {
     for (const [place, { startMs, endMs }] of sessions.entries()) {
       if (place > 0) at(startMs, () => grid.restart(index))
@@ -107,11 +117,11 @@ function beginTrace(stage: Stage, grid: Churned, nodes: readonly (readonly Sessi
         sessions.map(({ startMs, endMs }) => ({ startMs: startMs - startedMs, endMs: endMs - startedMs })),
       )
     })
-  return NOBODY
+  return NO_STEPS
 }
 
 /** Returns a scheduler that drops actions due after the end of the run. */
-function timerUntil({ simulation }: Stage, horizonMs: number): (delayMs: number, action: () => void) => void {
+function timerUntil({ simulation }: ScenarioContext, horizonMs: number): (delayMs: number, action: () => void) => void {
   const endMs = simulation.nowMs + horizonMs
   return (delayMs, action) => {
     if (simulation.nowMs + delayMs <= endMs) simulation.act(delayMs, action)

@@ -16,10 +16,10 @@ import {
   type Layout,
 } from '../../../overlay/layout/index.ts'
 import { SELECTION_DEFAULTS, type Cell } from '../../../overlay/selection/index.ts'
-import { CutGrid } from '../grids/cell-partition.ts'
+import { CellPartition } from '../grids/cell-partition.ts'
 import { runCycles } from './cycles.ts'
 import type { DiscoveryGrid } from '../grids/discovery-grid.ts'
-import type { Stage } from '../scenario.ts'
+import type { ScenarioContext } from '../scenario.ts'
 
 const { cellCountMax, groupingCellShare, groupingCount, attributesPerGrouping } = SELECTION_DEFAULTS
 
@@ -28,44 +28,44 @@ const { cellCountMax, groupingCellShare, groupingCount, attributesPerGrouping } 
  * registrations, contacts in other cells, and the layout. Gossip then maintains and corrects that state. This skips
  * growth, the slowest phase of a large run.
  */
-export async function establish(stage: Stage, grid: DiscoveryGrid, count: number): Promise<void> {
-  const { rng } = stage.simulation
-  stage.progress(`starting ${count} nodes with converged tables`)
+export async function establish(context: ScenarioContext, grid: DiscoveryGrid, count: number): Promise<void> {
+  const { rng } = context.simulation
+  context.progress(`starting ${count} nodes with converged tables`)
   while (grid.nodesCount < count) grid.add()
   const everyone = grid.up.map((index) => grid.discoveryAt(index).own())
   // Process neighbours consecutively. They receive mostly the same data, which then stays in the CPU cache.
   everyone.sort((one, other) => keyOf(one) - keyOf(other))
-  const home = new CutGrid(everyone, keyOf, cellCountMax)
+  const home = new CellPartition(everyone, keyOf, cellCountMax)
   const layout = home.isOneCell ? undefined : layoutOf(everyone, rng, grid.runtime)
   const cuts = (layout?.groupings ?? []).map(
     (_attributes, index) =>
-      new CutGrid(everyone, (node) => groupingKeys(layout!, node)[index]!, cellCountMax * groupingCellShare),
+      new CellPartition(everyone, (node) => groupingKeys(layout!, node)[index]!, cellCountMax * groupingCellShare),
   )
-  const guests = new GuestLists(home)
+  const registrations = new CellRegistrations(home)
   for (const { peer } of everyone)
-    for (const visit of grid.discoveryAt(grid.indexOf(peer)).registrationsDue()) guests.add(visit)
+    for (const registration of grid.discoveryAt(grid.indexOf(peer)).registrationsDue()) registrations.add(registration)
   for (const [at, { peer }] of everyone.entries()) {
     const cells = [home, ...cuts].map((cut) => cut.knownTo(at, rng))
     const known = { layout, cells, sample: draw(everyone, rng) }
-    grid.discoveryAt(grid.indexOf(peer)).settle(known, guests.of(cells[0]!.members))
+    grid.discoveryAt(grid.indexOf(peer)).settle(known, registrations.of(cells[0]!.members))
     // Yield, so that each node's events are delivered now instead of piling up.
     await undefined
   }
-  await runCycles(stage, { count: SETTLE_CYCLES, what: 'settling' })
+  await runCycles(context, { count: SETTLE_CYCLES, what: 'settling' })
 }
 
 /** The secure peer sampling registrations of each home cell. */
-class GuestLists {
-  readonly #home: CutGrid
+class CellRegistrations {
+  readonly #home: CellPartition
   readonly #books = new Map<Cell, RegistrationTable>()
 
-  constructor(home: CutGrid) {
+  constructor(home: CellPartition) {
     this.#home = home
   }
 
-  add(visit: VerifiedRegistration): void {
-    const cell = this.#home.cellAround(registrationKey(visit.key, visit.term))
-    if (cell !== undefined) this.of(cell).put(visit)
+  add(registration: VerifiedRegistration): void {
+    const cell = this.#home.cellAround(registrationKey(registration.key, registration.term))
+    if (cell !== undefined) this.of(cell).put(registration)
   }
 
   of(cell: Cell): RegistrationTable {

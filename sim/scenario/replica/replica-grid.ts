@@ -45,7 +45,7 @@ export class ReplicaGrid {
   readonly groups: Group[] = []
   readonly #simulation: Simulation
   readonly #machines = new Map<PeerId, Machine>()
-  readonly #founded = new Set<string>()
+  readonly #created = new Set<string>()
   readonly #onEvent: (at: PeerId, event: ReplicaEvent) => void
 
   constructor(
@@ -123,8 +123,8 @@ export class ReplicaGrid {
     node.serve(replicaCallWire, replicas)
     for (const [group, { stored }] of machine.disks) if (stored) replicas.open(group, partsOf(group), stored)
     for (const { name, members } of this.groups) {
-      if (members[0] !== machine.id || this.#founded.has(name)) continue
-      this.#founded.add(name)
+      if (members[0] !== machine.id || this.#created.has(name)) continue
+      this.#created.add(name)
       replicas.create(name, partsOf(name), { learners: members.slice(1) })
     }
   }

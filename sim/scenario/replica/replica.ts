@@ -191,10 +191,10 @@ class GroupWatch {
   }
 
   /** Runs reads and writes in sequence. Every write has a unique value. */
-  async operate(user: User, story: { isOver(): boolean; cycle(): number }): Promise<void> {
+  async operate(user: User, fixture: { isOver(): boolean; cycle(): number }): Promise<void> {
     const { env } = user
-    while (!story.isOver()) {
-      const key = `key ${Math.floor(story.cycle() / CYCLES_A_KEY)}`
+    while (!fixture.isOver()) {
+      const key = `key ${Math.floor(fixture.cycle() / CYCLES_A_KEY)}`
       await this.#ask(user, key, env.rng.below(2) === 0 ? 'read' : ++this.#lastValue)
       await env.sleep(BREAK_MS * env.rng.real())
     }

@@ -137,7 +137,7 @@ export class JobGrid {
     this.#bugs = options.bugs ?? {}
     this.sim = new Simulation({
       seed: options.seed,
-      passage: 'strict',
+      codecMode: 'strict',
       latency: uniformLatency({ minMs: 0.5, maxMs: 20 }),
       lossShare: options.lossShare ?? 0,
       duplicateShare: options.duplicateShare ?? 0,

@@ -26,7 +26,7 @@ export class ApplicationGrid {
   readonly liars = new Map<PeerId, (request: ApplicationRequest) => ApplicationReply>()
 
   constructor({ count, ...options }: Partial<SimulationOptions> & { readonly count: number }) {
-    this.simulation = new Simulation({ seed: 1, passage: 'strict', wallStartMs: WALL_START_MS, ...options })
+    this.simulation = new Simulation({ seed: 1, codecMode: 'strict', wallStartMs: WALL_START_MS, ...options })
     for (let index = 0; index < count; index++) this.add()
   }
 

@@ -71,7 +71,7 @@ async function gridWith(
     const counts: number[] = []
     for (let asked = 0; asked < queriesCount; asked++) {
       const find = () => honest[asked % askersCount]!.find({ where: 'Cores > 1', count: 1_000 }, { timeoutMs: 9_000 })
-      counts.push((await simulation.converse(find, 20_000)).candidates.length)
+      counts.push((await simulation.runTask(find, 20_000)).candidates.length)
     }
     return counts
   }

@@ -370,7 +370,7 @@ describe('a few hundred nodes', () => {
 })
 
 test(`any run: after crashes, restarts and loss one grid answers, and nobody wrongly (ROOST_SEED=${SEED} npx vitest run test/overlay/discovery)`, async () => {
-  const grid = await settled({ seed: SEED, count: 24, passage: { encode, decode } })
+  const grid = await settled({ seed: SEED, count: 24, codecMode: { encode, decode } })
   const { simulation } = grid
   for (const discovery of grid.up()) discovery.offer('test', () => ({ FreeCores: 2 }))
   simulation.network.lossShare = 0.02

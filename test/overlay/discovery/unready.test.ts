@@ -42,7 +42,7 @@ test('if no member of a cell is ready, the search asks each only once, includes 
   for (const [index, asker] of discoveries.entries()) {
     const query = { where: `Cores > 1 && Cores < ${100 + index}`, count: 2_000 }
     matchesAsked.clear()
-    const { candidates, explanation } = await simulation.converse(() => asker.find(query, { timeoutMs: 9_000 }), 20_000)
+    const { candidates, explanation } = await simulation.runTask(() => asker.find(query, { timeoutMs: 9_000 }), 20_000)
     expect(explanation.reason).toBe('nobody-left')
     expect(candidates.map(({ id }) => id)).toEqual(expect.arrayContaining([...matchesAsked]))
   }

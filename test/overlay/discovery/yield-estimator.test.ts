@@ -6,7 +6,7 @@ import { Selection } from '../../../overlay/selection/index.ts'
 import { Simulation } from '../../../sim/engine/index.ts'
 import { mean } from '../../../sim/metrics/index.ts'
 import { drawsFor, uniformPopulation } from '../../../sim/population/index.ts'
-import { generateQuestions, type Question } from '../../../sim/queries/index.ts'
+import { generateQueries, type Question } from '../../../sim/queries/index.ts'
 import { establish } from '../../../sim/scenario/phases/established.ts'
 import { DiscoveryGrid } from '../../../sim/scenario/grids/discovery-grid.ts'
 
@@ -16,7 +16,7 @@ const WANTED_COUNT = 75
 const population = uniformPopulation(16, seed)
 const simulation = new Simulation({ seed })
 const grid = new DiscoveryGrid(simulation, { population })
-const questions = generateQuestions({
+const questions = generateQueries({
   population,
   nodesCount,
   seed,
@@ -71,7 +71,7 @@ test('estimates zero matches for a value that no known node has', () => {
 test('a search accounts for the matches that contacts store in all their cells', async () => {
   const find = ({ where, count }: Question, asker: number): Promise<FindResult> =>
     grid.discoveryAt(asker).find({ where, count }, { timeoutMs: 10_000 })
-  const results = await simulation.converse(() => Promise.all(questions.map(find)), 20_000)
+  const results = await simulation.runTask(() => Promise.all(questions.map(find)), 20_000)
   expect(results.map(({ candidates }) => candidates.length)).toEqual(results.map(() => WANTED_COUNT))
   expect(mean(results.map(({ explanation }) => explanation.contactCount))).toBeLessThan(4.25)
   expect(Math.max(...results.map(({ explanation }) => explanation.roundTripCount))).toBeLessThanOrEqual(3)

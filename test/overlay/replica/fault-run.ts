@@ -34,7 +34,7 @@ export async function runWithFaults(seed: number, plants: Plants = {}): Promise<
     lossShare: seed % 2 === 0 ? 0.05 : 0,
     duplicateShare: seed % 3 === 0 ? 0.2 : 0.02,
     replay: `node scripts/replica-seeds.ts --from ${seed} --seeds 1`,
-    passage: seed % 8 === 0 ? 'strict' : 'plain',
+    codecMode: seed % 8 === 0 ? 'strict' : 'plain',
     latencyMsMax: profile.latencyMsMax ?? 10,
     options: profile.options ?? {},
     isInStep: profile.isInStep ?? false,

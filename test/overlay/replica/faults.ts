@@ -232,5 +232,5 @@ function splitOff(run: GroupRun, side: ReadonlySet<PeerId>, forMs: number): void
 function cutFor(run: GroupRun, from: PeerId, to: PeerId, forMs: number): void {
   const { network } = run.sim
   network.cut(from, to)
-  run.sim.act(forMs, () => network.mend(from, to))
+  run.sim.act(forMs, () => network.restore(from, to))
 }

@@ -47,7 +47,7 @@ export interface GroupRunOptions {
   readonly lossShare?: number
   readonly duplicateShare?: number
   readonly options?: Partial<ReplicaOptions>
-  readonly passage?: SimulationOptions['passage']
+  readonly codecMode?: SimulationOptions['codecMode']
   readonly latencyMsMax?: number
   /** Whether all clocks and disks run at the same speed. */
   readonly isInStep?: boolean
@@ -119,7 +119,7 @@ export class GroupRun {
       lossShare: options.lossShare ?? 0,
       duplicateShare: options.duplicateShare ?? 0,
       wallSkewMsMax: 60_000,
-      passage: options.passage ?? 'plain',
+      codecMode: options.codecMode ?? 'plain',
       ...(options.replay !== undefined && { replay: options.replay }),
     })
     this.rng = seededRng(options.seed ^ 0x5eed)

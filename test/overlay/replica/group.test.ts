@@ -161,7 +161,7 @@ describe('a group of three', () => {
     const run = await groupOf({ seed: 5, options: REPLICA_DEFAULTS })
     const transferee = run.machines.find((machine) => machine !== run.leader)!
     const beganMs = run.sim.nowMs
-    await run.sim.converse(() => run.clients[0]!.handOver(transferee.id, TIMEOUT), 20_000)
+    await run.sim.runTask(() => run.clients[0]!.handOver(transferee.id, TIMEOUT), 20_000)
     expect(run.leader).toBe(transferee)
     expect(run.sim.nowMs - beganMs).toBeLessThan(REPLICA_DEFAULTS.electionMsMin)
   })
@@ -179,11 +179,11 @@ describe('a group of three', () => {
     const run = await groupOf({ seed: 7, machineCount: 4 })
     const [client] = run.clients
     const newcomer = run.machines[3]!
-    await run.sim.converse(() => client!.change('add', newcomer.id, TIMEOUT), 20_000)
+    await run.sim.runTask(() => client!.change('add', newcomer.id, TIMEOUT), 20_000)
     expect(votersOf(run)).toHaveLength(4)
     const leader = run.leader!
     await put(run, 'a', 'by four')
-    await run.sim.converse(() => client!.change('remove', leader.id, TIMEOUT), 20_000)
+    await run.sim.runTask(() => client!.change('remove', leader.id, TIMEOUT), 20_000)
     await until(run, () => run.leader !== undefined && run.leader !== leader)
     expect(votersOf(run)).not.toContain(leader.id)
     expect(await read(run, 'a')).toBe('by four')
@@ -194,18 +194,18 @@ describe('a group of three', () => {
     const run = await groupOf({ seed: 7 })
     const [client] = run.clients
     const machine = run.machines.find((one) => one !== run.leader)!
-    await run.sim.converse(() => client!.change('remove', machine.id, TIMEOUT), 20_000)
+    await run.sim.runTask(() => client!.change('remove', machine.id, TIMEOUT), 20_000)
     run.loseDisk(machine)
     run.restart(machine)
     const heardCount = run.events.length
-    await run.sim.converse(() => client!.change('add', machine.id, TIMEOUT), 20_000)
+    await run.sim.runTask(() => client!.change('add', machine.id, TIMEOUT), 20_000)
     await until(run, () => isVoter(run, machine))
     expect(run.events.slice(heardCount)).not.toContainEqual({ type: 'removed', group: GROUP })
   })
 
   test('refuses to remove its last voter', async () => {
     const run = await groupOf({ seed: 8, machineCount: 1, memberCount: 1 })
-    const change = run.sim.converse(() => run.clients[0]!.change('remove', run.leader!.id, TIMEOUT), 20_000)
+    const change = run.sim.runTask(() => run.clients[0]!.change('remove', run.leader!.id, TIMEOUT), 20_000)
     await expect(change).rejects.toMatchObject({ code: 'CONFLICT' })
   })
 
@@ -230,12 +230,12 @@ describe('a group of three', () => {
     const lane = async (): Promise<void> => {
       while (left-- > 0) await run.clients[0]!.execute({ type: 'put', key: 'a', text: 'on' }, { timeoutMs: 60_000 })
     }
-    await run.sim.converse(() => Promise.all(Array.from({ length: 100 }, lane)), 120_000)
+    await run.sim.runTask(() => Promise.all(Array.from({ length: 100 }, lane)), 120_000)
     expect(run.leader).not.toBe(leader)
   })
 
   test("works with the daemon's codec", async () => {
-    const run = await groupOf({ seed: 10, passage: { encode, decode } })
+    const run = await groupOf({ seed: 10, codecMode: { encode, decode } })
     for (let count = 0; count < 40; count++) await put(run, `key ${count % 5}`, `${count}`.repeat(50))
     run.crash(run.leader!)
     expect(await read(run, 'key 4')).toBe('39'.repeat(50))
@@ -384,7 +384,7 @@ describe('a large state', () => {
 describe('a client', () => {
   test("receives the service's errors unchanged", async () => {
     const run = await groupOf({ seed: 13 })
-    const malformed = run.sim.converse(
+    const malformed = run.sim.runTask(
       () => run.clients[0]!.execute({ type: 'cut', key: 'a', text: '' } as never, TIMEOUT),
       20_000,
     )
@@ -403,7 +403,7 @@ describe('a client', () => {
   test('has each of 300 concurrent commands applied exactly once', async () => {
     const run = await groupOf({ seed: 15, lossShare: 0.1, duplicateShare: 0.2 })
     const texts = Array.from({ length: 300 }, (_, index) => `${index} `)
-    await run.sim.converse(
+    await run.sim.runTask(
       () =>
         Promise.all(
           texts.map((text) => run.clients[0]!.execute({ type: 'append', key: 'a', text }, { timeoutMs: 60_000 })),
@@ -437,11 +437,11 @@ async function until(run: GroupRun, done: () => boolean): Promise<void> {
 }
 
 function put(run: GroupRun, key: string, text: string, timeoutMs = 10_000): Promise<string> {
-  return run.sim.converse(() => run.clients[0]!.execute({ type: 'put', key, text }, { timeoutMs }), 2 * timeoutMs)
+  return run.sim.runTask(() => run.clients[0]!.execute({ type: 'put', key, text }, { timeoutMs }), 2 * timeoutMs)
 }
 
 function read(run: GroupRun, key: string, timeoutMs = 10_000): Promise<string> {
-  return run.sim.converse(() => run.clients[0]!.read({ key }, { timeoutMs }), 2 * timeoutMs)
+  return run.sim.runTask(() => run.clients[0]!.read({ key }, { timeoutMs }), 2 * timeoutMs)
 }
 
 function votersOf(run: GroupRun): string[] {

@@ -113,7 +113,7 @@ class Grid {
   }
 
   ask(from: PeerId, of: GridNode, request: ReplicaRequest): Promise<ReplicaReply> {
-    return this.sim.converse(() => of.replicas.answer(from, request), 10_000)
+    return this.sim.runTask(() => of.replicas.answer(from, request), 10_000)
   }
 }
 

@@ -8,14 +8,14 @@ import {
   type Descriptor,
   type SamplingEvent,
 } from '../../../overlay/index.ts'
-import { Simulation, unheard, type SimulationOptions } from '../../../sim/engine/index.ts'
+import { Simulation, ignoreEvents, type SimulationOptions } from '../../../sim/engine/index.ts'
 
 const NODES_COUNT = 60
 
 /** Runs a grid with one bootstrap node, in which some nodes pause and others restart with new descriptors. */
-async function play(options: { among: boolean; passage?: SimulationOptions['passage'] & string; heard?: boolean }) {
-  const { among, passage = 'plain', heard: isHeard = true } = options
-  const simulation = new Simulation({ seed: 3, passage, lossShare: 0.05, duplicateShare: 0.05 })
+async function play(options: { among: boolean; codecMode?: SimulationOptions['codecMode'] & string; heard?: boolean }) {
+  const { among, codecMode = 'plain', heard: isHeard = true } = options
+  const simulation = new Simulation({ seed: 3, codecMode, lossShare: 0.05, duplicateShare: 0.05 })
   const batch = among ? new SamplingBatch({ nodesCountMax: NODES_COUNT }) : undefined
   const checker = new DescriptorChecker()
   const samplings: Sampling[] = []
@@ -31,7 +31,7 @@ async function play(options: { among: boolean; passage?: SimulationOptions['pass
         const seeds = index === 0 ? [] : [{ peer: simulation.ids[0]!, addresses: [] }]
         const sampling = new Sampling({ own, checker, ...(batch && { batch }) }, { seeds })
         samplings[index] = sampling
-        host.mount(samplingWire, sampling, isHeard ? onEvent : unheard)
+        host.mount(samplingWire, sampling, isHeard ? onEvent : ignoreEvents)
       },
     })
   await simulation.run(60_000)
@@ -83,8 +83,8 @@ describe('batched sampling', () => {
 
   test('produces the same traffic as separate instances when messages are encoded', async () => {
     const [apart, among] = [
-      await play({ among: false, passage: 'strict' }),
-      await play({ among: true, passage: 'strict' }),
+      await play({ among: false, codecMode: 'strict' }),
+      await play({ among: true, codecMode: 'strict' }),
     ]
     expect(among.simulation.counts).toEqual(apart.simulation.counts)
     expect(among.simulation.counts.refused).toBe(0)

@@ -161,7 +161,7 @@ describe('the network', () => {
     at(0).say(c, 2)
     at(1).say(a, 3)
     await simulation.run(100)
-    simulation.network.mend(a, b)
+    simulation.network.restore(a, b)
     at(0).say(b, 4)
     await simulation.run(100)
     expect([at(0).counts, at(1).counts, at(2).counts]).toEqual([[3], [4], [2]])

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { stow, unstow } from '../../../sim/engine/memory/hash-packing.ts'
+import { packHashes, unpackHashes } from '../../../sim/engine/memory/hash-packing.ts'
 
 const manyHashes = fc.array(fc.integer(), { minLength: 33, maxLength: 1_024, size: 'max' })
 
@@ -9,22 +9,22 @@ describe('a message in flight', () => {
     fc.assert(
       fc.property(manyHashes, (hashes) => {
         const message = { type: 'holdings', buckets: [3], hashes }
-        const payload = stow(message)
+        const payload = packHashes(message)
         expect(payload).toEqual({ type: 'holdings' })
-        expect([unstow(payload), unstow(payload)]).toStrictEqual([message, message])
+        expect([unpackHashes(payload), unpackHashes(payload)]).toStrictEqual([message, message])
       }),
     )
   })
 
   test.each([2 ** 31, 0.5, -0, '7', 7n, null])('is not packed if its hashes include %o', (other) => {
     const message = { hashes: [...Array.from({ length: 100 }, () => 7), other] }
-    expect(stow(message)).toBe(message)
+    expect(packHashes(message)).toBe(message)
   })
 
   test.each([undefined, null, 7, { hashes: 7 }, { hashes: [7] }])(
     'is passed unchanged without a long hash list: %o',
     (message) => {
-      expect(unstow(stow(message))).toBe(message)
+      expect(unpackHashes(packHashes(message))).toBe(message)
     },
   )
 })

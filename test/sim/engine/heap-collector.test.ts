@@ -8,7 +8,7 @@ test('runs minor and then major collections when the heap or its typed arrays gr
   collector.garbageShare = 0.2
   const at = (oldBytes: number, externalBytes: number): string => {
     Object.assign(sizes, { oldBytes, externalBytes })
-    collector.look()
+    collector.check()
     return collected.splice(0).join(' ')
   }
   const all = 'minor minor major'

@@ -15,15 +15,15 @@ const steps = fc.array(fc.oneof(fc.record({ add: delays }), fc.record({ takeWith
 
 describe('EventQueue', () => {
   test('prefetches all events of a millisecond before taking the first', () => {
-    const foreseen: number[][] = []
+    const prefetched: number[][] = []
     const queue = new EventQueue(PLENTY, ({ targets, payloads, count }) =>
-      foreseen.push(...Array.from({ length: count }, (_, index) => [targets[index]!, payloads[index]!])),
+      prefetched.push(...Array.from({ length: count }, (_, index) => [targets[index]!, payloads[index]!])),
     )
     const near = Array.from({ length: 300 }, (_, target) => [target, target + 1] as const)
     for (const [target, payload] of near) queue.add(5_120 + target, 0, target, 1, 0, 0, payload)
     queue.add(6_144, 0, 999, 1, 0, 0, 1)
     queue.take(Infinity)
-    expect(foreseen).toEqual(near)
+    expect(prefetched).toEqual(near)
   })
 
   test('orders events by time, then by insertion', () => {
@@ -64,8 +64,15 @@ describe('EventQueue', () => {
     for (let id = 0; id < count; id++) queue.add(count - id, id % 7, id, id + 1, id + 2, id % 5, { id })
     for (let id = count - 1; id >= 0; id--) {
       expect(queue.take(Infinity) ? queue.atTicks : -1).toBe(count - id)
-      const { kind, target, life, origin, channel, payload } = queue
-      expect([kind, target, life, origin, channel, payload]).toEqual([id % 7, id, id + 1, id + 2, id % 5, { id }])
+      const { kind, target, incarnation, origin, channel, payload } = queue
+      expect([kind, target, incarnation, origin, channel, payload]).toEqual([
+        id % 7,
+        id,
+        id + 1,
+        id + 2,
+        id % 5,
+        { id },
+      ])
     }
   })
 

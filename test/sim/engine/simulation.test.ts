@@ -6,7 +6,7 @@ import { constantLatency, Simulation, type SimulationOptions } from '../../../si
 import { chatterGrid, chatterWire } from './chatter.ts'
 
 /** Runs a simulation with loss, duplication, crashes, a partition and a pause. */
-async function stormyRun(options: SimulationOptions): Promise<Simulation> {
+async function faultyRun(options: SimulationOptions): Promise<Simulation> {
   const { simulation, ids } = chatterGrid(
     { lossShare: 0.1, duplicateShare: 0.1, ...options },
     { count: 20, everyMs: 50 },
@@ -29,9 +29,9 @@ describe('a seed', () => {
     await fc.assert(
       fc.asyncProperty(fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER - 1 }), async (seed) => {
         const [first, second, other] = [
-          await stormyRun({ seed }),
-          await stormyRun({ seed }),
-          await stormyRun({ seed: seed + 1 }),
+          await faultyRun({ seed }),
+          await faultyRun({ seed }),
+          await faultyRun({ seed: seed + 1 }),
         ]
         expect(second.traceHash).toBe(first.traceHash)
         expect(second.counts).toEqual(first.counts)
@@ -43,15 +43,15 @@ describe('a seed', () => {
   })
 
   test('gives the same trace on every machine', async () => {
-    expect((await stormyRun({ seed: 42 })).traceHash).toBe('fd49b464a58aeeed')
-    expect((await stormyRun({ seed: 42, passage: { encode, decode } })).traceHash).toBe('fdd2968644f191ad')
+    expect((await faultyRun({ seed: 42 })).traceHash).toBe('fd49b464a58aeeed')
+    expect((await faultyRun({ seed: 42, codecMode: { encode, decode } })).traceHash).toBe('fdd2968644f191ad')
   })
 
   test('gives the same events in all codec modes', async () => {
     const runs = [
-      await stormyRun({ seed: 7 }),
-      await stormyRun({ seed: 7, passage: 'strict' }),
-      await stormyRun({ seed: 7, passage: { encode, decode } }),
+      await faultyRun({ seed: 7 }),
+      await faultyRun({ seed: 7, codecMode: 'strict' }),
+      await faultyRun({ seed: 7, codecMode: { encode, decode } }),
     ]
     const [plain, ...others] = runs.map(({ counts }) => ({ ...counts, bytesSent: 0 }))
     for (const counts of others) expect(counts).toEqual(plain)
@@ -95,10 +95,10 @@ describe('asynchronous tasks', () => {
 
   test('runTask returns the value, rethrows the error, or times out', async () => {
     const { simulation } = chatterGrid({ seed: 1 }, { count: 1 })
-    expect(await simulation.converse(async () => 7, 1_000)).toBe(7)
-    const failing = simulation.converse(() => Promise.reject(new RoostError('DENIED', 'no')), 1_000)
+    expect(await simulation.runTask(async () => 7, 1_000)).toBe(7)
+    const failing = simulation.runTask(() => Promise.reject(new RoostError('DENIED', 'no')), 1_000)
     await expect(failing).rejects.toMatchObject({ code: 'DENIED' })
-    await expect(simulation.converse(() => new Promise(() => {}), 1_000)).rejects.toMatchObject({ code: 'TIMEOUT' })
+    await expect(simulation.runTask(() => new Promise(() => {}), 1_000)).rejects.toMatchObject({ code: 'TIMEOUT' })
   })
 })
 
@@ -122,13 +122,13 @@ describe('a run ends', () => {
 
   test('at the next check of a violated periodic invariant, even without events', async () => {
     const { simulation } = chatterGrid({ seed: 1 }, { count: 1 })
-    let looksCount = 0
-    simulation.invariant('fewer than three checks', () => (++looksCount < 3 ? undefined : 'that was the third'), {
+    let checksCount = 0
+    simulation.invariant('fewer than three checks', () => (++checksCount < 3 ? undefined : 'that was the third'), {
       everyMs: 100,
     })
     await simulation.run(150)
     await simulation.run(99)
-    expect(looksCount).toBe(2)
+    expect(checksCount).toBe(2)
     await expect(simulation.run(100)).rejects.toMatchObject({ code: 'SIMULATION_VIOLATION' })
   })
 
@@ -157,7 +157,7 @@ describe('a run ends', () => {
 
 describe('strict mode', () => {
   test('freezes sent messages, so that mutating one throws', async () => {
-    const { simulation, ids, at } = chatterGrid({ seed: 1, passage: 'strict' }, { count: 2 })
+    const { simulation, ids, at } = chatterGrid({ seed: 1, codecMode: 'strict' }, { count: 2 })
     const message = { type: 'saying', count: 1 } as { type: 'saying'; count: number }
     at(0).env.send(ids[1]!, message)
     expect(() => (message.count = 2)).toThrow(TypeError)
@@ -167,8 +167,8 @@ describe('strict mode', () => {
 
   test('counts the bytes that the codec would make', async () => {
     const bytes: number[] = []
-    for (const passage of ['strict', { encode, decode }] as const) {
-      const { simulation, ids, at } = chatterGrid({ seed: 1, passage }, { count: 2 })
+    for (const codecMode of ['strict', { encode, decode }] as const) {
+      const { simulation, ids, at } = chatterGrid({ seed: 1, codecMode }, { count: 2 })
       for (let count = 1; count < 1e9; count *= 7) at(0).say(ids[1]!, count)
       await simulation.run(1_000)
       bytes.push(simulation.counts.bytesSent)

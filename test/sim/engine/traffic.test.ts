@@ -35,8 +35,8 @@ async function talk(options: Omit<SimulationOptions, 'seed'>): Promise<Record<st
       .get(ids[0]!)!
       .call(ids[1]!, text, { timeoutMs: 1_000 })
       .catch((thrown: unknown) => thrown)
-  await simulation.converse(() => call('what'), 2_000)
-  await simulation.converse(() => call('no'), 2_000)
+  await simulation.runTask(() => call('what'), 2_000)
+  await simulation.runTask(() => call('no'), 2_000)
   expect(simulation.counts.bytesSent).toBe(sum([...simulation.traffic().values()].map(({ bytes }) => bytes)))
   return Object.fromEntries(simulation.traffic())
 }
@@ -44,13 +44,13 @@ async function talk(options: Omit<SimulationOptions, 'seed'>): Promise<Record<st
 describe('traffic', () => {
   test('counts messages, requests and replies per wire, equally in all codec modes', async () => {
     const plain = await talk({})
-    expect(plain).toEqual(await talk({ passage: 'strict' }))
-    expect(plain).toEqual(await talk({ passage: { encode, decode } }))
+    expect(plain).toEqual(await talk({ codecMode: 'strict' }))
+    expect(plain).toEqual(await talk({ codecMode: { encode, decode } }))
     expect(plain).toMatchObject({ [chatterWire.id]: { messages: 11 }, [questions.id]: { messages: 4 } })
   })
 
   test('counts dropped messages but not oversized ones', async () => {
-    const { simulation, ids, at } = chatterGrid({ seed: 1, passage: 'strict', lossShare: 1 }, { count: 2 })
+    const { simulation, ids, at } = chatterGrid({ seed: 1, codecMode: 'strict', lossShare: 1 }, { count: 2 })
     at(0).say(ids[1]!, 1)
     at(0).env.send(ids[1]!, { type: 'saying', count: 'x'.repeat(9_999) } as never)
     expect(simulation.traffic().get(chatterWire.id)!.messages).toBe(1)

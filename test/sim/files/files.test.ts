@@ -30,7 +30,7 @@ afterEach(() => vi.restoreAllMocks())
 async function run(seed: number, given = {}): Promise<Report> {
   const scenario = SCENARIOS.get('files')!
   const short = { cycles: '4', ...given }
-  return play(scenario, { nodesCount: 6, seed, passage: 'plain', given: short, progress: () => {} })
+  return play(scenario, { nodesCount: 6, seed, codecMode: 'plain', given: short, progress: () => {} })
 }
 
 test('reads see earlier writes under all injected faults', async () => {
@@ -42,17 +42,17 @@ test('reads see earlier writes under all injected faults', async () => {
 function plant<Owner extends object>(
   owner: Owner,
   method: keyof Owner & string,
-  planted: (self: any, given: any[], whole: (...given: any[]) => any) => unknown,
+  planted: (self: any, given: any[], original: (...given: any[]) => any) => unknown,
 ): void {
-  const whole = (owner as any)[method]
+  const original = (owner as any)[method]
   vi.spyOn(owner as any, method).mockImplementation(function (this: unknown, ...given: any[]) {
-    return planted(this, given, (...others) => whole.apply(this, others))
+    return planted(this, given, (...others) => original.apply(this, others))
   })
 }
 
 /** Overrides methods of every object store. */
 function plantInStores(change: (disk: ObjectDisk) => object): void {
-  plant(ObjectDisk.prototype, 'open', (disk, [machine], whole) => Object.assign(whole(machine), change(disk)))
+  plant(ObjectDisk.prototype, 'open', (disk, [machine], original) => Object.assign(original(machine), change(disk)))
 }
 
 const READ = 'opening a file shows the last write'
@@ -81,9 +81,9 @@ const FAULTS: readonly (readonly [fault: string, broken: string, plant: () => vo
     'written files stay readable',
     () => {
       const first = new Map<string, unknown>()
-      plant(Catalog.prototype, 'read', (_catalog, [query, peer], whole) => {
-        if (query.type !== 'open') return whole(query, peer)
-        const reply = first.get(query.place.path) ?? whole(query, peer)
+      plant(Catalog.prototype, 'read', (_catalog, [query, peer], original) => {
+        if (query.type !== 'open') return original(query, peer)
+        const reply = first.get(query.place.path) ?? original(query, peer)
         first.set(query.place.path, reply)
         return reply
       })
@@ -93,8 +93,8 @@ const FAULTS: readonly (readonly [fault: string, broken: string, plant: () => vo
     'a read returns corrupt bytes',
     READ,
     () =>
-      plant(FileReader.prototype, 'open', async (_reader, given, whole) => {
-        const file = await whole(...given)
+      plant(FileReader.prototype, 'open', async (_reader, given, original) => {
+        const file = await original(...given)
         const read = async function* (...part: unknown[]): AsyncGenerator<Uint8Array, void> {
           for await (const bytes of file.read(...part)) yield bytes.map((byte: number) => byte ^ 1)
         }
@@ -105,21 +105,21 @@ const FAULTS: readonly (readonly [fault: string, broken: string, plant: () => vo
     'a partial write ignores concurrent changes',
     READ,
     () =>
-      plant(Catalog.prototype, 'apply', (catalog, [command, context], whole) => {
-        if (command.type !== 'amend') return whole(command, context)
+      plant(Catalog.prototype, 'apply', (catalog, [command, context], original) => {
+        if (command.type !== 'amend') return original(command, context)
         const { inode } = catalog.tree.find(command.place, 0)
         const ifVersion = inode === undefined ? 0 : catalog.tree.inode(inode).version
-        return whole({ ...command, ifVersion }, context)
+        return original({ ...command, ifVersion }, context)
       }),
   ],
   [
     'a write is applied in several steps',
     READ,
     () =>
-      plant(FileHandles.prototype, 'write', async (handles, [volume, { path, from }, body, options], whole) => {
+      plant(FileHandles.prototype, 'write', async (handles, [volume, { path, from }, body, options], original) => {
         let at = from
         for await (const bytes of body) {
-          await whole(volume, { path, from: at }, [bytes], options)
+          await original(volume, { path, from: at }, [bytes], options)
           at += bytes.length
         }
         return handles
@@ -129,8 +129,8 @@ const FAULTS: readonly (readonly [fault: string, broken: string, plant: () => vo
     'a strict volume buffers writes',
     'writes to a strict volume are visible at once',
     () =>
-      plant(FileHandles.prototype, 'open', (_handles, [volume, path, options], whole) =>
-        whole(volume, path, { ...options, isWriteThrough: false }),
+      plant(FileHandles.prototype, 'open', (_handles, [volume, path, options], original) =>
+        original(volume, path, { ...options, isWriteThrough: false }),
       ),
   ],
   [
@@ -142,9 +142,9 @@ const FAULTS: readonly (readonly [fault: string, broken: string, plant: () => vo
     'a leader stays in office and commits without a quorum',
     'all replicas apply the same log',
     () => {
-      plant(Leader.prototype, 'heartbeat', (_leadership, given, whole) => whole(...given) || true)
-      plant(ReplicaCore.prototype, 'append', (core, given, whole) => {
-        const entry = whole(...given)
+      plant(Leader.prototype, 'heartbeat', (_leadership, given, original) => original(...given) || true)
+      plant(ReplicaCore.prototype, 'append', (core, given, original) => {
+        const entry = original(...given)
         // Commit only after the proposer has started waiting.
         if (entry.type === 'command') queueMicrotask(() => core.commit(entry.index))
         return entry
@@ -156,10 +156,10 @@ const FAULTS: readonly (readonly [fault: string, broken: string, plant: () => vo
     'a file is moved in two steps',
     READ,
     () =>
-      plant(VolumeSession.prototype, 'execute', async (_volume, [type, command], whole) => {
-        if (command.type !== 'rename') return whole(type, command)
-        const copied = await whole(type, { ...command, type: 'copy' })
-        await whole('done', { type: 'remove', place: command.from, isDirectory: false })
+      plant(VolumeSession.prototype, 'execute', async (_volume, [type, command], original) => {
+        if (command.type !== 'rename') return original(type, command)
+        const copied = await original(type, { ...command, type: 'copy' })
+        await original('done', { type: 'remove', place: command.from, isDirectory: false })
         return copied
       }),
   ],
@@ -173,9 +173,9 @@ const FAULTS: readonly (readonly [fault: string, broken: string, plant: () => vo
     'a command is applied twice',
     READ,
     () =>
-      plant(Catalog.prototype, 'apply', (_catalog, given, whole) => {
-        if (given[0].type === 'rename') whole(...given)
-        return whole(...given)
+      plant(Catalog.prototype, 'apply', (_catalog, given, original) => {
+        if (given[0].type === 'rename') original(...given)
+        return original(...given)
       }),
   ],
   [
@@ -188,9 +188,9 @@ const FAULTS: readonly (readonly [fault: string, broken: string, plant: () => vo
     'that its holder has signed',
     () => {
       const askers = new Map<unknown, Set<string>>()
-      plant(Catalog.prototype, 'read', (catalog, [query, peer], whole) => {
+      plant(Catalog.prototype, 'read', (catalog, [query, peer], original) => {
         askers.set(catalog, (askers.get(catalog) ?? new Set<string>()).add(peer))
-        const reply = whole(query, peer)
+        const reply = original(query, peer)
         return query.type === 'signers' ? { ...reply, signers: [...askers.get(catalog)!] } : reply
       })
     },
@@ -200,8 +200,8 @@ const FAULTS: readonly (readonly [fault: string, broken: string, plant: () => vo
     'which is not a catalog replica',
     () => {
       const ever = new Map<string, Set<string>>()
-      plant(Catalog.prototype, 'read', (_catalog, [query, peer], whole) => {
-        const reply = whole(query, peer)
+      plant(Catalog.prototype, 'read', (_catalog, [query, peer], original) => {
+        const reply = original(query, peer)
         if (query.type !== 'signers') return reply
         ever.set(reply.id, new Set([...(ever.get(reply.id) ?? []), ...reply.signers]))
         return { ...reply, signers: [...ever.get(reply.id)!] }
@@ -212,8 +212,8 @@ const FAULTS: readonly (readonly [fault: string, broken: string, plant: () => vo
     'stores miss a new epoch',
     'that was revoked',
     () =>
-      plant(Catalog.prototype, 'read', (_catalog, [query, peer], whole) => {
-        const reply = whole(query, peer)
+      plant(Catalog.prototype, 'read', (_catalog, [query, peer], original) => {
+        const reply = original(query, peer)
         if (query.type === 'signers') delete reply.epoch
         return reply
       }),
@@ -222,16 +222,16 @@ const FAULTS: readonly (readonly [fault: string, broken: string, plant: () => vo
     'hard links are not counted',
     'has a link count that differs from its names',
     () =>
-      plant(Tree.prototype, 'setInode', (_tree, [number, inode], whole) =>
-        whole(number, inode.type === 'file' ? { ...inode, linksCount: 1 } : inode),
+      plant(Tree.prototype, 'setInode', (_tree, [number, inode], original) =>
+        original(number, inode.type === 'file' ? { ...inode, linksCount: 1 } : inode),
       ),
   ],
   [
     'a store acknowledges an existing object without verifying it',
     'the last intact replica is never dropped',
     () =>
-      plant(ObjectDisk.prototype, 'open', (_disk, [machine], whole) => {
-        const store = whole(machine)
+      plant(ObjectDisk.prototype, 'open', (_disk, [machine], original) => {
+        const store = original(machine)
         return {
           ...store,
           put: async (name: unknown, bytes: unknown) => (await store.has(name)) || store.put(name, bytes),
@@ -244,22 +244,22 @@ const FAULTS: readonly (readonly [fault: string, broken: string, plant: () => vo
     'a draining store goes unnoticed',
     'lost replicas are repaired',
     () =>
-      plant(Neighbours.prototype, 'find', (_nodes, [query, options], whole) =>
-        whole(query.where === DRAINING_ATTRIBUTE ? { where: 'false' } : query, options),
+      plant(Neighbours.prototype, 'find', (_nodes, [query, options], original) =>
+        original(query.where === DRAINING_ATTRIBUTE ? { where: 'false' } : query, options),
       ),
   ],
   [
     'the catalog reports no referenced objects to a store',
     'referenced objects are never collected',
     () =>
-      plant(Catalog.prototype, 'read', (_catalog, given, whole) =>
-        given[0].type === 'held' ? { type: 'held', hashes: [] } : whole(...given),
+      plant(Catalog.prototype, 'read', (_catalog, given, original) =>
+        given[0].type === 'held' ? { type: 'held', hashes: [] } : original(...given),
       ),
   ],
   [
     'a pin ends a second early',
     'pinned files are protected',
-    () => plant(Pins.prototype, 'of', (_pins, [inode, atMs], whole) => whole(inode, atMs + 1_000)),
+    () => plant(Pins.prototype, 'of', (_pins, [inode, atMs], original) => original(inode, atMs + 1_000)),
   ],
   [
     "other users' reservations are ignored",
@@ -271,12 +271,12 @@ const FAULTS: readonly (readonly [fault: string, broken: string, plant: () => vo
     'the quota is ignored',
     'the quota is never exceeded',
     () =>
-      plant(Catalog.prototype, 'apply', (catalog, given, whole) => {
+      plant(Catalog.prototype, 'apply', (catalog, given, original) => {
         const { quotaBytes, ...volume } = catalog.volume ?? {}
-        if (quotaBytes === undefined) return whole(...given)
+        if (quotaBytes === undefined) return original(...given)
         catalog.rows.volume.set('', volume)
         try {
-          return whole(...given)
+          return original(...given)
         } finally {
           catalog.rows.volume.set('', { ...catalog.volume, quotaBytes })
         }
@@ -292,9 +292,9 @@ const FAULTS: readonly (readonly [fault: string, broken: string, plant: () => vo
     'replicas are equal',
     () => {
       const clocks = new Map<unknown, number>()
-      plant(Catalog.prototype, 'apply', (catalog, [command, context], whole) => {
+      plant(Catalog.prototype, 'apply', (catalog, [command, context], original) => {
         if (!clocks.has(catalog)) clocks.set(catalog, clocks.size)
-        return whole({ ...command, atMs: command.atMs + clocks.get(catalog)! }, context)
+        return original({ ...command, atMs: command.atMs + clocks.get(catalog)! }, context)
       })
     },
   ],
@@ -302,10 +302,10 @@ const FAULTS: readonly (readonly [fault: string, broken: string, plant: () => vo
     'a minority acknowledges',
     READ,
     () =>
-      plant(GroupClient.prototype, 'execute', async (_client, given, whole) => {
-        if (given[0].type === 'found') return whole(...given)
+      plant(GroupClient.prototype, 'execute', async (_client, given, original) => {
+        if (given[0].type === 'found') return original(...given)
         try {
-          return await whole(given[0], { timeoutMs: 500 })
+          return await original(given[0], { timeoutMs: 500 })
         } catch (thrown) {
           const { type } = given[0]
           if ((thrown as { code?: string }).code !== 'GROUP_UNREACHABLE') throw thrown
@@ -317,19 +317,19 @@ const FAULTS: readonly (readonly [fault: string, broken: string, plant: () => vo
     'an aborted write is committed',
     'acknowledged writes reach the write quorum',
     () =>
-      plant(FileWriter.prototype, 'write', (_writer, [volume, path, body, { signal, ...options }], whole) => {
+      plant(FileWriter.prototype, 'write', (_writer, [volume, path, body, { signal, ...options }], original) => {
         const begun = async function* (): AsyncGenerator<Uint8Array, void> {
           for await (const bytes of body)
             if (signal.aborted) return
             else yield bytes
         }
-        return whole(volume, path, begun(), { ...options, signal: new Abort() })
+        return original(volume, path, begun(), { ...options, signal: new Abort() })
       }),
   ],
   [
     'removing a file frees data that a snapshot uses',
     'is marked for deletion',
-    () => plant(FileMaps.prototype, 'retire', (_maps, [map, atMs], whole) => whole(map, atMs, 'none of them')),
+    () => plant(FileMaps.prototype, 'retire', (_maps, [map, atMs], original) => original(map, atMs, 'none of them')),
   ],
   [
     'a snapshot shares mutable state with its volume',

@@ -6,7 +6,7 @@ import { FilesGrid, FileUser, VOLUME, type FileDaemon } from '../../../sim/files
 
 const BOUND_MS = 30 * 60_000
 
-interface Story {
+interface Fixture {
   readonly simulation: Simulation
   readonly grid: FilesGrid
   /** Writes or reads the test file at a machine and returns the result. */
@@ -14,24 +14,24 @@ interface Story {
 }
 
 /** Creates six machines and a volume with one fully replicated file. */
-async function begin(seed: number): Promise<Story> {
+async function begin(seed: number): Promise<Fixture> {
   const simulation = new Simulation({ seed })
   const grid = new FilesGrid(simulation, 6)
   await simulation.run(5_000)
   const [maker] = grid.daemons
-  await simulation.converse(async () => {
+  await simulation.runTask(async () => {
     await maker!.volumes.make(VOLUME, maker!.member, { copiesCount: 3, quorumCount: 2 })
     await maker!.volume.execute('entry', { type: 'make-directory', place: { path: '/d' }, mode: 0o777 })
   }, BOUND_MS)
   let [count, content] = [0, '']
-  const use: Story['use'] = async (type, at = maker!) => {
+  const use: Fixture['use'] = async (type, at = maker!) => {
     if (type === 'write') content = `text${++count}.{4}`
     const parts = { history: [], rng: simulation.rng, moment: () => 0, onWritten: () => {} }
     const input = type === 'read' ? { type, name: 'a' } : { type, name: 'a', content }
-    return (await simulation.converse(() => new FileUser(parts, at).do('/d', input), BOUND_MS)).output
+    return (await simulation.runTask(() => new FileUser(parts, at).do('/d', input), BOUND_MS)).output
   }
   expect(await use('write')).toBe('done')
-  await simulation.until(() => grid.lacking === undefined, BOUND_MS)
+  await simulation.until(() => grid.underReplicated === undefined, BOUND_MS)
   return { simulation, grid, use }
 }
 
@@ -41,19 +41,19 @@ test('repairs the replicas of a machine that returns with an empty disk', async 
   grid.crash(id)
   grid.machines.get(id)!.disk.replace()
   grid.restart(id)
-  expect(grid.lacking).toBeDefined()
-  expect(await simulation.until(() => grid.lacking === undefined, BOUND_MS)).toBe(true)
+  expect(grid.underReplicated).toBeDefined()
+  expect(await simulation.until(() => grid.underReplicated === undefined, BOUND_MS)).toBe(true)
 })
 
 test('shrinks a catalog from four replicas to three, even if one is down', async () => {
   const { simulation, grid } = await begin(2)
   const group = grid.daemons.flatMap(({ groups }) => groups.list()).find(({ role }) => role === 'leader')!
-  const keepers = group.configuration.voters.map(({ peer }) => peer)
-  const fourth = grid.ids.find((id) => !keepers.includes(id))!
-  const keeper = grid.daemons.find(({ self }) => self === group.leader)!
-  await simulation.converse(() => keeper.volumes.of(VOLUME).change('add', fourth), BOUND_MS)
+  const replicas = group.configuration.voters.map(({ peer }) => peer)
+  const fourth = grid.ids.find((id) => !replicas.includes(id))!
+  const replica = grid.daemons.find(({ self }) => self === group.leader)!
+  await simulation.runTask(() => replica.volumes.of(VOLUME).change('add', fourth), BOUND_MS)
   grid.crash(fourth)
-  expect(await simulation.until(() => grid.lacking === undefined, BOUND_MS)).toBe(true)
+  expect(await simulation.until(() => grid.underReplicated === undefined, BOUND_MS)).toBe(true)
 })
 
 test('two concurrent removals from four catalog replicas leave three', async () => {
@@ -65,8 +65,8 @@ test('two concurrent removals from four catalog replicas leave three', async () 
       .filter((peer) => peer !== group().leader)
   const volume = grid.daemons.find(({ self }) => self === group().leader)!.volumes.of(VOLUME)
   const fourth = grid.daemons.find(({ groups }) => groups.list().length === 0)!.self
-  await simulation.converse(() => volume.change('add', fourth), BOUND_MS)
-  await simulation.converse(
+  await simulation.runTask(() => volume.change('add', fourth), BOUND_MS)
+  await simulation.runTask(
     () =>
       Promise.allSettled(
         others()
@@ -92,7 +92,7 @@ test('does not collect the objects of a write during which all clocks jump', asy
   }
   expect(await use('write')).toBe('done')
   expect(await use('read')).toBe('text2.{4}')
-  expect(grid.lacking).toBeUndefined()
+  expect(grid.underReplicated).toBeUndefined()
 })
 
 test('files are usable immediately after all machines were suspended for days', async () => {

@@ -9,7 +9,7 @@ const run = (): Promise<Report> =>
   play(SCENARIOS.get('slow-stores')!, {
     nodesCount: 8,
     seed: 1,
-    passage: 'plain',
+    codecMode: 'plain',
     given: { cycles: '12' },
     progress: () => {},
   })

@@ -94,7 +94,7 @@ describe('views of a grid', () => {
   })
 
   test('unknown peers are counted separately from links', () => {
-    expect(measureViews(viewsOf([[1, -1], [0]]))).toMatchObject({ deadLinkShare: 0, components: 1, strangers: 1 })
+    expect(measureViews(viewsOf([[1, -1], [0]]))).toMatchObject({ deadLinkShare: 0, components: 1, unknownPeers: 1 })
   })
 
   test('an empty grid has zero metrics', () => {

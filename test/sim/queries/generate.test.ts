@@ -1,12 +1,12 @@
 import { describe, expect, test } from 'vitest'
 import { parseExpression, referencedNames } from '../../../overlay/index.ts'
 import { machinesPopulation, syntheticPopulation, uniformPopulation } from '../../../sim/population/index.ts'
-import { generateQuestions, questionOf, type GenerateOptions } from '../../../sim/queries/index.ts'
+import { generateQueries, queryOf, type GenerateOptions } from '../../../sim/queries/index.ts'
 
 const NODES_COUNT = 4_000
 
-function generated(options: Partial<GenerateOptions>): ReturnType<typeof generateQuestions> {
-  return generateQuestions({
+function generated(options: Partial<GenerateOptions>): ReturnType<typeof generateQueries> {
+  return generateQueries({
     population: uniformPopulation(16, 1),
     nodesCount: NODES_COUNT,
     seed: 1,
@@ -34,7 +34,7 @@ describe.each([
 
   test('have an expression that agrees with their ground truth', () => {
     for (const { where, isMatch } of generated({ population, queriesCount: 8 })) {
-      const evaluated = questionOf(where, 1)
+      const evaluated = queryOf(where, 1)
       expect(nodes.filter(evaluated.isMatch)).toEqual(nodes.filter(isMatch))
     }
   })

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { describe, expect, test } from 'vitest'
 import { machinesPopulation } from '../../../sim/population/index.ts'
-import { readQuestions } from '../../../sim/queries/index.ts'
+import { readQueries } from '../../../sim/queries/index.ts'
 import { casePath, readCase } from '../cases.ts'
 
 const machinesPath = casePath('machines/grid5000-2026.csv')
@@ -17,7 +17,7 @@ describe.skipIf(machinesPath === undefined || queriesPath === undefined)('the qu
     .filter((line) => line !== '')
     .map((line) => JSON.parse(line) as Record<string, unknown>)
 
-  test.each(readQuestions(text || '{"where":"true"}', 'queries', 10).map((question, index) => ({ question, index })))(
+  test.each(readQueries(text || '{"where":"true"}', 'queries', 10).map((question, index) => ({ question, index })))(
     'find what SQLite finds: $question.where',
     ({ question, index }) => {
       const names: string[] = []

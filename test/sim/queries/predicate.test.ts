@@ -1,12 +1,12 @@
 import { describe, expect, test } from 'vitest'
 import type { Attributes } from '../../../overlay/index.ts'
-import { questionOf, readQuestions, readWant, translatePredicate, WANT_ALL } from '../../../sim/queries/index.ts'
+import { queryOf, readQueries, readWant, translatePredicate, WANT_ALL } from '../../../sim/queries/index.ts'
 
 const MACHINE: Attributes = { Cores: 8, CpuSpeed: 2_400, Site: 'Lyon', 'gpu.driver': 550, model: 'Xeon (Gold) 5.0' }
 
 /** Evaluates a SQL predicate on `MACHINE`. */
 function holds(predicate: string): boolean {
-  return questionOf(translatePredicate(predicate), 1).isMatch(MACHINE)
+  return queryOf(translatePredicate(predicate), 1).isMatch(MACHINE)
 }
 
 describe('a predicate', () => {
@@ -70,7 +70,7 @@ describe('a file of queries', () => {
   test('accepts both query languages and a count per query', () => {
     const text =
       '{"where": "Cores >= 8", "want": 3}\n\n{"predicate": "cores >= 8", "count": 930}\n{"where": "true", "want": "all"}'
-    const questions = readQuestions(text, 'q.jsonl', 50)
+    const questions = readQueries(text, 'q.jsonl', 50)
     expect(questions.map(({ where, count }) => [where, count])).toEqual([
       ['Cores >= 8', 3],
       ['Cores >= 8', 50],
@@ -89,7 +89,7 @@ describe('a file of queries', () => {
     ['a count of 0', '{"where": "true", "want": 0}', 1, 'from 1 to'],
     ['nothing', '\n\n', 1, 'no query'],
   ])('with %s is rejected with the line number', (_, text, line, words) => {
-    const reading = expect(() => readQuestions(text, 'q.jsonl', 50))
+    const reading = expect(() => readQueries(text, 'q.jsonl', 50))
     reading.toThrow(expect.objectContaining({ code: 'USAGE', line, file: 'q.jsonl' }))
     reading.toThrow(words)
   })

@@ -7,7 +7,7 @@ const scenario = SCENARIOS.get('churn')!
 
 test('the report is self-contained and shows the settings, replay command, metrics and plots', async () => {
   const given = { cycles: '3', queries: '6', share: '0.3', churn: '0.1' }
-  const report = await play(scenario, { nodesCount: 16, seed: 1, passage: 'plain', given, progress: () => {} })
+  const report = await play(scenario, { nodesCount: 16, seed: 1, codecMode: 'plain', given, progress: () => {} })
   const page = pageOf(report, scenario)
   expect(page).toContain(report.replay)
   expect(page).toContain(report.traceHash)

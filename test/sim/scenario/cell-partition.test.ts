@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { mintDescriptor, type Descriptor } from '../../../overlay/descriptor/index.ts'
 import { commonPrefix } from '../../../overlay/layout/index.ts'
 import { Simulation } from '../../../sim/engine/index.ts'
-import { CutGrid } from '../../../sim/scenario/grids/cell-partition.ts'
+import { CellPartition } from '../../../sim/scenario/grids/cell-partition.ts'
 
 /** Creates descriptors and assigns them the given keys, regardless of their ids. */
 function nodesWith(keys: readonly number[]): { readonly nodes: Descriptor[]; keyOf: (node: Descriptor) => number } {
@@ -23,7 +23,7 @@ test('each node gets its whole cell and contacts for every other level', () => {
     index % 2 === 0 ? rng.next() | 0 : (rng.next() >>> 4) | (1 << 31),
   )
   const { nodes, keyOf } = nodesWith(keys)
-  const cut = new CutGrid(nodes, keyOf, 20)
+  const cut = new CellPartition(nodes, keyOf, 20)
   const depths = new Set<number>()
   for (const [at, key] of keys.entries()) {
     const { depth, contacts, ...cell } = cut.knownTo(at, rng)
@@ -46,7 +46,7 @@ test('each node gets its whole cell and contacts for every other level', () => {
 
 test('nodes with identical keys form one cell, even above the size limit', () => {
   const { nodes, keyOf } = nodesWith(Array.from({ length: 5 }, () => -7))
-  const { members, contacts } = new CutGrid(nodes, keyOf, 2).knownTo(0, new Simulation({ seed: 1 }).rng)
+  const { members, contacts } = new CellPartition(nodes, keyOf, 2).knownTo(0, new Simulation({ seed: 1 }).rng)
   expect(members.count).toBe(5)
   expect(contacts).toEqual([])
 })

@@ -8,8 +8,8 @@ import { DiscoveryGrid } from '../../../sim/scenario/grids/discovery-grid.ts'
 test('an established grid starts with unbiased samples and as many registrations as gossip maintains', async () => {
   const simulation = new Simulation({ seed: 1 })
   const grid = new DiscoveryGrid(simulation, { population: uniformPopulation(4, 1) })
-  const stage = { simulation, nodesCount: 600, settings: {}, samples: drawsFor(1, 'story'), progress: () => {} }
-  await establish(stage, grid, 600)
+  const context = { simulation, nodesCount: 600, settings: {}, samples: drawsFor(1, 'story'), progress: () => {} }
+  await establish(context, grid, 600)
   const guestStates = () => grid.up.map((index) => grid.discoveryAt(index).secureSamplingState)
   const meanCount = (): number => guestStates().reduce((sum, { registrationCount }) => sum + registrationCount, 0) / 600
   expect(guestStates().filter(({ isFair }) => !isFair)).toEqual([])

@@ -9,7 +9,7 @@ import type { GivenSettings } from '../../../sim/settings.ts'
  */
 async function traceOf(name: string, nodesCount: number, given: GivenSettings): Promise<string> {
   const scenario = SCENARIOS.get(name)!
-  const { traceHash } = await play(scenario, { nodesCount, seed: 1, passage: 'plain', given, progress: () => {} })
+  const { traceHash } = await play(scenario, { nodesCount, seed: 1, codecMode: 'plain', given, progress: () => {} })
   return traceHash
 }
 

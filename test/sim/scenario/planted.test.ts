@@ -1,26 +1,26 @@
 import { describe, expect, test } from 'vitest'
 import { play, type PlayOptions } from '../../../sim/play.ts'
-import { questionOf } from '../../../sim/queries/index.ts'
+import { queryOf } from '../../../sim/queries/index.ts'
 import { DiscoveryRun } from '../../../sim/scenario/overlay/discovery-run.ts'
 import { SCENARIOS, type Scenario } from '../../../sim/scenario/index.ts'
-import type { Stage } from '../../../sim/scenario/scenario.ts'
+import type { ScenarioContext } from '../../../sim/scenario/scenario.ts'
 
 const selection = SCENARIOS.get('selection')!
 
 /** Runs the selection scenario with a planted fault. */
 async function playWith(
-  planted: (stage: Stage) => Promise<unknown>,
+  planted: (context: ScenarioContext) => Promise<unknown>,
   given: PlayOptions['given'] = {},
 ): Promise<unknown> {
   const scenario: Scenario = {
     ...selection,
-    async play(stage) {
-      await planted(stage)
+    async play(context) {
+      await planted(context)
       return {}
     },
   }
   const all = { cycles: '1', queries: '2', share: '0.5', ...given }
-  return await play(scenario, { nodesCount: 8, seed: 1, passage: 'plain', given: all, progress: () => {} })
+  return await play(scenario, { nodesCount: 8, seed: 1, codecMode: 'plain', given: all, progress: () => {} })
 }
 
 describe('a violated invariant ends the run and reports the replay command', () => {
@@ -33,18 +33,18 @@ describe('a violated invariant ends the run and reports the replay command', () 
     })
 
   test('a result that does not match its query', async () => {
-    const wrong = { ...questionOf('true', 5), isMatch: () => false }
-    const played = playWith(async (stage) => {
-      const run = await DiscoveryRun.begin({ ...stage, settings: { ...stage.settings, questions: [wrong] } })
+    const wrong = { ...queryOf('true', 5), isMatch: () => false }
+    const played = playWith(async (context) => {
+      const run = await DiscoveryRun.begin({ ...context, settings: { ...context.settings, questions: [wrong] } })
       await run.play()
     })
     await expect(played).rejects.toEqual(violation('query results are live and match'))
   })
 
   test('a query that throws', async () => {
-    const impossible = { ...questionOf('true', 5), count: -1 }
-    const played = playWith(async (stage) => {
-      const run = await DiscoveryRun.begin({ ...stage, settings: { ...stage.settings, questions: [impossible] } })
+    const impossible = { ...queryOf('true', 5), count: -1 }
+    const played = playWith(async (context) => {
+      const run = await DiscoveryRun.begin({ ...context, settings: { ...context.settings, questions: [impossible] } })
       await run.play()
     })
     await expect(played).rejects.toEqual(violation('queries on live nodes do not fail'))
@@ -52,12 +52,12 @@ describe('a violated invariant ends the run and reports the replay command', () 
 
   test('a partition that never heals', async () => {
     const played = playWith(
-      async (stage) => {
-        const run = await DiscoveryRun.begin(stage)
+      async (context) => {
+        const run = await DiscoveryRun.begin(context)
         const half = run.grid.up.slice(0, 4).map((index) => run.grid.idAt(index))
-        stage.simulation.network.partition([half])
+        context.simulation.network.partition([half])
         await run.play()
-        run.requireWhole()
+        run.requireConnected()
       },
       { cycles: '14' },
     )

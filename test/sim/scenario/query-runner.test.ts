@@ -2,7 +2,7 @@ import { expect, test, vi } from 'vitest'
 import { Simulation } from '../../../sim/engine/index.ts'
 import { drawsFor } from '../../../sim/population/index.ts'
 import { WANT_ALL } from '../../../sim/queries/index.ts'
-import { CYCLE_MS, TELL_MS } from '../../../sim/scenario/phases/cycles.ts'
+import { CYCLE_MS, PROGRESS_INTERVAL_MS } from '../../../sim/scenario/phases/cycles.ts'
 import { DiscoveryRun } from '../../../sim/scenario/overlay/discovery-run.ts'
 import { churn } from '../../../sim/scenario/overlay/selection.ts'
 import { readSettings } from '../../../sim/settings.ts'
@@ -14,8 +14,8 @@ async function asked(progress: (line: string) => void = () => {}) {
   const size = { seed: 1, nodesCount: 20 }
   const { settings, network } = readSettings(churn, { start: 'established', queries: '1' }, size)
   const simulation = new Simulation({ seed: 1, ...network })
-  const stage = { simulation, ...size, settings, samples: drawsFor(1, 'story'), progress }
-  const { questions, grid } = await DiscoveryRun.begin(stage)
+  const context = { simulation, ...size, settings, samples: drawsFor(1, 'story'), progress }
+  const { questions, grid } = await DiscoveryRun.begin(context)
   for (let count = 0; count < ASKED_COUNT; count++)
     questions.ask({ ...settings.questions![0]!, where: 'true', isMatch: () => true, count: WANT_ALL }, 1)
   return { simulation, questions, grid }
@@ -28,7 +28,7 @@ test('reports progress while waiting for the last queries', async () => {
   using _clock = vi.spyOn(performance, 'now').mockImplementation(() => simulation.nowMs)
   await questions.finish()
   const counts = lines.flatMap((line) => /^waiting for queries: (\d+) finished/.exec(line)?.[1] ?? []).map(Number)
-  expect(counts).toHaveLength(Math.floor(CYCLE_MS / TELL_MS))
+  expect(counts).toHaveLength(Math.floor(CYCLE_MS / PROGRESS_INTERVAL_MS))
   expect(counts[1]).toBeGreaterThan(counts[0]!)
 })
 

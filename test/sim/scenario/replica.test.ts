@@ -9,7 +9,7 @@ afterEach(() => vi.restoreAllMocks())
 async function run(seed: number, options: Partial<PlayOptions> = {}): Promise<Report> {
   const scenario = SCENARIOS.get('replica')!
   const given = { cycles: '14', kill: '0.3@9', ...options.given }
-  return await play(scenario, { nodesCount: 12, passage: 'plain', progress: () => {}, ...options, seed, given })
+  return await play(scenario, { nodesCount: 12, codecMode: 'plain', progress: () => {}, ...options, seed, given })
 }
 
 test('groups stay available and linearizable under power cuts and partitions', async () => {
@@ -23,7 +23,7 @@ test('groups stay available and linearizable under power cuts and partitions', a
 })
 
 test('the run is the same through the codec', async () => {
-  const [plain, coded] = [await run(3), await run(3, { passage: codec })]
+  const [plain, coded] = [await run(3), await run(3, { codecMode: codec })]
   expect(coded.sections['replica']).toEqual(plain.sections['replica'])
 })
 

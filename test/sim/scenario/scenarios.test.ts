@@ -5,7 +5,7 @@ import { describe, expect, onTestFinished, test } from 'vitest'
 import * as codec from '../../../node/codec/index.ts'
 import { play, type PlayOptions, type Report } from '../../../sim/play.ts'
 import { playJobs } from '../../../sim/scenario/jobs/jobs.ts'
-import { SCENARIOS, type Stage } from '../../../sim/scenario/index.ts'
+import { SCENARIOS, type ScenarioContext } from '../../../sim/scenario/index.ts'
 import { settingsInForce, type GivenSettings } from '../../../sim/settings.ts'
 import { casePath } from '../cases.ts'
 
@@ -19,13 +19,13 @@ async function run(
   name: string,
   nodesCount: number,
   given: GivenSettings = {},
-  { seed = 1, passage = 'plain' }: Partial<Pick<PlayOptions, 'seed' | 'passage'>> = {},
+  { seed = 1, codecMode = 'plain' }: Partial<Pick<PlayOptions, 'seed' | 'codecMode'>> = {},
 ): Promise<Report> {
-  return await play(SCENARIOS.get(name)!, { nodesCount, seed, passage, given, progress: () => {} })
+  return await play(SCENARIOS.get(name)!, { nodesCount, seed, codecMode, given, progress: () => {} })
 }
 
 test('overlay: nodes agree after joining, losing half and regaining it, and a query finds all matches', async () => {
-  const { sections } = await run('overlay', 24, {}, { seed: 3, passage: 'strict' })
+  const { sections } = await run('overlay', 24, {}, { seed: 3, codecMode: 'strict' })
   expect(sections['overlay']).toMatchObject({
     joinAgreement: 1,
     killedCount: 12,
@@ -203,16 +203,16 @@ test('jobs: all finish with oracle discovery while controllers crash and nodes l
 })
 
 test.each([
-  ['attempts of a job never overlap', { deafShims: true }],
-  ['no core is used twice', { hastyExits: true }],
-])('jobs: the invariant "%s" catches the bug %o', async (promise, bugs) => {
-  const planted = { ...SCENARIOS.get('jobs')!, play: (stage: Stage) => playJobs(stage, bugs) }
+  ['attempts of a job never overlap', { ignoresLeases: true }],
+  ['no core is used twice', { earlyExits: true }],
+])('jobs: the invariant "%s" catches the bug %o', async (invariant, bugs) => {
+  const planted = { ...SCENARIOS.get('jobs')!, play: (context: ScenarioContext) => playJobs(context, bugs) }
   const given = { cycles: '12', workload: '20', faults: '0.2', discovery: 'oracle' }
   const playAll = async (): Promise<void> => {
     for (let seed = 1; seed <= 60; seed++)
-      await play(planted, { nodesCount: 20, seed, passage: 'plain', given, progress: () => {} })
+      await play(planted, { nodesCount: 20, seed, codecMode: 'plain', given, progress: () => {} })
   }
-  await expect(playAll()).rejects.toThrow(promise)
+  await expect(playAll()).rejects.toThrow(invariant)
 })
 
 test('omits the settings of generated queries if queries come from a file', () => {
@@ -241,7 +241,7 @@ describe('a run is a function of its seed', () => {
 
   test('and gives the same metrics through the codec', async () => {
     const given = { cycles: '2', queries: '5', share: '0.3' }
-    const [plain, bytes] = [await run('selection', 16, given), await run('selection', 16, given, { passage: codec })]
+    const [plain, bytes] = [await run('selection', 16, given), await run('selection', 16, given, { codecMode: codec })]
     for (const name of ['recall', 'satisfied', 'wrong', 'contacts', 'findMs', 'stateDescriptors'])
       expect(bytes.sections['selection']![name]).toEqual(plain.sections['selection']![name])
   })

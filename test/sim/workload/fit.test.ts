@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
-import { fitWorkload, madeUpWorkload, offeredLoad } from '../../../sim/workload/index.ts'
+import { fitWorkload, syntheticWorkload, offeredLoad } from '../../../sim/workload/index.ts'
 
 const FIT = { durationMs: 120_000, cores: 800, coresMax: 16, load: 1.2 }
 
 test('scales a workload to the target duration and load', () => {
-  const jobs = madeUpWorkload(2_000, 7)
+  const jobs = syntheticWorkload(2_000, 7)
   const fitted = fitWorkload(jobs, FIT)
   expect(fitted[0]!.submitMs).toBeCloseTo((jobs[0]!.submitMs * 120_000) / (jobs.at(-1)!.submitMs - jobs[0]!.submitMs))
   expect(fitted.at(-1)!.submitMs - fitted[0]!.submitMs).toBeCloseTo(120_000)
@@ -15,11 +15,11 @@ test('scales a workload to the target duration and load', () => {
 })
 
 test('a workload too small for the load runs every job at the cap', () => {
-  const fitted = fitWorkload(madeUpWorkload(3, 7), FIT)
+  const fitted = fitWorkload(syntheticWorkload(3, 7), FIT)
   expect(fitted.map(({ runMs }) => runMs)).toEqual([30_000, 30_000, 30_000])
 })
 
 test('synthetic jobs depend on the seed but not on their count', () => {
-  expect(madeUpWorkload(5, 3)).toEqual(madeUpWorkload(9, 3).slice(0, 5))
-  expect(madeUpWorkload(5, 4)).not.toEqual(madeUpWorkload(5, 3))
+  expect(syntheticWorkload(5, 3)).toEqual(syntheticWorkload(9, 3).slice(0, 5))
+  expect(syntheticWorkload(5, 4)).not.toEqual(syntheticWorkload(5, 3))
 })

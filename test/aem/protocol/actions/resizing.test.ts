@@ -29,7 +29,7 @@ async function runningJob(options: {
   await reached(grid, () => states(grid, id) === 'running running')
   const resize = (size: Record<string, unknown>): Promise<JobView> => {
     const statement = grid.statement('job.resize', { jobId: id, ...size } as never)
-    return grid.sim.converse(() => grid.services.get(origin)!.perform('resize', id, statement), 20_000)
+    return grid.sim.runTask(() => grid.services.get(origin)!.perform('resize', id, statement), 20_000)
   }
   return { grid, home: origin, id, resize }
 }
@@ -124,13 +124,12 @@ test('resize requests are idempotent, and invalid ones are rejected', async () =
   const { grid, home: origin, id, resize } = await runningJob({ seed: 5, machineCount: 4 })
   const service = grid.services.get(origin)!
   const ask = (jobId: string, body: object, signer?: string): Promise<JobView> =>
-    grid.sim.converse(
+    grid.sim.runTask(
       () => service.perform('resize', jobId, grid.statement('job.resize', { jobId, ...body }, signer)),
       20_000,
     )
   const statement = grid.statement('job.resize', { jobId: id, change: 1 })
-  for (let times = 0; times < 3; times++)
-    await grid.sim.converse(() => service.perform('resize', id, statement), 20_000)
+  for (let times = 0; times < 3; times++) await grid.sim.runTask(() => service.perform('resize', id, statement), 20_000)
   expect(grid.logOf(id)!.filter(({ type }) => type === 'resized')).toHaveLength(1)
   await reached(grid, () => states(grid, id) === 'running running running')
   for (const size of [{ count: 0 }, { change: -3 }, { units: [0, 1, 2] }, { units: [7] }, { change: 998 }])
@@ -150,12 +149,12 @@ test('a program can add a unit and release its own', async () => {
   const { grid, id } = await runningJob({ seed: 6, machineCount: 3 })
   const [, { node, unitId }] = grid.view(id)!.units as [unknown, { node: string; unitId: string }]
   const service = grid.services.get(node)!
-  await grid.sim.converse(() => service.resizeFrom(unitId, { change: 1 }), 10_000)
+  await grid.sim.runTask(() => service.resizeFrom(unitId, { change: 1 }), 10_000)
   await reached(grid, () => states(grid, id) === 'running running running')
-  await grid.sim.converse(() => service.resizeFrom(unitId, { units: [1] }), 10_000)
+  await grid.sim.runTask(() => service.resizeFrom(unitId, { units: [1] }), 10_000)
   await reached(grid, () => grid.view(id)!.units[1]!.state === 'exited')
   expect(states(grid, id)).toBe('running running')
-  await expect(grid.sim.converse(() => service.resizeFrom(unitId, { count: 0 }), 10_000)).rejects.toMatchObject({
+  await expect(grid.sim.runTask(() => service.resizeFrom(unitId, { count: 0 }), 10_000)).rejects.toMatchObject({
     code: 'CONFLICT',
   })
 })
@@ -175,7 +174,7 @@ test('a retried resize is applied exactly once, whenever the controller crashes'
     await grid.sim.run(500)
     grid.restart(origin)
     await reached(grid, () => grid.view(id) !== undefined)
-    await grid.sim.converse(ask, 20_000)
+    await grid.sim.runTask(ask, 20_000)
     await reached(grid, () => states(grid, id) === 'running running running', 30_000)
     expect({ moment, count: grid.logOf(id)!.filter(({ type }) => type === 'resized').length }).toEqual({
       moment,

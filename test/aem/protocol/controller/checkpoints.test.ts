@@ -137,7 +137,7 @@ test('the owner can restart a job from an earlier checkpoint', async () => {
   const { grid, home: origin, id } = await running(8, { run: 'exit 0 in 200000', checkpoint: { every: '10s' } })
   await until(grid, () => grid.view(id)?.checkpoints?.kept.length === 3)
   const restart = (checkpoint: number): Promise<unknown> =>
-    grid.sim.converse(
+    grid.sim.runTask(
       () => grid.services.get(origin)!.perform('restart', id, grid.statement('job.restart', { jobId: id, checkpoint })),
       20_000,
     )
@@ -150,7 +150,7 @@ test('the owner can restart a job from an earlier checkpoint', async () => {
 
 test('a job that has not enabled checkpoints cannot be checkpointed', async () => {
   const { grid, home: origin, id } = await running(9, { run: 'exit 85 in 60000', checkpoint: false })
-  const action = grid.sim.converse(
+  const action = grid.sim.runTask(
     () => grid.services.get(origin)!.perform('checkpoint', id, grid.statement('job.checkpoint', { jobId: id })),
     20_000,
   )

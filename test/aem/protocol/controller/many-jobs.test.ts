@@ -23,7 +23,7 @@ test('a single array element cannot be released', async () => {
   await grid.sim.run(1_000)
   const element = elementIdOf(array, 1)
   const statement = grid.statement('job.release', { jobId: element })
-  const released = grid.sim.converse(() => grid.services.get(origin)!.perform('release', element, statement), 20_000)
+  const released = grid.sim.runTask(() => grid.services.get(origin)!.perform('release', element, statement), 20_000)
   await expect(released).rejects.toMatchObject({ code: 'CONFLICT' })
 })
 

@@ -14,7 +14,7 @@ const TAKEOVER_MS = 10_000
 
 /** Nine nodes. The first is the submit node, and only the last has cores. */
 class Grid {
-  readonly sim = new Simulation({ seed: 3, passage: 'strict' })
+  readonly sim = new Simulation({ seed: 3, codecMode: 'strict' })
   readonly nodes = new JobNodes(this.sim)
   /** Nodes hidden from membership. The worker is hidden so that it is never chosen as a replica. */
   readonly unknown = new Set<PeerId>()
@@ -128,7 +128,7 @@ test('a controller that was replaced while paused does not stop a unit unknown t
   const grid = await Grid.withLogGroup()
   const former = grid.nodes.services.get(grid.home)!
   const report = { type: 'unit-report', unitId: `${'z'.repeat(26)}.1.0`, home: grid.home, events: [] } as const
-  const answer = () => grid.sim.converse(() => former.answer(grid.worker, report), 20_000)
+  const answer = () => grid.sim.runTask(() => former.answer(grid.worker, report), 20_000)
   expect(await answer()).toMatchObject({ type: 'given-up' })
   grid.nodes.pause(grid.home, TAKEOVER_MS)
   await grid.sim.run(TAKEOVER_MS - 1)
@@ -154,7 +154,7 @@ test('a returning worker finds the controller after the replicas and the leader 
   await grid.replaceBoth()
   await grid.takeOver()
   // Cancel the job, or the controller would contact the worker for the next attempt.
-  await grid.sim.converse(() => {
+  await grid.sim.runTask(() => {
     const statement = { action: 'job.cancel', body: { jobId }, signer: USER }
     return grid.nodes.services.get(grid.controller!)!.perform('cancel', jobId, statement)
   }, 5_000)

@@ -15,7 +15,7 @@ test('a submission is verified once and uses its nonce once, however often it is
     return { owner: USER, body }
   })
   const agent = grid.services.get(node)!
-  for (let count = 0; count < 3; count++) await grid.sim.converse(() => agent.submit(verified), 1_000)
+  for (let count = 0; count < 3; count++) await grid.sim.runTask(() => agent.submit(verified), 1_000)
   expect(agent.views()).toHaveLength(1)
   expect(checks).toEqual(['signature', 'nonce'])
 })

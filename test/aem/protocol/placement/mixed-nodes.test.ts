@@ -63,12 +63,12 @@ class Grid {
 
   async wish(what: 'hold' | 'release', jobId: JobId): Promise<void> {
     const statement = { action: `job.${what}`, body: { jobId }, signer: USER }
-    await this.sim.converse(() => this.controller.perform(what, jobId, statement), 5_000)
+    await this.sim.runTask(() => this.controller.perform(what, jobId, statement), 5_000)
   }
 
   /** Returns the indexes of the machines on which a job is queued. */
   async placesOf(jobId: JobId): Promise<number[]> {
-    const places = await this.sim.converse(() => this.controller.places(jobId), 5_000)
+    const places = await this.sim.runTask(() => this.controller.places(jobId), 5_000)
     return [...places.keys()].map((id) => this.sim.indexOf(id)).sort((one, other) => one - other)
   }
 

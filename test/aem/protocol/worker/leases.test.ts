@@ -103,7 +103,7 @@ test('units on their only controller survive a daemon outage longer than the lea
 })
 
 test.each([
-  [{ bugs: { deafShims: true } }],
+  [{ bugs: { ignoresLeases: true } }],
   [{ bugs: { slowClocks: true } }],
   [{ bugs: { skipsLeaderCheck: true }, isReplicated: true }],
 ])('the invariant against overlapping attempts detects %o', async (scene) => {

@@ -44,7 +44,7 @@ test('moves the catalog off three draining replicas, including the leader', asyn
   await simulation.run(10_000)
   expect(catalogReplicasOf(grid)).toEqual(grid.ids.filter((id) => !before.includes(id)).sort())
   const { volume } = grid.daemons[0]!
-  const found = await simulation.converse(() => volume.query('file', { type: 'open', place: { path: '/f' } }), BOUND_MS)
+  const found = await simulation.runTask(() => volume.query('file', { type: 'open', place: { path: '/f' } }), BOUND_MS)
   expect(found.entry.sizeBytes).toBe(OBJECT_BYTES_MAX)
 })
 

@@ -17,7 +17,7 @@ test('trimming repairs a damaged remaining replica before it drops the surplus o
   const stores = (await fixture.storesOf('/f')).flat()
   expect(stores).toHaveLength(6)
   expect(stores).toContain(grid.ids[0])
-  expect(grid.lacking).toBeUndefined()
+  expect(grid.underReplicated).toBeUndefined()
 })
 
 test('copies the only intact replica to the remaining store before removing it', async () => {
@@ -29,5 +29,5 @@ test('copies the only intact replica to the remaining store before removing it',
   rot(fixture, staying!)
   expect(await fixture.do(({ copies, volume }) => copies.remove(volume, '/f', other))).toBe(1)
   expect(await fixture.storesOf('/f')).toEqual([[staying]])
-  expect(fixture.grid.lacking).toBeUndefined()
+  expect(fixture.grid.underReplicated).toBeUndefined()
 })

@@ -20,7 +20,7 @@ test('moves all replicas off a draining store, even sole ones, and places no new
   expect(await drain(fixture, leaving)).toMatchObject({ leavingCount: 0, failedCount: 0 })
   const after = (await fixture.storesOf('/f')).flat()
   expect(after.map((store, at) => store !== before[at])).toEqual(before.map((store) => store === leaving))
-  expect(fixture.grid.lacking).toBeUndefined()
+  expect(fixture.grid.underReplicated).toBeUndefined()
   await fixture.write('/later', 12)
   expect((await fixture.storesOf('/later')).flat()).not.toContain(leaving)
 })

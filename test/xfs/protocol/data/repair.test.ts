@@ -24,7 +24,7 @@ test('rebalancing gives new machines their share, skips pinned files and is idem
   expect(await share()).toBe(0)
   await rebalance(fixture)
   expect(Math.abs((await share()) - 0.5)).toBeLessThan(0.1)
-  expect(fixture.grid.lacking).toBeUndefined()
+  expect(fixture.grid.underReplicated).toBeUndefined()
   expect(await fixture.storesOf('/pinned')).toEqual(pinned)
   const balanced = await fixture.storesOf('/f')
   await rebalance(fixture)
@@ -88,9 +88,9 @@ test('repairs a damaged replica within minutes even if the leader restarts after
   for (const machine of grid.machines.values()) machine.disk.isFull = false
   grid.restart(leader)
   await simulation.run(60_000)
-  expect(grid.lacking).toMatch(/has 1 copies/)
+  expect(grid.underReplicated).toMatch(/has 1 copies/)
   await simulation.run(6 * 60_000)
-  expect(grid.lacking).toBeUndefined()
+  expect(grid.underReplicated).toBeUndefined()
 })
 
 test('repair continues after capabilities are revoked', async () => {
@@ -101,9 +101,9 @@ test('repair continues after capabilities are revoked', async () => {
     const { disk, daemon } = grid.machines.get((await fixture.storesOf('/f')).flat().find((id) => id !== grid.ids[0])!)!
     disk.rot(simulation.rng, 1)
     daemon!.store.scrub()
-    expect(grid.lacking).toBeDefined()
+    expect(grid.underReplicated).toBeDefined()
     await simulation.run(70_000)
-    expect(grid.lacking).toBeUndefined()
+    expect(grid.underReplicated).toBeUndefined()
   }
   await damage()
   await fixture.do(({ volume }) => volume.execute('done', { type: 'revoke' }))

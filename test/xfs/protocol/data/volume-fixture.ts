@@ -23,7 +23,7 @@ export class VolumeFixture {
   }
 
   do<Result>(act: (daemon: FileDaemon) => Promise<Result>): Promise<Result> {
-    return this.simulation.converse(() => act(this.grid.daemons[0]!), BOUND_MS)
+    return this.simulation.runTask(() => act(this.grid.daemons[0]!), BOUND_MS)
   }
 
   /** Writes a file whose chunks are all different. */

@@ -23,7 +23,7 @@ beforeAll(async () => {
   })
 })
 
-const run = <Result>(act: () => Promise<Result>): Promise<Result> => simulation.converse(act, BOUND_MS)
+const run = <Result>(act: () => Promise<Result>): Promise<Result> => simulation.runTask(act, BOUND_MS)
 const open = (at: number, path: string, options: Partial<OpenOptions> = {}): Promise<FileHandle> =>
   daemons[at]!.handles.open(daemons[at]!.volume, path, { mode: 0o666, signal: new Abort(), ...options })
 const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text)
