@@ -13,6 +13,7 @@ const UNSTABLE: readonly RegExp[] = [
   /\.attributes\.(Containers|Isolation|CpuModel|OsVersion)/,
   /\$.*\.(usage|reading|empty)\b/,
   /^(events \w+ \$|.*\.events\[\])\.from\b/,
+  /--stream \$\.attributes\.Site/,
   /^net check \$\.witnesses\[\]/,
   /^fs transfers \$\.transfers\[\]\.(?!id|state)/,
   /^roost_net_(events_|grid_sent_(guests|selection)_)/,

@@ -8,7 +8,7 @@ import {
   type PeerId,
 } from '../../../../overlay/index.ts'
 import { SimulatedCrypto } from '../../../../sim/engine/crypto.ts'
-import { drawPeerId } from '../../../../sim/engine/names.ts'
+import { drawPeerId } from '../../../../sim/engine/peer-ids.ts'
 import { CatalogFixture, OTHER, OWNER, VO } from './catalog-fixture.ts'
 
 /** Volume grants, presented by nodes that the member has never authorised directly. */
