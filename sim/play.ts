@@ -66,10 +66,7 @@ export async function play(scenario: Scenario, options: PlayOptions): Promise<Re
 }
 
 /** Returns the command line that reproduces a run. */
-export function replayLine(
-  name: string,
-  { nodesCount, seed, codecMode, given }: Omit<PlayOptions, 'progress'>,
-): string {
+function replayLine(name: string, { nodesCount, seed, codecMode, given }: Omit<PlayOptions, 'progress'>): string {
   const set = SETTING_NAMES.filter((setting) => given[setting] !== undefined).map(
     (setting) => ` --${setting} ${shellWord(given[setting]!)}`,
   )

@@ -13,7 +13,7 @@ export type Churn =
   | { readonly kind: 'trace'; readonly nodes: readonly (readonly Session[])[] }
 
 /** The largest share of nodes replaced per cycle. Use `--kill` for mass failures. */
-export const CHURN_SHARE_MAX = 0.2
+const CHURN_SHARE_MAX = 0.2
 
 /**
  * Parses `--churn`: a share (`0.01`), a measured system (`skype06`), a file of fitted distributions (`fits.json`,

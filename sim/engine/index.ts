@@ -1,9 +1,8 @@
 export { rngFor, type Purpose } from './rng.ts'
 export { ignoreEvents } from './protocol-env.ts'
-export { ANSWERS_OPEN_MAX } from './rpc.ts'
 export type { Disk } from './disk.ts'
 export { DiskTimers, diskWire } from './disk-timers.ts'
-export { HELD_COUNT_MAX, type PausedNetwork } from './pause-buffer.ts'
+export { type PausedNetwork } from './pause-buffer.ts'
 export type { Check } from './invariants.ts'
 export type { Counts } from './kernel.ts'
 export {
@@ -21,7 +20,7 @@ export {
 export type { Network, NetworkOptions } from './network.ts'
 export type { Mount, NodeHost } from './node.ts'
 export type { Codec } from './codec-mode.ts'
-export { AWAY, EVENTS_PENDING_MAX, Simulation, type NodeOptions, type SimulationOptions } from './simulation.ts'
+export { AWAY, Simulation, type NodeOptions, type SimulationOptions } from './simulation.ts'
 export type { Traffic } from './traffic.ts'
 export {
   collectByHeapSize,

@@ -3,7 +3,7 @@ import type { NodeState } from './node.ts'
 import { KIND } from './queue/rows.ts'
 
 /** The number of messages buffered for a paused node. Further messages are dropped. */
-export const HELD_COUNT_MAX = 10_000
+const HELD_COUNT_MAX = 10_000
 
 /** Whether a paused node's messages are buffered, as for a stopped process, or lost, as for a sleeping laptop. */
 export type PausedNetwork = 'held' | 'lost'

@@ -7,7 +7,7 @@ import type { Packet } from './codec-mode.ts'
 import { KIND } from './queue/rows.ts'
 
 /** The limit on concurrent requests per service. Further requests are rejected with `BUSY`. */
-export const ANSWERS_OPEN_MAX = 1_024
+const ANSWERS_OPEN_MAX = 1_024
 
 /** How long a call to a node that is down takes to fail. */
 const UNREACHABLE_AFTER_MS = 200

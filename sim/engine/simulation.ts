@@ -347,7 +347,7 @@ export const AWAY = -1
 const SPARSE_FACTOR = 16
 
 /** 2^24, enough for over a million nodes with 10 pending events each. */
-export const EVENTS_PENDING_MAX = 16_777_216
+const EVENTS_PENDING_MAX = 16_777_216
 
 /** A Tuesday: 2030-01-01T00:00Z. */
 const WALL_START_MS = 1_893_456_000_000

@@ -16,7 +16,7 @@ export interface ScheduleFigures {
 }
 
 /** The minimum run time used for slowdowns, so that tiny jobs do not dominate the mean. */
-export const SLOWDOWN_BOUND_MS = 10_000
+const SLOWDOWN_BOUND_MS = 10_000
 
 export function measureSchedule(scheduled: readonly Scheduled[], cores: number): ScheduleFigures {
   const waits = scheduled.map(({ readyMs, startMs }) => startMs - readyMs)

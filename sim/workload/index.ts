@@ -1,10 +1,9 @@
 export { POLICIES, scheduleCentrally, type Policy, type Scheduled } from './central.ts'
 export { fitWorkload } from './fit.ts'
-export { boundedSlowdown, jain, measureSchedule, SLOWDOWN_BOUND_MS, type ScheduleFigures } from './figures.ts'
+export { boundedSlowdown, jain, measureSchedule, type ScheduleFigures } from './figures.ts'
 export { syntheticWorkload } from './synthetic.ts'
 export { readSwf, type SwfHeader, type SwfRecord } from './swf.ts'
 export {
-  JOBS_COUNT_MAX,
   offeredLoad,
   readWorkload,
   workloadOf,

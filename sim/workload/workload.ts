@@ -51,7 +51,7 @@ export interface WorkloadFilter {
 }
 
 /** The limit on jobs in a workload, which is held in memory. */
-export const JOBS_COUNT_MAX = 2_000_000
+const JOBS_COUNT_MAX = 2_000_000
 
 /**
  * Reads a workload file. Throws `USAGE` with file and line if it is malformed, has no usable job, repeats a job number
