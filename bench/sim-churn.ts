@@ -10,9 +10,9 @@
 import { parseArgs } from 'node:util'
 import { Simulation } from '../sim/engine/index.ts'
 import { drawsFor, readInput } from '../sim/population/index.ts'
-import { readQueries, WANT_ALL, type Question } from '../sim/queries/index.ts'
+import { readQueries, WANT_ALL, type SimulatedQuery } from '../sim/queries/index.ts'
 import { DiscoveryRun } from '../sim/scenario/overlay/discovery-run.ts'
-import { isSatisfied, judged, type Outcome } from '../sim/scenario/measurements/query-runner.ts'
+import { isSatisfied, summariseQueries, type Outcome } from '../sim/scenario/measurements/query-runner.ts'
 import { churn } from '../sim/scenario/overlay/selection.ts'
 import { readSettings } from '../sim/settings.ts'
 import { header, quick } from './support/report.ts'
@@ -77,10 +77,10 @@ console.log(`${run.questions.lostCount} querying nodes died before their query f
 const { userCPUTime, systemCPUTime, maxRSS } = process.resourceUsage()
 console.log(`${((userCPUTime + systemCPUTime) / 1e6).toFixed(0)} s of CPU, ${(maxRSS / 2 ** 20).toFixed(2)} GiB`)
 
-function printResults(title: string, questions: readonly Question[]): void {
+function printResults(title: string, questions: readonly SimulatedQuery[]): void {
   const outcomes = run.questions.outcomes.filter(({ question }) => questions.includes(question))
   console.log(title)
-  for (const [name, figure] of Object.entries(judged(outcomes)))
+  for (const [name, figure] of Object.entries(summariseQueries(outcomes)))
     if (figure !== null) console.log(`  ${name.padEnd(16)}${JSON.stringify(figure)}`)
   for (const { question, settledRightCount, settledCount, roundTripCount } of outcomes.filter(fallsShort))
     console.log(`    ${settledRightCount} of ${settledCount} in ${roundTripCount} steps: ${question.where}`)

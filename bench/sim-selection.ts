@@ -16,7 +16,7 @@ import type { FindResult } from '../overlay/discovery/index.ts'
 import { SELECTION_DEFAULTS } from '../overlay/selection/index.ts'
 import { Simulation } from '../sim/engine/index.ts'
 import { drawsFor, uniformPopulation } from '../sim/population/index.ts'
-import { generateQueries, type Question } from '../sim/queries/index.ts'
+import { generateQueries, type SimulatedQuery } from '../sim/queries/index.ts'
 import { establish } from '../sim/scenario/phases/established.ts'
 import { DiscoveryGrid } from '../sim/scenario/grids/discovery-grid.ts'
 import { grow } from '../sim/scenario/phases/growth.ts'
@@ -108,7 +108,7 @@ function ask(share: number): Promise<FindResult[]> {
     want: WANTED,
   })
   const askers = grid.draw(queriesCount).map((index) => grid.discoveryAt(index))
-  const find = ({ where, count }: Question, index: number): Promise<FindResult> =>
+  const find = ({ where, count }: SimulatedQuery, index: number): Promise<FindResult> =>
     askers[index % askers.length]!.find({ where, count }, { timeoutMs: FIND_MS })
   return simulation.runTask(() => Promise.all(questions.map(find)), 2 * FIND_MS)
 }

@@ -51,7 +51,7 @@ export class ProtocolEnv extends RngStream implements Env<unknown, unknown, unkn
   get self(): PeerId {
     return this.#kernel.roster.ids[this.#index]!
   }
-  get hasListener(): boolean {
+  get isHeard(): boolean {
     return this.onEvent !== ignoreEvents
   }
   get isAlive(): boolean {
@@ -100,7 +100,7 @@ export class ProtocolEnv extends RngStream implements Env<unknown, unknown, unkn
   }
 
   emit(event: unknown): void {
-    if (this.hasListener && this.isAlive) this.#kernel.emit(this, event)
+    if (this.isHeard && this.isAlive) this.#kernel.emit(this, event)
   }
 
   #pack(codecMode: CodecMode, message: unknown): Packet | typeof TOO_LARGE {

@@ -44,8 +44,8 @@ export class BatchRunner {
   /** Adds a node whose protocol was started with `env`. */
   add(place: number, env: ProtocolEnv): void {
     const { index } = env.node
-    this.#placeMap.take(index, place, env.hasListener)
-    if (env.hasListener) return
+    this.#placeMap.take(index, place, env.isHeard)
+    if (env.isHeard) return
     this.#channel.envs[index] = undefined
     env.save(this.#words, this.batch.hostWordsAt(place))
   }
@@ -62,7 +62,7 @@ export class BatchRunner {
   enter(index: number): ProtocolEnv {
     const env = this.#env
     this.#place = this.#placeMap.placeOf(index)
-    if (this.#placeMap.hasListener(index)) return this.#channel.envs[index]!
+    if (this.#placeMap.isHeard(index)) return this.#channel.envs[index]!
     env.switchTo(index)
     this.#hostAt = this.batch.hostWordsAt(this.#place)
     env.load(this.#words, this.#hostAt)

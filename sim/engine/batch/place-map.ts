@@ -12,9 +12,9 @@ export class PlaceMap {
    */
   #inOrderCount = 0
 
-  take(index: number, place: number, hasListener: boolean): void {
+  take(index: number, place: number, isHeard: boolean): void {
     if (index >= this.#places.length) this.#places = grown(this.#places, index)
-    this.#places[index] = 2 * place + (hasListener ? 3 : 2)
+    this.#places[index] = 2 * place + (isHeard ? 3 : 2)
     this.note(place, index)
   }
 
@@ -27,7 +27,7 @@ export class PlaceMap {
     return index < this.#places.length ? (this.#places[index]! >> 1) - 1 : -1
   }
 
-  hasListener(index: number): boolean {
+  isHeard(index: number): boolean {
     return (this.#places[index]! & 1) !== 0
   }
 

@@ -6,7 +6,7 @@ import { Selection } from '../../../overlay/selection/index.ts'
 import { Simulation } from '../../../sim/engine/index.ts'
 import { mean } from '../../../sim/metrics/index.ts'
 import { drawsFor, uniformPopulation } from '../../../sim/population/index.ts'
-import { generateQueries, type Question } from '../../../sim/queries/index.ts'
+import { generateQueries, type SimulatedQuery } from '../../../sim/queries/index.ts'
 import { establish } from '../../../sim/scenario/phases/established.ts'
 import { DiscoveryGrid } from '../../../sim/scenario/grids/discovery-grid.ts'
 
@@ -69,7 +69,7 @@ test('estimates zero matches for a value that no known node has', () => {
 
 // An estimate based on a single grouping would contact five nodes.
 test('a search accounts for the matches that contacts store in all their cells', async () => {
-  const find = ({ where, count }: Question, asker: number): Promise<FindResult> =>
+  const find = ({ where, count }: SimulatedQuery, asker: number): Promise<FindResult> =>
     grid.discoveryAt(asker).find({ where, count }, { timeoutMs: 10_000 })
   const results = await simulation.runTask(() => Promise.all(questions.map(find)), 20_000)
   expect(results.map(({ candidates }) => candidates.length)).toEqual(results.map(() => WANTED_COUNT))

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { parseExpression, type Descriptor } from '../../../overlay/index.ts'
 import { groupingKeys, planQuery, rankGroupings, regionsOf } from '../../../overlay/layout/index.ts'
 import { machinesPopulation } from '../../../sim/population/index.ts'
-import { questionOf, readQueries } from '../../../sim/queries/index.ts'
+import { queryOf, readQueries } from '../../../sim/queries/index.ts'
 import { casePath, readCase } from '../../sim/cases.ts'
 import { layoutOf, nodeWith, sampleOf } from './nodes.ts'
 
@@ -27,7 +27,7 @@ describe.skipIf(!isPresent)('on real machines (../shared/cases/machines, or ROOS
     }
   })
 
-  const questions = isPresent ? readQueries(readCase(queriesPath), queriesPath, 10) : [questionOf('true', 10)]
+  const questions = isPresent ? readQueries(readCase(queriesPath), queriesPath, 10) : [queryOf('true', 10)]
 
   test.each(questions.map((question) => ({ question, where: question.where })))(
     'pruned regions contain no match for $where',

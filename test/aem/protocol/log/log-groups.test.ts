@@ -48,7 +48,7 @@ class Grid {
 
   /** The job log's replicas other than the submit node. */
   get others(): PeerId[] {
-    return this.nodes.homes.get(this.home)!.board!.head!.mandate.holders.filter((id) => id !== this.home)
+    return this.nodes.submitNodes.get(this.home)!.jobLog!.head!.mandate.holders.filter((id) => id !== this.home)
   }
 
   get controller(): PeerId | undefined {
@@ -199,7 +199,7 @@ test('membership and delegation agree again after the removal of a replica is in
   await grid.sim.run(TAKEOVER_MS)
   grid.restart(grid.home)
   await grid.sim.run(REPAIR_MS)
-  expect(grid.nodes.homes.get(grid.home)!.members.toSorted()).toEqual([grid.home, ...grid.others].toSorted())
+  expect(grid.nodes.submitNodes.get(grid.home)!.members.toSorted()).toEqual([grid.home, ...grid.others].toSorted())
   expect(grid.others).toHaveLength(2)
 })
 
@@ -227,7 +227,7 @@ test('creating a group does not wait long for a chosen node that has died', asyn
   const dead = grid.sim.ids.filter((id) => ![second, grid.worker, ...grid.others].includes(id))
   for (const id of dead) grid.crash(id)
   grid.nodes.submit(second, { run: 'exit 0 in 600000' }, { user: USER, key: 'second' })
-  const copiesCount = (): number => grid.nodes.homes.get(second)!.board?.head?.mandate.holders.length ?? 1
+  const copiesCount = (): number => grid.nodes.submitNodes.get(second)!.jobLog?.head?.mandate.holders.length ?? 1
   await grid.sim.run(5_000)
   expect(copiesCount()).toBe(1)
   await grid.sim.run(25_000)
