@@ -94,7 +94,10 @@ export interface CallEnv<Request, Reply> extends Runtime {
    * idempotent.
    */
   call(to: PeerId, request: Request, options: CallOptions): Promise<Reply>
-  /** Resolves after `delayMs` of monotonic time, or when `woken` does; rejects with `CANCELLED` when the protocol is stopped. */
+  /**
+   * Resolves after `delayMs` of monotonic time, or when `woken` does; rejects with `CANCELLED` when the protocol is
+   * stopped.
+   */
   sleep(delayMs: number, woken?: Promise<void>): Promise<void>
 }
 

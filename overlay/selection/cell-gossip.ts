@@ -357,7 +357,7 @@ export class CellGossip {
       this.#giveContacts(from, env, message.vacant, this.#isNewcomer(from, env))
     } else if (this.#isFinerThan(message)) {
       this.#sendSummary(from, true, env)
-      // The rest of its cell lies at the levels between the two depths, and it may know nobody there.
+      // The rest of the peer's cell lies at the levels between the two depths, where it may have no contacts.
       this.#giveContacts(from, env, (message.vacant ?? 0) | (-1 << depth))
     } else this.#giveNearer(from, key, env)
   }

@@ -24,7 +24,7 @@ export interface SelectionDependencies extends SharedStorage {
 
 /** A node's view of a converged grid. */
 export interface KnownGrid {
-  /** Undefined in a grid of one cell. */
+  /** The layout in use, or undefined in a one-cell grid. */
   readonly layout: Layout | undefined
   /** The home cell, and that of each grouping of the layout. */
   readonly cells: readonly KnownCell[]

@@ -3,8 +3,8 @@ import { parsePattern } from './parse.ts'
 import { PatternFault, type Accepts, type AssertionName, type PatternNode, type PatternOptions } from './syntax.ts'
 
 /**
- * A pattern as instructions for a machine with many threads (Thompson, "Regular Expression Search Algorithm", 1968; with
- * captures as in Pike's VM, see Cox, "Regular Expression Matching: the Virtual Machine Approach", 2009).
+ * A pattern as instructions for a machine with many threads (Thompson, "Regular Expression Search Algorithm", 1968;
+ * with captures as in Pike's VM, see Cox, "Regular Expression Matching: the Virtual Machine Approach", 2009).
  */
 export type Instruction =
   | { readonly op: 'character'; readonly accepts: Accepts; readonly weight: number }
