@@ -69,7 +69,7 @@ function isSameName(left: string, right: string): boolean {
 }
 
 /** Compares two literals. Unlike with `=?=`, NaN equals NaN. */
-export function isSameLiteral(left: LiteralValue, right: LiteralValue): boolean {
+function isSameLiteral(left: LiteralValue, right: LiteralValue): boolean {
   if (typeof left === 'number' && typeof right === 'number') return Object.is(left, right)
   if (left instanceof ErrorValue) return right instanceof ErrorValue
   if (left instanceof AbsoluteTime)

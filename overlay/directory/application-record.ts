@@ -17,7 +17,7 @@ import { CLOCK_TOLERANCE_MS, parseSignedStatement } from '../vo/index.ts'
  * and node names cannot be forged, but a job's name relies on the publishing node being honest.
  */
 
-export const APPLICATION_RECORD_CONTEXT = 'application-record'
+const APPLICATION_RECORD_CONTEXT = 'application-record'
 /** The action of a member's signed publish request. Its body is `publicationBody`. */
 export const PUBLISH_ACTION = 'app.publish'
 
@@ -27,9 +27,9 @@ export const INSTANCE_CHARS_MAX = 64
 export const INSTANCE_DEFAULT = 'main'
 export const ENDPOINTS_COUNT_MAX = 8
 export const ENDPOINT_CHARS_MAX = 128
-export const APPLICATION_ATTRIBUTE_COUNT_MAX = 32
+const APPLICATION_ATTRIBUTE_COUNT_MAX = 32
 /** The maximum total length of attribute names and values, which keeps any record below 16 KB. */
-export const APPLICATION_ATTRIBUTES_CHARS_MAX = 1_024
+const APPLICATION_ATTRIBUTES_CHARS_MAX = 1_024
 /**
  * How long a record is valid after a renewal. A shorter time removes a dead publisher sooner, but each record is sent
  * again three times per period.

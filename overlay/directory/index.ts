@@ -1,8 +1,6 @@
 export {
   CONTROLLERS_COUNT_MAX,
-  JOB_ID_CHARS_MAX,
   JOB_RECORD_BYTES_MAX,
-  JOB_RECORD_CONTEXT,
   compareJobRecords,
   parseJobRecord,
   signJobRecord,

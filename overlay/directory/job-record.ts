@@ -11,11 +11,11 @@ import { RoostError } from '../error/index.ts'
  * false record costs only a round trip.
  */
 
-export const JOB_RECORD_CONTEXT = 'job-record'
+const JOB_RECORD_CONTEXT = 'job-record'
 
 /** A job log group has at most five members, plus two during a membership change. */
 export const CONTROLLERS_COUNT_MAX = 7
-export const JOB_ID_CHARS_MAX = 64
+const JOB_ID_CHARS_MAX = 64
 /** The signed record as CBOR: seven peer ids, a job id, an owner, a fingerprint and a signature are about 800 bytes. */
 export const JOB_RECORD_BYTES_MAX = 2_048
 

@@ -25,7 +25,7 @@ export function isWithin(box: Box, attributes: Attributes): boolean {
 }
 
 /** Returns the ordered value of a lower-case attribute name. */
-export function orderedAt(attributes: Attributes, name: string): Ordered {
+function orderedAt(attributes: Attributes, name: string): Ordered {
   const value = orderedOf(attributeOf(attributes, name))
   if (value !== null) return value
   return Object.keys(attributes).some((other) => other.toLowerCase().startsWith(`${name}.`)) ? OTHER : null

@@ -8,7 +8,6 @@ export {
   EMPTY_LAYOUT,
   GROUPING_ATTRIBUTES_MAX,
   GROUPING_COUNT_MAX,
-  LAYOUT_BYTES_MAX,
   LayoutChecker,
   layoutId,
   readLayout,

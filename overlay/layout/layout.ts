@@ -31,12 +31,10 @@ export interface Layout {
 
 export const GROUPING_COUNT_MAX = 8
 export const GROUPING_ATTRIBUTES_MAX = 4
-export const LAYOUT_ATTRIBUTES_MAX = GROUPING_COUNT_MAX * GROUPING_ATTRIBUTES_MAX
+const LAYOUT_ATTRIBUTES_MAX = GROUPING_COUNT_MAX * GROUPING_ATTRIBUTES_MAX
 export const UNSURE_COUNT_MAX = 64
 /** The maximum total length of a layout's names and strings. */
 export const LAYOUT_CHARS_MAX = 32_768
-/** An upper bound on a valid layout's encoded size: three bytes per character, nine per number, plus framing. */
-export const LAYOUT_BYTES_MAX = 196_608
 
 const SIGNATURE_BYTES_MAX = 64
 const CONTEXT = 'layout'

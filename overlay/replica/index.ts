@@ -1,5 +1,4 @@
 export {
-  GROUP_CLIENT_DEFAULTS,
   GroupClient,
   type AskOptions,
   type ChangeOptions,
@@ -8,7 +7,6 @@ export {
   type GroupEnv,
 } from './client/index.ts'
 export {
-  CHUNK_WEIGHT_MAX,
   COMMAND_WEIGHT_MAX,
   GROUP_CHARS_MAX,
   GROUP_COUNT_MAX,
@@ -47,11 +45,4 @@ export type { GroupAsker, Groups, GroupState } from './groups.ts'
 export { MemoryDisk, type DiskTime } from './memory-storage.ts'
 export type { ReplicaStatus } from './raft/index.ts'
 export { Replicas, type ReplicaParts, type ReplicasDependencies } from './replicas.ts'
-export {
-  ROW_WEIGHT_MAX,
-  SESSION_COUNT_MAX,
-  SESSION_MS,
-  SESSION_WINDOW,
-  SnapshotTable,
-  SortedTable,
-} from './state/index.ts'
+export { SESSION_COUNT_MAX, SESSION_MS, SESSION_WINDOW, SnapshotTable, SortedTable } from './state/index.ts'

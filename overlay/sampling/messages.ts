@@ -18,7 +18,7 @@ export type SamplingMessage =
 
 /** The most descriptors that a message may carry; `shuffleSize` stays below it. */
 export const ENTRY_COUNT_MAX = 16
-export const AGE_MAX = 65_535
+const AGE_MAX = 65_535
 /** At one shuffle per second, this lasts 68 years. */
 const ROUND_MAX = 2 ** 31 - 1
 const KEY_MIN = -(2 ** 31)

@@ -216,7 +216,7 @@ function drawOther(home: HomeCell, self: PeerId, rng: Rng): Descriptor | undefin
   return undefined
 }
 
-export const PUSH = { type: 'push' } as const
+const PUSH = { type: 'push' } as const
 /** A registration more than this many terms away counts against its sender. */
 const UNTIMELY_TERMS = 2
 /** If each draw fails with probability 0.5, all of them fail once in 65,000 times. */

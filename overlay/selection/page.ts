@@ -50,7 +50,7 @@ export class GivePage implements Updates {
   }
 }
 
-export class PushPage extends GivePage {
+class PushPage extends GivePage {
   override readonly type = 'push'
   readonly within: number
 

@@ -47,13 +47,13 @@ export type Answer =
   /** The responder does not have this layout or has only just joined the cell. */
   | { readonly type: 'not-ready' }
 
-export const QUESTION_WHERE_CHARS_MAX = 16_384
+const QUESTION_WHERE_CHARS_MAX = 16_384
 /** A request for more than this returns all matches in the cell. */
 export const ALL_COUNT = 1_024
 /** The limit on descriptors per answer, which exceeds the size of any cell. */
 export const ANSWER_COUNT_MAX = 1_024
 export const REFERRAL_COUNT_MAX = 256
-export const REFERRAL_CONTACT_COUNT_MAX = 2
+const REFERRAL_CONTACT_COUNT_MAX = 2
 /** The size limit of an answer; a typical descriptor takes 500 bytes. Excess matches are only counted. */
 export const ANSWER_CHARS_MAX = 524_288
 

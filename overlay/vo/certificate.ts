@@ -23,7 +23,7 @@ export const AUTHORITY_MS = 3_650 * DAY_MS
 export const CERTIFICATE_MS = 30 * DAY_MS
 
 /** Renewal starts after this fraction of the lifetime, which leaves 10 of 30 days to reach the authority. */
-export const RENEWAL_SHARE = 2 / 3
+const RENEWAL_SHARE = 2 / 3
 
 /** The clock skew tolerated at both ends of a certificate's validity period. */
 export const CLOCK_TOLERANCE_MS = 5 * 60 * 1000

@@ -4,7 +4,6 @@ export {
   CERTIFICATE_MS,
   CHAIN_COUNT_MAX,
   CLOCK_TOLERANCE_MS,
-  RENEWAL_SHARE,
   renewAtMs,
   roleUri,
 } from './certificate.ts'
@@ -34,8 +33,6 @@ export { NAME_CHARS_MAX, isMemberName, isVoName } from './names.ts'
 export type { Policy, PolicyRequest } from './policy.ts'
 export {
   NONCE_BYTES,
-  NONCE_COUNT_MAX,
-  NONCE_PER_SIGNER_COUNT_MAX,
   NonceCache,
   STATEMENT_AGE_MS_MAX,
   STATEMENT_AHEAD_MS_MAX,
@@ -45,7 +42,6 @@ export {
   statementToSign,
 } from './statement.ts'
 export {
-  TICKET_ADDRESS_COUNT_MAX,
   TICKET_CHARS_MAX,
   TICKET_MS_DEFAULT,
   TICKET_MS_MAX,

@@ -26,8 +26,8 @@ export const STATEMENT_AGE_MS_MAX = 5 * 60 * 1000
 export const STATEMENT_AHEAD_MS_MAX = 2 * 60 * 1000
 export const NONCE_BYTES = 16
 /** The nonce cache's limits allow about 200 requests per second in total and 13 per signer. Further ones get `BUSY`. */
-export const NONCE_COUNT_MAX = 65_536
-export const NONCE_PER_SIGNER_COUNT_MAX = 4_096
+const NONCE_COUNT_MAX = 65_536
+const NONCE_PER_SIGNER_COUNT_MAX = 4_096
 
 export const STATEMENT_CONTEXT = 'roost/statement/1'
 

@@ -36,7 +36,7 @@ export const TICKET_MS_DEFAULT = 24 * 60 * 60 * 1000
 /** The maximum lifetime, so that forgotten tickets do not stay valid. */
 export const TICKET_MS_MAX = 30 * TICKET_MS_DEFAULT
 /** Addresses beyond this number are left out of the ticket. */
-export const TICKET_ADDRESS_COUNT_MAX = 8
+const TICKET_ADDRESS_COUNT_MAX = 8
 const ADDRESS_CHARS_MAX = 200
 /** Longer input is rejected without being parsed. */
 export const TICKET_CHARS_MAX = 3_000

@@ -9,8 +9,6 @@ import { TEXT_FUNCTIONS } from './text.ts'
 import { TIME_FUNCTIONS } from './times.ts'
 import { VERSION_FUNCTIONS } from './versions.ts'
 
-export { compareVersions } from './versions.ts'
-
 const FAMILIES = [
   META_FUNCTIONS,
   NUMBER_FUNCTIONS,

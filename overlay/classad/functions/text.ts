@@ -6,7 +6,7 @@ import { compareFolded } from '../operators.ts'
 import { ErrorValue, isList, type Value } from '../value.ts'
 import { ANY_COUNT, strict, takes, argumentError, type FunctionTable } from './function.ts'
 
-export const TEXT_LIMIT = new ErrorValue(`the string exceeds ${TEXT_VALUE_CHARS_MAX} characters`)
+const TEXT_LIMIT = new ErrorValue(`the string exceeds ${TEXT_VALUE_CHARS_MAX} characters`)
 
 /** Checks the length of a newly created string and charges for it. */
 export function chargeString(text: string | undefined | ErrorValue, run: Run): Value {

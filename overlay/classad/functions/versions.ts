@@ -2,7 +2,7 @@ import { asText } from '../convert.ts'
 import { strict, argumentError, type FunctionTable } from './function.ts'
 
 /** Compares versions like GNU `strverscmp`: digit runs by value, with leading zeros sorting like fractions. */
-export function compareVersions(left: string, right: string): number {
+function compareVersions(left: string, right: string): number {
   let at = 0
   while (at < left.length && left[at] === right[at]) at++
   if (at === left.length && at === right.length) return 0

@@ -33,7 +33,7 @@ export interface GroupClientOptions {
   readonly waitingCountMax: number
 }
 
-export const GROUP_CLIENT_DEFAULTS: GroupClientOptions = {
+const GROUP_CLIENT_DEFAULTS: GroupClientOptions = {
   attemptMs: 1_000,
   backoffMsMin: 20,
   backoffMsMax: 500,

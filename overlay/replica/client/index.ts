@@ -1,5 +1,4 @@
 export {
-  GROUP_CLIENT_DEFAULTS,
   GroupClient,
   type AskOptions,
   type ChangeOptions,

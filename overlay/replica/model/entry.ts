@@ -68,7 +68,7 @@ export const VOTERS_MAX = 7
 export const LEARNERS_MAX = 4
 /** The maximum weight (approximate encoded bytes) of a command or reply. */
 export const COMMAND_WEIGHT_MAX = 65_536
-export const SNAPSHOT_ID_CHARS_MAX = 128
+const SNAPSHOT_ID_CHARS_MAX = 128
 
 const configuration = shape.record({
   voters: shape.list(shape.record({ peer: shape.peerId, incarnation: shape.integer() }), VOTERS_MAX),

@@ -19,7 +19,6 @@ export {
 export type { ReplicaEnv, ReplicaEvent, ReplicaTimer } from './events.ts'
 export {
   APPEND_COUNT_MAX,
-  CHUNK_WEIGHT_MAX,
   GROUP_CHARS_MAX,
   GROUP_COUNT_MAX,
   replicaWire,

@@ -12,7 +12,7 @@ export const PLAIN_DEPTH_MAX = 16
 export const COMMAND_DEPTH_MAX = 10
 
 /** The weight of a value that is not serialisable or is nested too deeply. */
-export const TOO_HEAVY = Infinity
+const TOO_HEAVY = Infinity
 
 /** Accepts any serialisable value except `undefined`, up to a weight and a nesting depth. */
 export function plain(weightMax: number, depthMax = PLAIN_DEPTH_MAX): Shape<NonNullable<Plain> | null> {

@@ -19,7 +19,7 @@ interface Waiting extends MemberChange {
 }
 
 /** The limit on queued membership changes. Further ones get `busy`. */
-export const CHANGE_COUNT_MAX = 16
+const CHANGE_COUNT_MAX = 16
 
 /**
  * Changes the membership one server at a time, so that the old and new majorities overlap (dissertation 4.1). Each

@@ -2,7 +2,7 @@ import type { CommandContent, Entry } from '../model/index.ts'
 import type { Outcome } from '../state/index.ts'
 
 /** The limit on proposals waiting to be applied. Further ones get `busy`. */
-export const PROPOSAL_COUNT_MAX = 4_096
+const PROPOSAL_COUNT_MAX = 4_096
 
 /** Receives a command's outcome, or undefined if leadership was lost first. */
 export type Settle = (outcome: Outcome | undefined) => void

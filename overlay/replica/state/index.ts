@@ -1,4 +1,3 @@
-export { ROW_WEIGHT_MAX } from './row-chunks.ts'
 export { SESSION_COUNT_MAX, SESSION_MS, SESSION_WINDOW, type Outcome } from './sessions.ts'
 export type { SnapshotChunk } from './snapshot-chunks.ts'
 export { SnapshotTable } from './snapshot-table.ts'

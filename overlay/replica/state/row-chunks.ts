@@ -6,7 +6,7 @@ export const ROWS_WEIGHT_MAX = 131_072
 export const ROWS_COUNT_MAX = 4_096
 
 /** The maximum weight of a row and its key, leaving space for the chunk's envelope. */
-export const ROW_WEIGHT_MAX = SERVICE_CHUNK_WEIGHT_MAX - 1_024
+const ROW_WEIGHT_MAX = SERVICE_CHUNK_WEIGHT_MAX - 1_024
 
 const readRows = shape.list(shape.list(plain(SERVICE_CHUNK_WEIGHT_MAX), 2), ROWS_COUNT_MAX)
 const readKey = shape.text(ROW_WEIGHT_MAX)

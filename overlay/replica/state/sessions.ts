@@ -53,7 +53,7 @@ export const SESSION_PER_PEER_MAX = 64
 /** The number of results cached per session, and thus the limit on a client's commands in flight. */
 export const SESSION_WINDOW = 256
 /** The maximum weight of all cached results. Beyond it, the least recently used session is evicted. */
-export const RESULT_WEIGHT_MAX = 33_554_432
+const RESULT_WEIGHT_MAX = 33_554_432
 /** A session expires after being idle for this long, in group time. */
 export const SESSION_MS = 3_600_000
 /** A full table evicts a session that has been idle for this long. If there is none, new clients must wait. */
