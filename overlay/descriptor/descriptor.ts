@@ -29,9 +29,9 @@ export type DescriptorFields = Pick<Descriptor, 'name' | 'sequence' | 'addresses
  * The lifetime of a descriptor. Expiry only removes nodes whose failure membership missed, so it can be long enough to
  * tolerate a badly set clock.
  */
-export const DESCRIPTOR_LIFE_MS = 24 * 3_600_000
+export const DESCRIPTOR_TTL_MS = 24 * 3_600_000
 /** The clock skew tolerated for expiry. It only affects clean-up, so it is large enough for a wrong time zone. */
-export const DESCRIPTOR_CLOCK_TOLERANCE_MS = DESCRIPTOR_LIFE_MS / 2
+export const DESCRIPTOR_CLOCK_TOLERANCE_MS = DESCRIPTOR_TTL_MS / 2
 
 export const DESCRIPTOR_NAME_CHARS_MAX = 64
 export const ADDRESS_COUNT_MAX = 8
@@ -64,7 +64,7 @@ export function mintDescriptor(fields: DescriptorFields, runtime: Runtime): Desc
     peer: runtime.self,
     name: readName(fields.name, 'name'),
     sequence: fields.sequence,
-    expiresMs: Math.round(runtime.wallMs) + DESCRIPTOR_LIFE_MS,
+    expiresMs: Math.round(runtime.wallMs) + DESCRIPTOR_TTL_MS,
     addresses: readAddresses(fields.addresses, 'addresses'),
     attributes: readAttributes(fields.attributes, 'attributes'),
   }
@@ -85,7 +85,7 @@ export function checkDescriptor(descriptor: Descriptor, runtime: Runtime): Descr
 /** Checks a descriptor's expiry time against the clock. */
 export function timeFault(descriptor: Descriptor, wallMs: number): DescriptorFault | undefined {
   if (descriptor.expiresMs + DESCRIPTOR_CLOCK_TOLERANCE_MS <= wallMs) return 'expired'
-  if (descriptor.expiresMs - DESCRIPTOR_CLOCK_TOLERANCE_MS > wallMs + DESCRIPTOR_LIFE_MS) return 'lives-too-long'
+  if (descriptor.expiresMs - DESCRIPTOR_CLOCK_TOLERANCE_MS > wallMs + DESCRIPTOR_TTL_MS) return 'lives-too-long'
   return undefined
 }
 

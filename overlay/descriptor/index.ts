@@ -6,7 +6,7 @@ export {
   checkDescriptor,
   DESCRIPTOR_CLOCK_TOLERANCE_MS,
   DESCRIPTOR_BYTES_MAX,
-  DESCRIPTOR_LIFE_MS,
+  DESCRIPTOR_TTL_MS,
   DESCRIPTOR_NAME_CHARS_MAX,
   equalDescriptors,
   isNewer,

@@ -2,7 +2,7 @@ import type { Runtime } from '../env/index.ts'
 import {
   ADDRESS_CHARS_MAX,
   ADDRESS_COUNT_MAX,
-  DESCRIPTOR_LIFE_MS,
+  DESCRIPTOR_TTL_MS,
   DESCRIPTOR_NAME_CHARS_MAX,
   mintDescriptor,
   type Descriptor,
@@ -10,7 +10,7 @@ import {
 } from './descriptor.ts'
 
 /** Renewing at half the lifetime leaves every descriptor that is sent valid for at least as long again. */
-const RENEW_MS = DESCRIPTOR_LIFE_MS / 2
+const RENEW_MS = DESCRIPTOR_TTL_MS / 2
 
 /**
  * Maintains this node's descriptor. Signs a new one with a higher sequence number when a field changes, when half the

@@ -1,4 +1,4 @@
-import { DESCRIPTOR_LIFE_MS, type Descriptor, type DescriptorChecker } from '../descriptor/index.ts'
+import { DESCRIPTOR_TTL_MS, type Descriptor, type DescriptorChecker } from '../descriptor/index.ts'
 import { sample, shuffle, type CallEnv, type PeerId } from '../env/index.ts'
 import { commonPrefix, KEY_BITS, type Plan } from '../layout/index.ts'
 import {
@@ -410,7 +410,7 @@ class CellStream implements CandidateStream {
     this.#inFlightCount--
     if (other !== undefined) {
       const known = new Set(answer.descriptors.map(({ peer }) => peer))
-      const settledMs = this.#dependencies.callEnv.wallMs + DESCRIPTOR_LIFE_MS - SETTLED_MS
+      const settledMs = this.#dependencies.callEnv.wallMs + DESCRIPTOR_TTL_MS - SETTLED_MS
       const omitted = other.answer.descriptors.filter(
         (descriptor) => !known.has(descriptor.peer) && isNear(descriptor) && descriptor.expiresMs < settledMs,
       )

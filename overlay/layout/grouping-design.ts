@@ -124,11 +124,11 @@ function fill(groupings: string[][], candidates: readonly Candidate[], limits: G
   const opened = Array.from({ length: further }, (): string[] => [])
   groupings.push(...opened)
   for (const name of left) {
-    const [home] = (opened.some(hasRoom) ? opened : groupings).filter(hasRoom).sort(byLength)
+    const [home] = (opened.some(hasFreeSlot) ? opened : groupings).filter(hasFreeSlot).sort(byLength)
     home?.push(name)
   }
 
-  function hasRoom(grouping: readonly string[]): boolean {
+  function hasFreeSlot(grouping: readonly string[]): boolean {
     return grouping.length < limits.attributesPerGrouping
   }
 }

@@ -188,9 +188,9 @@ export class Views {
     const { words } = this
     let slot = at
     if (slot < slotOf(row, words[row + ROW.onOffer]!)) {
-      const lastLent = slotOf(row, --words[row + ROW.onOffer]!)
-      words[slot] = words[lastLent]!
-      slot = lastLent
+      const lastOnOffer = slotOf(row, --words[row + ROW.onOffer]!)
+      words[slot] = words[lastOnOffer]!
+      slot = lastOnOffer
     }
     words[slot] = words[slotOf(row, --words[row + ROW.count]!)]!
   }

@@ -1,4 +1,4 @@
-import { DESCRIPTOR_LIFE_MS, type Descriptor } from '../descriptor/index.ts'
+import { DESCRIPTOR_TTL_MS, type Descriptor } from '../descriptor/index.ts'
 import { sample, shuffle, type Runtime } from '../env/index.ts'
 import {
   commonPrefix,
@@ -185,7 +185,7 @@ export function establishedFirst(contacts: readonly Descriptor[], runtime: Runti
  * Estimates how well a node knows its cells, from 0 when it signed the descriptor to 1. Negative if its clock is ahead.
  */
 export function readinessOf({ expiresMs }: Descriptor, { wallMs }: Runtime): number {
-  return Math.min(1, (wallMs - expiresMs + DESCRIPTOR_LIFE_MS) / NEWCOMER_MS)
+  return Math.min(1, (wallMs - expiresMs + DESCRIPTOR_TTL_MS) / NEWCOMER_MS)
 }
 
 /** The time that a node is assumed to need before it can answer for its cells. */

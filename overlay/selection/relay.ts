@@ -1,4 +1,4 @@
-import { DESCRIPTOR_LIFE_MS, hashOf, keyOf, type Descriptor } from '../descriptor/index.ts'
+import { DESCRIPTOR_TTL_MS, hashOf, keyOf, type Descriptor } from '../descriptor/index.ts'
 import type { PeerId } from '../env/index.ts'
 import type { Cell } from './cell.ts'
 import { RELAY_TO_ALL, NO_RELAY, type Claim } from './messages.ts'
@@ -112,7 +112,7 @@ export class Relay {
 
 /** Returns whether a descriptor is recent enough to forward again. Replaying old ones could flood whole cells. */
 export function isYoung({ expiresMs }: Descriptor, wallMs: number): boolean {
-  return expiresMs > wallMs + DESCRIPTOR_LIFE_MS - YOUNG_MS
+  return expiresMs > wallMs + DESCRIPTOR_TTL_MS - YOUNG_MS
 }
 
 interface Updates {

@@ -4,7 +4,7 @@ import {
   checkDescriptor,
   DESCRIPTOR_BYTES_MAX,
   DESCRIPTOR_CLOCK_TOLERANCE_MS,
-  DESCRIPTOR_LIFE_MS,
+  DESCRIPTOR_TTL_MS,
   DescriptorChecker,
   DescriptorOwner,
   isNewer,
@@ -28,7 +28,7 @@ describe('a descriptor', () => {
   test('is valid as signed by its owner', () => {
     const { owner, reader } = envs()
     const descriptor = mintDescriptor(fields, owner)
-    expect(descriptor).toMatchObject({ peer: alice, expiresMs: owner.wallMs + DESCRIPTOR_LIFE_MS })
+    expect(descriptor).toMatchObject({ peer: alice, expiresMs: owner.wallMs + DESCRIPTOR_TTL_MS })
     expect(checkDescriptor(descriptor, reader)).toBeUndefined()
     expect(readDescriptor(structuredClone(descriptor), 'd')).toEqual(descriptor)
   })
@@ -36,7 +36,7 @@ describe('a descriptor', () => {
   test.each<[string, Partial<Descriptor>]>([
     ['the name', { name: 'b' }],
     ['the sequence', { sequence: 6 }],
-    ['the expiry', { expiresMs: 1_900_000_000_000 + DESCRIPTOR_LIFE_MS - 1 }],
+    ['the expiry', { expiresMs: 1_900_000_000_000 + DESCRIPTOR_TTL_MS - 1 }],
     ['an address', { addresses: ['/ip4/127.0.0.1/tcp/2'] }],
     ['an attribute', { attributes: { Cores: 400 } }],
     ['the peer', { peer: bob }],
@@ -170,7 +170,7 @@ describe('DescriptorOwner', () => {
   test('renews the descriptor after half of its lifetime', () => {
     const { owner } = envs()
     const own = new DescriptorOwner({ runtime: owner, onMinted: () => {} }, { ...fields, startSequence: 1 })
-    owner.nowMs += DESCRIPTOR_LIFE_MS / 2 - 1
+    owner.nowMs += DESCRIPTOR_TTL_MS / 2 - 1
     expect(own.current().sequence).toBe(1)
     owner.nowMs++
     expect(own.current().sequence).toBe(2)

@@ -40,10 +40,10 @@ describe('regions', () => {
 
   test('property: a matching node is never in a disjoint region, nor another node in a contained one', () => {
     fc.assert(
-      fc.property(populations(attributeTables), attributeTables, conditions, (population, stranger, where) => {
+      fc.property(populations(attributeTables), attributeTables, conditions, (population, outsider, where) => {
         const learned = layoutOf(population)
         const boxes = boxesOf(where)
-        for (const node of [...population, nodeWith(stranger)]) {
+        for (const node of [...population, nodeWith(outsider)]) {
           if (learned.unsure.length > 0 && hasUnsure(node.attributes, learned.unsure)) continue
           expect(overlapsOf(learned, boxes, node).has(isIn(boxes, node) ? 'none' : 'all')).toBe(false)
         }

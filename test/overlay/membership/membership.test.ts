@@ -207,15 +207,15 @@ describe('suspicion', () => {
   })
 
   test('only independent confirmations shorten the timeout', () => {
-    const buriedAfterMs = (voices: readonly PeerId[]): number => {
+    const declaredDeadAfterMs = (voices: readonly PeerId[]): number => {
       const side = watcher(ids.slice(1), { probeMs: 1_000_000, probeTimeoutMs: 500_000 })
       for (const voice of voices) side.gossip(voice, suspect(alice, 1, voice))
       while (side.state(alice) === 'suspect') side.pass(100)
       return side.env.nowMs
     }
-    const one = buriedAfterMs([ids[5]!])
-    const same = buriedAfterMs([ids[5]!, ids[5]!, ids[5]!, ids[5]!])
-    const several = buriedAfterMs(ids.slice(5, 9))
+    const one = declaredDeadAfterMs([ids[5]!])
+    const same = declaredDeadAfterMs([ids[5]!, ids[5]!, ids[5]!, ids[5]!])
+    const several = declaredDeadAfterMs(ids.slice(5, 9))
     expect(same).toBe(one)
     expect(several).toBeLessThan(one / 2)
   })
@@ -370,13 +370,13 @@ test('property: only a newer descriptor revives a member that left', () => {
 })
 
 describe('unwatched peers', () => {
-  const strangers = peerIds(200)
+  const outsiders = peerIds(200)
 
   test('a flood of claims about them causes no state, messages or verification', () => {
     const side = watcher([alice, bob], {}, (peer) => peer === alice || peer === bob)
     side.env.takeSent()
     const timerCount = side.env.timers.length
-    for (const peer of strangers) {
+    for (const peer of outsiders) {
       const { signature } = leaveOf(peer, 1) as { signature: Uint8Array }
       side.gossip(bob, { type: 'alive', descriptor: descriptorOf(peer) }, suspect(peer, 1, bob), dead(peer, 1, bob), {
         type: 'left',
@@ -394,7 +394,7 @@ describe('unwatched peers', () => {
 
   test('a flood of new members cannot overflow the table or evict live members', () => {
     const side = watcher([alice, bob], { memberCountMax: 50 })
-    for (const peer of strangers) side.gossip(bob, { type: 'alive', descriptor: descriptorOf(peer) })
+    for (const peer of outsiders) side.gossip(bob, { type: 'alive', descriptor: descriptorOf(peer) })
     expect([...side.membership.members()].length).toBe(50)
     expect([side.state(alice), side.state(bob)]).toEqual(['alive', 'alive'])
   })

@@ -60,7 +60,7 @@ const FAULTS = {
     run.change('add', pick(run.machines, run.rng)!.id)
   },
   removeMember(run) {
-    if (seatsOf(run) > 3 && !run.hasLostDisk && run.changesOpen === 0)
+    if (memberIdsOf(run) > 3 && !run.hasLostDisk && run.changesOpen === 0)
       run.change('remove', pick(run.machines, run.rng)!.id)
   },
   /** Drops the victim's outgoing messages to other members. It still receives theirs. */
@@ -83,7 +83,7 @@ const FAULTS = {
   },
   /** Erases at most one disk per run, and only with three or more voters. More could destroy the quorum permanently. */
   loseDisk(run, victim, forMs) {
-    if (seatsOf(run) < 3 || run.hasLostDisk || run.changesOpen > 0) return
+    if (memberIdsOf(run) < 3 || run.hasLostDisk || run.changesOpen > 0) return
     run.hasLostDisk = true
     run.loseDisk(victim)
     run.sim.act(forMs, () => run.restart(victim))
@@ -214,7 +214,7 @@ function befall(run: GroupRun, { faultMsMax = 750 }: Profile, name: FaultName, v
 }
 
 /** Returns the number of voters, or 0 if there is no leader or its latest configuration is uncommitted. */
-function seatsOf(run: GroupRun): number {
+function memberIdsOf(run: GroupRun): number {
   const core = run.leader?.replicas?.replica(GROUP)?.core
   if (core === undefined || core.log.configurationIndex > core.commitIndex) return 0
   return core.log.configuration.voters.length

@@ -66,11 +66,11 @@ describe('the groups of a node', () => {
 
   test('accept membership changes only from members', async () => {
     const grid = new Grid(2)
-    const [founder, stranger] = grid.nodes
+    const [founder, outsider] = grid.nodes
     founder!.create('group', [])
     await grid.sim.run(1_000)
-    const add = { type: 'change', group: 'group', action: 'add', peer: stranger!.id } as const
-    expect(await grid.ask(stranger!.id, founder!, add)).toMatchObject({ type: 'failed', error: { code: 'DENIED' } })
+    const add = { type: 'change', group: 'group', action: 'add', peer: outsider!.id } as const
+    expect(await grid.ask(outsider!.id, founder!, add)).toMatchObject({ type: 'failed', error: { code: 'DENIED' } })
     expect(await grid.ask(founder!.id, founder!, add)).toEqual({ type: 'done', result: null })
     expect(founder!.replicas.status('group')!.configuration.voters).toHaveLength(2)
   })

@@ -5,7 +5,7 @@ import type { SecureSamplingMessage } from '../../../overlay/secure-sampling/mes
 import { SECURE_SAMPLING_DEFAULTS } from '../../../overlay/secure-sampling/options.ts'
 import { HandEnv, peerIds } from '../descriptor/hand-env.ts'
 
-const guests = peerIds(3).map((id) =>
+const secureSampling = peerIds(3).map((id) =>
   mintDescriptor({ name: 'n', sequence: 1, addresses: [], attributes: {} }, new HandEnv(id)),
 )
 
@@ -17,14 +17,20 @@ function askedOf(views: readonly (readonly Descriptor[])[]): number[][] {
     checks.run(view, env)
     const sent = env.takeSent()
     for (const { to, message } of sent.toReversed()) if (message.type === 'check') checks.onAlive(to, message.round)
-    return sent.map(({ to }) => guests.findIndex(({ peer }) => peer === to))
+    return sent.map(({ to }) => secureSampling.findIndex(({ peer }) => peer === to))
   })
 }
 
 test('probes new peers immediately, then the least recently heard peer in each cycle', () => {
-  expect(askedOf([guests, guests, guests, guests, guests])).toEqual([[0, 1, 2], [2], [1], [0], [2]])
+  expect(askedOf([secureSampling, secureSampling, secureSampling, secureSampling, secureSampling])).toEqual([
+    [0, 1, 2],
+    [2],
+    [1],
+    [0],
+    [2],
+  ])
 })
 
 test('stops probing a peer that leaves the view, and treats it as new if it returns', () => {
-  expect(askedOf([guests, guests.slice(0, 2), guests])).toEqual([[0, 1, 2], [1], [2, 0]])
+  expect(askedOf([secureSampling, secureSampling.slice(0, 2), secureSampling])).toEqual([[0, 1, 2], [1], [2, 0]])
 })

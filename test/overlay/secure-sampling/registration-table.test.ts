@@ -3,9 +3,9 @@ import { describe, expect, test, vi } from 'vitest'
 import { RegistrationTable } from '../../../overlay/secure-sampling/registration-table.ts'
 import { Interning, Terms, type Slice } from '../../../overlay/index.ts'
 import { peerIds } from '../descriptor/hand-env.ts'
-import { heldVisitOf } from './support.ts'
+import { verifiedRegistrationOf } from './support.ts'
 
-const registrations = peerIds(60).flatMap((peer) => [heldVisitOf(peer, 1), heldVisitOf(peer, 2)])
+const registrations = peerIds(60).flatMap((peer) => [verifiedRegistrationOf(peer, 1), verifiedRegistrationOf(peer, 2)])
 const terms = new Terms({ termMs: 300_000 })
 const all = (): boolean => true
 

@@ -20,7 +20,7 @@ import {
   type Registration,
 } from '../../../overlay/index.ts'
 import { HandEnv, peerIds } from '../descriptor/hand-env.ts'
-import { checker, descriptorOf, visitOf } from './support.ts'
+import { checker, descriptorOf, registrationOf } from './support.ts'
 
 const DEPTH = 4
 const terms = new Terms(SECURE_SAMPLING_DEFAULTS)
@@ -35,12 +35,12 @@ const members = ids.filter((peer) => commonPrefix(peerKey(peer), peerKey(self)) 
 const { wallMs } = new HandEnv(self)
 
 /** Returns whether a peer must register in the home cell of `self` in the given term. */
-function isGuest(peer: string, term = terms.at(peerKey(peer), wallMs)): boolean {
+function isRegistered(peer: string, term = terms.at(peerKey(peer), wallMs)): boolean {
   return prefixMatches(registrationKey(peerKey(peer), term), peerKey(self), DEPTH)
 }
 const termOf = (peer: string): number => terms.at(peerKey(peer), wallMs)
-const guests = ids.slice(1).filter((peer) => isGuest(peer))
-const bootstrapContacts = ids.slice(1).filter((peer) => !isGuest(peer) && !members.includes(peer))
+const secureSampling = ids.slice(1).filter((peer) => isRegistered(peer))
+const bootstrapContacts = ids.slice(1).filter((peer) => !isRegistered(peer) && !members.includes(peer))
 
 function homeOf(fields: Partial<HomeCell> = {}): HomeCell {
   const held = fields.members?.() ?? members.map((peer) => descriptorOf(peer))
@@ -61,32 +61,32 @@ function homeOf(fields: Partial<HomeCell> = {}): HomeCell {
 
 class Played {
   readonly env = new HandEnv<SecureSamplingMessage, SecureSamplingTimer, SecureSamplingEvent>(self)
-  readonly guests: SecureSampling
+  readonly secureSampling: SecureSampling
   own = descriptorOf(self)
 
   constructor(home: Partial<HomeCell> = {}, seeds: readonly string[] = []) {
-    this.guests = new SecureSampling({
+    this.secureSampling = new SecureSampling({
       own: () => this.own,
       checker,
       onAddress: () => {},
       home: homeOf(home),
       bootstrapContacts: () => seeds.map((peer) => ({ peer, addresses: [] })),
     })
-    this.guests.start(this.env)
+    this.secureSampling.start(this.env)
   }
 
   say(from: string, message: SecureSamplingMessage): readonly { to: string; message: SecureSamplingMessage }[] {
     this.env.takeSent()
-    this.guests.receive(from, secureSamplingWire.parse(message), this.env)
+    this.secureSampling.receive(from, secureSamplingWire.parse(message), this.env)
     return this.env.takeSent()
   }
 
   visit(peer: string, term = termOf(peer)): readonly { to: string; message: SecureSamplingMessage }[] {
-    return this.say(peer, { type: 'visit', round: 1, visit: visitOf(peer, term) })
+    return this.say(peer, { type: 'visit', round: 1, visit: registrationOf(peer, term) })
   }
 
   advance(ms: number): void {
-    this.env.advance(ms, (timer) => this.guests.wake(timer, this.env))
+    this.env.advance(ms, (timer) => this.secureSampling.wake(timer, this.env))
   }
 
   get refusals(): readonly string[] {
@@ -94,7 +94,7 @@ class Played {
   }
 }
 
-function viewOf({ guests: played, env }: Played): readonly Descriptor[] {
+function viewOf({ secureSampling: played, env }: Played): readonly Descriptor[] {
   return played.view(env) ?? []
 }
 
@@ -108,8 +108,8 @@ function askingCycleCount(played: Played): number {
 
 /** Delivers the registrations of all peers that are currently assigned to this cell, as if from other members. */
 function filled(played = new Played()): Played {
-  for (let start = 0; start < guests.length; start += 16) {
-    const registrations = guests.slice(start, start + 16).map((peer) => visitOf(peer, termOf(peer)))
+  for (let start = 0; start < secureSampling.length; start += 16) {
+    const registrations = secureSampling.slice(start, start + 16).map((peer) => registrationOf(peer, termOf(peer)))
     played.say(members[1 + ((start / 16) % 40)]!, { type: 'give', visits: registrations })
   }
   return played
@@ -118,7 +118,7 @@ function filled(played = new Played()): Played {
 describe('a cell member', () => {
   test('accepts a registration for its cell and gossips it to other members', () => {
     const played = new Played()
-    const [registrant] = guests
+    const [registrant] = secureSampling
     expect(played.visit(registrant!)).toEqual([{ to: registrant, message: { type: 'welcome', round: 1 } }])
     expect(played.env.events).toEqual([{ type: 'came', descriptor: descriptorOf(registrant!) }])
     played.advance(SECURE_SAMPLING_DEFAULTS.pushMs)
@@ -129,25 +129,25 @@ describe('a cell member', () => {
 
   test('refers a registration for another cell to closer nodes', () => {
     const played = filled()
-    const stranger = bootstrapContacts[5]!
-    const [answer] = played.visit(stranger)
-    const place = registrationKey(peerKey(stranger), termOf(stranger))
+    const outsider = bootstrapContacts[5]!
+    const [answer] = played.visit(outsider)
+    const place = registrationKey(peerKey(outsider), termOf(outsider))
     if (answer?.message.type !== 'refer') throw new Error('no referral')
     expect(answer.message.descriptors.length).toBeGreaterThan(0)
     for (const descriptor of answer.message.descriptors)
       expect(commonPrefix(keyOf(descriptor), place)).toBeGreaterThan(commonPrefix(peerKey(self), place))
-    expect(played.guests.state(played.env).registrationCount).toBe(guests.length)
+    expect(played.secureSampling.state(played.env).registrationCount).toBe(secureSampling.length)
   })
 
   test('forwards pushed registrations but not pulled ones', () => {
     const played = new Played()
-    const [one, other] = guests as [string, string]
-    played.say(members[3]!, { type: 'push', visits: [visitOf(one, termOf(one))] })
-    played.say(members[4]!, { type: 'give', visits: [visitOf(other, termOf(other))] })
+    const [one, other] = secureSampling as [string, string]
+    played.say(members[3]!, { type: 'push', visits: [registrationOf(one, termOf(one))] })
+    played.say(members[4]!, { type: 'give', visits: [registrationOf(other, termOf(other))] })
     played.advance(SECURE_SAMPLING_DEFAULTS.pushMs)
     const passed = played.env.takeSent().flatMap(({ message }) => (message.type === 'push' ? message.visits : []))
     expect(new Set(passed.map(({ descriptor }) => descriptor.peer))).toEqual(new Set([one]))
-    expect(played.guests.state(played.env).registrationCount).toBe(2)
+    expect(played.secureSampling.state(played.env).registrationCount).toBe(2)
   })
 
   test('synchronises its registrations with another member', () => {
@@ -166,53 +166,56 @@ describe('a cell member', () => {
       .say(members[6]!, holdings!.message)
       .flatMap(({ message }) => (message.type === 'want' ? one.say(members[5]!, message) : []))
     for (const { message } of asked) other.say(members[6]!, message)
-    expect(other.guests.state(other.env).registrationCount).toBe(Math.min(guests.length, 128))
+    expect(other.secureSampling.state(other.env).registrationCount).toBe(Math.min(secureSampling.length, 128))
   })
 
   test('drops expired registrations', () => {
     const played = filled()
     played.advance(2 * SECURE_SAMPLING_DEFAULTS.termMs)
-    expect(played.guests.state(played.env).registrationCount).toBe(0)
+    expect(played.secureSampling.state(played.env).registrationCount).toBe(0)
   })
 })
 
 describe('validation', () => {
   test('rejects a registration on behalf of another node', () => {
     const played = new Played()
-    const [registrant, other] = guests as [string, string]
-    played.say(other, { type: 'visit', round: 1, visit: visitOf(registrant, termOf(registrant)) })
+    const [registrant, other] = secureSampling as [string, string]
+    played.say(other, { type: 'visit', round: 1, visit: registrationOf(registrant, termOf(registrant)) })
     expect(played.refusals).toEqual(['not-own'])
   })
 
   test('rejects a forged registration from any sender', () => {
     const played = new Played()
-    const [registrant, other] = guests as [string, string]
+    const [registrant, other] = secureSampling as [string, string]
     const registration = {
-      ...visitOf(registrant, termOf(registrant)),
-      signature: visitOf(other, termOf(other)).signature,
+      ...registrationOf(registrant, termOf(registrant)),
+      signature: registrationOf(other, termOf(other)).signature,
     }
     played.say(members[3]!, { type: 'push', visits: [registration] })
     played.say(registrant, { type: 'visit', round: 1, visit: registration })
     expect(played.refusals).toEqual(['forged', 'forged'])
-    expect(played.guests.state(played.env).registrationCount).toBe(0)
+    expect(played.secureSampling.state(played.env).registrationCount).toBe(0)
   })
 
   test('rejects an old registration relabelled with the current term', () => {
     const played = new Played()
-    const [registrant] = guests
-    played.say(members[3]!, { type: 'push', visits: [{ ...visitOf(registrant!, 7), term: termOf(registrant!) }] })
+    const [registrant] = secureSampling
+    played.say(members[3]!, {
+      type: 'push',
+      visits: [{ ...registrationOf(registrant!, 7), term: termOf(registrant!) }],
+    })
     expect(played.refusals).toEqual(['forged'])
   })
 
   test('rejects a registration for a term far in the future', () => {
     const played = new Played()
-    const peer = guests[0]!
+    const peer = secureSampling[0]!
     const term = Array.from({ length: 1_000 }, (_, index) => termOf(peer) + 100 + index).find((one) =>
-      isGuest(peer, one),
+      isRegistered(peer, one),
     )!
     expect(played.visit(peer, term)).toEqual([])
     expect(played.refusals).toEqual(['untimely'])
-    expect(played.guests.state(played.env).registrationCount).toBe(0)
+    expect(played.secureSampling.state(played.env).registrationCount).toBe(0)
   })
 
   test('rate-limits each peer', () => {
@@ -230,13 +233,13 @@ describe('validation', () => {
         const played = new Played()
         const held = new Set<string>()
         for (const { from, visits: registrations } of sent) {
-          const told = registrations.map((one) => visitOf(one.peer, termOf(one.peer) + one.away))
+          const told = registrations.map((one) => registrationOf(one.peer, termOf(one.peer) + one.away))
           played.say(from, { type: 'push', visits: told })
           for (const one of registrations)
-            if ((one.away === 0 || one.away === 1) && isGuest(one.peer, termOf(one.peer) + one.away))
+            if ((one.away === 0 || one.away === 1) && isRegistered(one.peer, termOf(one.peer) + one.away))
               held.add(`${one.peer} ${one.away}`)
         }
-        expect(played.guests.state(played.env).registrationCount).toBe(held.size)
+        expect(played.secureSampling.state(played.env).registrationCount).toBe(held.size)
       }),
       { numRuns: 50 },
     )
@@ -246,18 +249,18 @@ describe('validation', () => {
 describe('the view', () => {
   test('is available once peers have registered, but not with only 10% of them', () => {
     const played = new Played({ isReady: () => false })
-    for (const registrant of guests.slice(0, guests.length / 10)) played.visit(registrant)
-    expect(played.guests.view(played.env)).toBeUndefined()
+    for (const registrant of secureSampling.slice(0, secureSampling.length / 10)) played.visit(registrant)
+    expect(played.secureSampling.view(played.env)).toBeUndefined()
     filled(played).advance(SECURE_SAMPLING_DEFAULTS.cycleMs)
     const view = viewOf(played)
     expect(view.length).toBeGreaterThan(15)
-    for (const { peer } of view) expect(guests).toContain(peer)
+    for (const { peer } of view) expect(secureSampling).toContain(peer)
   })
 
   test('differs between nodes and is stable without churn', () => {
     const [one, other] = [new Played(), new Played()]
     // Starting again draws a different secret.
-    other.guests.start(other.env)
+    other.secureSampling.start(other.env)
     for (const played of [one, other]) filled(played).advance(SECURE_SAMPLING_DEFAULTS.cycleMs)
     expect(viewOf(one)).toEqual(viewOf(one))
     expect(new Set(viewOf(one))).not.toEqual(new Set(viewOf(other)))
@@ -265,7 +268,7 @@ describe('the view', () => {
 
   test('excludes peers that registered for the next term', () => {
     const played = filled()
-    const early = ids.filter((peer) => !isGuest(peer) && isGuest(peer, termOf(peer) + 1)).slice(0, 100)
+    const early = ids.filter((peer) => !isRegistered(peer) && isRegistered(peer, termOf(peer) + 1)).slice(0, 100)
     for (const peer of early) played.visit(peer, termOf(peer) + 1)
     for (const { peer } of viewOf(played)) expect(early).not.toContain(peer)
   })
@@ -277,7 +280,7 @@ describe('the view', () => {
       played.advance(1_000)
       for (const { to, message } of played.env.takeSent())
         if (message.type === 'check' && ![...silent].some(({ peer }) => peer === to))
-          played.guests.receive(to, { type: 'alive', round: message.round }, played.env)
+          played.secureSampling.receive(to, { type: 'alive', round: message.round }, played.env)
     }
     for (const descriptor of viewOf(played)) expect(silent).not.toContain(descriptor)
     const gone = played.env.events.flatMap((event) => (event.type === 'silent' ? [event.peer] : []))
@@ -314,9 +317,9 @@ describe('a registering node', () => {
         if (message.type === 'visit' && message.visit.term === termOf(self)) {
           if (nearby.includes(to)) {
             welcomed.push(to)
-            played.guests.receive(to, { type: 'welcome', round: message.round }, played.env)
+            played.secureSampling.receive(to, { type: 'welcome', round: message.round }, played.env)
           } else
-            played.guests.receive(
+            played.secureSampling.receive(
               to,
               {
                 type: 'refer',
@@ -351,23 +354,23 @@ describe('a registering node', () => {
     const played = filled()
     const asked = new Set<string>()
     const liars = bootstrapContacts.slice(0, 8).map((peer) => descriptorOf(peer))
-    let visitsCount = 0
+    let registrationCount = 0
     for (let second = 0; second < 100; second++) {
       played.advance(1_000)
       for (const { to, message } of played.env.takeSent())
         if (message.type === 'visit' && message.visit.term === termOf(self)) {
           asked.add(to)
-          visitsCount++
+          registrationCount++
           const { round } = message
           const answer: SecureSamplingMessage =
-            visitsCount % 2 === 0
+            registrationCount % 2 === 0
               ? { type: 'refer', round, descriptors: liars }
               : { type: 'refer', round, descriptors: [] }
-          played.guests.receive(to, answer, played.env)
+          played.secureSampling.receive(to, answer, played.env)
         }
     }
     expect(asked.size).toBeGreaterThan(SECURE_SAMPLING_DEFAULTS.welcomeCount)
-    expect(visitsCount).toBeLessThanOrEqual(
+    expect(registrationCount).toBeLessThanOrEqual(
       SECURE_SAMPLING_DEFAULTS.pathCountMax * (SECURE_SAMPLING_DEFAULTS.hopCountMax + 1),
     )
   })
@@ -384,7 +387,7 @@ describe('a registering node', () => {
     const { to, message } = asked[0]!
     if (message.type !== 'ask') throw new Error('not asked')
     const near = members.slice(1, 4).map((peer) => descriptorOf(peer))
-    played.guests.receive(to, { type: 'refer', round: message.round, descriptors: near }, played.env)
+    played.secureSampling.receive(to, { type: 'refer', round: message.round, descriptors: near }, played.env)
     const met = played.env.events.flatMap((event) => (event.type === 'met' ? [event.descriptor] : []))
     expect(met).toEqual(near)
   })
@@ -430,10 +433,10 @@ describe('a registering node', () => {
     const { to, message } = played.env.takeSent().find((sent) => sent.message.type === 'ask')!
     const round = (message as { round: number }).round
     const descriptors = [descriptorOf(members[2]!)]
-    played.guests.receive(bootstrapContacts[9]!, { type: 'refer', round, descriptors }, played.env)
+    played.secureSampling.receive(bootstrapContacts[9]!, { type: 'refer', round, descriptors }, played.env)
     expect(played.env.events).toEqual([])
-    played.guests.receive(to, { type: 'refer', round, descriptors }, played.env)
-    played.guests.receive(to, { type: 'refer', round, descriptors }, played.env)
+    played.secureSampling.receive(to, { type: 'refer', round, descriptors }, played.env)
+    played.secureSampling.receive(to, { type: 'refer', round, descriptors }, played.env)
     expect(played.env.events.length).toBe(1)
   })
 })

@@ -20,12 +20,12 @@ export function descriptorOf(peer: string): Descriptor {
 }
 
 /** Returns a signed but unverified registration, as it would arrive from the network. */
-export function visitOf(peer: string, term: number): Registration {
+export function registrationOf(peer: string, term: number): Registration {
   return signRegistration(descriptorOf(peer), term, new HandEnv(peer))
 }
 
-export function heldVisitOf(peer: string, term: number): VerifiedRegistration {
-  const checked = VerifiedRegistration.check(visitOf(peer, term), checker, new HandEnv(peer))
+export function verifiedRegistrationOf(peer: string, term: number): VerifiedRegistration {
+  const checked = VerifiedRegistration.check(registrationOf(peer, term), checker, new HandEnv(peer))
   if (typeof checked === 'string') throw new Error(checked)
   return checked
 }

@@ -33,13 +33,13 @@ describe('terms', () => {
   })
 
   test('registrations spread evenly over 32 cells and move with each term', () => {
-    const guests = peerIds(10_000).map((peer) => peerKey(peer))
+    const secureSampling = peerIds(10_000).map((peer) => peerKey(peer))
     const cellOf = (key: number, term: number): number => registrationKey(key, term) >>> 27
     const counts = new Map<number, number>()
-    for (const key of guests) counts.set(cellOf(key, 7), (counts.get(cellOf(key, 7)) ?? 0) + 1)
+    for (const key of secureSampling) counts.set(cellOf(key, 7), (counts.get(cellOf(key, 7)) ?? 0) + 1)
     // The mean is 312. Allow five standard deviations of the Poisson distribution.
     for (const count of counts.values()) expect(Math.abs(count - 312)).toBeLessThan(90)
-    const stayed = guests.filter((key) => cellOf(key, 7) === cellOf(key, 8)).length
+    const stayed = secureSampling.filter((key) => cellOf(key, 7) === cellOf(key, 8)).length
     expect(Math.abs(stayed - 312)).toBeLessThan(90)
   })
 

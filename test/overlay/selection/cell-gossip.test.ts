@@ -67,7 +67,7 @@ test('a node marks its replies as new until it is established in its cell', () =
 
 describe('a node looking for its cell', () => {
   type Confirmation = { depth: number; isNew?: true } | 'elsewhere'
-  const [witness, guess] = [{ depth: DEPTH + 2 }, { depth: 0, isNew: true }] as const
+  const [observer, guess] = [{ depth: DEPTH + 2 }, { depth: 0, isNew: true }] as const
   const near = others.filter((other) => bitsOf(other) >= DEPTH + 2)
 
   /**
@@ -82,8 +82,9 @@ describe('a node looking for its cell', () => {
       if (word === 'elsewhere') gossip.onGiven(to, 0, env)
       else gossip.onFound(to, { type: 'found', ...HOME, ...word }, env)
     }
-    const tellers = (): string[] => env.takeSent().flatMap(({ to, message }) => (message.type === 'push' ? [to] : []))
-    return { depth: gossip.isSettled ? grouping.depth : undefined, tellers, env, gossip }
+    const announcers = (): string[] =>
+      env.takeSent().flatMap(({ to, message }) => (message.type === 'push' ? [to] : []))
+    return { depth: gossip.isSettled ? grouping.depth : undefined, announcers, env, gossip }
   }
 
   test('uses the lowest of five reported depths, even from a new node, since the rest may be false', () => {
@@ -93,7 +94,7 @@ describe('a node looking for its cell', () => {
 
   test('does not widen its cell to include peers that are in other cells', () => {
     const known = [...near.slice(0, 4), ...otherHalf]
-    expect(afterHearing(known, [witness, witness, guess, guess, 'elsewhere', guess]).depth).toBe(DEPTH + 1)
+    expect(afterHearing(known, [observer, observer, guess, guess, 'elsewhere', guess]).depth).toBe(DEPTH + 1)
   })
 
   test('accepts a single-cell grid from one established member, but not from a new node', () => {
@@ -102,8 +103,8 @@ describe('a node looking for its cell', () => {
   })
 
   test('keeps asking while only new nodes reply, up to ten replies', () => {
-    expect(afterHearing(ownHalf, [witness, ...Array<Confirmation>(8).fill(guess)]).depth).toBeUndefined()
-    expect(afterHearing(ownHalf, [witness, ...Array<Confirmation>(9).fill(guess)]).depth).toBe(0)
+    expect(afterHearing(ownHalf, [observer, ...Array<Confirmation>(8).fill(guess)]).depth).toBeUndefined()
+    expect(afterHearing(ownHalf, [observer, ...Array<Confirmation>(9).fill(guess)]).depth).toBe(0)
   })
 
   test('settles as soon as all known peers have replied', () => {
@@ -124,13 +125,13 @@ describe('a node looking for its cell', () => {
   })
 
   test('asks two more nearby members if its announcement does not come back', () => {
-    const { tellers, env, gossip } = afterHearing(
+    const { announcers, env, gossip } = afterHearing(
       [...near.slice(0, 6), ...otherHalf],
       Array<Confirmation>(5).fill({ depth: DEPTH }),
     )
-    expect(tellers()).toHaveLength(1)
+    expect(announcers()).toHaveLength(1)
     gossip.sendOverdue(env)
-    expect(tellers().map((sender) => near.some(({ peer }) => peer === sender))).toEqual([true, true])
+    expect(announcers().map((sender) => near.some(({ peer }) => peer === sender))).toEqual([true, true])
   })
 })
 
@@ -315,17 +316,17 @@ describe('a joining node whose contacts are all in other cells', () => {
 test('a lone node is announced once, only while it is new, and at most one is announced per second', () => {
   const { env, gossip } = newcomerAmong(ownHalf)
   const [one, other, third] = others.filter((lone) => bitsOf(lone) === 1)
-  const isTold = (lone: Descriptor, atMs: number): boolean => {
+  const isNotified = (lone: Descriptor, atMs: number): boolean => {
     env.wallMs += atMs - env.nowMs
     env.nowMs = atMs
     gossip.announceLone(lone, env)
     return env.takeSent().length > 0
   }
-  expect([isTold(one!, 0), isTold(other!, 500), isTold(one!, 2_000), isTold(other!, 2_000)]).toEqual([
+  expect([isNotified(one!, 0), isNotified(other!, 500), isNotified(one!, 2_000), isNotified(other!, 2_000)]).toEqual([
     true,
     false,
     false,
     true,
   ])
-  expect(isTold(third!, 61_000)).toBe(false)
+  expect(isNotified(third!, 61_000)).toBe(false)
 })

@@ -9,7 +9,7 @@ import { HandEnv, peerIds } from '../descriptor/hand-env.ts'
 const descriptors = peerIds(400).map((id) =>
   mintDescriptor({ name: 'n', sequence: 1, addresses: [], attributes: {} }, new HandEnv(id)),
 )
-const NEWS = descriptors[0]!
+const UPDATE = descriptors[0]!
 
 /** A cell member that relays broadcasts. */
 class Member {
@@ -35,7 +35,7 @@ function spread(members: readonly Member[], first: Member): number {
   const byId = new Map<PeerId, Member>(members.map((member) => [member.own.peer, member]))
   let sentCount = 0
   first.hearings = 1
-  first.relay.enqueue(NEWS, RELAY_TO_ALL)
+  first.relay.enqueue(UPDATE, RELAY_TO_ALL)
   for (let fresh = [first]; fresh.length > 0;) {
     const next: Member[] = []
     for (const { own, relay } of fresh)
@@ -44,7 +44,7 @@ function spread(members: readonly Member[], first: Member): number {
           const recipient = byId.get(peer)!
           sentCount++
           if (++recipient.hearings > 1 || within === NO_RELAY) continue
-          recipient.relay.enqueue(NEWS, within)
+          recipient.relay.enqueue(UPDATE, within)
           next.push(recipient)
         }
     fresh = next
@@ -68,20 +68,20 @@ describe('news', () => {
   test('has a bounded fan-out, using one relay per part of the cell', () => {
     const members = cellOf(400)
     const first = members[3]!
-    first.relay.enqueue(NEWS, RELAY_TO_ALL)
+    first.relay.enqueue(UPDATE, RELAY_TO_ALL)
     expect(first.relay.take(first.own, 0).flatMap(({ recipients }) => recipients).length).toBeLessThanOrEqual(32 + 45)
   })
 
   test('never uses the announced node as a relay, because a new node knows few members', () => {
     const { own, cell, relay } = cellOf(100)[0]!
-    cell.put(NEWS)
+    cell.put(UPDATE)
     const heads = new Set<PeerId>()
     for (let turn = 0; turn < cell.count; turn++) {
-      relay.enqueue(NEWS, RELAY_TO_ALL)
+      relay.enqueue(UPDATE, RELAY_TO_ALL)
       for (const head of relay.take(own, turn)[0]!.recipients) heads.add(head)
     }
     const neverHeads = cell.descriptors().filter(({ peer }) => !heads.has(peer))
-    expect(new Set(neverHeads)).toEqual(new Set([own, NEWS]))
+    expect(new Set(neverHeads)).toEqual(new Set([own, UPDATE]))
   })
 
   test('batches updates up to a limit and leaves the rest to anti-entropy', () => {

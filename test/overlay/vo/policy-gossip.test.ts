@@ -27,8 +27,8 @@ function ring(count: number, lossShare = 0) {
         nodes[index] = { gossip, env }
       },
     })
-  const spread = (at: number, charter: SignedPolicy): void =>
-    simulation.act(0, () => nodes[at]!.gossip.spread(charter, nodes[at]!.env))
+  const spread = (at: number, signedPolicy: SignedPolicy): void =>
+    simulation.act(0, () => nodes[at]!.gossip.spread(signedPolicy, nodes[at]!.env))
   const signed = (by: number, edition: number): SignedPolicy =>
     signPolicy({ edition, policy: 'p' }, nodes[by]!.env.crypto)
   return { simulation, ids, refusals, spread, signed, editions: () => nodes.map(({ gossip }) => gossip.edition) }
