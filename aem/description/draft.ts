@@ -5,20 +5,20 @@ import { readDescription, type FieldPath } from '../protocol/index.ts'
 import { where, type JobText } from './job-text.ts'
 import type { Position } from './position.ts'
 
-/** What says something in a file of another format: `--nodes`, `StdOutput`, and where it stands. */
+/** The name and position of a setting in a foreign job file, such as `--nodes` or `StdOutput`. */
 export interface Origin extends Position {
   readonly name: string
 }
 
-/** No list of the native format is longer, but for a program's arguments, which are not put together here. */
+/** The longest list in the native format, apart from program arguments, which drafts do not build. */
 const LIST_COUNT_MAX = 1_000
 
-/** Fields of the native format by their names. */
+/** Native job fields by name. */
 export type Fields = Readonly<Record<string, Plain>>
 
 /**
- * A job of another format on its way into the native one: the fields of that, and for each what in the file it comes from, so that a fault
- * found in the native description is told by the words and the place that its writer knows.
+ * Builds a native job from a foreign format. Records the origin of each field, so that validation errors use the names
+ * and positions in the user's file.
  */
 export class Draft {
   readonly #file: string
@@ -58,23 +58,23 @@ export class Draft {
     this.#origins.set(keyOf(path), origin)
   }
 
-  /** Puts something at the end of a list, once. */
+  /** Appends an item to a list unless it is already there. */
   append(path: DraftPath, item: Plain, origin: Origin): void {
     const list = (fieldAt(this.#fields, path) ?? []) as readonly Plain[]
     if (list.some((other) => identityOf(other) === identityOf(item))) return
-    if (list.length === LIST_COUNT_MAX) throw this.fault(origin, `at most ${LIST_COUNT_MAX} are possible here`)
+    if (list.length === LIST_COUNT_MAX) throw this.fault(origin, `too many entries; the limit is ${LIST_COUNT_MAX}`)
     this.set(path, [...list, item], this.#origins.get(keyOf(path)) ?? origin)
     this.#origins.set(keyOf([...path, list.length]), origin)
   }
 
-  /** Has each node fetch a file from the web, under this name in the sandbox. */
+  /** Adds a `stage.from` entry: each node downloads `url` to `name` in the sandbox. */
   fetch(name: string, url: string, origin: Origin): void {
     const path = ['stage', 'from', name] as const
-    if (fieldAt(this.#fields, path) !== undefined) throw this.fault(origin, `two files are called \`${name}\``)
+    if (fieldAt(this.#fields, path) !== undefined) throw this.fault(origin, `two input files are named \`${name}\``)
     this.set(path, url, origin)
   }
 
-  /** Only nodes for which this expression is true too. */
+  /** Adds a condition to the job's `where` expression. */
   require(expression: string, origin: Origin): void {
     try {
       parseExpression(expression)
@@ -117,7 +117,7 @@ export class Draft {
     } else this.set(path, value, origin)
   }
 
-  /** What is asked for and not done, or done otherwise. */
+  /** Warns that a setting is ignored or handled differently. */
   note(origin: Origin, text: string): void {
     this.#notes.push(where(this.#file, origin, `${origin.name}: ${text}`))
   }
@@ -140,7 +140,7 @@ export class Draft {
     return this.fault(origin, message, { code: 'JOB_FIELD_UNSUPPORTED', ...(hint !== undefined && { hint }) })
   }
 
-  /** The job as it stands now. `whole` is named where nothing in the file stands for a fault. */
+  /** Validates and returns the job. Errors in fields without an origin are reported at `whole`. */
   finish(whole: Origin): JobText {
     const [first, ...others] = this.#conditions
     const all = others.length === 0 ? first : this.#conditions.map((condition) => `(${condition})`).join(' && ')
@@ -158,7 +158,7 @@ export class Draft {
     let origin = whole
     for (let length = path.length; length > 0 && origin === whole; length--)
       origin = this.#origins.get(keyOf(path.slice(0, length))) ?? whole
-    // The native name of the field says nothing to whoever wrote another one.
+    // Drop the native field name, which does not appear in the user's file.
     const native = `${path.join('.')}: `
     const message = error.message.startsWith(native) ? error.message.slice(native.length) : error.message
     return this.fault(origin, message, { code: error.code, hint: error.hint })

@@ -5,14 +5,14 @@ import { isXml, parseJsdl } from './jsdl/index.ts'
 import { parseNative } from './native.ts'
 import { hasForeignDirectives, isScript, parseScript } from './script/index.ts'
 
-/** Reads a file of one job; what holds several is `JOB_MALFORMED`. */
+/** Parses a file with exactly one job. Throws `JOB_MALFORMED` if it has several. */
 export function parseJobText(text: string, file: string): JobText {
   const [job, another] = parseJobTexts(text, file)
-  if (another) throw another.placed(malformedJob([], 'one job is expected in this file, and another begins here'))
+  if (another) throw another.placed(malformedJob([], 'expected one job in this file, but a second one starts here'))
   return job!
 }
 
-/** Reads a file of one job or several, at least one, in the format that its content tells. */
+/** Parses a file with one or more jobs, detecting the format from its content. */
 export function parseJobTexts(text: string, file: string): readonly JobText[] {
   if (Buffer.byteLength(text) > JOB_TEXT_BYTES_MAX) throw jobTextTooLong(file)
   if (isScript(text)) return parseScript(text, file)

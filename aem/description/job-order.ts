@@ -11,27 +11,27 @@ import {
 } from '../protocol/index.ts'
 import type { JobText } from './job-text.ts'
 
-/** Another job that one speaks of: one of the file, or one that was submitted before, as the user named it. */
+/** A reference to a job in the same file, or to an earlier job by the id that the user typed. */
 export interface Link {
   readonly job: JobText | string
-  /** Where it speaks of it. */
+  /** The field that holds the reference. */
   readonly path: FieldPath
 }
 
-/** A job of a file, with those that it comes after, and those from whose sandboxes it takes files. */
+/** A job with its dependencies and the jobs whose sandbox files it stages. */
 export interface OrderedJob {
   readonly text: JobText
   readonly after: readonly (Link & { readonly on: Dependency['on'] })[]
   readonly files: readonly (Link & {
-    /** Under `stage.from`, as it is written. */
+    /** The key in `stage.from`, as written. */
     readonly name: string
     readonly file: SandboxFile
   })[]
 }
 
 /**
- * The jobs of a file, each behind those that it comes after. A name is one of the file first, then the id of a job, or the beginning of one.
- * What is neither, a name that two jobs have, and jobs that wait for one another are `JOB_MALFORMED`, with their place in the file.
+ * Sorts the jobs of a file so that dependencies come first. A reference is resolved as a name in the file, then as a
+ * job id or id prefix. Throws `JOB_MALFORMED`, with a position, for unknown or ambiguous names and for cycles.
  */
 export function orderJobs(jobs: readonly JobText[]): readonly OrderedJob[] {
   const linked = new Map(
@@ -49,9 +49,7 @@ export function orderJobs(jobs: readonly JobText[]): readonly OrderedJob[] {
       const chain = [...waiting, job]
       if (chain.includes(next)) {
         const names = [...chain.slice(chain.indexOf(next)), next].map(({ text }) => text.description.name)
-        throw job.text.placed(
-          malformedJob(path, `jobs that wait for one another never start: ${names.join(' after ')}`),
-        )
+        throw job.text.placed(malformedJob(path, `dependency cycle: ${names.join(' after ')}`))
       }
       visit(next, chain)
     }
@@ -85,19 +83,19 @@ function linkOf(
   { job, jobs, path }: { readonly job: JobText; readonly jobs: readonly JobText[]; readonly path: FieldPath },
 ): Link {
   const [found, another] = jobs.filter(({ description }) => description.name === name)
-  if (another) throw job.placed(malformedJob(path, `two jobs of this file are called \`${name}\``))
+  if (another) throw job.placed(malformedJob(path, `two jobs in this file are named \`${name}\``))
   if (!found && !mayBeId(name)) {
     const guess = nearest(
       name,
       jobs.map(({ description }) => description.name),
     )
     const hint = guess === undefined ? '' : `; did you mean \`${guess}\`?`
-    throw job.placed(malformedJob(path, `no job of this file is called \`${name}\`, and it is no id${hint}`))
+    throw job.placed(malformedJob(path, `\`${name}\` is neither a job in this file nor a job id${hint}`))
   }
   return { job: found ?? name, path }
 }
 
-/** Of a job, or of an element of an array. */
+/** Checks whether `name` could identify a job or an array element. */
 function mayBeId(name: string): boolean {
   const { submitted } = splitElement(name)
   return submitted === '@last' || isJobId(submitted.toLowerCase().padEnd(JOB_ID_CHARS, '0'))

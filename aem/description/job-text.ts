@@ -2,28 +2,28 @@ import { RoostError, type Plain } from '../../overlay/index.ts'
 import type { JobDescription } from '../protocol/index.ts'
 import type { Position } from './position.ts'
 
-/** A job file is a page or two; a longer one is a mistake, or meant to hurt. */
+/** Real job files are a page or two. The limit guards against mistakes and abuse. */
 export const JOB_TEXT_BYTES_MAX = 96 * 1024
 
-/** One job of a file, whatever format that is in. */
+/** One job parsed from a file in any format. */
 export interface JobText {
-  /** The job in the native format, which is what gets signed: as the user wrote it, or what the file means in it. */
+  /** The job in the native format, as written or as translated. This is what gets signed. */
   readonly raw: Plain
   readonly description: JobDescription
-  /** What the file asks for and does not get, or gets otherwise, each with its place: to be told to who submits it. */
+  /** Warnings for the submitter about ignored or altered settings, each with its position. */
   readonly notes: readonly string[]
-  /** The same error about this job with the place in the file that its `data.path` stands for. */
+  /** Returns a copy of `error` with the file position that corresponds to its `data.path`. */
   readonly placed: (error: RoostError) => RoostError
 }
 
 export function jobTextTooLong(file: string): RoostError {
-  return new RoostError('JOB_MALFORMED', `${file}: a job description has at most ${JOB_TEXT_BYTES_MAX} bytes`, {
+  return new RoostError('JOB_MALFORMED', `${file}: a job file can have at most ${JOB_TEXT_BYTES_MAX} bytes`, {
     file,
-    hint: 'put what is long into a file and name it under `stage: { in: [...] }`',
+    hint: 'move long content to a separate file and list it in `stage: { in: [...] }`',
   })
 }
 
-/** A message with the place that it is about in front. */
+/** Prefixes a message with `file:line:column`. */
 export function where(file: string, position: Position | undefined, message: string): string {
   return position ? `${file}:${position.line}:${position.column}: ${message}` : `${file}: ${message}`
 }

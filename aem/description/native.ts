@@ -5,13 +5,13 @@ import { where, type JobText } from './job-text.ts'
 import { positionIn, positionOf, type Position } from './position.ts'
 import { keepTypedText } from './typed-text.ts'
 
-/** How often aliases may be followed: enough for shared blocks, too few for a bomb. */
+/** Limits alias expansion: enough for shared blocks, too little for a YAML bomb. */
 const ALIAS_COUNT_MAX = 32
 
 /**
- * Reads the jobs of a file in the native format: YAML 1.2, and so JSON. Several are documents of YAML, with `---` between, or a list under
- * `jobs`; there is at least one. Fails with the codes of `readDescription`, each with file, line and column of the fault; duplicate keys,
- * tags of other schemas and alias bombs are `JOB_MALFORMED`.
+ * Parses one or more jobs in the native format, YAML 1.2 or JSON. Several jobs are separate YAML documents or a list
+ * under `jobs`. Throws like `readDescription`, adding file, line and column. Duplicate keys, foreign tags and alias
+ * bombs are `JOB_MALFORMED`.
  */
 export function parseNative(text: string, file: string): readonly JobText[] {
   return parsePlain(text, file).flatMap(({ raw, source }) => jobsIn(raw, source))
@@ -22,13 +22,14 @@ export interface PlacedFields {
   readonly positionOf: (path: FieldPath) => Position
 }
 
-/** Reads a table of fields that is a job only together with its `run`, which stands elsewhere. Fails as `parseNative` does. */
+/** Parses the fields of a job whose `run` is supplied separately. Throws like `parseNative`. */
 export function parseFields(text: string, file: string): PlacedFields {
   const [{ raw, source }, another] = parsePlain(text, file) as [Parsed, ...Parsed[]]
   if (another)
-    throw placed(malformedJob([], 'one table of fields is expected, and another begins here'), [], another.source)
+    throw placed(malformedJob([], 'expected one YAML document, but a second one starts here'), [], another.source)
   const isTable = typeof raw === 'object' && raw !== null && !Array.isArray(raw)
-  if (isTable && Object.hasOwn(raw, 'run')) throw placed(malformedJob(['run'], 'what is run is the script'), [], source)
+  if (isTable && Object.hasOwn(raw, 'run'))
+    throw placed(malformedJob(['run'], 'not allowed in a script; the job runs the script itself'), [], source)
   readJob(isTable ? withPlaceholders(raw as PlacedFields['fields']) : raw, [], source)
   return { fields: raw as PlacedFields['fields'], positionOf: (path) => positionOf(source, path) }
 }
@@ -60,13 +61,13 @@ function jobsIn(raw: Plain, source: Source): readonly JobText[] {
   const { jobs, ...others } = raw as Readonly<Record<string, Plain>>
   const [other] = Object.keys(others)
   if (other !== undefined)
-    throw placed(malformedJob([other], `\`${other}\` belongs into one of the jobs below \`jobs\``), [], source)
+    throw placed(malformedJob([other], `\`${other}\` must be inside one of the entries of \`jobs\``), [], source)
   if (!Array.isArray(jobs) || jobs.length === 0)
-    throw placed(malformedJob(['jobs'], 'a list of jobs is expected here'), [], source)
+    throw placed(malformedJob(['jobs'], 'expected a list of jobs'), [], source)
   return jobs.map((job: Plain, index) => readJob(job, ['jobs', index], source))
 }
 
-/** `at` is where in its document the job is. */
+/** Validates the job found at the path `at` in its document. */
 function readJob(raw: Plain, at: FieldPath, source: Source): JobText {
   const place = (error: RoostError): RoostError => placed(error, at, source)
   try {
@@ -83,7 +84,7 @@ interface Source {
   readonly text: string
 }
 
-/** The first line of the parser's message: the others are meant for its programmers. */
+/** Returns the first line of a parser error. The rest is meant for developers. */
 function messageOf(fault: YAMLError): string {
   return fault.message.split('\n')[0]!
 }
@@ -98,7 +99,7 @@ function parse(
       ? (documents as Document.Parsed[])
       : [parseDocument(text, { ...YAML_OPTIONS, lineCounter })]
   } catch (fault) {
-    // Deeper than the parser's stack.
+    // The parser's stack overflowed.
     throw malformed(fault instanceof Error ? fault.message : String(fault), undefined, { file, text, fault })
   }
 }
@@ -135,12 +136,12 @@ function malformed(
   })
 }
 
-/** The same error with the place in the file that its path, or its place inside an expression, stands for. */
+/** Returns a copy of `error` with the file position of its field, or of the faulty part of an expression. */
 function placed(error: RoostError, at: FieldPath, source: Source): RoostError {
   const path = [...at, ...((error.data?.['path'] ?? []) as FieldPath)]
   const inside = error.line === undefined ? undefined : { line: error.line, column: error.column ?? 1 }
   const position = positionOf(source, path, { inside, isKey: error.data?.['at'] === 'key' })
-  // Its place in the file says more than its place in the expression.
+  // The position in the file replaces the position in the expression.
   const message = inside ? error.message.replace(/line \d+, column \d+: /, '') : error.message
   return new RoostError(error.code, where(source.file, position, message), {
     ...position,

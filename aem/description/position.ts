@@ -1,7 +1,7 @@
 import { isMap, isScalar, isSeq, type Document, type LineCounter, type Node, type Scalar } from 'yaml'
 import type { FieldPath } from '../protocol/index.ts'
 
-/** From 1. */
+/** A position in a file. Lines and columns count from 1. */
 export interface Position {
   readonly line: number
   readonly column: number
@@ -19,8 +19,8 @@ export function positionIn(lineCounter: LineCounter, offset: number): Position {
 }
 
 /**
- * Where a path leads in a YAML document: to the value, or to the key where the value is nothing or a table, or where `isKey`
- * says that the key is at fault. `inside` is a place in the text of a scalar, and moves along with it.
+ * Returns the position of the value at `path`. Returns that of its key if the value is missing or a table, or if
+ * `isKey` is set. `inside` selects a position within a scalar's text.
  */
 export function positionOf(
   source: Source,
@@ -51,7 +51,7 @@ function walk(top: Node | null, path: FieldPath): { node: Node | null; keyOffset
   return { node, keyOffset }
 }
 
-/** Exact where a line of the scalar is a line of the file; for folded and escaped text, the line. */
+/** Maps a position in a scalar to the file. For folded or escaped text, only the line is reliable. */
 function insideScalar({ lineCounter, text }: Source, scalar: Scalar, inside: Position): Position {
   const start = positionIn(lineCounter, scalar.range![0])
   const isBlock = scalar.type === 'BLOCK_LITERAL' || scalar.type === 'BLOCK_FOLDED'

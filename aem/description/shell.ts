@@ -1,36 +1,38 @@
 import { posix } from 'node:path'
 
-/** Texts for `/bin/sh`: what formats that redirect and fill in names become, since a native `run` is one. */
+/**
+ * Builds `/bin/sh` commands. Redirections and placeholders in foreign formats become part of the native `run` field.
+ */
 
-/** A text of which parts are known only where it runs: `['out-', { variable: 'ROOST_JOB' }]`. */
+/** A string with parts that are known only at run time, such as `['out-', { variable: 'ROOST_JOB' }]`. */
 export type Template = readonly (string | { readonly variable: string })[]
 
-/** One word that the shell takes as it is. */
+/** Quotes `text` as one literal shell word. */
 export function quote(text: string): string {
   return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`
 }
 
-/** One word with its variables filled in. */
+/** Returns one shell word that expands the template's variables. */
 export function shellWord(template: Template): string {
   return template.map((part) => (typeof part === 'string' ? quote(part) : `"$${part.variable}"`)).join('') || "''"
 }
 
-/** A pattern of `stage.out` for all names that it may become. */
+/** Returns a `stage.out` pattern that matches every expansion of the template. */
 export function patternOf(template: Template): string {
   return template.map((part) => (typeof part === 'string' ? part.replaceAll(/[*?[\]{}!\\]/g, '?') : '*')).join('')
 }
 
-/** Where standard input, output and error of a command go; without `error` it goes where nothing else is said. */
+/** The files for a command's standard streams. An absent stream is not redirected. */
 export interface Streams {
   readonly input?: Template | undefined
   readonly output?: Template | undefined
   readonly error?: Template | undefined
-  /** Both go into `output`. */
+  /** Send stderr to `output` if `error` is absent. */
   readonly isJoined?: boolean
   readonly isAppended?: boolean
 }
 
-/** What stands behind a command, with a space in front. */
+/** Returns the redirections to append to a command, with a leading space. */
 export function redirections({ input, output, error, isJoined = false, isAppended = false }: Streams): string {
   const arrow = isAppended ? '>>' : '>'
   const isSameFile = output && (error ? normalised(output) === normalised(error) : isJoined)
@@ -55,7 +57,7 @@ function mayCoincide(one: Template, other: Template): boolean {
   return ending(one).endsWith(ending(other)) || ending(other).endsWith(ending(one))
 }
 
-/** Makes the directories of what is written into, or nothing: a sandbox has none yet. */
+/** Returns a command prefix that creates the parent directories of the output files, or an empty string. */
 export function makeDirectories({ output, error }: Streams): string {
   const directories = [output, error].flatMap((file) => directoryOf(file ?? []) ?? [])
   return directories.length === 0 ? '' : `mkdir -p ${[...new Set(directories)].join(' ')} && `

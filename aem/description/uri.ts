@@ -1,7 +1,7 @@
 import { posix } from 'node:path'
 import { volumePathOf } from '../protocol/index.ts'
 
-/** Whether a text names a place by itself, as `https://...` and `gsiftp://...` do, and no file beside the job file. */
+/** Checks whether `uri` has a scheme such as `https:` or `gsiftp:`, and so is not a local path. */
 export function hasScheme(uri: string): boolean {
   return /^[a-z][a-z0-9+.-]*:/i.test(uri)
 }
@@ -11,8 +11,8 @@ function isOnWeb(uri: string): boolean {
 }
 
 /**
- * What nodes can fetch themselves, as the native format names it: what lies on the web, and files of volumes, also by logical names, in which the volume is the first part of
- * the path: `lfn:/home/a` is `home:/a`. Undefined of everything else.
+ * Converts a web URL, volume path or logical file name to its native form: `lfn:/home/a` becomes `home:/a`. Returns
+ * undefined if nodes cannot fetch it.
  */
 export function fetchedUrl(uri: string): string | undefined {
   if (isOnWeb(uri)) return uri
@@ -20,7 +20,7 @@ export function fetchedUrl(uri: string): string | undefined {
   return volumePathOf(path) && path
 }
 
-/** The text that a URI writes with `%20` and the like; as it stands where that is broken. */
+/** Decodes percent escapes. Returns the text unchanged if they are invalid. */
 export function decoded(uri: string): string {
   try {
     return decodeURIComponent(uri)
@@ -29,7 +29,7 @@ export function decoded(uri: string): string {
   }
 }
 
-/** The last part of where a file lies: `b c` of `a/b c`, and of `https://lab.example/a/b%20c?v=2`. */
+/** Returns the base name of a path or URL: `b c` for both `a/b c` and `https://lab.example/a/b%20c?v=2`. */
 export function fileNameOf(uri: string): string {
   return isOnWeb(uri) ? decoded(posix.basename(uri.replace(/[?#].*$/, ''))) : posix.basename(uri)
 }

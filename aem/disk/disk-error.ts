@@ -1,6 +1,6 @@
 import { diskFault, RoostError, type ErrorCode } from '../../overlay/index.ts'
 
-/** What a failed disk operation means: `DISK_FULL`, `DIRECTORY_UNWRITABLE`, or `otherwise`; a `RoostError` stays as it is. */
+/** Wraps a disk error as `DISK_FULL`, `DIRECTORY_UNWRITABLE` or `otherwise`. Returns a `RoostError` unchanged. */
 export function diskError(thrown: unknown, doing: string, otherwise: ErrorCode): RoostError {
   if (thrown instanceof RoostError) return thrown
   const message = thrown instanceof Error ? thrown.message : String(thrown)

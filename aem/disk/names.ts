@@ -3,7 +3,7 @@ import { join, sep } from 'node:path'
 
 /** Maximum length of a path in a sandbox. Job descriptions have the same limit. */
 export const NAME_CHARS_MAX = 1_024
-/** What most file systems allow between two slashes. */
+/** The longest path component on most file systems. */
 const PART_BYTES_MAX = 255
 
 /**
@@ -19,7 +19,10 @@ export function isSafeName(name: string): boolean {
     .every((part) => part !== '' && part !== '.' && part !== '..' && Buffer.byteLength(part) <= PART_BYTES_MAX)
 }
 
-/** The real path of an existing file below `root`; undefined where it is unsafe, missing, or a link that leads out. */
+/**
+ * Returns the real path of an existing entry below `root`, or undefined if it is unsafe, is missing or resolves outside
+ * `root`.
+ */
 export async function resolveWithin(root: string, name: string): Promise<string | undefined> {
   if (!isSafeName(name)) return undefined
   try {

@@ -7,32 +7,34 @@ import type { Reading } from './metering/index.ts'
 import type { UnitDirectory } from './unit-directory.ts'
 
 /**
- * What runs the units that a node is given, and tells the rest of the plugin about them: `local` as processes of this machine
- * (local-launcher.ts), the others as jobs of a batch system (batch/). A unit is the same in each: a directory (unit-directory.ts) with its
- * sandbox, its streams and its exit record, and a shim that runs the command there and outlives the daemon (shim.ts).
+ * Runs the units assigned to a node, as local processes (local-launcher.ts) or as batch jobs (batch/). In both cases a
+ * unit has a directory with its sandbox, output and exit record (unit-directory.ts), and a shim that outlives the
+ * daemon (shim/shim.ts).
  */
 export interface BackEnd extends Launcher, Suspender {
-  /** All that it can give to units at once, as far as it is known by now. */
+  /** The total resources available to units, as currently known. */
   readonly capacity: Capacity
-  /** What this node can do for units, and what is free, for those who choose nodes. */
+  /** Returns the capabilities and free resources that the node advertises. */
   attributes(): Attributes
-  /** What `roost doctor` says of it. */
+  /** Returns the checks shown by `roost doctor`. */
   checks(): readonly PluginCheck[]
-  /** `UNIT_NOT_FOUND` where nothing is left of it, or it never was here. */
+  /** Returns a unit's directory. Throws `UNIT_NOT_FOUND` if it was removed or the unit never ran here. */
   directoryOf(unitId: UnitId): UnitDirectory
   orderOf(unitId: UnitId): UnitOrder | undefined
-  /** How those units do at this moment that run where it can be seen from here. */
+  /** Returns the current resource use of the units that can be measured from this machine. */
   readings(): ReadonlyMap<UnitId, Reading>
-  /** Resolves when the unit has ended; at once for one that is not known. */
+  /** Resolves when the unit has ended, or immediately if it is unknown. */
   whenEnded(unitId: UnitId): Promise<void>
-  /** Why a unit has not begun; undefined where it has, or is unknown. */
+  /** Explains what a unit is waiting for. Returns undefined if it has started or is unknown. */
   waitOf(unitId: UnitId): Promise<UnitWait | undefined>
-  /** A process of this machine that may become a unit; `PROCESS_NOT_FOUND`, `DENIED` or `CONFLICT` where it may not. */
+  /** Checks that a process can be attached. Throws `PROCESS_NOT_FOUND`, `DENIED` or `CONFLICT` otherwise. */
   attachable(pid: number): AttachableProcess
-  /** What another program needs to run beside those of a unit. `CONFLICT` where the unit does not run, or runs where no other can follow. */
+  /**
+   * Returns what `roost exec` needs to enter a unit. Throws `CONFLICT` if the unit is not running or cannot be entered.
+   */
   runningUnit(unitId: UnitId): RunningUnit
-  /** A node is reached in another way than before: units that have one of their job there are told. */
+  /** Updates the peer files of the units that have a peer on a node whose address has changed. */
   nodeChanged(node: PeerId): void
-  /** Stops the watching, not the units: they go on, and `recover` of a later life finds them. */
+  /** Stops monitoring. Units keep running, and `recover` finds them after a restart. */
   close(): void
 }

@@ -7,31 +7,34 @@ import { PROCESS_CHECKPOINTERS } from './process-checkpointers.ts'
 import type { Unit } from './unit.ts'
 import { userFor, type Holder } from './user-ids.ts'
 
-/** How a unit is kept apart from the machine. Its directory says so, too: what is configured may be something else when the daemon is back. */
+/**
+ * How a unit is isolated from the machine. Stored in its directory, because the configuration may change across a
+ * restart.
+ */
 export interface Confinement {
   readonly hasNetwork: boolean
-  /** Who it is, where not the daemon's user. */
+  /** The user that the unit runs as. Default: the daemon's user. */
   readonly user?: UnitUser
-  /** Where it is in a container. */
+  /** The container image, if any. */
   readonly image?: Image
 }
 
-/** All who have something on this node's disk. */
+/** The units that have files on this node. */
 export interface Occupants {
   units(): Iterable<Unit>
-  /** The owners of those that have ended long ago (shelved-units.ts). */
+  /** Returns the user ids still assigned to unloaded units (unloaded-units.ts). */
   shelved(): Iterable<Holder>
 }
 
-/** That of a unit that began under a version that kept no record of it. */
+/** Infers the confinement of a unit started by a version that did not record it. */
 export function confinementBefore({ isolate }: UnitOrder): Confinement | undefined {
   if (isolate === undefined) return undefined
   return { hasNetwork: isolate.network, ...(NOBODY && { user: NOBODY }) }
 }
 
 /**
- * Decides which units are confined, and how. Those whose job asks for it; and where the daemon is root, all but those of the node's own user, who is root
- * there anyway: nobody else's program runs as root, or as the same user as another member's.
+ * Decides whether and how to confine a unit. Units are confined if their job asks for it. A root daemon also confines
+ * the units of all other members, so that they run neither as root nor as each other's user.
  */
 export class Confinements {
   readonly #means: ExecutionMeans
@@ -42,26 +45,26 @@ export class Confinements {
     this.#occupants = occupants
   }
 
-  /** Why this node cannot run such a unit, in words. */
+  /** Returns the reason why this node cannot run the unit, if there is one. */
   objectionTo(order: UnitOrder): string | undefined {
     const { isolator, isolationLacks, images, containersLack, users } = this.#means
     const because = (lacks: string | undefined): string => (lacks === undefined ? '' : `: ${lacks}`)
     if (order.container !== undefined) {
-      if (images === undefined) return `this node runs no containers${because(containersLack ?? isolationLacks)}`
+      if (images === undefined) return `this node cannot run containers${because(containersLack ?? isolationLacks)}`
       if (!images.has(order)) return `this node has no image ${order.container}`
     }
     if (isolator === undefined && order.isolate) return `this node cannot isolate units${because(isolationLacks)}`
     if (isolator === undefined && this.#isOthers(order))
-      return `this node runs as root, and cannot keep the units of other members apart from that${because(isolationLacks)}`
+      return `this node runs as root and cannot isolate other members' units${because(isolationLacks)}`
     const tool = order.checkpoint?.tool
     if (tool !== undefined && PROCESS_CHECKPOINTERS[tool]?.needsRoot && this.#isConfined(order))
-      return `${tool} saves only units that run as root, which here are those of the node's own user that are not isolated`
+      return `${tool} needs root, so it can only checkpoint non-isolated units of this node's own user`
     if (users && this.#isConfined(order) && this.#userFor(order) === undefined)
-      return 'all user ids of this node are taken, until what the units of other members have left there is cleared away'
+      return "all user ids of this node are in use until other members' sandboxes are removed"
     return undefined
   }
 
-  /** Undefined for a unit that is not confined. `UNIT_FAILED` where `objectionTo` has a reason. */
+  /** Returns the unit's confinement, or undefined if it needs none. Throws `UNIT_FAILED` if the node cannot run it. */
   confine(order: UnitOrder): Confinement | undefined {
     const objection = this.objectionTo(order)
     if (objection !== undefined) throw new RoostError('UNIT_FAILED', objection)
@@ -70,7 +73,7 @@ export class Confinements {
     return { hasNetwork: order.isolate?.network ?? true, ...(user && { user }) }
   }
 
-  /** The same in its container, where it is to be in one; unpacked by then. */
+  /** Adds the unit's container image to its confinement, unpacking the image if needed. */
   async contain(confinement: Confinement, order: UnitOrder, sandbox: string): Promise<Confinement> {
     if (order.container === undefined) return confinement
     const image = await this.#means.images!.of(order, { sandbox, seen: () => this.#seenRoots() })

@@ -5,8 +5,9 @@ import { spawnApart } from './system/index.ts'
 import type { Unit } from './unit.ts'
 
 /**
- * Looks what the sandboxes of units take on the disk, with their `tmp`. Quotas of the kernel need root and a file system that was made for them; du(1)
- * needs nothing, and is late. So a unit is looked at again when it could have filled what it has left, one unit at a time.
+ * Enforces disk limits by running du(1) on each sandbox and its `tmp`, one unit at a time. Kernel quotas would need
+ * root and a prepared file system. Polling detects overruns late, so a unit is checked again as soon as it could have
+ * filled its quota.
  */
 export class DiskQuotas {
   readonly #nodeBytesMax: number
@@ -14,13 +15,13 @@ export class DiskQuotas {
   readonly #dueMs = new WeakMap<Unit, number>()
   #isLooking = false
 
-  /** `nodeBytesMax`: what the node gives to any unit, whatever its job says. */
+  /** `nodeBytesMax` caps every unit, whatever its job requests. */
   constructor(nodeBytesMax = Infinity, turnMs = TURN_MS) {
     this.#turnMs = turnMs
     this.#nodeBytesMax = nodeBytesMax
   }
 
-  /** Looks at those whose time has come, and tells of each that is beyond its quota. Nothing where a look is under way. */
+  /** Measures the units that are due and reports those over quota. Does nothing if a pass is already running. */
   async look(running: readonly Unit[], onBeyond: (unit: Unit, quotaBytes: number) => void): Promise<void> {
     if (this.#isLooking) return
     this.#isLooking = true
@@ -52,15 +53,18 @@ export class DiskQuotas {
   }
 }
 
-/** As fast as a program writes into the kernel's cache. */
+/** The assumed maximum write rate, that of the page cache. */
 const WRITTEN_BYTES_PER_MS = 2_000_000
 const LOOK_GAP_MS_MAX = 60_000
-/** The share of the time in which one sandbox is gone through: that takes seconds where it has a million files. */
+/** The share of time spent measuring one sandbox. A million files take seconds. */
 const LOOK_SHARE_MAX = 0.05
-/** After that the others have their turn, while the sandbox is counted on: who makes it large enough does not get rid of its quota. */
+/**
+ * After this time other units are measured too. The slow measurement continues, so that a huge sandbox cannot escape
+ * its quota.
+ */
 const TURN_MS = 60_000
 
-/** Blocks, each once: holes take none, links are not followed, and what cannot be read, or goes meanwhile, is left out. */
+/** Sums allocated blocks, counting each once. Ignores holes, link targets, and unreadable or vanished files. */
 async function bytesIn(directories: readonly string[]): Promise<number> {
   const du = spawnApart('du', ['-skx', ...directories], { stdio: ['ignore', 'pipe', 'ignore'] })
   const [said] = await Promise.all([text(du.stdout), once(du, 'close')])

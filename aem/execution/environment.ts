@@ -3,7 +3,7 @@ import type { UnitOrder } from '../protocol/index.ts'
 import type { Confinement } from './confinement.ts'
 import type { UnitDirectory } from './unit-directory.ts'
 
-/** As images expect it that do not say. */
+/** The conventional PATH for images that do not set one. */
 const CONTAINER_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
 
 export interface UnitPlace {
@@ -14,8 +14,8 @@ export interface UnitPlace {
 }
 
 /**
- * The environment of a unit: a small clean one, then that of its image, then the job's own, then what roost says. Nothing of the daemon's passes
- * but PATH and TZ, so that no token of the machine's leaks into a job.
+ * Builds a unit's environment from defaults, the image, the job and roost's variables, in rising precedence. Only PATH,
+ * TZ and USER come from the daemon, so that its secrets do not leak into jobs.
  */
 export function unitEnvironment(
   order: UnitOrder,
@@ -54,7 +54,7 @@ export function unitEnvironment(
   }
 }
 
-/** The number of the checkpoint with which a unit begins, of its own job or of another one. */
+/** Returns the number of the checkpoint that a unit starts from, which may belong to another job. */
 export function savedNumberOf({ saved, checkpoint }: UnitOrder): number | undefined {
   return saved?.checkpoint ?? checkpoint?.from?.checkpoint
 }

@@ -7,36 +7,36 @@ import { Nursery } from './shim/index.ts'
 import { findProcessCheckpointers } from './process-checkpointers.ts'
 import type { UserIds } from './user-ids.ts'
 
-/** What this machine gives to bound units, to stop them, to keep them apart and to find what they leave behind. None of it is needed to run them. */
+/** The host's optional support for limiting, suspending, isolating and cleaning up units. */
 export interface ExecutionMeans {
   readonly cgroups?: CgroupDriver | undefined
-  /** Why there are none, or what they do not bound, in words. */
+  /** Describes missing cgroup support. */
   readonly cgroupsLack?: string | undefined
-  /** What begins units, and has those that are in no control group lose nothing that they leave behind. */
+  /** Starts units under the Perl shim, which catches orphaned processes even without a cgroup. */
   readonly nursery?: Nursery | undefined
   readonly isolator?: Isolator | undefined
-  /** Why there is no isolator, in words. */
+  /** Why isolation is unavailable. */
   readonly isolationLacks?: string | undefined
-  /** Where units can run in containers. */
+  /** The image store, if containers are supported. */
   readonly images?: Images | undefined
-  /** Why they cannot, in words. */
+  /** Why containers are unavailable. */
   readonly containersLack?: string | undefined
-  /** Names of programs that save processes. */
+  /** The available process checkpoint tools. */
   readonly checkpointers?: readonly string[]
-  /** Where the daemon is root: whose units run as root too, and whom others' may run as. */
+  /** Set for a root daemon: the member whose units run as root, and the user ids for all others. */
   readonly users?: { readonly self: string | undefined; readonly ids: UserIds } | undefined
 }
 
 export interface MeansPlaces {
-  /** Where the sandboxes are; made if missing. */
+  /** The directory for sandboxes. Created if missing. */
   readonly root: string
-  /** Where unpacked images are kept. */
+  /** The cache directory for unpacked images. */
   readonly images: string
-  /** Where those are that the node offers. */
+  /** The directory of images that the node offers. */
   readonly offeredImages: string | undefined
 }
 
-/** Looks what works here, by trying it, and says once in the log what is found and what is not. */
+/** Probes the host's capabilities and logs the result. */
 export async function findMeans({ root, ...places }: MeansPlaces, log: Log): Promise<ExecutionMeans> {
   await mkdir(root, { recursive: true, mode: 0o700 })
   const [cgroups, isolation, nursery] = await Promise.all([findCgroups(), findIsolation(root), Nursery.open()])
@@ -54,7 +54,7 @@ export async function findMeans({ root, ...places }: MeansPlaces, log: Log): Pro
       containers: images !== undefined,
       lacks: [...cgroups.lacks, ...(containersLack === undefined ? [] : [containersLack])],
     },
-    'how units are held',
+    'detected host capabilities',
   )
   return {
     cgroups: cgroups.driver,
@@ -68,28 +68,32 @@ export async function findMeans({ root, ...places }: MeansPlaces, log: Log): Pro
   }
 }
 
-/** What `roost doctor` says of all that is missing: what that costs, and how it is had. Warnings, since units run without. */
+/** Returns a `roost doctor` warning, with a fix, for each missing capability. */
 export function checkMeans(means: ExecutionMeans): readonly PluginCheck[] {
   const { cgroupsLack, nursery, isolator, isolationLacks, containersLack, users } = means
   const checks: PluginCheck[] = []
   const warn = (name: string, detail: string, hint: string): void =>
     void checks.push({ name, state: 'warning', detail, hint })
   if (cgroupsLack !== undefined)
-    warn('limits', `not all limits of units are held: ${cgroupsLack}`, 'docs/jobs.md says how they are, under "Limits"')
-  if (!nursery) warn('strays', 'no subreaper: a process that a unit leaves behind may get away', 'install Perl')
+    warn(
+      'limits',
+      `some job limits are not enforced: ${cgroupsLack}`,
+      'see docs/guides/jobs.md for how limits are enforced',
+    )
+  if (!nursery) warn('strays', 'no subreaper: background processes may outlive their unit', 'install Perl')
   if (!isolator && users)
     warn(
       'members',
-      `the daemon is root, and refuses the units of other members: ${isolationLacks}`,
+      `the daemon runs as root and rejects other members' units: ${isolationLacks}`,
       'install bubblewrap, or run the daemon as an ordinary user',
     )
   else if (!isolator)
     warn(
       'isolation',
-      `jobs that ask for isolation or a container do not run here: ${isolationLacks}`,
-      'install bubblewrap, and let users make name spaces',
+      `jobs that need isolation or a container cannot run here: ${isolationLacks}`,
+      'install bubblewrap and enable unprivileged user namespaces',
     )
   else if (containersLack !== undefined)
-    warn('containers', `jobs in containers do not run here: ${containersLack}`, 'install Perl and bubblewrap')
+    warn('containers', `container jobs cannot run here: ${containersLack}`, 'install Perl and bubblewrap')
   return checks
 }

@@ -41,41 +41,44 @@ import { UnitSetup, type SetupDependencies } from './unit-setup.ts'
 import { hasEnded, newUnit, nothingLeft, runningAmong, unlessEnded, type Unit } from './unit.ts'
 
 export interface LauncherDependencies extends SetupDependencies {
-  /** The key id of the user who runs the daemon; without it nobody may attach processes. */
+  /** The key id of the daemon's user. If absent, no process can be attached. */
   readonly user?: string | undefined
-  /** Told once for every unit that ends while this launcher lives, and not for what `recover` returns as ended. */
+  /**
+   * Called once for each unit that ends while the launcher is open, but not for those that `recover` returns as ended.
+   */
   readonly onExit: (unitId: UnitId, exit: UnitExit) => void
 }
 
 export interface LauncherOptions {
-  /** Between TERM and KILL at the time limit. */
+  /** The delay between TERM and KILL at the time limit. */
   readonly graceMs: number
   /**
-   * What is kept of a unit's stdout, and of its stderr: then it is rotated. Where the disk cannot do that the unit gets SIGXFSZ, as if a file had outgrown its limit,
-   * a line on its stderr that says so, and KILL after the grace. It is looked at every `CHECK_INTERVAL_MS`, so that a fast
-   * writer gets somewhat further; while the daemon is down it is not held.
+   * The size at which stdout and stderr are each rotated. If the disk cannot rotate, the unit gets a message on stderr,
+   * SIGXFSZ, and KILL after the grace period. Checked every `CHECK_INTERVAL_MS` while the daemon runs, so a unit can
+   * overshoot.
    */
   readonly outputBytesMax: number
-  /** What the sandbox of any unit may take on the disk; without it as much as its job says. */
+  /** The node's disk limit for each sandbox. If absent, only the job's limit applies. */
   readonly diskBytesMax?: number | undefined
 }
 
 export const LAUNCHER_OPTIONS: LauncherOptions = { graceMs: 5_000, outputBytesMax: 1024 ** 3 }
 
-/** How often running units are looked at: the length of their output, and the shims that are no children of ours. */
+/** How often to check output sizes and to poll shims that are not the daemon's children. */
 const CHECK_INTERVAL_MS = 250
-/** The share of a processor that looks at what units use may take: on a machine with a thousand processes one takes 20 ms. */
+/** The share of one CPU that metering may use. Sampling 1,000 processes takes 20 ms. */
 const LOOK_SHARE_MAX = 0.01
-/** How old what is shown of a unit may be. */
+/** The maximum age of a reading that is shown to a user. */
 const READING_AGE_MS_MAX = 900
-/** How long a signal waits for a unit whose process is only just beginning. */
+/** How long a signal waits for a starting unit's first process. */
 const GROUP_WAIT_MS = 5_000
 const GROUP_POLL_MS = 10
 
 /**
- * The `local` back end: units as processes of this machine, each in a sandbox, a session and a process group of its own,
- * behind a shim that outlives the daemon (shim.ts), and in a control group where it needs one and the machine gives one. Limits: time by the shim; memory and
- * processes by the group; without one, memory by RLIMIT_DATA for each process of the unit, and processes not at all; disk by looking (disk-quotas.ts).
+ * The `local` back end. Runs each unit in its own sandbox, session and process group, under a shim that outlives the
+ * daemon, and in a cgroup if needed and available. The shim enforces the time limit, the cgroup the memory and process
+ * limits, and disk-quotas.ts the disk limit. Without a cgroup, RLIMIT_DATA limits each process's memory and the process
+ * count is unlimited.
  */
 export class LocalLauncher implements BackEnd {
   readonly #dependencies: LauncherDependencies
@@ -100,7 +103,7 @@ export class LocalLauncher implements BackEnd {
     mkdirSync(dependencies.root, { recursive: true, mode: 0o700 })
   }
 
-  /** Only the Linux kernel says how long a machine has been up, sleep included, so that a shell can read it. */
+  /** Leases need an uptime that includes sleep and that a shell can read, which only Linux provides. */
   readonly holdsLeases = existsSync(UPTIME_FILE)
 
   get uptimeMs(): number {
@@ -151,10 +154,10 @@ export class LocalLauncher implements BackEnd {
     const group = await this.#groupOf(unit)
     if (group === undefined) return
     const name = `SIG${signal}` as NodeJS.Signals
-    // One that is attached may have begun in the group of somebody else.
+    // An attached process may share its process group with unrelated processes.
     if (unit.order.attached) for (const { pid } of findProcesses(traceOf(unit.directory!))) send(pid, name)
     else signalGroup(group, name)
-    // What is frozen does not even die.
+    // A frozen process does not exit until it is thawed.
     if (signal === 'KILL') await this.resume(unitId)
   }
 
@@ -243,7 +246,7 @@ export class LocalLauncher implements BackEnd {
     if (unit === undefined) return this.#shelved.forget(unitId, this.#remover)
     if (unit.state !== 'ended') return
     await unit.cleared
-    // Its user id is nobody else's before that.
+    // Keep the unit's user id reserved until its files are gone.
     await unit.directory!.clearAway(this.#remover).finally(() => this.#units.delete(unitId))
   }
 
@@ -272,7 +275,7 @@ export class LocalLauncher implements BackEnd {
     return this.#units.get(unitId)?.order ?? this.#shelved.orderOf(unitId)
   }
 
-  /** Units begin here as soon as they have their files. */
+  /** Reports staging progress, the only thing that a local unit waits for. */
   async waitOf(unitId: UnitId): Promise<UnitWait | undefined> {
     return this.#units.get(unitId)?.staging?.progress()
   }
@@ -281,11 +284,11 @@ export class LocalLauncher implements BackEnd {
     await this.#units.get(unitId)?.ended.promise
   }
 
-  /** The same is asked as before the job was signed: whoever else made the order, this machine decides. */
+  /** Attaches a running process. Repeats the checks made at submission, because the order may come from anywhere. */
   async #attach(unit: Unit, { pid, begun }: AttachedProcess): Promise<void> {
     const { self, user, root } = this.#dependencies
     if (unit.order.controller !== self || unit.order.owner !== user)
-      throw new RoostError('UNIT_FAILED', 'only who runs this node may attach its processes, and only here')
+      throw new RoostError('UNIT_FAILED', "only this node's own user can attach its processes, and only from this node")
     if (this.attachable(pid).begun !== begun) throw new RoostError('UNIT_FAILED', `process ${pid} has ended`)
     unit.directory = UnitDirectory.create(root, unit.order)
     unit.directory.attach({ pid, begun })
@@ -304,7 +307,7 @@ export class LocalLauncher implements BackEnd {
     this.#watch()
   }
 
-  /** Its first process, as soon as there is one; undefined where it has ended. */
+  /** Waits for the unit's first process. Returns undefined if the unit has ended. */
   async #groupOf(unit: Unit): Promise<ProcessMark | undefined> {
     const giveUpMs = performance.now() + GROUP_WAIT_MS
     while (!hasEnded(unit)) {
@@ -321,7 +324,7 @@ export class LocalLauncher implements BackEnd {
     if (this.#units.has(unitId)) return undefined
     const record = directory.readOrder()
     if (record === undefined || directory.claim()) {
-      // No order: it was not written whole, and the process comes after it. The claim: no shim will start it any more.
+      // The unit never started: either its order was not fully written, or we have just claimed it before its shim.
       const cgroup = cgroupOf(directory)
       if (directory.isClaimed) await this.#endRemains(unitId, directory, cgroup)
       await cgroup?.remove().catch(() => {})
@@ -345,7 +348,7 @@ export class LocalLauncher implements BackEnd {
     return { order: record.order, state: 'exited', exit }
   }
 
-  /** The shim is done with it, or gone: finds out how the unit ended, and tells. */
+  /** Determines and reports a unit's exit status after its shim has finished or died. */
   async #settle(unit: Unit): Promise<void> {
     if (unit.state === 'ended' || this.#isClosed) return
     const exit = await this.#end(unit)
@@ -360,12 +363,15 @@ export class LocalLauncher implements BackEnd {
     if (exit === undefined) {
       const neverRan = directory.claim()
       if (!neverRan && !attached) await this.#endRemains(unit.order.unitId, directory, unit.cgroup)
-      const vanished = attached ? `process ${attached.pid} has ended` : `${whyVanished}; nobody saw how the unit ended`
+      const vanished = attached ? `process ${attached.pid} has ended` : `${whyVanished}; the exit status is unknown`
       exit = neverRan
-        ? { kind: 'unstartable', reason: 'its shim ended before the unit began' }
+        ? { kind: 'unstartable', reason: 'its shim exited before the unit started' }
         : { kind: 'vanished', reason: vanished }
       await directory.writeExit(exit).catch((cause: unknown) => {
-        this.#dependencies.log.warn({ unit: unit.order.unitId, cause }, 'verdict on a vanished unit not written')
+        this.#dependencies.log.warn(
+          { unit: unit.order.unitId, cause },
+          'failed to record the exit status of a vanished unit',
+        )
       })
     }
     unit.usage = usedBy(directory.readUsage(), unit.meter?.usage, unit.cgroup?.usage())
@@ -375,14 +381,17 @@ export class LocalLauncher implements BackEnd {
     return exit
   }
 
-  /** Where a shim died without a word: nothing of its unit may go on unwatched, since it may be started elsewhere. */
+  /**
+   * Kills a unit whose shim died without an exit record. It must not keep running, because it may be restarted
+   * elsewhere.
+   */
   async #endRemains(unitId: UnitId, directory: UnitDirectory, cgroup: Cgroup | undefined): Promise<void> {
     directory.declareDead()
     const group = directory.group
     try {
       await endProcesses(directory, cgroup)
     } catch (cause) {
-      this.#dependencies.log.warn({ unit: unitId, cause }, 'something of a unit may go on unwatched')
+      this.#dependencies.log.warn({ unit: unitId, cause }, 'failed to kill all processes of a unit')
     }
     if (group) signalGroup(group, 'SIGKILL')
   }
@@ -404,14 +413,16 @@ export class LocalLauncher implements BackEnd {
     this.#look()
     this.#quotas
       .look(running, (unit, quotaBytes) => this.#killOverQuota(unit, quotaBytes))
-      .catch((cause: unknown) => this.#dependencies.log.warn({ cause }, 'what sandboxes take on the disk is not known'))
+      .catch((cause: unknown) =>
+        this.#dependencies.log.warn({ cause }, 'failed to measure the disk usage of sandboxes'),
+      )
     if (running.length === 0) {
       clearInterval(this.#timer)
       this.#timer = undefined
     }
   }
 
-  /** One look at the processes of this machine serves all units whose time has come. */
+  /** Samples all units that are due, reading the process table once. */
   #look(ageMsMax?: number): void {
     const nowMs = performance.now()
     if (nowMs < this.#nextLookMs) return
@@ -421,13 +432,13 @@ export class LocalLauncher implements BackEnd {
     if (due.length === 0) return
     const before = process.cpuUsage()
     const table = readProcesses()
-    // The shim of one that is over may have the next by now.
+    // The shim of a finished unit may already be running another unit.
     for (const unit of due) if (unit.directory!.readExit() === undefined) unit.meter!.look(table, nowMs)
     const { user, system } = process.cpuUsage(before)
     this.#nextLookMs = nowMs + (user + system) / 1_000 / LOOK_SHARE_MAX
   }
 
-  /** Without a grace, in which it would write on. */
+  /** Kills a unit without a grace period, in which it would keep writing. */
   #killOverQuota({ order, state, directory }: Unit, quotaBytes: number): void {
     if (state !== 'running' || this.#isClosed) return
     try {
@@ -449,14 +460,14 @@ export class LocalLauncher implements BackEnd {
       if (unit.outputStoppedAtMs !== undefined || (await rotate(directory.stream(name), this.#options.outputBytesMax)))
         continue
       unit.outputStoppedAtMs = nowMs
-      const line = `roost: ${name} is beyond ${this.#options.outputBytesMax} bytes and cannot be rotated here; the unit is stopped\n`
+      const line = `roost: ${name} exceeds ${this.#options.outputBytesMax} bytes and cannot be rotated on this node; stopping the unit\n`
       await appendFile(directory.stream('stderr'), line).catch(() => {})
       if (directory.group) signalGroup(directory.group, 'SIGXFSZ')
     }
   }
 }
 
-/** Undefined while its shim has not begun. */
+/** Creates a unit's meter. Returns undefined until its shim has started. */
 function meterOf({ directory, order }: Unit): Meter | undefined {
   const shim = directory!.shim
   return shim && new Meter(shim, { isShim: !order.attached, earlier: directory!.readEarlierUsage() })

@@ -4,20 +4,23 @@ import { diskError } from '../disk/index.ts'
 import { requireKept } from './output-rotation.ts'
 
 export interface ReadOutputOptions {
-  /** The first byte wanted, from 0. One beyond the end waits for it, or ends at once. */
+  /** The offset to start at. Past the end of the file, the stream waits or ends at once. */
   readonly from: number
-  /** Where given, waits for more at the end of the file until this resolves, and then gives what is left. */
+  /** If set, follows the file until this resolves, and then reads the remainder. */
   readonly untilEnded?: Promise<void>
   readonly signal: AbortSignal
 }
 
 const CHUNK_BYTES = 64 * 1024
-/** A watch may miss a change on some file systems; then it is found after this time. */
+/** The polling interval, for file systems on which a watch misses changes. */
 const LOOK_AGAIN_MS = 500
 
-/** The bytes of an output file, at most one chunk ahead of its reader; `OUTPUT_ROTATED` where rotation overtakes that. */
+/**
+ * Streams an output file, at most one chunk ahead of the reader. Fails with `OUTPUT_ROTATED` if rotation overtakes the
+ * reader.
+ */
 export function readOutput(file: string, options: ReadOutputOptions): ReadableStream<Uint8Array> {
-  // A generator that waits cannot be told to return: it is woken instead.
+  // A waiting generator cannot be made to return, so wake it with a signal.
   const cancelled = new AbortController()
   const signal = AbortSignal.any([options.signal, cancelled.signal])
   const chunks = follow(file, { ...options, signal })
@@ -48,7 +51,7 @@ async function* follow(file: string, options: ReadOutputOptions): AsyncGenerator
   let position = options.from
   try {
     while (!signal.aborted) {
-      // Both asked before the read: what was written before the end, or since the last look, is then surely read.
+      // Capture both before reading, so that no write before the end or since the last read is missed.
       const isLastLook = changes.haveEnded
       const next = changes.next()
       const { bytesRead, buffer } = await handle.read(new Uint8Array(CHUNK_BYTES), 0, CHUNK_BYTES, position)
@@ -65,7 +68,7 @@ async function* follow(file: string, options: ReadOutputOptions): AsyncGenerator
   }
 }
 
-/** Tells that a file may have changed, or that nothing will change it any more. */
+/** Signals that a file may have changed or that its writer has finished. */
 class Changes {
   haveEnded: boolean
   readonly #watcher: { close(): void } | undefined
@@ -98,7 +101,7 @@ class Changes {
   }
 }
 
-/** The kernel bounds how many watches there may be; without one the timer alone looks. */
+/** Watches a file if possible. The kernel limits watches; without one, polling takes over. */
 function watchQuietly(file: string, onChange: () => void): { close(): void } | undefined {
   try {
     return watch(file, { persistent: false }, onChange).on('error', () => {})

@@ -4,11 +4,14 @@ import { RoostError } from '../../overlay/index.ts'
 import { findProgram, spawnApart } from './system/index.ts'
 
 /**
- * Output is rotated in place: its beginning becomes a hole (fallocate(2)). The unit writes on to the file that it has open, no byte is lost
- * between two files, and an offset means the same for ever. A file beside it says where what is kept begins.
+ * Output is rotated in place by punching a hole at its start (fallocate(2)). The unit keeps writing to the same file,
+ * no bytes are lost in a switch, and offsets stay valid. A sidecar file records the first retained offset.
  */
 
-/** Where more than so much is kept, leaves the newest half of that. False where that cannot be done on this system or disk. */
+/**
+ * If more than `bytesMax` is retained, keeps only the newest `bytesMax / 2`. Returns false if the system cannot punch
+ * holes.
+ */
 export async function rotate(file: string, bytesMax: number): Promise<boolean> {
   const { size } = await stat(file).catch(() => ({ size: 0 }))
   if (size <= bytesMax) return true
@@ -16,7 +19,7 @@ export async function rotate(file: string, bytesMax: number): Promise<boolean> {
   if (size - before <= bytesMax) return true
   const from = size - Math.floor(bytesMax / 2)
   try {
-    // First, so that no reader takes a hole for zeros that were written.
+    // Record the offset first, so that no reader mistakes the hole for written zeros.
     await noteKept(file, from)
     const words = ['--punch-hole', '--offset', '0', '--length', String(from), file]
     const [status] = await once(spawnApart(findProgram('fallocate') ?? 'false', words, { stdio: 'ignore' }), 'exit')
@@ -27,11 +30,11 @@ export async function rotate(file: string, bytesMax: number): Promise<boolean> {
   }
 }
 
-/** `OUTPUT_ROTATED`, with the first offset that is kept as `data.from`, where this one is before it. */
+/** Throws `OUTPUT_ROTATED` if `offset` was rotated away. `data.from` is the first retained offset. */
 export async function requireKept(file: string, offset: number): Promise<void> {
   const from = await keptFrom(file)
   if (offset < from)
-    throw new RoostError('OUTPUT_ROTATED', `this output is kept from byte ${from} on`, { data: { from } })
+    throw new RoostError('OUTPUT_ROTATED', `output before byte ${from} was discarded by rotation`, { data: { from } })
 }
 
 function keptFrom(file: string): Promise<number> {

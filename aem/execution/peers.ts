@@ -3,13 +3,13 @@ import { join } from 'node:path'
 import type { PeerId } from '../../overlay/index.ts'
 import type { UnitOrder } from '../protocol/index.ts'
 
-/** How programs reach a node: an IP address or a name; undefined where it has none that others could dial. */
+/** Returns a node's IP address or host name, or undefined if it has none that can be dialled. */
 export type HostOf = (node: PeerId) => string | undefined
 
 /**
- * Where the units of a job are, in two files for its programs: `peers` has a line for each unit, its index, node and address, and `hosts` is what
- * `mpirun` of Open MPI takes for a host file. They lie beside the sandbox, where the unit can read but not replace them: an isolated unit is another user than the daemon,
- * which writes there. Whoever reads one has a whole one, however often it changes.
+ * The files that locate a job's units. `peers` has one line per unit with its index, node and address; `hosts` is an
+ * Open MPI host file. They are outside the sandbox, so that an isolated unit cannot replace files that the daemon
+ * writes to. Updates are atomic.
  */
 export class PeersFiles {
   readonly directory: string
@@ -24,7 +24,7 @@ export class PeersFiles {
 
   write({ peers, absent, cores }: Pick<UnitOrder, 'peers' | 'absent' | 'cores'>, hostOf: HostOf): void {
     const isFirst = mkdirSync(this.directory, { recursive: true, mode: 0o755 }) !== undefined
-    // Before the unit has begun nobody reads them.
+    // The first write need not be atomic, because the unit has not started.
     const put = isFirst ? write : replace
     const units = peers
       .map((node, index) => ({ index, node, host: hostOf(node) }))
@@ -36,7 +36,7 @@ export class PeersFiles {
   }
 }
 
-/** The host part of the first address that leads to the machine itself, by preference one that others can use, too. */
+/** Returns the host of the first direct address, preferring one that is not loopback. */
 export function hostIn(addresses: readonly string[]): string | undefined {
   const hosts = addresses
     .filter((address) => !address.includes('/p2p-circuit'))

@@ -2,38 +2,38 @@ import { spawnSync } from 'node:child_process'
 import { findProgram } from './system/index.ts'
 
 /**
- * What writes down the processes of a unit, and lets them go on from that elsewhere, for programs that do not know of it. Each is some lines of shell, in which `$dir` is the place for that, below the
- * sandbox, and `$@` the unit's command.
+ * A tool that checkpoints and restores unmodified programs. Commands are shell fragments, in which `$dir` is the
+ * checkpoint directory in the sandbox and `$@` is the unit's command.
  */
 export interface ProcessCheckpointer {
-  /** It is used where these are there, and this succeeds. */
+  /** The tool is available if these programs exist and `probe` succeeds. */
   readonly programs: readonly string[]
   readonly probe?: string
-  /** Whether it is of no use to units that are kept apart from the machine. */
+  /** True if the tool cannot be used for confined units. */
   readonly needsRoot?: boolean
-  /** A command that runs the one behind it, in which all the rest happens. */
+  /** A command prefix that wraps all other steps. */
   readonly around?: readonly string[]
-  /** Runs the command so that it can be saved. */
+  /** Starts the command under the tool. */
   readonly begin: string
-  /** Writes all of its processes down, which ends them. */
+  /** Checkpoints all processes and ends them. */
   readonly save: string
-  /** Whether something is written down. */
+  /** Succeeds if a checkpoint exists. */
   readonly isSaved: string
-  /** Runs them from there on. */
+  /** Restores the processes from the checkpoint. */
   readonly goOn: string
-  /** Gives them `$signal`, where they are not of the unit's process group. */
+  /** Forwards `$signal` to processes outside the unit's process group. */
   readonly passOn?: string
 }
 
-/** Those that are for the program, and that the shells around it live through. */
+/** Signals meant for the program, which the wrapping shells must survive. */
 const SIGNALS = 'HUP INT TERM USR1 USR2'
 
-/** A coordinator of its own for each unit, on a port that it chooses, ended with its last process. */
+/** Gives each unit its own coordinator on a free port, which exits with the last process. */
 const DMTCP = '--new-coordinator --coord-port 0 --port-file "$dir/port" --ckptdir "$dir" --tmpdir "$dir" --quiet'
 
 /**
- * CRIU brings processes back under the ids that they had, with files under the paths that these had. So the unit has ids of its own, of which those below
- * 300 stay free for CRIU itself, and sees its sandbox under one path on all nodes. Its streams are opened anew, to be of the mounts that it sees.
+ * The sandbox's path on every node, because CRIU restores the original paths and process ids. For the same reason the
+ * unit gets a PID namespace, with ids below 300 left for CRIU. Its streams are reopened to belong to its own mounts.
  */
 const CRIU_SANDBOX = '/run/roost-sandbox'
 const CRIU_ENTER = `set -e
@@ -46,14 +46,14 @@ export ROOST_SANDBOX=${CRIU_SANDBOX} TMPDIR=${CRIU_SANDBOX}/.criu/tmp
 mkdir -p "$TMPDIR"
 out=$(readlink /proc/1/fd/1) err=$(readlink /proc/1/fd/2)
 exec "$@" </dev/null >>"$out" 2>>"$err"`
-/** The first of what is saved. It writes down how the command ended, which CRIU does not tell. */
+/** The root of the checkpointed process tree. Records the exit status, which CRIU does not report. */
 const CRIU_ROOT = `trap : ${SIGNALS}; echo $$ >"$0/pid"; "$@"; echo $? >"$0/status"`
 const CRIU_STATUS = 'exit "$(cat "$dir/status" 2>/dev/null || echo 1)"'
 const CRIU = '--images-dir "$dir/images" --manage-cgroups=ignore --file-locks -v1'
 
-/** By their names in job files. */
+/** The supported tools, by their names in job files. */
 export const PROCESS_CHECKPOINTERS: Readonly<Record<string, ProcessCheckpointer>> = {
-  // https://dmtcp.sourceforge.io, tried with 5.0.
+  // https://dmtcp.sourceforge.io, tested with 5.0.
   dmtcp: {
     programs: ['dmtcp_launch', 'dmtcp_command', 'dmtcp_restart'],
     begin: `dmtcp_launch --no-gzip ${DMTCP} "$@"`,
@@ -61,7 +61,7 @@ export const PROCESS_CHECKPOINTERS: Readonly<Record<string, ProcessCheckpointer>
     isSaved: 'ls "$dir"/ckpt_*.dmtcp',
     goOn: `dmtcp_restart ${DMTCP} "$dir"/ckpt_*.dmtcp`,
   },
-  // https://criu.org, tried with 4.2.
+  // https://criu.org, tested with 4.2.
   criu: {
     programs: ['criu', 'unshare', 'setsid'],
     probe: 'unshare --pid --mount true && criu check',
@@ -83,12 +83,12 @@ export const PROCESS_CHECKPOINTERS: Readonly<Record<string, ProcessCheckpointer>
   },
 }
 
-/** In a sandbox: processes were to be saved, and run on instead. */
+/** A marker file in the sandbox: the checkpoint failed and the processes are still running. */
 export const NOT_SAVED_NAME = '.roost-not-saved'
 
 const PROBE_MS = 10_000
 
-/** Those that are on this machine, and work there. */
+/** Returns the names of the tools that work on this machine. */
 export function findProcessCheckpointers(): readonly string[] {
   const works = ({ programs, probe }: ProcessCheckpointer): boolean =>
     programs.every((program) => findProgram(program) !== undefined) &&
@@ -97,8 +97,8 @@ export function findProcessCheckpointers(): readonly string[] {
 }
 
 /**
- * The command of a unit that is saved by one of them. It does what a program does that saves itself: told by URG, which ends nobody who does not know it, it saves, and ends with 85. Other signals
- * are for the program.
+ * Wraps a command so that it behaves like a self-checkpointing program: on SIGURG, which is ignored by default, it
+ * saves its state and exits with 85. Other signals go to the program.
  */
 export function savableCommand(run: string | readonly string[], name: string): readonly string[] {
   const { around = [], begin, save, isSaved, goOn, passOn = ':' } = PROCESS_CHECKPOINTERS[name]!

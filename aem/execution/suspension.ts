@@ -5,30 +5,31 @@ import type { UnitDirectory } from './unit-directory.ts'
 import { findProcesses, signalUntil, type UnitTrace } from './unit-processes.ts'
 
 /**
- * Stops a unit and lets it go on. Its directory says that it is suspended, and since when on the machine's clock that counts from its start; so
- * it stays so when the daemon restarts, and its shim sees that time stands still (shim.ts).
+ * Suspends and resumes units. The start of a suspension is stored in the unit's directory as an uptime, so that it
+ * survives a daemon restart and the shim can pause the time limit.
  */
 
-/** What holds every process of a unit, and lets them go. */
+/** Stops and continues all processes of a unit. */
 export interface Brake {
   hold(): Promise<void>
   release(): Promise<void>
 }
 
-/** On this machine: the freezer of its control group, else SIGSTOP and SIGCONT to each of its processes. */
+/** Returns a local unit's freezer: its cgroup's if available, otherwise SIGSTOP and SIGCONT. */
 export function brakeOf(directory: UnitDirectory, cgroup: Cgroup | undefined): Brake {
   if (cgroup?.canFreeze) return { hold: () => cgroup.freeze(), release: () => cgroup.thaw() }
   return {
     async hold() {
-      // Deaf is one whose child was stopped between vfork and exec, and who waits for it: neither does anything more.
+      // A parent whose child was stopped between vfork and exec stays in uninterruptible sleep, which is as good as
+      // stopped.
       if (!(await signalUntil(traceOf(directory), 'SIGSTOP', ({ isStopped, isDeaf }) => isStopped || isDeaf)))
-        throw new Error('some of its processes do not stop')
+        throw new Error('some processes of the unit could not be stopped')
     },
     release: async () => void (await signalUntil(traceOf(directory), 'SIGCONT', ({ isStopped }) => !isStopped)),
   }
 }
 
-/** `UNIT_FAILED` where something of it goes on all the same; it is then as it was before. */
+/** Suspends a unit. If any process keeps running, resumes the unit and throws `UNIT_FAILED`. */
 export async function suspend(directory: UnitDirectory, brake: Brake): Promise<void> {
   if (directory.suspendedAtS !== undefined) return
   await directory.markSuspended(uptime())
@@ -43,13 +44,13 @@ export async function suspend(directory: UnitDirectory, brake: Brake): Promise<v
 export async function resume(directory: UnitDirectory, brake: Brake): Promise<void> {
   const sinceS = directory.suspendedAtS
   if (sinceS === undefined) return
-  // First the account, then the unit, then the mark: a time limit that looks meanwhile waits for the mark to go.
+  // Remove the marker last: the shim waits for it to disappear and then reads the paused time.
   await directory.addPaused(Math.max(0, uptime() - sinceS) * 1_000)
   await brake.release()
   directory.unmarkSuspended()
 }
 
-/** A unit that stood still to be copied when the daemon ended goes on. */
+/** Cleans up after a checkpoint that a daemon restart interrupted, and resumes the unit. */
 export async function endPacking(directory: UnitDirectory, brake: Brake): Promise<void> {
   await directory.removeArchives()
   if (!directory.isBeingPacked) return
@@ -57,15 +58,15 @@ export async function endPacking(directory: UnitDirectory, brake: Brake): Promis
   directory.isBeingPacked = false
 }
 
-/** Ends every process of a unit, suspended or not. */
+/** Kills all processes of a unit, even if it is suspended. */
 export async function endProcesses(directory: UnitDirectory, cgroup: Cgroup | undefined): Promise<void> {
   if (cgroup) await cgroup.kill()
   if (findProcesses(traceOf(directory)).length === 0) return
   if (!(await signalUntil(traceOf(directory), 'SIGKILL', () => false)))
-    throw new Error('some of its processes do not end')
+    throw new Error('some processes of the unit could not be killed')
 }
 
-/** By what the processes of a unit are found. */
+/** Returns the criteria for finding a unit's processes. */
 export function traceOf({ group, shim, isAttached, work: sandbox }: UnitDirectory): UnitTrace {
   return { group, shim: isAttached ? undefined : shim, sandbox }
 }

@@ -30,10 +30,15 @@ import { ACCOUNT_BLANK, parseAccount, parseEarlier } from './metering/index.ts'
 import { EXIT_RECORD_BLANK } from './shim/index.ts'
 
 /**
- * What is on disk of one unit: `work` (its sandbox), `tmp`, `stdout`, `stderr`, the `order`, and the files through which
- * the shim speaks (shim.ts); `grid`, which says where the other units are; `view`, where an isolated unit's view of the machine is put together;
- * `cgroup`, where its control group is; `confinement`, how it is kept apart; `over-quota`, where it was killed for that; and `checkpoint-N`, copies of the sandbox, with `packing` while one is made. Every start has a directory with a name of its own, so that a shim that comes too late finds
- * the path of its life gone and not somebody else's.
+ * The on-disk state of one unit:
+ *
+ * - `work` (the sandbox), `tmp`, `stdout`, `stderr` and `order`
+ * - the shim's files (shim/shim.ts) and the peer files in `grid`
+ * - `cgroup`, `confinement`, and `view`, the mount point for isolation
+ * - `over-quota`, if the unit was killed for exceeding its disk limit
+ * - `checkpoint-N` archives, and `packing` while one is being written
+ *
+ * Each start gets a unique directory name, so that a late shim cannot use the directory of a later start.
  */
 export class UnitDirectory {
   readonly path: string
@@ -51,8 +56,8 @@ export class UnitDirectory {
   }
 
   /**
-   * Makes it, readable by nobody else, with the order in it and room for what the shim writes at the end. None of this waits for the disk, and to
-   * hand each call to another thread costs three times the call.
+   * Creates a private directory with the order and preallocated exit files. Synchronous, because nothing waits for the
+   * disk and the thread pool would triple the cost.
    */
   static create(root: string, order: UnitOrder): UnitDirectory {
     const directory = new UnitDirectory(join(root, `${order.unitId}.${randomUUID().slice(0, 8)}`))
@@ -68,7 +73,7 @@ export class UnitDirectory {
     return directory
   }
 
-  /** Those under `root`, with the id that their name says. */
+  /** Lists the unit directories in `root` with their unit ids. */
   static async list(root: string): Promise<{ unitId: string; directory: UnitDirectory }[]> {
     const found = []
     for (const name of await readdir(root)) {
@@ -82,7 +87,7 @@ export class UnitDirectory {
     return this.#file(name)
   }
 
-  /** False where that cannot be seen. */
+  /** Checks whether an output stream is empty. Returns false if that is unknown. */
   isEmpty(name: OutputStream): boolean {
     try {
       return lstatSync(this.#file(name)).size === 0
@@ -95,7 +100,7 @@ export class UnitDirectory {
     await this.#replace('order', orderText(order))
   }
 
-  /** The order, and whether the machine was started anew since; undefined where it was never written whole. */
+  /** Reads the order and whether it is from the current boot. Returns undefined if it was not fully written. */
   readOrder(): { order: UnitOrder; isFromThisBoot: boolean } | undefined {
     try {
       const record = JSON.parse(readFileSync(this.#file('order'), 'utf8')) as { bootId: string; order: UnitOrder }
@@ -113,7 +118,7 @@ export class UnitDirectory {
     return readMark(this.#file('group'))
   }
 
-  /** Has a process that runs already for its unit: it stands where a shim and its unit would, and nobody will begin another. */
+  /** Records an attached process as both shim and unit, and claims the unit. */
   attach({ pid, begun }: ProcessMark): void {
     for (const name of ['group', 'shim', 'claim']) writeFileSync(this.#file(name), `${pid} ${begun}\n`, PRIVATE)
   }
@@ -127,7 +132,7 @@ export class UnitDirectory {
     return existsSync(this.#file('claim'))
   }
 
-  /** Takes the right to start away from the shim; false where the shim has it already. */
+  /** Prevents the shim from starting the unit. Returns false if the shim has already claimed it. */
   claim(): boolean {
     try {
       closeSync(openSync(this.#file('claim'), 'wx', 0o600))
@@ -137,17 +142,17 @@ export class UnitDirectory {
     }
   }
 
-  /** Says that the shim is gone: a unit that has not come to its command yet will not. */
+  /** Records that the shim is dead, so that a unit that has not run its command yet exits instead. */
   declareDead(): void {
     closeSync(openSync(this.#file('dead'), 'w', 0o600))
   }
 
-  /** Says that processes of it may be no descendants of its shim. */
+  /** Records that the unit may have processes that are not descendants of its shim. */
   markEntered(): void {
     closeSync(openSync(this.#file('entered'), 'w', PRIVATE.mode))
   }
 
-  /** Lets the unit run until then, by the time since the machine began. The text is always as long, and takes no new room on the disk. */
+  /** Sets the lease's expiry, as time since boot. The record has a fixed length, so renewals need no disk space. */
   lease(untilMs: number): void {
     const path = this.#file('lease')
     const file = openSync(path, existsSync(path) ? 'r+' : 'w', PRIVATE.mode)
@@ -158,7 +163,7 @@ export class UnitDirectory {
     }
   }
 
-  /** How the unit ended, as its shim wrote it; undefined before. */
+  /** Reads the shim's exit record. Returns undefined until it is written. */
   readExit(): UnitExit | undefined {
     try {
       const exit = parseExit(readFileSync(this.#file('exit'), 'utf8'))
@@ -169,17 +174,17 @@ export class UnitDirectory {
     }
   }
 
-  /** Says why it is about to be killed. */
+  /** Records that the unit is about to be killed for exceeding its disk limit. */
   markOverQuota(quotaBytes: number): void {
     writeFileSync(this.#file('over-quota'), `${quotaBytes}\n`, PRIVATE)
   }
 
-  /** What it has used, as its shim wrote it when it was over; nothing before. */
+  /** Reads the usage that the shim wrote at exit. Empty until then. */
   readUsage(): UnitUsage {
     return parseAccount(this.#accountText())
   }
 
-  /** What its shim had inherited of other units when it began. */
+  /** Reads the usage that the shim inherited from its earlier units. */
   readEarlierUsage(): UnitUsage {
     return parseEarlier(this.#accountText())
   }
@@ -192,12 +197,12 @@ export class UnitDirectory {
     }
   }
 
-  /** Writes an exit record in place of a shim that could not. */
+  /** Records an exit status determined by the daemon instead of the shim. */
   async writeExit(exit: UnitExit): Promise<void> {
     await writeFile(this.#file('verdict'), JSON.stringify(exit), PRIVATE)
   }
 
-  /** What `writeExit` wrote. */
+  /** Reads the status recorded by `writeExit`. */
   readVerdict(): UnitExit | undefined {
     try {
       return JSON.parse(readFileSync(this.#file('verdict'), 'utf8')) as UnitExit
@@ -206,7 +211,7 @@ export class UnitDirectory {
     }
   }
 
-  /** Where the unit's socket lies, if it has one, which the unit knows by its environment. */
+  /** Returns the socket path that the unit has in its environment, if any. */
   readSocketPath(): string | undefined {
     try {
       return readFileSync(this.#file('socket-path'), 'utf8')
@@ -219,11 +224,11 @@ export class UnitDirectory {
     writeFileSync(this.#file('socket-path'), path, PRIVATE)
   }
 
-  /** Where its control group is, if it has one. */
+  /** Returns the location of the unit's cgroup, if it has one. */
   readCgroup(): CgroupRecord | undefined {
     try {
       const record = JSON.parse(readFileSync(this.#file('cgroup'), 'utf8')) as CgroupRecord
-      // Each is named as this directory is: whatever else stands there, nobody else's group is meant.
+      // Accept only groups named after this directory, so that a tampered file cannot target another group.
       const isOurs = Object.values(record.directories).every((directory) => basename(directory) === basename(this.path))
       return isOurs ? record : undefined
     } catch {
@@ -235,7 +240,7 @@ export class UnitDirectory {
     await writeFile(this.#file('cgroup'), JSON.stringify(record), PRIVATE)
   }
 
-  /** How it is kept apart from the machine, if it is. */
+  /** Returns the unit's confinement, if it is confined. */
   readConfinement(): Confinement | undefined {
     try {
       return JSON.parse(readFileSync(this.#file('confinement'), 'utf8')) as Confinement
@@ -244,13 +249,13 @@ export class UnitDirectory {
     }
   }
 
-  /** With a place for its view. */
+  /** Stores the confinement and creates the mount point for isolation. */
   async writeConfinement(confinement: Confinement): Promise<void> {
     await mkdir(this.view, PRIVATE_DIRECTORY)
     await this.#replace('confinement', JSON.stringify(confinement))
   }
 
-  /** Since when it is suspended, in seconds since the machine began; undefined where it is not. */
+  /** When the unit was suspended, in seconds since boot. Undefined if it is not suspended. */
   get suspendedAtS(): number | undefined {
     return readNumber(this.#file('suspended'))
   }
@@ -263,17 +268,17 @@ export class UnitDirectory {
     rmSync(this.#file('suspended'), { force: true })
   }
 
-  /** Where its sandbox is copied to for a checkpoint. */
+  /** Returns the path of a checkpoint's archive. */
   archive(checkpoint: number): string {
     return this.#file(`${ARCHIVE_PREFIX}${checkpoint}`)
   }
 
-  /** Removes copies that nobody will fetch any more. */
+  /** Removes all checkpoint archives. */
   async removeArchives(): Promise<void> {
     for (const name of await readdir(this.path)) if (name.startsWith(ARCHIVE_PREFIX)) rmSync(this.#file(name))
   }
 
-  /** Whether it stands still only to be copied: nobody else will let it go on. */
+  /** True if the unit is suspended only for a checkpoint, so that no user will resume it. */
   get isBeingPacked(): boolean {
     return existsSync(this.#file('packing'))
   }
@@ -283,16 +288,16 @@ export class UnitDirectory {
     else rmSync(this.#file('packing'), { force: true })
   }
 
-  /** Adds to the time that it was suspended. */
+  /** Adds to the unit's total suspended time. */
   async addPaused(pausedMs: number): Promise<void> {
     const beforeMs = readNumber(this.#file('paused')) ?? 0
     await this.#replace('paused', `${Math.round(beforeMs + pausedMs)}\n`)
   }
 
-  /** Makes what a unit may touch another user's. Links are not followed. */
+  /** Changes the owner of the unit's writable files, without following links. */
   async give({ uid, gid }: { readonly uid: number; readonly gid: number }): Promise<void> {
-    // By hand: a `readdir` that is recursive follows links to directories, and a sandbox that was saved may have one to /etc.
-    // As bytes: a name that is no UTF-8 would, as text, be that of another entry, which may be such a link.
+    // Walk manually: a recursive `readdir` follows links, and a restored sandbox may have one to /etc. Use bytes: a
+    // name that is not UTF-8 could decode to the name of such a link.
     const paths: Buffer[] = [Buffer.from(this.work), Buffer.from(this.tmp)]
     for (const path of paths) {
       await lchown(path, uid, gid)
@@ -302,25 +307,25 @@ export class UnitDirectory {
         else await lchown(below, uid, gid)
       }
     }
-    // A program may open its output again, by /dev/stdout.
+    // A program may reopen its output through /dev/stdout.
     for (const name of OUTPUT_STREAMS) await chown(this.stream(name), uid, gid)
   }
 
-  /** At once, while the daemon stands still: for what is left of a start that never came to its process. */
+  /** Removes the directory synchronously. Use it only for units that never started. */
   remove(): void {
     this.removeSocket()
     rmSync(this.path, { recursive: true, force: true })
   }
 
-  /** Beside the daemon, whatever its unit has left there. */
+  /** Removes the directory in a child process, whatever the unit left in it. */
   async clearAway(remover: Remover): Promise<void> {
     this.removeSocket()
     await remover.remove(this.path)
   }
 
   /**
-   * Removes the socket, and the directory that it may have elsewhere. The unit could have written the path itself: nothing is removed
-   * but a socket and an empty directory.
+   * Removes the socket and its temporary directory. The unit could have forged the path, so only a socket and an empty
+   * directory are removed.
    */
   removeSocket(): void {
     const path = this.readSocketPath()
@@ -329,7 +334,7 @@ export class UnitDirectory {
     if (dirname(path) !== this.path) removeEmpty(dirname(path))
   }
 
-  /** Whoever reads it sees what stood there before or all of this. */
+  /** Replaces a file atomically. */
   async #replace(name: string, text: string): Promise<void> {
     await writeFile(this.#file(`${name}.new`), text, PRIVATE)
     await rename(this.#file(`${name}.new`), this.#file(name))
@@ -340,7 +345,10 @@ export class UnitDirectory {
   }
 }
 
-/** `exited 3 .`, `timeout 143 .`, `oom 137 .` or `unleased 143 .`; the full stop shows that it is whole. Beyond 128 is a signal, but for `exited 137 . itself`. */
+/**
+ * Parses `exited 3 .`, `timeout 143 .`, `oom 137 .` or `unleased 143 .`; the full stop marks a complete record. A
+ * status above 128 means a signal unless `itself` follows.
+ */
 export function parseExit(text: string): UnitExit | undefined {
   const match = /^(exited|timeout|oom|unleased) (\d{1,3}) \.\s(itself)?/.exec(text)
   if (!match) return undefined
@@ -350,7 +358,7 @@ export function parseExit(text: string): UnitExit | undefined {
   return signal === undefined ? { kind: 'exited', code: status } : { kind: 'signalled', signal }
 }
 
-/** Without the statement, which is needed only until the unit begins. */
+/** Serialises an order without its signed request, which is needed only until the unit starts. */
 function orderText({ statement: _statement, ...order }: UnitOrder): string {
   return JSON.stringify({ bootId: BOOT_ID, order })
 }
@@ -368,7 +376,7 @@ function removeEmpty(directory: string): void {
   try {
     rmdirSync(directory)
   } catch {
-    // It is gone already, or not ours.
+    // The directory is already gone or is not ours.
   }
 }
 
@@ -378,7 +386,7 @@ const SIGNAL_BY_NUMBER: ReadonlyMap<number, string> = new Map(
 
 const ARCHIVE_PREFIX = 'checkpoint-'
 
-/** Seconds for longer than any machine is up. */
+/** Enough digits for any uptime in seconds. */
 const LEASE_CHARS = 12
 
 const PRIVATE = { mode: 0o600 } as const
@@ -386,7 +394,7 @@ const PRIVATE_DIRECTORY = { mode: 0o700 } as const
 
 const BOOT_ID = bootId()
 
-/** Names this run of the machine; empty where the system does not say. */
+/** Returns the id of the current boot, or an empty string if the system has none. */
 function bootId(): string {
   try {
     return readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim()

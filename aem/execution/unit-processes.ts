@@ -2,37 +2,37 @@ import { readProcesses, readProcessFile } from './metering/index.ts'
 import type { ProcessMark } from './system/index.ts'
 
 /**
- * The processes of a unit, found in /proc (proc(5)) where no control group lists them: those of its first process's group and session, those that
- * began with the unit's sandbox in their environment, and the descendants of all of these. The shim and its helpers are none of them. One that has
- * left them all behind is not found.
+ * Criteria for finding a unit's processes in /proc without a cgroup: its process group and session, processes with its
+ * sandbox in their initial environment, and their descendants. The shim and its helpers are excluded. A process that
+ * escapes all of these is not found.
  */
 export interface UnitTrace {
   /** The unit's first process, if it is known. */
   readonly group: ProcessMark | undefined
   readonly shim: ProcessMark | undefined
-  /** The sandbox, as `ROOST_SANDBOX` has it. */
+  /** The value of `ROOST_SANDBOX`. */
   readonly sandbox: string
 }
 
 export interface FoundProcess {
   readonly pid: number
-  /** Whether it is stopped (SIGSTOP). */
+  /** True if the process is stopped by a signal. */
   readonly isStopped: boolean
-  /** Whether it waits in the kernel and hears no signal until it comes back; then it hears it before anything else. */
+  /** True in uninterruptible sleep. The process handles pending signals as soon as it wakes. */
   readonly isDeaf: boolean
 }
 
-/** Zombies are left out. Empty where there is no /proc. */
+/** Lists a unit's processes, excluding zombies. Returns an empty list without /proc. */
 export function findProcesses(trace: UnitTrace): FoundProcess[] {
   const processes = readProcesses().filter(({ groupId }) => groupId !== trace.shim?.pid)
   const found = new Set<number>()
-  // Without its leader a group cannot be told from a later one with the same id.
+  // Without its leader, a group cannot be distinguished from a later one with the same id.
   const leader = processes.find(({ pid, begun }) => pid === trace.group?.pid && begun === trace.group.begun)
   for (const { pid, groupId, sessionId } of processes) {
     const isOfGroup = leader !== undefined && [pid, groupId, sessionId].includes(leader.pid)
     if (isOfGroup || hasInEnvironment(pid, `ROOST_SANDBOX=${trace.sandbox}`)) found.add(pid)
   }
-  // Parents may stand behind their children, where ids have come round.
+  // Repeat until stable: after ids wrap around, a child can precede its parent.
   for (let countBefore = -1; countBefore !== found.size;) {
     countBefore = found.size
     for (const { pid, parentId } of processes) if (found.has(parentId)) found.add(pid)
@@ -43,8 +43,8 @@ export function findProcesses(trace: UnitTrace): FoundProcess[] {
 }
 
 /**
- * Signals all of them, and those that they fork meanwhile, until each that is found was signalled and `isDone`; false where that takes
- * more than `ROUNDS_MAX`.
+ * Signals a unit's processes, including newly forked ones, until all have been signalled and satisfy `isDone`. Returns
+ * false after `ROUNDS_MAX` rounds.
  */
 export async function signalUntil(
   trace: UnitTrace,
@@ -67,7 +67,7 @@ export async function signalUntil(
 const ROUNDS_MAX = 100
 const ROUND_MS = 20
 
-/** That of another user cannot be read, and is not ours. */
+/** Checks a process's initial environment. An unreadable one belongs to another user and does not match. */
 function hasInEnvironment(pid: number, entry: string): boolean {
   return readProcessFile(pid, 'environ')?.split('\0').includes(entry) ?? false
 }
@@ -76,6 +76,6 @@ export function send(pid: number, signal: NodeJS.Signals): void {
   try {
     process.kill(pid, signal)
   } catch {
-    // It ended by itself.
+    // The process has already exited.
   }
 }

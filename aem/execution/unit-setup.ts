@@ -28,31 +28,31 @@ import { UnitSocket } from './unit-socket.ts'
 
 export interface SetupDependencies {
   readonly self: PeerId
-  /** Where the units' directories lie; made if missing. */
+  /** The parent of the unit directories. Created if missing. */
   readonly root: string
   readonly log: Log
   readonly fetchInput: FetchInput
-  /** Without it no unit begins with a saved sandbox. */
+  /** Required to start units from checkpoints. */
   readonly fetchSaved?: FetchSaved
-  /** Without it no unit begins with files of other jobs. */
+  /** Required to stage files from other jobs. */
   readonly sandboxSource?: SandboxSource
-  /** Without it none begins with files of volumes. */
+  /** Required to stage files from volumes. */
   readonly files?: GridFiles | undefined
-  /** How programs reach a node; without it they are not told. */
+  /** Resolves node addresses for the peer files, which have none without it. */
   readonly hostOf?: HostOf
-  /** What the machine gives to hold units (`findMeans`); nothing where absent. */
+  /** The result of `probeHost`. Default: no capabilities. */
   readonly means?: ExecutionMeans
-  /** Serves what a unit may ask of the daemon on a Unix socket at this path; without it units have none. */
+  /** Serves the job API on a Unix socket at `path`. If absent, units get no socket. */
   readonly serveJob?: (path: string, job: { readonly id: string; readonly unit: UnitId }) => Promise<JobSocket>
 }
 
-/** Puts together what a unit runs in, begins it there, and gives back what the system kept for it. */
+/** Prepares a unit's environment, starts it, and releases its system resources. */
 export class UnitSetup {
   readonly #dependencies: SetupDependencies
   readonly #graceMs: number
   readonly #confinements: Confinements
 
-  /** `graceMs`: between TERM and KILL at the time limit. */
+  /** `graceMs` is the delay between TERM and KILL at the time limit. */
   constructor(
     dependencies: SetupDependencies,
     graceMs: number,
@@ -63,7 +63,7 @@ export class UnitSetup {
     this.#confinements = new Confinements(dependencies.means ?? {}, occupants)
   }
 
-  /** Why this node cannot run such a unit, in words. */
+  /** Returns the reason why this node cannot run the unit, if there is one. */
   objectionTo(order: UnitOrder): string | undefined {
     const { tool } = order.checkpoint ?? {}
     if (tool !== undefined && !this.#dependencies.means?.checkpointers?.includes(tool))
@@ -71,7 +71,7 @@ export class UnitSetup {
     return this.#confinements.objectionTo(order)
   }
 
-  /** Makes its sandbox, with its input files, or as it was saved. Gives where it is to start. */
+  /** Creates the sandbox from input files or a checkpoint. Returns the working directory. */
   async prepare(unit: Unit): Promise<string> {
     const { order } = unit
     unit.confinement = this.#confinements.confine(order)
@@ -87,10 +87,10 @@ export class UnitSetup {
 
   async #restore({ order, directory, confinement, preparation }: Unit): Promise<void> {
     const { fetchSaved } = this.#dependencies
-    if (!fetchSaved) throw new RoostError('UNIT_FAILED', 'this node cannot fetch what was saved of it')
+    if (!fetchSaved) throw new RoostError('UNIT_FAILED', 'this node cannot fetch checkpoints')
     const archive = directory!.archive(savedNumberOf(order)!)
     await fetchSaved(order, archive, preparation.signal)
-    // As whom it was packed. What is not that user's is given to him later.
+    // Unpack as the unit's user, as when packing. Remaining files change owner when the unit starts.
     if (confinement?.user) await directory!.give(confinement.user)
     await unpackSandbox(archive, directory!.work, confinement?.user)
     await directory!.removeArchives()
@@ -105,8 +105,7 @@ export class UnitSetup {
     try {
       await fetchInputs(order, staging, this.#dependencies.fetchInput, signal)
     } catch (thrown) {
-      if (timeout.aborted)
-        throw new RoostError('UNIT_FAILED', 'its input files did not come in time', { cause: thrown })
+      if (timeout.aborted) throw new RoostError('UNIT_FAILED', 'timed out fetching the input files', { cause: thrown })
       throw thrown
     }
     const { sandboxSource: sourceOf, files } = this.#dependencies
@@ -115,7 +114,10 @@ export class UnitSetup {
     unit.staging = undefined
   }
 
-  /** An image may take minutes to unpack, and others wait for it, too: it is unpacked to the end, whether or not this unit still waits. */
+  /**
+   * Prepares the container image. Unpacking can take minutes and is shared, so it continues even if this unit is
+   * stopped.
+   */
   async #contain(unit: Unit): Promise<void> {
     const { order, confinement, directory, preparation } = unit
     if (confinement === undefined) return
@@ -126,7 +128,7 @@ export class UnitSetup {
     await directory!.writeConfinement(unit.confinement)
   }
 
-  /** Begins its shim. */
+  /** Starts the unit's shim. */
   async begin(unit: Unit, cwd: string): Promise<Begun> {
     const { order, confinement } = unit
     const directory = unit.directory!
@@ -156,18 +158,24 @@ export class UnitSetup {
     return means.nursery ? means.nursery.begin(beginning) : beginHere(beginning)
   }
 
-  /** Speaks again with a unit that has run on without the daemon. */
+  /** Restores the socket and peer files of a unit that survived a daemon restart. */
   async rejoin(unit: Unit): Promise<void> {
     await this.#openSocket(unit, unit.directory!.readSocketPath())
     this.tellPeers(unit)
   }
 
-  /** Nobody waits for it to be known that a unit has ended until the grid knows that what it published is gone. */
+  /**
+   * Closes the unit's socket and withdraws what it published. This can be slow, so reporting the exit does not wait for
+   * it.
+   */
   async endSocket(unit: Unit): Promise<void> {
     try {
       await unit.socket?.end()
     } catch (cause) {
-      this.#dependencies.log.warn({ unit: unit.order.unitId, cause }, 'what a unit published could not be taken back')
+      this.#dependencies.log.warn(
+        { unit: unit.order.unitId, cause },
+        'failed to withdraw the records that a unit published',
+      )
     }
     unit.directory?.removeSocket()
   }
@@ -176,21 +184,21 @@ export class UnitSetup {
     try {
       await unit.cgroup?.remove()
     } catch (cause) {
-      this.#dependencies.log.warn({ unit: unit.order.unitId, cause }, 'the control group of a unit is left behind')
+      this.#dependencies.log.warn({ unit: unit.order.unitId, cause }, 'failed to remove the cgroup of a unit')
     }
   }
 
-  /** They are a help: a full disk ends no unit. */
+  /** Writes the peer files. Errors are only logged, so that a full disk does not fail the unit. */
   tellPeers({ order, directory }: Unit): void {
     const { hostOf = () => undefined, log } = this.#dependencies
     try {
       directory!.peers.write(order, hostOf)
     } catch (cause) {
-      log.warn({ unit: order.unitId, cause }, 'a unit is not told where the others are')
+      log.warn({ unit: order.unitId, cause }, 'failed to write the peer files of a unit')
     }
   }
 
-  /** Which others a unit's job has now; what is older than what it knows is no news. `STORE_FAILED` where it has to be told again. */
+  /** Applies a new peer list, ignoring stale ones. Throws `STORE_FAILED` if the update must be sent again. */
   async regroup(unit: Unit, { asOf, peers, absent }: PeerList): Promise<void> {
     if (unit.lineupAsOf >= asOf) return
     const before = unit.lineupAsOf
@@ -201,11 +209,11 @@ export class UnitSetup {
       await unit.directory!.keepOrder(unit.order)
     } catch (thrown) {
       unit.lineupAsOf = before
-      throw diskError(thrown, 'which units the job has now could not be kept', 'STORE_FAILED')
+      throw diskError(thrown, "cannot store the job's peer list", 'STORE_FAILED')
     }
   }
 
-  /** A unit that cannot have one runs without: most never ask the daemon for anything. */
+  /** Opens the unit's socket. On failure the unit runs without one, since most never use it. */
   async #openSocket(unit: Unit, before?: string): Promise<UnitSocket | undefined> {
     const { serveJob, log } = this.#dependencies
     const { unitId, jobId } = unit.order
@@ -216,12 +224,12 @@ export class UnitSetup {
       unit.socket = await UnitSocket.open(unit.directory!, serve, { isApart: confinement !== undefined, path: before })
       if (confinement?.user) await unit.socket.give(confinement.user)
     } catch (cause) {
-      log.warn({ unit: unitId, cause }, 'the unit has no socket to the daemon')
+      log.warn({ unit: unitId, cause }, 'failed to open the API socket of a unit')
     }
     return unit.socket
   }
 
-  /** A unit that cannot have one runs without, and its memory is held as it is where there are none. */
+  /** Creates the unit's cgroup if it needs one. On failure the unit runs with a per-process memory limit instead. */
   async #makeCgroup(unit: Unit): Promise<void> {
     const { means, log } = this.#dependencies
     if (!needsCgroup(unit.order)) return
@@ -231,14 +239,17 @@ export class UnitSetup {
       unit.cgroup = await means?.cgroups?.make(basename(directory.path), { cores, ...limits })
       if (unit.cgroup) await directory.writeCgroup(unit.cgroup.record)
     } catch (cause) {
-      log.warn({ unit: unitId, cause }, 'the unit has no control group')
+      log.warn({ unit: unitId, cause }, 'failed to create the cgroup of a unit')
     }
   }
 }
 
-/** Part by part: a sandbox that was saved may have links, through which nothing is made elsewhere. */
+/**
+ * Creates the working directory one component at a time, because a restored sandbox may contain links that lead
+ * outside.
+ */
 async function makeWorkdir(sandbox: string, workdir: string): Promise<string> {
-  const leadsOut = new RoostError('UNIT_FAILED', 'its workdir leads out of the sandbox')
+  const leadsOut = new RoostError('UNIT_FAILED', 'the working directory leads out of the sandbox')
   if (!isSafeName(workdir)) throw leadsOut
   const parts = workdir.split('/')
   for (const name of parts.map((_, index) => parts.slice(0, index + 1).join('/'))) {
@@ -251,8 +262,8 @@ async function makeWorkdir(sandbox: string, workdir: string): Promise<string> {
 }
 
 /**
- * Entering a group makes the kernel wait for all processors, some 10 ms, half of what a short unit takes altogether. So a unit is in one only
- * where that changes something: it has a limit that only a group can hold, or was promised more of the processor than others.
+ * Checks whether a unit has a limit or CPU share that needs a cgroup. Joining one takes about 10 ms, half of a short
+ * unit's total time, so other units skip it.
  */
 function needsCgroup({ limits, cores }: UnitOrder): boolean {
   return limits.memoryBytes !== undefined || limits.processesCount !== undefined || cores > 1

@@ -4,16 +4,16 @@ import { dirname, join } from 'node:path'
 import type { JobSocket } from '../../overlay/contract/index.ts'
 import type { UnitDirectory } from './unit-directory.ts'
 
-/** `sun_path` has room for 108 bytes on Linux and 104 on macOS, with the closing zero (unix(7)). */
+/** `sun_path` holds 108 bytes on Linux and 104 on macOS, including the final NUL (unix(7)). */
 const PATH_BYTES_MAX = 103
 const NAME = 'socket'
-/** What the fallback's directory is called, before six characters of chance. */
+/** The prefix of a temporary socket directory, followed by six random characters. */
 const FALLBACK_PREFIX = 'roost-'
 
 /**
- * The socket by which a unit speaks to its daemon, beside its sandbox. Where the path of that is too long for a socket it lies in a
- * private directory among temporary files; so does that of an isolated unit, which sees that directory and not what else is beside its sandbox. A daemon that comes back opens it at the same path, which the unit has in its
- * environment.
+ * The socket through which a unit calls its daemon. It is in the unit's directory, or in a private temporary directory
+ * if that path is too long or the unit is isolated. A restarted daemon reopens the same path, because it is in the
+ * unit's environment.
  */
 export class UnitSocket {
   readonly path: string
@@ -24,7 +24,10 @@ export class UnitSocket {
     this.#served = served
   }
 
-  /** Rejects where `serve` does. `isApart`: in a directory that holds nothing else. `path`: where it was in an earlier life of the daemon. */
+  /**
+   * Opens the socket; rejects if `serve` does. `isSeparate` gives it a directory of its own. `path` is its path before
+   * a restart.
+   */
   static async open(
     directory: UnitDirectory,
     serve: (path: string) => Promise<JobSocket>,
@@ -34,13 +37,13 @@ export class UnitSocket {
     return new UnitSocket(path, await serve(path))
   }
 
-  /** Lets another user speak through it. */
+  /** Changes the owner, so that the unit's user can connect. */
   async give({ uid, gid }: { readonly uid: number; readonly gid: number }): Promise<void> {
     await chown(dirname(this.path), uid, gid)
     await chown(this.path, uid, gid)
   }
 
-  /** The unit is over; where the socket lay, its directory clears away. */
+  /** Stops serving. `UnitDirectory` removes the socket file. */
   async end(): Promise<void> {
     await this.#served.end()
   }
@@ -56,7 +59,7 @@ async function choosePath(directory: UnitDirectory, isApart: boolean): Promise<s
   return path
 }
 
-/** The system's own place for temporary files, unless somebody has made that a long path too. */
+/** Returns the temporary directory, or /tmp if its path is too long for a socket. */
 function shortPlace(): string {
   const place = tmpdir()
   return Buffer.byteLength(join(place, `${FALLBACK_PREFIX}xxxxxx`, NAME)) <= PATH_BYTES_MAX ? place : '/tmp'

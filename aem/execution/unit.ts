@@ -8,57 +8,57 @@ import { isRunning } from './system/index.ts'
 import type { UnitDirectory } from './unit-directory.ts'
 import type { UnitSocket } from './unit-socket.ts'
 
-/** A unit as this life of the daemon knows it. */
+/** The in-memory state of a unit. */
 export interface Unit {
   order: UnitOrder
-  /** As of which event of its job it knows the others. */
+  /** The number of the job event that the peer list reflects. */
   lineupAsOf: number
   directory: UnitDirectory | undefined
   state: 'preparing' | 'running' | 'ended'
-  /** Gives up while its sandbox is prepared. */
+  /** Aborts the preparation of the sandbox. */
   readonly preparation: AbortController
-  /** While its input files come. */
+  /** Set while input files are being fetched. */
   staging: Staging | undefined
-  /** Whether we hear of the end of its shim. Others are looked at. */
+  /** True if the shim's exit will be reported; otherwise it is polled. */
   isAnnounced: boolean
   outputStoppedAtMs: number | undefined
-  /** While its output is looked at, or rotated. */
+  /** Set while the output is being checked or rotated. */
   bounding?: Promise<void> | undefined
   socket: UnitSocket | undefined
   cgroup: Cgroup | undefined
   confinement: Confinement | undefined
-  /** Watches what it uses while it runs. */
+  /** Samples resource use while the unit runs. */
   meter: Meter | undefined
-  /** What it has used, once it has ended. */
+  /** The final usage, once the unit has ended. */
   usage: UnitUsage | undefined
-  /** Resolves when what the system kept for it is given back. */
+  /** Resolves when the unit's cgroup has been removed. */
   cleared: Promise<void>
   readonly ended: PromiseWithResolvers<void>
   leasedUntilMs: number | undefined
 }
 
-/** Of a unit that never ran here, or whose directory is gone. */
+/** Creates the error for a unit that never ran here or whose directory is gone. */
 export function nothingLeft(unitId: UnitId): RoostError {
-  return new RoostError('UNIT_NOT_FOUND', `unit ${unitId} has left nothing on this node`, {
-    hint: 'its sandbox may have been cleared away; `roost show JOB` says where it ran',
+  return new RoostError('UNIT_NOT_FOUND', `unit ${unitId} has no files on this node`, {
+    hint: 'its sandbox may have been removed; use `roost show JOB` to see where it ran',
   })
 }
 
-/** `CONFLICT` where it does not run, or not here. */
+/** Returns a running unit. Throws `CONFLICT` if it is not running on this node. */
 export function runningAmong<Known extends Unit>(units: ReadonlyMap<UnitId, Known>, unitId: UnitId): Known {
   const unit = units.get(unitId)
   if (unit?.state === 'running' && unit.directory?.group !== undefined) return unit
-  throw new RoostError('CONFLICT', `unit ${unitId} does not run on this node`, {
-    hint: '`roost show JOB` says how its units stand',
+  throw new RoostError('CONFLICT', `unit ${unitId} is not running on this node`, {
+    hint: 'use `roost show JOB` to see the state of its units',
   })
 }
 
-/** `CANCELLED` where it was stopped while it is prepared. */
+/** Throws `CANCELLED` if the unit was stopped during preparation. */
 export function requireWanted({ preparation }: Unit): void {
-  if (preparation.signal.aborted) throw new RoostError('CANCELLED', 'the unit was stopped before it began')
+  if (preparation.signal.aborted) throw new RoostError('CANCELLED', 'the unit was stopped before it started')
 }
 
-/** What fails because the unit ended meanwhile has not failed. */
+/** Awaits `action`, ignoring its failure if the unit has ended in the meantime. */
 export async function unlessEnded(unit: Unit, action: Promise<void>): Promise<void> {
   try {
     await action
@@ -67,7 +67,7 @@ export async function unlessEnded(unit: Unit, action: Promise<void>): Promise<vo
   }
 }
 
-/** A question of its own, since it changes while others wait. */
+/** Checks the state in a function, so that TypeScript does not narrow it across an await. */
 export function hasEnded(unit: Unit): boolean {
   return unit.state === 'ended'
 }

@@ -4,13 +4,13 @@ import { nothingLeft } from './unit.ts'
 import { UnitDirectory } from './unit-directory.ts'
 import type { Holder } from './user-ids.ts'
 
-/** Units that have ended long ago, and may be many: of each no more is remembered than where its directory is, and the rest is read there. */
+/** Tracks long-finished units, which may be many, by directory path. Everything else is read from disk on demand. */
 export class ShelvedUnits {
   readonly #units = new Map<UnitId, { readonly path: string; readonly uid: number | undefined }>()
-  /** By user id, with how many of these units ran under it. */
+  /** The assignments by user id, each with its number of units. */
   readonly #holders = new Map<number, Holder & { count: number }>()
 
-  /** Who has a user id for what lies here, each once. */
+  /** The user ids that these units still occupy. */
   get holders(): Iterable<Holder> {
     return this.#holders.values()
   }
@@ -29,7 +29,7 @@ export class ShelvedUnits {
     return unit && new UnitDirectory(unit.path)
   }
 
-  /** `UNIT_NOT_FOUND` where it is here and its order cannot be read: nobody can say whose it is. */
+  /** Reads a unit's order. Throws `UNIT_NOT_FOUND` if it is unreadable, because the owner is then unknown. */
   orderOf(unitId: UnitId): UnitOrder | undefined {
     const directory = this.directoryOf(unitId)
     const order = directory?.readOrder()?.order
@@ -37,12 +37,12 @@ export class ShelvedUnits {
     return order
   }
 
-  /** One that is not here is no error. */
+  /** Deletes a unit's directory. Does nothing if the unit is unknown. */
   async forget(unitId: UnitId, remover: Remover): Promise<void> {
     const unit = this.#units.get(unitId)
     if (unit === undefined) return
     await new UnitDirectory(unit.path).clearAway(remover)
-    // Its user id is nobody else's before that.
+    // Release the user id only after the files are gone.
     if (this.#units.delete(unitId) && unit.uid !== undefined && --this.#holders.get(unit.uid)!.count === 0)
       this.#holders.delete(unit.uid)
   }

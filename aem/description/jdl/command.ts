@@ -11,15 +11,20 @@ interface Context {
 }
 
 interface CommandContext extends Context {
-  /** What starts the program, if it does not start by itself: `mpirun -np 4`. */
+  /** A command prefix such as `mpirun -np 4`, if the program needs one. */
   readonly launcher: string | undefined
 }
 
-/** What a job runs, as a text for the shell, as gLite's wrapper ran it: the arguments are taken apart, and variables filled in, where it runs. */
+/**
+ * Builds the job's shell command. As in gLite's wrapper, arguments are split and variables are expanded at run time.
+ */
 export function readCommand(ad: JobAd, { draft, parameters, launcher }: CommandContext): string {
   const executable = ad.text('Executable')
   if (executable === undefined || executable.trim() === '')
-    throw draft.fault(ad.origin('Executable'), 'a job needs it: a program of the nodes, or of the InputSandbox')
+    throw draft.fault(
+      ad.origin('Executable'),
+      'this attribute is required; name a program on the nodes or in the InputSandbox',
+    )
   const brought = stageInputs(ad, { draft, parameters })
   const program = filledIn(brought.includes(executable) ? `./${executable}` : executable, parameters)
   const words = readArguments(ad, { draft, parameters })
@@ -38,7 +43,7 @@ export function readCommand(ad: JobAd, { draft, parameters, launcher }: CommandC
   ].join('\n')
 }
 
-/** A program that runs before or after, by the same rules as the job's. */
+/** Builds the prologue or epilogue command. Its program is resolved like the job's. */
 function hook(ad: JobAd, name: 'Prologue' | 'Epilogue', brought: readonly string[]): string | undefined {
   const program = ad.text(name)
   const words = ad.text(`${name}Arguments`)
@@ -46,18 +51,21 @@ function hook(ad: JobAd, name: 'Prologue' | 'Epilogue', brought: readonly string
   return `${quote(brought.includes(program) ? `./${program}` : program)}${words ? ` ${words}` : ''}`
 }
 
-/** The files of the InputSandbox lie side by side where the job runs, whatever places they come from. Gives their names there. */
+/**
+ * Stages the InputSandbox and returns the staged names. JDL puts all files in the working directory, whatever their
+ * source paths.
+ */
 function stageInputs(ad: JobAd, { draft, parameters }: Context): readonly string[] {
   const origin = ad.origin('InputSandbox')
   return readInputs(ad).map((file) => {
     if (hasScheme(file) && fetchedUrl(file) === undefined)
       throw draft.unsupported(
         origin,
-        `\`${file}\` is not fetched`,
-        'name files by `https:`, `http:` or `lfn:`, or such that lie beside this one; a job may fetch others itself',
+        `cannot fetch \`${file}\`: unsupported URL scheme`,
+        'use `https:`, `http:`, `lfn:` or a path relative to the job file, or have the job fetch the file itself',
       )
     if (!hasScheme(file) && /[*?[\]]/.test(file))
-      throw draft.unsupported(origin, `\`${file}\` is a pattern`, 'name each file')
+      throw draft.unsupported(origin, `\`${file}\` is a pattern, which is not supported here`, 'list each file')
     for (const one of parameters.all(file)) {
       const url = fetchedUrl(one)
       if (url !== undefined) draft.fetch(fileNameOf(one), url, origin)
@@ -67,7 +75,7 @@ function stageInputs(ad: JobAd, { draft, parameters }: Context): readonly string
   })
 }
 
-/** Names alone are relative to `InputSandboxBaseURI`, where there is one. */
+/** Returns the input files, resolving relative names against `InputSandboxBaseURI` if it is set. */
 function readInputs(ad: JobAd): readonly string[] {
   const base = ad.text('InputSandboxBaseURI')?.replace(/\/+$/, '')
   const files = ad.texts('InputSandbox')
@@ -95,20 +103,20 @@ export function readOutputs(ad: JobAd, { draft, parameters }: Context): void {
     draft.append(['stage', 'out'], patternOf(parameters.template(file)), ad.origin('OutputSandbox'))
 }
 
-/** `NAME=VALUE`; a value that names variables is put together where it runs. */
+/** Reads `NAME=VALUE` entries. Returns `export` commands for the values that must be expanded at run time. */
 function readEnvironment(ad: JobAd, { draft, parameters }: Context): string[] {
   const made: string[] = []
   const origin = ad.origin('Environment')
   for (const text of ad.texts('Environment')) {
     const [, name, value] = /^\s*([A-Za-z_]\w*)\s*=([^]*)$/.exec(text) ?? []
-    if (name === undefined) throw draft.fault(origin, `\`${text}\` is not \`NAME=VALUE\``)
+    if (name === undefined) throw draft.fault(origin, `expected \`NAME=VALUE\`, got \`${text}\``)
     if (value!.includes('$') || parameters.isIn(text)) made.push(`export ${filledIn(`${name}=${value}`, parameters)}`)
     else draft.set(['env', name], value!, origin)
   }
   return made
 }
 
-/** One word in which variables of the environment are filled in, and the parameter. */
+/** Returns a shell word that expands environment variables and the job's parameter. */
 function filledIn(text: string, parameters: Parameters): string {
   return text
     .split(/(\$[A-Za-z]\w*|\$\{\w+\})/)
@@ -117,7 +125,7 @@ function filledIn(text: string, parameters: Parameters): string {
     .join('')
 }
 
-/** Outside quotes these would end the command, and gLite refuses them. */
+/** Characters that would end the command if unquoted. gLite rejects them too. */
 const ENDING = /[&|<>;()\n]/
 
 function readArguments(ad: JobAd, { draft, parameters }: Context): string {
@@ -134,12 +142,12 @@ function readArguments(ad: JobAd, { draft, parameters }: Context): string {
     }
     words += character
     if (character === '\\' && quoted !== "'") {
-      if (at + 1 === text.length) throw draft.fault(origin, 'nothing stands behind the last `\\`')
+      if (at + 1 === text.length) throw draft.fault(origin, 'unexpected `\\` at the end')
       words += text[++at]
     } else if (quoted !== undefined) quoted = character === quoted ? undefined : quoted
     else if (character === '"' || character === "'") quoted = character
-    else if (ENDING.test(character)) throw draft.fault(origin, `\`${character}\` stands outside of quotes`)
+    else if (ENDING.test(character)) throw draft.fault(origin, `\`${character}\` must be quoted`)
   }
-  if (quoted !== undefined) throw draft.fault(origin, 'a quote is not closed')
+  if (quoted !== undefined) throw draft.fault(origin, 'unterminated quote')
   return words
 }

@@ -10,8 +10,8 @@ interface Context {
 }
 
 /**
- * Files of volumes, by logical names. gLite brought a job near them and had it fetch them itself; here they lie beside it, as those of the
- * InputSandbox do.
+ * Stages volume files given by logical name. gLite only placed the job near its data; roost copies the files into the
+ * sandbox.
  */
 export function readData(ad: JobAd, { draft, parameters }: Context): void {
   for (const name of ['InputData', 'DataRequirements'])
@@ -20,21 +20,21 @@ export function readData(ad: JobAd, { draft, parameters }: Context): void {
       if (url === undefined)
         throw draft.unsupported(
           ad.origin(name),
-          `\`${uri}\` is not found`,
-          'name a file of a volume, with that before its path: `lfn:/home/data/events.dat`',
+          `cannot resolve \`${uri}\``,
+          'use `lfn:/VOLUME/PATH`, for example `lfn:/home/data/events.dat`',
         )
       draft.fetch(fileNameOf(url), url, ad.origin(name))
     }
 }
 
-/** A text, several, or what the ads of `DataRequirements` have under `InputData`. */
+/** Collects file names from a string, a list, or the `InputData` attributes in `DataRequirements`. */
 function namesIn(value: Value): readonly string[] {
   if (isList(value)) return value.flatMap(namesIn)
   if (value instanceof Ad) return namesIn(evaluateAttribute(value, 'InputData'))
   return typeof value === 'string' ? [value] : []
 }
 
-/** Where the OutputSandbox goes: a directory of a volume, in which each element of a parametric job has its own. */
+/** Reads the volume directory that receives the OutputSandbox. Each element of a parametric job gets a subdirectory. */
 export function readDestination(ad: JobAd, { draft, parameters }: Context): void {
   const uri = ad.text('OutputSandboxBaseDestURI')
   if (uri === undefined) return
@@ -43,8 +43,8 @@ export function readDestination(ad: JobAd, { draft, parameters }: Context): void
   if (url === undefined)
     throw draft.unsupported(
       origin,
-      'output is not sent anywhere but into volumes',
-      'name a directory of one, as `lfn:/home/results/a`, or take it out: `roost get` fetches the files',
+      'output can only be sent to a volume',
+      'name a volume directory such as `lfn:/home/results/a`, or remove the attribute and use `roost get`',
     )
   draft.set(['stage', 'to'], parameters === Parameters.NONE ? url : `${url.replace(/\/+$/, '')}/{element}`, origin)
 }

@@ -5,7 +5,7 @@ import { JobAd, parseJdl, type JdlSource } from './job-ad.ts'
 import { noteOthers, readJob } from './job.ts'
 import { readNodes } from './nodes.ts'
 
-/** Whether a text is JDL: an ad in brackets, or `name = value`, behind comments. */
+/** Detects JDL: after any comments, the text starts with `name =`, optionally inside brackets. */
 export function isJdl(text: string): boolean {
   const start = /^(?:\s|\/\/.*|#.*|\/\*[^]*?\*\/)*/.exec(text)![0].length
   return /^(?:\[\s*)?[A-Za-z_]\w{0,99}\s{0,99}=/.test(text.slice(start, start + START_CHARS_MAX))
@@ -14,8 +14,8 @@ export function isJdl(text: string): boolean {
 const START_CHARS_MAX = 400
 
 /**
- * The jobs of a file in the Job Description Language of the European DataGrid and gLite (EGEE-JRA1-TEC-590869), in the order in which they
- * stand there: one, or those of a collection or of a DAG.
+ * Parses the Job Description Language of the European DataGrid and gLite (EGEE-JRA1-TEC-590869). Returns a single job,
+ * or the jobs of a collection or DAG in file order.
  */
 export function parseJdlJobs(text: string, file: string): readonly JobText[] {
   const source: JdlSource = { file, text, offsets: new WeakMap<Expression, number>() }
@@ -28,7 +28,7 @@ export function parseJdlJobs(text: string, file: string): readonly JobText[] {
     return [draft.finish(ad.origin('Executable'))]
   }
   if (type !== 'collection' && type !== 'dag')
-    throw draft.unsupported(ad.origin('Type'), '`job`, `collection` and `dag` are known')
+    throw draft.unsupported(ad.origin('Type'), 'supported types are `job`, `collection` and `dag`')
   const jobs = readNodes(ad, draft, source).map((node) => {
     const own = new Draft(source)
     const job = new JobAd(node.ad, { draft: own, source, around: ad })
@@ -37,7 +37,7 @@ export function parseJdlJobs(text: string, file: string): readonly JobText[] {
     for (const name of node.after) own.append(['after'], name, ad.origin('Dependencies'))
     return { own, job }
   })
-  // What the ad around them says to all is known only now, and told once.
+  // Unused attributes of the enclosing ad are known only after all jobs are read. Report them once.
   noteOthers(ad, jobs[0]!.own)
   return jobs.map(({ own, job }) => own.finish(job.origin('Executable')))
 }

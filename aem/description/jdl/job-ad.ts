@@ -12,7 +12,7 @@ import {
 } from '../../../overlay/index.ts'
 import type { Draft, Origin } from '../draft.ts'
 
-/** A JDL file: its text, and where each attribute stands in it. */
+/** The text of a JDL file and the offset of each attribute in it. */
 export interface JdlSource {
   readonly file: string
   readonly text: string
@@ -20,8 +20,8 @@ export interface JdlSource {
 }
 
 /**
- * The ad of a file: with brackets or without them, or in the old syntax, a line an attribute. A line that begins with `#` is a comment, which
- * ClassAds do not know.
+ * Parses a ClassAd with or without brackets, or in the old syntax with one attribute per line. Unlike ClassAds, JDL
+ * allows `#` comment lines.
  */
 export function parseJdl(text: string, offsets: WeakMap<Expression, number>): Ad {
   const uncommented = text.replaceAll(/^[ \t]*#.*$/gm, (line) => ' '.repeat(line.length))
@@ -30,8 +30,8 @@ export function parseJdl(text: string, offsets: WeakMap<Expression, number>): Ad
 }
 
 /**
- * One job of a JDL file, read attribute by attribute; what it does not say is said by the ad around it. It remembers what it was asked for:
- * the rest is told to whoever wrote it.
+ * Reads the attributes of one JDL job, inheriting missing ones from the enclosing ad. Tracks which were read, so that
+ * the rest can be reported as ignored.
  */
 export class JobAd {
   readonly #ad: Ad
@@ -51,7 +51,7 @@ export class JobAd {
     return this.#expression(name) !== undefined
   }
 
-  /** Where an attribute stands, by the name that is written there; where it is missing, the first that is not. */
+  /** Returns an attribute's position and spelling. A missing attribute gets the position of the ad's first one. */
   origin(name: string): Origin {
     const key = name.toLowerCase()
     const entries = [...this.#ad.entries]
@@ -66,23 +66,24 @@ export class JobAd {
     this.#known.add(name.toLowerCase())
     if (this.#ad.lookup(name.toLowerCase()) === undefined) return this.#around?.value(name)
     const value = evaluateAttribute(this.#ad, name)
-    if (isError(value)) throw this.#draft.fault(this.origin(name), `it has no value: ${value.reason ?? 'error'}`)
+    if (isError(value))
+      throw this.#draft.fault(this.origin(name), `cannot evaluate this attribute: ${value.reason ?? 'error'}`)
     return value
   }
 
   text(name: string): string | undefined {
     const value = this.value(name)
     if (value === undefined) return undefined
-    if (typeof value !== 'string') throw this.#draft.fault(this.origin(name), 'a text in quotes is expected here')
+    if (typeof value !== 'string') throw this.#draft.fault(this.origin(name), 'expected a quoted string')
     return value
   }
 
-  /** A list of texts, or one text. */
+  /** Reads a list of strings or a single string. */
   texts(name: string): readonly string[] {
     const value = this.value(name)
     const items = value === undefined ? [] : isList(value) ? value : [value]
     if (!items.every((item) => typeof item === 'string'))
-      throw this.#draft.fault(this.origin(name), 'texts in quotes, between `{` and `}`, are expected here')
+      throw this.#draft.fault(this.origin(name), 'expected a list of quoted strings, such as `{ "a", "b" }`')
     return items
   }
 
@@ -90,11 +91,11 @@ export class JobAd {
     const value = this.value(name)
     if (value === undefined) return undefined
     const number = typeof value === 'bigint' ? Number(value) : NaN
-    if (!Number.isSafeInteger(number)) throw this.#draft.fault(this.origin(name), 'a whole number is expected here')
+    if (!Number.isSafeInteger(number)) throw this.#draft.fault(this.origin(name), 'expected a whole number')
     return number
   }
 
-  /** An expression as it is written. */
+  /** Returns an attribute's unevaluated expression. */
   #expression(name: string): Expression | undefined {
     const own = this.#ad.lookup(name.toLowerCase())
     return own === undefined && this.#around ? this.#around.#expression(name) : own
@@ -106,7 +107,7 @@ export class JobAd {
     return own === undefined && this.#around ? this.#around.#take(name) : own
   }
 
-  /** The items of a list as they are written, each alone where it is none: names of nodes stand there without quotes. */
+  /** Returns a list's unevaluated items, which may be unquoted node names. A single value counts as a list of one. */
   items(name: string): readonly Expression[] {
     const expression = this.#take(name)
     return expression === undefined ? [] : expression.kind === 'list' ? expression.items : [expression]
@@ -122,8 +123,7 @@ export class JobAd {
   }
 
   /**
-   * An expression about nodes, as text that means the same without this ad: attributes of the job that it names are brought along in an ad of
-   * its own.
+   * Returns a requirement or rank expression as self-contained text, embedding the job attributes that it refers to.
    */
   condition(name: string): string | undefined {
     const expression = this.#take(name)
@@ -142,7 +142,7 @@ export class JobAd {
     return formatExpression({ kind: 'select', from: ad, name })
   }
 
-  /** Attributes of this ad that nobody asked for. */
+  /** Returns the names of the attributes that have not been read. */
   others(): readonly string[] {
     return [...this.#ad.entries].map((entry) => entry.name).filter((name) => !this.#known.has(name.toLowerCase()))
   }

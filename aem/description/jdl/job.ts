@@ -16,25 +16,25 @@ import { readData, readDestination } from './data.ts'
 import type { JobAd } from './job-ad.ts'
 import { Parameters } from './parameters.ts'
 
-/** What would need files on storage elements, or services that are not here. */
+/** Attributes that need storage elements or other services that roost does not have. */
 const REFUSED: Readonly<Record<string, string>> = {
-  OutputData: 'output is not stored anywhere else yet',
-  OutputSE: 'output is not stored anywhere else yet',
-  OutputSandboxDestURI: 'output is not sent anywhere: `roost get` fetches it',
-  InputSandboxDestFileName: 'files keep their names',
-  WholeNodes: 'a whole node cannot be had',
+  OutputData: 'storage elements are not supported; use `OutputSandboxBaseDestURI`',
+  OutputSE: 'storage elements are not supported; use `OutputSandboxBaseDestURI`',
+  OutputSandboxDestURI: 'per-file destinations are not supported; use `OutputSandboxBaseDestURI` or `roost get`',
+  InputSandboxDestFileName: 'renaming input files is not supported',
+  WholeNodes: 'exclusive use of a node is not supported',
 }
 
-/** What changes nothing but what is told, counted, or tried. */
+/** Attributes that are ignored with a warning, because they do not change what the job computes. */
 const NOTES: Readonly<Record<string, string>> = {
-  DataAccessProtocol: 'files of volumes are there when the job begins',
-  VirtualOrganisation: 'the job runs in the grid that it is submitted to',
-  MyProxyServer: 'a job needs no proxy of yours',
-  FuzzyRank: 'the node with the highest rank comes first, always',
-  ShallowRetryCount: 'a job that was not started is tried elsewhere for as long as it may wait',
-  DefaultNodeShallowRetryCount: 'a job that was not started is tried elsewhere for as long as it may wait',
-  ExpiryTime: 'a job waits until it is cancelled: `roost run --queue-timeout`',
-  PerusalFileEnable: '`roost exec` looks into a running job',
+  DataAccessProtocol: 'ignored; volume files are staged before the job starts',
+  VirtualOrganisation: 'ignored; the job runs in the grid that it is submitted to',
+  MyProxyServer: 'ignored; jobs do not need a proxy certificate',
+  FuzzyRank: 'ignored; the node with the highest rank is always tried first',
+  ShallowRetryCount: 'ignored; a job that has not started is retried on other nodes until its queue timeout',
+  DefaultNodeShallowRetryCount: 'ignored; a job that has not started is retried on other nodes until its queue timeout',
+  ExpiryTime: 'ignored; the job waits until it is cancelled (see `roost run --queue-timeout`)',
+  PerusalFileEnable: 'ignored; use `roost exec` to inspect a running job',
 }
 
 const KNOWN = [
@@ -59,7 +59,7 @@ const KNOWN = [
 
 const JOB_TYPES = ['normal', 'parametric', 'mpich', 'mpi', 'interactive']
 
-/** The fields of one job; `name` is what others of the file call it. */
+/** Translates one job. `name` is its node name in a DAG. */
 export function readJob(ad: JobAd, draft: Draft, name?: string): void {
   for (const [refused, why] of Object.entries(REFUSED)) {
     const value = ad.value(refused)
@@ -91,22 +91,24 @@ function readTypes(ad: JobAd, draft: Draft): ReadonlySet<string> {
   const origin = ad.origin('JobType')
   const unknown = types.find((type) => !JOB_TYPES.includes(type))
   if (unknown !== undefined)
-    throw draft.unsupported(origin, `\`${unknown}\` is not known; these are: ${JOB_TYPES.join(', ')}`)
+    throw draft.unsupported(origin, `unknown job type \`${unknown}\`; supported types are ${JOB_TYPES.join(', ')}`)
   if (types.includes('interactive'))
-    draft.note(origin, 'no terminal is opened: `roost logs -f` shows the output, `roost exec` goes there')
+    draft.note(
+      origin,
+      'no terminal is opened; use `roost logs -f` to follow the output, or `roost exec` to enter the job',
+    )
   return new Set(types)
 }
 
-/** What starts the processes of an MPI job, all on one node. */
+/** Sets the core count. For an MPI job, returns the command that starts its processes, all on one node. */
 function readRoom(ad: JobAd, draft: Draft, isMpi: boolean): string | undefined {
   const name = ad.has('CPUNumber') ? 'CPUNumber' : 'NodeNumber'
   const [count, hosts] = [ad.integer(name), ad.integer('HostNumber')]
   const origin = ad.origin(name)
-  if (hosts !== undefined && hosts !== 1)
-    throw draft.unsupported(ad.origin('HostNumber'), 'all processes are on one node')
-  if (isMpi && count === undefined) throw draft.fault(origin, 'a job of several processes says how many')
+  if (hosts !== undefined && hosts !== 1) throw draft.unsupported(ad.origin('HostNumber'), 'only one host is supported')
+  if (isMpi && count === undefined) throw draft.fault(origin, 'an MPI job must give its number of processes')
   if (count === undefined) return undefined
-  if (!isMpi && name === 'NodeNumber') draft.note(origin, 'it counts for JobType "mpich" alone')
+  if (!isMpi && name === 'NodeNumber') draft.note(origin, 'ignored unless JobType is "mpich"')
   else draft.set(['cores'], count, origin)
   if (!isMpi) return undefined
   draft.require('member("mpi", Software)', ad.origin('JobType'))
@@ -119,7 +121,7 @@ function readChoice(ad: JobAd, draft: Draft, parameters: Parameters): void {
     if (written === undefined) continue
     const expression = name === 'Rank' ? written : beyondProduction(written)
     const origin = ad.origin(name)
-    if (parameters.isIn(expression)) throw draft.unsupported(origin, 'it is the same for all parameters')
+    if (parameters.isIn(expression)) throw draft.unsupported(origin, '`_PARAM_` is not supported in this attribute')
     noteUnknown(expression, draft, origin)
     if (name === 'Rank') draft.set(['rank'], expression, origin)
     else draft.require(expression, origin)
@@ -127,8 +129,8 @@ function readChoice(ad: JobAd, draft: Draft, parameters: Parameters): void {
 }
 
 /**
- * Every broker asked for computing elements in production. Nodes that are not take nothing anyway, and since their state is measured anew each
- * time a job that names it could not wait in their queues.
+ * Removes the customary `GlueCEStateStatus == "Production"` condition. Nodes out of production accept no jobs anyway,
+ * and a condition on a dynamic attribute would keep the job from waiting in node queues.
  */
 function beyondProduction(requirements: string): string {
   const conditions = conjunctsOf(parseExpression(requirements)).map(({ written }) => written)
@@ -139,31 +141,28 @@ function beyondProduction(requirements: string): string {
 
 const IN_PRODUCTION = parseExpression('other.GlueCEStateStatus == "Production"')
 
-/** What a computing element said of itself, and no node does; its operator may have given it a label of that name. */
+/** Warns about GLUE attributes that nodes do not provide. An operator can still define them as labels. */
 function noteUnknown(expression: string, draft: Draft, origin: Origin): void {
   const referenced = referencedNames(parseExpression(expression))
   for (const name of new Set(expression.match(/\bGlue\w+/gi)))
     if (referenced.has(name.toLowerCase()) && resolvedName(name) === name)
-      draft.note(origin, `\`${name}\` is undefined but where a node has a label of this name`)
+      draft.note(origin, `\`${name}\` is undefined unless a node has a label with this name`)
 }
 
-/** Attributes that are told each by itself. Ads that a broker wrote have some twenty. */
+/** How many ignored attributes get their own warning. Ads written by a broker have about 20. */
 const OTHERS_TOLD_MAX = 50
 
-/** What the ad says beside, and nobody read. */
+/** Warns about the attributes that were not read. */
 export function noteOthers(ad: JobAd, draft: Draft): void {
   const others = ad.others()
   const [first] = others.slice(OTHERS_TOLD_MAX)
   if (first !== undefined)
-    draft.note(
-      ad.origin(first),
-      `nothing here reads it, nor what follows: ${others.length - OTHERS_TOLD_MAX} attributes`,
-    )
+    draft.note(ad.origin(first), `ignored, like those after it (${others.length - OTHERS_TOLD_MAX} attributes)`)
   for (const name of others.slice(0, OTHERS_TOLD_MAX)) {
     const origin = ad.origin(name)
     const known = Object.keys(NOTES).find((one) => one.toLowerCase() === name.toLowerCase())
     const guess = nearest(name, KNOWN)
     if (known !== undefined) draft.note(origin, NOTES[known]!)
-    else draft.note(origin, `nothing here reads it${guess === undefined ? '' : `; did you mean \`${guess}\`?`}`)
+    else draft.note(origin, `unknown attribute, ignored${guess === undefined ? '' : `; did you mean \`${guess}\`?`}`)
   }
 }

@@ -3,14 +3,14 @@ import type { Draft } from '../draft.ts'
 import { quote, type Template } from '../shell.ts'
 import type { JobAd } from './job-ad.ts'
 
-/** What stands for the parameter in the texts of a parametric job. */
+/** Replaced by the parameter value in the strings of a parametric job. */
 const PLACEHOLDER = '_PARAM_'
 
-/** A parametric job is an array: its elements have one value each, in a variable of the shell. */
+/** Translates a parametric job into an array. Each element gets its value in a shell variable. */
 export class Parameters {
   readonly #values: readonly string[]
   readonly #variable: string
-  /** Shell commands that find the value of the element that runs. */
+  /** Shell commands that set the variable for the running element. */
   readonly before: readonly string[]
 
   private constructor(values: readonly string[], variable: string, before: readonly string[]) {
@@ -21,19 +21,21 @@ export class Parameters {
 
   static readonly NONE = new Parameters([], '', [])
 
-  /** Whole numbers are the indexes of the array; other values have theirs from 0. */
+  /** Reads the parameters. An integer range becomes the array's indexes; listed values are indexed from 0. */
   static read(ad: JobAd, draft: Draft): Parameters {
     const origin = ad.origin('Parameters')
     const [start, step] = [ad.integer('ParameterStart') ?? 0, ad.integer('ParameterStep') ?? 1]
     const items = ad.items('Parameters')
     const [only] = items
-    if (only === undefined) throw draft.fault(origin, 'a parametric job needs them: a number, or a list of values')
+    if (only === undefined) throw draft.fault(origin, 'a parametric job requires a number or a list of values here')
     if (items.length === 1 && only.kind === 'literal' && typeof only.value === 'bigint') {
       const end = Number(only.value)
-      if (start < 0 || step < 1) throw draft.unsupported(origin, 'parameters begin at 0 or later, and count up')
-      if (end <= start) throw draft.fault(origin, `no parameter is from ${start} to below ${end}`)
+      if (start < 0 || step < 1)
+        throw draft.unsupported(origin, '`ParameterStart` must be at least 0 and `ParameterStep` at least 1')
+      if (end <= start)
+        throw draft.fault(origin, `the parameter range is empty: ${end} is not greater than the start, ${start}`)
       draft.set(['array'], `${start}-${end - 1}:${step}`, origin)
-      // That there are too many is told where the description is read.
+      // An oversized array is reported later, when the description is validated.
       const count = Math.min(Math.ceil((end - start) / step), ELEMENTS_COUNT_MAX)
       const values = Array.from({ length: count }, (_, index) => String(start + index * step))
       return new Parameters(values, 'ROOST_ARRAY_INDEX', [])
@@ -43,14 +45,14 @@ export class Parameters {
       if (item.kind === 'attribute') return item.name
       if (item.kind === 'literal' && ['string', 'bigint', 'number'].includes(typeof item.value))
         return typeof item.value === 'string' ? item.value : (spellings[index] ?? String(item.value))
-      throw draft.fault(origin, 'texts, names and numbers are expected in this list')
+      throw draft.fault(origin, 'expected a list of strings, names or numbers')
     })
     draft.set(['array'], `0-${values.length - 1}`, origin)
     const cases = values.map((value, index) => `${index}) PARAM=${quote(value)};;`)
     return new Parameters(values, 'PARAM', [`case $ROOST_ARRAY_INDEX in ${cases.join(' ')} esac`])
   }
 
-  /** A text with the parameter of the element that runs in it. */
+  /** Turns `text` into a template that expands the parameter. */
   template(text: string): Template {
     if (this.#values.length === 0) return [text]
     return text
@@ -58,17 +60,17 @@ export class Parameters {
       .flatMap((part, index) => [...(index > 0 ? [{ variable: this.#variable }] : []), ...(part === '' ? [] : [part])])
   }
 
-  /** The same for a text that the shell takes apart itself, where it stands between single quotes or not. */
+  /** Returns a reference to the parameter for raw shell text, inside or outside single quotes. */
   inShell(isSingleQuoted: boolean): string {
     return isSingleQuoted ? `'"\${${this.#variable}}"'` : `\${${this.#variable}}`
   }
 
-  /** Whether the parameter stands at this place. */
+  /** Checks whether the placeholder starts at `offset`. */
   isAt(text: string, offset: number): boolean {
     return this.#values.length > 0 && text.startsWith(PLACEHOLDER, offset)
   }
 
-  /** The text for every element. */
+  /** Expands `text` for every element. */
   all(text: string): readonly string[] {
     if (this.#values.length === 0 || !text.includes(PLACEHOLDER)) return [text]
     return this.#values.map((value) => text.replaceAll(PLACEHOLDER, value))

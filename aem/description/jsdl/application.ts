@@ -11,15 +11,15 @@ export interface ApplicationContext {
   readonly files: Files
 }
 
-/** What an application runs: shell commands before it, and its own. */
+/** An application's shell command and the commands that must precede it. */
 export interface Application {
   readonly before: readonly string[]
   readonly command: string
-  /** Of an application of several processes: how many cores all of them take. */
+  /** The total number of cores, for an SPMD application. */
   readonly cores?: number
 }
 
-/** Limits that the shell holds for each process: its letter, and in how many bytes it counts. */
+/** Per-process limits set with `ulimit`: the option letter and the size of its unit. */
 const SHELL_LIMITS: Readonly<Record<string, readonly [letter: string, unit: number]>> = {
   CPUTimeLimit: ['t', 1],
   CoreDumpLimit: ['c', 512],
@@ -41,7 +41,9 @@ export function isApplication(element: Element): boolean {
   return Object.hasOwn(APPLICATIONS, element.name) && APPLICATIONS[element.name] === element.namespace
 }
 
-/** `POSIXApplication`, `HPCProfileApplication`, which has a part of that, and `SPMDApplication`, which has that part and more. */
+/**
+ * Reads a `POSIXApplication`, its subset `HPCProfileApplication`, or an `SPMDApplication`, which extends that subset.
+ */
 export function readApplication(application: Element, { draft, sweep, files }: ApplicationContext): Application {
   const words: string[] = []
   const before: string[] = []
@@ -61,17 +63,18 @@ export function readApplication(application: Element, { draft, sweep, files }: A
     Output: (element) => void (streams.output = files.named(element)),
     Error: (element) => void (streams.error = files.named(element)),
     WorkingDirectory: (element) => {
-      if (sweep.text(element) !== '.') throw draft.unsupported(element.origin, 'a job works in its sandbox')
+      if (sweep.text(element) !== '.')
+        throw draft.unsupported(element.origin, 'only `.` is supported; a job runs in its sandbox')
     },
     Environment: (element) => readVariable(element, { draft, sweep, files }, before),
     WallTimeLimit: (element) => draft.set(['limits', 'time'], countIn(element, draft), element.origin),
     MemoryLimit: (element) => draft.set(['limits', 'memory'], countIn(element, draft), element.origin),
     ProcessCountLimit: (element) =>
-      draft.note(element.origin, 'processes are counted with their threads: `ThreadCountLimit`'),
+      draft.note(element.origin, 'ignored; use `ThreadCountLimit`, which counts processes and threads'),
     ThreadCountLimit: (element) => draft.set(['limits', 'processes'], countIn(element, draft), element.origin),
-    PipeSizeLimit: (element) => draft.note(element.origin, 'no system lets this be chosen'),
-    UserName: (element) => draft.note(element.origin, 'the node chooses whom its units run as'),
-    GroupName: (element) => draft.note(element.origin, 'the node chooses whom its units run as'),
+    PipeSizeLimit: (element) => draft.note(element.origin, 'ignored; the pipe size cannot be limited'),
+    UserName: (element) => draft.note(element.origin, 'ignored; the node chooses the user that a job runs as'),
+    GroupName: (element) => draft.note(element.origin, 'ignored; the node chooses the group that a job runs as'),
     ...Object.fromEntries(limitReaders),
     ...(application.namespace === SPMD && {
       NumberOfProcesses: (element: Element) => void (counts.processes = countIn(element, draft)),
@@ -83,12 +86,15 @@ export function readApplication(application: Element, { draft, sweep, files }: A
     }),
   })
   if (program === undefined || program.length === 0)
-    throw draft.unsupported(application.origin, 'nothing says what to run: names of applications stand for no programs')
+    throw draft.unsupported(
+      application.origin,
+      'nothing to run; add an `Executable`, because application names are not mapped to programs',
+    )
   const command = [shellWord(program), ...words].join(' ') + redirections(streams)
   const made = makeDirectories(streams)
   if (application.namespace !== SPMD) return { before, command: `${made}exec ${command}` }
   const { processes = 1, perHost = processes, threads = 1 } = counts
-  if (perHost < processes) throw draft.unsupported(application.origin, 'all processes are on one host')
+  if (perHost < processes) throw draft.unsupported(application.origin, 'all processes must run on one host')
   draft.require('member("mpi", Software)', application.origin)
   return { before, command: `${made}exec mpirun -np ${processes} ${command}`, cores: processes * threads }
 }
@@ -96,7 +102,8 @@ export function readApplication(application: Element, { draft, sweep, files }: A
 function readVariable(element: Element, { draft, files }: ApplicationContext, before: string[]): void {
   const name = element.attributes['name'] ?? ''
   const value = files.value(element)
-  if (!/^[A-Za-z_]\w*$/.test(name)) throw draft.fault(element.origin, 'a `name` of a variable is expected here')
+  if (!/^[A-Za-z_]\w*$/.test(name))
+    throw draft.fault(element.origin, 'expected a `name` attribute with a valid variable name')
   const [only = '', ...others] = value
   if (typeof only === 'string' && others.length === 0) draft.set(['env', name], only, element.origin)
   else before.push(`export ${name}=${shellWord(value)}`)

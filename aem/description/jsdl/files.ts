@@ -6,7 +6,7 @@ import { child, isTrue, readChildren, IS_PROSE } from './names.ts'
 import type { Sweep } from './sweep.ts'
 import type { Element } from './xml.ts'
 
-/** File systems that JSDL knows by name (GFD.136, section 6.4), and those of the document by where they are. */
+/** The locations of JSDL's well-known file systems (GFD.136, section 6.4). */
 const ROOTS: Readonly<Record<string, Template>> = {
   HOME: [{ variable: 'HOME' }],
   ROOT: [],
@@ -19,7 +19,7 @@ interface Context {
   readonly sweep: Sweep
 }
 
-/** The files of a document: how they are named, which are brought along, and which are kept. */
+/** Resolves the file names in a JSDL document and translates its data staging. */
 export class Files {
   readonly #roots = new Map(Object.entries(ROOTS))
   readonly #draft: Draft
@@ -33,17 +33,17 @@ export class Files {
     this.#sweep = sweep
   }
 
-  /** Shell commands that put the files that came along where the document has them. */
+  /** Shell commands that copy staged inputs to the names that the document gives them. */
   get before(): readonly string[] {
     return this.#moves
   }
 
-  /** The name of a file; without a file system it is below the directory of the job. */
+  /** Resolves a file name. Without a file system, it is relative to the job's directory. */
   named(element: Element): Template {
     return this.#placed(element, this.#sweep.name(element))
   }
 
-  /** A text that may be the name of a file, and is taken as it is. */
+  /** Resolves a value that may be a file name, keeping its whitespace. */
   value(element: Element): Template {
     return this.#placed(element, this.#sweep.template(element))
   }
@@ -52,11 +52,11 @@ export class Files {
     const name = element.attributes['filesystemName']
     if (name === undefined) return template
     const root = this.#roots.get(name)
-    if (!root) throw this.#draft.fault(element.origin, `no \`FileSystem\` is called \`${name}\``)
+    if (!root) throw this.#draft.fault(element.origin, `no \`FileSystem\` is named \`${name}\``)
     return [...root, '/', ...template].filter((part) => part !== '')
   }
 
-  /** The program: one that came along lies beside the job, any other is looked for as shells do. */
+  /** Resolves the executable. A staged file is run from the sandbox; other names are looked up on the PATH. */
   program(element: Element): Template {
     const template = this.named(element)
     const [only, ...others] = template
@@ -66,29 +66,29 @@ export class Files {
   addFileSystem(element: Element): void {
     const name = element.attributes['name']
     const mountPoint = child(element, 'MountPoint')
-    if (name === undefined) throw this.#draft.fault(element.origin, 'a file system has a `name`')
+    if (name === undefined) throw this.#draft.fault(element.origin, 'the `name` attribute is required')
     if (mountPoint) this.#roots.set(name, [this.#sweep.text(mountPoint).replace(/\/+$/, '')])
     else if (!this.#roots.has(name)) this.#roots.set(name, ROOTS['SCRATCH']!)
   }
 
   /**
-   * A URI is relative to the document: a file beside it. What has no URI is the file of this name. Nodes fetch what lies on the web and in volumes, and
-   * send files into volumes alone.
+   * Translates a `DataStaging` element. A relative URI refers to a file next to the document, and defaults to the file
+   * name. Sources may also be on the web or in volumes; targets only in volumes.
    */
   stage(staging: Element): void {
     const file = child(staging, 'FileName')
-    if (!file) throw this.#draft.fault(staging.origin, 'a `FileName` is expected here')
+    if (!file) throw this.#draft.fault(staging.origin, 'expected a `FileName`')
     let source: Element | undefined
     let isKept = false
     readChildren(staging, this.#draft, {
       FileName: IS_PROSE,
       FilesystemName: (element) => {
         if (this.#sweep.text(element) !== 'SCRATCH')
-          throw this.#draft.unsupported(element.origin, 'files are staged into the sandbox, `SCRATCH`')
+          throw this.#draft.unsupported(element.origin, 'files can only be staged into `SCRATCH`, the sandbox')
       },
       CreationFlag: (element) => {
         if (!['overwrite', 'append', 'dontOverwrite'].includes(this.#sweep.text(element)))
-          throw this.#draft.fault(element.origin, '`overwrite`, `append` or `dontOverwrite` is expected here')
+          throw this.#draft.fault(element.origin, 'expected `overwrite`, `append` or `dontOverwrite`')
       },
       DeleteOnTermination: (element) => {
         isKept ||= !isTrue(element, this.#draft)
@@ -106,7 +106,7 @@ export class Files {
     if (isKept) this.#draft.append(['stage', 'out'], patternOf(this.#sweep.name(file)), file.origin)
   }
 
-  /** All that a job leaves appears in one directory, under the names that it has in the sandbox. */
+  /** Sets `stage.to`. All outputs must go to one directory and keep their sandbox names. */
   #publish(file: Element, uri: Element): void {
     const [name, target] = [this.#sweep.text(file), this.#sweep.text(uri)]
     const url = /^https?:/i.test(target) ? undefined : fetchedUrl(target)
@@ -114,8 +114,8 @@ export class Files {
     if (directory === undefined || (this.#destination ?? directory) !== directory)
       throw this.#draft.unsupported(
         uri.origin,
-        'output is not sent anywhere but into one directory of a volume, under its own name',
-        `name it as \`lfn:/home/results/${name}\`, or take \`Target\` out: \`roost get\` fetches the file`,
+        'all output files must go to one volume directory and keep their names',
+        `use a URI such as \`lfn:/home/results/${name}\`, or remove the URI and use \`roost get\``,
       )
     this.#destination = directory
     this.#draft.set(['stage', 'to'], directory, uri.origin)
@@ -132,8 +132,8 @@ export class Files {
     if (!isBeside(from))
       throw this.#draft.unsupported(
         origin,
-        `\`${from}\` is not fetched`,
-        'name a file by `https:`, `http:` or `lfn:`, or one that lies beside this one, as `<URI>words.txt</URI>`',
+        `cannot fetch \`${from}\`: unsupported location`,
+        'use `https:`, `http:`, `lfn:` or a path relative to the job file, such as `<URI>words.txt</URI>`',
       )
     const path = posix.normalize(decoded(from))
     this.#draft.append(['stage', 'in'], path, origin)

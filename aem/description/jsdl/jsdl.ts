@@ -9,21 +9,21 @@ import { readResources } from './resources.ts'
 import { Sweep } from './sweep.ts'
 import { parseDocument, type Element } from './xml.ts'
 
-/** Whether a text is XML, of which JSDL is the only kind that is a job. */
+/** Detects XML. JSDL is the only XML job format. */
 export function isXml(text: string): boolean {
   return /^\uFEFF?\s*</.test(text)
 }
 
 /**
- * The job of a document in the Job Submission Description Language 1.0 (GFD.136), with its POSIX application, the HPC Profile's (GFD.111), that of
- * several processes (GFD.115), and parameter sweeps (GFD.149). Elements may stand in any order.
+ * Parses the Job Submission Description Language 1.0 (GFD.136), with POSIX, HPC Profile (GFD.111) and SPMD (GFD.115)
+ * applications and parameter sweeps (GFD.149). Elements may appear in any order.
  */
 export function parseJsdl(text: string, file: string): readonly JobText[] {
   const draft = new Draft({ file, text })
   const root = parseDocument(text.replace(/^\uFEFF/, ''), file)
   const description = child(root, 'JobDescription')
   if (root.namespace !== JSDL || root.name !== 'JobDefinition' || !description)
-    throw draft.fault(root.origin, `a \`JobDefinition\` of ${JSDL} with a \`JobDescription\` is expected here`)
+    throw draft.fault(root.origin, `expected a \`JobDefinition\` in the namespace ${JSDL}, with a \`JobDescription\``)
   const sweep = new Sweep(root, draft)
   const files = new Files({ draft, sweep })
   let limits: readonly string[] = []
@@ -56,7 +56,8 @@ export function parseJsdl(text: string, file: string): readonly JobText[] {
 function readIdentification(identification: Element, draft: Draft, sweep: Sweep): void {
   readChildren(identification, draft, {
     JobName: (element) => {
-      if (sweep.template(element).length > 1) draft.note(element.origin, 'the elements of an array have one name')
+      if (sweep.template(element).length > 1)
+        draft.note(element.origin, 'the name is not swept; all elements of an array share one name')
       draft.set(['name'], element.text.trim(), element.origin)
     },
     JobProject: (element) => draft.set(['labels', 'project'], element.text.trim(), element.origin),
@@ -71,10 +72,10 @@ function readProgram(application: Element, context: { draft: Draft; sweep: Sweep
   if (!program)
     throw draft.unsupported(
       application.origin,
-      'nothing says what to run: `POSIXApplication`, `HPCProfileApplication` and `SPMDApplication` do',
+      'nothing to run; add a `POSIXApplication`, `HPCProfileApplication` or `SPMDApplication`',
     )
   readChildren({ ...application, children: application.children.filter((one) => one !== program) }, draft, {
-    ApplicationName: (element) => draft.note(element.origin, 'what is run is the `Executable`'),
+    ApplicationName: (element) => draft.note(element.origin, 'ignored; the job runs its `Executable`'),
     ApplicationVersion: IS_PROSE,
     Description: IS_PROSE,
   })

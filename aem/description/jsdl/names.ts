@@ -12,31 +12,31 @@ export const SWEEP = 'http://schemas.ogf.org/jsdl/2009/03/sweep'
 type Read = (element: Element) => void
 
 /**
- * Reads the children of an element by their names. One of JSDL's own namespaces that has no reader is a mistake; one of another is an extension,
- * as the schema allows them everywhere, and it is told that nothing reads it.
+ * Passes each child to the reader for its name. An unknown element in a JSDL namespace is an error. Elements in other
+ * namespaces are extensions, which the schema allows anywhere; they are ignored with a warning.
  */
 export function readChildren(element: Element, draft: Draft, readers: Readonly<Record<string, Read>>): void {
   const seen = new Set<string>()
   for (const child of element.children) {
     const isOurs = [JSDL, POSIX, HPC, SPMD, SWEEP, BEYOND_NAMESPACE].includes(child.namespace)
     if (isOurs && seen.has(child.name) && !REPEATED.includes(child.name))
-      throw draft.fault(child.origin, `\`${element.name}\` has this element once`)
+      throw draft.fault(child.origin, `this element may appear only once in \`${element.name}\``)
     seen.add(child.name)
     if (isOurs && Object.hasOwn(readers, child.name)) readers[child.name]!(child)
-    else if (!isOurs) draft.note(child.origin, 'nothing here reads this extension')
+    else if (!isOurs) draft.note(child.origin, 'unknown extension, ignored')
     else {
       const guess = nearest(child.name, Object.keys(readers))
-      throw draft.fault(child.origin, `\`${element.name}\` has no such element`, {
-        hint: `${guess === undefined ? 'known here are' : `did you mean \`${guess}\`? Known here are`} ${Object.keys(readers).join(', ')}`,
+      throw draft.fault(child.origin, `unknown element in \`${element.name}\``, {
+        hint: `${guess === undefined ? 'valid elements are' : `did you mean \`${guess}\`? Valid elements are`} ${Object.keys(readers).join(', ')}`,
       })
     }
   }
 }
 
-/** Elements that may stand beside others of their name. */
+/** Elements that may appear more than once. */
 const REPEATED = ['Argument', 'DataStaging', 'Environment', 'FileSystem', 'JobAnnotation', 'JobProject', 'Sweep']
 
-/** For elements that people read, and nothing else. */
+/** A reader for elements that are only documentation or are read elsewhere. */
 export const IS_PROSE: Read = () => {}
 
 export function child(element: Element, name: string): Element | undefined {
@@ -45,13 +45,12 @@ export function child(element: Element, name: string): Element | undefined {
 
 export function isTrue(element: Element, draft: Draft): boolean {
   const text = element.text.trim()
-  if (!['true', 'false', '1', '0'].includes(text))
-    throw draft.fault(element.origin, '`true` or `false` is expected here')
+  if (!['true', 'false', '1', '0'].includes(text)) throw draft.fault(element.origin, 'expected `true` or `false`')
   return text === 'true' || text === '1'
 }
 
 export function countIn(element: Element, draft: Draft): number {
   const text = element.text.trim()
-  if (!/^\+?\d{1,15}$/.test(text)) throw draft.fault(element.origin, 'a whole number is expected here')
+  if (!/^\+?\d{1,15}$/.test(text)) throw draft.fault(element.origin, 'expected a whole number')
   return Number(text)
 }

@@ -1,7 +1,7 @@
 import type { Draft, Origin } from '../draft.ts'
 import type { Element } from './xml.ts'
 
-/** What a sweep changes: an element's text, or some characters of it. */
+/** The part of an element's text that a sweep replaces. */
 export interface Target {
   readonly element: Element
   readonly start: number
@@ -15,22 +15,25 @@ interface Context {
 }
 
 /**
- * Follows the part of XPath that sweeps are written in: `/a:b/a:c[2]`, `//a:c`, and `substring(PATH, FIRST, COUNT)` of it, with characters
- * counted from 1.
+ * Evaluates the XPath subset that sweeps use: `/a:b/a:c[2]`, `//a:c` and `substring(PATH, FIRST, COUNT)`. Characters
+ * count from 1.
  */
 export function findTargets(root: Element, expression: string, context: Context): readonly Target[] {
   const text = expression.trim()
   const inner = text.startsWith('substring(') && text.endsWith(')') ? text.slice('substring('.length, -1) : undefined
   const [path = '', first, count] = inner?.split(',').map((part) => part.trim()) ?? [text]
   if (![first, count].every((number) => number === undefined || /^\d{1,6}$/.test(number)))
-    throw context.draft.unsupported(context.origin, '`substring(PATH, FIRST, COUNT)` with two numbers is known')
+    throw context.draft.unsupported(
+      context.origin,
+      'FIRST and COUNT in `substring(PATH, FIRST, COUNT)` must be numbers',
+    )
   const found = follow(root, path, context)
-  if (found.length === 0) throw context.draft.fault(context.origin, 'nothing in this document is there')
+  if (found.length === 0) throw context.draft.fault(context.origin, 'the path matches nothing in this document')
   return found.map((element) => {
     const start = first === undefined ? 0 : Number(first) - 1
     const end = count === undefined ? element.text.length : start + Number(count)
     if (start < 0 || start > end || end > element.text.length)
-      throw context.draft.fault(context.origin, `\`${element.text.trim()}\` has no such characters`)
+      throw context.draft.fault(context.origin, `the substring is out of range for \`${element.text.trim()}\``)
     return { element, start, end }
   })
 }
@@ -38,11 +41,11 @@ export function findTargets(root: Element, expression: string, context: Context)
 function follow(root: Element, path: string, { prefixes, draft, origin }: Context): readonly Element[] {
   const steps = [...path.matchAll(/(\/\/?)(?:([\w.-]+):)?([\w.-]+)(?:\[(\d{1,6})\])?/g)]
   if (steps.length === 0 || steps.map(([step]) => step).join('') !== path)
-    throw draft.unsupported(origin, 'a path as `/a:b/a:c[2]` is known, and `substring` of it')
+    throw draft.unsupported(origin, 'only paths such as `/a:b/a:c[2]` and `substring` of such a path are supported')
   let found: readonly Element[] = [{ ...root, children: [root] }]
   for (const [, slashes, prefix, name, position] of steps) {
     const namespace = prefix === undefined ? '' : prefixes.get(prefix)
-    if (namespace === undefined) throw draft.fault(origin, `no \`NamespaceBinding\` says what \`${prefix}\` is`)
+    if (namespace === undefined) throw draft.fault(origin, `the prefix \`${prefix}\` has no \`NamespaceBinding\``)
     const parents = slashes === '//' ? [...new Set(found.flatMap(withDescendants))] : found
     found = parents.flatMap((parent) => {
       const named = parent.children.filter((one) => one.name === name && one.namespace === namespace)

@@ -1,7 +1,7 @@
 import type { Draft } from '../draft.ts'
 import type { Element } from './xml.ts'
 
-/** Numbers between two bounds, which belong to it or not. */
+/** An interval whose bounds may be inclusive or exclusive. */
 interface Interval {
   readonly least: number
   readonly most: number
@@ -9,17 +9,16 @@ interface Interval {
   readonly hasMost: boolean
 }
 
-/** A range value (GFD.136, section 5.2): a number fulfils it that lies in one of its parts. */
+/** A JSDL range value (GFD.136, section 5.2): a union of intervals. */
 export class Range {
   readonly #intervals: readonly Interval[]
 
   constructor(element: Element, draft: Draft) {
     this.#intervals = element.children.map((part) => intervalOf(part, draft))
-    if (this.#intervals.length === 0)
-      throw draft.fault(element.origin, 'a range is expected here, as `<Exact>2</Exact>`')
+    if (this.#intervals.length === 0) throw draft.fault(element.origin, 'expected a range, such as `<Exact>2</Exact>`')
   }
 
-  /** The condition that an attribute fulfils it. */
+  /** Returns an expression that is true if `attribute` is in the range. */
   condition(attribute: string): string {
     return this.#intervals
       .map(({ least, most, hasLeast, hasMost }) => {
@@ -31,7 +30,7 @@ export class Range {
       .join(' || ')
   }
 
-  /** The least whole number from `from` that fulfils it. */
+  /** Returns the smallest integer in the range that is at least `from`. */
   leastWhole(from: number): number | undefined {
     const found = this.#intervals.flatMap(({ least, most, hasLeast, hasMost }) => {
       const number = Math.max(from, Math.ceil(least) === least && !hasLeast ? least + 1 : Math.ceil(least))
@@ -40,7 +39,7 @@ export class Range {
     return found.length === 0 ? undefined : Math.min(...found)
   }
 
-  /** The highest number that fulfils it; infinite where there is none. */
+  /** The range's upper bound, or `Infinity`. */
   get most(): number {
     return Math.max(...this.#intervals.map(({ most }) => most))
   }
@@ -66,14 +65,14 @@ function intervalOf(part: Element, draft: Draft): Interval {
       const [lower, upper] = ['LowerBound', 'UpperBound'].map((name) =>
         part.children.find((child) => child.name === name),
       )
-      if (!lower || !upper) throw draft.fault(part.origin, 'a `LowerBound` and an `UpperBound` are expected here')
+      if (!lower || !upper) throw draft.fault(part.origin, 'expected a `LowerBound` and an `UpperBound`')
       const [{ least, hasLeast }, { most, hasMost }] = [intervalOf(lower, draft), intervalOf(upper, draft)]
       if (least > most || (least === most && !(hasLeast && hasMost)))
-        throw draft.fault(part.origin, 'no number is in this range')
+        throw draft.fault(part.origin, 'the range is empty')
       return { least, most, hasLeast, hasMost }
     }
   }
-  throw draft.fault(part.origin, 'a range is made of `Exact`, `Range`, `LowerBoundedRange` and `UpperBoundedRange`')
+  throw draft.fault(part.origin, 'expected `Exact`, `Range`, `LowerBoundedRange` or `UpperBoundedRange`')
 }
 
 function isExclusive(part: Element): boolean {
@@ -82,6 +81,6 @@ function isExclusive(part: Element): boolean {
 
 function numberIn(part: Element, text: string, draft: Draft): number {
   const number = /^\s*[-+]?(\d+(\.\d*)?|\.\d+)([eE][-+]?\d{1,3})?\s*$/.test(text) ? Number(text) : NaN
-  if (!Number.isFinite(number)) throw draft.fault(part.origin, 'a number is expected here')
+  if (!Number.isFinite(number)) throw draft.fault(part.origin, 'expected a number')
   return number
 }

@@ -12,7 +12,7 @@ interface Context {
   readonly files: Files
 }
 
-/** Ranges that are conditions for nodes, under the names that expressions know. */
+/** Ranges that become conditions on the node attribute of the same name. */
 const CONDITIONS = [
   'IndividualCPUSpeed',
   'IndividualNetworkBandwidth',
@@ -21,8 +21,9 @@ const CONDITIONS = [
 ]
 
 /**
- * What a job needs. Cores, memory and hosts are what is *allocated* to it (GFD.136, section 6.4): the least that a range allows is promised, on
- * machines that may have more. All else is what nodes are. Gives shell commands that hold a limit of CPU time.
+ * Translates `Resources` (GFD.136, section 6.4). For cores, memory and hosts, the job is allocated the minimum of the
+ * range, on machines that may have more. Everything else becomes a condition on nodes. Returns shell commands that
+ * limit CPU time.
  */
 export function readResources(resources: Element, { draft, sweep, files }: Context): readonly string[] {
   const before: string[] = []
@@ -42,7 +43,7 @@ export function readResources(resources: Element, { draft, sweep, files }: Conte
   readChildren(resources, draft, {
     CandidateHosts: (element) => {
       const names = element.children.map((host) => sweep.text(host))
-      if (names.length === 0) throw draft.fault(element.origin, 'at least one `HostName` is expected here')
+      if (names.length === 0) throw draft.fault(element.origin, 'expected at least one `HostName`')
       draft.require(`member(Name, ${formatValue(names)})`, element.origin)
     },
     FileSystem: (element) => {
@@ -51,12 +52,12 @@ export function readResources(resources: Element, { draft, sweep, files }: Conte
       if (space) draft.require(new Range(space, draft).condition('IndividualDiskSpace'), space.origin)
     },
     ExclusiveExecution: (element) => {
-      if (isTrue(element, draft)) throw draft.unsupported(element.origin, 'a node cannot be had alone')
+      if (isTrue(element, draft)) throw draft.unsupported(element.origin, 'exclusive use of a node is not supported')
     },
     OperatingSystem: (element) => readSystem(element, { draft, sweep, files }),
     CPUArchitecture: (element) => {
       const name = child(element, 'CPUArchitectureName')
-      if (!name) throw draft.fault(element.origin, 'a `CPUArchitectureName` is expected here')
+      if (!name) throw draft.fault(element.origin, 'expected a `CPUArchitectureName`')
       draft.require(architecture(sweep.text(name)), name.origin)
     },
     IndividualCPUTime: readCpuTime,
@@ -68,17 +69,15 @@ export function readResources(resources: Element, { draft, sweep, files }: Conte
       ]),
     ),
     ...Object.fromEntries(totals.map((name) => [name, keep])),
-    TotalVirtualMemory: (element) =>
-      draft.note(element.origin, 'only what each host has is looked at: `IndividualVirtualMemory`'),
-    TotalDiskSpace: (element) =>
-      draft.note(element.origin, 'only what each host has is looked at: `IndividualDiskSpace`'),
-    QueueName: (element) => draft.note(element.origin, 'there are no queues to choose from'),
+    TotalVirtualMemory: (element) => draft.note(element.origin, 'ignored; use `IndividualVirtualMemory`'),
+    TotalDiskSpace: (element) => draft.note(element.origin, 'ignored; use `IndividualDiskSpace`'),
+    QueueName: (element) => draft.note(element.origin, 'ignored; there are no queues to choose from'),
   })
   const least = (name: string, from = 1): number | undefined => {
     const found = ranges.get(name)
     const number = found?.range.leastWhole(from)
     if (found && number === undefined)
-      throw draft.fault(found.element.origin, `no whole number from ${from} is in this range`)
+      throw draft.fault(found.element.origin, `the range contains no whole number of at least ${from}`)
     return number
   }
   const hosts = least('TotalResourceCount')
@@ -98,7 +97,7 @@ function readSystem(system: Element, { draft, sweep }: Context): void {
   readChildren(system, draft, {
     OperatingSystemType: (element) => {
       const name = child(element, 'OperatingSystemName')
-      if (!name) throw draft.fault(element.origin, 'an `OperatingSystemName` is expected here')
+      if (!name) throw draft.fault(element.origin, 'expected an `OperatingSystemName`')
       draft.require(`Os == ${formatValue(sweep.text(name))}`, name.origin)
     },
     OperatingSystemVersion: (element) =>
@@ -107,7 +106,7 @@ function readSystem(system: Element, { draft, sweep }: Context): void {
   })
 }
 
-/** `x86` is the older word for both of its kinds. */
+/** Returns the condition for an architecture. `x86` covers both 32-bit and 64-bit. */
 function architecture(name: string): string {
   return name === 'x86' ? 'Arch == "x86_32" || Arch == "x86_64"' : `Arch == ${formatValue(name)}`
 }

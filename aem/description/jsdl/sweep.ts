@@ -5,10 +5,10 @@ import { SWEEP } from './names.ts'
 import { findTargets, type Target } from './path.ts'
 import type { Element } from './xml.ts'
 
-/** The values of one assignment: counted up, or listed. */
+/** The values of one assignment, from a loop or a list. */
 interface Values {
   readonly count: number
-  /** Shell text for the value at a position, which is shell arithmetic of factors. */
+  /** Returns shell text for the value at `position`, a shell arithmetic expression. */
   readonly at: (position: string) => string
 }
 
@@ -17,8 +17,8 @@ interface Change extends Target {
 }
 
 /**
- * A parameter sweep (GFD.149) is an array, whose elements count from 0. What is assigned in one `Sweep` changes together; one within another
- * runs through all its values for each of the outer. The values are found where the element runs, in variables of its shell.
+ * Translates a parameter sweep (GFD.149) into an array indexed from 0. Assignments in one `Sweep` advance together; a
+ * nested sweep runs through all its values for each outer value. Each element computes its values in shell variables.
  */
 export class Sweep {
   readonly #changes = new Map<Element, Change[]>()
@@ -33,10 +33,10 @@ export class Sweep {
     const sweeps = sweepsIn(root)
     const read = (sweep: Element, isOutermost: boolean): number => {
       const [inner, another] = sweepsIn(sweep)
-      if (another) throw draft.unsupported(another.origin, 'one sweep within another is known, not two side by side')
+      if (another) throw draft.unsupported(another.origin, 'a sweep can contain only one nested sweep')
       const innerCount = inner ? read(inner, false) : 1
       const assignments = sweep.children.filter((one) => one.name === 'Assignment')
-      if (assignments.length === 0) throw draft.fault(sweep.origin, 'an `Assignment` is expected here')
+      if (assignments.length === 0) throw draft.fault(sweep.origin, 'expected an `Assignment`')
       const counts = assignments.map((assignment) => {
         const variable = `SWEEP_${before.length + 1}`
         const values = valuesOf(assignment, draft)
@@ -45,23 +45,25 @@ export class Sweep {
         before.push(`${variable}=${values.at(isOutermost ? round : `${round} % ${values.count}`)}`)
         return values.count
       })
-      if (new Set(counts).size > 1) throw draft.fault(sweep.origin, 'what changes together has as many values each')
+      if (new Set(counts).size > 1)
+        throw draft.fault(sweep.origin, 'all assignments in a sweep must have the same number of values')
       return counts[0]! * innerCount
     }
-    if (sweeps[1]) throw draft.unsupported(sweeps[1].origin, 'one sweep is known, and sweeps within it')
+    if (sweeps[1])
+      throw draft.unsupported(sweeps[1].origin, 'only one top-level sweep is supported; sweeps can be nested')
     if (sweeps[0]) draft.set(['array'], `0-${read(sweeps[0], true) - 1}`, sweeps[0].origin)
     this.before = before
   }
 
   #add(change: Change): void {
     const changes = this.#changes.get(change.element) ?? []
-    // What overlaps is refused when the text is read: more than one is rare, and very many are not meant well.
+    // Overlaps are rejected later, in `template`. Even two changes are rare, so the limit only stops abuse.
     if (changes.length === CHANGES_COUNT_MAX)
-      throw this.#draft.fault(change.element.origin, `at most ${CHANGES_COUNT_MAX} assignments change one text`)
+      throw this.#draft.fault(change.element.origin, `at most ${CHANGES_COUNT_MAX} assignments can change one element`)
     this.#changes.set(change.element, [...changes, change])
   }
 
-  /** The text of an element as it is, with what changes in it. */
+  /** Returns an element's text as a template with its swept parts as variables. */
   template(element: Element): Template {
     this.#used.add(element)
     const changes = (this.#changes.get(element) ?? []).toSorted((one, other) => one.start - other.start)
@@ -75,7 +77,7 @@ export class Sweep {
     return [...parts, element.text.slice(at)].filter((part) => part !== '')
   }
 
-  /** The same without space around it, which names are written with to be read more easily. */
+  /** Like `template`, but trims surrounding whitespace. */
   name(element: Element): Template {
     const template = this.template(element)
     const last = template.length - 1
@@ -85,22 +87,22 @@ export class Sweep {
       .filter((part) => part !== '')
   }
 
-  /** The text of an element that is the same for all. */
+  /** Returns an element's trimmed text. Throws if the sweep changes it. */
   text(element: Element): string {
     if (this.#changes.has(element)) throw this.#draft.unsupported(element.origin, FIXED)
     return element.text.trim()
   }
 
-  /** Whatever should change and was read by nobody who can do it. */
+  /** Throws if the sweep changes an element that was not read as a template. */
   refuseOthers(): void {
     for (const element of this.#changes.keys())
       if (!this.#used.has(element)) throw this.#draft.unsupported(element.origin, FIXED)
   }
 }
 
-const FIXED = 'it is the same for the whole sweep'
+const FIXED = 'a sweep cannot change this element'
 
-/** Assignments that change parts of one text. */
+/** Maximum number of assignments that change one element. */
 const CHANGES_COUNT_MAX = 20
 
 function sweepsIn(element: Element): readonly Element[] {
@@ -114,14 +116,14 @@ function targetsOf(assignment: Element, root: Element, draft: Draft): readonly T
       const bindings = node.children.filter((one) => one.name === 'NamespaceBinding')
       const prefixes = new Map(bindings.map(({ attributes }) => [attributes['prefix'] ?? '', attributes['ns'] ?? '']))
       const match = node.children.find((one) => one.name === 'Match')
-      if (!match) throw draft.fault(node.origin, 'a `Match` is expected here')
+      if (!match) throw draft.fault(node.origin, 'expected a `Match`')
       return findTargets(root, match.text, { prefixes, draft, origin: match.origin })
     })
 }
 
 function valuesOf(assignment: Element, draft: Draft): Values {
   const given = assignment.children.find((one) => one.name !== 'DocumentNode')
-  if (!given) throw draft.fault(assignment.origin, '`Values`, `LoopInteger` or `LoopDouble` is expected here')
+  if (!given) throw draft.fault(assignment.origin, 'expected `Values`, `LoopInteger` or `LoopDouble`')
   if (given.name === 'Values')
     return listed(
       given.children.filter((one) => one.name === 'Value').map((one) => one.text),
@@ -129,7 +131,7 @@ function valuesOf(assignment: Element, draft: Draft): Values {
       draft,
     )
   if (given.name !== 'LoopInteger' && given.name !== 'LoopDouble')
-    throw draft.unsupported(given.origin, 'this function is not known')
+    throw draft.unsupported(given.origin, 'unsupported sweep function')
   const [start, end, step] = [['start'], ['end'], ['step', '1']].map(([name, usual]) =>
     Number(given.attributes[name!] ?? usual ?? NaN),
   ) as [number, number, number]
@@ -138,9 +140,10 @@ function valuesOf(assignment: Element, draft: Draft): Values {
   if (!(count >= 1) || (isInteger && ![start, end, step].every(Number.isSafeInteger)))
     throw draft.fault(
       given.origin,
-      'numbers `start`, `end` and `step` that lead from one to the other are expected here',
+      'expected numeric `start`, `end` and `step` attributes that give at least one value',
     )
-  if (count > ELEMENTS_COUNT_MAX) throw draft.fault(given.origin, `an array has at most ${ELEMENTS_COUNT_MAX} elements`)
+  if (count > ELEMENTS_COUNT_MAX)
+    throw draft.fault(given.origin, `an array can have at most ${ELEMENTS_COUNT_MAX} elements`)
   const left = new Set(
     given.children.filter((one) => one.name === 'Exception').map((one) => Number(one.attributes['value'])),
   )
@@ -151,7 +154,7 @@ function valuesOf(assignment: Element, draft: Draft): Values {
 }
 
 function listed(values: readonly string[], given: Element, draft: Draft): Values {
-  if (values.length === 0) throw draft.fault(given.origin, 'at least one value is expected here')
+  if (values.length === 0) throw draft.fault(given.origin, 'expected at least one value')
   const cases = values.map((value, index) => `(${index}) printf %s ${quote(value)};;`)
   return { count: values.length, at: (position) => `$(case $((${position})) in ${cases.join(' ')} esac)` }
 }

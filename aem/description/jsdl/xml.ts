@@ -3,24 +3,24 @@ import { RoostError } from '../../../overlay/index.ts'
 import type { Origin } from '../draft.ts'
 import { where } from '../job-text.ts'
 
-/** Elements within each other. Real documents have ten; the parser's own stack holds some thousands. */
+/** Maximum nesting depth. Real documents have about 10 levels; the parser's stack overflows at a few thousand. */
 const DEPTH_MAX = 100
 
-/** An element of a document, its name resolved. */
+/** An XML element with its namespace resolved. */
 export interface Element {
   readonly namespace: string
   readonly name: string
   readonly attributes: Readonly<Record<string, string>>
   readonly children: readonly Element[]
-  /** The characters directly in it, with the space that is there. */
+  /** The element's own text, including whitespace. */
   readonly text: string
-  /** Its name as it is written, and where. */
+  /** The element's position and its name as written. */
   readonly origin: Origin
 }
 
 /**
- * The outermost element of an XML document. What a DOCTYPE declares is never looked at, so that the only entities are XML's own five. What is
- * not well formed is `JOB_MALFORMED`, with its place.
+ * Parses an XML document and returns its root. The DOCTYPE is ignored, so only the five predefined entities exist.
+ * Throws `JOB_MALFORMED`, with a position, if the document is not well formed.
  */
 export function parseDocument(text: string, file: string): Element {
   const malformed = (message: string, position?: { line: number; column: number }): RoostError =>
@@ -28,11 +28,11 @@ export function parseDocument(text: string, file: string): Element {
   const positionAt = positionsIn(text)
   const elementOf = (node: XmlElement, scope: ReadonlyMap<string, string>, depth: number): Element => {
     const position = positionAt(node.start)
-    if (depth > DEPTH_MAX) throw malformed(`more than ${DEPTH_MAX} elements are within each other`, position)
+    if (depth > DEPTH_MAX) throw malformed(`elements are nested more than ${DEPTH_MAX} levels deep`, position)
     const declared = Object.entries(node.attributes).filter(([name]) => /^xmlns(:|$)/.test(name))
     const inner = new Map([...scope, ...declared.map(([name, value]) => [name.slice('xmlns:'.length), value] as const)])
     const [prefix, name] = node.name.includes(':') ? (node.name.split(':', 2) as [string, string]) : ['', node.name]
-    if (prefix !== '' && !inner.has(prefix)) throw malformed(`\`${prefix}:\` stands for no namespace`, position)
+    if (prefix !== '' && !inner.has(prefix)) throw malformed(`undeclared namespace prefix \`${prefix}:\``, position)
     return {
       namespace: inner.get(prefix) ?? '',
       name,
@@ -60,13 +60,13 @@ function rootOf(
       const [message] = thrown.message.split(/ \(line \d+|\n/)
       throw malformed(message!, { line: thrown.line, column: thrown.column })
     }
-    // Deeper than the parser's stack.
-    if (thrown instanceof RangeError) throw malformed('too many elements are within each other')
+    // The parser's stack overflowed.
+    if (thrown instanceof RangeError) throw malformed('elements are nested too deeply')
     throw thrown
   }
 }
 
-/** Places of ascending and other offsets, without reading the text anew each time. */
+/** Returns a function that maps offsets to positions without rescanning the text. */
 function positionsIn(text: string): (offset: number) => { line: number; column: number } {
   const starts = [0]
   for (let at = text.indexOf('\n'); at !== -1; at = text.indexOf('\n', at + 1)) starts.push(at + 1)

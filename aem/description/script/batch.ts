@@ -2,12 +2,12 @@ import { posix } from 'node:path'
 import type { Draft, Origin } from '../draft.ts'
 import { patternOf, type Streams } from '../shell.ts'
 
-/** What a batch system's directives ask for beside fields of a description. */
+/** The effects of batch directives other than job fields. */
 export interface Batch {
   readonly streams: Streams
   /** The directive that named each redirected stream. */
   readonly origins: Readonly<Partial<Record<(typeof STREAM_NAMES)[number], Origin | undefined>>>
-  /** Shell commands that come before the script, in its environment. */
+  /** Shell commands that run before the script and set up its environment. */
   readonly before: readonly string[]
 }
 
@@ -46,7 +46,7 @@ export function stageStreams({ streams, origins }: Batch, draft: Draft): void {
 
 const DISCARDED = '/dev/null'
 
-/** Variables as the shell sets them: a value may name others. */
+/** Builds an `export` command. Values are shell text and may refer to other variables. */
 export function exports(variables: Readonly<Record<string, string | undefined>>): string {
   const set = Object.entries(variables).flatMap(([name, value]) => (value === undefined ? [] : [`${name}=${value}`]))
   return `export ${set.join(' ')}`

@@ -1,9 +1,9 @@
 import type { Origin } from '../draft.ts'
 
-/** What a comment of a script says to whoever runs it. */
+/** A script comment that holds job options. */
 export interface Directive {
   readonly kind: 'ROOST' | 'SBATCH' | 'vishnu'
-  /** Behind the mark, to the end of the line. */
+  /** The rest of the line after the prefix. */
   readonly text: string
   readonly origin: Origin
 }
@@ -14,12 +14,12 @@ const MARKS = [
   ['vishnu', /^#%\s*(?=vishnu_)/i],
 ] as const
 
-/** Whether a text is a script: it says so in its first line, or has a directive before anything that is none. */
+/** Detects a script: the text starts with `#!` or has a directive among its leading comments. */
 export function isScript(text: string): boolean {
   return text.startsWith('#!') || directivesIn(text).above.length > 0
 }
 
-/** Directives count `above` the first command; sbatch takes those `below` for comments, and so does everybody here. */
+/** Splits directives into those `above` and `below` the first command. As in sbatch, only the former take effect. */
 export function directivesIn(text: string): {
   readonly above: readonly Directive[]
   readonly below: readonly Directive[]

@@ -5,7 +5,7 @@ interface Given {
   readonly origin: Origin
 }
 
-/** What batch systems send mail of, as `notify.on` has it; `ERROR` is VISHNU's word. */
+/** Maps mail types to `notify.on` events. `ERROR` comes from VISHNU. */
 const EVENTS: Readonly<Record<string, readonly string[]>> = {
   NONE: [],
   BEGIN: ['begin'],
@@ -15,16 +15,18 @@ const EVENTS: Readonly<Record<string, readonly string[]>> = {
   ALL: ['begin', 'end'],
 }
 
-/** Whom a script has mail sent to, and what of: names with commas between. Without either of them nothing is sent, and that is told. */
+/** Translates the mail address (`to`) and the comma-separated mail types (`of`). Warns if only one is given. */
 export function readMail(
   draft: Draft,
   { of, to }: { readonly of: Given | undefined; readonly to: Given | undefined },
 ): void {
   if (!of || !to)
-    return (of ?? to) && draft.note((of ?? to)!.origin, 'no mail is sent: it takes both an address and what of')
+    return (
+      (of ?? to) && draft.note((of ?? to)!.origin, 'no mail is sent unless both an address and a mail type are given')
+    )
   const events = new Set<string>()
   for (const name of of.value.toUpperCase().split(',')) {
-    if (!Object.hasOwn(EVENTS, name)) draft.note(of.origin, `no mail is sent of ${name}`)
+    if (!Object.hasOwn(EVENTS, name)) draft.note(of.origin, `mail type ${name} is ignored`)
     else for (const event of EVENTS[name]!) events.add(event)
   }
   if (events.size === 0) return

@@ -2,24 +2,24 @@ import { nearest } from '../../../overlay/index.ts'
 import type { Draft, Origin } from '../draft.ts'
 import type { Directive } from './directives.ts'
 
-/** An option of sbatch: its letter, whether it takes a value, and what becomes of it where it is not read into the description. */
+/** The syntax of an sbatch option, and how it is handled if roost cannot translate it. */
 interface Kind {
   readonly letter?: string
   readonly takes?: 'nothing' | 'maybe'
-  /** It changes nothing here, and this is told. */
+  /** If set, the option is ignored with this warning. */
   readonly note?: string
-  /** It would change what is run or where, and there is no way to do it. */
+  /** If set, the option is rejected with this message, because ignoring it would change what runs or where. */
   readonly refused?: string
 }
 
-const NO_ACCOUNTS = 'there are no accounts here: a job belongs to the member who signs it'
-const NO_QUEUES = 'there are no queues to choose from: `#ROOST where: ...` says which nodes may run it'
-const WHERE = 'say it as `#ROOST where: ...`, by what nodes are'
+const NO_ACCOUNTS = 'ignored; there are no accounts, and a job belongs to the member who submits it'
+const NO_QUEUES = 'there are no queues, so this is ignored; select nodes with `#ROOST where: ...`'
+const WHERE = 'not supported; select nodes by their attributes with `#ROOST where: ...`'
 
 export const SBATCH_OPTIONS: Readonly<Record<string, Kind>> = {
   account: { letter: 'A', note: NO_ACCOUNTS },
   array: { letter: 'a' },
-  begin: { letter: 'b', refused: 'a job cannot be told when to begin' },
+  begin: { letter: 'b', refused: 'a delayed start is not supported' },
   chdir: { letter: 'D' },
   comment: {},
   constraint: { letter: 'C', refused: WHERE },
@@ -29,16 +29,16 @@ export const SBATCH_OPTIONS: Readonly<Record<string, Kind>> = {
   exclude: { letter: 'x', refused: WHERE },
   exclusive: {
     takes: 'maybe',
-    refused: 'a whole node cannot be had; `--cpus-per-task` and `--mem` say what is needed of it',
+    refused: 'exclusive use of a node is not supported; request resources with `--cpus-per-task` and `--mem`',
   },
   export: {},
   gpus: { letter: 'G' },
   'gpus-per-node': {},
   gres: {},
-  hold: { letter: 'H', takes: 'nothing', refused: '`roost hold` holds a job that was submitted' },
+  hold: { letter: 'H', takes: 'nothing', refused: 'not supported; submit the job and then run `roost hold`' },
   input: { letter: 'i' },
   'job-name': { letter: 'J' },
-  licenses: { letter: 'L', refused: 'licences are not counted' },
+  licenses: { letter: 'L', refused: 'licence counting is not supported' },
   'mail-type': {},
   'mail-user': {},
   mem: {},
@@ -62,7 +62,7 @@ export interface GivenOption {
   readonly origin: Origin
 }
 
-/** The options of all `#SBATCH` lines, by their long names; of one that is given twice the later counts. */
+/** Returns the options of all `#SBATCH` lines by long name. The last occurrence of an option wins. */
 export function readOptions(directives: readonly Directive[], draft: Draft): Map<string, GivenOption> {
   const options = new Map<string, GivenOption>()
   for (const directive of directives) {
@@ -73,9 +73,9 @@ export function readOptions(directives: readonly Directive[], draft: Draft): Map
       const { takes, note, refused } = SBATCH_OPTIONS[name]!
       const named = { ...origin, name: `--${name}` }
       if (refused !== undefined) throw draft.unsupported(named, refused)
-      if (takes === 'nothing' && value !== undefined) throw draft.fault(named, 'it takes no value')
+      if (takes === 'nothing' && value !== undefined) throw draft.fault(named, 'this option takes no value')
       const given = value ?? (takes === undefined ? words[++at]?.text : '')
-      if (given === undefined) throw draft.fault(named, 'a value is expected behind it')
+      if (given === undefined) throw draft.fault(named, 'this option requires a value')
       if (note !== undefined) draft.note(named, note)
       options.set(name, { value: given, origin: named })
     }
@@ -88,20 +88,23 @@ function splitOption(text: string, origin: Origin, draft: Draft): { name: string
   if (long !== undefined) {
     if (Object.hasOwn(SBATCH_OPTIONS, long)) return { name: long, value }
     const guess = nearest(long, Object.keys(SBATCH_OPTIONS))
-    throw draft.fault({ ...origin, name: `--${long}` }, 'roost does not know this option of sbatch', {
-      hint: guess === undefined ? 'docs/formats.md lists those that it knows' : `did you mean \`--${guess}\`?`,
+    throw draft.fault({ ...origin, name: `--${long}` }, 'unknown sbatch option', {
+      hint:
+        guess === undefined
+          ? 'see docs/reference/formats.md for the supported options'
+          : `did you mean \`--${guess}\`?`,
     })
   }
   const [, letter, rest] = /^-(\w)([^]*)$/.exec(text) ?? []
   const name = Object.keys(SBATCH_OPTIONS).find((one) => letter !== undefined && SBATCH_OPTIONS[one]!.letter === letter)
   if (name === undefined)
-    throw draft.fault({ ...origin, name: text.slice(0, SHOWN_CHARS_MAX) }, 'roost does not know this option of sbatch')
+    throw draft.fault({ ...origin, name: text.slice(0, SHOWN_CHARS_MAX) }, 'unknown sbatch option')
   return { name, value: rest === '' ? undefined : rest }
 }
 
 const SHOWN_CHARS_MAX = 40
 
-/** Words as a shell cuts them, each with its place; a `#` where one would begin ends the line. */
+/** Splits a directive into shell words with their positions. A word that starts with `#` begins a comment. */
 function wordsOf({ text, origin }: Directive, draft: Draft): { readonly text: string; readonly origin: Origin }[] {
   const words: { text: string; origin: Origin }[] = []
   const pattern = /\s*((?:[^\s"'\\]|\\.|"(?:[^"\\]|\\.)*"|'[^']*')+)/y
@@ -109,7 +112,7 @@ function wordsOf({ text, origin }: Directive, draft: Draft): { readonly text: st
     const start = pattern.lastIndex
     const word = pattern.exec(text)
     const column = origin.column + start + /^\s*/.exec(text.slice(start))![0].length
-    if (!word) throw draft.fault({ ...origin, column }, 'a quote is not closed')
+    if (!word) throw draft.fault({ ...origin, column }, 'unterminated quote')
     if (word[1]!.startsWith('#')) break
     words.push({ text: unquote(word[1]!), origin: { ...origin, column } })
   }

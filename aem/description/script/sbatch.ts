@@ -7,8 +7,8 @@ import { readOptions, type GivenOption } from './sbatch-options.ts'
 import { slurmSeconds } from './time.ts'
 
 /**
- * The options of `#SBATCH` lines. Slurm runs the script on the first node and leaves the others to `srun`; here it runs on each, with the
- * cores of all tasks of that node, and finds `SLURM_...` as if that node were all.
+ * Translates `#SBATCH` lines. Slurm runs the script on the first node and leaves the others to `srun`. roost runs it on
+ * every node, with the cores of all tasks on that node and `SLURM_` variables that list only that node.
  */
 export function readSbatch(directives: readonly Directive[], draft: Draft, hasRoostArray: boolean): Batch {
   if (directives.length === 0) return NOTHING
@@ -48,7 +48,7 @@ class Options {
     const option = this.#given.get(name)
     if (!option) return undefined
     if (!/^[1-9]\d{0,8}$/.test(option.value))
-      throw this.#draft.fault(option.origin, 'a whole number from 1 is expected')
+      throw this.#draft.fault(option.origin, 'expected a whole number of at least 1')
     return Number(option.value)
   }
 }
@@ -59,14 +59,15 @@ interface Tasks {
   readonly cpusEach: number
 }
 
-/** `--nodes` that are not given are one: all tasks fit there, or no node matches. */
+/** Reads node and task counts. `--nodes` defaults to 1, so all tasks must then fit on one node. */
 function readTasks(options: Options, draft: Draft): Tasks {
   const nodes = options.get('nodes')
   const [, least, most] = /^(\d{1,6})(?:-(\d{1,6}))?$/.exec(nodes?.value ?? '1') ?? []
   if (least === undefined || Number(least) === 0)
-    throw draft.fault(nodes!.origin, 'a number of nodes, or the least and the most as `2-4`, is expected here')
+    throw draft.fault(nodes!.origin, 'expected a number of nodes or a range such as `2-4`')
   if (nodes) draft.set(['nodes'], Number(least), nodes.origin)
-  if (nodes && most !== undefined && most !== least) draft.note(nodes.origin, `it gets the least, ${least}`)
+  if (nodes && most !== undefined && most !== least)
+    draft.note(nodes.origin, `the job gets the minimum of the range, ${least}`)
   if (nodes && Number(least) > 1) draft.note(nodes.origin, 'the script runs once on each node, and there is no `srun`')
   const cpusEach = options.count('cpus-per-task') ?? 1
   const perNode =
@@ -83,9 +84,9 @@ function readNeeds(options: Options, draft: Draft, { perNode, cpusEach }: Tasks)
   ] as const)
     options.with(name, ({ value, origin }) => {
       const [, count, unit] = /^(\d{1,12})([KMGT]?)B?$/i.exec(value) ?? []
-      if (count === undefined) throw draft.fault(origin, 'a size such as `512`, in MiB, or `8G` is expected here')
+      if (count === undefined) throw draft.fault(origin, 'expected a size such as `512` (MiB) or `8G`')
       if (Number(count) === 0)
-        throw draft.unsupported(origin, 'all memory of a node cannot be had: say how much is needed')
+        throw draft.unsupported(origin, "requesting all of a node's memory is not supported; give a size")
       draft.set(
         ['limits', 'memory'],
         Number(count) * times * 1024 ** ('KMGT'.indexOf(unit!.toUpperCase() || 'M') + 1),
@@ -94,25 +95,24 @@ function readNeeds(options: Options, draft: Draft, { perNode, cpusEach }: Tasks)
     })
   options.with('time', ({ value, origin }) => {
     const seconds = slurmSeconds(value)
-    if (seconds === undefined)
-      throw draft.fault(origin, 'a time as `90`, in minutes, `1:30:00` or `2-12` is expected here')
-    // As Slurm has it, 0 is no limit.
+    if (seconds === undefined) throw draft.fault(origin, 'expected a time such as `90` (minutes), `1:30:00` or `2-12`')
+    // In Slurm, 0 means no limit.
     if (seconds > 0) draft.set(['limits', 'time'], seconds, origin)
   })
   for (const name of ['gres', 'gpus', 'gpus-per-node']) options.with(name, (option) => requireGpus(name, option, draft))
 }
 
-/** `2`, `a100:2`; as a generic resource `gpu`, `gpu:2`, `gpu:a100:2`. */
+/** Turns a GPU request into a condition on nodes: `2` or `a100:2`, or with `--gres` `gpu`, `gpu:2` or `gpu:a100:2`. */
 function requireGpus(name: string, { value, origin }: GivenOption, draft: Draft): void {
   const parts = value.split(':')
   const isGpu = name !== 'gres' || parts.shift() === 'gpu'
   const count = /^\d{1,4}$/.test(parts.at(-1) ?? '') ? parts.pop() : '1'
   const [model, ...others] = parts
   if (!isGpu || others.length > 0 || !/^[\w.-]*$/.test(model ?? ''))
-    throw draft.unsupported(origin, 'of generic resources only GPUs are known: `gpu:2`, `gpu:a100:2`')
+    throw draft.unsupported(origin, 'GPUs are the only supported generic resource, for example `gpu:2` or `gpu:a100:2`')
   draft.require(`Gpus >= ${count}`, origin)
   if (model !== undefined) draft.require(`regexp("${model.replaceAll('.', '[.]')}", GpuModel, "i")`, origin)
-  draft.note(origin, 'the node has them, but they are not promised to this job alone')
+  draft.note(origin, 'the job runs on a node with these GPUs, but they are not allocated exclusively')
 }
 
 const ENDINGS: Readonly<Record<string, string>> = { afterok: 'done', afternotok: 'failed', afterany: 'any' }
@@ -127,22 +127,22 @@ function readOrder(options: Options, draft: Draft): void {
       if (on === undefined || jobs.length === 0)
         throw draft.unsupported(
           origin,
-          '`afterok:JOB`, `afternotok:JOB` and `afterany:JOB` are known, with commas between',
+          'only comma-separated `afterok:JOB`, `afternotok:JOB` and `afterany:JOB` are supported',
         )
       for (const job of jobs) draft.append(['after'], { job, on }, origin)
     }
   })
 }
 
-/** Nothing of the environment of who submits is ever taken along. */
+/** Translates `--export`. The submitter's environment is never passed to a job. */
 function readExport(options: Options, draft: Draft): void {
   options.with('export', ({ value, origin }) => {
     for (const part of value.split(',')) {
       const [, name, given] = /^([^=]*)=([^]*)$/.exec(part) ?? []
       if (name !== undefined) draft.set(['env', name], given!, origin)
-      else if (part === 'ALL') draft.note(origin, 'the environment that it is submitted in is not taken along')
+      else if (part === 'ALL') draft.note(origin, 'your current environment is not passed to the job')
       else if (part !== 'NONE' && part !== 'NIL')
-        throw draft.unsupported(origin, `say the value too, as \`${part}=...\``)
+        throw draft.unsupported(origin, `give the value explicitly, as in \`${part}=...\``)
     }
   })
 }
@@ -157,7 +157,7 @@ function readStreams(options: Options, draft: Draft): Batch['streams'] {
   const input = options.get('input')
   const mode = options.get('open-mode')
   if (mode && !['append', 'truncate'].includes(mode.value))
-    throw draft.fault(mode.origin, '`append` or `truncate` is expected here')
+    throw draft.fault(mode.origin, 'expected `append` or `truncate`')
   const [output, error] = [file('output'), file('error')]
   return {
     ...(output && { output }),
@@ -168,7 +168,7 @@ function readStreams(options: Options, draft: Draft): Batch['streams'] {
   }
 }
 
-/** What sbatch fills into names of files, and where it comes from here. */
+/** Maps sbatch's file name placeholders to environment variables. */
 const FILLED: Readonly<Record<string, string>> = {
   j: 'ROOST_JOB',
   J: 'ROOST_JOB',
@@ -187,7 +187,8 @@ function templateOf({ value, origin }: GivenOption, draft: Draft): Template {
     .map((part) => {
       const letter = /^%\d*([A-Za-z%])$/.exec(part)?.[1]
       if (letter === undefined || letter === '%') return letter ?? part
-      if (!Object.hasOwn(FILLED, letter)) throw draft.unsupported(origin, `\`%${letter}\` is not filled in`)
+      if (!Object.hasOwn(FILLED, letter))
+        throw draft.unsupported(origin, `the placeholder \`%${letter}\` is not supported`)
       if (part.length > 2) draft.note(origin, `the zero padding in \`${part}\` is ignored`)
       return { variable: FILLED[letter]! }
     })

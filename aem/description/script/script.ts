@@ -11,15 +11,14 @@ import { readSbatch } from './sbatch.ts'
 import { readVishnu } from './vishnu.ts'
 
 /**
- * A script with directives in its comments. What it runs is the script itself, by the interpreter that its first line names, once on each
- * node. Directives of several systems may stand together: those of a later kind have the last word, `#ROOST` above all.
+ * Parses a script with directives. The job runs the script once per node, with the interpreter on its first line.
+ * Directives can be mixed: `#ROOST` overrides `#SBATCH`, which overrides VISHNU's.
  */
 export function parseScript(text: string, file: string): readonly JobText[] {
   const draft = new Draft({ file, text }, { notesOverrides: true })
   const whole: Origin = { line: 1, column: 1, name: 'script' }
-  if (!text.startsWith('#!')) throw draft.fault(whole, 'the first line names what runs it, as `#!/bin/sh` does')
-  if (/^.*\r\n/.test(text))
-    throw draft.fault(whole, 'its lines end as on Windows, which interpreters do not take: `dos2unix` mends them')
+  if (!text.startsWith('#!')) throw draft.fault(whole, 'the first line must name an interpreter, such as `#!/bin/sh`')
+  if (/^.*\r\n/.test(text)) throw draft.fault(whole, 'the script has Windows line endings; convert it with `dos2unix`')
   const { above, below } = directivesIn(text)
   const of = (kind: Directive['kind']): readonly Directive[] => above.filter((directive) => directive.kind === kind)
   draft.setDefault(['name'], file === 'standard input' ? 'script' : basename(file))
@@ -30,13 +29,13 @@ export function parseScript(text: string, file: string): readonly JobText[] {
   stageStreams(batch, draft)
   draft.set(['run'], launchOf(text, batch), whole)
   noteForeignDirectives(text, draft)
-  for (const { origin } of below) draft.note(origin, 'it stands below the first command, and is a comment there')
+  for (const { origin } of below) draft.note(origin, 'ignored because it comes after the first command')
   return [draft.finish(whole)]
 }
 
 /**
- * The script as a file beside the sandbox, since any interpreter takes it so, and its standard input is left to it. `$0` and `$1` are its
- * name and its text.
+ * Builds a command that writes the script to a temporary file and runs it. That works with any interpreter and leaves
+ * stdin free. `$0` is the file name and `$1` the script's text.
  */
 function launchOf(script: string, { streams, before }: Batch): Plain {
   const launch = 'printf %s "$1" >"$TMPDIR/$0" && chmod 700 "$TMPDIR/$0" && '
@@ -44,7 +43,7 @@ function launchOf(script: string, { streams, before }: Batch): Plain {
   return ['/bin/sh', '-c', lines.join('\n'), 'script', script]
 }
 
-/** All else is blank, so that a place there is the same place in the script. */
+/** Parses the `#ROOST` lines as one YAML table. Everything else is blanked out, so that positions match the script. */
 function parseDirectives(
   directives: readonly Directive[],
   { file, text }: { file: string; text: string },

@@ -1,6 +1,6 @@
 /**
- * Seconds from `minutes`, `minutes:seconds`, `hours:minutes:seconds` or `days-hours[:minutes[:seconds]]`, as Slurm reads them; undefined where it
- * is none.
+ * Converts a Slurm time to seconds: `minutes`, `minutes:seconds`, `hours:minutes:seconds` or
+ * `days-hours[:minutes[:seconds]]`. Returns undefined if it is invalid.
  */
 export function slurmSeconds(text: string): number | undefined {
   const [, days, rest] = /^(?:(\d{1,6})-)?(\d{1,9}(?::\d{1,6}){0,2})$/.exec(text) ?? []
@@ -11,7 +11,7 @@ export function slurmSeconds(text: string): number | undefined {
   return ((Number(days ?? 0) * 24 + hours!) * 60 + (minutes ?? 0)) * 60 + (seconds ?? 0)
 }
 
-/** Seconds from `[[[days:]hours:]minutes:]seconds`, as VISHNU reads them; undefined where it is none. */
+/** Converts a VISHNU time, `[[[days:]hours:]minutes:]seconds`, to seconds. Returns undefined if it is invalid. */
 export function vishnuSeconds(text: string): number | undefined {
   if (!/^\d{1,9}(:\d{1,6}){0,3}$/.test(text)) return undefined
   const scales = [1, 60, 3_600, 86_400]

@@ -11,10 +11,10 @@ interface Line {
   readonly origin: Origin
 }
 
-/** What is left undone, and why. */
+/** Directives that are ignored, with their warnings. */
 const NOTES: Readonly<Record<string, string>> = {
-  group: 'there are no groups here: a job belongs to the member who signs it',
-  queue: 'there are no queues to choose from: `#ROOST where: ...` says which nodes may run it',
+  group: 'ignored; there are no groups, and a job belongs to the member who submits it',
+  queue: 'there are no queues, so this is ignored; select nodes with `#ROOST where: ...`',
 }
 
 const KNOWN = [
@@ -23,7 +23,10 @@ const KNOWN = [
   ...Object.keys(NOTES),
 ]
 
-/** VISHNU's generic directives, `#% vishnu_NAME=VALUE`. Names have no case; of two lines with one name the later counts. */
+/**
+ * Translates VISHNU's generic directives, `#% vishnu_NAME=VALUE`. Names are case-insensitive, and the last occurrence
+ * wins.
+ */
 export function readVishnu(directives: readonly Directive[], draft: Draft): Batch {
   if (directives.length === 0) return NOTHING
   const lines = new Map(directives.map((directive) => readLine(directive, draft)))
@@ -46,7 +49,10 @@ export function readVishnu(directives: readonly Directive[], draft: Draft): Batc
   }
 }
 
-/** The node file names this machine alone, a line a core, as the script runs by itself on each. */
+/**
+ * Sets VISHNU's variables. The node file lists only this machine, once per core, because each node runs the script
+ * separately.
+ */
 const ENVIRONMENT = [
   exports({
     VISHNU_BATCHJOB_ID: '"$ROOST_JOB"',
@@ -60,16 +66,16 @@ const ENVIRONMENT = [
 function readLine({ text, origin }: Directive, draft: Draft): [string, Line] {
   const [, written = '', value] = /^vishnu_(\w*)\s*=(.*)$/i.exec(text)?.map((part) => part.trim()) ?? []
   const named = { ...origin, name: `vishnu_${written}` }
-  if (value === undefined) throw draft.fault(origin, 'a line `#% vishnu_NAME=VALUE` is expected here')
+  if (value === undefined) throw draft.fault(origin, 'expected a line `#% vishnu_NAME=VALUE`')
   const name = written.toLowerCase()
   if (!KNOWN.includes(name)) {
     const guess = nearest(name, KNOWN)
-    throw draft.fault(named, 'there is no such directive', {
-      hint: guess === undefined ? `known are ${KNOWN.join(', ')}` : `did you mean \`vishnu_${guess}\`?`,
+    throw draft.fault(named, 'unknown directive', {
+      hint: guess === undefined ? `valid directives are ${KNOWN.join(', ')}` : `did you mean \`vishnu_${guess}\`?`,
     })
   }
   const unquoted = /^(["'])(.*)\1$/.exec(value)?.[2] ?? value
-  if (unquoted === '') throw draft.fault(named, 'a value is expected behind the `=`')
+  if (unquoted === '') throw draft.fault(named, 'expected a value after `=`')
   return [name, { value: unquoted, origin: named }]
 }
 
@@ -79,7 +85,7 @@ function readRoom(lines: ReadonlyMap<string, Line>, draft: Draft): void {
   const both = lines.get('nbnodesandcpupernode')
   if (both) {
     const [nodes, cores, more] = both.value.split(':')
-    if (cores === undefined || more !== undefined) throw draft.fault(both.origin, '`NODES:CORES` is expected here')
+    if (cores === undefined || more !== undefined) throw draft.fault(both.origin, 'expected `NODES:CORES`')
     draft.set(['nodes'], countIn({ ...both, value: nodes! }, draft), both.origin)
     draft.set(['cores'], countIn({ ...both, value: cores }, draft), both.origin)
     if (nodes !== '1') draft.note(both.origin, 'the script runs once on each node')
@@ -93,17 +99,17 @@ function readRoom(lines: ReadonlyMap<string, Line>, draft: Draft): void {
 function cpuLimit(lines: ReadonlyMap<string, Line>, draft: Draft): string[] {
   const line = lines.get('cput')
   if (!line) return []
-  draft.note(line.origin, 'it is held for each process by itself')
+  draft.note(line.origin, 'the limit applies to each process separately')
   return [`ulimit -t ${quote(String(secondsIn(line, draft)))}`]
 }
 
 function countIn({ value, origin }: Line, draft: Draft): number {
-  if (!/^\d{1,9}$/.test(value)) throw draft.fault(origin, 'a whole number is expected here')
+  if (!/^\d{1,9}$/.test(value)) throw draft.fault(origin, 'expected a whole number')
   return Number(value)
 }
 
 function secondsIn({ value, origin }: Line, draft: Draft): number {
   const seconds = vishnuSeconds(value)
-  if (seconds === undefined) throw draft.fault(origin, 'a time as `HH:MM:SS` is expected here')
+  if (seconds === undefined) throw draft.fault(origin, 'expected a time as `HH:MM:SS`')
   return seconds
 }

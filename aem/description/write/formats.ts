@@ -9,8 +9,8 @@ export const JOB_FORMATS = ['yaml', 'jsdl', 'jdl'] as const
 export type JobFormat = (typeof JOB_FORMATS)[number]
 
 /**
- * Jobs as the text of one file, which reads back to jobs that do the same. `JOB_FIELD_UNSUPPORTED` where the format cannot hold them, as JSDL can
- * hold but one.
+ * Serialises jobs to a file that parses back to equivalent jobs. Throws `JOB_FIELD_UNSUPPORTED` if the format cannot
+ * express them.
  */
 export function formatJobs(jobs: readonly JobText[], format: JobFormat): Written {
   switch (format) {
@@ -20,9 +20,13 @@ export function formatJobs(jobs: readonly JobText[], format: JobFormat): Written
       return writeJdl(jobs)
     case 'jsdl':
       if (jobs.length > 1)
-        throw new RoostError('JOB_FIELD_UNSUPPORTED', `a document of JSDL has one job, and here are ${jobs.length}`, {
-          hint: 'put each job into a file of its own, or take `--to jdl`',
-        })
+        throw new RoostError(
+          'JOB_FIELD_UNSUPPORTED',
+          `a JSDL document holds one job, but this file has ${jobs.length}`,
+          {
+            hint: 'put each job in its own file, or use `--to jdl`',
+          },
+        )
       return writeJsdl(jobs[0]!)
   }
 }

@@ -9,7 +9,7 @@ import { afterShell, fieldsBeyond, isPattern, loopOf, wordsOf, type Written } fr
 
 const KNOWN = ['name', 'run', 'env', 'cores', 'array', 'stage', 'workdir', 'where', 'rank']
 
-/** Jobs as JDL: an ad, or of several a collection of them. An array is a parametric job. */
+/** Writes one job as a JDL ad, or several as a collection. An array becomes a parametric job. */
 export function writeJdl(jobs: readonly JobText[]): Written {
   const written = jobs.map(writeJob)
   const [only, ...others] = written
@@ -25,13 +25,9 @@ function writeJob(job: JobText): Written {
   const { name, cores, where, rank, retries, stage, env } = description
   const loop = loopOf(description)
   if (description.container?.includes('/'))
-    throw new RoostError(
-      'JOB_FIELD_UNSUPPORTED',
-      'JDL has no directories for input files, as for that of the container',
-      {
-        hint: 'take `--to yaml` or `--to jsdl`, or put the image beside the job',
-      },
-    )
+    throw new RoostError('JOB_FIELD_UNSUPPORTED', 'JDL cannot stage the container image into a subdirectory', {
+      hint: 'use `--to yaml` or `--to jsdl`, or put the image next to the job file',
+    })
   const [program, ...words] = besideEachOther(stage.in, withVariables(env, wordsOf(description)))
   const known = retries.exit === 0 ? [...KNOWN, 'retry'] : KNOWN
   const isSayable = ({ name: file, url, sha256 }: RemoteFile): boolean =>
@@ -72,22 +68,22 @@ function textOf(value: Value | { readonly expression: string }): string {
     : formatValue(value)
 }
 
-/** JDL fills variables into the values of others; `env` does not. */
+/** Passes values that contain `$` through env(1), because JDL would expand them. */
 function withVariables(env: Readonly<Record<string, string>>, words: readonly string[]): readonly string[] {
   const given = Object.entries(env).filter(([, value]) => value.includes('$'))
   return given.length === 0 ? words : ['/usr/bin/env', ...given.map(([name, value]) => `${name}=${value}`), ...words]
 }
 
-/** JDL puts all files beside each other: those that were in directories are put back there first. */
+/** Prepends commands that move inputs back into their directories, because JDL stages all files into one. */
 function besideEachOther(files: readonly string[], words: readonly string[]): readonly string[] {
   const names = files.map((file) => posix.basename(file))
   const twice = names.find((name, index) => names.indexOf(name) !== index)
   if (twice !== undefined)
     throw new RoostError(
       'JOB_FIELD_UNSUPPORTED',
-      `JDL puts all input files into one directory, and two are called ${twice}`,
+      `JDL puts all input files in one directory, but two are named ${twice}`,
       {
-        hint: 'take `--to yaml` or `--to jsdl`',
+        hint: 'use `--to yaml` or `--to jsdl`',
       },
     )
   const deep = files.filter((file) => file.includes('/'))

@@ -6,7 +6,7 @@ import { fieldsBeyond, isPattern, loopOf, wordsOf, type Loop, type Written } fro
 
 const KNOWN = ['name', 'run', 'env', 'nodes', 'cores', 'memory', 'array', 'limits', 'stage', 'workdir']
 
-/** A job as a JSDL document with a POSIX application. An array is a sweep over `ROOST_ARRAY_INDEX`. */
+/** Writes a job as JSDL with a POSIX application. An array becomes a sweep over `ROOST_ARRAY_INDEX`. */
 export function writeJsdl(job: JobText): Written {
   const { description } = job
   const { name, env, nodes, cores, memoryBytes = 0, limits, stage } = description
@@ -50,7 +50,7 @@ export function writeJsdl(job: JobText): Written {
   return { text: `${XML_DECLARATION}${document}\n`, beyond: Object.keys(beyond) }
 }
 
-/** A sweep over the variable at this position, from 1. */
+/** Builds a sweep over the environment variable at `position`, counted from 1. */
 function sweepOver(position: number, { first, last, step }: Loop): string {
   const path = `/j:JobDefinition/j:JobDescription/j:Application/p:POSIXApplication/p:Environment[${position}]`
   const binding = (prefix: string, ns: string): string => tag('sweep:NamespaceBinding', '', { prefix, ns })

@@ -4,13 +4,13 @@ import type { Fields } from '../draft.ts'
 import type { JobText } from '../job-text.ts'
 import { quote } from '../shell.ts'
 
-/** A job's text in another format, and the fields that stand in it for roost alone. */
+/** A converted job file. `beyond` names the fields that had to go into roost's extension. */
 export interface Written {
   readonly text: string
   readonly beyond: readonly string[]
 }
 
-/** An array that other formats know: from one number to another, as many at once as there is room for. */
+/** An array that foreign formats can express: a single range without a concurrency limit. */
 export interface Loop {
   readonly first: number
   readonly last: number
@@ -24,8 +24,8 @@ export function loopOf({ array }: JobDescription): Loop | undefined {
 }
 
 /**
- * The fields that a format has no words for, as they are written. `known` are those that it has words for, but for an array that is no loop,
- * a limit of the disk, patterns of files, where they are to be, and files from elsewhere of which it cannot say all.
+ * Returns the raw fields that a format cannot express: those not in `known`, arrays that are not a `Loop`, the disk
+ * limit, output patterns, `stage.to`, and remote inputs that fail the given test.
  */
 export function fieldsBeyond(
   { raw, description }: JobText,
@@ -55,13 +55,13 @@ export function isPattern(name: string): boolean {
   return /[*?[\]{}!\\]/.test(name)
 }
 
-/** What a job runs as a program and its arguments, started where it is to start. */
+/** Returns the job's program and arguments, wrapped to start in its working directory. */
 export function wordsOf({ run, workdir }: JobDescription): readonly string[] {
   const words = typeof run === 'string' ? ['/bin/sh', '-c', run] : run
   return workdir === undefined ? words : afterShell(`mkdir -p ${quote(workdir)} && cd ${quote(workdir)}`, words)
 }
 
-/** The same words, run after some commands of a shell. */
+/** Wraps a command so that the shell commands in `text` run first. */
 export function afterShell(text: string, words: readonly string[]): readonly string[] {
   return ['/bin/sh', '-c', `${text} && exec "$@"`, 'sh', ...words]
 }

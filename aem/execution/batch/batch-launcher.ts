@@ -34,35 +34,41 @@ import { Submitter } from './submitter.ts'
 
 export interface BatchDependencies extends Omit<SetupDependencies, 'serveJob'> {
   readonly queue: BatchQueue
-  /** Told once for every unit that ends while this launcher lives, and not for what `recover` returns as ended. */
+  /**
+   * Called once for each unit that ends while the launcher is open, but not for those that `recover` returns as ended.
+   */
   readonly onExit: (unitId: UnitId, exit: UnitExit) => void
 }
 
 export interface BatchOptions {
-  /** How often the batch system is asked about its jobs and its hosts. More often tells sooner what is free; all its users pay for it. */
+  /** How often to poll the batch system. A shorter interval finds free cores sooner but adds load for all its users. */
   readonly askMs: number
-  /** Between TERM and KILL at the time limit. */
+  /** The delay between TERM and KILL at the time limit. */
   readonly graceMs: number
 }
 
 export const BATCH_OPTIONS: BatchOptions = { askMs: 10_000, graceMs: 5_000 }
 
-/** How long a daemon that starts waits for the batch system, before it says of itself that it has nothing to give. */
+/** How long start-up waits for the batch system before the node advertises no capacity. */
 const FIRST_ANSWER_MS_MAX = 5_000
-const NO_ATTACHING = 'this node runs units in a batch system, and can attach no process'
-/** How often the directories of units are looked at, in which they say that they have begun or ended. */
+const NO_ATTACHING = 'cannot attach a process: this node runs units through a batch system'
+/** How often to check unit directories for starts and exits. */
 const LOOK_MS = 500
-/** How often a batch job that has gone without a trace before its unit began is submitted anew. */
+/** How many times to resubmit a batch job that disappears before its unit starts. */
 const SUBMISSIONS_MAX = 5
-/** How often a batch job is missed until something follows from it: the last word of its unit may come later, over the network. */
+/**
+ * How many listings must lack a batch job before it counts as gone. Its exit record may arrive late on a network file
+ * system.
+ */
 const MISSED_MAX = 2
-/** How long the batch system may take to say why it ended a unit. */
+/** How many times to ask the batch system why it ended a unit. */
 const EXPLANATION_LOOKS_MAX = 5
 const EXPLANATION_LOOK_MS = 1_000
 
 /**
- * Units as jobs of a batch system, whose hosts see the units' directories at the same path. The directories say how units stand; the batch
- * system is asked only for what they cannot tell: that one is gone without a word, and why. While it does not answer, nothing follows from that.
+ * Runs units as batch jobs. The cluster's hosts must see the unit directories at the same path. These directories are
+ * the source of unit state; the batch system is only asked whether and why a job vanished. An unreachable batch system
+ * changes no unit's state.
  */
 export class BatchLauncher implements BackEnd {
   readonly #dependencies: BatchDependencies
@@ -89,12 +95,12 @@ export class BatchLauncher implements BackEnd {
     void this.#repeat(options.askMs, () => this.#ask())
   }
 
-  /** Resolves when it is known what the cluster has, or that its batch system takes its time. */
+  /** Resolves when the cluster's resources are known, or after `FIRST_ANSWER_MS_MAX`. */
   async ready(): Promise<void> {
     await Promise.race([this.#firstLook, pause(FIRST_ANSWER_MS_MAX, this.#closing.signal)])
   }
 
-  /** The hosts have other clocks than this machine, and go on without it. */
+  /** Leases cannot be enforced: batch hosts have their own clocks and keep running without this machine. */
   readonly holdsLeases = false
 
   get uptimeMs(): number {
@@ -108,7 +114,7 @@ export class BatchLauncher implements BackEnd {
     return this.#setup.objectionTo(order)
   }
 
-  /** Resolves when the batch system has begun it, which may take days. */
+  /** Resolves when the batch system has started the unit, which may take days. */
   async start(order: UnitOrder): Promise<void> {
     const known = this.#units.get(order.unitId)
     if (known || this.#shelved.directoryOf(order.unitId)) return known?.begun.promise
@@ -142,7 +148,7 @@ export class BatchLauncher implements BackEnd {
       if (signal !== 'KILL') throw thrown
       this.#submitter.withdraw(unit)
     }
-    // What stands still does not end.
+    // A suspended unit must be resumed before it can exit.
     if (signal === 'KILL') await this.resume(unitId)
   }
 
@@ -213,12 +219,12 @@ export class BatchLauncher implements BackEnd {
     return unit?.state === 'preparing' ? this.#cluster.waitOf(unit.label) : undefined
   }
 
-  /** The hosts are others. */
+  /** Returns no readings, because units run on other hosts. */
   readings(): ReadonlyMap<UnitId, never> {
     return new Map<UnitId, never>()
   }
 
-  /** What the shim has written down there. */
+  /** Returns the usage that the shim recorded when the unit ended. */
   usageOf(unitId: UnitId): UnitUsage | undefined {
     const unit = this.#units.get(unitId)
     return unit && hasEnded(unit) ? unit.directory?.readUsage() : undefined
@@ -263,7 +269,7 @@ export class BatchLauncher implements BackEnd {
       dir: directory!.path,
       path: env['PATH']!,
       timeMs: order.limits.timeMs,
-      // The batch system holds it, on however many hosts.
+      // The batch system enforces the memory limit across all hosts.
       memoryBytes: undefined,
       graceMs: this.#options.graceMs,
       run: order.run,
@@ -300,11 +306,11 @@ export class BatchLauncher implements BackEnd {
     }
   }
 
-  /** What the units' directories say. */
+  /** Updates unit states from their directories. */
   async #look(): Promise<void> {
     for (const unit of this.#units.values()) {
       if (hasEnded(unit) || unit.directory === undefined) continue
-      // There may be thousands, on a disk that is far away.
+      // Yield to the event loop: there may be thousands of units on a slow network disk.
       await turn()
       if (unit.state === 'preparing' && hasBegun(unit.directory)) {
         unit.state = 'running'
@@ -315,7 +321,7 @@ export class BatchLauncher implements BackEnd {
     }
   }
 
-  /** What the batch system says. */
+  /** Reconciles units with the batch system's job list. */
   async #ask(): Promise<void> {
     const listing = await this.#cluster.list()
     if (listing === undefined) return
@@ -325,13 +331,13 @@ export class BatchLauncher implements BackEnd {
       if (hasEnded(unit) || unit.submittedMs >= listing.askedMs) continue
       const job = listing.jobs.get(unit.label)
       if (job?.state === 'queued' && job.reason !== undefined)
-        this.#forestall(unit, `it would wait forever: ${job.reason}`)
+        this.#forestall(unit, `the batch job would wait forever: ${job.reason}`)
       else if (job !== undefined && job.state !== 'ended') unit.missedCount = 0
       else if (++unit.missedCount >= MISSED_MAX) void this.#do(this.#miss(unit, job))
     }
   }
 
-  /** Its batch job is over or gone, and it has not said how it ended. */
+  /** Handles a unit whose batch job ended or vanished without an exit record. */
   async #miss(unit: BatchUnit, listed: BatchJob | undefined): Promise<void> {
     const directory = unit.directory!
     unit.missedCount = 0
@@ -346,7 +352,7 @@ export class BatchLauncher implements BackEnd {
     const how = job ? `its batch job ended: ${job.reason}` : 'its batch job is gone'
     if (directory.claim())
       return this.#giveUp(unit, new RoostError('UNIT_FAILED', `${how}; its host may not see ${directory.path}`))
-    // The batch system may have forgotten what runs on.
+    // The batch system may have lost track of a job that is still running.
     if (job === undefined && (await this.#isThere(unit))) {
       unit.submittedMs = performance.now()
       return
@@ -369,22 +375,22 @@ export class BatchLauncher implements BackEnd {
     unit.state = 'ended'
     unit.begun.resolve()
     const exit = await this.#explained(unit, seen)
-    // Its next life asks again.
+    // The daemon asks again after its restart.
     if (this.#closing.signal.aborted) return
     await unit.directory!.writeExit(exit).catch((cause: unknown) => {
-      this.#dependencies.log.warn({ unit: unit.order.unitId, cause }, 'how a unit ended is not written')
+      this.#dependencies.log.warn({ unit: unit.order.unitId, cause }, 'failed to record the exit status of a unit')
     })
     unit.ended.resolve()
     this.#dependencies.onExit(unit.order.unitId, exit)
   }
 
-  /** A failure that nobody here has asked for may be the batch system's doing, at a limit. */
+  /** Asks whether an unexpected failure was caused by a limit of the batch system. */
   async #explained(unit: BatchUnit, exit: UnitExit): Promise<UnitExit> {
     const isFailure = exit.kind === 'signalled' || (exit.kind === 'exited' && exit.code !== 0)
     if (!isFailure || unit.isToldToEnd) return exit
     for (let look = 0; look < EXPLANATION_LOOKS_MAX; look++) {
       const listed = (await this.#cluster.list())?.jobs.get(unit.label)
-      // A limit ends with a signal; to look for what is past may take the batch system long.
+      // History queries can be slow, so use one only after a signal, which is how limits end a job.
       const job = listed ?? (exit.kind === 'signalled' ? await this.#dependencies.queue.recall(unit.label) : undefined)
       if (job === undefined) return exit
       if (job.state === 'ended') return job.end ? { kind: job.end } : exit
@@ -393,15 +399,19 @@ export class BatchLauncher implements BackEnd {
     return exit
   }
 
-  /** Makes sure that it never begins; false where it has. */
+  /** Prevents a unit from starting. Returns false if it already has. */
   #abandon(unit: BatchUnit): boolean {
     unit.preparation.abort()
     const { directory } = unit
-    // While it is prepared, that gives it up.
-    return directory === undefined || !hasScript(directory) || this.#forestall(unit, 'it was stopped before it began')
+    // If the unit is still being prepared, the abort is enough.
+    return (
+      directory === undefined ||
+      !hasScript(directory) ||
+      this.#forestall(unit, 'the unit was stopped before it started')
+    )
   }
 
-  /** Of a unit whose batch job waits; false where its process has been quicker. */
+  /** Cancels a unit whose batch job is queued. Returns false if its shim claimed it first. */
   #forestall(unit: BatchUnit, why: string): boolean {
     if (!unit.directory!.claim()) return false
     this.#submitter.withdraw(unit)
@@ -409,7 +419,7 @@ export class BatchLauncher implements BackEnd {
     return true
   }
 
-  /** No process of it was or ever will be. */
+  /** Fails and removes a unit that has not started and never will. */
   #giveUp(unit: BatchUnit, why: unknown): void {
     if (hasEnded(unit)) return
     this.#units.delete(unit.order.unitId)
@@ -426,17 +436,17 @@ export class BatchLauncher implements BackEnd {
     }
   }
 
-  /** Nobody waits for it: a disk that fails is told, and the others go on. */
+  /** Runs background work and logs its failure, so that a disk error does not affect other units. */
   async #do(work: Promise<void>): Promise<void> {
     try {
       await work
     } catch (cause) {
-      this.#dependencies.log.error({ cause }, 'trouble with units in the batch system')
+      this.#dependencies.log.error({ cause }, 'failed to update units in the batch system')
     }
   }
 }
 
-/** Its first process is there, or was. */
+/** Checks whether the unit's first process has started. */
 function hasBegun(directory: UnitDirectory): boolean {
   return directory.group !== undefined || directory.readExit() !== undefined
 }

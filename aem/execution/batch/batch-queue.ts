@@ -2,29 +2,29 @@ import { spawn } from 'node:child_process'
 import { Mutex, RoostError } from '../../../overlay/index.ts'
 import type { BatchJob, BatchRequest, BatchSystem, Cluster, Command, Join, Place } from './batch-system.ts'
 
-/** How long a program of the batch system may take; most try for a while where nobody answers them. */
+/** Timeout for a batch system command. Most of them retry for a while if their server is down. */
 const COMMAND_MS_MAX = 60_000
-/** What it may print: some hundred thousand jobs. */
+/** Output limit for one command, enough for several hundred thousand jobs. */
 const OUTPUT_BYTES_MAX = 64 * 1_048_576
-/** Of what it says when it fails, this much is passed on. */
+/** How much of a failed command's output goes into the error. */
 const COMPLAINT_CHARS_MAX = 500
 
-/** The jobs of one user as the batch system had them at one moment. */
+/** A snapshot of one user's batch jobs. */
 export interface Listing {
-  /** When it was asked: what was submitted later need not be there. */
+  /** When the listing was requested. Jobs submitted later may be missing. */
   readonly askedMs: number
-  /** By label. */
+  /** The jobs by label (see `labelOf`). */
   readonly jobs: ReadonlyMap<string, BatchJob>
 }
 
-/** What tells a batch job from all others of this daemon: its name, and in an array its number there. */
+/** Returns the label that identifies one of this daemon's batch jobs: its name, plus its task number in an array. */
 export function labelOf(name: string, task?: number): string {
   return task === undefined ? name : `${name}${TASK_MARK}${task}`
 }
 
 const TASK_MARK = '#'
 
-/** Speaks to a batch system through its programs. Whatever they do not do is `UNIT_FAILED`, in their own words. */
+/** Runs a batch system's commands. A failure becomes `UNIT_FAILED` with the command's own message. */
 export class BatchQueue {
   readonly #system: BatchSystem
   readonly #place: Place
@@ -40,12 +40,12 @@ export class BatchQueue {
     return this.#system.name
   }
 
-  /** The variable that tells the jobs of an array apart; undefined where there are no arrays. */
+  /** The environment variable that holds an array task's number. Undefined if arrays are not supported. */
   get taskVariable(): string | undefined {
     return this.#system.taskVariable
   }
 
-  /** How a program joins a job that runs; undefined where none can. */
+  /** How to run a command inside a running job. Undefined if that is not supported. */
   get join(): Join | undefined {
     return this.#system.join
   }
@@ -59,7 +59,9 @@ export class BatchQueue {
     await this.#run(this.#system.cancel(ids))
   }
 
-  /** Of several with one name the one that has got furthest counts. */
+  /**
+   * Lists the user's jobs. If several share a label, a running one wins over a queued one, and that over an ended one.
+   */
   async list(): Promise<Listing> {
     const askedMs = performance.now()
     const jobs = new Map<string, BatchJob>()
@@ -71,7 +73,7 @@ export class BatchQueue {
     return { askedMs, jobs }
   }
 
-  /** How a job ended that is not listed any more; undefined where the batch system does not say so. */
+  /** Looks up a finished job in the history. Returns undefined if there is no record. */
   async recall(label: string): Promise<BatchJob | undefined> {
     const { past } = this.#system
     if (past === undefined) return undefined
@@ -79,7 +81,7 @@ export class BatchQueue {
       const jobs = past.read(await this.#run(past.find(label.split(TASK_MARK)[0]!)))
       return jobs.find(({ name, task, state }) => labelOf(name, task) === label && state === 'ended')
     } catch {
-      // Most of these programs fail where they find nothing.
+      // Most history commands fail if they find nothing.
       return undefined
     }
   }
@@ -93,7 +95,7 @@ export class BatchQueue {
     return { ...cluster, ...(freeAtMs !== undefined && { freeAtMs }) }
   }
 
-  /** Nothing depends on it. */
+  /** Estimates when a core will be free. The result is advisory, so errors are ignored. */
   async #forecast(): Promise<number | undefined> {
     const { forecast } = this.#system
     try {
@@ -103,7 +105,7 @@ export class BatchQueue {
     }
   }
 
-  /** One program at a time: whoever runs a batch system asks for that. */
+  /** Runs commands one at a time, to limit the load on the batch system. */
   #run(command: Command): Promise<string> {
     return this.#mutex.run(() => this.#runNow(command))
   }
@@ -136,12 +138,15 @@ export class BatchQueue {
           .trim()
           .slice(0, COMPLAINT_CHARS_MAX)
         if (nothing?.test(said)) return resolve('')
-        fail(said || (code === null ? 'it did not answer in time' : `it ended with ${code}`))
+        fail(said || (code === null ? 'timed out' : `exited with status ${code}`))
       })
     })
   }
 
-  /** What its programs need. Batch systems hand it on to jobs: nothing else of the daemon's is to be there. */
+  /**
+   * The minimal environment for batch commands. They pass it on to jobs, so it must not contain the daemon's other
+   * variables.
+   */
   get environment(): Readonly<Record<string, string>> {
     const isPassed = (name: string): boolean =>
       PASSED.has(name) || this.#system.variables.some((beginning) => name.startsWith(beginning))
@@ -153,7 +158,7 @@ function unstartable(program: string, cause: NodeJS.ErrnoException): RoostError 
   if (cause.code !== 'ENOENT') return new RoostError('UNIT_FAILED', `${program}: ${cause.message}`, { cause })
   return new RoostError('UNIT_FAILED', `${program} is not on the PATH of the daemon`, {
     cause,
-    hint: 'install the programs of the batch system on this machine, and start the daemon with them on its PATH',
+    hint: "install the batch system's client commands on this machine, and restart the daemon with them on its PATH",
   })
 }
 

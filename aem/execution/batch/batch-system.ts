@@ -1,37 +1,39 @@
 /**
- * What roost has to know of a batch system: which programs to run, and how to read what they print. One file for each (systems/). A unit is
- * one batch job, whose name is the unit's; everything else about it, its exit code above all, comes from its directory.
+ * An adapter for a batch system: which commands to run and how to parse their output (see systems/). Each unit is one
+ * batch job named after it. Everything else, notably the exit code, comes from the unit's directory.
  */
 export interface BatchSystem {
   readonly name: string
-  /** A program that no other system has, by which it is recognised. */
+  /** A command unique to this system, used to detect it. */
   readonly mark: string
-  /** What the names begin with of those variables of the daemon's environment that its programs need. */
+  /** Prefixes of the daemon's environment variables that the commands need. */
   readonly variables: readonly string[]
-  /** It is to run once, also where its host dies: whether it runs again is for its controller to say. */
+  /**
+   * Builds the submit command. It must disable requeueing, because the controller decides whether a unit runs again.
+   */
   submit(job: BatchRequest, place: Place): Command
-  /** The variable in which each job of an array finds its number. Without it every unit is submitted alone. */
+  /** The environment variable that holds an array task's number. If absent, units are submitted one by one. */
   readonly taskVariable?: string
   cancel(ids: readonly string[]): Command
-  /** Absent where no program is brought into a job that runs. */
+  /** Absent if the system cannot run a command inside a running job. */
   readonly join?: Join
-  /** Lists the jobs of this user; those that ended lately too, where it remembers them. */
+  /** Lists this user's jobs, including recently finished ones if the system keeps them. */
   readonly jobs: Command
   readJobs(output: string): readonly BatchJob[]
-  /** How a job ended that is not listed any more. Absent where `jobs` has those for long enough. */
+  /** Queries the job history. Absent if `jobs` lists finished jobs for long enough. */
   readonly past?: Past
-  /** Tell what the cluster has and what of it is free. */
+  /** Commands that report total and free resources. */
   readonly cluster: readonly Command[]
-  /** Of what these printed, in their order. */
+  /** Parses the outputs of the `cluster` commands, in the same order. */
   readCluster(outputs: readonly string[], place: Place): Cluster
-  /** When a job of one core would begin that comes now. Asked while no core is free; absent where it gives no estimate. */
+  /** Estimates when a new one-core job would start. Used while no core is free. */
   readonly forecast?: Forecast
 }
 
 export interface Join {
-  /** Where each job finds the id by which it is joined. */
+  /** The environment variable in which a job finds the id that `before` needs. */
   readonly idVariable: string
-  /** Runs what is written after it on the first host of the job, on the terminal that it is itself on where there is one. */
+  /** Returns a prefix that runs a command on the job's first host, forwarding the terminal if there is one. */
   before(id: string, options: { readonly hasTerminal: boolean }): readonly string[]
 }
 
@@ -42,73 +44,73 @@ export interface Past {
 
 export interface Forecast {
   ask(place: Place): Command
-  /** Unix milliseconds; undefined where it does not know. */
+  /** Returns the start time in Unix milliseconds, or undefined if it is unknown. */
   read(output: string): number | undefined
 }
 
 export interface Command {
   readonly program: string
   readonly arguments: readonly string[]
-  /** What it says when it fails only since there is nothing to list. */
+  /** Matches the error message that only means an empty list. */
   readonly nothing?: RegExp
-  /** It answers where others complain. */
+  /** The command prints its result on stderr. */
   readonly isHeardOnStderr?: true
 }
 
-/** Where in the cluster units go, as the operator says. */
+/** The operator's settings for where units are submitted. */
 export interface Place {
-  /** As Slurm calls it; others say queue or class. Absent: where the batch system puts what does not say. */
+  /** The partition, queue or class. Default: the batch system's own default. */
   readonly partition?: string | undefined
   readonly account?: string | undefined
-  /** Further arguments of the program that submits, or lines of the description that it takes. */
+  /** Extra arguments for the submit command, or extra lines for its job description. */
   readonly options: readonly string[]
 }
 
 export interface BatchRequest {
   readonly name: string
-  /** An executable file for `/bin/sh`. */
+  /** The path of an executable `/bin/sh` script. */
   readonly script: string
-  /** A directory that it may start in, and that all hosts see. */
+  /** A working directory that all hosts can see. */
   readonly directory: string
-  /** Where the little goes that the script itself prints. */
+  /** The file for the wrapper script's own output. */
   readonly output: string
   readonly cores: number
-  /** More cores than the largest host has: they are on several, and the script starts on one of them. */
+  /** True if the job needs more cores than the largest host has. It then spans hosts, and the script runs on one. */
   readonly isSpread: boolean
   readonly memoryBytes?: number
   readonly timeMs?: number
-  /** Present: an array of so many jobs, numbered from 1, each of which needs what is said here. */
+  /** If set, submits an array of this many tasks, numbered from 1, each with the requested resources. */
   readonly tasksCount?: number
 }
 
 export interface BatchJob {
   readonly id: string
   readonly name: string
-  /** Its number, where it belongs to an array. */
+  /** The task number, if the job is part of an array. */
   readonly task?: number
   readonly state: 'queued' | 'running' | 'ended'
-  /** How one ended, or why one that waits will never begin, as the batch system says it. */
+  /** The batch system's reason why the job ended, or why a queued job can never start. */
   readonly reason?: string
-  /** Of one that ended: what ended it, where that was not the job itself. */
+  /** The limit that ended the job, if any. */
   readonly end?: 'timeout' | 'oom'
-  /** Of one that waits and will begin: what for, and from when on it expects to run it (Unix milliseconds), as far as it says so. */
+  /** What a queued job is waiting for, if known. `startsAtMs` is its estimated start in Unix milliseconds. */
   readonly waitsFor?: string
   readonly startsAtMs?: number
 }
 
-/** The partition that units go to. */
+/** The resources of the partition that units are submitted to. */
 export interface Cluster {
-  /** Undefined where there is none, or not that one. */
+  /** Undefined if the partition does not exist. */
   readonly partition: string | undefined
-  /** Logical CPUs of all its hosts. */
+  /** The number of logical CPUs on all hosts. */
   readonly cores: number
   readonly freeCores: number
-  /** Of the largest host. */
+  /** The number of cores on the largest host. */
   readonly hostCores: number
   readonly memoryBytes: number
   readonly freeMemoryBytes: number
-  /** Jobs of all users that wait. */
+  /** The number of queued jobs of all users. */
   readonly queuedCount: number
-  /** While no core is free: from when on there is expected to be one, in Unix milliseconds. */
+  /** If no core is free, when one is expected to be, in Unix milliseconds. */
   readonly freeAtMs?: number
 }

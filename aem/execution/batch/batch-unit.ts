@@ -7,30 +7,30 @@ import { newUnit, type Unit } from '../unit.ts'
 import type { BatchRequest } from './batch-system.ts'
 import { Wishes } from './control-requests.ts'
 
-/** What its batch job runs (script.ts). */
+/** The file name of a unit's wrapper script (script.ts). */
 export const SCRIPT = 'batch-script'
-/** Where the little goes that this script itself prints. */
+/** The file name of the wrapper script's own output. */
 export const OUTPUT = 'batch-output'
 
-/** A unit that a batch system runs, or is to run. `preparing` it is until its process is there. */
+/** A unit that runs in a batch system. Its state is `preparing` until its process starts. */
 export interface BatchUnit extends Unit {
-  /** Settles when its process runs, or surely never will. */
+  /** Resolves when the unit's process starts; rejects if it never will. */
   readonly begun: PromiseWithResolvers<void>
-  /** Of its batch job (`labelOf`), by which it is found again. */
+  /** Identifies the unit's batch job in listings (see `labelOf`). */
   label: string
-  /** A listing that was asked for later has it. */
+  /** Listings requested after this time should include the job. */
   submittedMs: number
   submissionsCount: number
-  /** Listings in a row that did not have it any more. */
+  /** The number of consecutive listings that lacked the job. */
   missedCount: number
-  /** Whether somebody here wanted it to end. */
+  /** True if this daemon sent the unit TERM or KILL. */
   isToldToEnd: boolean
   wishes: Wishes | undefined
 }
 
 export function newBatchUnit(order: UnitOrder): BatchUnit {
   const begun = Promise.withResolvers<void>()
-  // Nobody may wait for it: after a restart, the log of the unit knows more.
+  // After a restart nothing may await this promise, because the unit's log already has the outcome.
   begun.promise.catch(() => undefined)
   return Object.assign(newUnit(order, 'preparing'), {
     begun,
@@ -47,12 +47,12 @@ export function wishesOf(unit: BatchUnit): Wishes {
   return (unit.wishes ??= new Wishes(unit.directory!))
 }
 
-/** How its batch job is called where it has one for itself. */
+/** Returns the batch job name of a unit that is not submitted in an array. */
 export function nameOf({ unitId }: UnitOrder): string {
   return `roost-${unitId}`
 }
 
-/** Keeps the label where a later life of the daemon finds it, before anybody is told. */
+/** Persists the label. Call it before submitting, so that a restarted daemon can find the job. */
 export async function relabel(unit: BatchUnit, label: string): Promise<void> {
   if (unit.label === label) return
   await replace(unit.directory!, 'label', label)
@@ -64,7 +64,7 @@ export function readLabel(unit: BatchUnit): void {
   if (existsSync(file)) unit.label = readFileSync(file, 'utf8')
 }
 
-/** Written when all else is prepared: what has it may have been submitted. */
+/** Writes the wrapper script, as the last step of preparation. A unit that has one may have been submitted. */
 export async function writeScript(directory: UnitDirectory, text: string): Promise<void> {
   await replace(directory, SCRIPT, text)
 }

@@ -1,11 +1,11 @@
 import { pause } from './pause.ts'
 
-/** How long it is waited for one more. */
+/** How long to wait for another item. */
 const NEXT_MS = 200
-/** How long the first one waits at most. */
+/** The longest delay for the first item of a batch. */
 const FIRST_MS_MAX = 3_000
 
-/** Brings together what comes within moments of each other under one key, and does with all of it at once what would be dear to do with each. */
+/** Collects items that arrive close together under one key, and runs an expensive action once for all of them. */
 export class Gathering<Item> {
   readonly #act: (items: readonly Item[]) => Promise<void>
   readonly #countMax: number
@@ -21,7 +21,7 @@ export class Gathering<Item> {
     this.#closing = closing
   }
 
-  /** Settles as what is done with all of them does. */
+  /** Adds an item. Settles with the action for its batch. */
   add(key: string, item: Item): Promise<void> {
     const group = this.#groups.get(key) ?? this.#begin(key)
     group.items.push(item)

@@ -4,10 +4,10 @@ import type { Capacity, UnitWait } from '../../protocol/index.ts'
 import type { BatchQueue, Listing } from './batch-queue.ts'
 import type { Cluster } from './batch-system.ts'
 
-/** Slurm may name all hosts that it cannot have. */
+/** Reasons are truncated because Slurm may list every unavailable host. */
 const REASON_CHARS_MAX = 500
 
-/** What is known of a cluster by now, and whether its batch system answers. While it does not, nothing of the cluster is free. */
+/** The last known state of a cluster. While the batch system is unreachable, no resources are reported as free. */
 export class ClusterView {
   readonly #queue: BatchQueue
   readonly #log: Log
@@ -27,18 +27,18 @@ export class ClusterView {
   }
 
   /**
-   * The jobs there; undefined where it does not answer, from which nothing follows for any of them. Who asks while another waits shares the
-   * answer: programs run one after another, so that whatever was submitted before is in it.
+   * Lists the jobs, or returns undefined if the batch system is unreachable. Concurrent callers share one listing;
+   * commands run in order, so it includes all earlier submissions.
    */
   list(): Promise<Listing | undefined> {
     this.#asking ??= this.#listAnew().finally(() => (this.#asking = undefined))
     return this.#asking
   }
 
-  /** What it says of a job that waits; asked anew for one that is younger than the last answer. */
+  /** Explains why a job is queued. Refreshes the listing if the job is not in it yet. */
   async waitOf(label: string): Promise<UnitWait> {
     const system = this.#queue.name
-    if (this.#silence) return { system, reason: 'it does not answer' }
+    if (this.#silence) return { system, reason: 'not responding' }
     const { waitsFor, startsAtMs } = this.#jobs.get(label) ?? (await this.list())?.jobs.get(label) ?? {}
     return {
       system,
@@ -69,18 +69,18 @@ export class ClusterView {
     const { name } = this.#queue
     const { cores, freeCores, queuedCount, partition } = this.#cluster
     if (this.#silence) {
-      const { message, hint = 'units that run go on, others wait until it answers' } = this.#silence
-      return { name, state: 'failed', detail: `it does not answer: ${message}`, hint }
+      const { message, hint = 'running units continue; others wait until the batch system responds' } = this.#silence
+      return { name, state: 'failed', detail: `not responding: ${message}`, hint }
     }
-    if (this.#cluster === UNSEEN) return { name, state: 'warning', detail: 'it has not answered yet' }
+    if (this.#cluster === UNSEEN) return { name, state: 'warning', detail: 'no response yet' }
     if (partition === undefined)
       return {
         name,
         state: 'failed',
-        detail: 'it has no such partition',
+        detail: 'no such partition',
         hint: 'set `partition` under `plugins.aem.batch`',
       }
-    const detail = `${freeCores} of ${cores} cores free in ${partition}, ${queuedCount} jobs wait`
+    const detail = `${freeCores} of ${cores} cores free in ${partition}, ${queuedCount} jobs waiting`
     return { name, state: 'ok', detail }
   }
 
@@ -94,11 +94,11 @@ export class ClusterView {
     const system = this.#queue.name
     try {
       const answer = await asking
-      if (this.#silence) this.#log.info({ system }, 'the batch system answers again')
+      if (this.#silence) this.#log.info({ system }, 'the batch system is responding again')
       this.#silence = undefined
       return answer
     } catch (cause) {
-      if (!this.#silence) this.#log.warn({ system, cause }, 'the batch system does not answer')
+      if (!this.#silence) this.#log.warn({ system, cause }, 'the batch system is not responding')
       this.#silence = asRoostError(cause)
       return undefined
     }

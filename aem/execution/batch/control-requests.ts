@@ -4,17 +4,17 @@ import { join } from 'node:path'
 import { Mutex, RoostError } from '../../../overlay/index.ts'
 import type { UnitDirectory } from '../unit-directory.ts'
 
-/** How long the other side may take: it looks every second, and a network's file system may show it later. */
+/** How long to wait for an acknowledgement. The host polls every second, and a network file system adds delay. */
 const HEEDED_MS_MAX = 15_000
 const LOOK_MS = 100
-/** Wishes that wait for the one before. */
+/** Maximum number of pending requests per unit. */
 const WAITING_COUNT_MAX = 16
 
 export type Wish = `signal ${string}` | 'suspend' | 'resume'
 
 /**
- * What the daemon wants of a unit on another host, through the directory that both see (script.ts): one wish at a time, numbered, so that none
- * is done twice, over restarts of the daemon too.
+ * Sends control requests to a unit on another host through their shared directory (scripts/batch-control.sh). Requests
+ * go one at a time and are numbered, so that none runs twice, even across daemon restarts.
  */
 export class Wishes {
   readonly #path: string
@@ -25,10 +25,13 @@ export class Wishes {
     this.#path = path
   }
 
-  /** Resolves when it is done, or the unit has ended. `UNIT_FAILED` where nobody says so in time: it may be done later. */
+  /**
+   * Resolves when the request is acknowledged or the unit ends. Throws `UNIT_FAILED` on timeout; the request may still
+   * run later.
+   */
   async send(wish: Wish, hasEnded: () => boolean): Promise<void> {
     if (this.#waitingCount === WAITING_COUNT_MAX)
-      throw new RoostError('BUSY', 'the host of the unit is told much already')
+      throw new RoostError('BUSY', "too many pending requests for the unit's host")
     this.#waitingCount++
     return this.#mutex.run(() => this.#send(wish, hasEnded)).finally(() => void this.#waitingCount--)
   }
@@ -42,7 +45,9 @@ export class Wishes {
     const giveUpMs = performance.now() + HEEDED_MS_MAX
     while (this.#read('heeded') !== number && !hasEnded()) {
       if (performance.now() > giveUpMs)
-        throw new RoostError('UNIT_FAILED', `the host of the unit does not answer (${wish})`, { certain: false })
+        throw new RoostError('UNIT_FAILED', `the unit's host did not acknowledge the request (${wish})`, {
+          certain: false,
+        })
       await new Promise((resolve) => setTimeout(resolve, LOOK_MS))
     }
   }

@@ -6,7 +6,10 @@ import type { BatchQueue } from './batch-queue.ts'
 import type { BatchUnit } from './batch-unit.ts'
 import { HOST } from './script.ts'
 
-/** What another program needs to run beside those of a unit, on the host where that runs. `CONFLICT` where none can follow. */
+/**
+ * Returns what `roost exec` needs to enter a unit on its batch host. Throws `CONFLICT` if the batch system cannot do
+ * that.
+ */
 export function joinable(
   { order, directory }: BatchUnit,
   env: RunningUnit['env'],
@@ -14,8 +17,8 @@ export function joinable(
 ): RunningUnit {
   const [, , id] = readFileSync(join(directory!.path, HOST), 'utf8').trim().split(' ')
   if (joining === undefined || id === undefined)
-    throw new RoostError('CONFLICT', `the job runs in ${name}, where no other program can be brought into it`, {
-      hint: 'what the unit writes can be read while it runs: `roost logs -f`',
+    throw new RoostError('CONFLICT', `cannot run a command inside a ${name} job`, {
+      hint: 'use `roost logs -f` to follow its output',
     })
   const way = { before: joining.before.bind(joining, id), env: environment }
   return { order, directory: directory!, cgroup: undefined, confinement: undefined, env, way }

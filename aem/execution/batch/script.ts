@@ -4,26 +4,26 @@ import { OUTPUT, SCRIPT, type BatchUnit } from './batch-unit.ts'
 import { shimArguments, type ShimOptions } from '../shim/index.ts'
 import { SCRIPTS } from '../scripts/index.ts'
 
-/** Says where the unit runs: host, process, and the id of the batch job where that can be joined. */
+/** The file that records where a unit runs: host name, process id and, if `roost exec` needs it, the batch job id. */
 export const HOST = 'host'
 
 /**
- * What a batch system runs for a unit: the same shim as on a node's own machine, in the same directory, which the hosts of the cluster see, too. Signals
- * do not reach that far, so beside the shim somebody looks every second for the daemon's wishes (wishes.ts).
+ * Options for a unit's wrapper script, which runs the shell shim in the shared unit directory. Signals cannot reach
+ * another host, so a second process polls for control requests every second (control-requests.ts).
  *
- * Whoever makes `host` decides that this batch job is the unit's; another one, from a submission that seemed to have failed, ends at once. And
- * while `claim` can still be taken away from the shim, a unit can be given up for good, whether the batch system hears of it or not.
+ * The batch job that creates `host` runs the unit; a duplicate from a retried submission exits at once. Until the shim
+ * creates `claim`, the daemon can cancel the unit even if the batch system is unreachable.
  */
 export interface ScriptOptions extends ShimOptions {
   readonly order: UnitOrder
-  /** Has the id by which other programs join the batch job. */
+  /** The environment variable that holds the batch job id for `roost exec`. */
   readonly idVariable: string | undefined
   readonly cwd: string
   readonly env: Readonly<Record<string, string>>
 }
 
 export function batchScript({ order, idVariable, cwd, env, ...shim }: ScriptOptions): string {
-  // A shell does not let every name be set; `command` makes that an error like others, and not the end.
+  // `command` keeps the shell from exiting on a read-only variable.
   const variables = Object.entries(env).map(([name, value]) => `command export ${name}=${quoted(value)} 2>/dev/null`)
   return `#!/bin/sh
 # Unit ${order.unitId}, run by roost.
@@ -40,8 +40,8 @@ exec /bin/sh ${shimArguments(shim).map(quoted).join(' ')}
 }
 
 /**
- * What each job of an array runs: the script of the unit that has its number. The number itself is then the element's index, as programs expect
- * that know the batch system.
+ * Builds the script for a batch array. Each task runs the wrapper of its unit, with the task variable set to the
+ * element's index, as programs written for that batch system expect.
  */
 export function arrayScript(units: readonly BatchUnit[], taskVariable: string): string {
   const cases = units.map(

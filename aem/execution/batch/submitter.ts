@@ -10,20 +10,22 @@ import { Gathering } from './batcher.ts'
 import { pause } from './pause.ts'
 import { arrayScript } from './script.ts'
 
-/** How often a submission is refused, while the batch system answers, until that is believed. */
+/** How many times a reachable batch system must reject a submission before the unit fails. */
 const REFUSALS_MAX = 2
-/** Batch jobs that are still to be cancelled; beyond it the oldest are left to find out by themselves that nobody wants them. */
+/**
+ * Maximum number of pending cancellations. Beyond it the oldest are dropped; those jobs exit by themselves when they
+ * start.
+ */
 const UNWANTED_COUNT_MAX = 10_000
-/** Of one array. Slurm takes as many where nobody has said otherwise (`MaxArraySize`). */
+/** The largest batch array, which fits Slurm's default `MaxArraySize`. */
 const TASKS_COUNT_MAX = 1_000
 
 /**
- * Gives units to the batch system, and takes back those that are not wanted any more. A submission that fails may have been received all the
- * same. So a batch job bears the label of its unit, by which it is looked for before the next try; and of two for one unit only the first runs
- * it (script.ts).
+ * Submits units to the batch system and cancels withdrawn ones. A failed submission may still have been accepted, so
+ * the job is looked up by label before a retry. If there are duplicates, only the first runs the unit (script.ts).
  *
- * Elements of an array that come within moments go there as one array, whose jobs are then as good as others: a partition of thousands of cores is
- * filled by a few submissions.
+ * Array elements that arrive close together are submitted as one batch array, so that a few submissions fill thousands
+ * of cores.
  */
 export class Submitter {
   readonly #queue: BatchQueue
@@ -31,7 +33,7 @@ export class Submitter {
   readonly #askMs: number
   readonly #closing: AbortSignal
   readonly #elements: Gathering<Submission>
-  /** By label. */
+  /** The labels of jobs to cancel. */
   readonly #unwanted = new Set<string>()
 
   constructor(
@@ -47,7 +49,10 @@ export class Submitter {
     this.#elements = new Gathering((submissions) => this.#submit(submissions), gathering)
   }
 
-  /** Resolves when the batch system has it, however long that takes, or when it is not to begin any more. Rejects where it surely will not take it. */
+  /**
+   * Resolves when the batch system has accepted the unit or the unit is stopped, with no timeout. Rejects if the
+   * submission is definitely refused.
+   */
   async submit(unit: BatchUnit, { isNew }: { readonly isNew: boolean }): Promise<void> {
     const { array, jobId } = unit.order
     const submission = { unit, isNew }
@@ -77,7 +82,10 @@ export class Submitter {
     }
   }
 
-  /** Where an array is refused it may be for being one. If its first element is refused, too, so are all. */
+  /**
+   * Submits the elements of a rejected array one by one, in case arrays are disabled. If the first is rejected too, all
+   * fail.
+   */
   async #submitAlone([first, ...others]: readonly BatchUnit[], refusal: unknown): Promise<void> {
     if (others.length === 0) throw refusal
     await this.#submit([{ unit: first!, isNew: true }])
@@ -104,7 +112,7 @@ export class Submitter {
     this.#unwanted.add(label)
   }
 
-  /** Cancels what was withdrawn and is still there. */
+  /** Cancels withdrawn jobs that are still listed. */
   async clear({ jobs }: Listing): Promise<void> {
     const ids: string[] = []
     for (const label of this.#unwanted) {
@@ -118,11 +126,11 @@ export class Submitter {
 
 interface Submission {
   readonly unit: BatchUnit
-  /** No batch job of it may be there. */
+  /** True if the unit cannot have been submitted before. */
   readonly isNew: boolean
 }
 
-/** Those that nobody has stopped meanwhile. */
+/** Returns the units that are still waiting to start. */
 function wantedOf(submissions: readonly Submission[]): BatchUnit[] {
   return submissions.flatMap(({ unit }) => (unit.state === 'preparing' ? [unit] : []))
 }

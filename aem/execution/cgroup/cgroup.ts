@@ -1,22 +1,22 @@
 /**
- * Control groups: how the kernel bounds a set of processes as one, counts what they use, stops them and ends them, whoever of them
- * forked whom. There are two generations, v1 (a tree for each controller) and v2 (one tree); a driver for each makes the same of them.
+ * The limits of a control group (cgroup). A cgroup lets the kernel limit, meter, freeze and kill a set of processes,
+ * whatever their ancestry. The drivers for v1 (one tree per controller) and v2 (one tree) share the interfaces below.
  */
 
 export interface CgroupLimits {
-  /** What the unit may count on where others want the processor too; it may use more where nobody does. */
+  /** The unit's CPU share under contention. It may use more on an idle machine. */
   readonly cores: number
   readonly memoryBytes?: number | undefined
   readonly processesCount?: number | undefined
 }
 
-/** What groups of a driver can do. Every one can tell its members, and end them. */
+/** An optional feature of a driver. Every driver can list and kill a group's members. */
 export type CgroupPower = 'memory' | 'cpu' | 'processes' | 'freeze'
 
 export interface CgroupDriver {
   readonly version: 1 | 2
   readonly powers: ReadonlySet<CgroupPower>
-  /** Makes a group without members. `name` is a file name that no other group has. Rejects as the system does; nothing is left then. */
+  /** Creates an empty group with a unique `name`. On failure, cleans up and rethrows the system's error. */
   make(name: string, limits: CgroupLimits): Promise<Cgroup>
 }
 
@@ -26,34 +26,34 @@ export interface CgroupUsage {
 }
 
 export interface Cgroup {
-  /** What `reopen` needs, as plain data. */
+  /** Serialisable state for `reopen`. */
   readonly record: CgroupRecord
   readonly canFreeze: boolean
-  /** What the shim needs to know of it (shim.ts). */
+  /** The cgroup files that the shim uses. */
   readonly shimLines: readonly ShimLine[]
-  /** Resolves when no member runs any more; rejects where the kernel does not say so in time. */
+  /** Resolves when all members are frozen. Rejects after `FREEZE_WAIT_MS`. */
   freeze(): Promise<void>
   thaw(): Promise<void>
-  /** Ends every member, frozen or not; resolves when none is left, rejects where some outlast `KILL_WAIT_MS`. */
+  /** Kills all members, even frozen ones. Rejects if any remain after `KILL_WAIT_MS`. */
   kill(): Promise<void>
-  /** Of all that were ever members, whoever waited for them. */
+  /** Returns the usage of all past and present members, whichever process reaped them. */
   usage(): CgroupUsage
-  /** Removes the group, which has no members any more. One that is gone is no error. */
+  /** Removes the empty group. Succeeds if it is already gone. */
   remove(): Promise<void>
 }
 
 /**
- * `enter`: a file into which a process writes 0 to become a member. `members`: a file that lists them. `kill`: a file that ends them when 1
- * is written. `freezer`: the state file of a v1 freezer. `oom`: a file with a line `oom_kill` and how many the kernel ended for want of memory.
+ * A cgroup file and its role. `enter`: write 0 to join. `members`: lists the processes. `kill`: write 1 to kill them.
+ * `freezer`: the v1 freezer state. `oom`: has an `oom_kill` counter.
  */
 export type ShimLine = readonly [what: 'enter' | 'members' | 'kill' | 'freezer' | 'oom', file: string]
 
-/** Where a group lies: for v2 one directory, `unified`; for v1 one for each controller that it has. */
+/** A group's directories: `unified` for v2, or one per controller for v1. */
 export interface CgroupRecord {
   readonly version: 1 | 2
   readonly directories: Readonly<Record<string, string>>
 }
 
-/** How long the kernel may take to freeze a group, or to end its members. */
+/** How long to wait for the kernel to freeze a group. */
 export const FREEZE_WAIT_MS = 5_000
 export const KILL_WAIT_MS = 5_000

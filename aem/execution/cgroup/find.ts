@@ -7,27 +7,27 @@ import { CgroupV1Driver, V1_CONTROLLERS, type V1Bases, type V1Controller } from 
 import { CgroupV2Driver } from './version-2.ts'
 
 /**
- * Which control groups this process may make. Groups are made below the one that the daemon itself is in, so that whatever bounds the daemon
- * bounds its units, and so that a daemon without privileges may use what its service manager delegated to it. What may be written is
- * tried, not guessed: permissions, name spaces and read-only mounts all have their say.
+ * The result of probing cgroup support. Groups are created below the daemon's own, so that its limits also apply to
+ * units and an unprivileged daemon can use a delegated subtree. Write access is tested, because it depends on
+ * permissions, namespaces and mounts.
  */
 
 export interface FoundCgroups {
-  /** Undefined where there is none to be had. */
+  /** Undefined if cgroups are unavailable. */
   readonly driver: CgroupDriver | undefined
-  /** Why there is none, or not all of it, in words. */
+  /** Messages that describe the missing features. */
   readonly lacks: readonly string[]
 }
 
-/** The group of all units, below the daemon's. */
+/** The parent group of all units, below the daemon's group. */
 const UNITS_NAME = 'roost-units'
-/** Where a daemon goes that was put into the very group which it may divide: v2 wants processes only at the leaves. */
+/** The leaf that the daemon moves into, because v2 allows processes only in leaves. */
 const DAEMON_NAME = 'roost-daemon'
 
 export interface CgroupPlaces {
-  /** As `/proc/self/mountinfo`. */
+  /** The contents of `/proc/self/mountinfo`. */
   readonly mounts: string
-  /** As `/proc/self/cgroup`. */
+  /** The contents of `/proc/self/cgroup`. */
   readonly memberships: string
 }
 
@@ -36,17 +36,17 @@ export async function findCgroups(places: CgroupPlaces | undefined = readPlaces(
   const trees = treesOf(places)
   const v1 = await findVersion1(trees)
   const v2Directory = trees.get('')
-  // Where both are mounted, the controllers are in the trees of v1, and v2 has what is left: nothing, mostly.
+  // If both versions are mounted, v1 has the controllers and v2 usually has none.
   const driver = v1 ?? (v2Directory === undefined ? undefined : await findVersion2(v2Directory))
   if (driver === undefined)
     return {
       driver,
-      lacks: ['control groups cannot be made here: run as root, or under systemd with `Delegate=yes`'],
+      lacks: ['cannot create control groups; run as root, or under systemd with `Delegate=yes`'],
     }
   const powers = ['memory', 'cpu', 'processes', 'freeze'] as const
   return {
     driver,
-    lacks: powers.filter((power) => !driver.powers.has(power)).map((power) => `no control group bounds ${power}`),
+    lacks: powers.filter((power) => !driver.powers.has(power)).map((power) => `no cgroup controller for ${power}`),
   }
 }
 
@@ -56,7 +56,7 @@ function readPlaces(): CgroupPlaces | undefined {
   return mounts === undefined || memberships === undefined ? undefined : { mounts, memberships }
 }
 
-/** The directory of this process's group by controller; that of v2 by the empty name. */
+/** Maps each controller to the directory of this process's group. The key for v2 is the empty string. */
 export function treesOf({ mounts, memberships }: CgroupPlaces): Map<string, string> {
   const paths = new Map<string, string>()
   for (const line of memberships.split('\n')) {
@@ -72,7 +72,7 @@ export function treesOf({ mounts, memberships }: CgroupPlaces): Map<string, stri
     const names = type === 'cgroup2' ? [''] : type === 'cgroup' ? options.split(',') : []
     for (const name of names) {
       const path = paths.get(name)
-      // A name with an escape in it (a space, say) is left alone: the shim reads names as they stand.
+      // Skip mount points with escaped characters such as spaces; the shim does not decode them.
       if (path === undefined || trees.has(name) || mountPoint.includes('\\')) continue
       const below = root === '/' ? path : path === root || path.startsWith(`${root}/`) ? path.slice(root.length) : '/'
       trees.set(name, join(mountPoint, below).replace(/\/$/, ''))
@@ -102,7 +102,7 @@ async function findVersion2(own: string): Promise<CgroupDriver | undefined> {
   return new CgroupV2Driver(base)
 }
 
-/** Goes where it is in nobody's way, if it is alone; the group at the top may have members and groups. */
+/** Moves the daemon into a leaf if it is its group's only member. The root group may have both members and children. */
 async function leave(own: string): Promise<void> {
   const isTop = readGroupFile(join(own, 'cgroup.type')) === undefined
   const members = membersOf(own)
@@ -112,7 +112,7 @@ async function leave(own: string): Promise<void> {
   await tryToWrite(join(leaf, 'cgroup.procs'), process.pid)
 }
 
-/** Who moves a process needs to write in the group that is above both where it was and where it goes. */
+/** Checks write access. Moving a process requires it in the common ancestor of the two groups. */
 async function canWrite(file: string): Promise<boolean> {
   try {
     await access(file, constants.W_OK)
@@ -122,7 +122,7 @@ async function canWrite(file: string): Promise<boolean> {
   }
 }
 
-/** Whether groups can be made below `base`, which is made where it is missing; it is shared by the daemons of a machine. */
+/** Tests whether groups can be created below `base`, creating it if needed. All daemons on a machine share it. */
 async function canDivide(base: string): Promise<boolean> {
   const trial = join(base, `trial-${process.pid}-${performance.now()}`)
   try {

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { mkdir, rmdir, writeFile } from 'node:fs/promises'
 
-/** The files of a control group are read at once: the kernel answers from memory. */
+/** Reads a cgroup file. The read is synchronous because the kernel serves it from memory. */
 export function readGroupFile(file: string): string | undefined {
   try {
     return readFileSync(file, 'utf8').trim()
@@ -10,13 +10,13 @@ export function readGroupFile(file: string): string | undefined {
   }
 }
 
-/** A file that is one number; undefined where there is none, or it says `max`. */
+/** Reads a file that holds one number. Returns undefined if it is missing or says `max`. */
 export function readNumber(file: string): number | undefined {
   const number = Number(readGroupFile(file) ?? Number.NaN)
   return Number.isFinite(number) ? number : undefined
 }
 
-/** The number behind `key` in a file of lines `key number`. */
+/** Reads the value of `key` from a file of `key number` lines. */
 export function readField(file: string, key: string): number | undefined {
   const line = readGroupFile(file)
     ?.split('\n')
@@ -24,7 +24,7 @@ export function readField(file: string, key: string): number | undefined {
   return line === undefined ? undefined : Number(line.slice(key.length + 1))
 }
 
-/** Writes as the kernel wants it: one write, into a file that is there. */
+/** Writes to an existing cgroup file in one call, as the kernel requires. */
 export function writeGroupFile(file: string, value: string | number): Promise<void> {
   return writeFile(file, String(value), { flag: 'r+' })
 }
@@ -47,11 +47,11 @@ export function endProcess(pid: number): void {
   try {
     process.kill(pid, 'SIGKILL')
   } catch {
-    // It ended by itself.
+    // The process has already exited.
   }
 }
 
-/** Asks again and again, `WAIT_STEP_MS` apart; false where it does not hold in time. */
+/** Polls `condition` every `WAIT_STEP_MS`. Returns false on timeout. */
 export async function holdsWithin(condition: () => boolean, waitMs: number): Promise<boolean> {
   const giveUpMs = performance.now() + waitMs
   while (!condition()) {
@@ -63,12 +63,12 @@ export async function holdsWithin(condition: () => boolean, waitMs: number): Pro
 
 const WAIT_STEP_MS = 5
 
-/** Makes the group `directory`; those above it are there. */
+/** Creates a group. Its parent must exist. */
 export async function makeGroup(directory: string): Promise<void> {
   await mkdir(directory)
 }
 
-/** Removes a group, which may take its last members' end a moment to be known. One that is gone is no error. */
+/** Removes a group, retrying while its last members exit. Succeeds if it is already gone. */
 export async function removeGroup(directory: string): Promise<void> {
   for (let tries = 1; ; tries++) {
     try {

@@ -5,7 +5,7 @@ import { CgroupV2 } from './version-2.ts'
 export type { Cgroup, CgroupDriver, CgroupLimits, CgroupPower, CgroupRecord, CgroupUsage, ShimLine } from './cgroup.ts'
 export { findCgroups, type FoundCgroups } from './find.ts'
 
-/** A group that was made in an earlier life of the daemon. */
+/** Reopens a group that was created before the daemon restarted. */
 export function reopen(record: CgroupRecord): Cgroup {
   return record.version === 1 ? new CgroupV1(record) : new CgroupV2(record)
 }

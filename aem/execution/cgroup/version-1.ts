@@ -22,7 +22,7 @@ import {
   writeGroupFile,
 } from './group-file.ts'
 
-/** The controllers of v1 that are of use here; each may have a tree of its own, or share one. */
+/** The v1 controllers that roost uses. They may have separate trees or share one. */
 export const V1_CONTROLLERS = ['freezer', 'memory', 'cpu', 'cpuacct', 'pids'] as const
 export type V1Controller = (typeof V1_CONTROLLERS)[number]
 export type V1Bases = Readonly<Partial<Record<V1Controller, string>>>
@@ -35,16 +35,15 @@ const POWERS: Readonly<Partial<Record<V1Controller, CgroupPower>>> = {
 }
 
 /**
- * cgroup v1 (Linux kernel documentation, admin-guide/cgroup-v1): a group is a directory below the base of each controller. A
- * unit is only in those that it has a use for: always the freezer and the two of the processor, which count its time; memory and processes
- * where these are limited.
+ * The driver for cgroup v1 (Linux documentation, admin-guide/cgroup-v1). A group has a directory in each controller's
+ * tree. A unit always joins freezer, cpu and cpuacct, and joins memory and pids only if it has those limits.
  */
 export class CgroupV1Driver implements CgroupDriver {
   readonly version = 1
   readonly powers: ReadonlySet<CgroupPower>
   readonly #bases: V1Bases
 
-  /** `bases` has the freezer, or at least one other. */
+  /** `bases` must contain at least one controller. */
   constructor(bases: V1Bases) {
     this.#bases = bases
     this.powers = new Set(V1_CONTROLLERS.flatMap((name) => (bases[name] && POWERS[name] ? [POWERS[name]] : [])))
@@ -85,7 +84,7 @@ async function setLimits(
   if (pids !== undefined && processesCount !== undefined) await writeGroupFile(join(pids, 'pids.max'), processesCount)
   if (memory !== undefined && memoryBytes !== undefined) {
     await writeGroupFile(join(memory, 'memory.limit_in_bytes'), memoryBytes)
-    // Memory and swap together; kernels that do not count swap have no such file.
+    // Limits memory plus swap. The file is missing without swap accounting.
     await tryToWrite(join(memory, 'memory.memsw.limit_in_bytes'), memoryBytes)
   }
 }
@@ -116,7 +115,7 @@ export class CgroupV1 implements Cgroup {
       await writeGroupFile(file, 'FROZEN')
       if (await holdsWithin(() => readGroupFile(file) === 'FROZEN', FREEZE_STEP_MS)) return
     }
-    throw new Error(`${file} does not become FROZEN`)
+    throw new Error(`timed out waiting for ${file} to become FROZEN`)
   }
 
   async thaw(): Promise<void> {
@@ -127,8 +126,8 @@ export class CgroupV1 implements Cgroup {
     const directory = this.#directories[0]!
     const giveUpMs = performance.now() + KILL_WAIT_MS
     for (let members = membersOf(directory); members.length > 0; members = membersOf(directory)) {
-      if (performance.now() > giveUpMs) throw new Error(`${directory} has members that do not end`)
-      // Frozen, nobody forks between the look and the signal; the signal is taken when they thaw.
+      if (performance.now() > giveUpMs) throw new Error(`timed out killing the processes in ${directory}`)
+      // Freeze first, so that no process forks between listing and killing. Signals are delivered on thaw.
       if (this.canFreeze) await this.freeze().catch(() => {})
       for (const pid of membersOf(directory)) endProcess(pid)
       if (this.canFreeze) await this.thaw()
@@ -159,13 +158,13 @@ export class CgroupV1 implements Cgroup {
   }
 }
 
-/** A process that forks at the wrong moment is passed over, and the state stays FREEZING until the group is told again. */
+/** How often to repeat a freeze. A concurrent fork can leave the group in FREEZING until it is repeated. */
 const FREEZE_STEP_MS = 20
 
-/** How long those who were sent their end are given before they are looked at again. */
+/** How long to wait for killed processes before trying again. */
 const KILL_STEP_MS = 100
 
-/** `cpu.shares` goes from 2 to 262,144, and is 1,024 for who says nothing. */
+/** Converts cores to `cpu.shares`, which ranges from 2 to 262,144 (default: 1,024). */
 function sharesOf(cores: number): number {
   return Math.min(262_144, 1_024 * cores)
 }

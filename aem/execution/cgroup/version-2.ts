@@ -24,8 +24,8 @@ import {
 } from './group-file.ts'
 
 /**
- * cgroup v2 (Linux kernel documentation, admin-guide/cgroup-v2.rst): a group is one directory below `base`, with the files of those
- * controllers that `base` hands down. Freezing, ending and processor time are there without any.
+ * The driver for cgroup v2 (Linux documentation, admin-guide/cgroup-v2.rst). A group is one directory below `base`,
+ * with the controllers that `base` enables. Freezing, killing and CPU accounting need no controller.
  */
 export class CgroupV2Driver implements CgroupDriver {
   readonly version = 2
@@ -53,9 +53,9 @@ export class CgroupV2Driver implements CgroupDriver {
         await writeGroupFile(file('pids.max'), processesCount)
       if (this.powers.has('memory') && memoryBytes !== undefined) {
         await writeGroupFile(file('memory.max'), memoryBytes)
-        // What is swapped out counts nowhere else. Kernels without swap have no such file.
+        // Swap does not count towards `memory.max`. The file is missing on kernels without swap.
         await tryToWrite(file('memory.swap.max'), 0)
-        // All of the unit or nothing: half of a unit is no use to anybody, and may hang.
+        // Kill the whole unit on OOM: a partly killed unit is useless and may hang.
         await tryToWrite(file('memory.oom.group'), 1)
       }
     } catch (thrown) {
@@ -88,7 +88,7 @@ export class CgroupV2 implements Cgroup {
   async freeze(): Promise<void> {
     await writeGroupFile(this.#file('cgroup.freeze'), 1)
     const isFrozen = (): boolean => readField(this.#file('cgroup.events'), 'frozen') === 1
-    if (!(await holdsWithin(isFrozen, FREEZE_WAIT_MS))) throw new Error(`${this.#directory} does not freeze`)
+    if (!(await holdsWithin(isFrozen, FREEZE_WAIT_MS))) throw new Error(`timed out freezing ${this.#directory}`)
   }
 
   async thaw(): Promise<void> {
@@ -98,14 +98,14 @@ export class CgroupV2 implements Cgroup {
   async kill(): Promise<void> {
     const hasMembers = (): boolean => readField(this.#file('cgroup.events'), 'populated') === 1
     if (!hasMembers()) return
-    // Linux before 5.14 has no such file: frozen, nobody forks between the look and the signal.
+    // Linux before 5.14 lacks `cgroup.kill`. Freeze instead, so that no process forks between listing and killing.
     if (!(await tryToWrite(this.#file('cgroup.kill'), 1))) {
       await this.freeze().catch(() => {})
       for (const pid of membersOf(this.#directory)) endProcess(pid)
       await this.thaw()
     }
     if (!(await holdsWithin(() => !hasMembers(), KILL_WAIT_MS)))
-      throw new Error(`${this.#directory} has members that do not end`)
+      throw new Error(`timed out killing the processes in ${this.#directory}`)
   }
 
   usage(): CgroupUsage {
@@ -126,7 +126,7 @@ export class CgroupV2 implements Cgroup {
   }
 }
 
-/** `cpu.weight` goes from 1 to 10,000, and is 100 for who says nothing. */
+/** Converts cores to `cpu.weight`, which ranges from 1 to 10,000 (default: 100). */
 function weightOf(cores: number): number {
   return Math.min(10_000, 100 * cores)
 }

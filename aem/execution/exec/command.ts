@@ -7,32 +7,32 @@ import { findProcesses } from '../unit-processes.ts'
 import type { UnitDirectory } from '../unit-directory.ts'
 import { SCRIPTS } from '../scripts/index.ts'
 
-/** A unit that runs, as far as another program has to know it to run beside its own. */
+/** What `roost exec` needs to know about a running unit. */
 export interface RunningUnit {
   readonly order: UnitOrder
   readonly directory: UnitDirectory
   readonly cgroup: Cgroup | undefined
   readonly confinement: Confinement | undefined
-  /** What the unit began with. */
+  /** The unit's initial environment. */
   readonly env: Readonly<Record<string, string>>
-  /** Where it runs on another host, what brings a program there. */
+  /** How to reach the unit if it runs on another host. */
   readonly way?: Way
 }
 
 export interface Way {
-  /** Runs what is written after it there. */
+  /** Returns a prefix that runs a command on the unit's host. */
   before(options: { readonly hasTerminal: boolean }): readonly string[]
-  /** What that needs itself. */
+  /** The environment that the prefix needs. */
   readonly env: Readonly<Record<string, string>>
 }
 
-/** A program with its arguments, and the environment of whatever brings it to its place. */
+/** A wrapped command and the environment for its wrappers. */
 export interface Entering {
   readonly argv: readonly string[]
   readonly env: Readonly<Record<string, string>>
 }
 
-/** The command as a program of the unit: in its sandbox, with its environment, its control group, and what it sees of the machine. */
+/** Wraps a command so that it runs in a unit's sandbox, environment, cgroup and namespaces. */
 export function entering(
   unit: RunningUnit,
   command: readonly string[],
@@ -63,17 +63,17 @@ export function entering(
   return { argv, env: { ...there?.env, ...packed, PATH: outerPath, ROOST_SANDBOX: directory.work } }
 }
 
-/** The first process in the name space of an isolated unit, which is there for as long as that is. */
+/** Finds process 1 of an isolated unit's PID namespace, which lives as long as the namespace. */
 function processWithin(directory: UnitDirectory): number {
   const trace = { group: directory.group, shim: directory.shim, sandbox: directory.work }
   const within = findProcesses(trace).find(({ pid }) => {
     try {
-      // Its ids from our name space inwards (proc(5)).
+      // NSpid lists a process's ids from our namespace inwards (proc(5)).
       return /^NSpid:\t\d+\t1$/m.test(readFileSync(`/proc/${pid}/status`, 'utf8'))
     } catch {
       return false
     }
   })
-  if (within === undefined) throw new Error('none of its processes is there yet')
+  if (within === undefined) throw new Error('the unit has no processes yet')
   return within.pid
 }

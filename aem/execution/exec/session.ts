@@ -7,16 +7,16 @@ import { spawnApart } from '../system/index.ts'
 import { entering, type RunningUnit } from './command.ts'
 import { onTerminal, resizeTerminal } from './terminal.ts'
 
-/** What comes of a program, one after another; `exitCode` is the last: 128 and the signal's number where one ended it. */
+/** An event from an exec session. `exitCode` comes last, and is 128 + N after signal N. */
 export type ExecOutput =
   | { readonly stdout: Uint8Array }
   | { readonly stderr: Uint8Array }
   | { readonly exitCode: number }
 
-/** Between the polite signal and the other one. */
+/** The delay between HUP and KILL. */
 const KILL_AFTER_MS = 5_000
 
-/** A program that runs beside those of a unit, and not without whoever began it: neither without the unit nor without its reader. */
+/** A command run inside a unit by `roost exec`. It is killed when the unit ends or the client stops reading. */
 export class ExecSession {
   readonly #child: ChildProcessWithoutNullStreams
   readonly #hasTerminal: boolean
@@ -32,11 +32,11 @@ export class ExecSession {
       env: { ...env, SHELL: '/bin/sh' },
       detached: true,
     })
-    // Who does not read any more has gone; that is found out where it is written to.
+    // The command may close stdin at any time; `write` checks for that.
     this.#child.stdin.on('error', () => undefined)
   }
 
-  /** To be read once. Whoever cancels it ends the program. */
+  /** Returns the output stream. Call it once. Cancelling the stream ends the command. */
   output(): ReadableStream<ExecOutput> {
     const child = this.#child
     const streams = [child.stdout, child.stderr]
@@ -67,9 +67,10 @@ export class ExecSession {
     })
   }
 
-  /** Resolves when there is room for more; `BUSY` for who does not wait for that. */
+  /** Writes to stdin and resolves when more can be written. Throws `BUSY` if called before then. */
   async write(input: Uint8Array): Promise<void> {
-    if (this.#child.stdin.writableNeedDrain) throw new RoostError('BUSY', 'the program has not read what it was given')
+    if (this.#child.stdin.writableNeedDrain)
+      throw new RoostError('BUSY', 'the command has not read its previous input yet')
     if (this.#child.stdin.writable && !this.#child.stdin.write(input))
       await Promise.race([once(this.#child.stdin, 'drain'), once(this.#child, 'close')])
   }
@@ -82,7 +83,7 @@ export class ExecSession {
     if (this.#hasTerminal && this.#child.pid !== undefined) resizeTerminal(this.#child.pid, size)
   }
 
-  /** As when a terminal is closed. */
+  /** Hangs up, like a closed terminal, and kills the command if it does not exit. */
   end(): void {
     this.#signal('SIGHUP')
     setTimeout(() => this.#signal('SIGKILL'), KILL_AFTER_MS).unref()
@@ -94,7 +95,7 @@ export class ExecSession {
     try {
       process.kill(-pid, signal)
     } catch {
-      // It ended by itself.
+      // The process has already exited.
     }
   }
 }

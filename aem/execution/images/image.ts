@@ -1,12 +1,12 @@
 import { RoostError } from '../../../overlay/index.ts'
 
-/** What a container is made from: a directory that its unit sees as `/`, and the variables that whoever made it set. */
+/** A container's root directory and the environment variables that its image sets. */
 export interface Image {
   readonly root: string
   readonly env: Readonly<Record<string, string>>
 }
 
-/** A job's reason is all that its owner reads of it: so it says what to do, too. */
+/** Creates an image error. The owner sees only the message, so `why` should include the fix. */
 export function unusable(image: string, why: string, cause?: unknown): RoostError {
-  return new RoostError('UNIT_FAILED', `its image ${image} cannot be used: ${why}`, { data: { image }, cause })
+  return new RoostError('UNIT_FAILED', `image ${image} cannot be used: ${why}`, { data: { image }, cause })
 }

@@ -12,20 +12,20 @@ import { Shelf } from './offered-images.ts'
 import { unpack } from './unpack.ts'
 
 export interface ImagesDependencies {
-  /** Where unpacked images are kept; made if missing, and nobody else's. */
+  /** The private cache directory for unpacked images. Created if missing. */
   readonly root: string
-  /** Where the images are that the node offers. Absent: it has none. */
+  /** The directory of images that the node offers, if any. */
   readonly offered?: string | undefined
   readonly isolator: Isolator
 }
 
 export interface ImagesOptions {
-  /** One image, unpacked. */
+  /** The maximum size of one unpacked image. */
   readonly bytesMax: number
-  /** All that are kept; beyond it those go that were not used for the longest time and that no unit sees. */
+  /** The cache size. Beyond it, the least recently used images are evicted unless they are in use. */
   readonly keptBytesMax: number
   readonly unpackMs: number
-  /** What was asked for so lately is kept in any case: a unit is about to see it. */
+  /** An image requested within this time is never evicted, because a unit is about to use it. */
   readonly recentMs: number
 }
 
@@ -44,13 +44,13 @@ const RECORD = 'image.json'
 interface Wanted {
   readonly name: string
   readonly path: string
-  /** Where it is a directory of them. */
+  /** Set if the image is a directory of layers. */
   readonly layers: Layers | undefined
 }
 
 /**
- * The images of containers. A directory is seen as it is. Whatever else is unpacked once, whichever jobs bring it, and kept by the SHA-256 of its bytes, so
- * that nobody can give others an image in place of another.
+ * Resolves and caches container images. A plain directory is used in place. Other images are unpacked once and cached
+ * by content hash, so that one job cannot substitute another job's image.
  */
 export class Images {
   readonly #dependencies: ImagesDependencies
@@ -65,7 +65,7 @@ export class Images {
     this.#shelf = new Shelf(dependencies.offered)
   }
 
-  /** Also clears away what an earlier life of the daemon left that is not whole. */
+  /** Opens the cache and removes incomplete entries left by an earlier run. */
   static async open(dependencies: ImagesDependencies, options: Partial<ImagesOptions> = {}): Promise<Images> {
     const { root } = dependencies
     await mkdir(root, { recursive: true, mode: 0o700 })
@@ -76,19 +76,19 @@ export class Images {
     return new Images(dependencies, { ...IMAGES_OPTIONS, ...options })
   }
 
-  /** Those that the node offers. */
+  /** The names of the images that the node offers. */
   get names(): readonly string[] {
     return [...this.#shelf.paths.keys()]
   }
 
-  /** Whether what a unit is to see is here, or comes with its job. */
+  /** Checks whether a unit's image is offered by the node or staged by its job. */
   has(order: UnitOrder): boolean {
     return isOwnFile(order) || this.#shelf.paths.has(order.container!)
   }
 
   /**
-   * What a unit is to see: a file of its job, in `sandbox`, or an image of the node. `seen` are the roots that others see at this moment. `UNIT_FAILED` where the image
-   * cannot be used.
+   * Returns a unit's image, from its sandbox or from the node. `seen` returns the roots in use, which must not be
+   * evicted. Throws `UNIT_FAILED` if the image is unusable.
    */
   async of(
     order: UnitOrder,
@@ -109,14 +109,17 @@ export class Images {
     return image
   }
 
-  /** By the bytes that are there: a manifest may say anything of them, and so may a job whose sandbox was saved. */
+  /**
+   * Computes the cache key from the actual bytes. Hashes in a manifest, or in a job restored from a checkpoint, cannot
+   * be trusted.
+   */
   async #keyOf({ files, env, diffIds }: Pick<Layers, 'files'> & Partial<Layers>): Promise<string> {
     const hashes: string[] = []
     for (const file of files) hashes.push(await this.#shelf.sha256Of(file))
     return hash('sha256', JSON.stringify([CACHE_VERSION, hashes, env, diffIds]))
   }
 
-  /** Its record says by the time of its last change when the image was last asked for. */
+  /** Looks up a cached image. Touches its record, whose modification time tracks the last use. */
   async #recall(key: string): Promise<Image | undefined> {
     const directory = join(this.#dependencies.root, key)
     try {
@@ -144,7 +147,7 @@ export class Images {
     try {
       const unpacking = { place, isolator, bytesMax, image: name, signal: AbortSignal.timeout(unpackMs) }
       let unpacked = await unpack(layers ?? { files: [path] }, unpacking)
-      // An archive may hold a whole root, the layers of one, or a bundle.
+      // An archive may contain a root file system, image layers or a bundle.
       const within = layers ? undefined : await readLayers(unpacked.root, name)
       if (within) unpacked = await unpack(within, { ...unpacking, place: join(place, 'layers') })
       const { root = unpacked.root, env }: Partial<Image> & Pick<Image, 'env'> =
@@ -156,7 +159,7 @@ export class Images {
       await rename(done, join(home, key))
       return { root: join(home, key, 'root'), env }
     } catch (thrown) {
-      throw diskError(thrown, `its image ${name} could not be unpacked`, 'UNIT_FAILED')
+      throw diskError(thrown, `image ${name} could not be unpacked`, 'UNIT_FAILED')
     } finally {
       await new Remover().remove(place)
     }
@@ -175,7 +178,7 @@ export class Images {
       if (bytes <= this.#options.keptBytesMax) return
       if (seen.has(join(directory, 'root')) || Date.now() - image.usedMs < this.#options.recentMs) continue
       const away = await mkdtemp(join(root, UNFINISHED))
-      // Both at once, so that nobody is given what goes.
+      // Check and rename synchronously, so that no unit is handed an image that is being evicted.
       if (usedMsOf(directory) === image.usedMs) renameSync(directory, join(away, 'image'))
       await rm(away, { recursive: true, force: true })
       bytes -= image.bytes

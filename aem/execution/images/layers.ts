@@ -3,7 +3,7 @@ import { z } from 'zod'
 import { resolveWithin } from '../../disk/index.ts'
 import { unusable, type Image } from './image.ts'
 
-/** An image as archives that lie over each other, the lowest first. */
+/** The layer archives of an image, lowest first. */
 export interface Layers {
   readonly files: readonly string[]
   /** The digest of each decompressed layer, as `sha256:HEX`, if the image's configuration lists them. */
@@ -11,11 +11,11 @@ export interface Layers {
   readonly env: Image['env']
 }
 
-/** What registries take of a manifest at least (OCI distribution specification 1.1); few take more. */
+/** The manifest size that registries are expected to accept (OCI distribution specification 1.1). */
 const DOCUMENT_BYTES_MAX = 4 * 1024 ** 2
-/** No tool makes more: what file systems lay over each other is bounded, too. */
+/** More layers than any tool creates, since overlay file systems limit them too. */
 const LAYERS_COUNT_MAX = 500
-/** An index may name others. */
+/** How deeply indexes may be nested. */
 const INDEX_DEPTH_MAX = 3
 
 const descriptor = z.object({
@@ -35,12 +35,13 @@ const bundleSchema = z.object({
   process: z.object({ env: z.array(z.string()).nullish() }).nullish(),
 })
 
-/** This machine's, as images name it. */
+/** This machine's architecture, as OCI names it. */
 const ARCHITECTURE = { x64: 'amd64', ia32: '386' }[process.arch as string] ?? process.arch
 
 /**
- * Reads an OCI image layout (image specification 1.1, image-layout.md), which skopeo and buildah write, or what `docker save` and `podman save` put into their
- * archives. Undefined where the directory is neither; `UNIT_FAILED` where it is one that cannot be used. No link is followed that leads out of it.
+ * Reads an OCI image layout (image specification 1.1, image-layout.md), as written by skopeo or buildah, or the output
+ * of `docker save` or `podman save`. Returns undefined for other directories and throws `UNIT_FAILED` for a broken
+ * image. Follows no links out of the directory.
  */
 export async function readLayers(directory: string, image: string): Promise<Layers | undefined> {
   const files = new ImageFiles(directory, image)
@@ -54,13 +55,15 @@ export async function readLayers(directory: string, image: string): Promise<Laye
   return files.layers({ config, layers: parts })
 }
 
-/** A directory that is seen as it is: a root itself, or an OCI bundle (runtime specification 1.1, bundle.md) that has one. */
+/**
+ * Reads a directory that is used in place: a root file system or an OCI bundle (runtime specification 1.1, bundle.md).
+ */
 export async function readTree(directory: string, image: string): Promise<Image> {
   const files = new ImageFiles(directory, image)
   const bundle = await files.read('config.json', bundleSchema).catch(async (thrown: unknown) => {
     if ((await files.has('config.json')) && (await files.has('rootfs'))) throw thrown
   })
-  // A root may have a file of that name, too.
+  // A plain root file system may also contain a config.json.
   const root = bundle?.root?.path ?? (bundle && (await files.has('rootfs')) ? 'rootfs' : undefined)
   if (root === undefined) return { root: directory, env: {} }
   return { root: await files.find(root), env: variablesOf(bundle!.process?.env) }
@@ -81,14 +84,14 @@ class ImageFiles {
 
   async find(name: string): Promise<string> {
     const file = await resolveWithin(this.#directory, name)
-    if (file === undefined) throw unusable(this.#image, `${name} is missing in it; make it anew`)
+    if (file === undefined) throw unusable(this.#image, `${name} is missing; export the image again`)
     return file
   }
 
-  /** To open a pipe would wait for ever. */
+  /** Resolves a regular file. Opening a pipe would block forever. */
   async file(name: string): Promise<string> {
     const file = await this.find(name)
-    if (!(await stat(file)).isFile()) throw unusable(this.#image, `${name} in it is no file`)
+    if (!(await stat(file)).isFile()) throw unusable(this.#image, `${name} is not a regular file`)
     return file
   }
 
@@ -98,7 +101,7 @@ class ImageFiles {
       if ((await stat(file)).size > DOCUMENT_BYTES_MAX) throw new Error(`more than ${DOCUMENT_BYTES_MAX} bytes`)
       return schema.parse(JSON.parse(await readFile(file, 'utf8')))
     } catch (cause) {
-      throw unusable(this.#image, `${name} in it says nothing that is understood here; make it anew`, cause)
+      throw unusable(this.#image, `${name} is invalid; export the image again`, cause)
     }
   }
 
@@ -117,16 +120,16 @@ class ImageFiles {
   }
 }
 
-/** The one manifest for this machine to which an index leads. */
+/** Follows an index to the manifest for this machine's platform. */
 async function manifestIn(files: ImageFiles, index: string, depth = 1): Promise<string> {
   const { manifests } = await files.read(index, indexSchema)
   // The lowest variant (amd64 before amd64/v2) runs on every processor that a higher one runs on.
   const [only, ...others] = manifests
     .filter(({ platform }) => isForHere(platform))
     .toSorted((one, other) => variantOf(one) - variantOf(other))
-  if (only === undefined) throw files.unusable(`it is for other machines than this one, which is linux/${ARCHITECTURE}`)
+  if (only === undefined) throw files.unusable(`it has no manifest for this platform, linux/${ARCHITECTURE}`)
   if (others.some((other) => variantOf(other) === variantOf(only) && other.digest !== only.digest))
-    throw files.unusable('it holds several images; make one of each')
+    throw files.unusable('it contains several images; export each one separately')
   const path = pathOf(only)
   const isIndex = 'manifests' in (await files.read(path, z.looseObject({})))
   return isIndex && depth < INDEX_DEPTH_MAX ? manifestIn(files, path, depth + 1) : path
@@ -145,7 +148,7 @@ function isForHere(platform: z.infer<typeof descriptor>['platform']): boolean {
   return platform === undefined || (platform.os === 'linux' && platform.architecture === ARCHITECTURE)
 }
 
-/** What a job could set, too. */
+/** Parses `NAME=VALUE` entries, keeping only names that a job could also set. */
 function variablesOf(entries: readonly string[] | null | undefined): Record<string, string> {
   const variables = (entries ?? []).map((entry) => /^(?!ROOST_)([A-Za-z_][A-Za-z0-9_]*)=(.*)$/s.exec(entry))
   return Object.fromEntries(variables.flatMap((found) => (found ? [[found[1]!, found[2]!]] : [])))

@@ -5,14 +5,14 @@ import { join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import { isImageName } from '../../protocol/index.ts'
 
-/** What a node says of itself every other one keeps: so many names of images, the first by their letters. */
+/** How many images a node offers, in alphabetical order. Other nodes store the names in its descriptor. */
 export const IMAGES_OFFERED_MAX = 32
-/** Of archives, and of their layers. */
+/** How many hashes of archives and layers are cached. */
 const HASHES_COUNT_MAX = 4_096
 
 /**
- * The images that a node's operator offers: what lies in one directory, each by its name without what says how it is packed. It is looked at anew whenever it
- * has changed.
+ * The images in the operator's directory, named without their archive suffix. The directory is read again whenever it
+ * changes.
  */
 export class Shelf {
   readonly #directory: string | undefined
@@ -24,7 +24,7 @@ export class Shelf {
     this.#directory = directory
   }
 
-  /** Where each is, by its name. */
+  /** The path of each image, by name. */
   get paths(): ReadonlyMap<string, string> {
     if (this.#directory === undefined) return this.#paths
     const changedMs = statSync(this.#directory, { throwIfNoEntry: false })?.mtimeMs
@@ -33,7 +33,7 @@ export class Shelf {
     return this.#paths
   }
 
-  /** Of a file that may be long, and is mostly the one that it was. */
+  /** Hashes a file, caching the result by inode, size and change time. */
   async sha256Of(file: string): Promise<string> {
     const { ino, size, ctimeNs } = await stat(file, { bigint: true })
     const state = `${ino} ${size} ${ctimeNs}`

@@ -15,25 +15,29 @@ import { spawnApart } from '../system/index.ts'
 import { SCRIPTS } from '../scripts/index.ts'
 
 /**
- * Archives come from anybody, and have been used to write where they should not: by `..`, by links, by devices. So tar(1) unpacks them within the isolation of a unit: it sees the
- * directory that they go to, may write to nothing else, and has no privileges. What an archive says of owners is nothing then, and all of it is made readable.
+ * Options for unpacking. Archives are untrusted and may try to escape through `..`, links or devices, so tar(1) runs
+ * isolated like a unit: unprivileged, and able to write only to the destination. Ownership is discarded and all files
+ * are made readable.
  */
 
 export interface Unpacking {
-  /** A directory of ours; `root` is made in it. */
+  /** A private directory in which `root` is created. */
   readonly place: string
-  /** What the archives have altogether when they are unpacked. */
+  /** The maximum total size of the decompressed archives. */
   readonly bytesMax: number
   readonly isolator: Isolator
-  /** What to call the image in an error. */
+  /** The image's name, for error messages. */
   readonly image: string
   readonly signal: AbortSignal
 }
 
-/** What is kept of the words of a program that fails; the last line says most. */
+/** How much of the end of a failed command's stderr is kept. */
 const SAID_CHARS_MAX = 2_000
 
-/** Unpacks archives over each other, and gives the directory and its bytes. `UNIT_FAILED` where one cannot be read, or they are too long. */
+/**
+ * Unpacks layers in order and returns the root directory and its size. Throws `UNIT_FAILED` if they are corrupt or too
+ * large.
+ */
 export async function unpack(
   { files, diffIds }: Pick<Layers, 'files' | 'diffIds'>,
   unpacking: Unpacking,
@@ -78,10 +82,10 @@ interface Input {
   readonly hash?: Hash | undefined
 }
 
-/** What a stream fails with whose reader has gone. */
+/** The errors of a stream whose reader has exited. */
 const LEFT_CODES: readonly (string | undefined)[] = ['EPIPE', 'ERR_STREAM_PREMATURE_CLOSE']
 
-/** Gives a program an archive to read, unpacked but for tar's own format, and says how long that was. */
+/** Runs a command with the decompressed archive on stdin, and returns the number of bytes sent. */
 async function run(
   [program, ...words]: readonly string[],
   input: Input | undefined,
@@ -97,27 +101,27 @@ async function run(
       bytes += chunk.length
       input?.hash?.update(chunk)
       if (bytes <= input!.bytesLeft) done(null, chunk)
-      else done(unusable(image, `it has more than ${bytesMax} bytes when it is unpacked`))
+      else done(unusable(image, `it unpacks to more than ${bytesMax} bytes`))
     },
   })
   const feeding = input
     ? pipeline([createReadStream(input.archive), ...(decompressor ? [decompressor] : []), count, child.stdin])
     : child.stdin.end()
   const [fed, ended] = await Promise.allSettled([feeding, once(child, 'close') as Promise<[number | null]>])
-  if (ended.status === 'rejected')
-    throw unusable(image, 'unpacking it was stopped, since it took too long', ended.reason)
-  // An archive says where it ends, and tar reads no further; where it has another reason it says so.
+  if (ended.status === 'rejected') throw unusable(image, 'unpacking timed out', ended.reason)
+  // A closed pipe is not an error in itself: tar stops at the end-of-archive marker, and reports failures by its
+  // status.
   const isLeft = fed.status === 'rejected' && LEFT_CODES.includes((fed.reason as NodeJS.ErrnoException).code)
   if (fed.status === 'rejected' && !isLeft)
     throw fed.reason instanceof RoostError
       ? fed.reason
-      : unusable(image, `it cannot be read (${(fed.reason as Error).message}); make it anew`, fed.reason)
+      : unusable(image, `it cannot be read (${(fed.reason as Error).message}); export the image again`, fed.reason)
   const [status] = ended.value
-  if (status !== 0) throw unusable(image, said.trim().split('\n', 1)[0] || `tar ended with status ${status}`)
+  if (status !== 0) throw unusable(image, said.trim().split('\n', 1)[0] || `tar exited with status ${status}`)
   return bytes
 }
 
-/** By how the file begins; `undefined` for an archive that is not compressed. */
+/** Chooses a decompressor by magic number. Returns undefined for an uncompressed archive. */
 async function decompressorFor(file: string, image: string): Promise<Duplex | undefined> {
   const handle = await open(file)
   const { buffer } = await handle.read(Buffer.alloc(4), 0, 4, 0).finally(() => handle.close())
@@ -125,6 +129,6 @@ async function decompressorFor(file: string, image: string): Promise<Duplex | un
   if (start.startsWith('1f8b')) return createGunzip()
   if (isZstd(buffer)) return Duplex.from(decompressZstd)
   if (start === 'fd377a58' || start.startsWith('425a68'))
-    throw unusable(image, 'it is compressed by xz or bzip2; take gzip or zstd')
+    throw unusable(image, 'xz and bzip2 are not supported; use gzip or zstd')
   return undefined
 }

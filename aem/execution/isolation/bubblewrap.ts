@@ -3,7 +3,7 @@ import type { IsolatedView, Isolator } from './isolator.ts'
 import { CONTAINER_ROOT, stepIn } from './enter-command.ts'
 import { asCommand, asUser, systemEntries, type Tools } from './tools.ts'
 
-/** Isolation by bubblewrap (bwrap(1)), which needs no privileges where the kernel gives user name spaces to everybody. */
+/** Isolates units with bwrap(1), which needs no privileges if the kernel allows unprivileged user namespaces. */
 export class Bubblewrap implements Isolator {
   readonly name = 'bubblewrap'
   readonly #tools: Tools
@@ -40,7 +40,7 @@ export class Bubblewrap implements Isolator {
   }
 }
 
-/** What a unit has for itself, below `root`. */
+/** Returns the arguments that mount a unit's private paths below `root`. */
 function ownEntries({ work, tmp, peersDirectory, socketDirectory }: IsolatedView, root: string): string[] {
   return [
     ...['--proc', `${root}/proc`, '--dev', `${root}/dev`, '--perms', '1777', '--tmpfs', `${root}/dev/shm`],
@@ -59,7 +59,7 @@ function imageEntries(imageRoot: string, view: IsolatedView): string[] {
     return [...above(place), kind, source, place]
   }
   return [
-    // Perl wants it.
+    // Perl needs /dev/null.
     ...['--dir', '/dev', '--dev-bind', '/dev/null', '/dev/null'],
     ...entries.flatMap((path) => inside('--ro-bind', `${imageRoot}${path}`, path)),
     ...links.flatMap(({ path, target }) => inside('--symlink', target, path)),
@@ -67,7 +67,10 @@ function imageEntries(imageRoot: string, view: IsolatedView): string[] {
   ]
 }
 
-/** Makes what is above a path, for everybody to pass: what bubblewrap makes by itself only its user can. */
+/**
+ * Returns the arguments that create a path's parents for all users. Those that bubblewrap creates implicitly are
+ * private.
+ */
 function above(path: string): string[] {
   const parts = path.split('/').slice(1, -1)
   return parts.flatMap((_, index) => ['--dir', `/${parts.slice(0, index + 1).join('/')}`])

@@ -3,17 +3,17 @@ import { RoostError } from '../../../overlay/index.ts'
 import { stepIn, type Step } from './enter-command.ts'
 import { findTools } from './tools.ts'
 
-/** Those of a unit beside that of its users, as they lie under /proc/pid/ns. */
+/** A unit's namespaces other than the user namespace, as named in /proc/PID/ns. */
 const NAME_SPACES = ['mnt', 'uts', 'ipc', 'net', 'pid', 'cgroup']
 
 /**
- * A program and arguments, before those of a command that is to see what a process of an isolated unit sees, with no more rights than that has.
- * `UNIT_FAILED` where this machine has no program for it.
+ * Returns a prefix that runs a command in the namespaces of process `pid`, with no more privileges than it has. Throws
+ * `UNIT_FAILED` if Perl is missing.
  */
 export function enterView(pid: number, step: Omit<Step, 'nameSpaces'>): readonly string[] {
   const perl = findTools(process.env['PATH'] ?? '')?.perl
   if (perl === undefined)
-    throw new RoostError('UNIT_FAILED', 'nothing can be begun in an isolated unit here: Perl is missing')
+    throw new RoostError('UNIT_FAILED', 'cannot enter an isolated unit on this node: Perl is missing')
   const own = NAME_SPACES.filter((name) => isApart(pid, name))
   return stepIn(perl, { ...step, nameSpaces: ['user', ...own].map((name) => `/proc/${pid}/ns/${name}`) })
 }

@@ -1,15 +1,17 @@
 import { SCRIPTS } from '../scripts/index.ts'
 
 /**
- * The environment of an isolated unit. A job says what it likes in it, and much of that means something to the very programs that make the view,
- * outside of it and with the daemon's rights: LD_PRELOAD, PATH, PERL5OPT. So they get a plain one, in which the unit's own travels under
- * names that mean nothing, and a shell on the inside puts it in place.
+ * Passes a job's environment into an isolated unit. Variables such as LD_PRELOAD, PATH and PERL5OPT would affect the
+ * wrappers, which run outside with the daemon's privileges. So they travel under neutral names and are restored inside.
  */
 
-/** Names that no job may give: `ROOST_...` is roost's own. The numbers behind them count from 0. */
+/**
+ * The prefix of packed variables, which are numbered from 0. Jobs cannot set `ROOST_` names. The scripts use the same
+ * prefix.
+ */
 const PASSED = 'ROOST_PASSED_'
 
-/** The environment for what is outside, and a program with arguments, before those of the command, that makes `env` of it. */
+/** Returns the environment for the wrappers, and a command prefix that restores `env` from it. */
 export function packEnvironment(env: Readonly<Record<string, string>>): {
   readonly packed: Record<string, string>
   readonly unpack: readonly string[]

@@ -7,31 +7,34 @@ import { isBelow, NOBODY, SYSTEM_PATHS, type Isolator } from './isolator.ts'
 import { findTools, type Tools } from './tools.ts'
 import { Unshare } from './unshare.ts'
 
-/** Which isolation works on this machine. That the programs are there does not tell; a view is made with each, and looked at from within. */
+/**
+ * The result of probing isolation. Installed tools may still not work, so each is tested by running a command inside
+ * it.
+ */
 
 export interface FoundIsolation {
   readonly isolator: Isolator | undefined
-  /** Why there is none, in words. */
+  /** Why isolation is unavailable. */
   readonly lacks: string | undefined
-  /** Why there is one, and no containers with it. */
+  /** Why containers are unavailable. */
   readonly containersLack: string | undefined
 }
 
 const TRIAL_MS = 10_000
-/** A trial that comes to its end unseen by the rest: it writes in its sandbox, cannot write to the system, and sees few processes. */
+/** A probe that succeeds if it can write to its sandbox, cannot write to the system, and sees few processes. */
 const TRIAL =
   'touch here && ! touch /etc/roost-trial 2>/dev/null && [ ! -e "$1" ] && [ -e /tmp ] && set -- /proc/[0-9]* && [ $# -lt 9 ] && echo isolated'
 
-/** Where a container's root is empty: it is entered, and there is no such program. */
+/** The expected status in an empty container: it was entered, and the command was not found. */
 const NOT_FOUND_STATUS = 127
 
-/** `root` is where the sandboxes are. */
+/** Finds a working isolator. `root` is the directory that holds the sandboxes. */
 export async function findIsolation(root: string, only?: Isolator['name']): Promise<FoundIsolation> {
   const none = (lacks: string): FoundIsolation => ({ isolator: undefined, lacks, containersLack: lacks })
-  if (process.platform !== 'linux') return none('isolation is done on Linux alone')
+  if (process.platform !== 'linux') return none('isolation is only supported on Linux')
   const place = await realpath(root)
   const system = SYSTEM_PATHS.find((path) => isBelow(place, path))
-  if (system !== undefined) return none(`the data directory lies in ${system}, which isolated units would see`)
+  if (system !== undefined) return none(`the data directory is in ${system}, which isolated units can read`)
   const tools = findTools(process.env['PATH'] ?? '')
   const isolators = [
     ...(tools?.bwrap && (!NOBODY || tools.setpriv) ? [new Bubblewrap(tools)] : []),
@@ -42,8 +45,8 @@ export async function findIsolation(root: string, only?: Isolator['name']): Prom
       return { isolator, lacks: undefined, containersLack: await containersLackOf(isolator, tools!, place) }
   return none(
     isolators.length === 0
-      ? 'neither bubblewrap nor unshare and setpriv of util-linux are here'
-      : `${isolators.map(({ name }) => name).join(' and ')} may not make name spaces here`,
+      ? "neither bubblewrap nor util-linux's unshare and setpriv are installed"
+      : `${isolators.map(({ name }) => name).join(' and ')} cannot create namespaces on this machine`,
   )
 }
 
@@ -55,10 +58,10 @@ async function isolates(isolator: Isolator, place: string): Promise<boolean> {
 async function containersLackOf(isolator: Isolator, { perl }: Tools, place: string): Promise<string | undefined> {
   if (perl === undefined) return 'containers need Perl'
   const { status } = await attempt(isolator, place, (imageRoot) => ({ command: ['none'], imageRoot }))
-  return status === NOT_FOUND_STATUS ? undefined : `${isolator.name} makes no containers here`
+  return status === NOT_FOUND_STATUS ? undefined : `${isolator.name} cannot start containers on this machine`
 }
 
-/** Runs a command in a view of its own; `trialOf` is given an empty directory that the view does not show. */
+/** Runs a probe in isolation. `trialOf` receives an empty directory that is hidden from the probe. */
 async function attempt(
   isolator: Isolator,
   place: string,

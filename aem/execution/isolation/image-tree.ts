@@ -3,26 +3,26 @@ import { dirname } from 'node:path'
 import { RoostError } from '../../../overlay/index.ts'
 import { isBelow, type IsolatedView } from './isolator.ts'
 
-/** How the root of an image is put together with what a unit has of its own; every path as the unit sees it. */
+/** The mounts and links that make up a container's root. Paths are as the unit sees them. */
 export interface ImageTree {
-  /** Bound from the image as they are. */
+  /** Paths that are bind-mounted from the image. */
   readonly entries: readonly string[]
   readonly links: readonly { readonly path: string; readonly target: string }[]
-  /** Bound from the machine, after all of the image. */
+  /** Paths that are bind-mounted from the host, after those of the image. */
   readonly ofMachine: readonly string[]
 }
 
-/** Each entry is a mount; an image that has more where the unit's own paths lead through is none that somebody made to run programs in. */
+/** Limits the number of mounts. Real images stay far below it. */
 export const ENTRIES_COUNT_MAX = 1_000
 
-/** Where programs look for how many processors there are. */
+/** The directory in which programs look up the CPU count. */
 const PROCESSORS_PATH = '/sys/devices/system'
-/** How names are found, which an image cannot know. */
+/** The name resolution settings, which must come from the host. */
 const NAMES_PATHS = ['/etc/resolv.conf', '/etc/hosts']
 
 /**
- * Directories are bound whole, but for those through which the unit's own paths lead: of these the entries, one by one. So nothing has to be made in the image, which
- * many units see at once. What the image has at or in the way of such a path is hidden.
+ * Plans a container's mounts without modifying the shared image. Directories are mounted whole, except the ancestors of
+ * the unit's own paths, which are mounted entry by entry. Image files that conflict with those paths are hidden.
  */
 export function imageTreeOf(root: string, view: IsolatedView): ImageTree {
   const { work, peersDirectory = work, socketDirectory = work, hasNetwork } = view
@@ -33,7 +33,7 @@ export function imageTreeOf(root: string, view: IsolatedView): ImageTree {
   for (const directory of directories)
     for (const entry of readdirSync(`${root}${directory}`, { withFileTypes: true })) {
       const path = `${directory}/${entry.name}`
-      // A name that is no UTF-8 is read as that of another entry, which may be a link out of the image.
+      // A name that is not UTF-8 could decode to that of another entry, which may be a link out of the image.
       if (own.includes(path) || entry.name.includes('\uFFFD')) continue
       if (own.some((other) => isBelow(other, path))) {
         if (entry.isDirectory()) directories.push(path)
@@ -49,7 +49,7 @@ export function imageTreeOf(root: string, view: IsolatedView): ImageTree {
   return { entries, links, ofMachine: [...names, PROCESSORS_PATH] }
 }
 
-/** Over which something can be mounted without that it leads elsewhere. */
+/** Checks that a path is a regular file in a real directory, so that mounting over it follows no link. */
 function isPlainFile(root: string, path: string): boolean {
   const isDirectory = lstatSync(`${root}${dirname(path)}`, { throwIfNoEntry: false })?.isDirectory()
   return isDirectory === true && lstatSync(`${root}${path}`, { throwIfNoEntry: false })?.isFile() === true

@@ -1,33 +1,33 @@
 /**
- * Isolation: what a unit sees of the machine. The system's programs and settings, read-only; its sandbox, at the path that it has
- * outside; an own `/tmp`, `/proc`, `/dev`, and process ids; no other homes, no data of the daemon, no processes of others; no network
- * unless the job asked for it, and then that of the machine. It has no privileges, and cannot get any: under a daemon that is root it runs
- * as another user, else as the daemon's. In a container it sees the root of an image instead of the system's, and all else as before.
+ * What an isolated unit sees: the system's programs and settings, read-only; its sandbox at the usual path; and its own
+ * `/tmp`, `/proc`, `/dev` and process ids. Home directories, the daemon's data and other processes are hidden. It has
+ * the host's network only on request. It cannot gain privileges, and runs as a separate user under a root daemon. In a
+ * container, the image replaces the system's files.
  */
 
 export interface IsolatedView {
   /** The sandbox, writable at the same path. */
   readonly work: string
-  /** Becomes `/tmp`. */
+  /** The directory mounted at `/tmp`. */
   readonly tmp: string
-  /** Where it starts, in the sandbox. */
+  /** The working directory, inside the sandbox. */
   readonly cwd: string
-  /** The directory of the unit's socket, if it has one; there at the same path, read-only: it may speak there, and leave nothing. */
+  /** The directory of the unit's socket, mounted read-only at the same path. */
   readonly socketDirectory: string | undefined
-  /** Says where the other units are; there at the same path, read-only. */
+  /** The directory of the peer files, mounted read-only at the same path. */
   readonly peersDirectory: string | undefined
-  /** An empty directory on which the view is put together, where an isolator needs one. */
+  /** An empty mount point for isolators that need one to build the view. */
   readonly root: string
   readonly hasNetwork: boolean
-  /** Who it is, where that is not the daemon's user: its sandbox is theirs. */
+  /** The user that runs the unit and owns its sandbox. Default: the daemon's user. */
   readonly user: UnitUser | undefined
-  /** The directory that it sees as `/`, read-only, instead of the system. Nothing is made in it. */
+  /** The image directory to mount read-only as `/`. It is never modified. */
   readonly imageRoot: string | undefined
 }
 
 export interface Isolator {
   readonly name: 'bubblewrap' | 'unshare'
-  /** A program and arguments, before those of the command. It ignores no signal on behalf of the command. */
+  /** Returns a prefix that runs a command in the view, with default signal handling. */
   wrap(view: IsolatedView): readonly string[]
 }
 
@@ -37,12 +37,12 @@ export interface UnitUser {
 }
 
 /**
- * Who has no rights where the daemon is root: `nobody`, as every Linux system has it, and the kernel for who has no id in a name space
- * (`/proc/sys/kernel/overflowuid`). Undefined for any other daemon, which has none to give up.
+ * The unprivileged user for a root daemon: `nobody`, which is also the kernel's `overflowuid`. Undefined if the daemon
+ * is not root.
  */
 export const NOBODY: UnitUser | undefined = process.getuid?.() === 0 ? { uid: 65_534, gid: 65_534 } : undefined
 
-/** What belongs to the system, and not to a user or a service. Those that are there are seen. */
+/** System directories that isolated units can read, if they exist. */
 export const SYSTEM_PATHS: readonly string[] = [
   '/usr',
   '/bin',
@@ -56,11 +56,11 @@ export const SYSTEM_PATHS: readonly string[] = [
   '/nix/store',
   '/gnu/store',
   '/run/current-system',
-  // Where programs look for how many processors there are, and how they hang together.
+  // Programs look up the CPU count and topology here.
   '/sys/devices/system',
 ]
 
-/** Where `/etc/resolv.conf` may lead to; seen by who has the network. */
+/** Possible targets of an `/etc/resolv.conf` link, visible to units with network access. */
 export const NETWORK_PATHS: readonly string[] = ['/run/systemd/resolve', '/run/resolvconf', '/run/NetworkManager']
 
 export function isBelow(path: string, directory: string): boolean {

@@ -2,7 +2,7 @@ import { lstatSync, readlinkSync } from 'node:fs'
 import { findProgram } from '../system/index.ts'
 import { NETWORK_PATHS, SYSTEM_PATHS, type IsolatedView, type UnitUser } from './isolator.ts'
 
-/** The programs that isolation is made with, by their paths: a job's PATH must not choose among them. */
+/** The absolute paths of the isolation tools, so that a job's PATH cannot substitute them. */
 export interface Tools {
   readonly bwrap: string | undefined
   readonly unshare: string | undefined
@@ -25,7 +25,7 @@ export function findTools(path: string): Tools | undefined {
       }
 }
 
-/** What is seen of the system: directories, and links with where they lead. */
+/** Returns the system directories and links that a unit sees. */
 export function systemEntries({ hasNetwork }: Pick<IsolatedView, 'hasNetwork'>): {
   directories: string[]
   links: { readonly path: string; readonly target: string }[]
@@ -40,14 +40,14 @@ export function systemEntries({ hasNetwork }: Pick<IsolatedView, 'hasNetwork'>):
   return { directories, links }
 }
 
-/** Gives up the daemon's user and privileges, for good. */
+/** Returns a command prefix that permanently drops the daemon's user and privileges. */
 export function asUser(setpriv: string, { uid, gid }: UnitUser): string[] {
   return [setpriv, `--reuid=${uid}`, `--regid=${gid}`, '--clear-groups', '--no-new-privs', '--inh-caps=-all']
 }
 
 /**
- * Where the command starts, and with its signals as usual, which the wrapper ignores. Only the unit's user may surely enter its sandbox. GNU env
- * does this (coreutils 8.31).
+ * Returns a prefix that changes directory and restores the signals that the wrapper ignores. It runs as the unit's
+ * user, who may be the only one allowed into the sandbox. Needs GNU coreutils 8.31.
  */
 export function asCommand(env: string, cwd: string): string[] {
   return [env, `--chdir=${cwd}`, '--default-signal']

@@ -4,10 +4,10 @@ import { CONTAINER_ROOT, stepIn } from './enter-command.ts'
 import { asCommand, asUser, systemEntries, type Tools } from './tools.ts'
 import { SCRIPTS } from '../scripts/index.ts'
 
-/** Where in the view an image is, from which a container's root is made. */
+/** The path at which scripts/isolate.sh mounts the image. */
 const IMAGE_PATH = '/image'
 
-/** Isolation by name spaces (unshare(1), pivot_root(8), setpriv(1) of util-linux) where there is no bubblewrap. */
+/** Isolates units with util-linux's unshare(1), pivot_root(8) and setpriv(1), if bubblewrap is unavailable. */
 export class Unshare implements Isolator {
   readonly name = 'unshare'
   readonly #tools: Tools
@@ -36,7 +36,10 @@ export class Unshare implements Isolator {
   }
 }
 
-/** Three words each: `link` or `bind`, what, and where. What is bound again stays read-only where it was. */
+/**
+ * Returns the steps that build a container's root, each as `link` or `bind`, source and destination. Read-only mounts
+ * stay read-only.
+ */
 function containerSteps(imageRoot: string, view: IsolatedView): string[] {
   const { entries, links, ofMachine } = imageTreeOf(imageRoot, view)
   const own = ['/proc', '/dev', '/tmp', view.work, view.peersDirectory, view.socketDirectory]
@@ -51,7 +54,7 @@ function withoutPrivileges(setpriv: string, user: UnitUser | undefined): string[
   return user ? [...asUser(setpriv, user), '--bounding-set=-all'] : [setpriv, ...POWERLESS_ROOT]
 }
 
-/** Root of a user name space that can do nothing with it any more. */
+/** setpriv options that remove all capabilities from the root of a user namespace. */
 const POWERLESS_ROOT = [
   '--no-new-privs',
   '--inh-caps=-all',

@@ -3,15 +3,15 @@ import type { CgroupUsage } from '../cgroup/index.ts'
 import { readTraffic, usedSince } from './meter.ts'
 
 /**
- * What the shim writes down when its unit is over, from what it inherited of all processes that were waited for: the times of the shell's builtin
- * `times` (POSIX), in whose second line are those of its children; /proc/pid/io; and the seconds since the machine began, before and after.
- * Behind it stands what the shim had inherited of units before this one, if it had any.
+ * Parses the usage record that the shim writes at exit, which covers all reaped processes. It holds the output of the
+ * shell's `times` (children on line 2), /proc/PID/io, and the uptime at start and end. A second record with the totals
+ * of the shim's earlier units is subtracted.
  */
 export function parseAccount(text: string): UnitUsage {
   return usedSince(parseInherited(text.slice(0, ACCOUNT_CHARS)), parseEarlier(text))
 }
 
-/** What is not this unit's of that; it stands there before the shim says who it is. */
+/** Parses the usage of a reused shim's earlier units. The shim writes it before its `shim` file. */
 export function parseEarlier(text: string): UnitUsage {
   const { wallMs: _wallMs, ...inherited } = parseInherited(text.slice(ACCOUNT_CHARS))
   return inherited
@@ -31,14 +31,14 @@ function parseInherited(text: string): UnitUsage {
   }
 }
 
-/** More than any account has. */
+/** The space reserved for one usage record. */
 export const ACCOUNT_CHARS = 512
-/** What stands there until then. */
+/** The initial contents of the usage file, which reserve its disk space. */
 export const ACCOUNT_BLANK = `${' '.repeat(ACCOUNT_CHARS - 1)}\n`.repeat(2)
 
 /**
- * What a unit that is over has used. Processes that nobody waited for are missing in what the shim inherited; a control group has counted them, too.
- * The memory of one holds the kernel's cache of its files, and stands in only where nobody looked at the unit.
+ * Combines a finished unit's usage from the shim, the samples and the cgroup. Only the cgroup counts the CPU time of
+ * unreaped processes. Its memory peak includes the page cache, so it is used only if the unit was never sampled.
  */
 export function usedBy(account: UnitUsage, seen: UnitUsage = {}, group: CgroupUsage = {}): UnitUsage {
   const used = mostOf(account, seen)

@@ -2,18 +2,18 @@ import { cpuMsOf, mostOf, type UnitUsage } from '../../protocol/index.ts'
 import type { ProcessMark } from '../system/index.ts'
 import { readProcessFile, type ProcessRow } from './process-table.ts'
 
-/** How a unit does at this moment. */
+/** A unit's current resource use. */
 export interface Reading {
-  /** Processors that it kept busy between the last two looks. */
+  /** The average number of busy cores between the last two samples. */
   readonly cores: number
   readonly memoryBytes: number
   readonly processesCount: number
 }
 
 /**
- * What a running unit uses, from looks at its processes: the descendants of its shim, and what is in its session. A look sees processor time and disk
- * traffic of all that ever ran, since a process inherits both from the children that it waited for; of memory it sees what there is, and the most that each
- * process ever had. So a unit is looked at early, and then whenever it is a quarter older: what ends between two looks is small beside what was seen.
+ * Meters a running unit by sampling its shim's descendants and their sessions. CPU time and disk I/O include exited
+ * processes, because parents inherit them on wait. Memory covers only live processes and their peaks. So the first
+ * sample comes early and the next whenever the unit is 25% older, which keeps the unobserved share small.
  */
 export class Meter {
   readonly #root: ProcessMark
@@ -24,7 +24,7 @@ export class Meter {
   #beganMs: number | undefined
   #lookedMs = -Infinity
 
-  /** `isShim`: whether the root is not of the unit itself. `earlier`: what it has inherited of other units. */
+  /** `isShim`: `root` is not part of the unit. `earlier`: the usage that it inherited from previous units. */
   constructor(root: ProcessMark, { isShim = true, earlier = {} }: { isShim?: boolean; earlier?: UnitUsage } = {}) {
     this.#earlier = earlier
     this.#root = root
@@ -39,7 +39,7 @@ export class Meter {
     return this.#reading
   }
 
-  /** Whether its time has come, or somebody watches and has seen nothing newer than this. */
+  /** Checks whether a sample is due, by the schedule or because the last is older than `ageMsMax`. */
   isDue(nowMs: number, ageMsMax = LOOK_MS_MAX): boolean {
     const ageMs = this.#lookedMs - (this.#beganMs ?? nowMs)
     return nowMs - this.#lookedMs >= Math.min(ageMsMax, Math.max(LOOK_MS_MIN, ageMs / 4))
@@ -67,11 +67,11 @@ export class Meter {
   }
 }
 
-/** Between two looks, at least and at most. */
+/** The shortest interval between samples. */
 const LOOK_MS_MIN = 200
 const LOOK_MS_MAX = 5_000
 
-/** Without the helpers of the shim, which are in its own group, and without what has ended. */
+/** Returns the unit's live processes, excluding helpers in the shim's own process group. */
 function belowShim(shim: ProcessRow, table: readonly ProcessRow[]): ProcessRow[] {
   return below(
     shim,
@@ -79,10 +79,10 @@ function belowShim(shim: ProcessRow, table: readonly ProcessRow[]): ProcessRow[]
   )
 }
 
-/** The descendants of a process, and who is in the session of one of them. */
+/** Returns a process's live descendants and the members of their sessions. */
 function below(root: ProcessRow, table: readonly ProcessRow[]): ProcessRow[] {
   const found = new Set([root.pid])
-  // Parents may stand behind their children, where ids have come round.
+  // Repeat until stable: after ids wrap around, a child can precede its parent.
   for (let countBefore = 0; countBefore !== found.size;) {
     countBefore = found.size
     for (const { pid, parentId, sessionId } of table) if (found.has(parentId) || found.has(sessionId)) found.add(pid)
@@ -90,7 +90,7 @@ function below(root: ProcessRow, table: readonly ProcessRow[]): ProcessRow[] {
   return table.filter(({ pid, state }) => pid !== root.pid && found.has(pid) && state !== 'Z' && state !== 'X')
 }
 
-/** Of a shim only what it inherited counts. */
+/** Sums the usage of processes. The shim's own CPU time is excluded. */
 function usageOf(processes: readonly ProcessRow[], shim: ProcessRow | undefined): UnitUsage {
   const shims = shim ? [shim] : []
   const times = [
@@ -106,13 +106,13 @@ function usageOf(processes: readonly ProcessRow[], shim: ProcessRow | undefined)
   }
 }
 
-/** What was counted beyond an earlier count; never less than nothing. */
+/** Subtracts an earlier usage, clamping at zero. */
 export function usedSince(counted: UnitUsage, earlier: UnitUsage): UnitUsage {
   const amounts = Object.entries(counted) as [keyof UnitUsage, number][]
   return Object.fromEntries(amounts.map(([name, amount]) => [name, Math.max(0, amount - (earlier[name] ?? 0))]))
 }
 
-/** What /proc/pid/io says of disks; zero where it may not be read. */
+/** Parses the disk counters in /proc/PID/io. Missing ones are zero. */
 export function readTraffic(text: string): { readonly readBytes: number; readonly writtenBytes: number } {
   const field = (name: string): number => Number(new RegExp(`^${name}: (\\d+)$`, 'm').exec(text)?.[1] ?? 0)
   return { readBytes: field('read_bytes'), writtenBytes: field('write_bytes') }

@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs'
 
-/** One process as /proc has it at this moment (proc(5), /proc/pid/stat). */
+/** A snapshot of /proc/PID/stat (proc(5)). */
 export interface ProcessRow {
   readonly pid: number
   readonly state: string
@@ -8,7 +8,7 @@ export interface ProcessRow {
   readonly groupId: number
   readonly sessionId: number
   readonly begun: string
-  /** Processor time, own and of children that were waited for. */
+  /** The process's own CPU time. `ofChildren` is that of its reaped children. */
   readonly own: CpuTime
   readonly ofChildren: CpuTime
 }
@@ -18,10 +18,10 @@ export interface CpuTime {
   readonly systemMs: number
 }
 
-/** The kernel tells processor time in hundredths of a second, on whatever machine (USER_HZ). */
+/** The kernel reports CPU time in ticks of 10 ms (USER_HZ). */
 const TICK_MS = 10
 
-/** All processes of this machine; none where there is no /proc. */
+/** Lists all processes. Returns an empty list without /proc. */
 export function readProcesses(): ProcessRow[] {
   let names: string[]
   try {
@@ -35,7 +35,7 @@ export function readProcesses(): ProcessRow[] {
   })
 }
 
-/** A file of a process; undefined where it is gone, or another user's. */
+/** Reads /proc/PID/NAME. Returns undefined if the process is gone or access is denied. */
 export function readProcessFile(pid: number | string, name: string): string | undefined {
   try {
     return readFileSync(`/proc/${pid}/${name}`, 'utf8')
@@ -45,7 +45,7 @@ export function readProcessFile(pid: number | string, name: string): string | un
 }
 
 function rowOf(pid: number, stat: string): ProcessRow {
-  // The name stands in brackets and may hold anything, brackets too: count from the last one.
+  // The name is in parentheses and may contain some, so parse from the last one.
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
   const [parentId, groupId, sessionId] = fields.slice(1, 4).map(Number) as [number, number, number]
   const [userMs, systemMs, childrenUserMs, childrenSystemMs] = fields

@@ -7,36 +7,39 @@ import { shimArguments, type ShimOptions } from './shim.ts'
 import { spawnApart } from '../system/index.ts'
 import { SCRIPTS } from '../scripts/index.ts'
 
-/** A shim that is to run a unit. */
+/** A request to start a unit under a shim. */
 export interface Beginning {
   readonly shim: ShimOptions
-  /** Where the unit starts. */
+  /** The unit's working directory. */
   readonly cwd: string
   readonly env: Readonly<Record<string, string>>
 }
 
-/** A shim that has a unit. */
+/** A shim that has been given a unit. */
 export interface Begun {
-  /** Resolves when it is done with it, or has ended, to true; to false where it may run on, and nobody will say when it ends. */
+  /**
+   * Resolves to true when the shim finishes the unit or exits, or to false if its end will not be reported and must be
+   * polled.
+   */
   readonly ended: Promise<boolean>
 }
 
 /**
- * Begins units for the daemon. To fork stops one of the daemon's size for some milliseconds, and has it copy page by page what it then writes to. So it forks
- * once, at its start, a Perl of a few megabytes, which forks from then on. Each of its children is a unit's shim (perl-shim.ts), which outlives it, and the daemon.
- * Even that fork is a third of what `true` costs, so the shim of a short unit waits a moment for another.
+ * Starts units from a small Perl process. Forking the daemon itself blocks it for milliseconds and causes copy-on-write
+ * faults. Each child of the fork server is a shim (perl-shim.ts) that outlives both it and the daemon. Even this fork
+ * is 33% of the cost of running `true`, so the shim of a short unit is briefly kept for reuse.
  */
 export class Nursery {
   #perl: ChildProcess | undefined
-  /** Those that are being begun, by the number of the request. */
+  /** Pending requests, by request number. */
   readonly #asked = new Map<number, (begun: Begun) => void>()
-  /** Those that run, by process id. */
+  /** Running shims, by process id. */
   readonly #running = new Map<number, (isKnown: boolean) => void>()
   #askedCount = 0
 
-  /** Tried out; undefined where there is no Perl, or a kernel without subreapers. */
+  /** Probes for Perl and subreaper support. Returns undefined if either is missing. */
   static async open(): Promise<Nursery | undefined> {
-    // Kernels can be built without the list of a process's children (proc(5)), by which a subreaper finds what it inherited.
+    // A subreaper finds adopted processes in the `children` file (proc(5)), which some kernels lack.
     if (!CAN_ATTEND || !existsSync(`/proc/self/task/${process.pid}/children`)) return undefined
     const trial = spawn('perl', ['-e', `${PERL_SHIM} exit(become_subreaper() && watch_children() ? 0 : 1)`], {
       stdio: 'ignore',
@@ -47,14 +50,14 @@ export class Nursery {
     return (await isFit) ? new Nursery() : undefined
   }
 
-  /** Resolves when there is a process, or nobody knows whether there is. */
+  /** Starts a shim. Resolves when it exists, or when the outcome can no longer be learned. */
   begin({ shim, cwd, env }: Beginning): Promise<Begun> {
     const number = ++this.#askedCount
     const attended = attendedWords(shim)
     const words = [number, cwd, attended.length, ...attended, ...Object.entries(env).flat()]
     const request = Buffer.from(words.join('\0'))
     if (words.some((word) => String(word).includes('\0')))
-      throw new RoostError('UNIT_FAILED', 'neither arguments nor the environment can hold zero bytes')
+      throw new RoostError('UNIT_FAILED', 'arguments and environment variables cannot contain NUL bytes')
     return new Promise((resolve) => {
       this.#asked.set(number, resolve)
       const { stdin } = (this.#perl ??= this.#start())
@@ -69,7 +72,7 @@ export class Nursery {
   #start(): ChildProcess {
     const perl = spawnApart('perl', ['-e', PROGRAM], {
       detached: true,
-      // Options for Perl in the daemon's environment were meant for others.
+      // Do not inherit Perl options from the daemon's environment.
       env: { PATH: process.env['PATH'] },
       stdio: ['pipe', 'pipe', 'ignore'],
     })
@@ -79,7 +82,7 @@ export class Nursery {
       unread = lines.pop()!
       for (const line of lines) this.#hear(line)
     })
-    // What becomes of requests that it does not read, its end says.
+    // Unread requests are settled when the process closes.
     perl.stdin.on('error', () => {})
     perl.on('error', () => this.#leave(perl))
     perl.on('close', () => this.#leave(perl))
@@ -91,7 +94,7 @@ export class Nursery {
     const [what, ...numbers] = line.split(' ')
     const [one, pid] = numbers.map(Number) as [number, number]
     if (what === 'ended') {
-      // Said of a shim for each of its units, and once more when it leaves.
+      // Sent after each of a shim's units, and once more when it exits.
       this.#running.get(one)?.(true)
       this.#running.delete(one)
       return
@@ -103,7 +106,7 @@ export class Nursery {
     this.#asked.delete(one)
   }
 
-  /** Perl is gone: what runs is alone from now on, and the next request starts another one. */
+  /** Handles the fork server's exit. Running shims must now be polled, and the next request starts a new server. */
   #leave(perl: ChildProcess): void {
     if (this.#perl !== perl) return
     this.#perl = undefined
@@ -114,20 +117,20 @@ export class Nursery {
   }
 }
 
-/** The same where there is no nursery. */
+/** Starts a unit under the shell shim, on hosts without a fork server. */
 export async function beginHere({ shim, cwd, env }: Beginning): Promise<Begun> {
   const child = spawnApart('/bin/sh', shimArguments(shim), { cwd, env, detached: true, stdio: 'ignore' })
   const ended = new Promise<boolean>((resolve) => child.once('exit', () => resolve(true)))
   try {
     await once(child, 'spawn')
   } catch (cause) {
-    throw new RoostError('UNIT_FAILED', `its process could not be made: ${(cause as Error).message}`, { cause })
+    throw new RoostError('UNIT_FAILED', `cannot start the unit's process: ${(cause as Error).message}`, { cause })
   }
   child.unref()
   return { ended }
 }
 
-/** Units of one shim: what each leaves in its memory adds up. */
+/** How many units one shim runs. Its memory grows with each. */
 export const SHIM_UNITS_COUNT_MAX = 100
 
 const PROGRAM = perlConstants({ SHIM_UNITS_COUNT_MAX }) + PERL_SHIM + SCRIPTS['fork-server.pl']

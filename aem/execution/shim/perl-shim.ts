@@ -4,14 +4,13 @@ import { systemCall } from '../system/index.ts'
 import { SCRIPTS } from '../scripts/index.ts'
 
 /**
- * The shim once more (shim.ts), with the same files and the same meaning, for units that the nursery begins: it is one process where the shell
- * needs five beside the unit, and sees `true` to its end in half of the time.
+ * The Perl shim (scripts/shim.pl), used by the fork server, follows the protocol in shim.ts. It needs one process
+ * instead of five, and runs `true` in half the time.
  *
- * It also gives the unit pipes, and appends what comes to the files. A program that opens `/dev/stderr`, as `echo >/dev/stderr` does, would else cut
- * the file, and all that was written before would be gone.
+ * It also connects the unit's output through pipes. Otherwise `echo >/dev/stderr` would truncate the output file.
  */
 
-/** What `attend` is given. */
+/** Returns the arguments for `supervise` in shim.pl. */
 export function attendedWords(options: ShimOptions): string[] {
   const { dir, path, timeMs = 0, memoryBytes = 0, graceMs, cgroup } = options
   const { ignored, command } = commandOf(options)
@@ -27,7 +26,7 @@ export function attendedWords(options: ShimOptions): string[] {
   ]
 }
 
-/** System calls without which there is no such shim; `undefined` in them where this machine is another one. */
+/** The system calls that the Perl shim needs. They are undefined on unsupported platforms. */
 const CALLS = {
   SYS_clock: systemCall('clock_gettime'),
   SYS_exit: systemCall('exit_group'),

@@ -2,65 +2,59 @@ import type { ShimLine } from '../cgroup/index.ts'
 import { SCRIPTS } from '../scripts/index.ts'
 
 /**
- * The shim: a POSIX shell that stands between the daemon and a unit, so that the unit and its exit code survive the
- * daemon. It leads a session of its own, and the unit leads another; neither notices when the daemon dies.
+ * The shim (scripts/shim.sh) sits between the daemon and a unit, so that the unit and its exit code survive the daemon.
+ * Shim and unit each lead their own session. They communicate with the daemon through files in the unit's directory:
  *
- * It speaks through files in the unit's directory, in this order:
- *
- * - `shim`: its process, as a mark (see process.ts).
- * - `claim`: made with O_EXCL. Whoever makes it decides whether the unit starts: the shim before it goes on, or a
- *   recovering daemon that found no claim and says that the unit never started. So a slow shim never starts a unit that
- *   was given up.
- * - `group`: the unit's first process, as a mark; its id is also the id of its process group and session. The unit writes
- *   it before its command, and then looks for `dead`, which a recovering daemon makes before it reads `group` where the
- *   shim died without an exit record. One of the two sees the other.
+ * - `shim`: the shim's `ProcessMark`.
+ * - `claim`: created with O_EXCL, by the shim to start the unit or by a recovering daemon to cancel it. A slow shim
+ *   therefore never starts a cancelled unit.
+ * - `group`: the mark of the unit's first process, which leads its process group and session. The unit writes it and
+ *   then checks for `dead`. If the shim dies, the daemon creates `dead` and then reads `group`, so one sees the other.
  * - `timeout`: the time limit ended the unit.
- * - `suspended`: the launcher has stopped the unit, and time stands still for its limit. `paused`: how long it was stopped before, in
- *   milliseconds.
- * - `lease`: until when the unit may run, in seconds since the machine began; written by the daemon, over and over in place, so that a full
- *   disk ends no lease. `unleased`: its end ended the unit.
- * - `entered`: a program was begun beside the unit.
- * - `usage`: what the unit has used (metering/account.ts), there before `exit` is, and likewise written in place.
- * - `exit`: the exit record. It was filled with blanks at the start and is written over in place, in one write: a disk
- *   that is full by now cannot lose an exit code.
+ * - `suspended`: the time limit is paused. `paused` holds the total of earlier suspensions in milliseconds.
+ * - `lease`: when the lease expires, in seconds since boot. `unleased` means that its expiry ended the unit.
+ * - `entered`: `roost exec` has started a process in the unit.
+ * - `usage`: the resource usage (metering/account.ts), written before `exit`.
+ * - `exit`: the exit record, written in one call.
  *
- * A shell knows a death by signal N as status 128 + N, as it knows an exit with that status; we keep its convention. A shim that can
- * tell them apart adds `itself` to the record of an exit, behind the full stop, where daemons of older versions do not look.
- * Between its fork and its first line a child of a shell has its parent's handlers, and forgets what they caught. So the shim traps
- * signals only when its watcher is there, and the watcher's sleep is ended with KILL: else a quick unit could seem to run until
+ * `lease`, `usage` and `exit` are overwritten in place, so they can be written on a full disk.
+ *
+ * As in a shell, status 128 + N means signal N. A shim that can distinguish a normal exit appends `itself` after the
+ * record's full stop, which older daemons ignore.
+ *
+ * A forked subshell briefly has its parent's traps and loses signals caught in that time. So the shim sets traps only
+ * after starting its watcher, and stops the watcher's sleep with KILL. Otherwise a short unit could appear to run until
  * its time limit.
  *
- * When the command ends, whatever it left behind is killed, before the exit record says that the unit is over: the members of its
- * control group; where it has none, every process of the unit's session, or with its sandbox in the environment that it began with.
- *
- * Where there is a Perl, another one does the same with less (perl-shim.ts).
+ * Before writing `exit`, the shim kills leftover processes: the cgroup's members or, without a cgroup, those in the
+ * unit's session or with its sandbox in their initial environment. If Perl is available, perl-shim.ts is used instead.
  */
 
 const UNIT = SCRIPTS['mark.sh'] + SCRIPTS['start-unit.sh']
 
-/** Where the kernel says for how long the machine has been up, sleep included. */
+/** Holds the time since boot, including sleep. */
 export const UPTIME_FILE = '/proc/uptime'
 
 const SHIM = SCRIPTS['mark.sh'] + SCRIPTS['reap.sh'] + SCRIPTS['shim.sh']
 
 export interface ShimOptions {
   readonly dir: string
-  /** The unit's PATH. The shim has its own, so that no job can hide the tools it needs. */
+  /** The unit's PATH. The shim uses its own, so that a job cannot hide the tools that it needs. */
   readonly path: string
   readonly timeMs: number | undefined
-  /** What each process may have, for where no control group bounds them together. */
+  /** A per-process memory limit, used if no cgroup enforces one. */
   readonly memoryBytes: number | undefined
   readonly graceMs: number
   readonly cgroup?: readonly ShimLine[]
-  /** Whether its output has to be files, as where its processes are saved with what they have open. */
+  /** Connect output to files instead of pipes, as process checkpoint tools require. */
   readonly needsFiles?: boolean
-  /** One text for `sh -c`, or a program with its arguments. */
+  /** A command for `sh -c`, or a program and its arguments. */
   readonly run: string | readonly string[]
-  /** A program and arguments that the command is given to; it ignores signals, and sees to it that the command does not. */
+  /** A command prefix that starts with signals ignored and must restore them for the command. */
   readonly wrapper?: readonly string[]
 }
 
-/** The arguments of `sh` that start a unit behind its shim. */
+/** Returns the `sh` arguments that start a unit under the shell shim. */
 export function shimArguments(options: ShimOptions): string[] {
   const { dir, path, timeMs, memoryBytes, graceMs, cgroup } = options
   const { ignored, command } = commandOf(options)
@@ -84,14 +78,14 @@ export function cgroupLines(cgroup: readonly ShimLine[] = []): string {
   return cgroup.map(([what, file]) => `${what} ${file}`).join('\n')
 }
 
-/** What a shim runs, and the signals that are ignored when that begins. */
+/** Returns the command that a shim runs and the signals to ignore when starting it. */
 export function commandOf({ run, wrapper }: ShimOptions): { readonly ignored: string; readonly command: string[] } {
   const command = typeof run === 'string' ? ['sh', '-c', run] : run
   return { ignored: wrapper ? IGNORED_SIGNALS : '', command: [...(wrapper ?? []), ...command] }
 }
 
-/** Those that would end a wrapper, and can be ignored. */
+/** The ignorable signals that would kill a wrapper. */
 const IGNORED_SIGNALS = 'HUP INT QUIT ABRT USR1 USR2 PIPE ALRM TERM XCPU XFSZ VTALRM PROF'
 
-/** What stands in `exit` until the shim writes over it; longer than any record. */
+/** The initial contents of `exit`, longer than any record. */
 export const EXIT_RECORD_BLANK = `${' '.repeat(63)}\n`

@@ -15,19 +15,19 @@ import {
 import { downloadUrl, DOWNLOAD_OPTIONS, downloadFrom, type FileSource } from './download.ts'
 import { fetchFromVolume } from './volume-inputs.ts'
 
-/** The bytes of an input file from where the job's controller keeps them. */
+/** Streams a submitted input file from the job's controller. */
 export type FetchInput = (order: UnitOrder, name: string, signal: AbortSignal) => Promise<ReadableStream<Uint8Array>>
 
-/** Puts the sandbox that a unit begins with, as one file, to a path where nothing is yet. */
+/** Downloads the checkpoint archive that a unit starts from to `path`, which must not exist. */
 export type FetchSaved = (order: UnitOrder, path: string, signal: AbortSignal) => Promise<void>
 
-/** A file in the sandbox of another job of the same owner. */
+/** Locates a file in the sandbox of another job with the same owner. */
 export type SandboxSource = (order: UnitOrder, file: RemoteFile) => FileSource
 
-/** How long all the inputs of one unit may take that come from the controller. Beyond it the unit does not start. */
+/** The time allowed for fetching all of a unit's submitted inputs. After it, the unit fails to start. */
 export const INPUTS_TIMEOUT_MS = 10 * 60_000
 
-/** A sandbox into which files come, and how far that is. */
+/** Places input files in a sandbox and tracks progress. */
 export class Staging {
   readonly #sandbox: string
   #last: { readonly file: string; readonly fetchedCount: number } | undefined
@@ -36,16 +36,16 @@ export class Staging {
     this.#sandbox = sandbox
   }
 
-  /** Where the next file goes. */
+  /** Returns the path for the next file and creates its parent directories. */
   async placeOf(name: string): Promise<string> {
-    if (!isSafeName(name)) throw refused({ name }, 'its name leads out of the sandbox')
+    if (!isSafeName(name)) throw refused({ name }, 'the name is invalid or leads out of the sandbox')
     const path = join(this.#sandbox, name)
     await mkdir(dirname(path), { recursive: true, mode: 0o700 })
     this.#last = { file: name, fetchedCount: (this.#last?.fetchedCount ?? -1) + 1 }
     return path
   }
 
-  /** Of the file that was begun last. */
+  /** Reports the progress of the most recently started file. */
   async progress(): Promise<UnitWait | undefined> {
     const last = this.#last
     if (last === undefined) return undefined
@@ -55,8 +55,8 @@ export class Staging {
 }
 
 /**
- * Puts the inputs of a unit that were submitted into its sandbox, one after another. `UNIT_FAILED` where a name would leave the sandbox or the
- * bytes are not those that the user signed; the file then holds nothing that anybody may use.
+ * Writes a unit's submitted inputs to its sandbox in order. Throws `UNIT_FAILED` if a name is unsafe or the content
+ * differs from what the user signed; the partial file must not be used.
  */
 export async function fetchInputs(
   order: UnitOrder,
@@ -76,7 +76,10 @@ export interface RemoteMeans {
   readonly hasNetwork: boolean
 }
 
-/** The same for those that lie elsewhere. They take as long as they take. The node fetches for a unit nothing of itself that this would not reach. */
+/**
+ * Fetches a unit's `stage.from` inputs, with no overall timeout. A unit without network access cannot download from
+ * this machine.
+ */
 export async function fetchRemoteInputs(
   order: UnitOrder,
   staging: Staging,
@@ -100,7 +103,7 @@ export async function fetchRemoteInputs(
 async function writeVerified(input: InputFile, file: string, bytes: ReadableStream<Uint8Array>): Promise<void> {
   const hash = createHash('sha256')
   let bytesCount = 0
-  // `wx`: two inputs of one name, or one below another, are an error and not the last one's win. Scripts may be inputs: 0700.
+  // `wx` turns conflicting names into an error. The mode is 0700 because inputs may be scripts.
   const handle = await open(file, 'wx', 0o700)
   try {
     for await (const chunk of bytes) {
@@ -113,8 +116,8 @@ async function writeVerified(input: InputFile, file: string, bytes: ReadableStre
   } finally {
     await handle.close()
   }
-  if (bytesCount < input.bytes) throw refused(input, `only ${bytesCount} of its ${input.bytes} bytes came`)
-  if (hash.digest('hex') !== input.sha256) throw refused(input, 'its bytes are not those that were submitted')
+  if (bytesCount < input.bytes) throw refused(input, `received only ${bytesCount} of ${input.bytes} bytes`)
+  if (hash.digest('hex') !== input.sha256) throw refused(input, 'the content differs from what was submitted')
 }
 
 function refused(input: { readonly name: string }, why: string): RoostError {

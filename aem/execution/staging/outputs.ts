@@ -5,10 +5,10 @@ import { RoostError } from '../../../overlay/index.ts'
 import { diskError, resolveWithin } from '../../disk/index.ts'
 import { Patterns } from './patterns.ts'
 
-/** Waits for nobody, where it is a pipe. */
+/** O_NONBLOCK keeps a named pipe from blocking the open. */
 const READ = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK
 
-/** Files of one unit that can be named at once; the rest is not listed, and `isWhole` says so. */
+/** Maximum number of files listed for one unit. */
 export const OUTPUT_FILES_MAX = 1_000
 
 export interface OutputFile {
@@ -70,16 +70,16 @@ async function inspect(sandbox: string, name: string): Promise<OutputFile | Skip
   }
 }
 
-/** Opens one of them; `RECORD_NOT_FOUND` where there is none of this name, or the job does not give it out. */
+/** Opens an output file. Throws `RECORD_NOT_FOUND` if it is missing or does not match `stage.out`. */
 export async function openOutput(sandbox: string, patterns: readonly string[], name: string): Promise<FileHandle> {
   const handle = Patterns.of(patterns).matches(name) ? await openFile(sandbox, name) : undefined
   if (handle) return handle
   throw new RoostError('RECORD_NOT_FOUND', `the unit has no output file ${JSON.stringify(name)}`, {
-    hint: 'only files that `stage: { out: [...] }` of the job names can be fetched; `roost get JOB` takes all of them',
+    hint: "only files that match the job's `stage: { out: [...] }` can be fetched; `roost get JOB` fetches them all",
   })
 }
 
-/** Opens any file of a sandbox; nothing where there is none of this name. */
+/** Opens any regular file in a sandbox. Returns undefined if there is none. */
 export async function openFile(sandbox: string, name: string): Promise<FileHandle | undefined> {
   const file = await resolveWithin(sandbox, name)
   if (file === undefined) return undefined
@@ -91,7 +91,10 @@ export async function openFile(sandbox: string, name: string): Promise<FileHandl
   return undefined
 }
 
-/** A unit that still runs may have put a link in the way meanwhile, to what we may read and it may not. Where there is no /proc it is the daemon's user. */
+/**
+ * Checks that the open file is the resolved one. A running unit could have swapped in a link to a file that only the
+ * daemon may read. Without /proc, units run as the daemon's user anyway.
+ */
 async function isStill(file: string, { fd }: FileHandle): Promise<boolean> {
   return (await readlink(`/proc/self/fd/${fd}`).catch(() => file)) === file
 }

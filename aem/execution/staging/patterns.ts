@@ -4,16 +4,19 @@ import { isGlob, matchesGlob } from '../../../overlay/index.ts'
 import { isSafeName, NAME_CHARS_MAX, resolveWithin } from '../../disk/index.ts'
 
 /**
- * Patterns of files in a sandbox: those of a shell in each part, `**` for any directories, and `{a,b}`. Node's own become regular expressions, with which
- * a job's `*a*a*a*a*a*a*a*a*b` and one file stop the daemon for good.
+ * Glob matching for sandbox files: shell patterns in each component, `**` and `{a,b}`. Node's globs compile to regular
+ * expressions, so a pattern such as `*a*a*a*a*a*a*a*a*b` could hang the daemon.
  */
 
-/** Of all patterns of a job, with their braces written out; plain names aside. Each file takes up to so much times its name. */
+/**
+ * The total length of a job's patterns after brace expansion, excluding plain names. Matching costs up to this times
+ * the name's length.
+ */
 const PATTERNS_CHARS_MAX = 4_096
-/** What other matchers know: braces in braces, `{1..3}`, `[[:digit:]]`, `@(a|b)`. */
+/** Unsupported syntax: nested braces, `{1..3}`, `[[:digit:]]` and `@(a|b)`. */
 const UNKNOWN = /\{[^{}]*\{|\{-?\w+\.\.-?\w+\}|\[\[:|[?*+@!]\(/
 const BRACES = /\{([^{},]*,[^{}]*)\}/g
-/** Parts of one name. */
+/** Maximum number of components in a path. */
 const DEPTH_MAX = 64
 
 interface Match {
@@ -22,7 +25,10 @@ interface Match {
   readonly problem?: string
 }
 
-/** What is left of patterns once some parts of a name were read: an automaton without backtracking (Thompson 1968). */
+/**
+ * Matches paths without backtracking (Thompson 1968). An instance holds what remains of each pattern after some path
+ * components.
+ */
 export class Patterns {
   readonly #rests: readonly (readonly string[])[]
 
@@ -31,7 +37,7 @@ export class Patterns {
     this.#rests = [...new Map(all.map((rest) => [rest.join('/'), rest])).values()]
   }
 
-  /** Those that `patternsFault` has something against name nothing. */
+  /** Compiles patterns. If `patternsFault` rejects them, nothing matches. */
   static of(patterns: readonly string[]): Patterns {
     if (patternsFault(patterns) !== undefined) return new Patterns([])
     const parted = patterns
@@ -93,20 +99,20 @@ export class Patterns {
   }
 }
 
-/** Why these cannot be the patterns of a job, in words. */
+/** Validates a job's output patterns. Returns an error message if they are invalid. */
 export function patternsFault(patterns: readonly string[]): string | undefined {
   let chars = 0
   for (const pattern of patterns) {
-    if (UNKNOWN.test(pattern)) return `${pattern}: patterns know \`*\`, \`?\`, \`[a-z]\`, \`{a,b}\` and \`**\``
+    if (UNKNOWN.test(pattern)) return `${pattern}: patterns support only \`*\`, \`?\`, \`[a-z]\`, \`{a,b}\` and \`**\``
     const count = [...pattern.matchAll(BRACES)].reduce((product, [, inside]) => product * inside!.split(',').length, 1)
     if (count > 1 || isGlob(pattern)) chars += count * pattern.length
   }
   return chars > PATTERNS_CHARS_MAX
-    ? `patterns have at most ${PATTERNS_CHARS_MAX} characters, with their braces written out`
+    ? `patterns can have at most ${PATTERNS_CHARS_MAX} characters in total after brace expansion`
     : undefined
 }
 
-/** `**` may stand for nothing. */
+/** Adds the states in which a leading `**` matches no component. */
 function withSkipped(rest: readonly string[]): (readonly string[])[] {
   return rest[0] === '**' ? [rest, ...withSkipped(rest.slice(1))] : [rest]
 }

@@ -10,10 +10,10 @@ import { diskError } from '../../disk/index.ts'
 import type { UnitUser } from '../isolation/index.ts'
 import { spawnApart } from '../system/index.ts'
 
-/** The longest sandbox that is saved: as long as the longest file that a node fetches. */
+/** The largest sandbox that can be checkpointed, equal to the download limit. */
 export const SANDBOX_BYTES_MAX = 64 * 1024 ** 3
 
-/** What is kept of the words of tar; the first line says most. */
+/** How much of the start of tar's stderr is kept. */
 const SAID_CHARS_MAX = 2_000
 
 export interface Archive {
@@ -22,8 +22,8 @@ export interface Archive {
 }
 
 /**
- * Writes a sandbox into one file, as tar(1) has it: names, links, rights and times. Sockets are left out. tar runs as the unit's own user, so that
- * no trick with links reads what that one may not. `UNIT_FAILED` with the reason, also where it is too long.
+ * Archives a sandbox with its links, modes and times, skipping sockets. tar runs as the unit's user, so that links
+ * cannot expose other files. Throws `UNIT_FAILED` on failure or if the sandbox is too large.
  */
 export async function packSandbox(sandbox: string, file: string, user: UnitUser | undefined): Promise<Archive> {
   const hash = createHash('sha256')
@@ -33,18 +33,18 @@ export async function packSandbox(sandbox: string, file: string, user: UnitUser 
       bytes += chunk.length
       hash.update(chunk)
       if (bytes <= SANDBOX_BYTES_MAX) done(null, chunk)
-      else done(new RoostError('UNIT_FAILED', `its sandbox has more than ${SANDBOX_BYTES_MAX} bytes`))
+      else done(new RoostError('UNIT_FAILED', `the sandbox is larger than ${SANDBOX_BYTES_MAX} bytes`))
     },
   })
   const tar = spawnTar(['--create', '--file=-', '--format=posix', '.'], { sandbox, user, input: 'ignore' })
   const writing = pipeline(tar.stdout!, count, createWriteStream(file, { mode: 0o600 }))
   const [written, ended] = await Promise.allSettled([writing, success(tar)])
-  if (written.status === 'rejected') throw diskError(written.reason, 'a sandbox could not be saved', 'UNIT_FAILED')
+  if (written.status === 'rejected') throw diskError(written.reason, 'cannot archive the sandbox', 'UNIT_FAILED')
   if (ended.status === 'rejected') throw ended.reason
   return { bytes, sha256: hash.digest('hex') }
 }
 
-/** Puts a sandbox back as it was, into an empty directory that is its user's. */
+/** Restores a sandbox into an empty directory owned by `user`. */
 export async function unpackSandbox(file: string, sandbox: string, user: UnitUser | undefined): Promise<void> {
   const archive = await open(file)
   try {
@@ -72,5 +72,6 @@ async function success(tar: ChildProcess): Promise<void> {
   const [status] = (await once(tar, 'close').catch((cause: unknown) => {
     throw diskError(cause, 'tar could not be started', 'UNIT_FAILED')
   })) as [number | null]
-  if (status !== 0) throw new RoostError('UNIT_FAILED', said.trim().split('\n', 1)[0] || `tar ended with ${status}`)
+  if (status !== 0)
+    throw new RoostError('UNIT_FAILED', said.trim().split('\n', 1)[0] || `tar exited with status ${status}`)
 }

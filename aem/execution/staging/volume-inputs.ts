@@ -6,33 +6,33 @@ import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import { Backoff, isTransient, volumePathOf, type RemoteFile, type UnitOrder } from '../../protocol/index.ts'
 import { DOWNLOAD_OPTIONS, downloadFrom, type FileSource } from './download.ts'
 
-/** Files of one directory that a unit begins with. */
+/** Maximum number of entries staged from one volume directory. */
 export const VOLUME_FILES_COUNT_MAX = 10_000
-/** Files that are fetched at once. */
+/** How many files are fetched concurrently. */
 const AT_ONCE_COUNT = 8
 
 interface Wanted {
   readonly order: UnitOrder
   readonly remote: RemoteFile
-  /** Where a file goes, by its name in the sandbox; what is above it is there then. */
+  /** Returns the path for a sandbox file and creates its parent directories. */
   readonly placeOf: (name: string) => Promise<string>
   readonly signal: AbortSignal
 }
 
-/** A volume as the owner of a unit uses it, for what he has named in his job. */
+/** Opens a volume on behalf of the unit's owner, using the job's volume grant. */
 export function borrowFor({ owner, loans = [] }: UnitOrder, volume: string, files: GridFiles): BorrowedVolume {
   const loan = loans.find((one) => one.volume === volume)
   if (loan) return files.borrow(owner, loan)
-  throw new RoostError('UNIT_FAILED', `volume ${volume} is not lent to this job`)
+  throw new RoostError('UNIT_FAILED', `this job has no grant for volume ${volume}`)
 }
 
-/** Fetches a file of a volume, or a directory with all that is below it, as the owner of the unit may read it. */
+/** Fetches a file or directory tree from a volume with the permissions of the unit's owner. */
 export async function fetchFromVolume(files: GridFiles, { order, remote, placeOf, signal }: Wanted): Promise<void> {
   const { volume: name, path } = volumePathOf(remote.url)!
   const volume = borrowFor(order, name, files)
   const found = await patiently(remote.url, () => allBelow(volume, path), signal)
   const isFile = found.length === 1 && found[0]!.name === ''
-  if (!isFile && remote.sha256 !== undefined) throw failed(remote.url, 'it is a directory, and has no SHA-256')
+  if (!isFile && remote.sha256 !== undefined) throw failed(remote.url, 'a SHA-256 was given, but it is a directory')
   if (!isFile) await mkdir(await placeOf(remote.name), { recursive: true, mode: 0o700 })
   const ended = new AbortController()
   const both = AbortSignal.any([signal, ended.signal])
@@ -51,7 +51,7 @@ export async function fetchFromVolume(files: GridFiles, { order, remote, placeOf
   }
 }
 
-/** As it is written: what leads out of the sandbox is to be noticed. */
+/** Joins paths without normalising them, so that `..` is detected later. */
 function within(path: string, below: string): string {
   return below === '' ? path : `${path.replace(/\/+$/, '')}/${below}`
 }
@@ -60,13 +60,13 @@ async function allBelow(volume: BorrowedVolume, path: string): Promise<{ name: s
   const found = []
   for await (const one of volume.below(path)) {
     if (found.length === VOLUME_FILES_COUNT_MAX)
-      throw new RoostError('UNIT_FAILED', `it has more than ${VOLUME_FILES_COUNT_MAX} files; pack them into one`)
+      throw new RoostError('UNIT_FAILED', `it has more than ${VOLUME_FILES_COUNT_MAX} files; pack them into an archive`)
     found.push(one)
   }
   return found
 }
 
-/** What is asked of a volume again, while those who keep it are away for a moment. */
+/** Retries a volume request while its replicas are temporarily unavailable. */
 async function patiently<Result>(label: string, ask: () => Promise<Result>, signal: AbortSignal): Promise<Result> {
   const backoff = new Backoff({ real: Math.random }, DOWNLOAD_OPTIONS.backoff)
   for (let triesCount = 1; !signal.aborted; triesCount++)
@@ -77,10 +77,10 @@ async function patiently<Result>(label: string, ask: () => Promise<Result>, sign
         throw failed(label, asRoostError(thrown).message, thrown)
       await sleep(backoff.next(), undefined, { signal }).catch(() => {})
     }
-  throw new RoostError('CANCELLED', 'stopped while input files were looked for')
+  throw new RoostError('CANCELLED', 'cancelled while listing input files')
 }
 
-/** The same as a server answers for it, so that what breaks off goes on where it was. */
+/** Presents a volume file as an HTTP source, so that an interrupted read can resume. */
 function sourceOf(volume: BorrowedVolume, path: string, { name, url, sha256 }: RemoteFile): FileSource {
   const label = `${url.slice(0, url.indexOf(':'))}:${path}`
   const orPassing = (thrown: unknown): never => {

@@ -2,39 +2,38 @@ import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 
 /**
- * A process told apart from any later one with the same id: `<pid> <when it began>`. On Linux that is the start time in
- * clock ticks since boot (proc(5), /proc/pid/stat, field 22); elsewhere the words of `ps -o lstart=`.
+ * Identifies a process despite id reuse. `begun` is its start time: clock ticks since boot on Linux (/proc/PID/stat,
+ * field 22), and the output of `ps -o lstart=` elsewhere.
  */
 export interface ProcessMark {
   readonly pid: number
   readonly begun: string
 }
 
-/** The mark in a file that the shim or a unit wrote; undefined where there is none or it is damaged. */
+/** Reads a mark written by a shim or unit. Returns undefined if it is missing or corrupt. */
 export function readMark(file: string): ProcessMark | undefined {
   const match = /^([1-9]\d{0,9}) (\S.*?)\s*$/.exec(readText(file) ?? '')
   return match ? { pid: Number(match[1]), begun: match[2]! } : undefined
 }
 
 /**
- * Whether just this process still runs. One that ended but was not reaped yet (a zombie) does not: orphans may stay so
- * for long where process 1 reaps late.
+ * Checks whether the marked process is still running. Zombies are not; they can linger if process 1 is slow to reap.
  */
 export function isRunning(mark: ProcessMark): boolean {
   const now = lookAt(mark.pid)
   return now !== undefined && !now.ended && now.begun === mark.begun
 }
 
-/** The mark of a process as it is now. */
+/** Returns the mark of an existing process. */
 export function markOf(pid: number): ProcessMark | undefined {
   const now = lookAt(pid)
   return now && { pid, begun: now.begun }
 }
 
-/** Signals the process group that `mark` leads; false where the group is gone or its id now means another. */
+/** Signals the process group led by `mark`. Returns false if the group is gone or its id was reused. */
 export function signalGroup(mark: ProcessMark, signal: NodeJS.Signals): boolean {
   const now = lookAt(mark.pid)
-  // A leader that ended but is not reaped still holds the id for the rest of its group.
+  // A zombie leader still reserves the id for its group.
   if (now === undefined || now.begun !== mark.begun) return false
   try {
     process.kill(-mark.pid, signal)
@@ -47,7 +46,7 @@ export function signalGroup(mark: ProcessMark, signal: NodeJS.Signals): boolean 
 function lookAt(pid: number): { ended: boolean; begun: string } | undefined {
   const stat = readText(`/proc/${pid}/stat`)
   if (stat !== undefined) {
-    // The name stands in brackets and may hold anything, brackets too: count from the last one.
+    // The name is in parentheses and may contain some, so parse from the last one.
     const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
     return { ended: fields[0] === 'Z' || fields[0] === 'X', begun: fields[19] ?? '' }
   }

@@ -1,7 +1,7 @@
 import { accessSync, constants } from 'node:fs'
 import { join } from 'node:path'
 
-/** The system's own program of this name; what else PATH leads to, a user may have put there. */
+/** Finds a program in system directories only, because other PATH entries may be writable by users. */
 export function findProgram(name: string, path = process.env['PATH'] ?? ''): string | undefined {
   return path
     .split(':')
@@ -11,7 +11,7 @@ export function findProgram(name: string, path = process.env['PATH'] ?? ''): str
     .find(isExecutable)
 }
 
-/** One word that a shell takes as it is. */
+/** Quotes `word` as one literal shell word. */
 export function quoted(word: string): string {
   return `'${word.replaceAll("'", `'\\''`)}'`
 }

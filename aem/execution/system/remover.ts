@@ -3,22 +3,22 @@ import { existsSync } from 'node:fs'
 import { Mutex, RoostError } from '../../../overlay/index.ts'
 import { spawnApart } from './spawn-clean.ts'
 
-/** Paths that one process is given. */
+/** Maximum number of paths per `rm` process. */
 const PATHS_COUNT_MAX = 200
 
-/** Programs leave directories that their owner may not write to, as Go does with its modules. Neither command follows a link. */
+/** Retries after chmod, because programs such as Go leave read-only directories. Neither command follows links. */
 const SCRIPT = 'rm -rf -- "$@" || { chmod -R -- u+rwx "$@"; rm -rf -- "$@"; }'
 
 /**
- * Removes directories by a process of its own: a sandbox may have a million files, and even an empty one takes milliseconds, in which the daemon
- * would stand still. Those that come together go together, one process at a time.
+ * Removes directories in a child process, so that the daemon does not block: a sandbox may have a million files, and
+ * even an empty one takes milliseconds. Concurrent requests are batched, with one process at a time.
  */
 export class Remover {
   readonly #mutex = new Mutex()
-  /** Those that wait for the process before theirs. */
+  /** The batch that is waiting for the current process to finish. */
   #next: { readonly paths: string[]; readonly tried: Promise<unknown> } | undefined
 
-  /** With all that is in it. `STORE_FAILED` where something is left. */
+  /** Removes a directory tree. Throws `STORE_FAILED` if anything remains. */
   async remove(path: string): Promise<void> {
     if (this.#next === undefined || this.#next.paths.length === PATHS_COUNT_MAX) {
       const paths: string[] = []

@@ -1,6 +1,5 @@
 /**
- * Numbers of system calls (arch/*\/syscall_64.tbl, and include/uapi/asm-generic/unistd.h for Arm and RISC-V), for Perl, which calls the kernel by number where
- * neither a shell nor Node.js can.
+ * System call numbers for the Perl scripts, from Linux's syscall_64.tbl and, for Arm and RISC-V, asm-generic/unistd.h.
  */
 const NUMBERS = {
   clock_gettime: { x64: 228, arm64: 113, riscv64: 113 },
@@ -13,7 +12,7 @@ const NUMBERS = {
   setns: { x64: 308, arm64: 268, riscv64: 268 },
 } as const satisfies Record<string, Partial<Record<NodeJS.Architecture, number>>>
 
-/** Undefined where this machine is another one. */
+/** Returns a system call's number, or undefined on an unsupported platform. */
 export function systemCall(name: keyof typeof NUMBERS): number | undefined {
   const numbers: Partial<Record<NodeJS.Architecture, number>> = NUMBERS[name]
   return process.platform === 'linux' ? numbers[process.arch] : undefined

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { parseJobTexts, type JobText } from '../../../aem/description/index.ts'
 import { asRoostError, type RoostError } from '../../../overlay/index.ts'
 
-/** Job files that others published, in a folder of `../shared/cases` or of `ROOST_CASES`, each with what its index expects. */
+/** Lists the third-party job files in a folder of `../shared/cases` or `ROOST_CASES`, with their expected results. */
 export function caseFiles(folder: string): { readonly file: string; readonly expected: string }[] {
   const index = join(folderOf(folder), 'INDEX.tsv')
   if (!existsSync(index)) {
@@ -17,7 +17,7 @@ export function caseFiles(folder: string): { readonly file: string; readonly exp
   })
 }
 
-/** The jobs of such a file, or why there are none. */
+/** Parses a case file and returns its jobs or the error. */
 export function readCase(folder: string, file: string): { jobs: readonly JobText[]; error?: RoostError } {
   try {
     return { jobs: parseJobTexts(readFileSync(join(folderOf(folder), file), 'utf8'), file) }

@@ -4,7 +4,7 @@ import { parseJobTexts } from '../../../aem/description/index.ts'
 import { readDescription } from '../../../aem/protocol/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
 
-/** What each format is made of, so that chance writes jobs that are nearly right. */
+/** Fragments of each format, which combine at random into nearly valid jobs. */
 const PIECES: Readonly<Record<string, readonly string[]>> = {
   '#!/bin/sh\n': [
     '#SBATCH ',
@@ -57,28 +57,25 @@ const PIECES: Readonly<Record<string, readonly string[]>> = {
     ],
 }
 
-test.each(Object.entries(PIECES))(
-  'law: any text that begins with %j is a description or a typed error',
-  (start, pieces) => {
-    const piece = fc.oneof({ weight: 5, arbitrary: fc.constantFrom(...pieces) }, fc.string({ maxLength: 5 }))
-    fc.assert(
-      fc.property(fc.array(piece, { maxLength: 12 }), (parts) => {
-        try {
-          for (const { raw, description } of parseJobTexts(start + parts.join(''), 'job'))
-            expect(readDescription(raw)).toEqual(description)
-        } catch (thrown) {
-          expect(thrown).toBeInstanceOf(RoostError)
-          expect(['JOB_MALFORMED', 'JOB_FIELD_UNSUPPORTED', 'EXPRESSION_MALFORMED', 'EXPRESSION_TOO_LARGE']).toContain(
-            (thrown as RoostError).code,
-          )
-        }
-      }),
-      { numRuns: 500 },
-    )
-  },
-)
+test.each(Object.entries(PIECES))('any text that starts with %j gives a job or a typed error', (start, pieces) => {
+  const piece = fc.oneof({ weight: 5, arbitrary: fc.constantFrom(...pieces) }, fc.string({ maxLength: 5 }))
+  fc.assert(
+    fc.property(fc.array(piece, { maxLength: 12 }), (parts) => {
+      try {
+        for (const { raw, description } of parseJobTexts(start + parts.join(''), 'job'))
+          expect(readDescription(raw)).toEqual(description)
+      } catch (thrown) {
+        expect(thrown).toBeInstanceOf(RoostError)
+        expect(['JOB_MALFORMED', 'JOB_FIELD_UNSUPPORTED', 'EXPRESSION_MALFORMED', 'EXPRESSION_TOO_LARGE']).toContain(
+          (thrown as RoostError).code,
+        )
+      }
+    }),
+    { numRuns: 500 },
+  )
+})
 
-describe('small files that stand for very much are refused', () => {
+describe('rejects small files that expand enormously', () => {
   const names = Array.from({ length: 1_300 }, (_, index) => `n${index}`)
   const nodes = names.map((name) => `${name} = [ Description = [ Executable = "a" ] ]`).join(';')
   const all = `{ ${names.join()} }`

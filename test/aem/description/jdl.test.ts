@@ -17,7 +17,7 @@ function errorOf(...lines: string[]): RoostError {
   throw new Error(`accepted: ${lines.join('\n')}`)
 }
 
-/** Whether a node that says this of itself is one for the job. */
+/** Evaluates the job's `where` against a node's attributes. */
 function isFor({ description }: JobText, attributes: Parameters<typeof scopeOf>[0]): unknown {
   const scope = scopeOf(attributes)
   return evaluate(parseExpression(description.where), { my: scope, target: scope })
@@ -28,13 +28,13 @@ describe('JDL', () => {
     ['with brackets', '[ Executable = "/bin/echo"; Arguments = "a b"; ]'],
     ['without', '# comment\nExecutable = "/bin/echo";\n// another\nArguments = "a b";'],
     ['in the old syntax', '# comment\nExecutable = "/bin/echo"\nArguments = "a b"'],
-  ])('is read %s', (_how, text) => {
+  ])('is parsed %s', (_how, text) => {
     const job = read(text)
     expect(job.description.name).toBe('echo')
     expect(runText(job).stdout).toBe('a b\n')
   })
 
-  test('brings files along, side by side, and keeps others', () => {
+  test('stages inputs into one directory and keeps outputs', () => {
     const job = read(
       'Executable = "run.sh";',
       'Arguments = "\\"two words\\" $WHO";',
@@ -49,7 +49,7 @@ describe('JDL', () => {
     expect(readFileSync(join(sandbox, 'out.txt'), 'utf8')).toBe(`two words ${sandbox} a b\nread\noh\n`)
   })
 
-  test('finds files of volumes by logical names, and leaves its output in one', () => {
+  test('reads from and writes to volumes by logical file name', () => {
     const { description } = read(
       'Executable = "a"; OutputSandbox = "out.txt";',
       'InputSandbox = "lfn:/home/bin/tool";',
@@ -70,7 +70,7 @@ describe('JDL', () => {
     })
   })
 
-  test('chooses nodes by GLUE names, and by attributes of the job itself', () => {
+  test('selects nodes by GLUE names and job attributes', () => {
     const job = read(
       'Executable = "/bin/true";',
       'Least = 2 * Half; Half = 2;',
@@ -83,7 +83,7 @@ describe('JDL', () => {
     expect(job.notes).toEqual([])
   })
 
-  test('need not ask for what every node that takes jobs is', () => {
+  test('drops the condition that a node is in production', () => {
     const production = 'other.GlueCEStateStatus == "Production"'
     const where = (requirements: string): string =>
       read(`Executable = "a"; Requirements = ${requirements};`).description.where
@@ -91,24 +91,24 @@ describe('JDL', () => {
     expect(where(`( ${production} ) && (Cores > 2 || Cores < 1)`)).toBe('(Cores > 2 || Cores < 1)')
   })
 
-  test('tells what nothing here reads', () => {
+  test('warns about unknown attributes', () => {
     const { notes } = read(
       'Executable = "/bin/true";',
       'Arguemnts = "a";',
       'Rank = -other.GlueCEStateWorstResponseTime;',
     )
     expect(notes).toEqual([
-      'job.jdl:3:1: Rank: `GlueCEStateWorstResponseTime` is undefined but where a node has a label of this name',
-      'job.jdl:2:1: Arguemnts: nothing here reads it; did you mean `Arguments`?',
+      'job.jdl:3:1: Rank: `GlueCEStateWorstResponseTime` is undefined unless a node has a label with this name',
+      'job.jdl:2:1: Arguemnts: unknown attribute, ignored; did you mean `Arguments`?',
     ])
   })
 
-  test('runs processes of MPI on one node', () => {
+  test('runs MPI processes on one node', () => {
     const { description } = read('JobType = "mpich"; NodeNumber = 4; Executable = "/opt/a"; Arguments = "1";')
     expect(description).toMatchObject({ cores: 4, run: 'exec mpirun -np 4 /opt/a 1', where: 'member("mpi", Software)' })
   })
 
-  test('runs something before and after, and exits as the job does', () => {
+  test('runs the prologue and epilogue around the job', () => {
     const job = read(
       'Executable = "/bin/echo"; Prologue = "/bin/echo"; PrologueArguments = "1"; Epilogue = "/bin/date";',
     )
@@ -116,8 +116,8 @@ describe('JDL', () => {
   })
 })
 
-describe('parametric jobs are arrays', () => {
-  test('of numbers', () => {
+describe('a parametric job becomes an array', () => {
+  test('for a numeric range', () => {
     const job = read(
       '[ JobType = "parametric"; Parameters = 10; ParameterStart = 4; ParameterStep = 3; Executable = "/bin/cat";',
       `Arguments = "in_PARAM_ '_PARAM_'"; InputSandbox = "d/in_PARAM_"; StdOutput = "out_PARAM_.txt"; OutputSandbox = "out_PARAM_.txt" ]`,
@@ -131,7 +131,7 @@ describe('parametric jobs are arrays', () => {
     expect(readFileSync(join(sandbox, 'out7.txt'), 'utf8')).toBe('seven!')
   })
 
-  test('of words', () => {
+  test('for a list of values', () => {
     const job = read(
       'JobType = "parametric"; Parameters = { red, "dark blue", 3 }; Executable = "/bin/echo"; Arguments = "<_PARAM_>";'.replace(
         '<_PARAM_>',
@@ -158,7 +158,7 @@ describe('an input sandbox on the web', () => {
     })
   })
 
-  test('may be a directory in which all files lie that have but a name', () => {
+  test('resolves relative names against InputSandboxBaseURI', () => {
     const stage = stageOf(
       'InputSandboxBaseURI = "https://lab.example/jobs/";',
       'InputSandbox = { "run.sh", "a/b.txt" };',
@@ -173,22 +173,22 @@ describe('an input sandbox on the web', () => {
   })
 })
 
-describe('what is wrong is told where it stands', () => {
+describe('reports errors with their position', () => {
   test.each([
     ['a syntax error', ['[ Executable = "/bin/true";', '  Rank = ; ]'], 'JOB_MALFORMED', 2, 10, 'expected'],
-    ['no program', ['[', '  Arguments = "a"; ]'], 'JOB_MALFORMED', 2, 3, 'Executable: a job needs it'],
-    ['a number for a text', ['Executable = 3;'], 'JOB_MALFORMED', 1, 1, 'text in quotes'],
+    ['no program', ['[', '  Arguments = "a"; ]'], 'JOB_MALFORMED', 2, 3, 'Executable: this attribute is required'],
+    ['a number instead of a string', ['Executable = 3;'], 'JOB_MALFORMED', 1, 1, 'a quoted string'],
     [
-      'a program behind another',
+      'a second command in the arguments',
       ['Executable = "a";', 'arguments = "b; rm c";'],
       'JOB_MALFORMED',
       2,
       1,
-      '`;` stands outside',
+      '`;` must be quoted',
     ],
-    ['an open quote', ['Executable = "a";', 'Arguments = "it\'s";'], 'JOB_MALFORMED', 2, 1, 'a quote is not closed'],
+    ['an open quote', ['Executable = "a";', 'Arguments = "it\'s";'], 'JOB_MALFORMED', 2, 1, 'unterminated quote'],
     [
-      'a file outside',
+      'a path outside the sandbox',
       ['Executable = "a";', 'OutputSandbox = "/etc/x";'],
       'JOB_MALFORMED',
       2,
@@ -196,15 +196,15 @@ describe('what is wrong is told where it stands', () => {
       'OutputSandbox: a relative',
     ],
     [
-      'what is not staged',
+      'an unsupported URL scheme',
       ['Executable = "a";', 'InputSandbox = "gsiftp://a/b";'],
       'JOB_FIELD_UNSUPPORTED',
       2,
       1,
-      'not fetched',
+      'cannot fetch',
     ],
     [
-      'files by numbers',
+      'a file named by GUID',
       ['Executable = "a";', 'InputData = "guid:135b7b23";'],
       'JOB_FIELD_UNSUPPORTED',
       2,
@@ -234,17 +234,17 @@ describe('what is wrong is told where it stands', () => {
   })
 })
 
-/** Those that are valid and yet refused: for want of what, in docs/formats.md too. */
+/** Valid files that use unsupported features, with the expected message. See also docs/reference/formats.md. */
 const REFUSED: Readonly<Record<string, string>> = {
-  'glite__WMS_regression_35250.jdl': 'no other file is read',
-  'glite__wms.core_examples_inputclassad.od': 'output is not stored anywhere else yet',
-  'lblog__perf_collection_avg_events__DG.REGJOB.JDL_62.jdl': 'output is not sent anywhere',
-  'lblog__perf_collection_avg_events__DG.REGJOB.JDL_65.jdl': 'output is not sent anywhere',
-  'lblog__perf_simple_avg_events__DG.REGJOB.JDL_58.jdl': 'output is not sent anywhere',
+  'glite__WMS_regression_35250.jdl': 'including other files is not supported',
+  'glite__wms.core_examples_inputclassad.od': 'storage elements are not supported',
+  'lblog__perf_collection_avg_events__DG.REGJOB.JDL_62.jdl': 'per-file destinations are not supported',
+  'lblog__perf_collection_avg_events__DG.REGJOB.JDL_65.jdl': 'per-file destinations are not supported',
+  'lblog__perf_simple_avg_events__DG.REGJOB.JDL_58.jdl': 'per-file destinations are not supported',
 }
 
 const files = caseFiles('jdl')
-describe.skipIf(files.length === 0)('files of gLite and its users (../shared/cases/jdl, or ROOST_CASES)', () => {
+describe.skipIf(files.length === 0)('real gLite files (../shared/cases/jdl, or ROOST_CASES)', () => {
   test.each(files)('$file: $expected', ({ file }) => {
     const { jobs, error } = readCase('jdl', file)
     if (REFUSED[file] === undefined) {
@@ -254,7 +254,7 @@ describe.skipIf(files.length === 0)('files of gLite and its users (../shared/cas
       expect(error).toMatchObject({ code: 'JOB_FIELD_UNSUPPORTED', message: expect.stringContaining(REFUSED[file]) })
   })
 
-  test('have as many jobs as the sources say', () => {
+  test('contain the expected jobs', () => {
     const elements = (file: string): unknown => readCase('jdl', file).jobs[0]!.description.array
     expect(elements('glite__WMS_regression_27797.jdl')).toEqual({ indexes: '0-1' })
     expect(elements('wmsts__regression_tests_data_79141.jdl')).toEqual({ indexes: '0-0:1' })

@@ -3,14 +3,14 @@ import { orderJobs, parseJobTexts } from '../../../aem/description/index.ts'
 
 const order = (text: string) => orderJobs(parseJobTexts(text, 'jobs.yaml'))
 
-describe('a file of several jobs', () => {
+describe('a file with several jobs', () => {
   test.each([
     ['documents', 'name: b\nrun: b\nafter: a\n---\nname: a\nrun: a\n---\nrun: c\nafter: [b, { job: a, on: any }]'],
     [
       'a list',
       'jobs:\n- { name: b, run: b, after: a }\n- { name: a, run: a }\n- { run: c, after: [b, { job: a, on: any }] }',
     ],
-  ])('as %s is put into an order in which each job comes after those that it names', (_how, text) => {
+  ])('written as %s is sorted with dependencies first', (_how, text) => {
     const jobs = order(text)
     expect(jobs.map((job) => job.text.description.name)).toEqual(['a', 'b', 'c'])
     expect(jobs[2]!.after.map(({ job, on }) => [job, on])).toEqual([
@@ -19,12 +19,12 @@ describe('a file of several jobs', () => {
     ])
   })
 
-  test('may name jobs that were submitted before', () => {
+  test('can refer to previously submitted jobs', () => {
     const [job] = order('run: a\nafter: [7m2k, "@last"]')
     expect(job!.after.map((one) => one.job)).toEqual(['7m2k', '@last'])
   })
 
-  test('also puts a job behind those from whose sandboxes it takes files', () => {
+  test('sorts a job after the jobs whose files it stages', () => {
     const text =
       'run: a\nstage: { from: { ./in: "job:make.2/out/a b", more: "job:7m2k_3/x" } }\n---\nname: make\nrun: b'
     const [make, taking] = order(text)
@@ -35,22 +35,28 @@ describe('a file of several jobs', () => {
   })
 
   test.each([
-    ['a job of a file that nobody has', 'run: a\nstage:\n  from:\n    b: job:prepair/b\n', 4, 8, 'no job of this file'],
-    ['a name that nobody has', 'run: a\nafter: prepair\n---\nname: prepare\nrun: b', 2, 8, 'did you mean `prepare`?'],
-    ['a name that two have', 'run: a\n---\nrun: a\n---\nrun: b\nafter:\n  - a', 7, 5, 'two jobs'],
+    [
+      'a file from an unknown job',
+      'run: a\nstage:\n  from:\n    b: job:prepair/b\n',
+      4,
+      8,
+      'neither a job in this file',
+    ],
+    ['an unknown name', 'run: a\nafter: prepair\n---\nname: prepare\nrun: b', 2, 8, 'did you mean `prepare`?'],
+    ['an ambiguous name', 'run: a\n---\nrun: a\n---\nrun: b\nafter:\n  - a', 7, 5, 'two jobs'],
     ['a job after itself', 'name: a\nrun: a\nafter: [a]', 3, 9, 'a after a'],
     [
-      'a ring',
+      'a cycle',
       'jobs:\n  - { name: a, run: a, after: [b] }\n  - { name: b, run: b, after: [c] }\n  - { name: c, run: c, after: [a] }',
       4,
       32,
       'a after b after c after a',
     ],
-    ['a condition that there is not', 'run: a\nafter: { job: b, on: maybe }', 2, 22, '`done`, `failed` or `any`'],
+    ['an unknown condition', 'run: a\nafter: { job: b, on: maybe }', 2, 22, '`done`, `failed` or `any`'],
     ['a fault in the second job', 'jobs:\n  - run: a\n  - run: b\n    nodes: many', 4, 12, 'whole number'],
-    ['a field beside the list', 'cores: 2\njobs: [{ run: a }]', 1, 8, 'belongs into one of the jobs'],
+    ['a field beside the list', 'cores: 2\njobs: [{ run: a }]', 1, 8, 'must be inside one of the entries'],
     ['no jobs', 'jobs: []', 1, 7, 'a list of jobs'],
-  ])('%s is refused with its place', (_name, text, line, column, words) => {
+  ])('rejects %s and reports the position', (_name, text, line, column, words) => {
     expect(() => order(text)).toThrowError(
       expect.objectContaining({ code: 'JOB_MALFORMED', line, column, message: expect.stringContaining(words) }),
     )

@@ -13,7 +13,7 @@ function errorOf(text: string): RoostError {
   throw new Error(`accepted: ${text}`)
 }
 
-describe('a job file is read', () => {
+describe('a job file is parsed', () => {
   test('as YAML', () => {
     const { description } = parseJobText(
       'name: render\nrun: |\n  one\n  two\nnodes: 4\nlimits: { time: 2h, memory: 8GiB }\n',
@@ -34,12 +34,12 @@ describe('a job file is read', () => {
     })
   })
 
-  test('with shared parts', () => {
+  test('with anchors and aliases', () => {
     const text = 'run: [echo, &word hello, *word]'
     expect(parseJobText(text, 'job.yaml').description.run).toEqual(['echo', 'hello', 'hello'])
   })
 
-  test('keeping what the user wrote, which is what gets signed', () => {
+  test('into the raw fields that get signed', () => {
     expect(parseJobText('run: date\nlimits: { time: 1h }', 'job.yaml').raw).toEqual({
       run: 'date',
       limits: { time: '1h' },
@@ -47,7 +47,7 @@ describe('a job file is read', () => {
   })
 })
 
-describe('a fault says where it is', () => {
+describe('reports errors with their position', () => {
   test.each([
     ['a syntax error', 'run: date\nenv: { A: 1', 'JOB_MALFORMED', 2, 12],
     ['a tab as indentation', 'run: date\nenv:\n\tA: 1', 'JOB_MALFORMED', 3, 1],
@@ -55,17 +55,11 @@ describe('a fault says where it is', () => {
     ['an unknown field', 'run: date\nlimits:\n  tme: 2h', 'JOB_MALFORMED', 3, 3],
     ['an unknown field of JSON', '{"run": "date", "nodez": 2}', 'JOB_MALFORMED', 1, 17],
     ['a misspelt run', 'name: nothing\nrnu: date', 'JOB_MALFORMED', 2, 1],
-    [
-      'a query that breaks off at its end',
-      'run: date\nwhere: |\n  Cores >= 1 &&\n  Memory >\n',
-      'EXPRESSION_MALFORMED',
-      4,
-      11,
-    ],
+    ['an incomplete expression', 'run: date\nwhere: |\n  Cores >= 1 &&\n  Memory >\n', 'EXPRESSION_MALFORMED', 4, 11],
     ['a bad value', 'run: date\nnodes: many', 'JOB_MALFORMED', 2, 8],
     ['a bad value in a list', 'run: date\nstage:\n  in:\n    - ok\n    - ../escape', 'JOB_MALFORMED', 5, 7],
     ['a table where text belongs', 'run: date\nname:\n  first: a', 'JOB_MALFORMED', 2, 1],
-    ['what only a later version does', 'run: date\nqueue: 3', 'JOB_FIELD_UNSUPPORTED', 2, 1],
+    ['an unsupported field', 'run: date\nqueue: 3', 'JOB_FIELD_UNSUPPORTED', 2, 1],
     ['an array that names an index twice', 'run: date\narray: 1-9,5', 'JOB_MALFORMED', 2, 8],
     ['two documents', 'run: date\n---\nrun: again', 'JOB_MALFORMED', 3, 1],
     ['a tag of another schema', 'run: !!js/function x', 'JOB_MALFORMED', 1, 6],
@@ -84,9 +78,9 @@ describe('a fault says where it is', () => {
 
   test.each([
     ['a plain expression', 'run: date\nwhere: Cores >= && 2', 2, 17],
-    ['a quoted one', 'run: date\nwhere: "Cores >= && 2"', 2, 18],
+    ['a quoted expression', 'run: date\nwhere: "Cores >= && 2"', 2, 18],
     ['a block', 'run: date\nwhere: |\n  Cores > 1 &&\n  Memory >= && 2', 4, 13],
-  ])('%s, inside the expression', (_name, text, line, column) => {
+  ])('inside %s', (_name, text, line, column) => {
     const error = errorOf(text)
     expect({ code: error.code, line: error.line, column: error.column }).toEqual({
       code: 'EXPRESSION_MALFORMED',
@@ -109,7 +103,7 @@ describe('hostile files', () => {
     expect(errorOf('run: date\nenv: &a { b: *a }').code).toBe('JOB_MALFORMED')
   })
 
-  test('a longer one than a job file may be is refused', () => {
+  test('an oversized file is refused', () => {
     expect(errorOf(`run: date # ${'x'.repeat(JOB_TEXT_BYTES_MAX)}`).code).toBe('JOB_MALFORMED')
   })
 
@@ -129,7 +123,7 @@ describe('hostile files', () => {
     expect(['JOB_MALFORMED', 'JOB_FIELD_UNSUPPORTED']).toContain(errorOf(text).code)
   })
 
-  test('law: any text is a description or a typed error', () => {
+  test('any text gives a job or a typed error', () => {
     const piece = fc.oneof(
       fc.constantFrom(
         'run: ',

@@ -38,7 +38,7 @@ function errorOf(text: string): RoostError {
 }
 
 describe('JSDL', () => {
-  test('brings files along, runs, and keeps others', () => {
+  test('stages inputs, runs the program and keeps outputs', () => {
     const job = read(
       document(
         `<JobIdentification><JobName>count</JobName><JobProject>film</JobProject></JobIdentification>
@@ -65,7 +65,7 @@ describe('JSDL', () => {
     expect(readFileSync(join(sandbox, 'deep/out.txt'), 'utf8')).toBe(`two  words|<$HOME>|${sandbox}/here\n30\nread`)
   })
 
-  test('has files fetched from the web, and runs one of them', () => {
+  test('downloads files and runs one of them', () => {
     const staging = (name: string, uri: string): string =>
       `<DataStaging><FileName>${name}</FileName><Source><URI>${uri}</URI></Source></DataStaging>`
     const urls = { 'run.sh': 'https://lab.example/tools/run.sh?v=2', 'data/a b': 'http://lab.example:8080/a%20b' }
@@ -83,7 +83,7 @@ describe('JSDL', () => {
     })
   })
 
-  test('chooses nodes, and has the least that a range allows promised', () => {
+  test('selects nodes and allocates the minimum of each range', () => {
     const { description } = read(
       document(`${TRUE}<Resources>
         <CandidateHosts><HostName>lab-1</HostName><HostName>lab-2</HostName></CandidateHosts>
@@ -104,7 +104,7 @@ describe('JSDL', () => {
     expect(nodes.map(isFor)).toEqual([true, false, false, false, false])
   })
 
-  test('runs processes of MPI on one host', () => {
+  test('runs MPI processes on one host', () => {
     const elements =
       '<p:Executable>/opt/a</p:Executable><m:NumberOfProcesses>4</m:NumberOfProcesses><m:ThreadsPerProcess>2</m:ThreadsPerProcess>'
     const { description } = read(
@@ -137,7 +137,7 @@ describe('a range', () => {
     }),
   )
 
-  test('law: holds for a number that lies in one of its parts, and for no other', () => {
+  test('contains exactly the numbers in its intervals', () => {
     fc.assert(
       fc.property(fc.array(part, { minLength: 1, maxLength: 4 }), (parts) => {
         const range = rangeOf(parts.map(({ xml }) => xml).join(''))
@@ -150,12 +150,12 @@ describe('a range', () => {
     )
   })
 
-  test('may be a little wide', () => {
+  test('supports an epsilon', () => {
     expect(rangeOf('<Exact epsilon="0.5">2</Exact>').condition('Load')).toBe('Load >= 1.5 && Load <= 2.5')
   })
 })
 
-describe('a sweep is an array', () => {
+describe('a sweep', () => {
   const bindings = '<s:NamespaceBinding prefix="q" ns="http://schemas.ggf.org/jsdl/2005/11/jsdl-posix"/>'
   const assign = (match: string, values: string): string =>
     `<s:Assignment><s:DocumentNode>${bindings}<s:Match> ${match} </s:Match></s:DocumentNode>${values}</s:Assignment>`
@@ -165,7 +165,7 @@ describe('a sweep is an array', () => {
     '<p:Argument>?</p:Argument>',
   )
 
-  test('with one loop within another', () => {
+  test('can nest one loop in another', () => {
     const job = read(
       document(
         echo,
@@ -183,7 +183,7 @@ describe('a sweep is an array', () => {
     )
   })
 
-  test('of fractions, without those left out', () => {
+  test('can loop over fractions with exceptions', () => {
     const values = '<f:LoopDouble start="0.1" end="0.4" step="0.1"><f:Exception value="0.2"/></f:LoopDouble>'
     const job = read(document(echo, `<s:Sweep>${assign('//q:Argument[2]', values)}</s:Sweep>`))
     expect(runText(job, { env: { ROOST_ARRAY_INDEX: '1' } }).stdout).toBe('a-x-b 0.3\n')
@@ -191,11 +191,11 @@ describe('a sweep is an array', () => {
   })
 
   test.each([
-    ['nothing', '//q:Argument[3]', 'nothing in this document is there'],
-    ['characters that are not there', 'substring(//q:Argument[2], 2, 1)', 'no such characters'],
+    ['nothing', '//q:Argument[3]', 'matches nothing in this document'],
+    ['characters that are not there', 'substring(//q:Argument[2], 2, 1)', 'out of range'],
     ['an unknown prefix', '//x:Argument', 'no `NamespaceBinding`'],
-    ['more of XPath', '//q:Argument[last()]', 'a path as'],
-    ['what is read once', '//q:WallTimeLimit', 'the same for the whole sweep'],
+    ['unsupported XPath', '//q:Argument[last()]', 'only paths such as'],
+    ['a fixed element', '//q:WallTimeLimit', 'a sweep cannot change'],
   ])('that matches %s is refused', (_what, match, words) => {
     const sweep = `<s:Sweep>${assign(match, '<f:LoopInteger start="1" end="2"/>')}</s:Sweep>`
     const limited = echo.replace('</p:POSIX', '<p:WallTimeLimit>9</p:WallTimeLimit></p:POSIX')
@@ -203,16 +203,16 @@ describe('a sweep is an array', () => {
   })
 })
 
-describe('what is wrong is told where it stands', () => {
+describe('reports errors with their position', () => {
   test.each([
-    ['what stands twice', `${TRUE}\n${TRUE}`, 'JOB_MALFORMED', 3, 1, 'once'],
+    ['a duplicate element', `${TRUE}\n${TRUE}`, 'JOB_MALFORMED', 3, 1, 'once'],
     [
       'an unknown element',
       `${TRUE}\n<Resorces/>`,
       'JOB_MALFORMED',
       3,
       1,
-      'Resorces: `JobDescription` has no such element',
+      'Resorces: unknown element in `JobDescription`',
     ],
     [
       'no number',
@@ -231,14 +231,14 @@ describe('what is wrong is told where it stands', () => {
       12,
       'a whole number from 1 to 1000',
     ],
-    ['no program', application(), 'JOB_FIELD_UNSUPPORTED', 2, 14, 'nothing says what to run'],
+    ['no program', application(), 'JOB_FIELD_UNSUPPORTED', 2, 14, 'nothing to run'],
     [
-      'a file from elsewhere',
+      'an unsupported source',
       `${TRUE}\n<DataStaging><FileName>a</FileName><Source><URI>gsiftp://a/b</URI></Source></DataStaging>`,
       'JOB_FIELD_UNSUPPORTED',
       3,
       44,
-      'not fetched',
+      'cannot fetch',
     ],
     [
       'one name for two files',
@@ -246,18 +246,18 @@ describe('what is wrong is told where it stands', () => {
       'JOB_MALFORMED',
       4,
       44,
-      'two files are called `a`',
+      'two input files are named `a`',
     ],
     [
-      'a file that goes elsewhere',
+      'an unsupported target',
       `${TRUE}\n<DataStaging><FileName>a</FileName><Target><URI>ftp://a/b</URI></Target></DataStaging>`,
       'JOB_FIELD_UNSUPPORTED',
       3,
       44,
-      'not sent',
+      'must go to one volume directory',
     ],
     [
-      'a file outside',
+      'a path outside the sandbox',
       `${TRUE}\n<DataStaging><FileName>a</FileName><Source><URI>../b</URI></Source></DataStaging>`,
       'JOB_MALFORMED',
       3,
@@ -265,12 +265,12 @@ describe('what is wrong is told where it stands', () => {
       'a relative path',
     ],
     [
-      'a node for itself',
+      'exclusive execution',
       `${TRUE}\n<Resources><ExclusiveExecution>true</ExclusiveExecution></Resources>`,
       'JOB_FIELD_UNSUPPORTED',
       3,
       12,
-      'alone',
+      'exclusive use',
     ],
   ])('%s', (_what, text, code, line, column, words) => {
     const error = errorOf(document(text))
@@ -279,10 +279,10 @@ describe('what is wrong is told where it stands', () => {
   })
 
   test.each([
-    ['an entity of its own', '<!DOCTYPE a [<!ENTITY b "/bin/true">]>', '&b;'],
-    ['a file of this machine', '<!DOCTYPE a [<!ENTITY b SYSTEM "file:///etc/passwd">]>', '&b;'],
-    ['very many elements within each other', '', '<a>'.repeat(200) + '</a>'.repeat(200)],
-    ['more than the stack holds', '', '<a>'.repeat(13_000) + '</a>'.repeat(13_000)],
+    ['a custom entity', '<!DOCTYPE a [<!ENTITY b "/bin/true">]>', '&b;'],
+    ['an external entity', '<!DOCTYPE a [<!ENTITY b SYSTEM "file:///etc/passwd">]>', '&b;'],
+    ['deep nesting', '', '<a>'.repeat(200) + '</a>'.repeat(200)],
+    ['nesting that overflows the stack', '', '<a>'.repeat(13_000) + '</a>'.repeat(13_000)],
     ['a prefix without a namespace', '', '<constructor:a/>'],
   ])('%s is refused', (_what, prolog, text) => {
     const error = errorOf(prolog + document(application(`<p:Executable>${text}</p:Executable>`)))
@@ -290,27 +290,27 @@ describe('what is wrong is told where it stands', () => {
   })
 })
 
-/** What each of these is refused for, in docs/formats.md too; all others become jobs. */
+/** The case files that are rejected, and why. See also docs/reference/formats.md. */
 const REFUSED: readonly (readonly [pattern: RegExp, code: string, words: string])[] = [
   [/ls-malformed/, 'JOB_MALFORMED', 'end tag'],
   [/date-stage-out/, 'JOB_MALFORMED', 'a job description'],
   [/ems_big/, 'JOB_MALFORMED', 'at most'],
   [/range2/, 'JOB_MALFORMED', 'a `JobDefinition`'],
   [/staging_3/, 'JOB_MALFORMED', 'a `FileName`'],
-  [/DryRun|with_resources|testConditional/, 'JOB_FIELD_UNSUPPORTED', 'nothing says what to run'],
-  [/jsdl_spmd/, 'JOB_FIELD_UNSUPPORTED', 'all processes are on one host'],
-  [/netstat/, 'JOB_FIELD_UNSUPPORTED', 'a job works in its sandbox'],
-  [/mv-files|sweep-mpi/, 'JOB_FIELD_UNSUPPORTED', 'with two numbers is known'],
-  [/code-hess|gridsam__(date|mpi-sample|uname)/, 'JOB_FIELD_UNSUPPORTED', 'output is not sent anywhere'],
+  [/DryRun|with_resources|testConditional/, 'JOB_FIELD_UNSUPPORTED', 'nothing to run'],
+  [/jsdl_spmd/, 'JOB_FIELD_UNSUPPORTED', 'all processes must run on one host'],
+  [/netstat/, 'JOB_FIELD_UNSUPPORTED', 'a job runs in its sandbox'],
+  [/mv-files|sweep-mpi/, 'JOB_FIELD_UNSUPPORTED', 'must be numbers'],
+  [/code-hess|gridsam__(date|mpi-sample|uname)/, 'JOB_FIELD_UNSUPPORTED', 'must go to one volume directory'],
   [
     /^genesis__(?!grid|.*sweep-1000|.*besFunc)|^gridsam|stage-?in|staging|wsse/,
     'JOB_FIELD_UNSUPPORTED',
-    'is not fetched',
+    'cannot fetch',
   ],
 ]
 
 const files = caseFiles('jsdl')
-describe.skipIf(files.length === 0)('documents of four grids (../shared/cases/jsdl, or ROOST_CASES)', () => {
+describe.skipIf(files.length === 0)('real documents from four grids (../shared/cases/jsdl, or ROOST_CASES)', () => {
   test.each(files)('$file', ({ file }) => {
     const { jobs, error } = readCase('jsdl', file)
     const [, code, words] = REFUSED.find(([pattern]) => pattern.test(file)) ?? []
@@ -318,7 +318,7 @@ describe.skipIf(files.length === 0)('documents of four grids (../shared/cases/js
     else expect(error).toMatchObject({ code, message: expect.stringContaining(words!) })
   })
 
-  test('mean what their sources say', () => {
+  test('have the expected limits, variables and sweeps', () => {
     const limits = readCase('jsdl', 'arc-test__TestPOSIXCompliance_1.xml').jobs[0]!.description
     expect(limits).toMatchObject({
       limits: { timeMs: 50_000, memoryBytes: 104_857_600 },

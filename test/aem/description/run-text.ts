@@ -5,7 +5,10 @@ import { expect } from 'vitest'
 import type { JobText } from '../../../aem/description/index.ts'
 import { temporaryDirectory } from '../execution/fixture.ts'
 
-/** Runs what a job runs as a unit of it would: with these input files, and the variables that roost sets. Gives its output and its sandbox. */
+/**
+ * Runs a job's command in a temporary sandbox, with the given inputs and roost's variables. Returns its stdout and the
+ * sandbox.
+ */
 export function runText(
   { description }: JobText,
   { env = {}, inputs = {} }: { env?: Readonly<Record<string, string>>; inputs?: Readonly<Record<string, string>> } = {},

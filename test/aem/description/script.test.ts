@@ -17,17 +17,17 @@ function errorOf(...lines: string[]): RoostError {
 }
 
 describe('a script', () => {
-  test('is what runs, by the interpreter that it names, with its own standard input', () => {
+  test('runs with the interpreter on its first line', () => {
     const job = read('#!/usr/bin/perl -l', '#ROOST name: greet', 'print "hello " . (4 x 2)')
     expect(job.description).toMatchObject({ name: 'greet', nodes: 1, cores: 1 })
     expect(runText(job).stdout).toBe('hello 44\n')
   })
 
-  test('without a name is called as its file is', () => {
+  test('is named after its file by default', () => {
     expect(read('#!/bin/sh', 'date').description.name).toBe('job.sh')
   })
 
-  test('has fields of a job file in its comments', () => {
+  test('takes job fields from #ROOST lines', () => {
     const job = read(
       '#!/bin/sh',
       '#ROOST where: Cores >= 2',
@@ -45,24 +45,24 @@ describe('a script', () => {
     expect(job.notes).toEqual([])
   })
 
-  test('takes directives below its first command for comments, and says so', () => {
+  test('warns about directives after the first command', () => {
     const job = read('#!/bin/sh', 'date', '#SBATCH --no-such-option')
-    expect(job.notes).toEqual(['dir/job.sh:3:8: #SBATCH: it stands below the first command, and is a comment there'])
+    expect(job.notes).toEqual(['dir/job.sh:3:8: #SBATCH: ignored because it comes after the first command'])
   })
 
   test.each([
     ['an unknown field', ['#!/bin/sh', '#ROOST limits: { tme: 2h }'], 'JOB_MALFORMED', 2, 18, 'tme'],
     ['a bad expression', ['#!/bin/sh', '#ROOST where: Cores >= && 2'], 'EXPRESSION_MALFORMED', 2, 24, 'expected'],
-    ['another command', ['#!/bin/sh', '#ROOST run: date'], 'JOB_MALFORMED', 2, 13, 'what is run is the script'],
-    ['lines of Windows', ['#!/bin/sh\r', '\r'], 'JOB_MALFORMED', 1, 1, 'dos2unix'],
+    ['another command', ['#!/bin/sh', '#ROOST run: date'], 'JOB_MALFORMED', 2, 13, 'the job runs the script itself'],
+    ['Windows line endings', ['#!/bin/sh\r', '\r'], 'JOB_MALFORMED', 1, 1, 'dos2unix'],
     ['no interpreter', ['#SBATCH -n 2', 'date'], 'JOB_MALFORMED', 1, 1, '#!/bin/sh'],
     ['an unknown option', ['#!/bin/sh', '#SBATCH -n 2 --tme=3'], 'JOB_MALFORMED', 2, 14, '--tme'],
     ['an unknown letter', ['#!/bin/sh', '#SBATCH -Z 2'], 'JOB_MALFORMED', 2, 9, '-Z'],
     ['a missing value', ['#!/bin/sh', '#SBATCH --time'], 'JOB_MALFORMED', 2, 9, '--time'],
     ['an open quote', ['#!/bin/sh', '#SBATCH -J "a b'], 'JOB_MALFORMED', 2, 12, 'quote'],
-    ['what cannot be had', ['#!/bin/sh', '#SBATCH --exclusive'], 'JOB_FIELD_UNSUPPORTED', 2, 9, '--exclusive'],
+    ['an unsupported option', ['#!/bin/sh', '#SBATCH --exclusive'], 'JOB_FIELD_UNSUPPORTED', 2, 9, '--exclusive'],
     [
-      'a file outside',
+      'a path outside the sandbox',
       ['#!/bin/sh', '#SBATCH -o /home/me/out'],
       'JOB_MALFORMED',
       2,
@@ -71,9 +71,9 @@ describe('a script', () => {
     ],
     ['an index twice', ['#!/bin/sh', '#SBATCH -a 1-9,5'], 'JOB_MALFORMED', 2, 9, '--array'],
     ['too many nodes', ['#!/bin/sh', '#SBATCH -N 100000'], 'JOB_MALFORMED', 2, 9, '--nodes: expected a whole number'],
-    ['an unknown line of VISHNU', ['#!/bin/sh', '#% vishnu_memroy=3'], 'JOB_MALFORMED', 2, 4, 'vishnu_memroy'],
-    ['a bad time of VISHNU', ['#!/bin/sh', '#% vishnu_wallclocklimit=soon'], 'JOB_MALFORMED', 2, 4, 'HH:MM:SS'],
-  ])('with %s is refused at its place', (_what, lines, code, line, column, words) => {
+    ['an unknown VISHNU directive', ['#!/bin/sh', '#% vishnu_memroy=3'], 'JOB_MALFORMED', 2, 4, 'vishnu_memroy'],
+    ['an invalid VISHNU time', ['#!/bin/sh', '#% vishnu_wallclocklimit=soon'], 'JOB_MALFORMED', 2, 4, 'HH:MM:SS'],
+  ])('with %s is rejected at the right position', (_what, lines, code, line, column, words) => {
     const error = errorOf(...lines, 'date')
     expect({ code: error.code, line: error.line, column: error.column }).toEqual({ code, line, column })
     expect(error.message).toContain(`dir/job.sh:${line}:${column}: `)
@@ -83,7 +83,7 @@ describe('a script', () => {
 })
 
 describe('#SBATCH', () => {
-  test('says how much is needed', () => {
+  test('translates resource options', () => {
     const job = read(
       '#!/bin/bash',
       '#SBATCH --job-name "two words"  # a comment',
@@ -123,22 +123,22 @@ describe('#SBATCH', () => {
     expect(read('#!/bin/sh', `#SBATCH --time=${text}`).description.limits.timeMs).toBe(seconds * 1_000)
   })
 
-  test('that can mean nothing here is told', () => {
+  test('warns about ignored options', () => {
     const { notes } = read('#!/bin/sh', '#SBATCH -p long --mail-type=END', '#SBATCH --export=ALL,A=1')
     expect(notes.map((note) => note.split(': ')[1])).toEqual(['--partition', '--mail-type', '--export'])
   })
 
-  test('has mail sent where it says to whom and what of', () => {
+  test('translates mail options', () => {
     const job = read('#!/bin/sh', '#SBATCH --mail-user=ada@example.org --mail-type=BEGIN,fail,REQUEUE')
     expect(job.description.notify).toEqual({ mail: 'ada@example.org', on: ['begin', 'fail'] })
-    expect(job.notes).toEqual([expect.stringContaining('no mail is sent of REQUEUE')])
+    expect(job.notes).toEqual([expect.stringContaining('mail type REQUEUE is ignored')])
     expect(read('#!/bin/sh', '#SBATCH --mail-user=ada --mail-type=NONE').description.notify).toBeUndefined()
     expect(() => read('#!/bin/sh', '#SBATCH --mail-user=-ada --mail-type=ALL')).toThrow(
       '--mail-user: expected an email address',
     )
   })
 
-  test('gives the environment that scripts read', () => {
+  test('sets the SLURM_ variables', () => {
     const job = read(
       '#!/bin/sh',
       '#SBATCH -n 4 -c 2 -a 3-9:2',
@@ -152,13 +152,13 @@ describe('#SBATCH', () => {
     expect(stdout).toBe('k3x_5 k3x 5 4 4\n2 8 1 job.sh 0\n')
   })
 
-  test('brings along what the script reads', () => {
+  test('stages the --input file', () => {
     const job = read('#!/bin/sh', '#SBATCH --input=in.txt', 'cat')
     expect(runText(job, { inputs: { 'in.txt': 'read' } }).stdout).toBe('read')
     expect(job.description.stage.in).toEqual(['in.txt'])
   })
 
-  test('sends output into files, which can be fetched', () => {
+  test('redirects output to files that can be fetched', () => {
     const job = read('#!/bin/sh', "#SBATCH -J a -o 'logs/%x of-%j.txt'", 'echo out; echo err >&2')
     expect(job.description.stage.out).toEqual(['logs/* of-*.txt'])
     const { sandbox } = runText(job)
@@ -166,8 +166,8 @@ describe('#SBATCH', () => {
   })
 })
 
-describe("VISHNU's generic lines", () => {
-  test('say how much is needed, and what it is called', () => {
+describe('VISHNU directives', () => {
+  test('set the resources and name', () => {
     const job = read(
       '#!/bin/sh',
       '#% vishnu_job_name=first',
@@ -200,7 +200,7 @@ describe("VISHNU's generic lines", () => {
     ])
   })
 
-  test('give the environment that scripts read', () => {
+  test('set the VISHNU_ variables and CPU limit', () => {
     const job = read(
       '#!/bin/sh',
       '#% vishnu_nb_cpu=2',

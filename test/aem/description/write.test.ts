@@ -69,13 +69,13 @@ const jobs = fc.record(
 describe.each(['jsdl', 'jdl'] as const)('%s', (format) => {
   const again = (job: JobText): JobText => parseJobText(formatJobs([job], format).text, 'job')
 
-  test('law: a job that was written is the same when it is read, but for how its command is put', () => {
+  test('a round trip preserves all fields except the form of the command', () => {
     fc.assert(
       fc.property(jobs, (raw) => {
         const job = read(raw)
         const { run: _run, env: _env, workdir: _workdir, where: _where, array, ...others } = job.description
         const back = again(job).description
-        // `2GiB` is a number there, and a sweep counts from 0.
+        // `where` and `array` may be respelled: `2GiB` becomes a number, and a sweep counts from 0.
         expect(back).toMatchObject(others)
         expect(back.array === undefined).toBe(array === undefined)
         expect(again(again(job)).description.where).toBe(back.where)
@@ -83,7 +83,7 @@ describe.each(['jsdl', 'jdl'] as const)('%s', (format) => {
     )
   })
 
-  test('law: it does the same', () => {
+  test('a converted job produces the same output', () => {
     const element = { env: { ROOST_ARRAY_INDEX: '4' } }
     fc.assert(
       fc.property(jobs, ({ run, env, workdir, stage }) => {
@@ -101,19 +101,19 @@ describe.each(['jsdl', 'jdl'] as const)('%s', (format) => {
     )
   })
 
-  test('what goes into a volume still does', () => {
+  test('preserves volume staging', () => {
     const stage = { from: { far: 'home:/data/far' }, out: ['a', '*.png'], to: 'home:/results/{job}' }
     const job = read({ run: 'date', stage })
     expect(again(job).description.stage).toEqual(job.description.stage)
   })
 
-  test('an array counts as it did', () => {
+  test('preserves array indexes', () => {
     const job = again(read({ run: 'echo $ROOST_ARRAY_INDEX', array: '3-9:2' }))
     const second = format === 'jsdl' ? '1' : '5'
     expect(runText(job, { env: { ROOST_ARRAY_INDEX: second } }).stdout).toBe('5\n')
   })
 
-  test('tells what others will skip', () => {
+  test('lists the fields that other systems will ignore', () => {
     expect(formatJobs([read({ run: 'date', isolate: true, array: '1,3' })], format).beyond).toEqual([
       'isolate',
       'array',
@@ -121,7 +121,7 @@ describe.each(['jsdl', 'jdl'] as const)('%s', (format) => {
   })
 })
 
-test('several jobs are written into one file, but for JSDL', () => {
+test('writes several jobs to one file, except in JSDL', () => {
   const file = parseJobTexts('name: first\nrun: date\n---\nrun: "true"\nafter: first\n', 'job.yaml')
   for (const format of ['yaml', 'jdl'] as const) {
     const back = orderJobs(parseJobTexts(formatJobs(file, format).text, 'job'))
@@ -130,10 +130,10 @@ test('several jobs are written into one file, but for JSDL', () => {
       ['true', 1],
     ])
   }
-  expect(() => formatJobs(file, 'jsdl')).toThrow('has one job')
+  expect(() => formatJobs(file, 'jsdl')).toThrow('holds one job')
 })
 
-test.each(['jdl', 'jsdl'])('what others wrote in %s can be written in every format', (folder) => {
+test.each(['jdl', 'jsdl'])('real %s files convert to every format', (folder) => {
   for (const { file } of caseFiles(folder))
     for (const job of readCase(folder, file).jobs.slice(0, 2))
       for (const format of JOB_FORMATS) {

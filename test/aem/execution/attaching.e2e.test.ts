@@ -5,7 +5,7 @@ import type { UnitOrder } from '../../../aem/protocol/index.ts'
 import { NODE, orderFor, startLauncher } from './fixture.ts'
 import { stateOf, until } from './processes.ts'
 
-/** A program with a child, in the group of this very test; both run until they are ended. */
+/** Starts a long-running process with a child, in the test's own process group. */
 async function program(): Promise<{ readonly pid: number; readonly childPid: number }> {
   const child = spawn('sh', ['-c', 'sleep 600 & echo $!; wait'], { stdio: ['ignore', 'pipe', 'inherit'] })
   const pids = [child.pid!]
@@ -20,7 +20,7 @@ function orderAt(launcher: BackEnd, pid: number, changes: Partial<UnitOrder> = {
   return orderFor('', { name, attached, ...changes })
 }
 
-test('a process that runs already is suspended, metered, signalled with its children, and told of when it has ended', async () => {
+test('an attached process is metered, suspended and signalled with its children, and its exit is reported', async () => {
   const started = startLauncher({ user: NODE })
   const { launcher } = started
   const { pid, childPid } = await program()
@@ -33,14 +33,14 @@ test('a process that runs already is suspended, metered, signalled with its chil
   expect(launcher.isSuspended(order.unitId)).toBe(true)
   await launcher.resume(order.unitId)
   await until(() => stateOf(pid) === 'S')
-  expect(() => launcher.attachable(childPid)).toThrow(`part of unit ${order.unitId} already`)
+  expect(() => launcher.attachable(childPid)).toThrow(`already part of unit ${order.unitId}`)
   await launcher.signal(order.unitId, 'TERM')
   expect(await started.exitOf(order.unitId)).toEqual({ kind: 'vanished', reason: `process ${pid} has ended` })
   await until(() => stateOf(childPid) === undefined)
   expect(launcher.usageOf(order.unitId)?.processesCount).toBe(2)
 })
 
-test('it is found again by the next daemon, and what it leaves behind is its own', async () => {
+test('an attached process is recovered after a restart, and its children may outlive it', async () => {
   const first = startLauncher({ user: NODE })
   const { pid, childPid } = await program()
   const order = orderAt(first.launcher, pid)
@@ -53,7 +53,7 @@ test('it is found again by the next daemon, and what it leaves behind is its own
   expect(stateOf(childPid)).toBe('S')
 })
 
-test('only who runs the node attaches its processes, and none that it needs, or that is another by now', async () => {
+test('refuses to attach for another user or node, or to a reused id or an ancestor of the daemon', async () => {
   const { launcher } = startLauncher({ user: NODE })
   const { pid } = await program()
   const fault = { code: 'UNIT_FAILED' }
@@ -61,7 +61,7 @@ test('only who runs the node attaches its processes, and none that it needs, or 
   await expect(launcher.start(orderAt(launcher, pid, { controller: 'elsewhere' }))).rejects.toMatchObject(fault)
   await expect(launcher.start(orderAt(launcher, pid, { attached: { pid, begun: '1' } }))).rejects.toMatchObject(fault)
   expect(stateOf(pid)).toBe('S')
-  expect(() => launcher.attachable(process.ppid)).toThrow('would be stopped with it')
-  expect(() => launcher.attachable(2 ** 30)).toThrow('no process')
+  expect(() => launcher.attachable(process.ppid)).toThrow('would stop the daemon')
+  expect(() => launcher.attachable(2 ** 30)).toThrow('is not running')
   await expect(startLauncher().launcher.start(orderAt(launcher, pid))).rejects.toMatchObject(fault)
 })

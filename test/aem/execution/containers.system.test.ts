@@ -34,7 +34,7 @@ import { until } from './processes.ts'
 for (const { containersLack } of isolators)
   if (containersLack !== undefined) console.warn(`${containersLack}: containers are not tested`)
 
-describe.each(isolators.filter((one) => !one.containersLack))('in a container by $name, a unit', ({ isolator }) => {
+describe.each(isolators.filter((one) => !one.containersLack))('in a $name container, a unit', ({ isolator }) => {
   const place = mkdtempSync(join(tmpdir(), 'roost-containers-'))
   afterAll(() => rmSync(place, { recursive: true, force: true }))
   const offered = join(place, 'offered')
@@ -58,12 +58,12 @@ describe.each(isolators.filter((one) => !one.containersLack))('in a container by
     return { exit, said: text(started, order.unitId), complained: text(started, order.unitId, 'stderr') }
   }
 
-  test('sees the root of its image, and nothing of the system', async () => {
+  test("sees its image and none of the host's files", async () => {
     const { said } = await see(`cat /etc/os-release; echo /*; ls /usr/bin /home /root ${place} 2>/dev/null`)
     expect(said).toBe('little\n/bin /dev /etc /lib /lib64 /proc /sys /tmp /var\n')
   })
 
-  test('finds its sandbox at the path that it is told, and can write there and to /tmp alone', async () => {
+  test('finds its sandbox at ROOST_SANDBOX and can write only there and to /tmp', async () => {
     const started = start()
     const order = contained(`
       pwd; echo made >"$ROOST_SANDBOX/made"; echo x >/tmp/x; cat /var/tmp/x "$ROOST_PEERS"
@@ -82,7 +82,7 @@ describe.each(isolators.filter((one) => !one.containersLack))('in a container by
     ['kill -9 $$', { kind: 'signalled', signal: 'KILL' }],
     [['no-such-program'], { kind: 'exited', code: 127 }],
     [['/etc/os-release'], { kind: 'exited', code: 126 }],
-  ] as const)('ends as its command did: %j', async (command, exit) => {
+  ] as const)('reports the exit status of %j', async (command, exit) => {
     expect((await see(command)).exit).toEqual(exit)
   })
 
@@ -98,7 +98,7 @@ describe.each(isolators.filter((one) => !one.containersLack))('in a container by
     expect(said).not.toContain('ROOST_PASSED')
   })
 
-  test('sees entries of any name, and nothing of the system by a link or by a name that is no UTF-8', async () => {
+  test('sees oddly named entries, but cannot reach the host through links or invalid UTF-8', async () => {
     const root = makeLittleRoot(join(offered, 'odd'))
     const names = ['--', 'a b', 'a\nb', 'a\\040b', '$(x)*']
     for (const name of names) writeFileSync(join(root, name), name)
@@ -109,28 +109,28 @@ describe.each(isolators.filter((one) => !one.containersLack))('in a container by
     expect((await see(look, { container: 'odd' })).said).toBe(names.join(''))
   })
 
-  test('has no privileges, and its own processes alone', async () => {
+  test('has no privileges and sees only its own processes', async () => {
     const { said } = await see(`
       while read -r what value; do case $what in CapEff:|CapPrm:|CapAmb:|NoNewPrivs:) echo "$value" ;; esac; done </proc/self/status
       set -- /proc/[0-9]*; [ $# -lt 9 ] && echo few`)
     expect(said).toBe('0000000000000000\n0000000000000000\n0000000000000000\n1\nfew\n')
   })
 
-  test('has the network, unless it is isolated from that too', async () => {
+  test('has network access unless it is also isolated', async () => {
     const count = 'while read -r line; do echo x; done </proc/net/dev'
     const { said } = await see(count, { isolate: { network: false } })
-    // Two lines of heading and the loopback.
+    // Two header lines and the loopback interface.
     expect(said).toBe('x\n'.repeat(3))
     expect((await see(count)).said.length).toBe(readFileSync('/proc/net/dev', 'utf8').trim().split('\n').length * 2)
   })
 
-  test.runIf(existsSync('/etc/resolv.conf'))('finds names as its node does, where it has the network', async () => {
+  test.runIf(existsSync('/etc/resolv.conf'))("uses the host's DNS settings if it has network access", async () => {
     writeFileSync(join(offered, 'packed.tar'), tarOf(join(offered, 'little')))
     const { said } = await see('cat /etc/resolv.conf', { container: 'packed' })
     expect(said).toBe(readFileSync('/etc/resolv.conf', 'utf8'))
   })
 
-  test('hears signals, is suspended and goes on', async () => {
+  test('can be signalled, suspended and resumed', async () => {
     const started = start()
     const order = contained('trap "echo heard; exit 3" TERM; while :; do echo x; sleep 0.02; done')
     await expectToPause(started, order)
@@ -139,7 +139,7 @@ describe.each(isolators.filter((one) => !one.containersLack))('in a container by
     expect(text(started, order.unitId)).toMatch(/heard\n$/)
   })
 
-  test('is there when the daemon comes back, speaks to it, and can be entered', async () => {
+  test('keeps its socket and can be entered after a daemon restart', async () => {
     const root = join(temporaryDirectory(), 'units')
     mkdirSync(root)
     let answer = 'first\n'
@@ -167,13 +167,13 @@ describe.each(isolators.filter((one) => !one.containersLack))('in a container by
     expect(text(second, order.unitId)).toBe('first\nsecond\n')
   })
 
-  test('is refused before anything is promised where its image is not there', () => {
+  test('is rejected before allocation if its image is missing', () => {
     const { launcher } = start()
     expect(launcher.objectionTo(contained('true'))).toBeUndefined()
     expect(launcher.objectionTo(contained('true', { container: 'large' }))).toBe('this node has no image large')
     expect(launcher.attributes()).toMatchObject({ Containers: true, Images: expect.arrayContaining(['little']) })
     const other = startLauncher({ means: { containersLack: 'this is not there' } }).launcher
-    expect(other.objectionTo(contained('true'))).toBe('this node runs no containers: this is not there')
+    expect(other.objectionTo(contained('true'))).toBe('this node cannot run containers: this is not there')
     expect(existsSync(join(place, 'images'))).toBe(true)
   })
 })

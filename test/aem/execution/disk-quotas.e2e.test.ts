@@ -11,7 +11,7 @@ const write = (path: string, mebibytes: number): string => `head -c ${mebibytes 
 const limits = { diskBytes: 3 * MIB }
 const OVER = { kind: 'over-quota', quotaBytes: 3 * MIB }
 
-test('a unit whose sandbox and tmp together outgrow its quota is killed, and that is still known after a restart', async () => {
+test('kills a unit whose sandbox and tmp exceed its quota, and remembers why after a restart', async () => {
   const started = startLauncher()
   const order = orderFor(`trap '' TERM; ${write('a', 2)}; sleep 1; ${write('$TMPDIR/b', 2)}; sleep 600`, { limits })
   expect(await run(started, order)).toEqual(OVER)
@@ -19,7 +19,7 @@ test('a unit whose sandbox and tmp together outgrow its quota is killed, and tha
   expect(await startLauncher({ root: started.root }).launcher.recover()).toMatchObject([{ exit: OVER }])
 })
 
-test('a unit that ran on without the daemon is held to its quota again', async () => {
+test('enforces the quota of a recovered unit', async () => {
   const started = startLauncher()
   const order = orderFor(`${write('a', 4)}; sleep 600`, { limits })
   await started.launcher.start(order)
@@ -31,16 +31,16 @@ test('a unit that ran on without the daemon is held to its quota again', async (
 })
 
 test.each([
-  ['where its job has none', {}, 3 * MIB],
-  ['where its job wants more', { diskBytes: 100 * MIB }, 3 * MIB],
-  ['unless its job wants less', { diskBytes: MIB }, MIB],
-])('the quota of the node holds %s', async (_where, own, quotaBytes) => {
+  ['if the job sets none', {}, 3 * MIB],
+  ['if the job requests more', { diskBytes: 100 * MIB }, 3 * MIB],
+  ['unless the job requests less', { diskBytes: MIB }, MIB],
+])("the node's quota applies %s", async (_where, own, quotaBytes) => {
   const started = startLauncher({}, { diskBytesMax: 3 * MIB })
   const exit = await run(started, orderFor(`${write('a', 4)}; sleep 600`, { limits: own }))
   expect(exit).toEqual({ kind: 'over-quota', quotaBytes })
 })
 
-test('a sandbox that takes longer to count than its turn lasts is counted to the end, once', async () => {
+test('finishes a slow measurement and does not start it twice', async () => {
   const work = temporaryDirectory()
   writeFileSync(join(work, 'a'), randomBytes(4 * MIB))
   const unit = { state: 'running', order: { limits }, directory: { work, tmp: temporaryDirectory() } } as Unit
@@ -59,11 +59,11 @@ test('a sandbox that takes longer to count than its turn lasts is counted to the
   expect(readFileSync(runs, 'utf8')).toBe('\n')
 })
 
-test('holes, second names of a file and what links lead to take nothing', async () => {
+test('does not count holes, hard links or link targets', async () => {
   const started = startLauncher()
   const frugal = orderFor(`${write('a', 2)}; ln a b; ln -s /usr c; truncate -s 1G d; sleep 600`, { limits })
   await started.launcher.start(frugal)
-  // Units are looked at in turn.
+  // Units are measured in order, so the first has been checked when the second is killed.
   expect(await run(started, orderFor(`sleep 1; ${write('a', 4)}; sleep 600`, { limits }))).toEqual(OVER)
   await started.launcher.signal(frugal.unitId, 'KILL')
   expect(await started.exitOf(frugal.unitId)).toEqual({ kind: 'signalled', signal: 'KILL' })

@@ -7,6 +7,7 @@ import { describe, expect, onTestFinished, test } from 'vitest'
 import { downloadUrl, DOWNLOAD_OPTIONS } from '../../../aem/execution/staging/download.ts'
 import type { RemoteFile } from '../../../aem/protocol/index.ts'
 import { canMount } from '../../support/mount.ts'
+import { freePorts } from '../../support/test-cluster.ts'
 import { serveFile } from '../../support/web-server.ts'
 import { orderFor, run, startLauncher, temporaryDirectory } from './fixture.ts'
 
@@ -25,7 +26,7 @@ async function fetched(remote: Omit<RemoteFile, 'name'>, changes: Partial<typeof
   return readFileSync(path)
 }
 
-/** Sends the file from where it is asked for, and breaks off at these places, one after another. */
+/** Serves the file with range support, dropping the connection at each of these offsets in turn. */
 function breaking(places: number[], headersOf: (answerIndex: number) => Record<string, string>): RequestListener {
   let answerIndex = 0
   return ({ headers }, response) => {
@@ -43,8 +44,8 @@ function breaking(places: number[], headersOf: (answerIndex: number) => Record<s
   }
 }
 
-describe('a file that is fetched', () => {
-  test('is there whole, also behind another place, and without a length', async () => {
+describe('a download', () => {
+  test('follows redirects and needs no Content-Length', async () => {
     const { url } = await serveFile(({ url: path }, response) => {
       if (path === '/data.bin') response.writeHead(302, { location: '/there' }).end()
       else response.write(BYTES.subarray(0, 9), () => response.end(BYTES.subarray(9)))
@@ -52,7 +53,7 @@ describe('a file that is fetched', () => {
     expect((await fetched({ url, sha256: SHA256 })).equals(BYTES)).toBe(true)
   })
 
-  test('comes from no server of this machine where only others may be asked, whatever name that has', async () => {
+  test('refuses this machine under any name if only outside servers are allowed', async () => {
     const { url, asked } = await serveFile((_request, response) => response.end(BYTES))
     const { port } = new URL(url)
     for (const host of ['127.0.0.1', 'localhost', '[::ffff:127.0.0.1]', '0.0.0.0']) {
@@ -65,7 +66,7 @@ describe('a file that is fetched', () => {
     expect(asked).toEqual([])
   })
 
-  test('goes on where it broke off, as often as something new comes', async () => {
+  test('resumes for as long as it makes progress', async () => {
     const places = [1, 2, 3].map((part) => part * 1_000_000)
     const { url, asked } = await serveFile(breaking(places, () => ({ etag: '"one"' })))
     expect((await fetched({ url, sha256: SHA256 })).equals(BYTES)).toBe(true)
@@ -75,21 +76,21 @@ describe('a file that is fetched', () => {
 
   test.each<[string, (answerIndex: number) => Record<string, string>, RegExp]>([
     ['has changed meanwhile', (index) => ({ etag: `"${index}"` }), /^bytes=\d+- "0"$/],
-    ['cannot be known again', () => ({ etag: 'W/"weak"' }), /^$/],
-    ['changed in the second of the answer', () => dated(0), /^$/],
-  ])('begins anew where it %s', async (_what, headersOf, second) => {
+    ['has only a weak ETag', () => ({ etag: 'W/"weak"' }), /^$/],
+    ['was modified in the same second as the response', () => dated(0), /^$/],
+  ])('starts over if the file %s', async (_what, headersOf, second) => {
     const { url, asked } = await serveFile(breaking([1_000_000], headersOf))
     expect((await fetched({ url, sha256: SHA256 })).equals(BYTES)).toBe(true)
     expect(asked).toEqual(['', expect.stringMatching(second)])
   })
 
-  test('is known again by its date', async () => {
+  test('resumes using Last-Modified', async () => {
     const { url, asked } = await serveFile(breaking([1_000_000], () => dated(1_000)))
     expect((await fetched({ url, sha256: SHA256 })).equals(BYTES)).toBe(true)
     expect(asked[1]).toMatch(/^bytes=\d+- .* GMT$/)
   })
 
-  test('begins anew where the server sends another part than was asked for', async () => {
+  test('starts over if the server sends the wrong range', async () => {
     let answersCount = 0
     const { url } = await serveFile((_request, response) => {
       const isSecond = ++answersCount === 2
@@ -102,30 +103,36 @@ describe('a file that is fetched', () => {
   })
 })
 
-/** Headers of a file that changed so long before it is sent. */
+/** Returns the headers of a file that was modified `ageMs` before the response. */
 function dated(ageMs: number): Record<string, string> {
   const [nowMs, text] = [1_795_000_000_000, (ms: number): string => new Date(ms).toUTCString()]
   return { date: text(nowMs), 'last-modified': text(nowMs - ageMs) }
 }
 
-describe('a file that cannot be had is told of, and is not there', () => {
+describe('a failed download is reported and leaves no file', () => {
   const failures: [string, RequestListener, Partial<typeof OPTIONS>, attemptsCount: number, words: string][] = [
-    ['there is none', (_request, response) => response.writeHead(404).end('no'), {}, 1, 'the server answered 404'],
+    ['not found', (_request, response) => response.writeHead(404).end('no'), {}, 1, 'the server answered 404'],
     ['the server fails', (_request, response) => response.writeHead(503).end(), {}, 2, 'the server answered 503'],
-    ['other bytes', (_request, response) => response.end('other'), {}, 1, `not ${SHA256}`],
-    ['the server says nothing', () => {}, { silenceMs: 100 }, 2, 'sent nothing for 0.1 s'],
+    ['wrong checksum', (_request, response) => response.end('other'), {}, 1, `not ${SHA256}`],
+    ['no response', () => {}, { silenceMs: 100 }, 2, 'sent nothing for 0.1 s'],
     [
-      'the server falls silent',
+      'a stalled body',
       (_request, response) => response.writeHead(200, { 'content-length': 9 }).write('some'),
       { silenceMs: 100 },
       3,
       'sent nothing for 0.1 s',
     ],
-    ['longer than it says', (_request, response) => response.end(BYTES), { bytesMax: 9 }, 1, 'more than 9 bytes'],
+    ['too large', (_request, response) => response.end(BYTES), { bytesMax: 9 }, 1, 'more than 9 bytes'],
     ['endless', (_request, response) => void response.write(BYTES), { bytesMax: 9 }, 1, 'more than 9 bytes'],
-    ['a circle', (_request, response) => response.writeHead(302, { location: '/' }).end(), {}, 2, 'redirect loop'],
     [
-      'elsewhere',
+      'a redirect loop',
+      (_request, response) => response.writeHead(302, { location: '/' }).end(),
+      {},
+      2,
+      'redirect loop',
+    ],
+    [
+      'a redirect to FTP',
       (_request, response) => response.writeHead(302, { location: 'ftp://a/b' }).end(),
       {},
       1,
@@ -142,8 +149,9 @@ describe('a file that cannot be had is told of, and is not there', () => {
     expect(asked).toHaveLength(attemptsCount)
   })
 
-  test('nobody serves it', async () => {
-    await expect(fetched({ url: 'http://127.0.0.1:1/' })).rejects.toMatchObject({
+  test('connection refused', async () => {
+    const [port] = await freePorts(1)
+    await expect(fetched({ url: `http://127.0.0.1:${port}/` })).rejects.toMatchObject({
       message: expect.stringContaining('ECONNREFUSED'),
     })
   })
@@ -159,7 +167,7 @@ describe('a file that cannot be had is told of, and is not there', () => {
     expect({ asked, left: readdirSync(disk) }).toEqual({ asked: [''], left: [] })
   })
 
-  test('what lies at its place stays', async () => {
+  test('an existing file is not overwritten', async () => {
     const { url } = await serveFile((_request, response) => response.end(BYTES))
     const path = join(temporaryDirectory(), 'data.bin')
     writeFileSync(path, 'mine')
@@ -169,7 +177,7 @@ describe('a file that cannot be had is told of, and is not there', () => {
 })
 
 describe('a unit', () => {
-  test('finds it in its sandbox', async () => {
+  test('finds a downloaded file in its sandbox', async () => {
     const { url } = await serveFile((_request, response) => response.end('some words\n'))
     const started = startLauncher()
     const order = orderFor('cat deep/words.txt', { remoteInputs: [{ name: 'deep/words.txt', url }] })
@@ -177,7 +185,7 @@ describe('a unit', () => {
     expect(readFileSync(started.launcher.directoryOf(order.unitId).stream('stdout'), 'utf8')).toBe('some words\n')
   })
 
-  test('does not start without it, nor with one that leads out of the sandbox', async () => {
+  test('does not start if the download fails or its name is unsafe', async () => {
     const { url, asked } = await serveFile((_request, response) => response.writeHead(404).end())
     const started = startLauncher()
     for (const name of ['words.txt', '../words.txt'])
@@ -188,7 +196,7 @@ describe('a unit', () => {
     expect(readdirSync(started.root)).toEqual([])
   })
 
-  test('that is stopped meanwhile never starts', async () => {
+  test('never starts if it is stopped during the download', async () => {
     const asking = Promise.withResolvers<void>()
     const { url } = await serveFile(() => asking.resolve())
     const started = startLauncher()

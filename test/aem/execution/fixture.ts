@@ -19,12 +19,12 @@ export const quiet = { debug() {}, info() {}, warn() {}, error() {} }
 
 let unitsCount = 0
 
-/** An order for a unit with an id of its own. */
+/** Returns an order with a unique unit id. */
 export function orderFor(run: UnitOrder['run'], changes: Partial<UnitOrder> = {}): UnitOrder {
   return orderOf(++unitsCount, run, { name: 'test', controller: NODE, owner: NODE, peers: [NODE], ...changes })
 }
 
-/** A directory that goes with the test. */
+/** Creates a directory that is removed when the test ends. */
 export function temporaryDirectory(): string {
   const path = mkdtempSync(join(tmpdir(), 'roost-aem-'))
   onTestFinished(() => rmSync(path, { recursive: true, force: true, maxRetries: 5 }))
@@ -34,7 +34,7 @@ export function temporaryDirectory(): string {
 export interface Started {
   readonly launcher: LocalLauncher
   readonly root: string
-  /** How the unit ended, when it did. */
+  /** Resolves with the unit's exit status. */
   exitOf(unitId: string): Promise<UnitExit>
 }
 
@@ -64,18 +64,18 @@ export function startLauncher(
   return { launcher, root, exitOf: (unitId) => exitFor(unitId).promise }
 }
 
-/** Starts a unit and waits for its end. */
+/** Starts a unit and waits for it to exit. */
 export async function run(started: Started, order: UnitOrder): Promise<UnitExit> {
   await started.launcher.start(order)
   return started.exitOf(order.unitId)
 }
 
-/** What a unit has said so far. */
+/** Returns a unit's output so far. */
 export function text({ launcher }: Started, unitId: string, stream: 'stdout' | 'stderr' = 'stdout'): string {
   return readFileSync(launcher.directoryOf(unitId).stream(stream), 'utf8')
 }
 
-/** Starts a unit that says something all the time, and expects it to be silent while it is suspended. */
+/** Starts a unit that prints continuously, and checks that it stops while suspended. */
 export async function expectToPause(started: Started, order: UnitOrder): Promise<void> {
   const { launcher } = started
   const said = (): string => text(started, order.unitId)
@@ -89,7 +89,7 @@ export async function expectToPause(started: Started, order: UnitOrder): Promise
   await until(() => said().length > before.length)
 }
 
-/** What a shell text says and how it ends that is run beside a unit. */
+/** Runs a shell command inside a unit and returns its output and exit code. */
 export async function beside(
   { launcher }: { readonly launcher: Pick<BackEnd, 'runningUnit'> },
   { unitId }: UnitOrder,

@@ -7,7 +7,7 @@ import type { UnitOrder } from '../../../aem/protocol/index.ts'
 import { orderFor, run, startLauncher, temporaryDirectory } from './fixture.ts'
 import { nursery } from './host-capabilities.ts'
 
-/** Has it run a command in a new directory. */
+/** Starts a command through the fork server, in a new directory. */
 async function beginIn(one: Nursery, run: string | readonly string[], env = {}): Promise<Begun & { work: string }> {
   const dir = temporaryDirectory()
   const work = join(dir, 'work')
@@ -16,7 +16,7 @@ async function beginIn(one: Nursery, run: string | readonly string[], env = {}):
   return { work, ...(await one.begin({ shim, cwd: work, env })) }
 }
 
-/** One of this test alone, and the Perl that it has begun. */
+/** Opens a fork server for this test, with a function that kills its Perl process. */
 async function openOwn(): Promise<{ own: Nursery; killPerl: () => void }> {
   const own = (await Nursery.open())!
   onTestFinished(() => own.close())
@@ -26,8 +26,8 @@ async function openOwn(): Promise<{ own: Nursery; killPerl: () => void }> {
   return { own, killPerl: () => void process.kill(Number(readFileSync(join(work, 'perl'), 'utf8')), 'SIGKILL') }
 }
 
-describe.runIf(nursery)('a nursery', () => {
-  test('begins what it is told, word for word, as the leader of a session', async () => {
+describe.runIf(nursery)('the fork server', () => {
+  test('passes arguments and variables unchanged, and makes the unit a session leader', async () => {
     const text = ' two\nlines, "quoted" \'and\' ümlauts '
     const script = 'printf %s "$1$2$EXTRA" >words; cut -d" " -f6 /proc/$$/stat >session; echo $$ >own'
     const { work, ended } = await beginIn(nursery!, ['/bin/sh', '-c', script, 'sh', text, ''], { EXTRA: text })
@@ -37,25 +37,25 @@ describe.runIf(nursery)('a nursery', () => {
     expect(read('session')).toBe(read('own'))
   })
 
-  test('leaves a unit no signal blocked or ignored, and no file of its own', async () => {
+  test('leaks no blocked or ignored signals and no file descriptors', async () => {
     const output = async (...run: string[]): Promise<string> => {
       const { work, ended } = await beginIn(nursery!, run)
       await ended
       return readFileSync(join(dirname(work), 'stdout'), 'utf8')
     }
     expect(await output('grep', '-E', 'Sig(Blk|Ign)', '/proc/self/status')).toMatch(/^SigBlk:\s0+\nSigIgn:\s0+\n$/)
-    // The last is the directory that is being read.
+    // Descriptor 3 is the directory being listed.
     expect(await output('ls', '/proc/self/fd')).toBe('0\n1\n2\n3\n')
   })
 
-  test('tells the end of each of many', async () => {
+  test('reports the exits of many concurrent units', async () => {
     const many = await Promise.all(Array.from({ length: 50 }, (_, index) => beginIn(nursery!, `exit ${index}`)))
     expect(await Promise.all(many.map(({ ended }) => ended))).toEqual(many.map(() => true))
     for (const [index, { work }] of many.entries())
       expect(readFileSync(join(dirname(work), 'exit'), 'utf8')).toBe(`exited ${index} . itself\n`)
   })
 
-  test('gives the shim of a short unit another one, which has nothing of the first', async () => {
+  test('reuses the shim of a short unit without leaking its environment or usage', async () => {
     const { own } = await openOwn()
     const started = startLauncher({ means: { nursery: own } })
     const script = 'echo $PPID; echo "$SECRET"'
@@ -65,19 +65,19 @@ describe.runIf(nursery)('a nursery', () => {
       return readFileSync(started.launcher.directoryOf(order.unitId).stream('stdout'), 'utf8').split('\n')
     }
     let first: UnitOrder, second: UnitOrder, before: string[], after: string[]
-    // On a busy machine the first may take too long for that.
+    // On a busy machine, the first unit may take too long for its shim to be reused.
     do {
       before = await said((first = orderFor(`${script}; ${busy}`, { env: { SECRET: 'first' } })))
       after = await said((second = orderFor(`${script}; sleep 0.6`)))
     } while (before[0] !== after[0])
     expect([before[1], after[1]]).toEqual(['first', ''])
-    // The second runs long enough to be looked at.
+    // The second unit runs long enough to be sampled.
     expect(started.launcher.usageOf(first.unitId)?.userMs).toBeGreaterThanOrEqual(200)
     expect(started.launcher.usageOf(second.unitId)?.userMs).toBeLessThan(100)
     expect(started.launcher.usageOf(second.unitId)?.writtenBytes).toBeLessThan(500_000)
   })
 
-  test('lets a shim go that has had many units, or none for a while', async () => {
+  test('retires a shim after many units or when it is idle', async () => {
     const { own } = await openOwn()
     const shims = new Map<string, number>()
     for (let count = 0; count <= SHIM_UNITS_COUNT_MAX; count++) {
@@ -93,7 +93,7 @@ describe.runIf(nursery)('a nursery', () => {
       .toEqual([])
   })
 
-  test('takes a request that is longer than a pipe to a shim that waits, and passes one by that was killed', async () => {
+  test('sends a request larger than a pipe to an idle shim, and skips a killed shim', async () => {
     const { own } = await openOwn()
     const long = await beginIn(own, 'echo $PPID ${#ONE} ${#TWO} >said', {
       ONE: 'x'.repeat(100_000),
@@ -109,7 +109,7 @@ describe.runIf(nursery)('a nursery', () => {
     expect(readFileSync(join(dirname(next.work), 'exit'), 'utf8')).toBe('exited 3 . itself\n')
   })
 
-  test('that is killed leaves those alone that run, and begins others', async () => {
+  test('is restarted after being killed, without affecting running units', async () => {
     const { own, killPerl } = await openOwn()
     const gate = join(temporaryDirectory(), 'gate')
     const { ended } = await beginIn(own, `while [ -d ${dirname(gate)} ] && [ ! -e ${gate} ]; do sleep 0.05; done`)
@@ -119,7 +119,7 @@ describe.runIf(nursery)('a nursery', () => {
     expect(await after.ended).toBe(true)
   })
 
-  test('a unit whose nursery is killed is seen to its end all the same', async () => {
+  test("can be killed without losing a unit's exit status", async () => {
     const { own, killPerl } = await openOwn()
     const started = startLauncher({ means: { nursery: own } })
     const order = orderFor('while [ -d "$PWD" ] && [ ! -e gate ]; do sleep 0.05; done; exit 3')

@@ -3,21 +3,21 @@ import { findMeans, type ExecutionMeans } from '../../../aem/execution/index.ts'
 import { USER_IDS_DEFAULT } from '../../../aem/execution/user-ids.ts'
 import { quiet, startLauncher, temporaryDirectory } from './fixture.ts'
 
-// As a daemon without privileges finds a machine that has nothing.
+// Simulate an unprivileged daemon on a machine without cgroups or namespaces.
 vi.mock('../../../aem/execution/cgroup/find.ts', () => ({ findCgroups: async () => ({ lacks: ['not delegated'] }) }))
 vi.mock('../../../aem/execution/isolation/find.ts', () => ({
-  findIsolation: async () => ({ lacks: 'no name spaces', containersLack: 'no name spaces' }),
+  findIsolation: async () => ({ lacks: 'no namespaces', containersLack: 'no namespaces' }),
 }))
 
 const checksOf = (means: ExecutionMeans) => startLauncher({ means }).launcher.checks()
 
-test('doctor hears what a daemon without privileges lacks, and what to do', async () => {
+test('doctor warns about each missing capability and gives a hint', async () => {
   const found = await findMeans({ root: temporaryDirectory(), images: '', offeredImages: undefined }, quiet)
   const warning = { state: 'warning', hint: expect.any(String) }
   expect(checksOf({ ...found, nursery: undefined })).toMatchObject([
     { ...warning, name: 'limits', detail: expect.stringContaining('not delegated') },
     { ...warning, name: 'strays' },
-    { ...warning, name: 'isolation', detail: expect.stringContaining('no name spaces') },
+    { ...warning, name: 'isolation', detail: expect.stringContaining('no namespaces') },
   ])
 })
 
@@ -25,7 +25,7 @@ test.each([
   [{}, []],
   [{ containersLack: 'containers need Perl' }, ['containers']],
   [{ isolator: undefined, users: { self: 'me', ids: USER_IDS_DEFAULT } }, ['members']],
-])('it hears of nothing that is there: %j', (changes, names) => {
+])('doctor warns only about what is missing: %j', (changes, names) => {
   const all = { nursery: {}, isolator: {} } as ExecutionMeans
   expect(checksOf({ ...all, ...changes }).map(({ name }) => name)).toEqual(names)
 })

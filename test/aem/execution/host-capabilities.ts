@@ -3,7 +3,7 @@ import { findCgroups } from '../../../aem/execution/cgroup/find.ts'
 import type { ExecutionMeans } from '../../../aem/execution/index.ts'
 import { Nursery } from '../../../aem/execution/shim/fork-server.ts'
 
-/** What this machine has to hold units with, each for itself. */
+/** The test machine's capabilities, probed separately so that each can be tested alone. */
 
 const read = (file: string): string => {
   try {
@@ -13,7 +13,7 @@ const read = (file: string): string => {
   }
 }
 
-/** Only trees of this generation are looked at, where a machine has both. */
+/** Probes one cgroup version, even if the machine has both. */
 const cgroupsOf = async (version: 1 | 2): Promise<ExecutionMeans['cgroups']> => {
   const type = version === 1 ? ' - cgroup ' : ' - cgroup2 '
   const mounts = read('/proc/self/mountinfo').split('\n')
@@ -33,14 +33,14 @@ export interface NamedMeans {
   readonly means: ExecutionMeans
 }
 
-/** Each way of holding units that works here; that without any help works everywhere. */
+/** The ways of tracking processes that work here. Scanning /proc always does. */
 export const allMeans: readonly NamedMeans[] = [
   ...(cgroupsV1 ? [{ name: 'cgroup v1', means: { cgroups: cgroupsV1, nursery } }] : []),
   ...(cgroupsV2 ? [{ name: 'cgroup v2', means: { cgroups: cgroupsV2, nursery } }] : []),
   ...(nursery ? [{ name: 'a subreaper', means: { nursery } }] : []),
-  { name: 'a search', means: {} },
+  { name: 'a scan of /proc', means: {} },
 ]
 
-/** Said once where something is not tested, so that nobody takes silence for success. */
+/** Warn about skipped tests, so that they are not mistaken for passes. */
 for (const [name, found] of Object.entries({ 'cgroup v1': cgroupsV1, 'cgroup v2': cgroupsV2, subreaper: nursery }))
-  if (!found) console.warn(`${name} cannot be had here: its tests are skipped`)
+  if (!found) console.warn(`${name} is not available: its tests are skipped`)

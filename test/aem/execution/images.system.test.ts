@@ -31,7 +31,7 @@ const SMALL = { bytesMax: 4 * 1024 ** 2, keptBytesMax: 4 * 1024 ** 2, recentMs: 
 interface Opened {
   readonly images: Images
   readonly place: string
-  /** Where the node's images are. */
+  /** The node's image directory. */
   readonly offered: string
   readonly kept: () => string[]
   readonly rootOf: (name: string, seen?: readonly string[]) => Promise<string>
@@ -60,7 +60,7 @@ describe.runIf(isolator)('an image', () => {
     ['.tar.gz', gzipSync],
     ['.tar.zst', zstdCompressSync],
     ['.tgz', gzipSync],
-  ])('may be an archive of a root: %s', async (suffix, packed) => {
+  ])('can be a root file system archive: %s', async (suffix, packed) => {
     const { place, offered, images, rootOf } = await open()
     const tree = writeTree(join(place, 'tree'), { 'bin/run': 'x', 'secret/key': 'y' })
     chmodSync(join(tree, 'secret'), 0o500)
@@ -72,7 +72,7 @@ describe.runIf(isolator)('an image', () => {
     expect(readFileSync(join(root, 'secret/key'), 'utf8')).toBe('y')
   })
 
-  test('is seen as it is where it is a directory, and may be an OCI bundle', async () => {
+  test('is used in place if it is a directory or an OCI bundle', async () => {
     const { offered, images, rootOf } = await open()
     writeTree(join(offered, 'plain'), { 'bin/run': 'x' })
     const config = JSON.stringify({ process: { env: ['PATH=/tools', 'ROOST_JOB=none', 'no variable'] } })
@@ -85,7 +85,7 @@ describe.runIf(isolator)('an image', () => {
     })
   })
 
-  test('may be a bundle in an archive, with its root where it says', async () => {
+  test('can be an archived bundle with a custom root path', async () => {
     const { place, offered, rootOf } = await open()
     const config = JSON.stringify({ root: { path: 'tree' } })
     const bundle = writeTree(join(place, 'bundle'), { 'tree/bin/run': 'x', 'config.json': config })
@@ -93,7 +93,7 @@ describe.runIf(isolator)('an image', () => {
     expect(readdirSync(await rootOf('bundle'))).toEqual(['bin'])
   })
 
-  test('is not taken for another whose manifest it has, or whose hash its job names', async () => {
+  test("cannot poison the cache with another image's manifest or hash", async () => {
     const { place, offered, images, rootOf } = await open()
     const [real, planted] = ['real', 'planted'].map((text) => writeTree(join(place, text), { run: text }))
     cpSync(makeLayout(join(offered, 'layered'), [real!]), join(place, 'own'), { recursive: true })
@@ -109,7 +109,7 @@ describe.runIf(isolator)('an image', () => {
     for (const name of ['layered', 'whole']) expect(readFileSync(join(await rootOf(name), 'run'), 'utf8')).toBe('real')
   })
 
-  test('is refused where it is a pipe, or has one for a layer', async () => {
+  test('is rejected if it or one of its layers is a pipe', async () => {
     const { place, offered, rootOf } = await open()
     const tree = writeTree(join(place, 'tree'), { run: 'x' })
     const layer = join(makeLayout(join(offered, 'layered'), [tree]), 'blobs/sha256', sha256(gzipSync(tarOf(tree))))
@@ -118,7 +118,7 @@ describe.runIf(isolator)('an image', () => {
     for (const name of ['layered', 'pipe']) await expect(rootOf(name)).rejects.toMatchObject({ code: 'UNIT_FAILED' })
   })
 
-  test('may be an OCI layout, whose layers hide, replace and add', async () => {
+  test('can be an OCI layout whose layers delete, replace and add files', async () => {
     const { place, offered, images } = await open()
     const lower = { 'a/hidden': '', 'a/kept': 'low', 'b/gone': '', 'c/deep/gone': '', 'was-tree/x': '', 'was-file': '' }
     const upper = { 'a/.wh.hidden': '', 'a/new': 'high', 'b/.wh..wh..opq': '', 'b/new': 'high', '.wh.c': '' }
@@ -181,7 +181,7 @@ describe.runIf(isolator)('an image', () => {
     expect(readFileSync(join(await rootOf('multi'), 'level'), 'utf8')).toBe('baseline')
   })
 
-  test('may be what `docker save` or `podman save` wrote', async () => {
+  test('can be the output of `docker save` or `podman save`', async () => {
     const { place, offered, rootOf } = await open()
     const layer = tarOf(writeTree(join(place, 'layer'), { 'bin/run': 'x' }))
     const manifest = [{ Config: 'config.json', RepoTags: null, Layers: ['one/layer.tar'] }]
@@ -193,7 +193,7 @@ describe.runIf(isolator)('an image', () => {
     for (const name of ['docker', 'oci']) expect(existsSync(join(await rootOf(name), 'bin/run'))).toBe(true)
   })
 
-  test('writes nowhere but into its own root when it is unpacked', async () => {
+  test('cannot write outside its root while unpacking', async () => {
     const { place, offered, rootOf } = await open()
     const target = join(place, 'target')
     mkdirSync(target, { mode: 0o777 })
@@ -218,7 +218,7 @@ describe.runIf(isolator)('an image', () => {
     expect(readdirSync(target)).toEqual([])
   })
 
-  test('reads nothing of the node where its list of layers leads out of it', async () => {
+  test('cannot read host files through a linked layer', async () => {
     const { place, offered, rootOf } = await open()
     writeFileSync(join(place, 'backup.tar'), tarOf(writeTree(join(place, 'private'), { key: 'secret' })))
     const manifest = [{ Config: 'config.json', Layers: ['layer.tar'] }]
@@ -232,29 +232,29 @@ describe.runIf(isolator)('an image', () => {
   })
 
   test.each([
-    ['no archive', Buffer.from('no archive at all'), /tar/],
-    ['xz', Buffer.from('fd377a585a0000', 'hex'), /take gzip or zstd/],
-    ['half of one', gzipSync(Buffer.alloc(100_000, 'x')).subarray(0, 60), /make it anew/],
-    ['too long', gzipSync(longTar()), /more than 4194304 bytes/],
-  ])('that is %s fails with a sentence, and leaves nothing', async (_, bytes, message) => {
+    ['not an archive', Buffer.from('no archive at all'), /tar/],
+    ['xz', Buffer.from('fd377a585a0000', 'hex'), /use gzip or zstd/],
+    ['truncated', gzipSync(Buffer.alloc(100_000, 'x')).subarray(0, 60), /export the image again/],
+    ['too large', gzipSync(longTar()), /more than 4194304 bytes/],
+  ])('that is %s fails with a clear message and leaves nothing behind', async (_, bytes, message) => {
     const { offered, rootOf, kept } = await open()
     writeFileSync(join(offered, 'bad.tar'), bytes)
     await expect(rootOf('bad')).rejects.toMatchObject({
       code: 'UNIT_FAILED',
-      message: expect.stringMatching(new RegExp(`^its image bad cannot be used: .*${message.source}`)),
+      message: expect.stringMatching(new RegExp(`^image bad cannot be used: .*${message.source}`)),
     })
     expect(kept()).toEqual([])
   })
 
-  test('for another machine fails with a sentence', async () => {
+  test('for another architecture fails with a clear message', async () => {
     const { place, offered, rootOf } = await open()
     makeLayout(join(offered, 'far'), [writeTree(join(place, 'tree'), { a: '' })], { architecture: 's390x' })
     await expect(rootOf('far')).rejects.toMatchObject({
-      message: expect.stringMatching(/for other machines.* linux\//),
+      message: expect.stringMatching(/no manifest for this platform, linux\//),
     })
   })
 
-  test('comes with the job, is unpacked once for all, and goes when others need its room', async () => {
+  test('is unpacked once for all jobs and evicted when the cache is full', async () => {
     const { images, place, kept, rootOf, offered } = await open()
     const archive = (name: string, text: string): Buffer => tarOf(writeTree(join(place, name), { file: text }))
     const large = archive('large', 'x'.repeat(3 * 1024 ** 2))

@@ -31,16 +31,16 @@ describe.each(isolators)('isolated by $name, a unit', ({ isolator }) => {
     ['kill -9 $$', { kind: 'signalled', signal: 'KILL' }],
     ['kill -TERM $$; sleep 5', { kind: 'signalled', signal: 'TERM' }],
     ['no-such-program', { kind: 'exited', code: 127 }],
-  ] as const)('ends as its command did: %s', async (command, exit) => {
+  ] as const)('reports the exit status of %s', async (command, exit) => {
     expect((await see(command)).exit).toEqual(exit)
   })
 
-  test.runIf(nursery)('is known to have died of a signal, though its shim sees no more than an exit', async () => {
+  test.runIf(nursery)('is reported as signalled although its wrapper exits normally', async () => {
     const started = startLauncher({ means: { ...means, nursery } })
     expect(await run(started, isolated('kill -9 $$'))).toEqual({ kind: 'signalled', signal: 'KILL' })
   })
 
-  test('finds its sandbox writable, at the path that it is told, with what is in it', async () => {
+  test('finds its inputs in a writable sandbox at ROOST_SANDBOX', async () => {
     const started = startLauncher({
       means,
       fetchInput: async () => new Blob(['hello']).stream(),
@@ -56,14 +56,14 @@ describe.each(isolators)('isolated by $name, a unit', ({ isolator }) => {
     expect(readFileSync(join(work, 'copy'), 'utf8')).toBe('made\n')
   })
 
-  test('can write to nothing else', async () => {
+  test('cannot write anywhere else', async () => {
     const tries = ['/x', '/etc/x', '/usr/x', '/usr/bin/x', '/opt/x', '/dev/x', '/proc/sys/kernel/hostname', '/sys/x']
     const { said } = await see(tries.map((path) => `(echo x >${path}) 2>/dev/null && echo wrote ${path}`).join('; '))
     expect(said).toBe('')
     expect(tries.slice(0, 5).some((path) => existsSync(path))).toBe(false)
   })
 
-  test.runIf(process.getuid?.() === 0)('can read, and not write, what is mounted under any name', async () => {
+  test.runIf(process.getuid?.() === 0)('sees oddly named mounts as read-only', async () => {
     const point = '/opt/a 1\\b%s'
     const mounting = `mount -t tmpfs x /opt && mkdir "$0" && mount -t tmpfs x "$0" && echo seen >"$0/f" && exec "$@"`
     const wrap: Isolator['wrap'] = (view) => ['unshare', '--mount', 'sh', '-c', mounting, point, ...isolator.wrap(view)]
@@ -73,19 +73,19 @@ describe.each(isolators)('isolated by $name, a unit', ({ isolator }) => {
     expect(text(started, order.unitId)).toBe('seen\n')
   })
 
-  test('runs where the data directory has a space in its name', async () => {
+  test('runs if the data directory has a space in its name', async () => {
     const started = startLauncher({ means, root: join(temporaryDirectory(), 'all units') })
     expect(await run(started, isolated('touch here && ! touch /etc/x'))).toEqual({ kind: 'exited', code: 0 })
   })
 
-  test('reads where the other units are, and cannot change it', async () => {
+  test('can read but not change its peer files', async () => {
     const { said } = await see(
       'cat "$ROOST_PEERS"; (echo x >"$ROOST_PEERS") 2>/dev/null; rm -f "$ROOST_HOSTFILE" 2>/dev/null',
     )
     expect(said).toBe(`0 ${NODE} -\n`)
   })
 
-  test('has a /tmp and a /dev/shm of its own', async () => {
+  test('has a private /tmp and /dev/shm', async () => {
     const ours = join(temporaryDirectory(), 'ours')
     writeFileSync(ours, '')
     const { exit, said } = await see(
@@ -96,7 +96,7 @@ describe.each(isolators)('isolated by $name, a unit', ({ isolator }) => {
     expect(existsSync('/tmp/y')).toBe(false)
   })
 
-  test("sees no homes, no data of the daemon, and nothing of other units'", async () => {
+  test('cannot see home directories, daemon data or other units', async () => {
     const started = startLauncher({ means })
     const other = orderFor('echo secret >secret')
     await run(started, other)
@@ -109,23 +109,23 @@ describe.each(isolators)('isolated by $name, a unit', ({ isolator }) => {
     expect(text(started, order.unitId)).toBe(`${own}\ngrid\nwork\n`)
   })
 
-  test('sees only its own processes, and may signal no other', async () => {
+  test('can see and signal only its own processes', async () => {
     const { said } = await see(`ls -d /proc/[0-9]* | wc -l; kill -0 ${process.pid} 2>/dev/null && echo reached`)
     expect(Number(said)).toBeLessThan(10)
   })
 
-  test('reaches no network, not even that of its own machine', async () => {
+  test('has no network access, even to its host', async () => {
     const server = createServer().listen(0, '127.0.0.1')
     await once(server, 'listening')
     onTestFinished(() => void server.close())
     const { port } = server.address() as { port: number }
     const command = `bash -c 'echo >/dev/tcp/127.0.0.1/${port}' 2>/dev/null && echo reached; cat /proc/net/dev | wc -l`
-    // Two lines of heading and the loopback.
+    // Two header lines and the loopback interface.
     expect((await see(command)).said.trim()).toBe('3')
     expect((await see(command, { isolate: { network: true } })).said).toMatch(/^reached\n/)
   })
 
-  test('has no privileges and can get none', async () => {
+  test('has no privileges and cannot gain any', async () => {
     const { said } = await see(
       'grep -E "^(CapEff|CapPrm|NoNewPrivs)" /proc/self/status; mount -t tmpfs x /tmp 2>&1 && echo mounted',
     )
@@ -133,7 +133,7 @@ describe.each(isolators)('isolated by $name, a unit', ({ isolator }) => {
     expect(said).not.toContain('mounted\n')
   })
 
-  test('hears signals, and may do what it wants about them', async () => {
+  test('can handle signals', async () => {
     const started = startLauncher({ means })
     const order = isolated(
       'trap "echo heard; exit 3" TERM; trap "echo user" USR1; echo ready; while :; do sleep 0.02; done',
@@ -147,11 +147,11 @@ describe.each(isolators)('isolated by $name, a unit', ({ isolator }) => {
     expect(text(started, order.unitId)).toBe('ready\nuser\nheard\n')
   })
 
-  test('ends at its time limit, by TERM first', async () => {
+  test('receives TERM at its time limit', async () => {
     const started = startLauncher({ means })
     const command = 'trap "echo heard; exit" TERM; echo ready; while :; do sleep 0.02; done'
     let wrote = ''
-    // On a busy machine a short limit is over while the unit's view is still being put together, where nothing hears it.
+    // On a busy machine, a short limit can expire during set-up, before the trap is installed.
     for (let timeMs = 700; timeMs < 20_000 && !wrote.includes('heard'); timeMs *= 2) {
       const order = isolated(command, { limits: { timeMs } })
       expect(await run(started, order)).toEqual({ kind: 'timeout' })
@@ -168,7 +168,7 @@ describe.each(isolators)('isolated by $name, a unit', ({ isolator }) => {
     expect(pidsOf(mark)).toEqual([])
   })
 
-  test('speaks to the daemon through its socket, also after the daemon came back', async () => {
+  test('reaches the daemon through its socket, even after a restart', async () => {
     const root = join(temporaryDirectory(), 'units')
     mkdirSync(root)
     const servers: { end(): void }[] = []
@@ -194,7 +194,7 @@ describe.each(isolators)('isolated by $name, a unit', ({ isolator }) => {
     expect(text(second, order.unitId)).toBe('answer 1\nanswer 2\n')
   })
 
-  test('has its environment as it was given, whatever it holds', async () => {
+  test('receives its environment unchanged', async () => {
     const env = {
       PLAIN: 'a b',
       IFS: 'x',
@@ -213,9 +213,9 @@ describe.each(isolators)('isolated by $name, a unit', ({ isolator }) => {
     expect([...found.keys()].filter((name) => name.startsWith('ROOST_PASSED'))).toEqual([])
   })
 
-  test('gets none of its environment to mean anything to what isolates it', async () => {
+  test('cannot influence the isolation tools through its environment', async () => {
     const directory = temporaryDirectory()
-    // A program of the job's, first on its PATH, of each name that is used on the way; and options of Perl.
+    // Shadow every tool used during set-up on the job's PATH, and set Perl options.
     const names = ['mount', 'mkdir', 'ln', 'ip', 'umount', 'pivot_root', 'setsid', 'sleep', 'rmdir', 'env', 'sh']
     for (const name of names)
       writeFileSync(join(directory, name), `#!/bin/sh\necho ${name} >>${directory}/reached\n`, { mode: 0o755 })
@@ -227,11 +227,11 @@ describe.each(isolators)('isolated by $name, a unit', ({ isolator }) => {
     expect(await run(started, order)).toEqual({ kind: 'exited', code: 0 })
     expect(text(started, order.unitId)).toBe('done\n')
     expect(existsSync(join(directory, 'reached'))).toBe(false)
-    // The loader complains of what it cannot load: once, in the process that becomes the command.
+    // The loader warns about LD_PRELOAD only once, for the command itself.
     expect(text(started, order.unitId, 'stderr').match(/none\.so/g)).toHaveLength(1)
   })
 
-  test('can be entered, with no more rights than it has', async () => {
+  test('can be entered without gaining privileges', async () => {
     const started = startLauncher({ means: { isolator } })
     const order = isolated('echo $$ >begun; exec sleep 100')
     await started.launcher.start(order)
@@ -256,7 +256,7 @@ describe.each(isolators)('isolated by $name, a unit', ({ isolator }) => {
   })
 })
 
-test('a node without isolation refuses such a unit with a sentence, and does not offer it', async () => {
+test('a node without isolation does not advertise it and rejects isolated units', async () => {
   const started = startLauncher({ means: { isolationLacks: 'neither this nor that is here' } })
   const order = orderFor('true', { isolate: { network: false } })
   await expect(started.launcher.start(order)).rejects.toMatchObject({
@@ -266,12 +266,12 @@ test('a node without isolation refuses such a unit with a sentence, and does not
   expect(started.launcher.attributes()).toEqual({})
 })
 
-test('a node with isolation offers it', () => {
+test('a node with isolation advertises it', () => {
   const [first] = isolators
   if (first) expect(startLauncher({ means: first }).launcher.attributes()).toEqual({ Isolation: true })
 })
 
-test('units that would see the data directory among the system are not isolated', async () => {
+test('isolation is disabled if the data directory is inside a system directory', async () => {
   if (process.platform !== 'linux') return
   const { isolator, lacks } = await findIsolation(realpathSync('/usr/bin'))
   expect(isolator).toBeUndefined()

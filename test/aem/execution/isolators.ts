@@ -3,12 +3,12 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { findIsolation, type Isolator } from '../../../aem/execution/isolation/index.ts'
 
-/** Every kind that works on this machine. */
+/** The isolators that work on this machine. */
 export const isolators: { name: string; isolator: Isolator; containersLack: string | undefined }[] = []
 for (const name of ['bubblewrap', 'unshare'] as const) {
   const place = mkdtempSync(join(tmpdir(), 'roost-isolation-'))
   const { isolator, containersLack } = await findIsolation(place, name)
   rmSync(place, { recursive: true })
   if (isolator) isolators.push({ name, isolator, containersLack })
-  else console.warn(`${name} cannot be had here: its tests are skipped`)
+  else console.warn(`${name} is not available: its tests are skipped`)
 }

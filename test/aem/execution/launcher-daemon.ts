@@ -2,8 +2,8 @@ import { LocalLauncher } from '../../../aem/execution/index.ts'
 import type { UnitOrder } from '../../../aem/protocol/index.ts'
 
 /**
- * A process that owns a launcher, to be killed: `node launcher-daemon.ts ROOT [ORDER]` starts the order, if there is one, or
- * recovers, says each thing that it learns as a line of JSON, and stays.
+ * A launcher process for tests to kill. `node launcher-daemon.ts ROOT [ORDER]` starts the order, or recovers without
+ * one. It prints each event as a JSON line and keeps running.
  */
 const [root, order] = process.argv.slice(2)
 const say = (line: unknown): void => void process.stdout.write(`${JSON.stringify(line)}\n`)

@@ -4,12 +4,12 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 
-/** What `tar` makes of a directory. */
+/** Returns a tar archive of a directory. */
 export function tarOf(directory: string): Buffer {
   return execFileSync('tar', ['--create', '--file=-', '--directory', directory, '.'], { maxBuffer: 2 ** 28 })
 }
 
-/** Files by their paths, each with its text. */
+/** Writes files, given by path and content, and returns the directory. */
 export function writeTree(directory: string, files: Readonly<Record<string, string>>): string {
   mkdirSync(directory, { recursive: true })
   for (const [path, text] of Object.entries(files)) {
@@ -26,7 +26,7 @@ export interface LayoutOptions {
   readonly compress?: (tar: Buffer) => Buffer
 }
 
-/** An image layout of these directories, the lowest first, as other tools read it, too (OCI image specification 1.1). */
+/** Writes an OCI image layout (specification 1.1) with these directories as layers, lowest first. */
 export function makeLayout(directory: string, layers: readonly string[], options: LayoutOptions = {}): string {
   const { env = [], compress = gzipSync, architecture = process.arch === 'x64' ? 'amd64' : process.arch } = options
   mkdirSync(join(directory, 'blobs/sha256'), { recursive: true })

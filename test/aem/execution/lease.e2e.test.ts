@@ -2,10 +2,10 @@ import { readdirSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { orderFor, startLauncher, temporaryDirectory } from './fixture.ts'
 
-/** Leases end at whole seconds. */
+/** Lease expiry has a resolution of 1 s. */
 const SHORT_MS = 2_000
 
-test('a unit ends with its lease, whether the daemon lives or not, unless that is renewed', async () => {
+test('a unit is stopped when its lease expires, even without a daemon, unless the lease is renewed', async () => {
   const started = startLauncher()
   const { launcher, root, exitOf } = started
   const [left, renewed, late] = [orderFor('exec sleep 60'), orderFor('sleep 3.1; exit 4'), orderFor('touch ran')]

@@ -11,7 +11,7 @@ const MIB = 1024 * 1024
 
 const STRAY = { STRAY: `trap '' TERM HUP; echo $$ >stray; while :; do sleep 1; done` }
 
-/** With more than one core, so that it is in a control group where there are any. */
+/** Returns an order for two cores, so that the unit gets a cgroup if one is available. */
 const held = (command: UnitOrder['run'], changes: Partial<UnitOrder> = {}): UnitOrder =>
   orderFor(command, { cores: 2, ...changes })
 
@@ -19,22 +19,22 @@ const directoryOf = (started: Started, unitId: string): UnitDirectory => started
 const output = (started: Started, unitId: string): string =>
   readFileSync(directoryOf(started, unitId).stream('stdout'), 'utf8')
 
-describe.each(allMeans)('held by $name', ({ means }) => {
-  test('a unit ends as its command did', async () => {
+describe.each(allMeans)('process tracking with $name', ({ means }) => {
+  test("reports the command's exit status", async () => {
     const started = startLauncher({ means })
     expect(await run(started, held('exit 7'))).toEqual({ kind: 'exited', code: 7 })
     expect(await run(started, held('kill -9 $$'))).toEqual({ kind: 'signalled', signal: 'KILL' })
     expect(await run(started, held('sleep 30', { limits: { timeMs: 100 } }))).toEqual({ kind: 'timeout' })
   })
 
-  test('an exit with the status of a signal is told from that signal, where the shim is no shell', async () => {
+  test('distinguishes exit 137 from SIGKILL, except under the shell shim', async () => {
     const exit = means.nursery ? { kind: 'exited', code: 137 } : { kind: 'signalled', signal: 'KILL' }
     expect(await run(startLauncher({ means }), held('exit 137'))).toEqual(exit)
   })
 
-  test('a daemon that a unit left in a session of its own, deaf to TERM, ends with it', async () => {
+  test('kills a leftover daemon that has its own session and ignores TERM', async () => {
     const started = startLauncher({ means })
-    // Forked twice, so that its parent is gone, and in a session that is not the unit's.
+    // Double-fork into a new session, so that the process is orphaned.
     const order = held('(setsid sh -c "$STRAY" &) ; while [ ! -s stray ]; do sleep 0.01; done', { env: STRAY })
     expect(await run(started, order)).toEqual({ kind: 'exited', code: 0 })
     const pid = Number(readFileSync(join(directoryOf(started, order.unitId).work, 'stray'), 'utf8'))
@@ -42,7 +42,7 @@ describe.each(allMeans)('held by $name', ({ means }) => {
     expect(stateOf(pid)).toBeUndefined()
   })
 
-  test('a hundred that a unit left behind end with it', async () => {
+  test('kills 100 leftover processes', async () => {
     const started = startLauncher({ means })
     const order = held(
       'i=0; while [ $i -lt 100 ]; do setsid sleep 300 & echo $! >>strays; i=$((i + 1)); done; sleep 0.1',
@@ -55,9 +55,9 @@ describe.each(allMeans)('held by $name', ({ means }) => {
     for (const pid of pids) expect(stateOf(Number(pid))).toBeUndefined()
   })
 
-  test('what ends with its command hides nothing else that the unit left behind', async () => {
+  test('finds leftover processes even if another one has just died', async () => {
     const started = startLauncher({ means })
-    // The second is still in the unit's own group, and is killed with it; whoever looks for the rest finds it dead, behind the first.
+    // The second sleep dies with the unit's group, so the scan sees a dead process after the live one.
     const order = held('setsid sleep 300 & echo $! >stray; sleep 0.2; sleep 300 &')
     for (let round = 0; round < 5; round++) {
       const again = { ...order, unitId: `${order.unitId}${round}` }
@@ -67,7 +67,7 @@ describe.each(allMeans)('held by $name', ({ means }) => {
     }
   })
 
-  test('what is left of a unit whose shim was killed is killed, whatever session it is in', async () => {
+  test("kills a unit's processes in any session if its shim is killed", async () => {
     const started = startLauncher({ means })
     const order = held('setsid sleep 300 & echo $! >stray; sleep 300')
     await started.launcher.start(order)
@@ -79,9 +79,9 @@ describe.each(allMeans)('held by $name', ({ means }) => {
     await until(() => stateOf(Number(readFileSync(file, 'utf8'))) === undefined)
   })
 
-  test('a suspended unit does nothing until it is resumed, and the time does not count against its limit', async () => {
+  test('pauses a suspended unit and its time limit', async () => {
     const started = startLauncher({ means })
-    // It has to be suspended within that, also on an emulated machine.
+    // Long enough to suspend the unit in time, even on an emulated machine.
     const limits = { timeMs: 3_000 }
     const order = held('setsid sh -c "while :; do echo x; sleep 0.02; done" & wait', { limits })
     await started.launcher.start(order)
@@ -89,7 +89,7 @@ describe.each(allMeans)('held by $name', ({ means }) => {
     await started.launcher.suspend(order.unitId)
     expect(started.launcher.isSuspended(order.unitId)).toBe(true)
     const before = output(started, order.unitId)
-    // Longer than the limit: the watcher of the time wakes meanwhile.
+    // Wait past the limit, so that the shim checks it during the suspension.
     await new Promise((resolve) => setTimeout(resolve, limits.timeMs + 300))
     expect(output(started, order.unitId)).toBe(before)
     await started.launcher.suspend(order.unitId)
@@ -108,7 +108,7 @@ describe.each(allMeans)('held by $name', ({ means }) => {
     expect(await started.exitOf(order.unitId)).toEqual({ kind: 'signalled', signal: 'KILL' })
   })
 
-  test('a unit stays suspended over a restart of the daemon, which can resume it', async () => {
+  test('a unit stays suspended across a daemon restart and can be resumed', async () => {
     const root = join(temporaryDirectory(), 'units')
     const first = startLauncher({ means, root })
     const gate = join(temporaryDirectory(), 'gate')
@@ -124,7 +124,7 @@ describe.each(allMeans)('held by $name', ({ means }) => {
     expect(await second.exitOf(order.unitId)).toEqual({ kind: 'exited', code: 9 })
   })
 
-  test('suspending and resuming what has ended, or is unknown, is no error', async () => {
+  test('ignores suspend and resume for ended or unknown units', async () => {
     const started = startLauncher({ means })
     const order = held('true')
     await run(started, order)
@@ -136,20 +136,23 @@ describe.each(allMeans)('held by $name', ({ means }) => {
   })
 })
 
-describe.each(allMeans.filter(({ means }) => means.cgroups || means.nursery))('held by $name', ({ means }) => {
-  test('a daemon that a unit left without any trace of it ends with it', async () => {
-    const started = startLauncher({ means })
-    const order = held('(setsid env -i sh -c "$STRAY" &) ; while [ ! -s stray ]; do sleep 0.01; done', {
-      env: STRAY,
+describe.each(allMeans.filter(({ means }) => means.cgroups || means.nursery))(
+  'orphan tracking with $name',
+  ({ means }) => {
+    test('kills a leftover daemon with a new session and an empty environment', async () => {
+      const started = startLauncher({ means })
+      const order = held('(setsid env -i sh -c "$STRAY" &) ; while [ ! -s stray ]; do sleep 0.01; done', {
+        env: STRAY,
+      })
+      await run(started, order)
+      const pid = Number(readFileSync(join(directoryOf(started, order.unitId).work, 'stray'), 'utf8'))
+      expect(stateOf(pid)).toBeUndefined()
     })
-    await run(started, order)
-    const pid = Number(readFileSync(join(directoryOf(started, order.unitId).work, 'stray'), 'utf8'))
-    expect(stateOf(pid)).toBeUndefined()
-  })
-})
+  },
+)
 
-describe.each(allMeans.filter(({ means }) => means.cgroups))('held by $name', ({ means }) => {
-  test('the processor time of all its processes is known when it has ended, and its group is gone', async () => {
+describe.each(allMeans.filter(({ means }) => means.cgroups))('accounting with $name', ({ means }) => {
+  test('counts the CPU time of all processes and removes the cgroup', async () => {
     const started = startLauncher({ means })
     const order = held('(i=0; while [ $i -lt 100000 ]; do i=$((i + 1)); done) & wait')
     await run(started, order)
@@ -162,39 +165,45 @@ describe.each(allMeans.filter(({ means }) => means.cgroups))('held by $name', ({
   })
 })
 
-describe.each(allMeans.filter(({ means }) => means.cgroups?.powers.has('memory')))('held by $name', ({ means }) => {
-  test('a unit that uses up its memory is told apart from one that was killed', async () => {
-    const started = startLauncher({ means })
-    const greedy = `exec perl -e '$a = "x" x (200 * 1024 * 1024); sleep 1'`
-    const limits = { memoryBytes: 32 * MIB }
-    expect(await run(started, held(greedy, { limits }))).toEqual({ kind: 'oom' })
-    expect(await run(started, held(greedy))).toEqual({ kind: 'exited', code: 0 })
-    expect(await run(started, held('kill -9 $$', { limits }))).toEqual({ kind: 'signalled', signal: 'KILL' })
-  })
-
-  test('the memory of all its processes counts together', async () => {
-    const started = startLauncher({ means })
-    const one = `perl -e '$a = "x" x (20 * 1024 * 1024); sleep 300'`
-    const order = held(['bash', '-c', `${one} & ${one} & ${one} & wait -n; exit 3`], {
-      limits: { memoryBytes: 48 * MIB, timeMs: 10_000 },
+describe.each(allMeans.filter(({ means }) => means.cgroups?.powers.has('memory')))(
+  'memory limits with $name',
+  ({ means }) => {
+    test('distinguishes running out of memory from being killed', async () => {
+      const started = startLauncher({ means })
+      const greedy = `exec perl -e '$a = "x" x (200 * 1024 * 1024); sleep 1'`
+      const limits = { memoryBytes: 32 * MIB }
+      expect(await run(started, held(greedy, { limits }))).toEqual({ kind: 'oom' })
+      expect(await run(started, held(greedy))).toEqual({ kind: 'exited', code: 0 })
+      expect(await run(started, held('kill -9 $$', { limits }))).toEqual({ kind: 'signalled', signal: 'KILL' })
     })
-    expect(await run(started, order)).toEqual({ kind: 'oom' })
-  })
-})
 
-describe.each(allMeans.filter(({ means }) => means.cgroups?.powers.has('processes')))('held by $name', ({ means }) => {
-  test('a unit gets no more processes than its limit', async () => {
-    const started = startLauncher({ means })
-    const order = held('i=0; while [ $i -lt 50 ]; do sleep 5 & i=$((i + 1)); done; echo all', {
-      limits: { processesCount: 10 },
+    test('limits the total memory of all processes', async () => {
+      const started = startLauncher({ means })
+      const one = `perl -e '$a = "x" x (20 * 1024 * 1024); sleep 300'`
+      const order = held(['bash', '-c', `${one} & ${one} & ${one} & wait -n; exit 3`], {
+        limits: { memoryBytes: 48 * MIB, timeMs: 10_000 },
+      })
+      expect(await run(started, order)).toEqual({ kind: 'oom' })
     })
-    const exit = await run(started, order)
-    expect(exit).not.toEqual({ kind: 'exited', code: 0 })
-    expect(output(started, order.unitId)).toBe('')
-  })
-})
+  },
+)
 
-test('a unit that asks for nothing special is in no control group, and none waits for it to enter one', async () => {
+describe.each(allMeans.filter(({ means }) => means.cgroups?.powers.has('processes')))(
+  'process limits with $name',
+  ({ means }) => {
+    test('a unit gets no more processes than its limit', async () => {
+      const started = startLauncher({ means })
+      const order = held('i=0; while [ $i -lt 50 ]; do sleep 5 & i=$((i + 1)); done; echo all', {
+        limits: { processesCount: 10 },
+      })
+      const exit = await run(started, order)
+      expect(exit).not.toEqual({ kind: 'exited', code: 0 })
+      expect(output(started, order.unitId)).toBe('')
+    })
+  },
+)
+
+test('a one-core unit without limits gets no cgroup', async () => {
   const { means } = allMeans[0]!
   const started = startLauncher({ means })
   const order = orderFor('true')

@@ -22,15 +22,15 @@ const isGone = (pid: number): boolean => {
 async function until(condition: () => boolean): Promise<void> {
   const giveUpMs = performance.now() + 20_000
   while (!condition()) {
-    if (performance.now() > giveUpMs) throw new Error(`waited in vain for ${condition}`)
+    if (performance.now() > giveUpMs) throw new Error(`timed out waiting for ${condition}`)
     await new Promise((resolve) => setTimeout(resolve, 10))
   }
 }
 
-describe('a unit ends as its command did', () => {
+describe("reports the command's exit status", () => {
   test.each([
     ['a list with exit status 0', ['true'], { kind: 'exited', code: 0 }],
-    ['a shell text with its own status', 'exit 7', { kind: 'exited', code: 7 }],
+    ['a shell command that fails', 'exit 7', { kind: 'exited', code: 7 }],
     ['a status that no signal has', 'exit 255', { kind: 'exited', code: 255 }],
     ['a death by signal', 'kill -9 $$', { kind: 'signalled', signal: 'KILL' }],
     [
@@ -45,8 +45,8 @@ describe('a unit ends as its command did', () => {
   })
 })
 
-describe('a unit finds', () => {
-  test('a sandbox of its own, where it starts, that nobody else may read', async () => {
+describe('a unit gets', () => {
+  test('a private sandbox as its working directory', async () => {
     const started = startLauncher()
     const order = orderFor('pwd; echo "$ROOST_SANDBOX"; touch made-here')
     await run(started, order)
@@ -56,14 +56,14 @@ describe('a unit finds', () => {
     expect(statSync(work).mode & 0o777).toBe(0o700)
   })
 
-  test('its arguments as they were given', async () => {
+  test('its arguments unchanged', async () => {
     const started = startLauncher()
     const order = orderFor(['printf', '%s|', 'a b', '$HOME', "it's", '', '*'])
     await run(started, order)
     expect(text(started, order.unitId, 'stdout')).toBe("a b|$HOME|it's||*|")
   })
 
-  test('a clean environment: its own variables, what roost says, nothing of the daemon', async () => {
+  test("its own and roost's variables, but not the daemon's", async () => {
     process.env['ROOST_TEST_SECRET'] = 'of the daemon'
     onTestFinished(() => void delete process.env['ROOST_TEST_SECRET'])
     const started = startLauncher()
@@ -83,7 +83,7 @@ describe('a unit finds', () => {
     expect(env.has('ROOST_TEST_SECRET')).toBe(false)
   })
 
-  test('a session and a process group that it leads', async () => {
+  test('its own session and process group', async () => {
     const started = startLauncher()
     const order = orderFor('read -r stat </proc/$$/stat; set -- ${stat##*) }; echo $$ $3 $4')
     await run(started, order)
@@ -91,7 +91,7 @@ describe('a unit finds', () => {
     expect([group, session]).toEqual([pid, pid])
   })
 
-  test('the directory that it asked to start in', async () => {
+  test('the requested working directory', async () => {
     const started = startLauncher()
     const order = orderFor('pwd', { workdir: 'deep/down' })
     await run(started, order)
@@ -100,23 +100,23 @@ describe('a unit finds', () => {
 })
 
 describe('limits', () => {
-  test('the time limit ends it, and is told apart from a signal', async () => {
+  test('the time limit ends a unit and is reported as a timeout', async () => {
     expect(await run(startLauncher(), orderFor('sleep 30', { limits: { timeMs: 100 } }))).toEqual({ kind: 'timeout' })
   })
 
-  test('the time limit ends one that ignores TERM', async () => {
+  test('the time limit ends a unit that ignores TERM', async () => {
     const order = orderFor("trap '' TERM; while :; do sleep 1; done", { limits: { timeMs: 100 } })
     expect(await run(startLauncher(), order)).toEqual({ kind: 'timeout' })
   })
 
-  test('a unit that ends in time leaves nobody waiting for its limit', async () => {
+  test('a unit that ends early leaves no timer process behind', async () => {
     const started = startLauncher()
     const order = orderFor('true', { limits: { timeMs: 3_600_123 } })
     expect(await run(started, order)).toEqual({ kind: 'exited', code: 0 })
     await until(() => !execFileSync('ps', ['-eo', 'stat,args'], { encoding: 'utf8' }).includes('sleep 3600.123'))
   })
 
-  test('more memory than its limit is refused to it', async () => {
+  test('allocations beyond the memory limit fail', async () => {
     const order = orderFor('head -c 200000000 /dev/zero | tail -c 150000000 >/dev/null', {
       limits: { memoryBytes: 50_000_000 },
     })
@@ -124,7 +124,7 @@ describe('limits', () => {
     expect(await run(startLauncher(), { ...orderFor(order.run) })).toEqual({ kind: 'exited', code: 0 })
   })
 
-  test('output beyond its bound is rotated, and the unit writes on', async () => {
+  test('oversized output is rotated while the unit keeps writing', async () => {
     const started = startLauncher()
     const order = orderFor(
       'yes | head -c 3000000; while [ "$(head -c 1 ../stdout)" = y ]; do sleep 0.05; done; echo end',
@@ -133,15 +133,18 @@ describe('limits', () => {
     expect(text(started, order.unitId, 'stdout').slice(2_999_998)).toBe('y\nend\n')
   })
 
-  test.runIf(canMount())('on a disk that knows no holes it stops the unit, and says so', async () => {
-    const disk = temporaryDirectory()
-    execFileSync('mount', ['-t', 'ramfs', 'ramfs', disk])
-    onTestFinished(() => void execFileSync('umount', ['-l', disk]))
-    const started = startLauncher({ root: join(disk, 'units') })
-    const order = orderFor('yes | head -c 3000000; exec sleep 60')
-    expect(await run(started, order)).toEqual({ kind: 'signalled', signal: 'XFSZ' })
-    expect(text(started, order.unitId, 'stderr')).toContain('roost: stdout is beyond 1048576 bytes')
-  })
+  test.runIf(canMount())(
+    'oversized output stops the unit, with a message, if the disk cannot punch holes',
+    async () => {
+      const disk = temporaryDirectory()
+      execFileSync('mount', ['-t', 'ramfs', 'ramfs', disk])
+      onTestFinished(() => void execFileSync('umount', ['-l', disk]))
+      const started = startLauncher({ root: join(disk, 'units') })
+      const order = orderFor('yes | head -c 3000000; exec sleep 60')
+      expect(await run(started, order)).toEqual({ kind: 'signalled', signal: 'XFSZ' })
+      expect(text(started, order.unitId, 'stderr')).toContain('roost: stdout exceeds 1048576 bytes')
+    },
+  )
 })
 
 describe('signals', () => {
@@ -155,7 +158,7 @@ describe('signals', () => {
     await until(() => isGone(Number(text(started, order.unitId, 'stdout'))))
   })
 
-  test('KILL ends one that ignores TERM', async () => {
+  test('KILL ends a unit that ignores TERM', async () => {
     const started = startLauncher()
     const order = orderFor("trap '' TERM; echo ready; while :; do sleep 1; done")
     await started.launcher.start(order)
@@ -165,7 +168,7 @@ describe('signals', () => {
     expect(await started.exitOf(order.unitId)).toEqual({ kind: 'signalled', signal: 'KILL' })
   })
 
-  test('one sent right after the start is not lost', async () => {
+  test('are not lost right after the start', async () => {
     const started = startLauncher()
     const order = orderFor('sleep 60')
     await started.launcher.start(order)
@@ -173,7 +176,7 @@ describe('signals', () => {
     expect(await started.exitOf(order.unitId)).toEqual({ kind: 'signalled', signal: 'KILL' })
   })
 
-  test('to an ended or unknown unit are no error', async () => {
+  test('are ignored for ended or unknown units', async () => {
     const started = startLauncher()
     const order = orderFor('true')
     await run(started, order)
@@ -181,7 +184,7 @@ describe('signals', () => {
     await started.launcher.signal(orderFor('true').unitId, 'TERM')
   })
 
-  test('what a unit left running in its group ends with it', async () => {
+  test('background processes end with the unit', async () => {
     const started = startLauncher()
     const order = orderFor('sleep 60 & echo $!')
     expect(await run(started, order)).toEqual({ kind: 'exited', code: 0 })
@@ -189,8 +192,8 @@ describe('signals', () => {
   })
 })
 
-describe('a start', () => {
-  test('again for the same unit does nothing, also after it ended', async () => {
+describe('the unit lifecycle', () => {
+  test('starting is idempotent, even after the unit has ended', async () => {
     const started = startLauncher()
     const order = orderFor('echo ran')
     await Promise.all([started.launcher.start(order), started.launcher.start(order)])
@@ -200,20 +203,20 @@ describe('a start', () => {
     expect(readdirSync(started.root)).toHaveLength(1)
   })
 
-  test('of a command that is too long for the system fails and leaves nothing behind', async () => {
+  test('an overlong command fails and leaves nothing behind', async () => {
     const started = startLauncher()
     const order = orderFor(['echo', 'x'.repeat(300_000)])
     await expect(started.launcher.start(order)).rejects.toMatchObject({ code: 'UNIT_FAILED' })
     expect(readdirSync(started.root)).toEqual([])
   })
 
-  test('forgetting an ended unit removes all of it', async () => {
+  test('forgetting an ended unit removes its files', async () => {
     const started = startLauncher()
     const order = orderFor('true')
     await run(started, order)
     await started.launcher.forget(order.unitId)
     expect(readdirSync(started.root)).toEqual([])
-    expect(() => started.launcher.directoryOf(order.unitId)).toThrow(/has left nothing/)
+    expect(() => started.launcher.directoryOf(order.unitId)).toThrow(/has no files on this node/)
   })
 })
 
@@ -228,7 +231,7 @@ describe('input files', () => {
     fetchInput: async () => new Blob([served as Uint8Array<ArrayBuffer>]).stream(),
   })
 
-  test('lie in the sandbox before the unit starts', async () => {
+  test('are in the sandbox before the unit starts', async () => {
     const started = startLauncher(serving(bytes))
     const order = orderFor('cat words.txt deep/words.txt', { inputs: [input('words.txt'), input('deep/words.txt')] })
     expect(await run(started, order)).toEqual({ kind: 'exited', code: 0 })
@@ -239,7 +242,7 @@ describe('input files', () => {
     ['other bytes of the same length', new Uint8Array(bytes.length)],
     ['fewer bytes', bytes.subarray(1)],
     ['more bytes', new Uint8Array([...bytes, 0])],
-  ])('%s than were signed are refused, and nothing starts', async (_name, served) => {
+  ])('that differ from the signed ones are rejected: %s', async (_name, served) => {
     const started = startLauncher(serving(served))
     const order = orderFor('true', { inputs: [input('words.txt')] })
     await expect(started.launcher.start(order)).rejects.toMatchObject({ code: 'UNIT_FAILED' })
@@ -247,7 +250,7 @@ describe('input files', () => {
   })
 
   test.each(['../escaped', '/tmp/escaped', 'a/../../escaped', 'a//b', '.', 'a\0b', '..', 'x'.repeat(300), 'a\ud800b'])(
-    'a name that leads out of the sandbox, or is none, is refused: %j',
+    'with an unsafe or invalid name are rejected: %j',
     async (name) => {
       const started = startLauncher(serving(bytes))
       const order = orderFor('true', { inputs: [input(name)] })
@@ -257,13 +260,13 @@ describe('input files', () => {
     },
   )
 
-  test('two that would share a place are refused', async () => {
+  test('with conflicting paths are rejected', async () => {
     const started = startLauncher(serving(bytes))
     const order = orderFor('true', { inputs: [input('a'), input('a/b')] })
     await expect(started.launcher.start(order)).rejects.toMatchObject({ code: 'UNIT_FAILED' })
   })
 
-  test('a stop while they are fetched means that the unit never starts', async () => {
+  test('are abandoned, and the unit never starts, if it is stopped during the fetch', async () => {
     const fetching = Promise.withResolvers<void>()
     const started = startLauncher({
       fetchInput: (_order, _name, signal) =>

@@ -2,10 +2,10 @@ import { execFileSync } from 'node:child_process'
 import { cpSync, mkdirSync, realpathSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 
-/** A shell, and a few programs that Debian and others surely have. */
+/** A shell and a few programs that common distributions have. */
 const PROGRAMS = ['sh', 'cat', 'env', 'id', 'ls', 'perl', 'rm', 'sleep', 'touch']
 
-/** Makes a root for containers of this machine's own programs and their libraries; `os` is what its `/etc/os-release` says. */
+/** Builds a container root from this machine's programs and libraries. `os` goes into `/etc/os-release`. */
 export function makeLittleRoot(directory: string, os = 'little'): string {
   mkdirSync(join(directory, 'bin'), { recursive: true })
   mkdirSync(join(directory, 'etc'))

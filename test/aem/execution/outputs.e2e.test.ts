@@ -6,7 +6,7 @@ import { listOutputs, openOutput } from '../../../aem/execution/index.ts'
 import { temporaryDirectory } from './fixture.ts'
 import { writeTree } from './layout.ts'
 
-test('of a sandbox only files are opened that lie there and that the job gives out', async () => {
+test('opens only regular files in the sandbox that match stage.out', async () => {
   const [sandbox, outside] = [temporaryDirectory(), temporaryDirectory()]
   for (const file of [join(sandbox, 'one.txt'), join(sandbox, 'kept'), join(outside, 'secret')])
     writeFileSync(file, file)
@@ -34,7 +34,7 @@ test.each([
   ['out/*', []],
   [`${'*a'.repeat(20)}*b`, []],
   [`${'**/'.repeat(40)}${'{a,b}'.repeat(40)}`, []],
-])('the pattern %s names %j', async (pattern, names) => {
+])('the pattern %s matches %j', async (pattern, names) => {
   const all = ['a.csv', 'b.log', 'd/c.csv', 'd/e/f.csv', '.hidden/g.csv', 'x[1]', 'a'.repeat(200)]
   const sandbox = writeTree(temporaryDirectory(), Object.fromEntries(all.map((name) => [name, ''])))
   symlinkSync('d', join(sandbox, 'way'))

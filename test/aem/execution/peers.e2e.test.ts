@@ -6,7 +6,7 @@ import { NODE, orderFor, run, startLauncher } from './fixture.ts'
 const OTHER = NODE.replace('Fake', 'Real')
 const peers = [NODE, OTHER]
 
-test('a unit finds the others by number, node and address, and a host file for MPI', async () => {
+test('a unit gets a peer list and an MPI host file', async () => {
   const hostOf = (node: string): string | undefined => (node === NODE ? '192.0.2.1' : undefined)
   const started = startLauncher({ hostOf })
   const order = orderFor('cat "$ROOST_PEERS" "$ROOST_HOSTFILE"', { peers, count: 2, cores: 3 })
@@ -15,7 +15,7 @@ test('a unit finds the others by number, node and address, and a host file for M
   expect(output).toBe(`0 ${NODE} 192.0.2.1\n1 ${OTHER} -\n192.0.2.1 slots=3\n`)
 })
 
-test('it is told when a node has another address', async () => {
+test("the peer list is updated when a node's address changes", async () => {
   const hosts = new Map([[OTHER, '192.0.2.2']])
   const started = startLauncher({ hostOf: (node) => hosts.get(node) })
   const order = orderFor('until grep -q 192.0.2.9 "$ROOST_PEERS"; do sleep 0.05; done', { peers, count: 2 })
@@ -25,7 +25,7 @@ test('it is told when a node has another address', async () => {
   expect(await started.exitOf(order.unitId)).toEqual({ kind: 'exited', code: 0 })
 })
 
-test('it is told which units have joined and left, and older word changes nothing', async () => {
+test('the peer list follows resizes and ignores stale updates', async () => {
   const started = startLauncher({})
   const order = orderFor('sleep 600', { peers, count: 2 })
   await started.launcher.start(order)
@@ -44,6 +44,6 @@ test.each([
   [['/ip4/192.0.2.7/tcp/1/p2p/x/p2p-circuit', '/ip6/2001:db8::1/tcp/1'], '2001:db8::1'],
   [['/dns4/node.example/tcp/443/wss'], 'node.example'],
   [['/ip4/192.0.2.7/tcp/1/p2p/x/p2p-circuit'], undefined],
-])('of %j programs use %s', (addresses, host) => {
+])('from %j, the chosen host is %s', (addresses, host) => {
   expect(hostIn(addresses)).toBe(host)
 })

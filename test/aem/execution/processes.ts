@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 
-/** The state of a process as /proc has it; undefined for one that is gone or only waits to be reaped. */
+/** Returns a process's state from /proc, or undefined if it is gone or a zombie. */
 export function stateOf(pid: number): string | undefined {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, 'utf8')
@@ -14,7 +14,7 @@ export function stateOf(pid: number): string | undefined {
 export async function until(condition: () => boolean): Promise<void> {
   const giveUpMs = performance.now() + 20_000
   while (!condition()) {
-    if (performance.now() > giveUpMs) throw new Error(`waited in vain for ${condition}`)
+    if (performance.now() > giveUpMs) throw new Error(`timed out waiting for ${condition}`)
     await new Promise((resolve) => setTimeout(resolve, 10))
   }
 }

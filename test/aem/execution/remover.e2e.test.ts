@@ -7,7 +7,7 @@ import { temporaryDirectory } from './fixture.ts'
 
 const NOBODY = 65_534
 
-test('all are gone when it says so, however many come at once, and meanwhile', async () => {
+test('removes many directories at once, including those requested meanwhile', async () => {
   const root = temporaryDirectory()
   const remover = new Remover()
   const remove = (name: string): Promise<void> => {
@@ -20,14 +20,14 @@ test('all are gone when it says so, however many come at once, and meanwhile', a
   expect(readdirSync(root)).toEqual([])
 })
 
-test('what a unit has locked goes too, and nothing that its links lead to', () => {
+test('removes read-only directories without following links', () => {
   const root = temporaryDirectory()
   const [sandbox, outside] = [join(root, 'sandbox'), join(root, 'outside')]
   mkdirSync(join(sandbox, 'locked'), { recursive: true })
   writeFileSync(outside, '', { mode: 0o400 })
   symlinkSync(outside, join(sandbox, 'locked', 'link'))
   chmodSync(join(sandbox, 'locked'), 0o500)
-  // Nothing is locked to root.
+  // Root ignores permissions, so run as another user.
   const isRoot = process.getuid!() === 0
   if (isRoot) execFileSync('chown', ['-hR', String(NOBODY), root])
   const script = `
@@ -39,7 +39,7 @@ test('what a unit has locked goes too, and nothing that its links lead to', () =
   expect(statSync(outside).mode & 0o777).toBe(0o400)
 })
 
-test('what stays is named', async () => {
+test('names a path that it cannot remove', async () => {
   await expect(new Remover().remove('/proc/self/fdinfo')).rejects.toMatchObject({
     code: 'STORE_FAILED',
     message: '/proc/self/fdinfo cannot be removed',

@@ -7,7 +7,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { readOutput } from '../../../aem/execution/index.ts'
 import { rotate } from '../../../aem/execution/output-rotation.ts'
 
-test('rotation frees the disk, keeps offsets, and gives a reader whom it overtakes an error and no zeros', async () => {
+test('rotation frees disk space, preserves offsets, and fails an overtaken reader instead of returning zeros', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'roost-rotation-'))
   onTestFinished(() => rmSync(directory, { recursive: true }))
   const [file, written] = [join(directory, 'stdout'), randomBytes(3_000_000)]

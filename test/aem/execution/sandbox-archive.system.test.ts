@@ -21,7 +21,7 @@ const listing = (path: string): string =>
     encoding: 'utf8',
   })
 
-test('a sandbox comes back as it was: names, contents, rights, times and links', async () => {
+test('restores names, contents, modes, times and links', async () => {
   const { before, after, file } = sandboxes()
   mkdirSync(join(before, 'state/deep'), { recursive: true })
   writeFileSync(join(before, 'state/deep/step -ü\n7'), 'seven')
@@ -37,12 +37,12 @@ test('a sandbox comes back as it was: names, contents, rights, times and links',
     sha256: createHash('sha256').update(readFileSync(file)).digest('hex'),
   })
   await unpackSandbox(file, after, undefined)
-  // Nobody could listen there again.
+  // Sockets are not archived.
   expect(listing(after)).toBe(listing(before).replace(/^.\/socket .*\n/m, ''))
   server.close()
 })
 
-test('what an archive has that is none is told, and a sandbox that is not there', async () => {
+test('reports a corrupt archive and a missing sandbox', async () => {
   const { after, file } = sandboxes()
   writeFileSync(file, 'no archive at all '.repeat(100))
   await expect(unpackSandbox(file, after, undefined)).rejects.toMatchObject({ code: 'UNIT_FAILED' })

@@ -6,13 +6,13 @@ import { UnitDirectory } from '../../../aem/execution/unit-directory.ts'
 import { orderFor, startLauncher, temporaryDirectory } from './fixture.ts'
 import { writeTree } from './layout.ts'
 
-/** A sandbox that was saved has whatever links its job has made, and is put back by a daemon that may be root. */
+/** A restored sandbox may contain any links that its job created, and the daemon may be root. */
 
-test.runIf(process.getuid!() === 0)('what a link leads to is not given to the user of a unit', async () => {
+test.runIf(process.getuid!() === 0)("changing a sandbox's owner does not affect link targets", async () => {
   const outside = writeTree(temporaryDirectory(), { shadow: '' })
   const directory = UnitDirectory.create(temporaryDirectory(), orderFor('true'))
   symlinkSync(outside, join(writeTree(directory.work, { 'deep/own': '' }), 'way'))
-  // As text, the two have one name.
+  // These two names are equal when decoded as UTF-8.
   mkdirSync(Buffer.from(`${directory.work}/\xff`, 'latin1'))
   symlinkSync(outside, join(directory.work, '\ufffd'))
   await directory.give({ uid: 4_321, gid: 4_321 })
@@ -20,7 +20,7 @@ test.runIf(process.getuid!() === 0)('what a link leads to is not given to the us
   expect([outside, join(outside, 'shadow')].map((path) => statSync(path).uid)).toEqual([0, 0])
 })
 
-test('no workdir is made through a link that leads out', async () => {
+test('the working directory is not created through a link out of the sandbox', async () => {
   const [outside, saved, archive] = [temporaryDirectory(), temporaryDirectory(), join(temporaryDirectory(), 'saved')]
   symlinkSync(outside, join(saved, 'way'))
   const packed = await packSandbox(saved, archive, undefined)

@@ -14,7 +14,7 @@ test.each([
   { hasNursery: false, isIsolated: false },
   { hasNursery: false, isIsolated: true },
 ])(
-  'neither a unit nor a program beside it has a database of the daemon open: %o',
+  "neither a unit nor an exec session inherits the daemon's database files: %o",
   async ({ hasNursery, isIsolated }) => {
     const database = new Level(join(temporaryDirectory(), 'database'))
     await database.open()

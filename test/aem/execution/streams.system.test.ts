@@ -7,11 +7,11 @@ import { canMount } from '../../support/mount.ts'
 import { orderFor, run, startLauncher, temporaryDirectory } from './fixture.ts'
 
 const nursery = await Nursery.open()
-if (!nursery) console.warn('there is no Perl that is a subreaper: the pipes of units are not tested')
+if (!nursery) console.warn('Perl or subreapers are not available: output pipes are not tested')
 afterAll(() => nursery?.close())
 
-describe.runIf(nursery)('what a unit writes', () => {
-  test('stays when it opens its streams again', async () => {
+describe.runIf(nursery)("a unit's output", () => {
+  test('is kept if the unit reopens its streams', async () => {
     const started = startLauncher({ means: { nursery } })
     const order = orderFor('echo one; echo two >/dev/stdout; echo three >&2; echo four >/dev/stderr')
     await run(started, order)
@@ -20,19 +20,19 @@ describe.runIf(nursery)('what a unit writes', () => {
     expect(readFileSync(directory.stream('stderr'), 'utf8')).toBe('three\nfour\n')
   })
 
-  test('is whole when it has ended, though something that it left behind has the pipe', async () => {
+  test('is complete at exit, even if a leftover process holds the pipe', async () => {
     const started = startLauncher({ means: { nursery } })
     const order = orderFor('setsid sleep 1000 & head -c 20000000 /dev/zero')
     expect(await run(started, order)).toEqual({ kind: 'exited', code: 0 })
     expect(statSync(started.launcher.directoryOf(order.unitId).stream('stdout')).size).toBe(20_000_000)
   })
 
-  test('does not put off its time limit', async () => {
+  test('does not delay the time limit', async () => {
     const order = orderFor('while :; do echo; done', { limits: { timeMs: 300 } })
     expect(await run(startLauncher({ means: { nursery } }), order)).toEqual({ kind: 'timeout' })
   })
 
-  test('does not put it off where it reads its own pipe', async () => {
+  test('does not delay the time limit if the unit reads its own pipe', async () => {
     const order = orderFor('cat </dev/stdout >/dev/null & for i in $(seq 3000); do echo; done; sleep 30', {
       limits: { timeMs: 500 },
     })
@@ -40,8 +40,8 @@ describe.runIf(nursery)('what a unit writes', () => {
   })
 
   test.runIf(canMount()).each([
-    ['and its unit with it', 600_000],
-    ['and the end of its unit with it', 250_000],
+    ['blocking the unit', 600_000],
+    ['delaying the exit', 250_000],
   ])('waits while the disk is full, %s', async (_what, bytes) => {
     const disk = temporaryDirectory()
     execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=1m', 'tmpfs', disk])

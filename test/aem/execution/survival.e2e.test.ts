@@ -31,25 +31,25 @@ function startDaemon(root: string, order?: UnitOrder): Daemon {
   return { next: async () => JSON.parse((await lines.next()).value!) as unknown, kill }
 }
 
-/** The one directory under `root`. */
+/** Returns the only unit directory in `root`. */
 const onlyDirectory = (root: string): UnitDirectory => new UnitDirectory(join(root, readdirSync(root)[0]!))
 
 async function until(condition: () => boolean): Promise<void> {
   const giveUpMs = performance.now() + 20_000
   while (!condition()) {
-    if (performance.now() > giveUpMs) throw new Error(`waited in vain for ${condition}`)
+    if (performance.now() > giveUpMs) throw new Error(`timed out waiting for ${condition}`)
     await new Promise((resolve) => setTimeout(resolve, 10))
   }
 }
 
-/** A unit that waits until the test lets it go, and then ends with status 9. */
+/** Returns a unit that waits for `release` and then exits with 9. */
 function held(): { order: UnitOrder; release(): void } {
   const gate = join(temporaryDirectory(), 'gate')
   const order = orderFor(`while [ ! -e '${gate}' ]; do sleep 0.02; done; echo late; exit 9`)
   return { order, release: () => closeSync(openSync(gate, 'w')) }
 }
 
-test('a unit outlives kill -9 of its daemon, and the next daemon hears its exit code', async () => {
+test('a unit survives kill -9 of its daemon, and the next daemon gets its exit code', async () => {
   const root = join(temporaryDirectory(), 'units')
   const { order, release } = held()
   const first = startDaemon(root, order)
@@ -75,7 +75,7 @@ test('a unit that ends while no daemon runs keeps its exit code for the next one
   expect(await started.launcher.recover()).toMatchObject([{ state: 'exited', exit }])
 })
 
-test('the time limit holds while no daemon runs', async () => {
+test('the time limit is enforced while no daemon runs', async () => {
   const root = join(temporaryDirectory(), 'units')
   const first = startDaemon(root, orderFor('sleep 60', { limits: { timeMs: 1_000 } }))
   await first.next()
@@ -97,7 +97,10 @@ test('a recovered unit can still be signalled', async () => {
   expect(await started.exitOf(order.unitId)).toEqual({ kind: 'signalled', signal: 'TERM' })
 })
 
-/** The directory of a unit as shims left it that did not yet tell an exit from a signal; this one ends with `record` when its standard input does. */
+/**
+ * Creates a unit as written by older shims, which did not distinguish exits from signals. It writes `record` when its
+ * stdin closes.
+ */
 function begunByEarlierVersion(root: string, record: string): { unitId: string; end(): Promise<unknown> } {
   const order = orderFor('./solve')
   const path = join(root, `${order.unitId}.0123abcd`)
@@ -138,7 +141,7 @@ test.each([
   for (const { unitId } of [ended, running]) expect(text(started, unitId)).toBe('so far\n')
 })
 
-test('a unit whose shim was killed has vanished, and nothing of it goes on', async () => {
+test('a unit whose shim was killed is reported as vanished and is killed', async () => {
   const started = startLauncher()
   const order = orderFor('sleep 60')
   await started.launcher.start(order)
@@ -152,7 +155,7 @@ test('a unit whose shim was killed has vanished, and nothing of it goes on', asy
   expect(await again.launcher.recover()).toMatchObject([{ state: 'exited', exit: { kind: 'vanished' } }])
 })
 
-test('a process that got the id of an ended one is neither taken for it nor signalled', async () => {
+test('a process with a reused id is not mistaken for the unit or signalled', async () => {
   const stranger = spawn('sleep', ['60'], { detached: true, stdio: 'ignore' })
   onTestFinished(() => void stranger.kill('SIGKILL'))
   const mark = markOf(stranger.pid!)!
@@ -173,7 +176,7 @@ test('a process that got the id of an ended one is neither taken for it nor sign
   expect(isRunning(mark)).toBe(true)
 })
 
-test('a unit whose shim was never started may be started now', async () => {
+test('a unit whose shim never ran can be started after recovery', async () => {
   const root = join(temporaryDirectory(), 'units')
   mkdirSync(root)
   const order = orderFor('echo now')
@@ -184,7 +187,7 @@ test('a unit whose shim was never started may be started now', async () => {
   expect(await started.exitOf(order.unitId)).toEqual({ kind: 'exited', code: 0 })
 })
 
-test('a shim that comes after the unit was given up starts nothing', async () => {
+test('a late shim does not start a cancelled unit', async () => {
   const root = join(temporaryDirectory(), 'units')
   mkdirSync(root)
   const directory = UnitDirectory.create(root, orderFor('true'))
@@ -206,7 +209,7 @@ test('a shim that comes after the unit was given up starts nothing', async () =>
   expect(directory.readExit()).toBeUndefined()
 })
 
-test('a directory whose order was not written whole is cleared away', async () => {
+test('a directory with a truncated order is removed', async () => {
   const root = join(temporaryDirectory(), 'units')
   mkdirSync(root)
   const directory = UnitDirectory.create(root, orderFor('true'))
@@ -215,7 +218,7 @@ test('a directory whose order was not written whole is cleared away', async () =
   expect(readdirSync(root)).toEqual([])
 })
 
-test('units of an earlier run of the machine have vanished', async () => {
+test('units from before a reboot are reported as vanished', async () => {
   const root = join(temporaryDirectory(), 'units')
   mkdirSync(root)
   const order = orderFor('true')
@@ -229,7 +232,7 @@ test('units of an earlier run of the machine have vanished', async () => {
   ])
 })
 
-test.each([false, true])('what a shelved unit has left is read from the disk (restart: %s)', async (isRestarted) => {
+test.each([false, true])('an unloaded unit is read from disk (restart: %s)', async (isRestarted) => {
   const first = startLauncher()
   const order = orderFor('echo once', { outputs: ['*.txt'] })
   const { unitId, owner, outputs } = order
@@ -244,8 +247,8 @@ test.each([false, true])('what a shelved unit has left is read from the disk (re
   expect(text(started, unitId)).toBe('once\n')
   expect(launcher.orderOf(unitId)).toMatchObject({ owner, outputs })
   writeFileSync(join(launcher.directoryOf(unitId).path, 'order'), '')
-  expect(() => launcher.orderOf(unitId)).toThrow('has left nothing')
+  expect(() => launcher.orderOf(unitId)).toThrow('has no files on this node')
   await launcher.forget(unitId)
   expect(readdirSync(first.root)).toEqual([])
-  expect(() => launcher.directoryOf(unitId)).toThrow('has left nothing')
+  expect(() => launcher.directoryOf(unitId)).toThrow('has no files on this node')
 })

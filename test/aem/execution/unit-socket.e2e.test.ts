@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { orderFor, run, startLauncher, temporaryDirectory } from './fixture.ts'
 
-/** Sockets that are served by the test; `ended` has the paths of those whose units are over. */
+/** Records the sockets that the launcher opens and closes. */
 function serving(): {
   serveJob: (path: string, job: { id: string; unit: string }) => Promise<{ end(): Promise<void> }>
   served: { path: string; job: { id: string; unit: string } }[]
@@ -21,8 +21,8 @@ function serving(): {
   }
 }
 
-describe('the socket of a unit', () => {
-  test('lies beside its sandbox, is in its environment, and ends with it', async () => {
+describe("a unit's socket", () => {
+  test('is next to its sandbox, is in its environment, and is closed at exit', async () => {
     const { serveJob, served, ended } = serving()
     const started = startLauncher({ serveJob })
     const order = orderFor('printf %s "$ROOST_SOCKET"')
@@ -33,7 +33,7 @@ describe('the socket of a unit', () => {
     expect(ended).toEqual([served[0]!.path])
   })
 
-  test('lies among temporary files, in a private directory, where its path would be too long', async () => {
+  test('moves to a private temporary directory if its path is too long', async () => {
     const { serveJob, served, ended } = serving()
     const root = join(temporaryDirectory(), 'x'.repeat(100), 'units')
     const started = startLauncher({ serveJob, root })
@@ -45,7 +45,7 @@ describe('the socket of a unit', () => {
     await expect.poll(() => existsSync(dirname(path))).toBe(false)
   })
 
-  test('is opened again at the same path by a daemon that comes back, and ends when the unit does', async () => {
+  test('is reopened at the same path after a daemon restart', async () => {
     const before = serving()
     const root = join(temporaryDirectory(), 'units')
     const first = startLauncher({ serveJob: before.serveJob, root })
@@ -64,7 +64,7 @@ describe('the socket of a unit', () => {
     expect(after.ended).toEqual([after.served[0]!.path])
   })
 
-  test('that cannot be served is missed by nobody who does not need it', async () => {
+  test('can fail to open without failing the unit', async () => {
     const started = startLauncher({ serveJob: () => Promise.reject(new Error('no more sockets')) })
     const order = orderFor('printf %s "${ROOST_SOCKET-none}"')
     expect(await run(started, order)).toEqual({ kind: 'exited', code: 0 })

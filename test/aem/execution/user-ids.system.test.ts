@@ -12,7 +12,7 @@ import { until } from './processes.ts'
 
 const IDS = { first: 300_000, last: 300_001 }
 
-test('a member has one id, and another gets it only when nothing holds it any more', () => {
+test('assigns one id per member and reuses it only after it is released', () => {
   const ada = userFor('ada', IDS, [])
   expect(ada).toEqual({ uid: 300_000, gid: 300_000 })
   const holders = [{ owner: 'ada', user: ada }]
@@ -32,7 +32,7 @@ test.each([
   ['1-4294967295', undefined],
   [4_000, undefined],
   ['ada', undefined],
-])('ids are read from %j', (text, ids) => expect(parseUserIds(text)).toEqual(ids))
+])('parses the id range %j', (text, ids) => expect(parseUserIds(text)).toEqual(ids))
 
 const trial = mkdtempSync(join(tmpdir(), 'roost-user-ids-'))
 const { isolator } = await findIsolation(trial)
@@ -45,7 +45,7 @@ describe.runIf(isRoot && isolator)('on a node that runs as root', () => {
   const text = ({ launcher }: Started, { unitId }: UnitOrder): string =>
     readFileSync(launcher.directoryOf(unitId).stream('stdout'), 'utf8')
 
-  test("units run under an id of their member's, and only those of its own user as root", async () => {
+  test("units run under their member's id, and only the node's own user gets root", async () => {
     const started = startLauncher({ means })
     const orders = ['me', 'ada', 'bell', 'ada'].map((owner) => orderFor('id -u; id -G; touch made', { owner }))
     for (const order of orders) expect(await run(started, order)).toEqual({ kind: 'exited', code: 0 })
@@ -57,7 +57,7 @@ describe.runIf(isRoot && isolator)('on a node that runs as root', () => {
     expect(statSync(work).mode & 0o077).toBe(0)
   })
 
-  test('who comes next with an id finds nothing of whoever had it before, neither running nor to read', async () => {
+  test("a reused id has no access to the previous member's processes or files", async () => {
     const users = { self: 'me', ids: { first: 300_000, last: 300_000 } }
     const serveJob = async (path: string): Promise<JobSocket> => {
       writeFileSync(path, '')
@@ -71,17 +71,17 @@ describe.runIf(isRoot && isolator)('on a node that runs as root', () => {
     )
     await run(started, first)
     const next = orderFor(`id -u; cat ${places.map((place) => `${place}/left`).join(' ')}`, { owner: 'bell' })
-    expect(started.launcher.objectionTo(next)).toMatch(/^all user ids of this node are taken/)
+    expect(started.launcher.objectionTo(next)).toMatch(/^all user ids of this node are in use/)
     await expect(started.launcher.start(next)).rejects.toMatchObject({ code: 'UNIT_FAILED' })
     await started.launcher.forget(first.unitId)
     const left = `ps -o pid= -u 300000; find ${places.slice(1).join(' ')} -maxdepth 2 -user 300000`
-    // Whatever its status: `find` fails when a directory of another test goes while it looks.
+    // Ignore the status: `find` fails if another test removes a directory meanwhile.
     expect(spawnSync('/bin/sh', ['-c', left], { encoding: 'utf8' }).stdout).toBe('')
     await run(started, next)
     expect(text(started, next)).toBe('300000\n')
   })
 
-  test('an id is still held when the daemon comes back', async () => {
+  test('an id stays assigned across a daemon restart', async () => {
     const root = join(temporaryDirectory(), 'units')
     const first = startLauncher({ means, root })
     const order = orderFor('id -u; while [ ! -e gate ]; do sleep 0.05; done', { owner: 'ada' })
@@ -98,7 +98,7 @@ describe.runIf(isRoot && isolator)('on a node that runs as root', () => {
   })
 
   test.each([false, true])(
-    'an id is held for as long as a shelved unit lies there (restart: %s)',
+    'an id stays assigned while an unloaded unit has files (restart: %s)',
     async (isRestarted) => {
       const scarce = { ...means, users: { self: 'me', ids: { first: 300_000, last: 300_000 } } }
       const first = startLauncher({ means: scarce })
@@ -116,11 +116,11 @@ describe.runIf(isRoot && isolator)('on a node that runs as root', () => {
     },
   )
 
-  test('units of others are refused where they cannot be kept apart from root', () => {
-    const { launcher } = startLauncher({ means: { users: means.users, isolationLacks: 'nothing for it is here' } })
+  test("other members' units are rejected without isolation", () => {
+    const { launcher } = startLauncher({ means: { users: means.users, isolationLacks: 'no tools' } })
     expect(launcher.objectionTo(orderFor('true', { owner: 'me' }))).toBeUndefined()
     expect(launcher.objectionTo(orderFor('true', { owner: 'ada' }))).toBe(
-      'this node runs as root, and cannot keep the units of other members apart from that: nothing for it is here',
+      "this node runs as root and cannot isolate other members' units: no tools",
     )
   })
 })

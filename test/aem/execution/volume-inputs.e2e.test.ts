@@ -7,11 +7,11 @@ import type { BorrowedVolume, GridFiles } from '../../../overlay/contract/index.
 import { RoostError } from '../../../overlay/index.ts'
 import { NODE, orderFor, temporaryDirectory } from './fixture.ts'
 
-/** Files that a unit begins with, from a volume that is a table of texts here. */
+/** An in-memory volume for staging tests. */
 
 interface Volume {
   readonly files: Readonly<Record<string, string>>
-  /** After so many bytes the first reading of each file breaks off. */
+  /** The first read of each file fails after this many bytes. */
   readonly breaksAt?: number
   readonly refusal?: RoostError
 }
@@ -47,7 +47,7 @@ function filesOf({ files, breaksAt = Infinity, refusal }: Volume): GridFiles & {
   }
 }
 
-/** What is in the sandbox then. */
+/** Stages an input and returns the sandbox's files. */
 async function fetched(
   files: GridFiles | undefined,
   remote: Omit<RemoteFile, 'name'>,
@@ -62,19 +62,19 @@ async function fetched(
   return Object.fromEntries(paths.map((path) => [path.slice(sandbox.length + 1), readFileSync(path, 'utf8')]))
 }
 
-test('a file, or a directory with all that is below it', async () => {
+test('stages a file or a directory tree', async () => {
   const files = filesOf({ files: { '/d/a': 'one', '/d/more': 'directory', '/d/more/b': 'two', '/e': 'three' } })
   expect(await fetched(files, { url: 'home:/d' })).toEqual({ 'in/data/a': 'one', 'in/data/more/b': 'two' })
   expect(await fetched(files, { url: 'home:/e' })).toEqual({ 'in/data': 'three' })
 })
 
-test('what breaks off goes on where it was', async () => {
+test('resumes an interrupted read', async () => {
   const files = filesOf({ files: { '/a': 'one two three' }, breaksAt: 4 })
   expect(await fetched(files, { url: 'home:/a' })).toEqual({ 'in/data': 'one two three' })
   expect(files.readFrom).toEqual([0, 4])
 })
 
-test('what its owner may not read is refused by its name', async () => {
+test('names a file that the owner may not read', async () => {
   const refusal = new RoostError('EACCES', '/secret/a: permission denied')
   const refused = fetched(filesOf({ files: {}, refusal }), { url: 'home:/secret/a' })
   await expect(refused).rejects.toMatchObject({
@@ -83,7 +83,7 @@ test('what its owner may not read is refused by its name', async () => {
   })
 })
 
-test('a name that leads out of the sandbox is refused, and a node without volumes says so', async () => {
+test('rejects an unsafe name, and reports a node without volumes', async () => {
   await expect(fetched(filesOf({ files: { '/d/../../x': 'out' } }), { url: 'home:/d' })).rejects.toThrow('leads out')
   await expect(fetched(undefined, { url: 'home:/d' })).rejects.toThrow('this node has no volumes')
 })

@@ -13,9 +13,9 @@ const ROUNDS_COUNT = 20
 const AT_ONCE_COUNT = 10
 
 describe.each([
-  { name: 'of the shell', begin: beginHere },
-  ...(nursery ? [{ name: 'in Perl', begin: nursery.begin.bind(nursery) }] : []),
-])('the shim $name', ({ begin }) => {
+  { name: 'shell', begin: beginHere },
+  ...(nursery ? [{ name: 'Perl', begin: nursery.begin.bind(nursery) }] : []),
+])('the $name shim', ({ begin }) => {
   const beginIn = (dir: string, run: readonly string[], timeMs: number): Promise<Begun> => {
     mkdirSync(dir, { recursive: true })
     writeFileSync(join(dir, 'exit'), EXIT_RECORD_BLANK)
@@ -28,7 +28,7 @@ describe.each([
     })
   }
 
-  test('does not take a quick unit for one that runs until its time limit, or to the end of its lease', async () => {
+  test("reports a short unit's exit without waiting for its time limit or lease", async () => {
     const root = temporaryDirectory()
     const run = async (name: string): Promise<void> => {
       const { ended } = await beginIn(join(root, name), ['true'], LIMIT_MS)
@@ -40,7 +40,7 @@ describe.each([
     }
   })
 
-  test('gives a unit that was suspended the time that it had left, and no more', async () => {
+  test('gives a resumed unit only its remaining time', async () => {
     const dir = temporaryDirectory()
     const suspendedMs = 4_000
     writeFileSync(join(dir, 'suspended'), '')

@@ -4,7 +4,7 @@ import { bytesOf, mebibytesOf, secondsOf } from './amounts.ts'
 import { clusterOf, type Host } from './hosts.ts'
 import { option } from './option.ts'
 
-/** Grid Engine (Sun's 6.2 and its heirs), by qsub(1), qstat(1), qacct(1), qdel(1) and qhost(1). */
+/** The adapter for Grid Engine (Sun's 6.2 and its successors). Uses qsub, qstat, qacct, qdel and qhost. */
 export const gridengine: BatchSystem = {
   name: 'gridengine',
   mark: 'qhost',
@@ -24,7 +24,7 @@ export const gridengine: BatchSystem = {
     ],
   }),
   cancel: (ids) => ({ program: 'qdel', arguments: ids }),
-  // No shell is to see `$user`: it stands for who asks.
+  // qstat itself expands `$user` to the caller, so no shell may see it.
   jobs: { program: 'qstat', arguments: ['-u', '$user', '-g', 'd', '-xml'] },
   readJobs: (output) => within(parseXml(output).root!, 'job_list').map(readJob),
   past: { find: (name) => ({ program: 'qacct', arguments: ['-j', name] }), read: readAccounts },
@@ -35,12 +35,13 @@ export const gridengine: BatchSystem = {
   readCluster: ([hosts = '', waiting = ''], place) => readCluster(hosts, waiting, place),
 }
 
-/** Grid Engine has no default queue, but its installation makes this one. */
+/** Grid Engine has no default queue, but its installer creates this one. */
 const FIRST_QUEUE = 'all.q'
 
 /**
- * Several cores are given by a parallel environment, which the operator makes: by convention `smp` gives them on one host, `mpi` on any. Memory
- * is what the host has free at the start: `h_vmem` would count addresses, of which many programs reserve far more than they use.
+ * Returns the resource options. Several cores need a parallel environment from the operator: by convention `smp` for
+ * one host and `mpi` for several. Memory uses `mem_free`, because `h_vmem` counts address space, which many programs
+ * reserve without using.
  */
 function roomFor({ cores, isSpread, memoryBytes = 0, timeMs }: BatchRequest): string[] {
   const hostBytes = isSpread ? memoryBytes / cores : memoryBytes
@@ -57,12 +58,12 @@ function readJob(element: XmlElement): BatchJob {
   )
   const job = task ? { id: `${id}.${task}`, name: name!, task: Number(task) } : { id: id!, name: name! }
   if (!state!.includes('q')) return { ...job, state: 'running' }
-  // After an error it waits until somebody has seen to it.
+  // A job in an error state stays queued until an operator clears it.
   if (state!.includes('E')) return { ...job, state: 'queued', reason: `state ${state}` }
   return { ...job, state: 'queued', ...(state!.includes('h') && { waitsFor: 'it is on hold' }) }
 }
 
-/** accounting(5): a row for each field, its name first. */
+/** Parses qacct output (accounting(5)): one `name value` line per field. */
 function readAccounts(output: string): BatchJob[] {
   const records = output.split(/^=+$/m).slice(1)
   return records.map((record) => {
@@ -74,7 +75,7 @@ function readAccounts(output: string): BatchJob[] {
   })
 }
 
-/** One of h_rt, h_cpu and h_vmem, of which roost sets the first. */
+/** Failure code 37 means that h_rt, h_cpu or h_vmem was exceeded. roost sets only h_rt. */
 const LIMIT = /^37\b/
 
 function readCluster(hosts: string, waiting: string, { partition = FIRST_QUEUE }: Place): Cluster {
@@ -82,7 +83,7 @@ function readCluster(hosts: string, waiting: string, { partition = FIRST_QUEUE }
     const queue = within(host, 'queue').find(({ attributes }) => attributes['name'] === partition)
     return queue ? [readHost(valuesOf(host, 'hostvalue'), valuesOf(queue, 'queuevalue'))] : []
   })
-  // Below two lines of headings. Which queues they may go to is not told.
+  // Count the rows after the two header lines. The output does not say which queues they can use.
   const queuedCount = waiting.match(/^ *\d+ /gm)?.length ?? 0
   return clusterOf(found.length > 0 ? partition : undefined, found, queuedCount)
 }
@@ -92,7 +93,7 @@ function readHost(host: ReadonlyMap<string, string>, queue: ReadonlyMap<string, 
   const memoryBytes = bytesOf(host.get('mem_total'))
   return {
     cores: cores!,
-    // Any letter there keeps new jobs away.
+    // Any state letter means that the queue accepts no new jobs.
     freeCores: queue.get('state_string') ? 0 : Math.max(0, cores! - used! - reserved!),
     memoryBytes,
     freeMemoryBytes: memoryBytes - bytesOf(host.get('mem_used')),
@@ -103,7 +104,7 @@ function valuesOf(element: XmlElement, name: string): ReadonlyMap<string, string
   return new Map(within(element, name).map(({ attributes, text }) => [attributes['name']!, text]))
 }
 
-/** The elements of that name, at any depth. */
+/** Finds the elements with this name at any depth. */
 function within(element: XmlElement, name: string): XmlElement[] {
   const children = element.children.filter((child): child is XmlElement => child.type === 'element')
   return children.flatMap((child) => (child.name === name ? [child] : within(child, name)))

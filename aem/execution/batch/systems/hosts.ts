@@ -1,6 +1,6 @@
 import type { Cluster } from '../batch-system.ts'
 
-/** What a batch system says of one host. */
+/** The resources of one batch host. */
 export interface Host {
   readonly cores: number
   readonly freeCores: number
@@ -8,7 +8,10 @@ export interface Host {
   readonly freeMemoryBytes: number
 }
 
-/** The sum of its hosts; nothing where there is no such partition. Memory is free only where a core is, too. */
+/**
+ * Sums the hosts' resources, which are zero if the partition does not exist. Memory counts as free only on hosts with a
+ * free core.
+ */
 export function clusterOf(partition: string | undefined, all: readonly Host[], queuedCount: number): Cluster {
   const hosts = partition === undefined ? [] : all
   const sum = (amount: (host: Host) => number): number => hosts.reduce((total, host) => total + amount(host), 0)

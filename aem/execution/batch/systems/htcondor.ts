@@ -6,7 +6,7 @@ import { clusterOf, type Host } from './hosts.ts'
 const JOB_FIELDS =
   'ClusterId,ProcId,JobBatchName,JobStatus,ExitCode,ExitSignal,HoldReason,HoldReasonCode,LastHoldReason,LastHoldReasonCode'
 
-/** HTCondor, by condor_submit, condor_q, condor_history, condor_rm and condor_status of 9 and later. */
+/** The adapter for HTCondor 9 and later. Uses condor_submit, condor_q, condor_history, condor_rm and condor_status. */
 export const htcondor: BatchSystem = {
   name: 'htcondor',
   mark: 'condor_submit',
@@ -32,11 +32,11 @@ export const htcondor: BatchSystem = {
   readCluster: ([slots = '', schedulers = ''], { partition }) => readCluster(slots, schedulers, partition),
 }
 
-/** The lines of a submit description, which condor_submit takes as arguments, too. */
+/** Returns the lines of a submit description, which condor_submit also accepts as arguments. */
 function descriptionOf(request: BatchRequest, { account, options }: Place): string[] {
   const { name, script, directory, output, cores, isSpread, memoryBytes = 0, timeMs } = request
   if (isSpread)
-    throw new RoostError('UNIT_FAILED', `HTCondor has no host with ${cores} cores, and gives a job one host`)
+    throw new RoostError('UNIT_FAILED', `HTCondor has no host with ${cores} cores, and a job cannot span hosts`)
   return [
     `executable=${script}`,
     `batch_name=${name}`,
@@ -45,7 +45,7 @@ function descriptionOf(request: BatchRequest, { account, options }: Place): stri
     `error=${output}`,
     'should_transfer_files=no',
     'notification=never',
-    // What is held by anybody but a user has failed, and would stay.
+    // A job held by the system has failed and would otherwise stay in the queue.
     `periodic_remove=JobStatus == ${HELD} && HoldReasonCode =!= ${BY_USER}`,
     `request_cpus=${cores}`,
     ...(memoryBytes > 0 ? [`request_memory=${mebibytesOf(memoryBytes)}`] : []),
@@ -55,10 +55,10 @@ function descriptionOf(request: BatchRequest, { account, options }: Place): stri
   ]
 }
 
-/** A ClassAd; what is not defined is not there. */
+/** A ClassAd as JSON. Undefined attributes are absent. */
 type Ad = Readonly<Record<string, string | number | undefined>>
 
-/** Nothing at all is printed by some versions where there is nothing. */
+/** Parses a JSON list of ads. Some versions print nothing for an empty list. */
 function readAds(output: string): readonly Ad[] {
   return output.trim() === '' ? [] : (JSON.parse(output) as Ad[])
 }
@@ -88,7 +88,7 @@ function readJob(ad: Ad): BatchJob {
   return { ...job, state: 'ended', reason, ...(end && { end }) }
 }
 
-/** HTCondor has no partitions; to others its pool is one. */
+/** HTCondor has no partitions, so the whole pool is advertised as one. */
 const POOL = 'pool'
 
 function readCluster(slots: string, schedulers: string, wanted = POOL): Cluster {
@@ -97,7 +97,7 @@ function readCluster(slots: string, schedulers: string, wanted = POOL): Cluster 
   return clusterOf(wanted === POOL ? POOL : undefined, [...machines.values()].map(readHost), queuedCount)
 }
 
-/** A slot from which others are cut has what is left of it. */
+/** Sums a host's slots. A partitionable slot reports only its remaining resources. */
 function readHost(slots: readonly Ad[]): Host {
   const free = slots.filter(({ State }) => State === 'Unclaimed')
   const sum = (some: readonly Ad[], field: string): number =>

@@ -7,7 +7,7 @@ import { pbs } from './pbs.ts'
 import { slurm } from './slurm.ts'
 import { torque } from './torque.ts'
 
-/** Those that units can be given to, by the name that the configuration has for them. */
+/** The supported batch systems, by their names in the configuration. */
 export const BATCH_SYSTEMS: Readonly<Record<string, BatchSystem>> = Object.fromEntries(
   [slurm, pbs, torque, gridengine, htcondor, lsf, loadleveler].map((system) => [system.name, system]),
 )

@@ -4,12 +4,15 @@ import { clusterOf, type Host } from './hosts.ts'
 
 const NOTHING = /no job status to report/
 
-/** IBM LoadLeveler, by llsubmit, llq, llcancel, llclass and llstatus of 3 and later. Its partitions are classes. */
+/**
+ * The adapter for IBM LoadLeveler 3 and later, with classes as partitions. Uses llsubmit, llq, llcancel, llclass and
+ * llstatus.
+ */
 export const loadleveler: BatchSystem = {
   name: 'loadleveler',
   mark: 'llsubmit',
   variables: ['LOADL'],
-  // A job command file, which llsubmit reads from its input.
+  // llsubmit reads the job command file from stdin.
   submit: (request, place) => ({
     program: '/bin/sh',
     arguments: ['-c', `printf '# @ %s\\n' "$@" | llsubmit -`, 'llsubmit', ...keywordsOf(request, place), 'queue'],
@@ -25,12 +28,12 @@ export const loadleveler: BatchSystem = {
   readCluster,
 }
 
-/** Where LoadLeveler puts what names no class. */
+/** LoadLeveler's default class. */
 const NO_CLASS = 'No_Class'
 
 function keywordsOf(request: BatchRequest, { partition = NO_CLASS, account, options }: Place): string[] {
   const { name, script, directory, output, cores, isSpread, memoryBytes = 0, timeMs } = request
-  // The script starts on the first host, once; each task is a processor.
+  // The script runs once, on the first host. Each task reserves one processor.
   const tasks = isSpread
     ? [`total_tasks = ${cores}`, 'blocking = unlimited']
     : ['node = 1', `tasks_per_node = ${cores}`]
@@ -57,20 +60,20 @@ function readJob([id = '', name = '', state = '']: readonly string[]): BatchJob 
   return ENDED.has(state) ? { ...job, state: 'ended', reason: `state ${state}` } : { ...job, state: 'running' }
 }
 
-/** Idle, not queued, deferred, held by somebody; vacated or rejected by a host, and back in the queue. */
+/** Idle, not queued, deferred, held, or requeued after a host vacated or rejected the job. */
 const WAITING: ReadonlySet<string> = new Set(['I', 'NQ', 'D', 'H', 'S', 'HS', 'V', 'X'])
-/** Completed, cancelled, removed, terminated, not submitted well, and never to run. */
+/** Completed, cancelled, removed, terminated, submission error, and not run. */
 const ENDED: ReadonlySet<string> = new Set(['C', 'CA', 'RM', 'TX', 'SX', 'NR'])
 
 /**
- * Processors are counted by class, memory by host. Which hosts a class has is not told, nor how much of their memory is free: all of it where
- * nothing runs.
+ * Counts processors by class and memory by host. LoadLeveler reports neither a class's hosts nor free memory, so the
+ * memory of idle hosts counts as free.
  */
 function readCluster(
   [classes = '', machines = '', jobs = '']: readonly string[],
   { partition = NO_CLASS }: Place,
 ): Cluster {
-  // Name, two limits of time, free slots, all slots, and a description.
+  // Columns: name, two time limits, free slots, total slots, description.
   const rows = classes.split('\n').map((line) => line.trim().split(/ +/))
   const row = rows.find(([name, , , , slots]) => name === partition && Number(slots) >= 0)
   const waiting = rowsOf(jobs).filter(([name, state]) => name === partition && WAITING.has(state!))

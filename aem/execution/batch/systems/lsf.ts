@@ -3,10 +3,13 @@ import { bytesOf, mebibytesOf, minutesOf } from './amounts.ts'
 import { clusterOf, type Host } from './hosts.ts'
 import { option } from './option.ts'
 
-/** What its commands say where there is nothing to list; some installations let them fail then. */
+/** The message for an empty list. On some installations the command then fails. */
 const NOTHING = /^No .*found/
 
-/** IBM Spectrum LSF, by bsub, bjobs, bkill, bqueues, bmgroup, bhosts, lshosts and lsload of 10.1.0.9 and later. It lists a job for an hour after its end. */
+/**
+ * The adapter for IBM Spectrum LSF 10.1.0.9 and later, which lists finished jobs for an hour. Uses bsub, bjobs, bkill,
+ * bqueues, bmgroup, bhosts, lshosts and lsload.
+ */
 export const lsf: BatchSystem = {
   name: 'lsf',
   mark: 'bsub',
@@ -40,7 +43,7 @@ function roomFor({ cores, isSpread, memoryBytes = 0, timeMs }: BatchRequest): st
   return [
     ...option('-n', String(cores)),
     ...option('-R', !isSpread && 'span[hosts=1]'),
-    // What is reserved, and what ends the job.
+    // -R reserves the memory, and -M enforces the limit.
     ...option('-R', memoryBytes > 0 && `rusage[mem=${memory}]`),
     ...option('-M', memoryBytes > 0 && `${mebibytesOf(memoryBytes)}MB!`),
     ...option('-W', timeMs !== undefined && String(minutesOf(timeMs))),
@@ -49,7 +52,7 @@ function roomFor({ cores, isSpread, memoryBytes = 0, timeMs }: BatchRequest): st
 
 type Fields = Readonly<Record<string, string>>
 
-/** Where there is nothing, a sentence says so. */
+/** Parses JSON output. For an empty list LSF prints a plain message instead. */
 function recordsOf(output: string): readonly Fields[] {
   return output.startsWith('{') ? (JSON.parse(output) as { RECORDS: Fields[] }).RECORDS : []
 }
@@ -64,7 +67,7 @@ function readJob({ JOBID: id = '', JOB_NAME: name = '', STAT: state = '', EXIT_R
 
 const WAITING: ReadonlySet<string> = new Set(['PEND', 'PSUSP', 'WAIT', 'PROV'])
 
-/** Of the termination reasons those that are limits. */
+/** The termination reasons that mean a limit was exceeded. */
 const ENDS: Readonly<Record<string, BatchJob['end']>> = {
   TERM_RUNLIMIT: 'timeout',
   TERM_CPULIMIT: 'timeout',
@@ -94,7 +97,7 @@ function readCluster(
 }
 
 function readHost({ STATUS: status, MAX: most, NJOBS: taken }: Fields, total: Fields = {}, free = ''): Host {
-  // Without a limit of its own a host has as many slots as processors.
+  // A host without a slot limit has one slot per processor.
   const cores = Number(most === '-' ? total['ncpus'] : most) || 0
   return {
     cores,
@@ -104,7 +107,7 @@ function readHost({ STATUS: status, MAX: most, NJOBS: taken }: Fields, total: Fi
   }
 }
 
-/** The hosts of a queue; undefined where it has all. `HOSTS: c01 gpu/+2` names a host and a group, which is preferred. */
+/** Returns a queue's hosts, or undefined for all hosts. `HOSTS: c01 gpu/+2` names a host and a preferred group. */
 function membersOf(queue: string, groups: string): ReadonlySet<string> | undefined {
   const names = /^HOSTS: +(.*)$/m.exec(queue)?.[1]?.trim().split(/ +/) ?? ['all']
   if (names.includes('all')) return undefined
@@ -117,7 +120,7 @@ function membersOf(queue: string, groups: string): ReadonlySet<string> | undefin
   )
 }
 
-/** What is below a line of headings, by these. */
+/** Parses a table into rows keyed by column heading. */
 function rowsOf(table: string): Fields[] {
   const [headings = [], ...rows] = table.split('\n').map((line) => line.trim().split(/ +/))
   return rows.map((row) => Object.fromEntries(headings.map((heading, index) => [heading, row[index] ?? ''])))

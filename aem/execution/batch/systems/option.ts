@@ -1,4 +1,4 @@
-/** An option and its value, where there is one. */
+/** Returns an option with its value, or nothing if the value is unset. */
 export function option(name: string, value: string | 0 | false | undefined): string[] {
   return value ? [name, value] : []
 }

@@ -2,15 +2,15 @@ import type { BatchJob, BatchRequest, BatchSystem, Cluster, Command } from '../b
 import { clusterOf, type Host } from './hosts.ts'
 import { option } from './option.ts'
 
-/** What PBS Pro and Torque, which once were one system, do not have in common. */
+/** The differences between PBS Pro and Torque, which share an ancestor. */
 export interface PbsKind {
   readonly name: string
   readonly mark: string
-  /** Whether `qstat -x` tells of jobs that have ended. */
+  /** Whether `qstat -x` lists finished jobs. */
   readonly hasHistory: boolean
-  /** Options of qsub for cores, memory and time. */
+  /** Returns the qsub options for cores, memory and time. */
   roomFor(request: BatchRequest): string[]
-  /** By which exit status it says that it ended a job itself. */
+  /** The exit statuses that mean a limit was exceeded. */
   readonly ends: Readonly<Record<string, BatchJob['end']>>
   readHost(attributes: Attributes): Host
 }
@@ -19,7 +19,7 @@ export type Attributes = Readonly<Record<string, string | undefined>>
 
 export function pbsSystem(kind: PbsKind): BatchSystem {
   const readJobs = (output: string): BatchJob[] => readRecords(output).map((record) => readJob(record, kind.ends))
-  // One that qselect found may have ended by then.
+  // A job that qselect found may finish before qstat runs.
   const listing = kind.hasHistory ? '-x -f' : '-f'
   return {
     name: kind.name,
@@ -49,20 +49,20 @@ export function pbsSystem(kind: PbsKind): BatchSystem {
   }
 }
 
-/** Of the jobs that qselect(1) finds. Where it finds none, qstat would list those of everybody. */
+/** Lists the jobs that qselect(1) finds. Skips qstat if there are none, because it would then list all users' jobs. */
 function listSelected(selection: string, listing: string): Command {
   const script = `ids=$(qselect ${selection}) || exit; [ -z "$ids" ] || exec qstat ${listing} $ids`
   return { program: '/bin/sh', arguments: ['-c', script] }
 }
 
-/** A job, queue, server or node: `Job Id: 17.front`, and below it a line for each attribute. */
+/** A job, queue, server or node: a heading such as `Job Id: 17.front`, then one line per attribute. */
 interface PbsRecord {
   readonly name: string
   readonly attributes: Attributes
 }
 
 function readRecords(output: string): PbsRecord[] {
-  // What is too long for a line goes on behind a tab in the next.
+  // Long values continue on the next line after a tab.
   const texts = output.replaceAll('\n\t', '').split(/^(?=\S)/m)
   return texts.map((text) => ({
     name: text.split('\n', 1)[0]!.replace(/^(Job Id|Queue|Server): /, ''),
@@ -82,14 +82,14 @@ function readJob({ name: id, attributes }: PbsRecord, ends: PbsKind['ends']): Ba
   return { ...job, state: 'ended', reason: `exit status ${status}`, ...(end && { end }) }
 }
 
-/** Queued, held, in transit, and waiting for their time. */
+/** Queued, held, in transit, or waiting for a start time. */
 const WAITING: ReadonlySet<string> = new Set(['Q', 'H', 'T', 'W'])
 /** Completed in Torque, finished in PBS Pro. */
 const ENDED: ReadonlySet<string> = new Set(['C', 'F'])
-/** How the scheduler of PBS Pro begins what it says of a job that asks for more than there is. */
+/** The prefix of PBS Pro's comment on a job that requests more than the cluster has. */
 const IMPOSSIBLE = 'Can Never Run'
 
-/** A queue that has nodes of its own runs on these, the others on the rest. */
+/** Sums a queue's resources. A queue uses its dedicated nodes if it has any, and otherwise the unassigned nodes. */
 function readCluster(
   [servers = '', queues = '', nodes = '']: readonly string[],
   partition: string | undefined,

@@ -4,18 +4,18 @@ import type { Host } from './hosts.ts'
 import { option } from './option.ts'
 import { pbsSystem, type Attributes } from './pbs-family.ts'
 
-/** PBS Pro and OpenPBS, of 18 and later. */
+/** The adapter for PBS Pro and OpenPBS 18 and later. */
 export const pbs = pbsSystem({
   name: 'pbs',
   mark: 'pbs_rstat',
   hasHistory: true,
   roomFor,
-  // JOB_EXEC_KILL_... in job.h: memory, virtual or not, processor time and time.
+  // JOB_EXEC_KILL_* in job.h: virtual memory, memory, CPU time and wall time.
   ends: { '-26': 'oom', '-27': 'oom', '-28': 'timeout', '-29': 'timeout' },
   readHost,
 })
 
-/** A chunk is on one host. */
+/** Returns the resource options. PBS places each chunk on a single host. */
 function roomFor({ cores, isSpread, memoryBytes = 0, timeMs }: BatchRequest): string[] {
   const chunks = isSpread ? cores : 1
   const memory = memoryBytes > 0 ? `:mem=${mebibytesOf(memoryBytes / chunks)}mb` : ''

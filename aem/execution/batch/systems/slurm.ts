@@ -2,10 +2,10 @@ import type { BatchJob, BatchRequest, BatchSystem, Cluster, Place } from '../bat
 import { mebibytesOf, MIB, minutesOf } from './amounts.ts'
 import { clusterOf, type Host } from './hosts.ts'
 
-/** What sinfo(1) is asked for, with their widths. A host has a row for each partition that it is in; the default partition has a star behind its name. */
+/** The sinfo(1) fields and their widths. A host has one row per partition, and `*` marks the default partition. */
 const HOST_FIELDS = 'Partition:64,CPUsState:48,Memory:24,AllocMem:24'
 
-/** Slurm, by sbatch(1), squeue(1), scancel(1) and sinfo(1) of 20.11 and later. */
+/** The adapter for Slurm 20.11 and later. Uses sbatch, squeue, scancel and sinfo. */
 export const slurm: BatchSystem = {
   name: 'slurm',
   mark: 'sbatch',
@@ -27,13 +27,13 @@ export const slurm: BatchSystem = {
   cancel: (ids) => ({ program: 'scancel', arguments: ids }),
   join: {
     idVariable: 'SLURM_JOB_ID',
-    // Once quiet, it still says on stderr how the program ended.
+    // With a single -Q, srun still reports the exit status on stderr.
     before: (id, { hasTerminal }) => [
       ...['srun', `--jobid=${id}`, '--overlap', '--nodes=1', '--ntasks=1', '--relative=0', '-QQ'],
       ...(hasTerminal ? ['--pty'] : []),
     ],
   },
-  // The reason comes last, since it may be a sentence.
+  // The reason comes last because it may contain spaces.
   jobs: { program: 'squeue', arguments: ['--me', '--noheader', '--array', '--states=all', '--format=%i %T %j %S %r'] },
   readJobs: (output) => rowsOf(output).map(readJob),
   cluster: [
@@ -55,7 +55,7 @@ function roomFor({ cores, isSpread, memoryBytes = 0, timeMs }: BatchRequest): st
   const memory = isSpread ? `--mem-per-cpu=${mebibytesOf(memoryBytes / cores)}` : `--mem=${mebibytesOf(memoryBytes)}`
   return [
     ...(isSpread ? [`--ntasks=${cores}`] : ['--nodes=1', '--ntasks=1', `--cpus-per-task=${cores}`]),
-    // 0 would mean all that there is.
+    // 0 would request all memory.
     ...(memoryBytes > 0 ? [memory] : []),
     ...(timeMs === undefined ? [] : [`--time=${minutesOf(timeMs)}`]),
   ]
@@ -76,7 +76,7 @@ function readJob([id, state, name, start, ...words]: readonly string[]): BatchJo
     const reason = words.join(' ')
     if (IMPOSSIBLE.has(reason)) return { ...job, state: 'queued', reason }
     const startsAtMs = readTime(start)
-    // For a moment nobody has looked at it yet.
+    // `None` means that the scheduler has not considered the job yet.
     const waitsFor = reason === 'None' ? undefined : reason
     return { ...job, state: 'queued', ...(waitsFor && { waitsFor }), ...(startsAtMs !== undefined && { startsAtMs }) }
   }
@@ -85,13 +85,13 @@ function readJob([id, state, name, start, ...words]: readonly string[]): BatchJo
   return { ...job, state: 'ended', reason: state!, ...(end && { end }) }
 }
 
-/** squeue(1), "JOB STATE CODES"; whatever else there is, is an end. */
+/** From "JOB STATE CODES" in squeue(1). A state that is neither waiting nor active counts as ended. */
 const WAITING: ReadonlySet<string> = new Set(['PENDING', 'REQUEUED', 'REQUEUE_HOLD', 'REQUEUE_FED', 'RESV_DEL_HOLD'])
 const ACTIVE: ReadonlySet<string> = new Set(
   'RUNNING COMPLETING CONFIGURING RESIZING SIGNALING STAGE_OUT STOPPED SUSPENDED'.split(' '),
 )
 
-/** Of "JOB REASON CODES" there, those that pass only when somebody changes the job or the cluster. */
+/** The "JOB REASON CODES" in squeue(1) that clear only if the job or the cluster is changed. */
 const IMPOSSIBLE: ReadonlySet<string> = new Set([
   'PartitionTimeLimit',
   'BadConstraints',
@@ -110,13 +110,13 @@ function readCluster(output: string, waiting: string, wanted: string | undefined
 }
 
 function readHost([, states, memory, allocated]: readonly string[]): Host {
-  // Allocated, idle, other (as those of a host that is down), all.
+  // CPU counts: allocated, idle, other (for example down), total.
   const [, freeCores = 0, , cores = 0] = states!.split('/').map(Number)
   const memoryBytes = Number(memory) * MIB
   return { cores, freeCores, memoryBytes, freeMemoryBytes: memoryBytes - Number(allocated) * MIB }
 }
 
-/** As its programs print it in the time zone of whoever calls them; undefined of `N/A`. */
+/** Parses a time in the local time zone. Returns undefined for `N/A`. */
 function readTime(text = ''): number | undefined {
   const wallMs = Date.parse(text)
   return Number.isNaN(wallMs) ? undefined : wallMs

@@ -4,13 +4,13 @@ import type { Host } from './hosts.ts'
 import { option } from './option.ts'
 import { pbsSystem, type Attributes } from './pbs-family.ts'
 
-/** Torque, of 4 and later. It lists jobs for some minutes after their end. */
+/** The adapter for Torque 4 and later, which lists finished jobs for a few minutes. */
 export const torque = pbsSystem({
   name: 'torque',
   mark: 'qchkpt',
   hasHistory: false,
   roomFor,
-  // JOB_EXEC_OVERLIMIT_... in pbs_job.h: memory, time and processor time.
+  // JOB_EXEC_OVERLIMIT_* in pbs_job.h: memory, wall time and CPU time.
   ends: { '-10': 'oom', '-11': 'timeout', '-12': 'timeout' },
   readHost,
 })
@@ -27,7 +27,7 @@ function readHost({ np, state, jobs, status = '' }: Attributes): Host {
   const cores = Number(np ?? 0)
   const measured = Object.fromEntries(status.split(',').map((pair) => pair.split('=')))
   const memoryBytes = bytesOf(measured['physmem'])
-  // Both with swap.
+  // Both values include swap.
   const usedBytes = bytesOf(measured['totmem']) - bytesOf(measured['availmem'])
   return {
     cores,
@@ -37,7 +37,7 @@ function readHost({ np, state, jobs, status = '' }: Attributes): Host {
   }
 }
 
-/** Of `0/17.front,1/17.front`, or `0-1/17.front` as some versions say it. */
+/** Counts the cores in `0/17.front,1/17.front`, which some versions print as `0-1/17.front`. */
 function takenCores(jobs = ''): number {
   const ranges = jobs.matchAll(/(?<=^|,\s*)(\d+)(?:-(\d+))?(?=[/,])/g)
   return [...ranges].reduce((count, [, first, last = first]) => count + Number(last) - Number(first) + 1, 0)

@@ -5,7 +5,7 @@ import { until } from '../../../support/machine.ts'
 import { orderFor, temporaryDirectory } from '../fixture.ts'
 import { FULL_SLURM, providePrograms, runInBatch, startBatchLauncher } from './fixture.ts'
 
-test('a batch system whose programs are missing gives nothing, and says what to do', async () => {
+test('offers no capacity and gives a hint if the batch commands are missing', async () => {
   const { PATH } = process.env
   process.env['PATH'] = temporaryDirectory()
   onTestFinished(() => void (process.env['PATH'] = PATH))
@@ -14,10 +14,10 @@ test('a batch system whose programs are missing gives nothing, and says what to 
   expect(launcher.checks()).toMatchObject([
     { name: 'slurm', state: 'failed', detail: expect.stringContaining('is not on the PATH of the daemon') },
   ])
-  expect(launcher.checks()[0]!.hint).toMatch(/^install the programs/)
+  expect(launcher.checks()[0]!.hint).toMatch(/^install the batch system's client commands/)
 })
 
-test('elements of an array go one by one to a batch system that takes no arrays', async () => {
+test('submits elements one by one if the batch system rejects arrays', async () => {
   const programs = providePrograms(FULL_SLURM)
   const { launcher } = await startBatchLauncher('slurm')
   const elements = [1, 2, 3].map((index) => orderFor('true', { array: { index, count: 3 } }))
@@ -31,7 +31,10 @@ test('elements of an array go one by one to a batch system that takes no arrays'
   expect(await launcher.waitOf(elements[2]!.unitId)).toEqual({ system: 'slurm', reason: 'Priority' })
 })
 
-/** PBS as far as one job needs it: it runs at once, and is listed no more when it has `ended`, at its time limit. */
+/**
+ * A mock PBS that starts one job at once. Once the file `ended` exists, the job appears only in the history, as timed
+ * out.
+ */
 const PBS = {
   qsub: 'echo "$2" >name; for script; do :; done; setsid "$script" >/dev/null 2>&1 & echo $! >job',
   qselect: 'case $* in -x*) echo 1.front ;; *) [ -e ended ] || echo 1.front ;; esac',
@@ -39,7 +42,7 @@ const PBS = {
 printf 'Job Id: 1.front\\n    Job_Name = %s\\n    job_state = %s\\n    Exit_status = -29\\n' "$(cat name)" $state`,
 }
 
-test('a unit that its batch system has ended without a trace ends as that remembers it', async () => {
+test('takes the exit reason from the history if a batch job leaves no exit record', async () => {
   const programs = providePrograms(PBS)
   const { launcher, exitOf } = await startBatchLauncher('pbs')
   const order = orderFor('sleep 300')
@@ -49,18 +52,21 @@ test('a unit that its batch system has ended without a trace ends as that rememb
   expect(await exitOf(order.unitId)).toEqual({ kind: 'timeout' })
 })
 
-test.each([false, true])('a shelved unit has its output until it is forgotten (restart: %s)', async (isRestarted) => {
-  providePrograms(PBS)
-  const first = await startBatchLauncher('pbs')
-  const order = orderFor('echo kept')
-  await runInBatch(first, order)
-  const { launcher } = isRestarted ? await startBatchLauncher('pbs', { root: first.root }) : first
-  if (isRestarted) expect(await launcher.recover(() => true)).toEqual([])
-  else launcher.unload(order.unitId)
-  const stdout = launcher.directoryOf(order.unitId).stream('stdout')
-  expect(readFileSync(stdout, 'utf8')).toBe('kept\n')
-  expect(launcher.orderOf(order.unitId)).toMatchObject({ owner: order.owner })
-  await launcher.forget(order.unitId)
-  expect(existsSync(stdout)).toBe(false)
-  expect(() => launcher.directoryOf(order.unitId)).toThrow('has left nothing')
-})
+test.each([false, true])(
+  'keeps the output of an unloaded unit until it is forgotten (restart: %s)',
+  async (isRestarted) => {
+    providePrograms(PBS)
+    const first = await startBatchLauncher('pbs')
+    const order = orderFor('echo kept')
+    await runInBatch(first, order)
+    const { launcher } = isRestarted ? await startBatchLauncher('pbs', { root: first.root }) : first
+    if (isRestarted) expect(await launcher.recover(() => true)).toEqual([])
+    else launcher.unload(order.unitId)
+    const stdout = launcher.directoryOf(order.unitId).stream('stdout')
+    expect(readFileSync(stdout, 'utf8')).toBe('kept\n')
+    expect(launcher.orderOf(order.unitId)).toMatchObject({ owner: order.owner })
+    await launcher.forget(order.unitId)
+    expect(existsSync(stdout)).toBe(false)
+    expect(() => launcher.directoryOf(order.unitId)).toThrow('has no files on this node')
+  },
+)

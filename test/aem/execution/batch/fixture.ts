@@ -8,11 +8,11 @@ import { NODE, quiet, temporaryDirectory } from '../fixture.ts'
 export interface StartedBatch {
   readonly launcher: BatchLauncher
   readonly root: string
-  /** How the unit ended, when it did. */
+  /** Resolves with the unit's exit status. */
   exitOf(unitId: string): Promise<UnitExit>
 }
 
-/** A launcher that asks a batch system of this machine ten times as often as others do. */
+/** Starts a launcher for a local batch system, polling 10 times as often as the default. */
 export async function startBatchLauncher(
   system: string,
   {
@@ -42,13 +42,13 @@ export async function startBatchLauncher(
   return { launcher, root, exitOf: (unitId) => exitFor(unitId).promise }
 }
 
-/** Starts a unit and waits for its end. */
+/** Starts a unit and waits for it to exit. */
 export async function runInBatch(started: StartedBatch, order: UnitOrder): Promise<UnitExit> {
   await started.launcher.start(order)
   return started.exitOf(order.unitId)
 }
 
-/** Programs that come first on the PATH until the test ends: texts for `sh`, by name. They start in the directory that they lie in, which is returned. */
+/** Puts shell scripts first on the PATH for the current test. Returns their directory, in which they also run. */
 export function providePrograms(programs: Readonly<Record<string, string>>): string {
   const directory = temporaryDirectory()
   for (const [name, text] of Object.entries(programs))
@@ -59,7 +59,7 @@ export function providePrograms(programs: Readonly<Record<string, string>>): str
   return directory
 }
 
-/** Slurm that knows no arrays, and begins nothing. */
+/** A mock Slurm that rejects arrays and never starts a job. */
 export const FULL_SLURM = {
   sbatch: 'case $* in *--array*) echo "Invalid job array specification" >&2; exit 1 ;; esac; echo "$*" >>submitted',
   squeue: `[ -e submitted ] && grep -o 'job-name=[^ ]*' submitted | sed 's/.*=/1 PENDING /; s/$/ N\\/A Priority/'; true`,

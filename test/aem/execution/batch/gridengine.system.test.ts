@@ -11,21 +11,19 @@ const cluster = new GridEngineCluster()
 withCluster(cluster, whyNoGridEngine(), () => {
   testUnitsIn(cluster, { submits: 'qsub', name: 'JOB_NAME', refusal: 'job requests unknown queue "absent"' })
 
-  test('have no other programs beside them', async () => {
+  test('do not support exec', async () => {
     const { launcher } = await startBatchLauncher('gridengine')
     const order = orderFor('sleep 300')
     await launcher.start(order)
-    expect(() => launcher.runningUnit(order.unitId)).toThrow(
-      'the job runs in gridengine, where no other program can be brought into it',
-    )
+    expect(() => launcher.runningUnit(order.unitId)).toThrow('cannot run a command inside a gridengine job')
   })
 
-  test('tell a limit of their queue', async () => {
+  test('report the time limit of their queue', async () => {
     const started = await startBatchLauncher('gridengine', { partition: 'short' })
     expect(await runInBatch(started, orderFor('sleep 300'))).toEqual({ kind: 'timeout' })
   })
 
-  test('show as the load of one node that is as large as its queue', async () => {
+  test('count as load on one node the size of the queue', async () => {
     cluster.clear()
     const { launcher } = await startBatchLauncher('gridengine')
     await until('nothing runs', () => launcher.attributes()['FreeCores'] === 8)

@@ -5,8 +5,8 @@ import { quoted } from '../../../../aem/execution/system/programs.ts'
 import { providePrograms } from './fixture.ts'
 
 /**
- * A queue over programs that answer as those of a batch system do: `recorded/<system>.txt` has, behind each `$`, a command as it is called,
- * and below it what it prints. Whatever is called otherwise fails.
+ * Returns a queue whose commands replay `recorded/<system>.txt`, in which each `$ command` line is followed by its
+ * output. Any other call fails.
  */
 export function recordedQueue(system: string, { partition }: { readonly partition?: string } = {}): BatchQueue {
   const programs: Record<string, string> = {}

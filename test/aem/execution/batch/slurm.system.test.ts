@@ -14,21 +14,21 @@ const MIB = 1_048_576
 withCluster(cluster, whyNoSlurm(), () => {
   const limited = { order: orderFor('sleep 300'), root: join(cluster.directory, 'limited') }
 
-  // Slurm looks for such limits twice a minute: what comes of it is seen at the end.
-  test('run on while the daemon is away', async () => {
+  // Slurm checks time limits every 30 s, so a later test verifies the outcome.
+  test('keep running while the daemon is down', async () => {
     const { launcher } = await startBatchLauncher('slurm', limited)
     await launcher.start(limited.order)
     const id = ask('squeue', '--noheader', `--name=roost-${limited.order.unitId}`, '--format=%i').trim()
     ask('scontrol', 'update', `JobId=${id}`, 'EndTime=now+2')
   })
 
-  test('are on several hosts where one is too small', async () => {
+  test('span hosts if one is too small', async () => {
     const started = await startBatchLauncher('slurm')
     const order = orderFor('exit "$SLURM_JOB_NUM_NODES"', { cores: 6 })
     expect(await runInBatch(started, order)).toEqual({ kind: 'exited', code: 2 })
   })
 
-  test('have other programs beside them, with a terminal and without', async () => {
+  test('support exec, with and without a terminal', async () => {
     const started = await startBatchLauncher('slurm')
     const order = orderFor('sleep 300', { env: { COLOUR: "it's red" } })
     await started.launcher.start(order)
@@ -39,21 +39,21 @@ withCluster(cluster, whyNoSlurm(), () => {
     expect(await beside(started, order, 'stty size; exit 6', terminal)).toMatchObject({ said: '30 90\r\n', code: 6 })
   })
 
-  test.skipIf(!ENFORCES_MEMORY)('tell a want of memory', async () => {
+  test.skipIf(!ENFORCES_MEMORY)('report running out of memory', async () => {
     const started = await startBatchLauncher('slurm')
-    // The shell ends of its own accord, with what its child died of.
+    // Only the child is killed; the shell exits normally.
     const order = orderFor('perl -e \'"a" x 200_000_000\'; exit 3', { limits: { memoryBytes: 50 * MIB } })
     expect(await runInBatch(started, order)).toEqual({ kind: 'oom' })
   })
 
-  test('that ask for more time than there is fail with the reason', async () => {
+  test("fail with the reason if they exceed the partition's time limit", async () => {
     const { launcher } = await startBatchLauncher('slurm', { partition: 'short' })
     const order = orderFor('true', { limits: { timeMs: 3_600_000 } })
-    await expect(launcher.start(order)).rejects.toThrow('it would wait forever: PartitionTimeLimit')
+    await expect(launcher.start(order)).rejects.toThrow('the batch job would wait forever: PartitionTimeLimit')
     await until('its batch job is cancelled', () => cluster.jobsOf(`roost-${order.unitId}`)[0] === 'ended')
   })
 
-  test('are those of a daemon that is told so, with their files, and outlive it', async () => {
+  test('run through a configured daemon with their files, and survive its restart', async () => {
     const machine = new Machine({ SLURM_CONF: process.env['SLURM_CONF']! })
     onTestFinished(() => machine.end())
     machine.configure('plugins: { aem: { batch: { system: slurm, partition: main } } }')
@@ -100,13 +100,13 @@ withCluster(cluster, whyNoSlurm(), () => {
     expect([(await job(runs)).exitCode, (await job(waits)).exitCode]).toEqual([4, 6])
   })
 
-  test('tell a time limit of Slurm itself, which was reached while the daemon was away', async () => {
+  test('report a Slurm time limit that was reached while the daemon was down', async () => {
     const { launcher, exitOf } = await startBatchLauncher('slurm', limited)
     await launcher.recover()
     expect(await exitOf(limited.order.unitId)).toEqual({ kind: 'timeout' })
   })
 
-  test('show as the load of one node that is as large as its partition', async () => {
+  test('count as load on one node the size of the partition', async () => {
     cluster.clear()
     onTestFinished(() => cluster.clear())
     const { launcher } = await startBatchLauncher('slurm')
@@ -120,7 +120,7 @@ withCluster(cluster, whyNoSlurm(), () => {
     for (const cores of [1, 4])
       ask('sbatch', '--output=/dev/null', `--cpus-per-task=${cores}`, '--time=10', '--wrap=sleep 100')
     const isExpected = (seconds: unknown): boolean => Number(seconds) > 500 && Number(seconds) <= 600
-    await until('it is full, and tells for how long', () => isExpected(launcher.attributes()['WaitTime']))
+    await until('the node reports a wait time', () => isExpected(launcher.attributes()['WaitTime']))
     const short = await startBatchLauncher('slurm', { partition: 'short' })
     expect(short.launcher.attributes()).toMatchObject({ Partition: 'short', Cores: 4, Memory: 1_000 * MIB })
   })

@@ -8,7 +8,7 @@ import type { TestCluster } from '../../../support/test-cluster.ts'
 import { orderFor, temporaryDirectory } from '../fixture.ts'
 import { providePrograms, runInBatch, startBatchLauncher, type StartedBatch } from './fixture.ts'
 
-/** Tests with a cluster that is up, where this machine can have one. */
+/** Runs tests against a started cluster, or skips them if this machine cannot run one. */
 export function withCluster(cluster: TestCluster, lack: string | undefined, tests: () => void): void {
   if (lack !== undefined) console.warn(`${cluster.system} is not tested here: ${lack}`)
   describe.skipIf(lack !== undefined)(`units in ${cluster.system}`, () => {
@@ -19,21 +19,21 @@ export function withCluster(cluster: TestCluster, lack: string | undefined, test
 }
 
 export interface Words {
-  /** The program that submits. */
+  /** The submit command. */
   readonly submits: string
-  /** The variable in which a job finds its name. */
+  /** The environment variable that holds the job's name. */
   readonly name: string
-  /** What it says of a partition that it has not. */
+  /** The error message for an unknown partition. */
   readonly refusal: string
 }
 
-/** What every batch system does for units, shown with its own daemons. */
+/** Defines the tests that every batch system must pass, using its real daemons. */
 export function testUnitsIn(cluster: TestCluster, words: Words): void {
   const { system } = cluster
 
   const jobsOf = (order: UnitOrder): readonly string[] => cluster.jobsOf(batchNameOf(order))
 
-  /** Until the test ends, or what is returned is called. */
+  /** Keeps jobs from starting until the test ends or the returned function is called. */
   function close(): () => void {
     const reopen = (): void => cluster.open(true)
     cluster.open(false)
@@ -51,7 +51,7 @@ export function testUnitsIn(cluster: TestCluster, words: Words): void {
     expect(stdoutOf(started, order)).toBe(`it's red ${order.unitId} ${batchNameOf(order)}\n${work}\n`)
   })
 
-  test('tell a signal and their time limit apart', async () => {
+  test('distinguish a signal from a timeout', async () => {
     const started = await startBatchLauncher(system)
     const orders = [orderFor('kill -s SEGV $$'), orderFor('sleep 300', { limits: { timeMs: 1_000 } })]
     expect(await Promise.all(orders.map((order) => runInBatch(started, order)))).toEqual([
@@ -60,7 +60,7 @@ export function testUnitsIn(cluster: TestCluster, words: Words): void {
     ])
   })
 
-  test('hear signals, stand still while they are suspended, and are killed then, too', async () => {
+  test('can be signalled, suspended, and killed while suspended', async () => {
     const started = await startBatchLauncher(system)
     const { launcher } = started
     const order = orderFor('trap "echo heard; exit 5" USR1; while :; do echo .; sleep 0.05; done')
@@ -72,13 +72,13 @@ export function testUnitsIn(cluster: TestCluster, words: Words): void {
     expect(await started.exitOf(killed.unitId)).toEqual({ kind: 'signalled', signal: 'KILL' })
     expect(stdoutOf(started, order)).toBe(before)
     await launcher.resume(order.unitId)
-    await until('it goes on', () => stdoutOf(started, order).length > before.length)
+    await until('the unit resumes', () => stdoutOf(started, order).length > before.length)
     await launcher.signal(order.unitId, 'USR1')
     expect(await started.exitOf(order.unitId)).toEqual({ kind: 'exited', code: 5 })
     expect(stdoutOf(started, order)).toMatch(/heard\n$/)
   })
 
-  test('never begin when they are stopped while they wait', async () => {
+  test('never start if they are stopped while queued', async () => {
     const { launcher } = await startBatchLauncher(system)
     close()
     const order = orderFor('true')
@@ -90,7 +90,7 @@ export function testUnitsIn(cluster: TestCluster, words: Words): void {
     await until('its batch job is cancelled', () => jobsOf(order)[0] === 'ended')
   })
 
-  test('outlive the daemon, whether they run or wait, and are not submitted twice', async () => {
+  test('survive a daemon restart, running or queued, without being submitted twice', async () => {
     const first = await startBatchLauncher(system)
     const go = join(temporaryDirectory(), 'go')
     const runs = orderFor(`until [ -e ${go} ]; do sleep 0.1; done; exit 4`)
@@ -122,7 +122,7 @@ export function testUnitsIn(cluster: TestCluster, words: Words): void {
     expect((await third.launcher.recover()).map(({ exit }) => exit)).toContainEqual({ kind: 'exited', code: 6 })
   })
 
-  test('are one submission where they are elements of an array, and each has its own end', async () => {
+  test('of an array share one submission but exit separately', async () => {
     const first = await startBatchLauncher(system)
     const { PATH } = process.env
     const programs = providePrograms({ [words.submits]: `echo called >>calls\nPATH='${PATH}' ${words.submits} "$@"` })
@@ -146,7 +146,7 @@ export function testUnitsIn(cluster: TestCluster, words: Words): void {
     expect(readFileSync(join(programs, 'calls'), 'utf8')).toBe('called\n')
   })
 
-  test('run once where the batch system took what it seemed to refuse', async () => {
+  test('run once if a submission reports failure but succeeded', async () => {
     const { PATH } = process.env
     providePrograms({ [words.submits]: `PATH='${PATH}' ${words.submits} "$@"\nexit 1` })
     const started = await startBatchLauncher(system)
@@ -156,15 +156,15 @@ export function testUnitsIn(cluster: TestCluster, words: Words): void {
     expect(jobsOf(order)).toHaveLength(1)
   })
 
-  test('that it will never take fail with what it says', async () => {
+  test("fail with the batch system's message if it rejects them", async () => {
     const { launcher } = await startBatchLauncher(system, { partition: 'absent' })
-    expect(launcher.checks()).toMatchObject([{ state: 'failed', detail: 'it has no such partition' }])
+    expect(launcher.checks()).toMatchObject([{ state: 'failed', detail: 'no such partition' }])
     const order = orderFor('true')
     await expect(launcher.start(order)).rejects.toThrow(words.refusal)
     expect(jobsOf(order)).toEqual([])
   })
 
-  test('are submitted anew when it has forgotten them', async () => {
+  test('are resubmitted if the batch system loses them', async () => {
     const started = await startBatchLauncher(system)
     const reopen = close()
     const order = orderFor('exit 3')
@@ -177,7 +177,7 @@ export function testUnitsIn(cluster: TestCluster, words: Words): void {
     expect(await started.exitOf(order.unitId)).toEqual({ kind: 'exited', code: 3 })
   })
 
-  test('end while its controller is down, others wait until it is back, and the node says so', async () => {
+  test('finish or wait during a controller outage, which the node reports', async () => {
     const started = await startBatchLauncher(system)
     const { launcher } = started
     const go = join(temporaryDirectory(), 'go')

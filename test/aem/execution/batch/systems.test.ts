@@ -7,19 +7,22 @@ import { temporaryDirectory } from '../fixture.ts'
 import { providePrograms } from './fixture.ts'
 import { recordedQueue } from './recorded.ts'
 
-/** What batch systems are asked, and what is read in the answers that `recorded/` has; most of them cannot be had for the tests. */
+/**
+ * Tests the adapters against the outputs in `recorded/`. Only those of Slurm and Grid Engine were recorded; the rest
+ * follow the manuals.
+ */
 
 const MIB = 1_048_576
 
-/** The unit whose id begins with that. */
+/** Returns the batch job name of the unit whose id starts with this digit. */
 const nameOf = (first: number): string => `roost-${first}gxt0w9d3h5n7q2s8v1z6c0kje.1.0`
 
-/** Some elements of an array. */
+/** The name of a batch array. */
 const ARRAY = 'roost-3gxt0w9d3h5n7q2s8v1z6c0kje.89abcdef'
 
 interface Expected {
   readonly jobs: readonly BatchJob[]
-  /** By label. */
+  /** The job history, by label. */
   readonly past?: Readonly<Record<string, BatchJob | undefined>>
   readonly cluster: Cluster
 }
@@ -211,7 +214,7 @@ const EXPECTED: Record<string, Expected> = {
 
 const systems = Object.entries(EXPECTED)
 
-test('a system is recognised by its programs, and Slurm in spite of those that it has of others', () => {
+test('detects a system by its commands, and Slurm despite its compatibility wrappers', () => {
   const recognised = (...programs: string[]): string | undefined => {
     const directory = temporaryDirectory()
     for (const program of programs) writeFileSync(join(directory, program), '', { mode: 0o755 })
@@ -224,30 +227,27 @@ test('a system is recognised by its programs, and Slurm in spite of those that i
   expect(recognised('qsub')).toBeUndefined()
 })
 
-test.each(systems)('%s tells which jobs wait, run and have ended, and why', async (system, { jobs }) => {
+test.each(systems)('%s: parses job states and reasons', async (system, { jobs }) => {
   const listing = await recordedQueue(system).list()
   expect([...listing.jobs.values()]).toEqual(jobs)
 })
 
-test.each(systems.filter(([, { past }]) => past))(
-  '%s remembers how jobs ended that it lists no more',
-  async (system, { past }) => {
-    const queue = recordedQueue(system)
-    for (const [label, job] of Object.entries(past!)) expect(await queue.recall(label)).toEqual(job)
-  },
-)
+test.each(systems.filter(([, { past }]) => past))('%s: parses the job history', async (system, { past }) => {
+  const queue = recordedQueue(system)
+  for (const [label, job] of Object.entries(past!)) expect(await queue.recall(label)).toEqual(job)
+})
 
-test.each(systems)('%s tells what is free where units go', async (system, { cluster }) => {
+test.each(systems)("%s: parses the partition's resources", async (system, { cluster }) => {
   expect(await recordedQueue(system).look()).toEqual(cluster)
   expect(await recordedQueue(system, { partition: 'absent' }).look()).toMatchObject({ partition: undefined, cores: 0 })
 })
 
-test('a queue of PBS that has nodes of its own runs on these alone', async () => {
+test('a PBS queue with dedicated nodes counts only those', async () => {
   const cluster = await recordedQueue('pbs', { partition: 'long' }).look()
   expect(cluster).toMatchObject({ partition: 'long', cores: 32, freeCores: 32, queuedCount: 1 })
 })
 
-test('a queue of LSF has the hosts that it names, alone or in groups', async () => {
+test('an LSF queue counts its listed hosts and host groups', async () => {
   const cluster = await recordedQueue('lsf', { partition: 'large' }).look()
   expect(cluster).toMatchObject({ partition: 'large', cores: 80, freeCores: 76, hostCores: 64, queuedCount: 0 })
 })
@@ -263,7 +263,7 @@ const request: BatchRequest = {
 const large = { ...request, cores: 4, memoryBytes: 1_000 * MIB, timeMs: 90_000 }
 const array = { ...request, tasksCount: 12 }
 
-/** The words for one core and nothing else; those for room and place; the room on several hosts. */
+/** The expected arguments for a minimal job, a job with resources and a partition, and a multi-host job. */
 const SUBMISSIONS: Record<string, [string, string, string]> = {
   pbs: [
     'qsub -N roost-u -o /units/u/batch-output -j oe -S /bin/sh -m n -r n -l select=1:ncpus=1 /units/u/batch-script',
@@ -287,24 +287,27 @@ const SUBMISSIONS: Record<string, [string, string, string]> = {
   ],
 }
 
-test.each(Object.entries(SUBMISSIONS))('%s is told what a unit needs', (system, [plain, placed, spread]) => {
-  const words = (job: BatchRequest, place: Place): string => {
-    const { program, arguments: options } = BATCH_SYSTEMS[system]!.submit(job, place)
-    return [program, ...options].join(' ')
-  }
-  expect(words(request, { options: [] })).toBe(plain)
-  expect(words(large, { partition: 'main', account: 'physics', options: ['-x', 'y'] })).toContain(placed)
-  expect(words({ ...large, isSpread: true }, { options: [] })).toContain(spread)
-})
+test.each(Object.entries(SUBMISSIONS))(
+  "%s: passes the unit's resources on submission",
+  (system, [plain, placed, spread]) => {
+    const words = (job: BatchRequest, place: Place): string => {
+      const { program, arguments: options } = BATCH_SYSTEMS[system]!.submit(job, place)
+      return [program, ...options].join(' ')
+    }
+    expect(words(request, { options: [] })).toBe(plain)
+    expect(words(large, { partition: 'main', account: 'physics', options: ['-x', 'y'] })).toContain(placed)
+    expect(words({ ...large, isSpread: true }, { options: [] })).toContain(spread)
+  },
+)
 
 test.each([
   ['slurm', '--array=1-12'],
   ['gridengine', '-t 1-12'],
-])('%s is told how many elements an array has', (system, words) => {
+])('%s: passes the array size on submission', (system, words) => {
   expect(BATCH_SYSTEMS[system]!.submit(array, { options: [] }).arguments.join(' ')).toContain(` ${words} `)
 })
 
-test('htcondor is told what a unit needs, and that it has no room over several hosts', () => {
+test("htcondor: passes the unit's resources and rejects multi-host jobs", () => {
   const { htcondor } = BATCH_SYSTEMS
   const place = { account: 'physics', options: ['requirements=HasAvx2'] }
   const { program, arguments: words } = htcondor!.submit(large, place)
@@ -314,7 +317,7 @@ test('htcondor is told what a unit needs, and that it has no room over several h
   expect(() => htcondor!.submit({ ...large, isSpread: true }, place)).toThrow('no host with 4 cores')
 })
 
-test('loadleveler is given a command file with what a unit needs', async () => {
+test("loadleveler: passes the unit's resources in a command file", async () => {
   const programs = providePrograms({ llsubmit: '[ "$*" = - ] && cat >job' })
   await new BatchQueue(BATCH_SYSTEMS['loadleveler']!, { options: ['group = staff'] }).submit(large)
   const lines = readFileSync(join(programs, 'job'), 'utf8').split('\n')
@@ -326,7 +329,7 @@ test('loadleveler is given a command file with what a unit needs', async () => {
   expect(lines.slice(-3)).toEqual(['# @ group = staff', '# @ queue', ''])
 })
 
-test('a command that fails for want of jobs is no failure, others are', async () => {
+test('treats "no job found" as an empty list, and other failures as errors', async () => {
   const queue = new BatchQueue(BATCH_SYSTEMS['lsf']!, { options: [] })
   const programs = providePrograms({ bjobs: 'cat said >&2; exit 255' })
   writeFileSync(join(programs, 'said'), 'No job found\n')

@@ -20,7 +20,7 @@ async function make(driver: CgroupDriver, limits = {}): Promise<Cgroup> {
   return group
 }
 
-/** A shell that enters the group and then runs `command`, as the shim's does. */
+/** Starts a shell that joins the group and runs `command`, as the shim does. */
 async function startIn(group: Cgroup, command: string): Promise<number> {
   const enter = group.shimLines.filter(([what]) => what === 'enter').map(([, file]) => `echo 0 >${file}`)
   const child = spawn('/bin/sh', ['-c', [...enter, command].join('\n')], { stdio: 'ignore' })
@@ -33,14 +33,14 @@ async function startIn(group: Cgroup, command: string): Promise<number> {
 const directoriesOf = (group: Cgroup): readonly string[] => Object.values(group.record.directories)
 
 describe.each(drivers.map((driver) => ({ version: driver.version, driver })))('cgroup v$version', ({ driver }) => {
-  test('a group holds those who enter it, and those whom they fork', async () => {
+  test('a group contains the processes that join it and their children', async () => {
     const group = await make(driver)
     const pid = await startIn(group, 'sleep 300 & wait')
     await until(() => membersOf(directoriesOf(group)[0]!).length === 2)
     for (const directory of directoriesOf(group)) expect(membersOf(directory)).toContain(pid)
   })
 
-  test('ends all its members, also frozen ones', async () => {
+  test('kills all members, even frozen ones', async () => {
     const group = await make(driver)
     const pid = await startIn(group, 'trap "" TERM; while :; do sleep 1; done')
     await group.freeze()
@@ -49,7 +49,7 @@ describe.each(drivers.map((driver) => ({ version: driver.version, driver })))('c
     await group.kill()
   })
 
-  test('stops whoever is about to fork, each time', async () => {
+  test('reliably freezes processes that are forking', async () => {
     const group = await make(driver)
     await startIn(group, 'while :; do /bin/true; done')
     for (let times = 0; times < 50; times++) {
@@ -58,14 +58,14 @@ describe.each(drivers.map((driver) => ({ version: driver.version, driver })))('c
     }
   })
 
-  test('ends those who fork as fast as they can', async () => {
+  test('kills processes that fork continuously', async () => {
     const group = await make(driver)
     await startIn(group, 'for i in 1 2 3 4; do (while :; do sleep 0.01 & done) & done; sleep 300')
     await group.kill()
     expect(membersOf(directoriesOf(group)[0]!)).toEqual([])
   })
 
-  test('is the same group when a later process opens it by its record', async () => {
+  test('reopens a group from its record', async () => {
     const group = await make(driver)
     const pid = await startIn(group, 'sleep 300')
     const again = reopen(JSON.parse(JSON.stringify(group.record)))
@@ -78,7 +78,7 @@ describe.each(drivers.map((driver) => ({ version: driver.version, driver })))('c
     await group.remove()
   })
 
-  test('a name that is taken is refused, and the group that has it stays', async () => {
+  test('rejects a duplicate name and keeps the existing group', async () => {
     const group = await make(driver)
     const name = directoriesOf(group)[0]!.split('/').at(-1)!
     await expect(driver.make(name, { cores: 1 })).rejects.toMatchObject({ code: 'EEXIST' })
@@ -86,7 +86,7 @@ describe.each(drivers.map((driver) => ({ version: driver.version, driver })))('c
   })
 })
 
-test.runIf(cgroupsV1)('limits of v1 are where the kernel looks for them', OPTIONAL, async () => {
+test.runIf(cgroupsV1)('writes v1 limits to the right files', OPTIONAL, async () => {
   const group = await make(cgroupsV1!, { cores: 4, memoryBytes: 64 * 1024 * 1024, processesCount: 7 })
   const { cpu, memory, pids } = group.record.directories
   if (cpu) expect(readGroupFile(`${cpu}/cpu.shares`)).toBe('4096')

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { findCgroups } from '../../../../aem/execution/cgroup/index.ts'
 
-/** Looks for groups of v2 from the group that it is in, and says what it found and where it then is. */
+/** This script probes cgroup v2 from its current group, and prints its final group and a unit's directory. */
 const memberships = readFileSync('/proc/self/cgroup', 'utf8')
 const mounts = readFileSync('/proc/self/mountinfo', 'utf8')
   .split('\n')

@@ -5,8 +5,8 @@ import { describe, expect, onTestFinished, test } from 'vitest'
 import { findCgroups, treesOf } from '../../../../aem/execution/cgroup/find.ts'
 import { cgroupsV2 } from '../host-capabilities.ts'
 
-describe('where the group of a process lies', () => {
-  test('in the one tree of v2', () => {
+describe('locates the group of a process', () => {
+  test('in the unified v2 tree', () => {
     const places = {
       mounts: '30 23 0:26 / /sys/fs/cgroup rw,nosuid shared:9 - cgroup2 cgroup2 rw,nsdelegate',
       memberships: '0::/system.slice/roost.service',
@@ -14,7 +14,7 @@ describe('where the group of a process lies', () => {
     expect(treesOf(places)).toEqual(new Map([['', '/sys/fs/cgroup/system.slice/roost.service']]))
   })
 
-  test('in a tree for each controller of v1, some of which share one', () => {
+  test('in separate and shared v1 trees', () => {
     const places = {
       mounts: [
         '25 23 0:21 / /sys/fs/cgroup/cpu,cpuacct rw - cgroup cgroup rw,cpu,cpuacct',
@@ -28,23 +28,23 @@ describe('where the group of a process lies', () => {
     expect(trees.get('cpuacct')).toBe('/sys/fs/cgroup/cpu,cpuacct')
   })
 
-  test('below what is mounted, where only a part of the tree is', () => {
+  test('if only a subtree is mounted', () => {
     const mounts = '26 23 0:22 /docker/abc /sys/fs/cgroup ro - cgroup2 cgroup rw'
     expect(treesOf({ mounts, memberships: '0::/docker/abc/inner' }).get('')).toBe('/sys/fs/cgroup/inner')
     expect(treesOf({ mounts, memberships: '0::/docker/abcd' }).get('')).toBe('/sys/fs/cgroup')
   })
 
-  test('nowhere that the shim could not read: names with escapes are left out', () => {
+  test('except under mount points with escaped characters', () => {
     const mounts = '26 23 0:22 / /a\\040b rw - cgroup2 cgroup rw'
     expect(treesOf({ mounts, memberships: '0::/' }).size).toBe(0)
   })
 })
 
-test('where no group can be made there is no driver, and words for why', async () => {
+test('returns no driver, and a reason, if groups cannot be created', async () => {
   const mounts = '26 23 0:22 / /proc/no-such-place rw - cgroup2 cgroup rw'
   const { driver, lacks } = await findCgroups({ mounts, memberships: '0::/' })
   expect(driver).toBeUndefined()
-  expect(lacks).toEqual([expect.stringContaining('cannot be made')])
+  expect(lacks).toEqual([expect.stringContaining('cannot create control groups')])
   expect((await findCgroups({ mounts: '', memberships: '' })).driver).toBeUndefined()
 })
 
@@ -55,8 +55,8 @@ describe.each(
         { where: 'a leaf of it', given: 'roost-daemon' },
       ]
     : [],
-)('a daemon to which a group of v2 was delegated, and that is put into $where', ({ given }) => {
-  test('is in a leaf of it, and makes the groups of its units beside that', async () => {
+)('a daemon with a delegated v2 group, started in $where', ({ given }) => {
+  test('ends up in a leaf and creates unit groups next to it', async () => {
     const mount = /^(?:\S+ ){4}(\S+) .* - cgroup2 /m.exec(readFileSync('/proc/self/mountinfo', 'utf8'))![1]!
     const name = `roost-test-${process.pid}-${performance.now()}`
     const delegated = join(mount, name)

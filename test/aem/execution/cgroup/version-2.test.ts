@@ -4,7 +4,7 @@ import { expect, test, vi } from 'vitest'
 import { CgroupV2, CgroupV2Driver } from '../../../../aem/execution/cgroup/version-2.ts'
 import { temporaryDirectory } from '../fixture.ts'
 
-/** Plain files stand for those of the kernel, whose controllers may be in trees of v1 on the machine that runs this. */
+/** Plain files replace the kernel's, because the test machine may have its controllers in v1. */
 const MADE_BY_KERNEL = ['cpu.weight', 'pids.max', 'memory.max', 'memory.swap.max', 'memory.oom.group']
 
 vi.mock('../../../../aem/execution/cgroup/group-file.ts', async (original) => ({
@@ -15,7 +15,7 @@ vi.mock('../../../../aem/execution/cgroup/group-file.ts', async (original) => ({
   },
 }))
 
-test('limits of v2 are where the kernel looks for them, and a unit that runs out of memory ends whole', async () => {
+test('writes v2 limits to the right files, and kills the whole unit on OOM', async () => {
   const base = temporaryDirectory()
   writeFileSync(join(base, 'cgroup.subtree_control'), 'cpu memory pids')
   const driver = new CgroupV2Driver(base)
@@ -25,7 +25,7 @@ test('limits of v2 are where the kernel looks for them, and a unit that runs out
   expect(values).toEqual(['10000', '7', '1000000', '0', '1'])
 })
 
-test('what was used is read from where the kernel writes it', () => {
+test("reads usage from the kernel's files", () => {
   const directory = temporaryDirectory()
   writeFileSync(join(directory, 'memory.peak'), '4096\n')
   writeFileSync(join(directory, 'cpu.stat'), 'usage_usec 2500\nuser_usec 1500\n')
@@ -33,7 +33,7 @@ test('what was used is read from where the kernel writes it', () => {
   expect(group.usage()).toEqual({ memoryPeakBytes: 4_096, cpuMs: 2.5 })
 })
 
-test('a driver can do what the controllers that are handed down can', () => {
+test('derives its features from the enabled controllers', () => {
   const base = temporaryDirectory()
   writeFileSync(join(base, 'cgroup.subtree_control'), 'memory pids\n')
   expect([...new CgroupV2Driver(base).powers].sort()).toEqual(['freeze', 'memory', 'processes'])

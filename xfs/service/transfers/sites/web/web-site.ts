@@ -11,10 +11,13 @@ import { RoostError } from '../../../../../overlay/index.ts'
 import { formatPlace } from '../../place.ts'
 import type { OpenedFile, Site, SiteEntry, WriteOptions } from '../site.ts'
 
-/** What OpenSSL and Node.js call a certificate that they do not take. */
+/** Matches the error codes that OpenSSL and Node.js use for a rejected certificate. */
 const UNTRUSTED = /CERT|^UNABLE_TO_VERIFY_LEAF_SIGNATURE$/
 
-/** Files of web servers: `GET` reads one, `PUT` writes one, `DELETE` removes one (RFC 9110). Paths are URLs, and there are no directories. */
+/**
+ * A web server as a transfer source or destination, using GET, PUT and DELETE (RFC 9110). Paths are URLs, and there are
+ * no directories.
+ */
 export class WebSite implements Site {
   readonly concurrency = 1
   readonly #client = new HttpClient({
@@ -27,7 +30,7 @@ export class WebSite implements Site {
       }),
   })
 
-  /** Nobody is asked: what may be read need not answer `HEAD`. */
+  /** Assumes a file without sending a request, because a readable URL need not support HEAD. */
   async lookup(): Promise<SiteEntry> {
     return { type: 'file', mode: 0o644 }
   }
@@ -43,12 +46,12 @@ export class WebSite implements Site {
     return { sizeBytes: start?.type === 'start' ? start.sizeBytes : undefined, bytes: readBody(url, events, signal) }
   }
 
-  /** What breaks off is no whole request, and nothing to a server. */
+  /** Uploads a file. An interrupted upload is an incomplete request, which the server discards. */
   async write(url: string, bytes: AsyncIterable<Uint8Array>, { sizeBytes, signal }: WriteOptions): Promise<void> {
     const length = sizeBytes !== undefined && { 'content-length': String(sizeBytes) }
     const headers = { 'content-type': 'application/octet-stream', ...length }
     const body = Readable.from(bytes)
-    // A server may answer before it has all, and then nobody listens to the rest.
+    // A server may respond before the upload ends; the body then fails with no other listener.
     body.on('error', () => {})
     requireSuccess(
       url,
@@ -120,16 +123,17 @@ function refused(
       'TRANSFER_FAILED',
       `${displayName}: the server wants it at ${formatPlace({ url: location })}`,
       {
-        hint: 'name that address',
+        hint: 'use that URL instead',
       },
     )
   const words = `${displayName}: ${reason}`
   if (statusCode === 404 || statusCode === 410)
-    return new RoostError('ENOENT', words, { hint: 'check the address, in a browser or with `curl`' })
+    return new RoostError('ENOENT', words, { hint: 'check the URL in a browser or with `curl`' })
   if (statusCode === 401 || statusCode === 403)
-    return new RoostError('EACCES', words, { hint: 'https://USER:PASSWORD@HOST/ logs in' })
-  if (statusCode >= 500) return new RoostError('HOST_UNREACHABLE', words, { hint: "that is the server's; try later" })
-  return new RoostError('TRANSFER_FAILED', words, { hint: '`curl -v` shows what the server has to say' })
+    return new RoostError('EACCES', words, { hint: 'to log in, use https://USER:PASSWORD@HOST/' })
+  if (statusCode >= 500)
+    return new RoostError('HOST_UNREACHABLE', words, { hint: 'the server has a problem; try again later' })
+  return new RoostError('TRANSFER_FAILED', words, { hint: "use `curl -v` to see the server's response" })
 }
 
 function failed(url: string, signal?: AbortSignal): (thrown: unknown) => never {
@@ -146,19 +150,19 @@ function failed(url: string, signal?: AbortSignal): (thrown: unknown) => never {
 function unreachable(url: string, why: string, cause: unknown): RoostError {
   return new RoostError('HOST_UNREACHABLE', `${formatPlace({ url })}: ${why}`, {
     cause,
-    hint: 'check the address, and whether the machine that copies reaches it',
+    hint: 'check the URL, and that the machine running the transfer can reach it',
   })
 }
 
 function untrusted(url: string, why: string, cause: unknown): RoostError {
   return new RoostError('TRANSFER_FAILED', `${formatPlace({ url })}: the server's certificate is not trusted: ${why}`, {
     cause,
-    hint: 'check the address; a daemon trusts an authority of your own where NODE_EXTRA_CA_CERTS names its file when it starts',
+    hint: 'check the URL; to trust a private CA, start the daemon with NODE_EXTRA_CA_CERTS set to its certificate file',
   })
 }
 
 function noDirectories(url: string): RoostError {
   return new RoostError('EISDIR', `${formatPlace({ url })}: web servers take files, one by one, and no directories`, {
-    hint: 'pack the directory into one file, or copy to sftp: or file:',
+    hint: 'pack the directory into an archive, or copy to sftp: or file:',
   })
 }
