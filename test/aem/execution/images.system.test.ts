@@ -16,7 +16,7 @@ import { join } from 'node:path'
 import { gzipSync, zstdCompressSync } from 'node:zlib'
 import { describe, expect, test } from 'vitest'
 import { Images } from '../../../aem/execution/images/index.ts'
-import { findIsolation, NOBODY } from '../../../aem/execution/isolation/index.ts'
+import { findIsolation } from '../../../aem/execution/isolation/index.ts'
 import { orderFor, temporaryDirectory } from './fixture.ts'
 import { isolators } from './isolators.ts'
 import { makeLayout, sha256, tarOf, writeTree } from './layout.ts'
@@ -165,7 +165,7 @@ describe.runIf(isolator)('an image', () => {
     expect(readdirSync(join(await rootOf('ubi'), 'usr/bin'))).toEqual(['kept', 'new\nusr'])
     chmodSync(place, 0o777)
     const script = [join(import.meta.dirname, 'unpack-as-user.ts'), using.name, 'ubi']
-    const asUser = execFileSync(process.execPath, script, { ...NOBODY, cwd: place, encoding: 'utf8' })
+    const asUser = execFileSync(process.execPath, script, { cwd: place, encoding: 'utf8' })
     expect(readdirSync(join(asUser, 'usr/bin'))).toEqual(['kept', 'new\nusr'])
   })
 

@@ -121,7 +121,7 @@ function refused(
   if (statusCode >= 300 && statusCode < 400 && typeof location === 'string')
     return new RoostError(
       'TRANSFER_FAILED',
-      `${displayName}: the server wants it at ${formatPlace({ url: location })}`,
+      `${displayName}: the server redirects to ${formatPlace({ url: location })}`,
       {
         hint: 'use that URL instead',
       },
@@ -162,7 +162,7 @@ function untrusted(url: string, why: string, cause: unknown): RoostError {
 }
 
 function noDirectories(url: string): RoostError {
-  return new RoostError('EISDIR', `${formatPlace({ url })}: web servers take files, one by one, and no directories`, {
+  return new RoostError('EISDIR', `${formatPlace({ url })}: directories are not supported on web servers`, {
     hint: 'pack the directory into an archive, or copy to sftp: or file:',
   })
 }
