@@ -8,10 +8,10 @@ import { once } from 'node:events'
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { findMeans, LocalLauncher } from '../aem/execution/index.ts'
+import { probeHost, LocalLauncher } from '../aem/execution/index.ts'
 import { findProgram } from '../aem/execution/system/programs.ts'
 import type { UnitOrder } from '../aem/protocol/index.ts'
-import { makeLittleRoot } from '../test/aem/execution/minimal-root.ts'
+import { makeMinimalRoot } from '../test/aem/execution/minimal-root.ts'
 import { orderOf } from './support/order.ts'
 import { header, quick, row, summary } from './support/report.ts'
 
@@ -21,15 +21,15 @@ header('Start-up overhead of isolation and containers', { runs: runsCount })
 
 const place = mkdtempSync(join(tmpdir(), 'roost-bench-'))
 const images = join(place, 'offered')
-makeLittleRoot(join(images, 'little'))
+makeMinimalRoot(join(images, 'little'))
 const log = { debug() {}, info() {}, warn() {}, error() {} }
 const root = join(place, 'units')
-const means = await findMeans({ root, images: join(place, 'images'), offeredImages: images }, log)
+const capabilities = await probeHost({ root, images: join(place, 'images'), offeredImages: images }, log)
 const ended = new Map<string, () => void>()
 const launcher = new LocalLauncher({
   self: 'bench',
   root,
-  means,
+  capabilities,
   log,
   fetchInput: () => Promise.reject(new Error('this benchmark has no input files')),
   onExit: (unitId) => ended.get(unitId)?.(),
@@ -79,8 +79,8 @@ try {
   const baseline = await timesOf(() => unit({}))
   const { median } = summary(baseline)
   row('unit', baseline, 'ms')
-  if (means.isolator) row('isolated', await timesOf(() => unit({ isolate: { network: false } })), 'ms', median)
-  if (means.images) row('in a container', await timesOf(() => unit({ container: 'little' })), 'ms', median)
+  if (capabilities.isolator) row('isolated', await timesOf(() => unit({ isolate: { network: false } })), 'ms', median)
+  if (capabilities.images) row('in a container', await timesOf(() => unit({ container: 'little' })), 'ms', median)
   const runc = findProgram('runc')
   if (runc) row('runc run, without a unit', await timesOf(prepareRunc(runc)), 'ms', median)
 } finally {

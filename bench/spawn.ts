@@ -7,7 +7,7 @@ import { spawn } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { findMeans, LocalLauncher } from '../aem/execution/index.ts'
+import { probeHost, LocalLauncher } from '../aem/execution/index.ts'
 import { orderOf } from './support/order.ts'
 import { header, quick, row, summary } from './support/report.ts'
 
@@ -28,7 +28,7 @@ const launcher = new LocalLauncher({
   self: 'bench',
   root,
   log,
-  means: await findMeans({ root, images: join(root, 'images'), offeredImages: undefined }, log),
+  capabilities: await probeHost({ root, images: join(root, 'images'), offeredImages: undefined }, log),
   fetchInput: () => Promise.reject(new Error('this benchmark has no input files')),
   onExit: (unitId) => ended.get(unitId)?.(),
 })

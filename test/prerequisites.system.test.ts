@@ -5,7 +5,7 @@ import { cgroupsV1, cgroupsV2 } from './aem/execution/host-capabilities.ts'
 // Some suites are generated from what the machine offers, so a missing tool leaves no skipped test for CI to notice.
 test.runIf(process.env['ROOST_TEST_STRICT'])('the machine has cgroups, and both isolators can run containers', () => {
   expect(cgroupsV1 ?? cgroupsV2).toBeDefined()
-  expect(isolators.map(({ name, containersLack }) => [name, containersLack])).toEqual([
+  expect(isolators.map(({ name, containersProblem }) => [name, containersProblem])).toEqual([
     ['bubblewrap', undefined],
     ['unshare', undefined],
   ])

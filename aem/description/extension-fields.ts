@@ -3,14 +3,14 @@ import type { Draft, Fields, Origin } from './draft.ts'
 import { keepTypedText } from './typed-text.ts'
 
 /** The namespace of roost's extension element in JSDL. JDL uses the attribute below. */
-export const BEYOND_NAMESPACE = 'urn:roost:job'
-export const BEYOND_ATTRIBUTE = 'RoostFields'
+export const EXTENSION_NAMESPACE = 'urn:roost:job'
+export const EXTENSION_ATTRIBUTE = 'RoostFields'
 
 /**
  * Reads native fields that JSDL or JDL cannot express. They are stored as JSON in an extension element or attribute,
  * which other systems ignore.
  */
-export function readBeyond(text: string, draft: Draft, origin: Origin): void {
+export function readExtensionFields(text: string, draft: Draft, origin: Origin): void {
   const fields = parsed(text)
   if (typeof fields !== 'object' || fields === null || Array.isArray(fields))
     throw draft.fault(origin, 'expected a JSON object of job fields')

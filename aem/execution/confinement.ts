@@ -2,10 +2,10 @@ import { RoostError } from '../../overlay/index.ts'
 import type { UnitOrder } from '../protocol/index.ts'
 import type { Image } from './images/index.ts'
 import { NOBODY, type UnitUser } from './isolation/index.ts'
-import type { ExecutionMeans } from './host-capabilities.ts'
+import type { HostCapabilities } from './host-capabilities.ts'
 import { PROCESS_CHECKPOINTERS } from './process-checkpointers.ts'
 import type { Unit } from './unit.ts'
-import { userFor, type Holder } from './user-ids.ts'
+import { userFor, type UserAssignment } from './user-ids.ts'
 
 /**
  * How a unit is isolated from the machine. Stored in its directory, because the configuration may change across a
@@ -20,14 +20,14 @@ export interface Confinement {
 }
 
 /** The units that have files on this node. */
-export interface Occupants {
+export interface ResidentUnits {
   units(): Iterable<Unit>
   /** Returns the user ids still assigned to unloaded units (unloaded-units.ts). */
-  shelved(): Iterable<Holder>
+  unloaded(): Iterable<UserAssignment>
 }
 
 /** Infers the confinement of a unit started by a version that did not record it. */
-export function confinementBefore({ isolate }: UnitOrder): Confinement | undefined {
+export function legacyConfinement({ isolate }: UnitOrder): Confinement | undefined {
   if (isolate === undefined) return undefined
   return { hasNetwork: isolate.network, ...(NOBODY && { user: NOBODY }) }
 }
@@ -37,25 +37,26 @@ export function confinementBefore({ isolate }: UnitOrder): Confinement | undefin
  * the units of all other members, so that they run neither as root nor as each other's user.
  */
 export class Confinements {
-  readonly #means: ExecutionMeans
-  readonly #occupants: Occupants
+  readonly #capabilities: HostCapabilities
+  readonly #residents: ResidentUnits
 
-  constructor(means: ExecutionMeans, occupants: Occupants) {
-    this.#means = means
-    this.#occupants = occupants
+  constructor(capabilities: HostCapabilities, residents: ResidentUnits) {
+    this.#capabilities = capabilities
+    this.#residents = residents
   }
 
   /** Returns the reason why this node cannot run the unit, if there is one. */
   objectionTo(order: UnitOrder): string | undefined {
-    const { isolator, isolationLacks, images, containersLack, users } = this.#means
-    const because = (lacks: string | undefined): string => (lacks === undefined ? '' : `: ${lacks}`)
+    const { isolator, isolationProblem, images, containersProblem, users } = this.#capabilities
+    const because = (missing: string | undefined): string => (missing === undefined ? '' : `: ${missing}`)
     if (order.container !== undefined) {
-      if (images === undefined) return `this node cannot run containers${because(containersLack ?? isolationLacks)}`
+      if (images === undefined)
+        return `this node cannot run containers${because(containersProblem ?? isolationProblem)}`
       if (!images.has(order)) return `this node has no image ${order.container}`
     }
-    if (isolator === undefined && order.isolate) return `this node cannot isolate units${because(isolationLacks)}`
-    if (isolator === undefined && this.#isOthers(order))
-      return `this node runs as root and cannot isolate other members' units${because(isolationLacks)}`
+    if (isolator === undefined && order.isolate) return `this node cannot isolate units${because(isolationProblem)}`
+    if (isolator === undefined && this.#isForeign(order))
+      return `this node runs as root and cannot isolate other members' units${because(isolationProblem)}`
     const tool = order.checkpoint?.tool
     if (tool !== undefined && PROCESS_CHECKPOINTERS[tool]?.needsRoot && this.#isConfined(order))
       return `${tool} needs root, so it can only checkpoint non-isolated units of this node's own user`
@@ -76,31 +77,31 @@ export class Confinements {
   /** Adds the unit's container image to its confinement, unpacking the image if needed. */
   async contain(confinement: Confinement, order: UnitOrder, sandbox: string): Promise<Confinement> {
     if (order.container === undefined) return confinement
-    const image = await this.#means.images!.of(order, { sandbox, seen: () => this.#seenRoots() })
+    const image = await this.#capabilities.images!.of(order, { sandbox, seen: () => this.#seenRoots() })
     return { ...confinement, image }
   }
 
   #isConfined(order: UnitOrder): boolean {
-    return order.isolate !== undefined || order.container !== undefined || this.#isOthers(order)
+    return order.isolate !== undefined || order.container !== undefined || this.#isForeign(order)
   }
 
-  #isOthers({ owner }: UnitOrder): boolean {
-    const { users } = this.#means
+  #isForeign({ owner }: UnitOrder): boolean {
+    const { users } = this.#capabilities
     return users !== undefined && users.self !== owner
   }
 
   #userFor({ owner }: UnitOrder): UnitUser | undefined {
-    const { users } = this.#means
+    const { users } = this.#capabilities
     if (users === undefined) return NOBODY
-    const holders = [...this.#occupants.units()].map(({ order, confinement }) => ({
+    const assignments = [...this.#residents.units()].map(({ order, confinement }) => ({
       owner: order.owner,
       user: confinement?.user,
     }))
-    return userFor(owner, users.ids, [...holders, ...this.#occupants.shelved()])
+    return userFor(owner, users.ids, [...assignments, ...this.#residents.unloaded()])
   }
 
   #seenRoots(): ReadonlySet<string> {
-    const running = [...this.#occupants.units()].filter(({ state }) => state !== 'ended')
+    const running = [...this.#residents.units()].filter(({ state }) => state !== 'ended')
     return new Set(running.flatMap(({ confinement }) => confinement?.image?.root ?? []))
   }
 }

@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { text } from 'node:stream/consumers'
 import { setTimeout as pause } from 'node:timers/promises'
-import { spawnApart } from './system/index.ts'
+import { spawnClean } from './system/index.ts'
 import type { Unit } from './unit.ts'
 
 /**
@@ -13,7 +13,7 @@ export class DiskQuotas {
   readonly #nodeBytesMax: number
   readonly #turnMs: number
   readonly #dueMs = new WeakMap<Unit, number>()
-  #isLooking = false
+  #isSampling = false
 
   /** `nodeBytesMax` caps every unit, whatever its job requests. */
   constructor(nodeBytesMax = Infinity, turnMs = TURN_MS) {
@@ -22,18 +22,20 @@ export class DiskQuotas {
   }
 
   /** Measures the units that are due and reports those over quota. Does nothing if a pass is already running. */
-  async look(running: readonly Unit[], onBeyond: (unit: Unit, quotaBytes: number) => void): Promise<void> {
-    if (this.#isLooking) return
-    this.#isLooking = true
+  async sample(running: readonly Unit[], onOverQuota: (unit: Unit, quotaBytes: number) => void): Promise<void> {
+    if (this.#isSampling) return
+    this.#isSampling = true
     try {
       for (const unit of running) {
         const quotaBytes = Math.min(unit.order.limits.diskBytes ?? Infinity, this.#nodeBytesMax)
         if (quotaBytes === Infinity || unit.order.attached || !this.#isDue(unit)) continue
-        const looking = this.#isBeyond(unit, quotaBytes).then((isBeyond) => isBeyond && onBeyond(unit, quotaBytes))
+        const looking = this.#isOverQuota(unit, quotaBytes).then(
+          (isOverQuota) => isOverQuota && onOverQuota(unit, quotaBytes),
+        )
         await Promise.race([looking, pause(this.#turnMs, undefined, { ref: false })])
       }
     } finally {
-      this.#isLooking = false
+      this.#isSampling = false
     }
   }
 
@@ -41,23 +43,23 @@ export class DiskQuotas {
     return unit.state === 'running' && performance.now() >= (this.#dueMs.get(unit) ?? 0)
   }
 
-  async #isBeyond(unit: Unit, quotaBytes: number): Promise<boolean> {
+  async #isOverQuota(unit: Unit, quotaBytes: number): Promise<boolean> {
     const beganMs = performance.now()
     this.#dueMs.set(unit, Infinity)
     const counting = bytesIn([unit.directory!.work, unit.directory!.tmp]).finally(() => this.#dueMs.delete(unit))
     const leftBytes = quotaBytes - (await counting)
     const tookMs = performance.now() - beganMs
-    const fullInMs = Math.min(leftBytes / WRITTEN_BYTES_PER_MS, LOOK_GAP_MS_MAX)
-    this.#dueMs.set(unit, beganMs + Math.max(fullInMs, tookMs / LOOK_SHARE_MAX))
+    const fullInMs = Math.min(leftBytes / WRITTEN_BYTES_PER_MS, SAMPLE_GAP_MS_MAX)
+    this.#dueMs.set(unit, beganMs + Math.max(fullInMs, tookMs / SAMPLE_SHARE_MAX))
     return leftBytes < 0
   }
 }
 
 /** The assumed maximum write rate, that of the page cache. */
 const WRITTEN_BYTES_PER_MS = 2_000_000
-const LOOK_GAP_MS_MAX = 60_000
+const SAMPLE_GAP_MS_MAX = 60_000
 /** The share of time spent measuring one sandbox. A million files take seconds. */
-const LOOK_SHARE_MAX = 0.05
+const SAMPLE_SHARE_MAX = 0.05
 /**
  * After this time other units are measured too. The slow measurement continues, so that a huge sandbox cannot escape
  * its quota.
@@ -66,7 +68,7 @@ const TURN_MS = 60_000
 
 /** Sums allocated blocks, counting each once. Ignores holes, link targets, and unreadable or vanished files. */
 async function bytesIn(directories: readonly string[]): Promise<number> {
-  const du = spawnApart('du', ['-skx', ...directories], { stdio: ['ignore', 'pipe', 'ignore'] })
-  const [said] = await Promise.all([text(du.stdout), once(du, 'close')])
-  return 1_024 * [...said.matchAll(/^\d+/gm)].reduce((sum, [kibibytes]) => sum + Number(kibibytes), 0)
+  const du = spawnClean('du', ['-skx', ...directories], { stdio: ['ignore', 'pipe', 'ignore'] })
+  const [diagnostics] = await Promise.all([text(du.stdout), once(du, 'close')])
+  return 1_024 * [...diagnostics.matchAll(/^\d+/gm)].reduce((sum, [kibibytes]) => sum + Number(kibibytes), 0)
 }

@@ -3,31 +3,31 @@ import type { Log, PluginCheck } from '../../overlay/contract/index.ts'
 import { findCgroups, type CgroupDriver } from './cgroup/index.ts'
 import { Images } from './images/index.ts'
 import { findIsolation, type Isolator } from './isolation/index.ts'
-import { Nursery } from './shim/index.ts'
+import { ForkServer } from './shim/index.ts'
 import { findProcessCheckpointers } from './process-checkpointers.ts'
 import type { UserIds } from './user-ids.ts'
 
 /** The host's optional support for limiting, suspending, isolating and cleaning up units. */
-export interface ExecutionMeans {
+export interface HostCapabilities {
   readonly cgroups?: CgroupDriver | undefined
   /** Describes missing cgroup support. */
-  readonly cgroupsLack?: string | undefined
+  readonly cgroupsProblem?: string | undefined
   /** Starts units under the Perl shim, which catches orphaned processes even without a cgroup. */
-  readonly nursery?: Nursery | undefined
+  readonly forkServer?: ForkServer | undefined
   readonly isolator?: Isolator | undefined
   /** Why isolation is unavailable. */
-  readonly isolationLacks?: string | undefined
+  readonly isolationProblem?: string | undefined
   /** The image store, if containers are supported. */
   readonly images?: Images | undefined
   /** Why containers are unavailable. */
-  readonly containersLack?: string | undefined
+  readonly containersProblem?: string | undefined
   /** The available process checkpoint tools. */
   readonly checkpointers?: readonly string[]
   /** Set for a root daemon: the member whose units run as root, and the user ids for all others. */
   readonly users?: { readonly self: string | undefined; readonly ids: UserIds } | undefined
 }
 
-export interface MeansPlaces {
+interface HostPaths {
   /** The directory for sandboxes. Created if missing. */
   readonly root: string
   /** The cache directory for unpacked images. */
@@ -37,63 +37,63 @@ export interface MeansPlaces {
 }
 
 /** Probes the host's capabilities and logs the result. */
-export async function findMeans({ root, ...places }: MeansPlaces, log: Log): Promise<ExecutionMeans> {
+export async function probeHost({ root, ...places }: HostPaths, log: Log): Promise<HostCapabilities> {
   await mkdir(root, { recursive: true, mode: 0o700 })
-  const [cgroups, isolation, nursery] = await Promise.all([findCgroups(), findIsolation(root), Nursery.open()])
-  const { isolator, containersLack } = isolation
+  const [cgroups, isolation, forkServer] = await Promise.all([findCgroups(), findIsolation(root), ForkServer.open()])
+  const { isolator, containersProblem } = isolation
   const images =
-    isolator && containersLack === undefined
+    isolator && containersProblem === undefined
       ? await Images.open({ root: places.images, offered: places.offeredImages, isolator })
       : undefined
   log.info(
     {
       cgroups: cgroups.driver === undefined ? 'none' : `v${cgroups.driver.version}`,
-      ...(cgroups.driver && { bounds: [...cgroups.driver.powers] }),
-      strays: nursery ? 'subreaper' : 'search',
+      ...(cgroups.driver && { bounds: [...cgroups.driver.features] }),
+      strays: forkServer ? 'subreaper' : 'search',
       isolation: isolator?.name ?? 'none',
       containers: images !== undefined,
-      lacks: [...cgroups.lacks, ...(containersLack === undefined ? [] : [containersLack])],
+      lacks: [...cgroups.missing, ...(containersProblem === undefined ? [] : [containersProblem])],
     },
     'detected host capabilities',
   )
   return {
     cgroups: cgroups.driver,
-    cgroupsLack: cgroups.lacks.join('; ') || undefined,
-    nursery,
+    cgroupsProblem: cgroups.missing.join('; ') || undefined,
+    forkServer,
     isolator,
-    isolationLacks: isolation.lacks,
+    isolationProblem: isolation.missing,
     images,
-    containersLack,
+    containersProblem,
     checkpointers: findProcessCheckpointers(),
   }
 }
 
 /** Returns a `roost doctor` warning, with a fix, for each missing capability. */
-export function checkMeans(means: ExecutionMeans): readonly PluginCheck[] {
-  const { cgroupsLack, nursery, isolator, isolationLacks, containersLack, users } = means
+export function checkCapabilities(capabilities: HostCapabilities): readonly PluginCheck[] {
+  const { cgroupsProblem, forkServer, isolator, isolationProblem, containersProblem, users } = capabilities
   const checks: PluginCheck[] = []
   const warn = (name: string, detail: string, hint: string): void =>
     void checks.push({ name, state: 'warning', detail, hint })
-  if (cgroupsLack !== undefined)
+  if (cgroupsProblem !== undefined)
     warn(
       'limits',
-      `some job limits are not enforced: ${cgroupsLack}`,
+      `some job limits are not enforced: ${cgroupsProblem}`,
       'see docs/guides/jobs.md for how limits are enforced',
     )
-  if (!nursery) warn('strays', 'no subreaper: background processes may outlive their unit', 'install Perl')
+  if (!forkServer) warn('strays', 'no subreaper: background processes may outlive their unit', 'install Perl')
   if (!isolator && users)
     warn(
       'members',
-      `the daemon runs as root and rejects other members' units: ${isolationLacks}`,
+      `the daemon runs as root and rejects other members' units: ${isolationProblem}`,
       'install bubblewrap, or run the daemon as an ordinary user',
     )
   else if (!isolator)
     warn(
       'isolation',
-      `jobs that need isolation or a container cannot run here: ${isolationLacks}`,
+      `jobs that need isolation or a container cannot run here: ${isolationProblem}`,
       'install bubblewrap and enable unprivileged user namespaces',
     )
-  else if (containersLack !== undefined)
-    warn('containers', `container jobs cannot run here: ${containersLack}`, 'install Perl and bubblewrap')
+  else if (containersProblem !== undefined)
+    warn('containers', `container jobs cannot run here: ${containersProblem}`, 'install Perl and bubblewrap')
   return checks
 }

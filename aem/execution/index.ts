@@ -1,20 +1,17 @@
 export type { AttachableProcess } from './attaching.ts'
 export type { BackEnd } from './back-end.ts'
 export {
-  BATCH_OPTIONS,
   BATCH_SYSTEMS,
   BatchLauncher,
   BatchQueue,
   recogniseBatchSystem,
   type BatchDependencies,
-  type BatchOptions,
   type BatchSystem,
 } from './batch/index.ts'
 export {
-  borrowFor,
+  openVolumeFor,
   DOWNLOAD_OPTIONS,
   downloadFrom,
-  INPUTS_TIMEOUT_MS,
   listOutputs,
   openFile,
   openOutput,
@@ -25,13 +22,12 @@ export {
   type FetchInput,
   type FetchSaved,
   type FileSource,
-  type OutputFile,
   type SandboxSource,
 } from './staging/index.ts'
 export { ExecSession, type ExecOutput } from './exec/index.ts'
 export { LAUNCHER_OPTIONS, LocalLauncher, type LauncherDependencies, type LauncherOptions } from './local-launcher.ts'
-export { findMeans, type ExecutionMeans } from './host-capabilities.ts'
-export { readOutput, type ReadOutputOptions } from './output-reader.ts'
+export { probeHost, type HostCapabilities } from './host-capabilities.ts'
+export { readOutput } from './output-reader.ts'
 export { hostIn } from './peers.ts'
 export { UnitDirectory } from './unit-directory.ts'
 export { parseUserIds, USER_IDS_DEFAULT } from './user-ids.ts'

@@ -26,19 +26,19 @@ import type { BackEnd } from './back-end.ts'
 import { DiskQuotas } from './disk-quotas.ts'
 import { unitEnvironment } from './environment.ts'
 import type { RunningUnit } from './exec/index.ts'
-import { confinementBefore } from './confinement.ts'
+import { legacyConfinement } from './confinement.ts'
 import { reopen, type Cgroup } from './cgroup/index.ts'
-import { checkMeans } from './host-capabilities.ts'
+import { checkCapabilities } from './host-capabilities.ts'
 import { Meter, readProcesses, usedBy, type Reading } from './metering/index.ts'
-import { UPTIME_FILE, type Begun } from './shim/index.ts'
+import { UPTIME_FILE, type StartedShim } from './shim/index.ts'
 import { isRunning, Remover, signalGroup, type ProcessMark } from './system/index.ts'
 import { rotate } from './output-rotation.ts'
-import { ShelvedUnits } from './unloaded-units.ts'
-import { brakeOf, endPacking, endProcesses, resume, suspend, traceOf } from './suspension.ts'
+import { UnloadedUnits } from './unloaded-units.ts'
+import { freezerOf, endPacking, endProcesses, resume, suspend, traceOf } from './suspension.ts'
 import { UnitDirectory } from './unit-directory.ts'
 import { findProcesses, send } from './unit-processes.ts'
 import { UnitSetup, type SetupDependencies } from './unit-setup.ts'
-import { hasEnded, newUnit, nothingLeft, runningAmong, unlessEnded, type Unit } from './unit.ts'
+import { hasEnded, newUnit, unitNotFound, requireRunning, unlessEnded, type Unit } from './unit.ts'
 
 export interface LauncherDependencies extends SetupDependencies {
   /** The key id of the daemon's user. If absent, no process can be attached. */
@@ -67,7 +67,7 @@ export const LAUNCHER_OPTIONS: LauncherOptions = { graceMs: 5_000, outputBytesMa
 /** How often to check output sizes and to poll shims that are not the daemon's children. */
 const CHECK_INTERVAL_MS = 250
 /** The share of one CPU that metering may use. Sampling 1,000 processes takes 20 ms. */
-const LOOK_SHARE_MAX = 0.01
+const SAMPLE_SHARE_MAX = 0.01
 /** The maximum age of a reading that is shown to a user. */
 const READING_AGE_MS_MAX = 900
 /** How long a signal waits for a starting unit's first process. */
@@ -86,10 +86,10 @@ export class LocalLauncher implements BackEnd {
   readonly #setup: UnitSetup
   readonly #quotas: DiskQuotas
   readonly #remover = new Remover()
-  readonly #shelved = new ShelvedUnits()
+  readonly #unloaded = new UnloadedUnits()
   readonly #units = new Map<UnitId, Unit>()
   #timer: NodeJS.Timeout | undefined
-  #nextLookMs = 0
+  #nextSampleMs = 0
   #isClosed = false
 
   constructor(dependencies: LauncherDependencies, options: LauncherOptions = LAUNCHER_OPTIONS) {
@@ -97,7 +97,7 @@ export class LocalLauncher implements BackEnd {
     this.#options = options
     this.#setup = new UnitSetup(dependencies, options.graceMs, {
       units: () => this.#units.values(),
-      shelved: () => this.#shelved.holders,
+      unloaded: () => this.#unloaded.assignments,
     })
     this.#quotas = new DiskQuotas(options.diskBytesMax)
     mkdirSync(dependencies.root, { recursive: true, mode: 0o700 })
@@ -122,7 +122,7 @@ export class LocalLauncher implements BackEnd {
   }
 
   async start(order: UnitOrder, leasedUntilMs?: number): Promise<void> {
-    if (this.#units.has(order.unitId) || this.#shelved.directoryOf(order.unitId)) return
+    if (this.#units.has(order.unitId) || this.#unloaded.directoryOf(order.unitId)) return
     const unit = newUnit(order, 'preparing')
     unit.leasedUntilMs = leasedUntilMs
     this.#units.set(order.unitId, unit)
@@ -135,7 +135,7 @@ export class LocalLauncher implements BackEnd {
       unit.state = 'ended'
       await this.#setup.endSocket(unit)
       await this.#setup.removeCgroup(unit)
-      await unit.directory?.clearAway(this.#remover).catch(() => {})
+      await unit.directory?.removeInBackground(this.#remover).catch(() => {})
       unit.ended.resolve()
       throw diskError(thrown, 'the unit could not be prepared', 'UNIT_FAILED')
     }
@@ -164,13 +164,13 @@ export class LocalLauncher implements BackEnd {
   async suspend(unitId: UnitId): Promise<void> {
     const unit = this.#units.get(unitId)
     if (unit === undefined || (await this.#groupOf(unit)) === undefined) return
-    await unlessEnded(unit, suspend(unit.directory!, brakeOf(unit.directory!, unit.cgroup)))
+    await unlessEnded(unit, suspend(unit.directory!, freezerOf(unit.directory!, unit.cgroup)))
   }
 
   async resume(unitId: UnitId): Promise<void> {
     const unit = this.#units.get(unitId)
     if (unit?.state !== 'running') return
-    await unlessEnded(unit, resume(unit.directory!, brakeOf(unit.directory!, unit.cgroup)))
+    await unlessEnded(unit, resume(unit.directory!, freezerOf(unit.directory!, unit.cgroup)))
   }
 
   isSuspended(unitId: UnitId): boolean {
@@ -178,14 +178,14 @@ export class LocalLauncher implements BackEnd {
     return unit?.state === 'running' && unit.directory?.suspendedAtS !== undefined
   }
 
-  async regroup(unitId: UnitId, lineup: PeerList): Promise<void> {
+  async regroup(unitId: UnitId, peerList: PeerList): Promise<void> {
     const unit = this.#units.get(unitId)
-    if (unit?.state === 'running') await this.#setup.regroup(unit, lineup)
+    if (unit?.state === 'running') await this.#setup.regroup(unit, peerList)
   }
 
   nodeChanged(node: PeerId): void {
     for (const unit of this.#units.values())
-      if (unit.state === 'running' && unit.order.peers.includes(node)) this.#setup.tellPeers(unit)
+      if (unit.state === 'running' && unit.order.peers.includes(node)) this.#setup.writePeerFiles(unit)
   }
 
   usageOf(unitId: UnitId): UnitUsage | undefined {
@@ -199,7 +199,7 @@ export class LocalLauncher implements BackEnd {
   }
 
   readings(): ReadonlyMap<UnitId, Reading> {
-    this.#look(READING_AGE_MS_MAX)
+    this.#sampleUsage(READING_AGE_MS_MAX)
     const running = [...this.#units.values()].filter(({ state, meter }) => state === 'running' && meter)
     return new Map(running.map(({ order, meter }) => [order.unitId, meter!.reading]))
   }
@@ -207,11 +207,11 @@ export class LocalLauncher implements BackEnd {
   readonly capacity = { cores: availableParallelism(), memoryBytes: totalmem() }
 
   checks(): readonly PluginCheck[] {
-    return checkMeans(this.#dependencies.means ?? {})
+    return checkCapabilities(this.#dependencies.capabilities ?? {})
   }
 
   attributes(): Attributes {
-    const { isolator, images, users, checkpointers = [] } = this.#dependencies.means ?? {}
+    const { isolator, images, users, checkpointers = [] } = this.#dependencies.capabilities ?? {}
     return {
       ...(isolator && { [ISOLATION_ATTRIBUTE]: true }),
       ...(images && { [CONTAINERS_ATTRIBUTE]: true }),
@@ -221,11 +221,11 @@ export class LocalLauncher implements BackEnd {
     }
   }
 
-  async recover(isShelved?: (unitId: UnitId) => boolean): Promise<readonly RecoveredUnit[]> {
+  async recover(isUnloaded?: (unitId: UnitId) => boolean): Promise<readonly RecoveredUnit[]> {
     const recovered: RecoveredUnit[] = []
     for (const { unitId, directory } of await UnitDirectory.list(this.#dependencies.root)) {
-      if (isShelved?.(unitId)) {
-        this.#shelved.add(unitId, directory)
+      if (isUnloaded?.(unitId)) {
+        this.#unloaded.add(unitId, directory)
         continue
       }
       const found = await this.#recoverUnit(unitId, directory)
@@ -237,22 +237,22 @@ export class LocalLauncher implements BackEnd {
   unload(unitId: UnitId): void {
     const unit = this.#units.get(unitId)
     if (unit?.directory === undefined || !hasEnded(unit)) return
-    this.#shelved.add(unitId, unit.directory)
+    this.#unloaded.add(unitId, unit.directory)
     this.#units.delete(unitId)
   }
 
   async forget(unitId: UnitId): Promise<void> {
     const unit = this.#units.get(unitId)
-    if (unit === undefined) return this.#shelved.forget(unitId, this.#remover)
+    if (unit === undefined) return this.#unloaded.forget(unitId, this.#remover)
     if (unit.state !== 'ended') return
     await unit.cleared
     // Keep the unit's user id reserved until its files are gone.
-    await unit.directory!.clearAway(this.#remover).finally(() => this.#units.delete(unitId))
+    await unit.directory!.removeInBackground(this.#remover).finally(() => this.#units.delete(unitId))
   }
 
   directoryOf(unitId: UnitId): UnitDirectory {
-    const directory = this.#units.get(unitId)?.directory ?? this.#shelved.directoryOf(unitId)
-    if (directory === undefined) throw nothingLeft(unitId)
+    const directory = this.#units.get(unitId)?.directory ?? this.#unloaded.directoryOf(unitId)
+    if (directory === undefined) throw unitNotFound(unitId)
     return directory
   }
 
@@ -266,13 +266,13 @@ export class LocalLauncher implements BackEnd {
   }
 
   runningUnit(unitId: UnitId): RunningUnit {
-    const { order, directory, cgroup, confinement, socket } = runningAmong(this.#units, unitId)
+    const { order, directory, cgroup, confinement, socket } = requireRunning(this.#units, unitId)
     const place = { node: this.#dependencies.self, directory: directory!, socketPath: socket?.path, confinement }
     return { order, directory: directory!, cgroup, confinement, env: unitEnvironment(order, place) }
   }
 
   orderOf(unitId: UnitId): UnitOrder | undefined {
-    return this.#units.get(unitId)?.order ?? this.#shelved.orderOf(unitId)
+    return this.#units.get(unitId)?.order ?? this.#unloaded.orderOf(unitId)
   }
 
   /** Reports staging progress, the only thing that a local unit waits for. */
@@ -296,12 +296,12 @@ export class LocalLauncher implements BackEnd {
     this.#watch()
   }
 
-  #follow(unit: Unit, { ended }: Begun): void {
+  #follow(unit: Unit, { ended }: StartedShim): void {
     unit.state = 'running'
-    unit.isAnnounced = true
+    unit.isExitReported = true
     void ended.then((isKnown) => {
       if (isKnown) return this.#settle(unit)
-      unit.isAnnounced = false
+      unit.isExitReported = false
       return undefined
     })
     this.#watch()
@@ -309,11 +309,11 @@ export class LocalLauncher implements BackEnd {
 
   /** Waits for the unit's first process. Returns undefined if the unit has ended. */
   async #groupOf(unit: Unit): Promise<ProcessMark | undefined> {
-    const giveUpMs = performance.now() + GROUP_WAIT_MS
+    const deadlineMs = performance.now() + GROUP_WAIT_MS
     while (!hasEnded(unit)) {
       const group = unit.directory?.group
       if (group !== undefined) return group
-      if (performance.now() > giveUpMs)
+      if (performance.now() > deadlineMs)
         throw new RoostError('UNIT_FAILED', `unit ${unit.order.unitId} has no process yet`, { certain: false })
       await new Promise((resolve) => setTimeout(resolve, GROUP_POLL_MS))
     }
@@ -326,7 +326,7 @@ export class LocalLauncher implements BackEnd {
     if (record === undefined || directory.claim()) {
       // The unit never started: either its order was not fully written, or we have just claimed it before its shim.
       const cgroup = cgroupOf(directory)
-      if (directory.isClaimed) await this.#endRemains(unitId, directory, cgroup)
+      if (directory.isClaimed) await this.#killOrphans(unitId, directory, cgroup)
       await cgroup?.remove().catch(() => {})
       directory.remove()
       return record && { order: record.order, state: 'never-started' }
@@ -334,12 +334,12 @@ export class LocalLauncher implements BackEnd {
     const unit = newUnit(record.order, 'running')
     unit.directory = directory
     unit.cgroup = cgroupOf(directory)
-    unit.confinement = directory.readConfinement() ?? confinementBefore(record.order)
+    unit.confinement = directory.readConfinement() ?? legacyConfinement(record.order)
     this.#units.set(unitId, unit)
     const shim = directory.shim
     const known = directory.readExit() ?? directory.readVerdict()
     if (known === undefined && record.isFromThisBoot && shim !== undefined && isRunning(shim)) {
-      await endPacking(directory, brakeOf(directory, unit.cgroup))
+      await endPacking(directory, freezerOf(directory, unit.cgroup))
       if (!record.order.attached) await this.#setup.rejoin(unit)
       this.#watch()
       return { order: record.order, state: 'running' }
@@ -362,7 +362,7 @@ export class LocalLauncher implements BackEnd {
     let exit = directory.readExit() ?? directory.readVerdict()
     if (exit === undefined) {
       const neverRan = directory.claim()
-      if (!neverRan && !attached) await this.#endRemains(unit.order.unitId, directory, unit.cgroup)
+      if (!neverRan && !attached) await this.#killOrphans(unit.order.unitId, directory, unit.cgroup)
       const vanished = attached ? `process ${attached.pid} has ended` : `${whyVanished}; the exit status is unknown`
       exit = neverRan
         ? { kind: 'unstartable', reason: 'its shim exited before the unit started' }
@@ -385,7 +385,7 @@ export class LocalLauncher implements BackEnd {
    * Kills a unit whose shim died without an exit record. It must not keep running, because it may be restarted
    * elsewhere.
    */
-  async #endRemains(unitId: UnitId, directory: UnitDirectory, cgroup: Cgroup | undefined): Promise<void> {
+  async #killOrphans(unitId: UnitId, directory: UnitDirectory, cgroup: Cgroup | undefined): Promise<void> {
     directory.declareDead()
     const group = directory.group
     try {
@@ -407,12 +407,12 @@ export class LocalLauncher implements BackEnd {
       if (unit.state !== 'running') continue
       running.push(unit)
       const { shim } = unit.directory!
-      if (!unit.isAnnounced && !(shim && isRunning(shim))) await this.#settle(unit)
+      if (!unit.isExitReported && !(shim && isRunning(shim))) await this.#settle(unit)
       else unit.bounding ??= this.#boundOutput(unit).finally(() => (unit.bounding = undefined))
     }
-    this.#look()
+    this.#sampleUsage()
     this.#quotas
-      .look(running, (unit, quotaBytes) => this.#killOverQuota(unit, quotaBytes))
+      .sample(running, (unit, quotaBytes) => this.#killOverQuota(unit, quotaBytes))
       .catch((cause: unknown) =>
         this.#dependencies.log.warn({ cause }, 'failed to measure the disk usage of sandboxes'),
       )
@@ -423,9 +423,9 @@ export class LocalLauncher implements BackEnd {
   }
 
   /** Samples all units that are due, reading the process table once. */
-  #look(ageMsMax?: number): void {
+  #sampleUsage(ageMsMax?: number): void {
     const nowMs = performance.now()
-    if (nowMs < this.#nextLookMs) return
+    if (nowMs < this.#nextSampleMs) return
     const running = [...this.#units.values()].filter(({ state }) => state === 'running')
     for (const unit of running) unit.meter ??= meterOf(unit)
     const due = running.filter(({ meter }) => meter?.isDue(nowMs, ageMsMax))
@@ -433,9 +433,9 @@ export class LocalLauncher implements BackEnd {
     const before = process.cpuUsage()
     const table = readProcesses()
     // The shim of a finished unit may already be running another unit.
-    for (const unit of due) if (unit.directory!.readExit() === undefined) unit.meter!.look(table, nowMs)
+    for (const unit of due) if (unit.directory!.readExit() === undefined) unit.meter!.sample(table, nowMs)
     const { user, system } = process.cpuUsage(before)
-    this.#nextLookMs = nowMs + (user + system) / 1_000 / LOOK_SHARE_MAX
+    this.#nextSampleMs = nowMs + (user + system) / 1_000 / SAMPLE_SHARE_MAX
   }
 
   /** Kills a unit without a grace period, in which it would keep writing. */

@@ -3,7 +3,7 @@ import { open, type FileHandle } from 'node:fs/promises'
 import { diskError } from '../disk/index.ts'
 import { requireKept } from './output-rotation.ts'
 
-export interface ReadOutputOptions {
+interface ReadOutputOptions {
   /** The offset to start at. Past the end of the file, the stream waits or ends at once. */
   readonly from: number
   /** If set, follows the file until this resolves, and then reads the remainder. */
@@ -13,7 +13,7 @@ export interface ReadOutputOptions {
 
 const CHUNK_BYTES = 64 * 1024
 /** The polling interval, for file systems on which a watch misses changes. */
-const LOOK_AGAIN_MS = 500
+const POLL_MS = 500
 
 /**
  * Streams an output file, at most one chunk ahead of the reader. Fails with `OUTPUT_ROTATED` if rotation overtakes the
@@ -52,14 +52,14 @@ async function* follow(file: string, options: ReadOutputOptions): AsyncGenerator
   try {
     while (!signal.aborted) {
       // Capture both before reading, so that no write before the end or since the last read is missed.
-      const isLastLook = changes.haveEnded
+      const isLastRead = changes.haveEnded
       const next = changes.next()
       const { bytesRead, buffer } = await handle.read(new Uint8Array(CHUNK_BYTES), 0, CHUNK_BYTES, position)
       if (bytesRead > 0) {
         if (buffer.subarray(0, bytesRead).includes(0)) await requireKept(file, position)
         position += bytesRead
         yield buffer.subarray(0, bytesRead)
-      } else if (isLastLook) return
+      } else if (isLastRead) return
       else await next
     }
   } finally {
@@ -78,7 +78,7 @@ class Changes {
   constructor(file: string, untilEnded: Promise<void> | undefined, signal: AbortSignal) {
     this.haveEnded = untilEnded === undefined
     this.#watcher = this.haveEnded ? undefined : watchQuietly(file, () => this.#wake())
-    this.#timer = setInterval(() => this.#wake(), LOOK_AGAIN_MS)
+    this.#timer = setInterval(() => this.#wake(), POLL_MS)
     const end = (): void => {
       this.haveEnded = true
       this.#wake()

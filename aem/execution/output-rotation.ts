@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { readFile, rename, stat, writeFile } from 'node:fs/promises'
 import { RoostError } from '../../overlay/index.ts'
-import { findProgram, spawnApart } from './system/index.ts'
+import { findProgram, spawnClean } from './system/index.ts'
 
 /**
  * Output is rotated in place by punching a hole at its start (fallocate(2)). The unit keeps writing to the same file,
@@ -22,7 +22,7 @@ export async function rotate(file: string, bytesMax: number): Promise<boolean> {
     // Record the offset first, so that no reader mistakes the hole for written zeros.
     await noteKept(file, from)
     const words = ['--punch-hole', '--offset', '0', '--length', String(from), file]
-    const [status] = await once(spawnApart(findProgram('fallocate') ?? 'false', words, { stdio: 'ignore' }), 'exit')
+    const [status] = await once(spawnClean(findProgram('fallocate') ?? 'false', words, { stdio: 'ignore' }), 'exit')
     if (status !== 0) await noteKept(file, before)
     return status === 0
   } catch {

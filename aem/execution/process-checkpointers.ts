@@ -5,7 +5,7 @@ import { findProgram } from './system/index.ts'
  * A tool that checkpoints and restores unmodified programs. Commands are shell fragments, in which `$dir` is the
  * checkpoint directory in the sandbox and `$@` is the unit's command.
  */
-export interface ProcessCheckpointer {
+interface ProcessCheckpointer {
   /** The tool is available if these programs exist and `probe` succeeds. */
   readonly programs: readonly string[]
   readonly probe?: string
@@ -20,9 +20,9 @@ export interface ProcessCheckpointer {
   /** Succeeds if a checkpoint exists. */
   readonly isSaved: string
   /** Restores the processes from the checkpoint. */
-  readonly goOn: string
+  readonly restore: string
   /** Forwards `$signal` to processes outside the unit's process group. */
-  readonly passOn?: string
+  readonly forwardSignal?: string
 }
 
 /** Signals meant for the program, which the wrapping shells must survive. */
@@ -59,7 +59,7 @@ export const PROCESS_CHECKPOINTERS: Readonly<Record<string, ProcessCheckpointer>
     begin: `dmtcp_launch --no-gzip ${DMTCP} "$@"`,
     save: 'rm -f "$dir"/ckpt_*; dmtcp_command --coord-port "$(cat "$dir/port")" --kcheckpoint >/dev/null',
     isSaved: 'ls "$dir"/ckpt_*.dmtcp',
-    goOn: `dmtcp_restart ${DMTCP} "$dir"/ckpt_*.dmtcp`,
+    restore: `dmtcp_restart ${DMTCP} "$dir"/ckpt_*.dmtcp`,
   },
   // https://criu.org, tested with 4.2.
   criu: {
@@ -75,11 +75,11 @@ export const PROCESS_CHECKPOINTERS: Readonly<Record<string, ProcessCheckpointer>
     save: `rm -rf "$dir/images"; mkdir "$dir/images"
       criu dump --tree "$(cat "$dir/pid")" ${CRIU} && readlink /proc/1/fd/1 /proc/1/fd/2 | cut -c2- >"$dir/images/streams"`,
     isSaved: 'test -s "$dir/images/streams"',
-    goOn: `(trap '' ${SIGNALS}
+    restore: `(trap '' ${SIGNALS}
       { read -r out; read -r err; } <"$dir/images/streams"
       criu restore ${CRIU} --inherit-fd "fd[1]:$out" --inherit-fd "fd[2]:$err"
       ${CRIU_STATUS})`,
-    passOn: 'kill -s "$signal" -- "-$(cat "$dir/pid")"',
+    forwardSignal: 'kill -s "$signal" -- "-$(cat "$dir/pid")"',
   },
 }
 
@@ -101,15 +101,15 @@ export function findProcessCheckpointers(): readonly string[] {
  * saves its state and exits with 85. Other signals go to the program.
  */
 export function savableCommand(run: string | readonly string[], name: string): readonly string[] {
-  const { around = [], begin, save, isSaved, goOn, passOn = ':' } = PROCESS_CHECKPOINTERS[name]!
+  const { around = [], begin, save, isSaved, restore, forwardSignal = ':' } = PROCESS_CHECKPOINTERS[name]!
   const text = `
 dir=$ROOST_SANDBOX/.${name}
 mkdir -p "$dir"
 asked= interrupted=
-pass_on() { interrupted=yes signal=$1; ${passOn}; }
+pass_on() { interrupted=yes signal=$1; ${forwardSignal}; }
 for signal in ${SIGNALS}; do trap "pass_on $signal" "$signal"; done
 trap 'interrupted=yes asked=yes; ${save} || touch "$ROOST_SANDBOX/${NOT_SAVED_NAME}"' URG
-if ${isSaved} >/dev/null 2>&1; then ${goOn} & else ${begin} & fi
+if ${isSaved} >/dev/null 2>&1; then ${restore} & else ${begin} & fi
 program=$!
 while wait "$program"; status=$?; [ "$interrupted" ]; do interrupted=; done
 [ "$asked" ] && ${isSaved} >/dev/null 2>&1 && exit 85

@@ -10,51 +10,57 @@ import { findProcesses, signalUntil, type UnitTrace } from './unit-processes.ts'
  */
 
 /** Stops and continues all processes of a unit. */
-export interface Brake {
-  hold(): Promise<void>
-  release(): Promise<void>
+export interface Freezer {
+  freeze(): Promise<void>
+  thaw(): Promise<void>
 }
 
 /** Returns a local unit's freezer: its cgroup's if available, otherwise SIGSTOP and SIGCONT. */
-export function brakeOf(directory: UnitDirectory, cgroup: Cgroup | undefined): Brake {
-  if (cgroup?.canFreeze) return { hold: () => cgroup.freeze(), release: () => cgroup.thaw() }
+export function freezerOf(directory: UnitDirectory, cgroup: Cgroup | undefined): Freezer {
+  if (cgroup?.canFreeze) return { freeze: () => cgroup.freeze(), thaw: () => cgroup.thaw() }
   return {
-    async hold() {
+    async freeze() {
       // A parent whose child was stopped between vfork and exec stays in uninterruptible sleep, which is as good as
       // stopped.
-      if (!(await signalUntil(traceOf(directory), 'SIGSTOP', ({ isStopped, isDeaf }) => isStopped || isDeaf)))
+      if (
+        !(await signalUntil(
+          traceOf(directory),
+          'SIGSTOP',
+          ({ isStopped, isUninterruptible }) => isStopped || isUninterruptible,
+        ))
+      )
         throw new Error('some processes of the unit could not be stopped')
     },
-    release: async () => void (await signalUntil(traceOf(directory), 'SIGCONT', ({ isStopped }) => !isStopped)),
+    thaw: async () => void (await signalUntil(traceOf(directory), 'SIGCONT', ({ isStopped }) => !isStopped)),
   }
 }
 
 /** Suspends a unit. If any process keeps running, resumes the unit and throws `UNIT_FAILED`. */
-export async function suspend(directory: UnitDirectory, brake: Brake): Promise<void> {
+export async function suspend(directory: UnitDirectory, freezer: Freezer): Promise<void> {
   if (directory.suspendedAtS !== undefined) return
   await directory.markSuspended(uptime())
   try {
-    await brake.hold()
+    await freezer.freeze()
   } catch (cause) {
-    await resume(directory, brake)
+    await resume(directory, freezer)
     throw new RoostError('UNIT_FAILED', 'the unit could not be suspended', { cause })
   }
 }
 
-export async function resume(directory: UnitDirectory, brake: Brake): Promise<void> {
+export async function resume(directory: UnitDirectory, freezer: Freezer): Promise<void> {
   const sinceS = directory.suspendedAtS
   if (sinceS === undefined) return
   // Remove the marker last: the shim waits for it to disappear and then reads the paused time.
   await directory.addPaused(Math.max(0, uptime() - sinceS) * 1_000)
-  await brake.release()
+  await freezer.thaw()
   directory.unmarkSuspended()
 }
 
 /** Cleans up after a checkpoint that a daemon restart interrupted, and resumes the unit. */
-export async function endPacking(directory: UnitDirectory, brake: Brake): Promise<void> {
+export async function endPacking(directory: UnitDirectory, freezer: Freezer): Promise<void> {
   await directory.removeArchives()
   if (!directory.isBeingPacked) return
-  await resume(directory, brake)
+  await resume(directory, freezer)
   directory.isBeingPacked = false
 }
 

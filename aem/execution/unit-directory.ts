@@ -96,7 +96,7 @@ export class UnitDirectory {
     }
   }
 
-  async keepOrder(order: UnitOrder): Promise<void> {
+  async writeOrder(order: UnitOrder): Promise<void> {
     await this.#replace('order', orderText(order))
   }
 
@@ -295,7 +295,7 @@ export class UnitDirectory {
   }
 
   /** Changes the owner of the unit's writable files, without following links. */
-  async give({ uid, gid }: { readonly uid: number; readonly gid: number }): Promise<void> {
+  async changeOwner({ uid, gid }: { readonly uid: number; readonly gid: number }): Promise<void> {
     // Walk manually: a recursive `readdir` follows links, and a restored sandbox may have one to /etc. Use bytes: a
     // name that is not UTF-8 could decode to the name of such a link.
     const paths: Buffer[] = [Buffer.from(this.work), Buffer.from(this.tmp)]
@@ -318,7 +318,7 @@ export class UnitDirectory {
   }
 
   /** Removes the directory in a child process, whatever the unit left in it. */
-  async clearAway(remover: Remover): Promise<void> {
+  async removeInBackground(remover: Remover): Promise<void> {
     this.removeSocket()
     await remover.remove(this.path)
   }
@@ -349,7 +349,7 @@ export class UnitDirectory {
  * Parses `exited 3 .`, `timeout 143 .`, `oom 137 .` or `unleased 143 .`; the full stop marks a complete record. A
  * status above 128 means a signal unless `itself` follows.
  */
-export function parseExit(text: string): UnitExit | undefined {
+function parseExit(text: string): UnitExit | undefined {
   const match = /^(exited|timeout|oom|unleased) (\d{1,3}) \.\s(itself)?/.exec(text)
   if (!match) return undefined
   if (match[1] !== 'exited') return { kind: match[1] as 'timeout' | 'oom' | 'unleased' }

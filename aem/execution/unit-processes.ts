@@ -14,12 +14,12 @@ export interface UnitTrace {
   readonly sandbox: string
 }
 
-export interface FoundProcess {
+interface FoundProcess {
   readonly pid: number
   /** True if the process is stopped by a signal. */
   readonly isStopped: boolean
   /** True in uninterruptible sleep. The process handles pending signals as soon as it wakes. */
-  readonly isDeaf: boolean
+  readonly isUninterruptible: boolean
 }
 
 /** Lists a unit's processes, excluding zombies. Returns an empty list without /proc. */
@@ -39,7 +39,7 @@ export function findProcesses(trace: UnitTrace): FoundProcess[] {
   }
   return processes
     .filter(({ pid, state }) => found.has(pid) && state !== 'Z' && state !== 'X')
-    .map(({ pid, state }) => ({ pid, isStopped: state === 'T' || state === 't', isDeaf: state === 'D' }))
+    .map(({ pid, state }) => ({ pid, isStopped: state === 'T' || state === 't', isUninterruptible: state === 'D' }))
 }
 
 /**

@@ -5,7 +5,7 @@ import { RoostError, type PeerId } from '../../overlay/index.ts'
 import type { GridFiles, JobSocket, Log } from '../../overlay/contract/index.ts'
 import { diskError, isSafeName, resolveWithin } from '../disk/index.ts'
 import type { PeerList, UnitId, UnitOrder } from '../protocol/index.ts'
-import { Confinements, type Occupants } from './confinement.ts'
+import { Confinements, type ResidentUnits } from './confinement.ts'
 import { savedNumberOf, unitEnvironment } from './environment.ts'
 import {
   fetchInputs,
@@ -18,11 +18,11 @@ import {
   type SandboxSource,
 } from './staging/index.ts'
 import { packEnvironment, type IsolatedView } from './isolation/index.ts'
-import type { ExecutionMeans } from './host-capabilities.ts'
-import { beginHere, type Begun, type ShimOptions } from './shim/index.ts'
+import type { HostCapabilities } from './host-capabilities.ts'
+import { startShellShim, type StartedShim, type ShimOptions } from './shim/index.ts'
 import type { HostOf } from './peers.ts'
 import { savableCommand } from './process-checkpointers.ts'
-import { requireWanted, type Unit } from './unit.ts'
+import { requireNotCancelled, type Unit } from './unit.ts'
 import { UnitDirectory } from './unit-directory.ts'
 import { UnitSocket } from './unit-socket.ts'
 
@@ -41,7 +41,7 @@ export interface SetupDependencies {
   /** Resolves node addresses for the peer files, which have none without it. */
   readonly hostOf?: HostOf
   /** The result of `probeHost`. Default: no capabilities. */
-  readonly means?: ExecutionMeans
+  readonly capabilities?: HostCapabilities
   /** Serves the job API on a Unix socket at `path`. If absent, units get no socket. */
   readonly serveJob?: (path: string, job: { readonly id: string; readonly unit: UnitId }) => Promise<JobSocket>
 }
@@ -56,17 +56,17 @@ export class UnitSetup {
   constructor(
     dependencies: SetupDependencies,
     graceMs: number,
-    occupants: Occupants = { units: () => [], shelved: () => [] },
+    residents: ResidentUnits = { units: () => [], unloaded: () => [] },
   ) {
     this.#dependencies = dependencies
     this.#graceMs = graceMs
-    this.#confinements = new Confinements(dependencies.means ?? {}, occupants)
+    this.#confinements = new Confinements(dependencies.capabilities ?? {}, residents)
   }
 
   /** Returns the reason why this node cannot run the unit, if there is one. */
   objectionTo(order: UnitOrder): string | undefined {
     const { tool } = order.checkpoint ?? {}
-    if (tool !== undefined && !this.#dependencies.means?.checkpointers?.includes(tool))
+    if (tool !== undefined && !this.#dependencies.capabilities?.checkpointers?.includes(tool))
       return `this node has no ${tool}`
     return this.#confinements.objectionTo(order)
   }
@@ -80,7 +80,7 @@ export class UnitSetup {
     if (order.saved || order.checkpoint?.from) await this.#restore(unit)
     else await this.#fetchInputs(unit)
     await this.#contain(unit)
-    requireWanted(unit)
+    requireNotCancelled(unit)
     if (order.workdir === undefined) return directory.work
     return makeWorkdir(directory.work, order.workdir)
   }
@@ -91,7 +91,7 @@ export class UnitSetup {
     const archive = directory!.archive(savedNumberOf(order)!)
     await fetchSaved(order, archive, preparation.signal)
     // Unpack as the unit's user, as when packing. Remaining files change owner when the unit starts.
-    if (confinement?.user) await directory!.give(confinement.user)
+    if (confinement?.user) await directory!.changeOwner(confinement.user)
     await unpackSandbox(archive, directory!.work, confinement?.user)
     await directory!.removeArchives()
   }
@@ -109,8 +109,8 @@ export class UnitSetup {
       throw thrown
     }
     const { sandboxSource: sourceOf, files } = this.#dependencies
-    const means = { sourceOf, files, hasNetwork: unit.confinement?.hasNetwork ?? true }
-    await fetchRemoteInputs(order, staging, means, unit.preparation.signal)
+    const sources = { sourceOf, files, hasNetwork: unit.confinement?.hasNetwork ?? true }
+    await fetchRemoteInputs(order, staging, sources, unit.preparation.signal)
     unit.staging = undefined
   }
 
@@ -123,29 +123,29 @@ export class UnitSetup {
     if (confinement === undefined) return
     const contained = this.#confinements.contain(confinement, order, directory!.work)
     await Promise.race([contained, once(preparation.signal, 'abort')])
-    requireWanted(unit)
+    requireNotCancelled(unit)
     unit.confinement = await contained
     await directory!.writeConfinement(unit.confinement)
   }
 
   /** Starts the unit's shim. */
-  async begin(unit: Unit, cwd: string): Promise<Begun> {
+  async begin(unit: Unit, cwd: string): Promise<StartedShim> {
     const { order, confinement } = unit
     const directory = unit.directory!
-    const { means = {}, self } = this.#dependencies
-    const isolator = confinement && means.isolator
+    const { capabilities = {}, self } = this.#dependencies
+    const isolator = confinement && capabilities.isolator
     const [socket] = await Promise.all([this.#openSocket(unit), this.#makeCgroup(unit)])
-    this.tellPeers(unit)
-    if (confinement?.user) await directory.give(confinement.user)
+    this.writePeerFiles(unit)
+    if (confinement?.user) await directory.changeOwner(confinement.user)
     const env = unitEnvironment(order, { node: self, directory, socketPath: socket?.path, confinement })
     const outerPath = process.env['PATH'] ?? '/usr/bin:/bin'
     const { packed, unpack = [] } = isolator ? packEnvironment(env) : {}
-    const isMemoryHeld = unit.cgroup !== undefined && means.cgroups?.powers.has('memory')
+    const isMemoryLimited = unit.cgroup !== undefined && capabilities.cgroups?.features.has('memory')
     const shim: ShimOptions = {
       dir: directory.path,
       path: isolator ? outerPath : env['PATH']!,
       timeMs: order.limits.timeMs,
-      memoryBytes: isMemoryHeld ? undefined : order.limits.memoryBytes,
+      memoryBytes: isMemoryLimited ? undefined : order.limits.memoryBytes,
       graceMs: this.#graceMs,
       run: order.checkpoint?.tool === undefined ? order.run : savableCommand(order.run, order.checkpoint.tool),
       needsFiles: order.checkpoint?.tool !== undefined,
@@ -155,13 +155,13 @@ export class UnitSetup {
     if (unit.leasedUntilMs !== undefined) directory.lease(unit.leasedUntilMs)
     const outerEnv = isolator ? { ...packed, ROOST_SANDBOX: directory.work } : env
     const beginning = { shim, cwd, env: { ...outerEnv, PATH: outerPath } }
-    return means.nursery ? means.nursery.begin(beginning) : beginHere(beginning)
+    return capabilities.forkServer ? capabilities.forkServer.begin(beginning) : startShellShim(beginning)
   }
 
   /** Restores the socket and peer files of a unit that survived a daemon restart. */
   async rejoin(unit: Unit): Promise<void> {
     await this.#openSocket(unit, unit.directory!.readSocketPath())
-    this.tellPeers(unit)
+    this.writePeerFiles(unit)
   }
 
   /**
@@ -189,7 +189,7 @@ export class UnitSetup {
   }
 
   /** Writes the peer files. Errors are only logged, so that a full disk does not fail the unit. */
-  tellPeers({ order, directory }: Unit): void {
+  writePeerFiles({ order, directory }: Unit): void {
     const { hostOf = () => undefined, log } = this.#dependencies
     try {
       directory!.peers.write(order, hostOf)
@@ -200,15 +200,15 @@ export class UnitSetup {
 
   /** Applies a new peer list, ignoring stale ones. Throws `STORE_FAILED` if the update must be sent again. */
   async regroup(unit: Unit, { asOf, peers, absent }: PeerList): Promise<void> {
-    if (unit.lineupAsOf >= asOf) return
-    const before = unit.lineupAsOf
-    unit.lineupAsOf = asOf
+    if (unit.peerListAsOf >= asOf) return
+    const before = unit.peerListAsOf
+    unit.peerListAsOf = asOf
     unit.order = { ...unit.order, peers, ...(absent && { absent }) }
-    this.tellPeers(unit)
+    this.writePeerFiles(unit)
     try {
-      await unit.directory!.keepOrder(unit.order)
+      await unit.directory!.writeOrder(unit.order)
     } catch (thrown) {
-      unit.lineupAsOf = before
+      unit.peerListAsOf = before
       throw diskError(thrown, "cannot store the job's peer list", 'STORE_FAILED')
     }
   }
@@ -221,8 +221,11 @@ export class UnitSetup {
     try {
       const { confinement } = unit
       const serve = (path: string): Promise<JobSocket> => serveJob(path, { id: jobId, unit: unitId })
-      unit.socket = await UnitSocket.open(unit.directory!, serve, { isApart: confinement !== undefined, path: before })
-      if (confinement?.user) await unit.socket.give(confinement.user)
+      unit.socket = await UnitSocket.open(unit.directory!, serve, {
+        isSeparate: confinement !== undefined,
+        path: before,
+      })
+      if (confinement?.user) await unit.socket.changeOwner(confinement.user)
     } catch (cause) {
       log.warn({ unit: unitId, cause }, 'failed to open the API socket of a unit')
     }
@@ -231,12 +234,12 @@ export class UnitSetup {
 
   /** Creates the unit's cgroup if it needs one. On failure the unit runs with a per-process memory limit instead. */
   async #makeCgroup(unit: Unit): Promise<void> {
-    const { means, log } = this.#dependencies
+    const { capabilities, log } = this.#dependencies
     if (!needsCgroup(unit.order)) return
     const { cores, limits, unitId } = unit.order
     const directory = unit.directory!
     try {
-      unit.cgroup = await means?.cgroups?.make(basename(directory.path), { cores, ...limits })
+      unit.cgroup = await capabilities?.cgroups?.make(basename(directory.path), { cores, ...limits })
       if (unit.cgroup) await directory.writeCgroup(unit.cgroup.record)
     } catch (cause) {
       log.warn({ unit: unitId, cause }, 'failed to create the cgroup of a unit')

@@ -31,14 +31,14 @@ export class UnitSocket {
   static async open(
     directory: UnitDirectory,
     serve: (path: string) => Promise<JobSocket>,
-    { isApart, path: before }: { readonly isApart: boolean; readonly path: string | undefined },
+    { isSeparate, path: before }: { readonly isSeparate: boolean; readonly path: string | undefined },
   ): Promise<UnitSocket> {
-    const path = before ?? (await choosePath(directory, isApart))
+    const path = before ?? (await choosePath(directory, isSeparate))
     return new UnitSocket(path, await serve(path))
   }
 
   /** Changes the owner, so that the unit's user can connect. */
-  async give({ uid, gid }: { readonly uid: number; readonly gid: number }): Promise<void> {
+  async changeOwner({ uid, gid }: { readonly uid: number; readonly gid: number }): Promise<void> {
     await chown(dirname(this.path), uid, gid)
     await chown(this.path, uid, gid)
   }
@@ -49,10 +49,10 @@ export class UnitSocket {
   }
 }
 
-async function choosePath(directory: UnitDirectory, isApart: boolean): Promise<string> {
+async function choosePath(directory: UnitDirectory, isSeparate: boolean): Promise<string> {
   const inside = join(directory.path, NAME)
   const path =
-    !isApart && Buffer.byteLength(inside) <= PATH_BYTES_MAX
+    !isSeparate && Buffer.byteLength(inside) <= PATH_BYTES_MAX
       ? inside
       : join(await mkdtemp(join(shortPlace(), FALLBACK_PREFIX)), NAME)
   directory.writeSocketPath(path)

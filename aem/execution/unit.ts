@@ -12,7 +12,7 @@ import type { UnitSocket } from './unit-socket.ts'
 export interface Unit {
   order: UnitOrder
   /** The number of the job event that the peer list reflects. */
-  lineupAsOf: number
+  peerListAsOf: number
   directory: UnitDirectory | undefined
   state: 'preparing' | 'running' | 'ended'
   /** Aborts the preparation of the sandbox. */
@@ -20,7 +20,7 @@ export interface Unit {
   /** Set while input files are being fetched. */
   staging: Staging | undefined
   /** True if the shim's exit will be reported; otherwise it is polled. */
-  isAnnounced: boolean
+  isExitReported: boolean
   outputStoppedAtMs: number | undefined
   /** Set while the output is being checked or rotated. */
   bounding?: Promise<void> | undefined
@@ -38,14 +38,14 @@ export interface Unit {
 }
 
 /** Creates the error for a unit that never ran here or whose directory is gone. */
-export function nothingLeft(unitId: UnitId): RoostError {
+export function unitNotFound(unitId: UnitId): RoostError {
   return new RoostError('UNIT_NOT_FOUND', `unit ${unitId} has no files on this node`, {
     hint: 'its sandbox may have been removed; use `roost show JOB` to see where it ran',
   })
 }
 
 /** Returns a running unit. Throws `CONFLICT` if it is not running on this node. */
-export function runningAmong<Known extends Unit>(units: ReadonlyMap<UnitId, Known>, unitId: UnitId): Known {
+export function requireRunning<Known extends Unit>(units: ReadonlyMap<UnitId, Known>, unitId: UnitId): Known {
   const unit = units.get(unitId)
   if (unit?.state === 'running' && unit.directory?.group !== undefined) return unit
   throw new RoostError('CONFLICT', `unit ${unitId} is not running on this node`, {
@@ -54,7 +54,7 @@ export function runningAmong<Known extends Unit>(units: ReadonlyMap<UnitId, Know
 }
 
 /** Throws `CANCELLED` if the unit was stopped during preparation. */
-export function requireWanted({ preparation }: Unit): void {
+export function requireNotCancelled({ preparation }: Unit): void {
   if (preparation.signal.aborted) throw new RoostError('CANCELLED', 'the unit was stopped before it started')
 }
 
@@ -75,12 +75,12 @@ export function hasEnded(unit: Unit): boolean {
 export function newUnit(order: UnitOrder, state: Unit['state']): Unit {
   return {
     order,
-    lineupAsOf: 0,
+    peerListAsOf: 0,
     directory: undefined,
     state,
     preparation: new AbortController(),
     staging: undefined,
-    isAnnounced: false,
+    isExitReported: false,
     outputStoppedAtMs: undefined,
     socket: undefined,
     cgroup: undefined,

@@ -1,27 +1,31 @@
 import type { UnitId, UnitOrder } from '../protocol/index.ts'
 import type { Remover } from './system/index.ts'
-import { nothingLeft } from './unit.ts'
+import { unitNotFound } from './unit.ts'
 import { UnitDirectory } from './unit-directory.ts'
-import type { Holder } from './user-ids.ts'
+import type { UserAssignment } from './user-ids.ts'
 
 /** Tracks long-finished units, which may be many, by directory path. Everything else is read from disk on demand. */
-export class ShelvedUnits {
+export class UnloadedUnits {
   readonly #units = new Map<UnitId, { readonly path: string; readonly uid: number | undefined }>()
   /** The assignments by user id, each with its number of units. */
-  readonly #holders = new Map<number, Holder & { count: number }>()
+  readonly #assignments = new Map<number, UserAssignment & { count: number }>()
 
   /** The user ids that these units still occupy. */
-  get holders(): Iterable<Holder> {
-    return this.#holders.values()
+  get assignments(): Iterable<UserAssignment> {
+    return this.#assignments.values()
   }
 
   add(unitId: UnitId, directory: UnitDirectory): void {
     const user = directory.readConfinement()?.user
     this.#units.set(unitId, { path: directory.path, uid: user?.uid })
     if (user === undefined) return
-    const holder = this.#holders.get(user.uid) ?? { owner: directory.readOrder()?.order.owner ?? '', user, count: 0 }
-    holder.count++
-    this.#holders.set(user.uid, holder)
+    const assignment = this.#assignments.get(user.uid) ?? {
+      owner: directory.readOrder()?.order.owner ?? '',
+      user,
+      count: 0,
+    }
+    assignment.count++
+    this.#assignments.set(user.uid, assignment)
   }
 
   directoryOf(unitId: UnitId): UnitDirectory | undefined {
@@ -33,7 +37,7 @@ export class ShelvedUnits {
   orderOf(unitId: UnitId): UnitOrder | undefined {
     const directory = this.directoryOf(unitId)
     const order = directory?.readOrder()?.order
-    if (directory && !order) throw nothingLeft(unitId)
+    if (directory && !order) throw unitNotFound(unitId)
     return order
   }
 
@@ -41,9 +45,9 @@ export class ShelvedUnits {
   async forget(unitId: UnitId, remover: Remover): Promise<void> {
     const unit = this.#units.get(unitId)
     if (unit === undefined) return
-    await new UnitDirectory(unit.path).clearAway(remover)
+    await new UnitDirectory(unit.path).removeInBackground(remover)
     // Release the user id only after the files are gone.
-    if (this.#units.delete(unitId) && unit.uid !== undefined && --this.#holders.get(unit.uid)!.count === 0)
-      this.#holders.delete(unit.uid)
+    if (this.#units.delete(unitId) && unit.uid !== undefined && --this.#assignments.get(unit.uid)!.count === 0)
+      this.#assignments.delete(unit.uid)
   }
 }

@@ -21,7 +21,7 @@ export function parseUserIds(text: unknown): UserIds | undefined {
 }
 
 /** The assignment of a user id to a member. It lasts while the member's units have files on this node. */
-export interface Holder {
+export interface UserAssignment {
   readonly owner: string
   readonly user: UnitUser | undefined
 }
@@ -30,12 +30,12 @@ export interface Holder {
  * Returns the user for a member's units, or undefined if no id is free. An id is reassigned only after all its files
  * are gone, so the unit directories are the record of assignments.
  */
-export function userFor(owner: string, ids: UserIds, holders: Iterable<Holder>): UnitUser | undefined {
+export function userFor(owner: string, ids: UserIds, assignments: Iterable<UserAssignment>): UnitUser | undefined {
   const taken = new Set<number>()
-  for (const holder of holders) {
-    if (holder.user === undefined) continue
-    if (holder.owner === owner && isAmong(holder.user.uid, ids)) return holder.user
-    taken.add(holder.user.uid)
+  for (const assignment of assignments) {
+    if (assignment.user === undefined) continue
+    if (assignment.owner === owner && isAmong(assignment.user.uid, ids)) return assignment.user
+    taken.add(assignment.user.uid)
   }
   for (let uid = ids.first; uid <= ids.last; uid++) if (!taken.has(uid)) return { uid, gid: uid }
   return undefined

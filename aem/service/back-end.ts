@@ -6,7 +6,7 @@ import {
   BATCH_SYSTEMS,
   BatchLauncher,
   BatchQueue,
-  findMeans,
+  probeHost,
   LAUNCHER_OPTIONS,
   LocalLauncher,
   parseUserIds,
@@ -15,7 +15,7 @@ import {
   type BackEnd,
   type BatchDependencies,
   type BatchSystem,
-  type ExecutionMeans,
+  type HostCapabilities,
 } from '../execution/index.ts'
 
 type Dependencies = Pick<
@@ -30,19 +30,19 @@ export async function openBackEnd(host: Host, dependencies: Dependencies): Promi
     const { system, directory, ...place } = readBatch(config['batch'])
     const queue = new BatchQueue(batchSystem(system), place)
     const root = directory ?? join(dataDir, 'batch')
-    const isolationLacks = `${queue.name} runs all units as the daemon's user, on hosts that the daemon cannot inspect`
-    const means = { users: usersOf(host), isolationLacks }
-    const launcher = new BatchLauncher({ self, log, queue, root, means, ...dependencies })
+    const isolationProblem = `${queue.name} runs all units as the daemon's user, on hosts that the daemon cannot inspect`
+    const capabilities = { users: usersOf(host), isolationProblem }
+    const launcher = new BatchLauncher({ self, log, queue, root, capabilities, ...dependencies })
     await launcher.ready()
     return launcher
   }
   const root = join(dataDir, 'units')
-  const means = await findMeans({ root, images: join(dataDir, 'images'), offeredImages: imagesOf(host) }, log)
+  const capabilities = await probeHost({ root, images: join(dataDir, 'images'), offeredImages: imagesOf(host) }, log)
   const serveJob: Host['serveJob'] = (path, job) => host.serveJob(path, job)
   const { user } = host.trust
-  const held = { ...means, users: usersOf(host) }
+  const held = { ...capabilities, users: usersOf(host) }
   return new LocalLauncher(
-    { self, user, log, root, means: held, serveJob, ...dependencies },
+    { self, user, log, root, capabilities: held, serveJob, ...dependencies },
     { ...LAUNCHER_OPTIONS, diskBytesMax: diskOf(host) },
   )
 }
@@ -55,7 +55,7 @@ function diskOf({ config: { disk } }: Host): number | undefined {
 }
 
 /** Reads `plugins.aem.users`, the user ids for other members' units. Applies only if the daemon runs as root. */
-function usersOf({ config: { users }, trust }: Host): ExecutionMeans['users'] {
+function usersOf({ config: { users }, trust }: Host): HostCapabilities['users'] {
   const ids = users === undefined ? USER_IDS_DEFAULT : parseUserIds(users)
   if (ids === undefined && users !== false)
     throw new RoostError(

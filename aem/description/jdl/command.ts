@@ -25,12 +25,12 @@ export function readCommand(ad: JobAd, { draft, parameters, launcher }: CommandC
       ad.origin('Executable'),
       'this attribute is required; name a program on the nodes or in the InputSandbox',
     )
-  const brought = stageInputs(ad, { draft, parameters })
-  const program = filledIn(brought.includes(executable) ? `./${executable}` : executable, parameters)
+  const staged = stageInputs(ad, { draft, parameters })
+  const program = expandingWord(staged.includes(executable) ? `./${executable}` : executable, parameters)
   const words = readArguments(ad, { draft, parameters })
   const command = [launcher, program, words].filter(Boolean).join(' ')
   const streams = readStreams(ad, parameters)
-  const [before, after] = [hook(ad, 'Prologue', brought), hook(ad, 'Epilogue', brought)]
+  const [before, after] = [hook(ad, 'Prologue', staged), hook(ad, 'Epilogue', staged)]
   const directories = makeDirectories(streams)
   return [
     ...parameters.before,
@@ -44,11 +44,11 @@ export function readCommand(ad: JobAd, { draft, parameters, launcher }: CommandC
 }
 
 /** Builds the prologue or epilogue command. Its program is resolved like the job's. */
-function hook(ad: JobAd, name: 'Prologue' | 'Epilogue', brought: readonly string[]): string | undefined {
+function hook(ad: JobAd, name: 'Prologue' | 'Epilogue', staged: readonly string[]): string | undefined {
   const program = ad.text(name)
   const words = ad.text(`${name}Arguments`)
   if (program === undefined) return undefined
-  return `${quote(brought.includes(program) ? `./${program}` : program)}${words ? ` ${words}` : ''}`
+  return `${quote(staged.includes(program) ? `./${program}` : program)}${words ? ` ${words}` : ''}`
 }
 
 /**
@@ -110,14 +110,15 @@ function readEnvironment(ad: JobAd, { draft, parameters }: Context): string[] {
   for (const text of ad.texts('Environment')) {
     const [, name, value] = /^\s*([A-Za-z_]\w*)\s*=([^]*)$/.exec(text) ?? []
     if (name === undefined) throw draft.fault(origin, `expected \`NAME=VALUE\`, got \`${text}\``)
-    if (value!.includes('$') || parameters.isIn(text)) made.push(`export ${filledIn(`${name}=${value}`, parameters)}`)
+    if (value!.includes('$') || parameters.isIn(text))
+      made.push(`export ${expandingWord(`${name}=${value}`, parameters)}`)
     else draft.set(['env', name], value!, origin)
   }
   return made
 }
 
 /** Returns a shell word that expands environment variables and the job's parameter. */
-function filledIn(text: string, parameters: Parameters): string {
+function expandingWord(text: string, parameters: Parameters): string {
   return text
     .split(/(\$[A-Za-z]\w*|\$\{\w+\})/)
     .filter((part) => part !== '')

@@ -2,7 +2,7 @@ import { Ad, asRoostError, RoostError, type Expression } from '../../../overlay/
 import { Draft } from '../draft.ts'
 import { where, type JobText } from '../job-text.ts'
 import { JobAd, parseJdl, type JdlSource } from './job-ad.ts'
-import { noteOthers, readJob } from './job.ts'
+import { noteIgnored, readJob } from './job.ts'
 import { readNodes } from './nodes.ts'
 
 /** Detects JDL: after any comments, the text starts with `name =`, optionally inside brackets. */
@@ -24,21 +24,21 @@ export function parseJdlJobs(text: string, file: string): readonly JobText[] {
   const type = (ad.text('Type') ?? 'job').toLowerCase()
   if (type === 'job') {
     readJob(ad, draft)
-    noteOthers(ad, draft)
+    noteIgnored(ad, draft)
     return [draft.finish(ad.origin('Executable'))]
   }
   if (type !== 'collection' && type !== 'dag')
     throw draft.unsupported(ad.origin('Type'), 'supported types are `job`, `collection` and `dag`')
   const jobs = readNodes(ad, draft, source).map((node) => {
     const own = new Draft(source)
-    const job = new JobAd(node.ad, { draft: own, source, around: ad })
+    const job = new JobAd(node.ad, { draft: own, source, parent: ad })
     readJob(job, own, node.name)
-    noteOthers(job, own)
+    noteIgnored(job, own)
     for (const name of node.after) own.append(['after'], name, ad.origin('Dependencies'))
     return { own, job }
   })
   // Unused attributes of the enclosing ad are known only after all jobs are read. Report them once.
-  noteOthers(ad, jobs[0]!.own)
+  noteIgnored(ad, jobs[0]!.own)
   return jobs.map(({ own, job }) => own.finish(job.origin('Executable')))
 }
 

@@ -35,14 +35,14 @@ export function parseJdl(text: string, offsets: WeakMap<Expression, number>): Ad
  */
 export class JobAd {
   readonly #ad: Ad
-  readonly #around: JobAd | undefined
+  readonly #parent: JobAd | undefined
   readonly #draft: Draft
   readonly #source: JdlSource
   readonly #known = new Set<string>()
 
-  constructor(ad: Ad, { draft, source, around }: { draft: Draft; source: JdlSource; around?: JobAd | undefined }) {
+  constructor(ad: Ad, { draft, source, parent }: { draft: Draft; source: JdlSource; parent?: JobAd | undefined }) {
     this.#ad = ad
-    this.#around = around
+    this.#parent = parent
     this.#draft = draft
     this.#source = source
   }
@@ -56,7 +56,7 @@ export class JobAd {
     const key = name.toLowerCase()
     const entries = [...this.#ad.entries]
     const found = entries.find((one) => one.name.toLowerCase() === key)
-    if (!found && this.#around?.has(name)) return this.#around.origin(name)
+    if (!found && this.#parent?.has(name)) return this.#parent.origin(name)
     const entry = found ?? entries[0]
     const offset = entry ? this.#source.offsets.get(entry.expression) : undefined
     return { ...positionAt(this.#source.text, offset ?? 0), name: found?.name ?? name }
@@ -64,7 +64,7 @@ export class JobAd {
 
   value(name: string): Value {
     this.#known.add(name.toLowerCase())
-    if (this.#ad.lookup(name.toLowerCase()) === undefined) return this.#around?.value(name)
+    if (this.#ad.lookup(name.toLowerCase()) === undefined) return this.#parent?.value(name)
     const value = evaluateAttribute(this.#ad, name)
     if (isError(value))
       throw this.#draft.fault(this.origin(name), `cannot evaluate this attribute: ${value.reason ?? 'error'}`)
@@ -98,13 +98,13 @@ export class JobAd {
   /** Returns an attribute's unevaluated expression. */
   #expression(name: string): Expression | undefined {
     const own = this.#ad.lookup(name.toLowerCase())
-    return own === undefined && this.#around ? this.#around.#expression(name) : own
+    return own === undefined && this.#parent ? this.#parent.#expression(name) : own
   }
 
   #take(name: string): Expression | undefined {
     this.#known.add(name.toLowerCase())
     const own = this.#ad.lookup(name.toLowerCase())
-    return own === undefined && this.#around ? this.#around.#take(name) : own
+    return own === undefined && this.#parent ? this.#parent.#take(name) : own
   }
 
   /** Returns a list's unevaluated items, which may be unquoted node names. A single value counts as a list of one. */

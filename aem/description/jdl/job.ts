@@ -9,7 +9,7 @@ import {
   referencedNames,
   resolvedName,
 } from '../../../overlay/index.ts'
-import { BEYOND_ATTRIBUTE, readBeyond } from '../extension-fields.ts'
+import { EXTENSION_ATTRIBUTE, readExtensionFields } from '../extension-fields.ts'
 import type { Draft, Origin } from '../draft.ts'
 import { readCommand, readOutputs } from './command.ts'
 import { readData, readDestination } from './data.ts'
@@ -74,16 +74,16 @@ export function readJob(ad: JobAd, draft: Draft, name?: string): void {
     given ?? posix.basename(ad.text('Executable') ?? ''),
     ad.origin(given ? 'NodeName' : 'Executable'),
   )
-  const launcher = readRoom(ad, draft, types.has('mpich') || types.has('mpi'))
+  const launcher = readResources(ad, draft, types.has('mpich') || types.has('mpi'))
   draft.set(['run'], readCommand(ad, { draft, parameters, launcher }), ad.origin('Executable'))
   readData(ad, { draft, parameters })
   readOutputs(ad, { draft, parameters })
   readDestination(ad, { draft, parameters })
-  readChoice(ad, draft, parameters)
+  readNodeSelection(ad, draft, parameters)
   const retries = ad.has('RetryCount') ? 'RetryCount' : 'DefaultNodeRetryCount'
   if (ad.has(retries)) draft.set(['retry', 'node-loss'], ad.integer(retries), ad.origin(retries))
-  const beyond = ad.text(BEYOND_ATTRIBUTE)
-  if (beyond !== undefined) readBeyond(beyond, draft, ad.origin(BEYOND_ATTRIBUTE))
+  const beyond = ad.text(EXTENSION_ATTRIBUTE)
+  if (beyond !== undefined) readExtensionFields(beyond, draft, ad.origin(EXTENSION_ATTRIBUTE))
 }
 
 function readTypes(ad: JobAd, draft: Draft): ReadonlySet<string> {
@@ -101,7 +101,7 @@ function readTypes(ad: JobAd, draft: Draft): ReadonlySet<string> {
 }
 
 /** Sets the core count. For an MPI job, returns the command that starts its processes, all on one node. */
-function readRoom(ad: JobAd, draft: Draft, isMpi: boolean): string | undefined {
+function readResources(ad: JobAd, draft: Draft, isMpi: boolean): string | undefined {
   const name = ad.has('CPUNumber') ? 'CPUNumber' : 'NodeNumber'
   const [count, hosts] = [ad.integer(name), ad.integer('HostNumber')]
   const origin = ad.origin(name)
@@ -115,11 +115,11 @@ function readRoom(ad: JobAd, draft: Draft, isMpi: boolean): string | undefined {
   return `mpirun -np ${count}`
 }
 
-function readChoice(ad: JobAd, draft: Draft, parameters: Parameters): void {
+function readNodeSelection(ad: JobAd, draft: Draft, parameters: Parameters): void {
   for (const name of ['Requirements', 'Rank']) {
     const written = ad.condition(name)
     if (written === undefined) continue
-    const expression = name === 'Rank' ? written : beyondProduction(written)
+    const expression = name === 'Rank' ? written : withoutProductionCheck(written)
     const origin = ad.origin(name)
     if (parameters.isIn(expression)) throw draft.unsupported(origin, '`_PARAM_` is not supported in this attribute')
     noteUnknown(expression, draft, origin)
@@ -132,7 +132,7 @@ function readChoice(ad: JobAd, draft: Draft, parameters: Parameters): void {
  * Removes the customary `GlueCEStateStatus == "Production"` condition. Nodes out of production accept no jobs anyway,
  * and a condition on a dynamic attribute would keep the job from waiting in node queues.
  */
-function beyondProduction(requirements: string): string {
+function withoutProductionCheck(requirements: string): string {
   const conditions = conjunctsOf(parseExpression(requirements)).map(({ written }) => written)
   const others = conditions.filter((condition) => !isExpressionEqual(condition, IN_PRODUCTION))
   if (others.length === conditions.length) return requirements
@@ -150,15 +150,15 @@ function noteUnknown(expression: string, draft: Draft, origin: Origin): void {
 }
 
 /** How many ignored attributes get their own warning. Ads written by a broker have about 20. */
-const OTHERS_TOLD_MAX = 50
+const IGNORED_NOTES_MAX = 50
 
 /** Warns about the attributes that were not read. */
-export function noteOthers(ad: JobAd, draft: Draft): void {
+export function noteIgnored(ad: JobAd, draft: Draft): void {
   const others = ad.others()
-  const [first] = others.slice(OTHERS_TOLD_MAX)
+  const [first] = others.slice(IGNORED_NOTES_MAX)
   if (first !== undefined)
-    draft.note(ad.origin(first), `ignored, like those after it (${others.length - OTHERS_TOLD_MAX} attributes)`)
-  for (const name of others.slice(0, OTHERS_TOLD_MAX)) {
+    draft.note(ad.origin(first), `ignored, like those after it (${others.length - IGNORED_NOTES_MAX} attributes)`)
+  for (const name of others.slice(0, IGNORED_NOTES_MAX)) {
     const origin = ad.origin(name)
     const known = Object.keys(NOTES).find((one) => one.toLowerCase() === name.toLowerCase())
     const guess = nearest(name, KNOWN)

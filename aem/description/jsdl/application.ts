@@ -1,11 +1,11 @@
 import type { Draft } from '../draft.ts'
 import { makeDirectories, redirections, shellWord, type Streams, type Template } from '../shell.ts'
 import type { Files } from './files.ts'
-import { countIn, HPC, IS_PROSE, POSIX, readChildren, SPMD } from './names.ts'
+import { countIn, HPC, IGNORE, POSIX, readChildren, SPMD } from './names.ts'
 import type { Sweep } from './sweep.ts'
 import type { Element } from './xml.ts'
 
-export interface ApplicationContext {
+interface ApplicationContext {
   readonly draft: Draft
   readonly sweep: Sweep
   readonly files: Files
@@ -82,7 +82,7 @@ export function readApplication(application: Element, { draft, sweep, files }: A
       ThreadsPerProcess: (element: Element) => {
         if (element.text.trim() !== '') counts.threads = countIn(element, draft)
       },
-      SPMDVariation: IS_PROSE,
+      SPMDVariation: IGNORE,
     }),
   })
   if (program === undefined || program.length === 0)

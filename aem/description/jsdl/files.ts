@@ -2,7 +2,7 @@ import { posix } from 'node:path'
 import type { Draft, Origin } from '../draft.ts'
 import { patternOf, shellWord, type Template } from '../shell.ts'
 import { decoded, fetchedUrl, hasScheme } from '../uri.ts'
-import { child, isTrue, readChildren, IS_PROSE } from './names.ts'
+import { child, isTrue, readChildren, IGNORE } from './names.ts'
 import type { Sweep } from './sweep.ts'
 import type { Element } from './xml.ts'
 
@@ -25,7 +25,7 @@ export class Files {
   readonly #draft: Draft
   readonly #sweep: Sweep
   readonly #moves: string[] = []
-  readonly #brought = new Set<string>()
+  readonly #staged = new Set<string>()
   #destination: string | undefined
 
   constructor({ draft, sweep }: Context) {
@@ -60,7 +60,7 @@ export class Files {
   program(element: Element): Template {
     const template = this.named(element)
     const [only, ...others] = template
-    return typeof only === 'string' && others.length === 0 && this.#brought.has(only) ? [`./${only}`] : template
+    return typeof only === 'string' && others.length === 0 && this.#staged.has(only) ? [`./${only}`] : template
   }
 
   addFileSystem(element: Element): void {
@@ -81,7 +81,7 @@ export class Files {
     let source: Element | undefined
     let isKept = false
     readChildren(staging, this.#draft, {
-      FileName: IS_PROSE,
+      FileName: IGNORE,
       FilesystemName: (element) => {
         if (this.#sweep.text(element) !== 'SCRATCH')
           throw this.#draft.unsupported(element.origin, 'files can only be staged into `SCRATCH`, the sandbox')
@@ -99,10 +99,10 @@ export class Files {
       Target: (element) => {
         isKept = true
         const uri = child(element, 'URI')
-        if (uri && !isBeside(uri.text.trim())) this.#publish(file, uri)
+        if (uri && !isRelative(uri.text.trim())) this.#publish(file, uri)
       },
     })
-    if (source) this.#bring(file, source)
+    if (source) this.#stageInput(file, source)
     if (isKept) this.#draft.append(['stage', 'out'], patternOf(this.#sweep.name(file)), file.origin)
   }
 
@@ -121,15 +121,15 @@ export class Files {
     this.#draft.set(['stage', 'to'], directory, uri.origin)
   }
 
-  #bring(file: Element, source: Element): void {
+  #stageInput(file: Element, source: Element): void {
     const name = posix.normalize(this.#sweep.text(file))
     const uri = child(source, 'URI')
     const from = uri ? this.#sweep.text(uri) : name
     const origin: Origin = uri?.origin ?? file.origin
-    this.#brought.add(name)
+    this.#staged.add(name)
     const url = fetchedUrl(from)
     if (url !== undefined) return this.#draft.fetch(name, url, origin)
-    if (!isBeside(from))
+    if (!isRelative(from))
       throw this.#draft.unsupported(
         origin,
         `cannot fetch \`${from}\`: unsupported location`,
@@ -144,6 +144,6 @@ export class Files {
   }
 }
 
-function isBeside(uri: string): boolean {
+function isRelative(uri: string): boolean {
   return !hasScheme(uri) && !uri.startsWith('/')
 }

@@ -1,10 +1,10 @@
 import { posix } from 'node:path'
-import { readBeyond } from '../extension-fields.ts'
+import { readExtensionFields } from '../extension-fields.ts'
 import { Draft } from '../draft.ts'
 import type { JobText } from '../job-text.ts'
 import { isApplication, readApplication, type Application } from './application.ts'
 import { Files } from './files.ts'
-import { child, IS_PROSE, JSDL, readChildren } from './names.ts'
+import { child, IGNORE, JSDL, readChildren } from './names.ts'
 import { readResources } from './resources.ts'
 import { Sweep } from './sweep.ts'
 import { parseDocument, type Element } from './xml.ts'
@@ -29,7 +29,7 @@ export function parseJsdl(text: string, file: string): readonly JobText[] {
   let limits: readonly string[] = []
   let application: Element | undefined
   let beyond: Element | undefined
-  readChildren(root, draft, { JobDescription: IS_PROSE, Sweep: IS_PROSE })
+  readChildren(root, draft, { JobDescription: IGNORE, Sweep: IGNORE })
   readChildren(description, draft, {
     JobIdentification: (element) => readIdentification(element, draft, sweep),
     Application: (element) => {
@@ -49,7 +49,7 @@ export function parseJsdl(text: string, file: string): readonly JobText[] {
   const origin = (application ?? description).origin
   draft.set(['run'], run, origin)
   if (cores !== undefined) draft.set(['cores'], cores, origin)
-  if (beyond) readBeyond(beyond.text, draft, beyond.origin)
+  if (beyond) readExtensionFields(beyond.text, draft, beyond.origin)
   return [draft.finish(description.origin)]
 }
 
@@ -61,8 +61,8 @@ function readIdentification(identification: Element, draft: Draft, sweep: Sweep)
       draft.set(['name'], element.text.trim(), element.origin)
     },
     JobProject: (element) => draft.set(['labels', 'project'], element.text.trim(), element.origin),
-    JobAnnotation: IS_PROSE,
-    Description: IS_PROSE,
+    JobAnnotation: IGNORE,
+    Description: IGNORE,
   })
 }
 
@@ -76,8 +76,8 @@ function readProgram(application: Element, context: { draft: Draft; sweep: Sweep
     )
   readChildren({ ...application, children: application.children.filter((one) => one !== program) }, draft, {
     ApplicationName: (element) => draft.note(element.origin, 'ignored; the job runs its `Executable`'),
-    ApplicationVersion: IS_PROSE,
-    Description: IS_PROSE,
+    ApplicationVersion: IGNORE,
+    Description: IGNORE,
   })
   const executable = child(program, 'Executable')
   if (executable && !draft.has('name')) draft.set(['name'], posix.basename(executable.text.trim()), executable.origin)

@@ -1,5 +1,5 @@
 import { nearest } from '../../../overlay/index.ts'
-import { BEYOND_NAMESPACE } from '../extension-fields.ts'
+import { EXTENSION_NAMESPACE } from '../extension-fields.ts'
 import type { Draft } from '../draft.ts'
 import type { Element } from './xml.ts'
 
@@ -18,7 +18,7 @@ type Read = (element: Element) => void
 export function readChildren(element: Element, draft: Draft, readers: Readonly<Record<string, Read>>): void {
   const seen = new Set<string>()
   for (const child of element.children) {
-    const isOurs = [JSDL, POSIX, HPC, SPMD, SWEEP, BEYOND_NAMESPACE].includes(child.namespace)
+    const isOurs = [JSDL, POSIX, HPC, SPMD, SWEEP, EXTENSION_NAMESPACE].includes(child.namespace)
     if (isOurs && seen.has(child.name) && !REPEATED.includes(child.name))
       throw draft.fault(child.origin, `this element may appear only once in \`${element.name}\``)
     seen.add(child.name)
@@ -37,7 +37,7 @@ export function readChildren(element: Element, draft: Draft, readers: Readonly<R
 const REPEATED = ['Argument', 'DataStaging', 'Environment', 'FileSystem', 'JobAnnotation', 'JobProject', 'Sweep']
 
 /** A reader for elements that are only documentation or are read elsewhere. */
-export const IS_PROSE: Read = () => {}
+export const IGNORE: Read = () => {}
 
 export function child(element: Element, name: string): Element | undefined {
   return element.children.find((one) => one.name === name)

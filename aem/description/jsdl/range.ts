@@ -31,7 +31,7 @@ export class Range {
   }
 
   /** Returns the smallest integer in the range that is at least `from`. */
-  leastWhole(from: number): number | undefined {
+  smallestInteger(from: number): number | undefined {
     const found = this.#intervals.flatMap(({ least, most, hasLeast, hasMost }) => {
       const number = Math.max(from, Math.ceil(least) === least && !hasLeast ? least + 1 : Math.ceil(least))
       return number < most || (number === most && hasMost) ? [number] : []

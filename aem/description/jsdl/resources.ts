@@ -1,7 +1,7 @@
 import { formatValue } from '../../../overlay/index.ts'
 import type { Draft } from '../draft.ts'
 import type { Files } from './files.ts'
-import { child, IS_PROSE, isTrue, readChildren } from './names.ts'
+import { child, IGNORE, isTrue, readChildren } from './names.ts'
 import { Range } from './range.ts'
 import type { Sweep } from './sweep.ts'
 import type { Element } from './xml.ts'
@@ -75,7 +75,7 @@ export function readResources(resources: Element, { draft, sweep, files }: Conte
   })
   const least = (name: string, from = 1): number | undefined => {
     const found = ranges.get(name)
-    const number = found?.range.leastWhole(from)
+    const number = found?.range.smallestInteger(from)
     if (found && number === undefined)
       throw draft.fault(found.element.origin, `the range contains no whole number of at least ${from}`)
     return number
@@ -102,7 +102,7 @@ function readSystem(system: Element, { draft, sweep }: Context): void {
     },
     OperatingSystemVersion: (element) =>
       draft.require(`OsVersion == ${formatValue(sweep.text(element))}`, element.origin),
-    Description: IS_PROSE,
+    Description: IGNORE,
   })
 }
 

@@ -11,7 +11,7 @@ export interface Batch {
   readonly before: readonly string[]
 }
 
-export const NOTHING: Batch = { streams: {}, origins: {}, before: [] }
+export const EMPTY_BATCH: Batch = { streams: {}, origins: {}, before: [] }
 
 const STREAM_NAMES = ['input', 'output', 'error'] as const
 

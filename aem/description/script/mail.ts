@@ -1,6 +1,6 @@
 import type { Draft, Origin } from '../draft.ts'
 
-interface Given {
+interface DirectiveValue {
   readonly value: string
   readonly origin: Origin
 }
@@ -18,7 +18,7 @@ const EVENTS: Readonly<Record<string, readonly string[]>> = {
 /** Translates the mail address (`to`) and the comma-separated mail types (`of`). Warns if only one is given. */
 export function readMail(
   draft: Draft,
-  { of, to }: { readonly of: Given | undefined; readonly to: Given | undefined },
+  { of, to }: { readonly of: DirectiveValue | undefined; readonly to: DirectiveValue | undefined },
 ): void {
   if (!of || !to)
     return (

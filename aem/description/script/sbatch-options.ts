@@ -16,7 +16,7 @@ const NO_ACCOUNTS = 'ignored; there are no accounts, and a job belongs to the me
 const NO_QUEUES = 'there are no queues, so this is ignored; select nodes with `#ROOST where: ...`'
 const WHERE = 'not supported; select nodes by their attributes with `#ROOST where: ...`'
 
-export const SBATCH_OPTIONS: Readonly<Record<string, Kind>> = {
+const SBATCH_OPTIONS: Readonly<Record<string, Kind>> = {
   account: { letter: 'A', note: NO_ACCOUNTS },
   array: { letter: 'a' },
   begin: { letter: 'b', refused: 'a delayed start is not supported' },
@@ -57,14 +57,14 @@ export const SBATCH_OPTIONS: Readonly<Record<string, Kind>> = {
   time: { letter: 't' },
 }
 
-export interface GivenOption {
+export interface OptionValue {
   readonly value: string
   readonly origin: Origin
 }
 
 /** Returns the options of all `#SBATCH` lines by long name. The last occurrence of an option wins. */
-export function readOptions(directives: readonly Directive[], draft: Draft): Map<string, GivenOption> {
-  const options = new Map<string, GivenOption>()
+export function readOptions(directives: readonly Directive[], draft: Draft): Map<string, OptionValue> {
+  const options = new Map<string, OptionValue>()
   for (const directive of directives) {
     const words = wordsOf(directive, draft)
     for (let at = 0; at < words.length; at++) {

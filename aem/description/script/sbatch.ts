@@ -1,9 +1,9 @@
 import type { Draft } from '../draft.ts'
 import type { Template } from '../shell.ts'
-import { exports, NOTHING, type Batch } from './batch.ts'
+import { exports, EMPTY_BATCH, type Batch } from './batch.ts'
 import type { Directive } from './directives.ts'
 import { readMail } from './mail.ts'
-import { readOptions, type GivenOption } from './sbatch-options.ts'
+import { readOptions, type OptionValue } from './sbatch-options.ts'
 import { slurmSeconds } from './time.ts'
 
 /**
@@ -11,10 +11,10 @@ import { slurmSeconds } from './time.ts'
  * every node, with the cores of all tasks on that node and `SLURM_` variables that list only that node.
  */
 export function readSbatch(directives: readonly Directive[], draft: Draft, hasRoostArray: boolean): Batch {
-  if (directives.length === 0) return NOTHING
+  if (directives.length === 0) return EMPTY_BATCH
   const options = new Options(readOptions(directives, draft), draft)
   const tasks = readTasks(options, draft)
-  readNeeds(options, draft, tasks)
+  readLimits(options, draft, tasks)
   readOrder(options, draft)
   options.with('job-name', ({ value, origin }) => draft.set(['name'], value, origin))
   options.with('reservation', ({ value, origin }) => draft.set(['reservation'], value, origin))
@@ -27,19 +27,19 @@ export function readSbatch(directives: readonly Directive[], draft: Draft, hasRo
 }
 
 class Options {
-  readonly #given: ReadonlyMap<string, GivenOption>
+  readonly #given: ReadonlyMap<string, OptionValue>
   readonly #draft: Draft
 
-  constructor(given: ReadonlyMap<string, GivenOption>, draft: Draft) {
+  constructor(given: ReadonlyMap<string, OptionValue>, draft: Draft) {
     this.#given = given
     this.#draft = draft
   }
 
-  get(name: string): GivenOption | undefined {
+  get(name: string): OptionValue | undefined {
     return this.#given.get(name)
   }
 
-  with(name: string, use: (option: GivenOption) => void): void {
+  with(name: string, use: (option: OptionValue) => void): void {
     const option = this.#given.get(name)
     if (option) use(option)
   }
@@ -77,7 +77,7 @@ function readTasks(options: Options, draft: Draft): Tasks {
   return { count: options.count('ntasks') ?? perNode * Number(least), perNode, cpusEach }
 }
 
-function readNeeds(options: Options, draft: Draft, { perNode, cpusEach }: Tasks): void {
+function readLimits(options: Options, draft: Draft, { perNode, cpusEach }: Tasks): void {
   for (const [name, times] of [
     ['mem-per-cpu', perNode * cpusEach],
     ['mem', 1],
@@ -103,7 +103,7 @@ function readNeeds(options: Options, draft: Draft, { perNode, cpusEach }: Tasks)
 }
 
 /** Turns a GPU request into a condition on nodes: `2` or `a100:2`, or with `--gres` `gpu`, `gpu:2` or `gpu:a100:2`. */
-function requireGpus(name: string, { value, origin }: GivenOption, draft: Draft): void {
+function requireGpus(name: string, { value, origin }: OptionValue, draft: Draft): void {
   const parts = value.split(':')
   const isGpu = name !== 'gres' || parts.shift() === 'gpu'
   const count = /^\d{1,4}$/.test(parts.at(-1) ?? '') ? parts.pop() : '1'
@@ -169,7 +169,7 @@ function readStreams(options: Options, draft: Draft): Batch['streams'] {
 }
 
 /** Maps sbatch's file name placeholders to environment variables. */
-const FILLED: Readonly<Record<string, string>> = {
+const PLACEHOLDERS: Readonly<Record<string, string>> = {
   j: 'ROOST_JOB',
   J: 'ROOST_JOB',
   A: 'SLURM_ARRAY_JOB_ID',
@@ -180,17 +180,17 @@ const FILLED: Readonly<Record<string, string>> = {
   N: 'ROOST_NODE',
 }
 
-function templateOf({ value, origin }: GivenOption, draft: Draft): Template {
+function templateOf({ value, origin }: OptionValue, draft: Draft): Template {
   return value
     .split(/(%\d*[A-Za-z%])/)
     .filter(Boolean)
     .map((part) => {
       const letter = /^%\d*([A-Za-z%])$/.exec(part)?.[1]
       if (letter === undefined || letter === '%') return letter ?? part
-      if (!Object.hasOwn(FILLED, letter))
+      if (!Object.hasOwn(PLACEHOLDERS, letter))
         throw draft.unsupported(origin, `the placeholder \`%${letter}\` is not supported`)
       if (part.length > 2) draft.note(origin, `the zero padding in \`${part}\` is ignored`)
-      return { variable: FILLED[letter]! }
+      return { variable: PLACEHOLDERS[letter]! }
     })
 }
 

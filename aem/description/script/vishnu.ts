@@ -1,7 +1,7 @@
 import { nearest } from '../../../overlay/index.ts'
 import type { Draft, Origin } from '../draft.ts'
 import { quote, type Template } from '../shell.ts'
-import { exports, NOTHING, type Batch } from './batch.ts'
+import { exports, EMPTY_BATCH, type Batch } from './batch.ts'
 import type { Directive } from './directives.ts'
 import { readMail } from './mail.ts'
 import { vishnuSeconds } from './time.ts'
@@ -28,7 +28,7 @@ const KNOWN = [
  * wins.
  */
 export function readVishnu(directives: readonly Directive[], draft: Draft): Batch {
-  if (directives.length === 0) return NOTHING
+  if (directives.length === 0) return EMPTY_BATCH
   const lines = new Map(directives.map((directive) => readLine(directive, draft)))
   for (const [name, { origin }] of lines) if (Object.hasOwn(NOTES, name)) draft.note(origin, NOTES[name]!)
   const workdir = lines.get('working_dir')
@@ -36,7 +36,7 @@ export function readVishnu(directives: readonly Directive[], draft: Draft): Batc
   const name = lines.get('job_name')
   if (name) draft.set(['name'], name.value, name.origin)
   readMail(draft, { of: lines.get('mailnotification'), to: lines.get('notify_user') ?? lines.get('mailnotify_user') })
-  readRoom(lines, draft)
+  readResources(lines, draft)
   const file = (which: 'output' | 'error'): Template | undefined => {
     const line = lines.get(which)
     return line && [line.value]
@@ -79,7 +79,7 @@ function readLine({ text, origin }: Directive, draft: Draft): [string, Line] {
   return [name, { value: unquoted, origin: named }]
 }
 
-function readRoom(lines: ReadonlyMap<string, Line>, draft: Draft): void {
+function readResources(lines: ReadonlyMap<string, Line>, draft: Draft): void {
   const cpu = lines.get('nb_cpu')
   if (cpu) draft.set(['cores'], countIn(cpu, draft), cpu.origin)
   const both = lines.get('nbnodesandcpupernode')

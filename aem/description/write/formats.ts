@@ -6,7 +6,7 @@ import { writeJsdl } from './jsdl.ts'
 import type { Written } from './parts.ts'
 
 export const JOB_FORMATS = ['yaml', 'jsdl', 'jdl'] as const
-export type JobFormat = (typeof JOB_FORMATS)[number]
+type JobFormat = (typeof JOB_FORMATS)[number]
 
 /**
  * Serialises jobs to a file that parses back to equivalent jobs. Throws `JOB_FIELD_UNSUPPORTED` if the format cannot

@@ -1,1 +1,1 @@
-export { formatJobs, JOB_FORMATS, type JobFormat } from './formats.ts'
+export { formatJobs, JOB_FORMATS } from './formats.ts'

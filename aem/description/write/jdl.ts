@@ -1,11 +1,11 @@
 import { posix } from 'node:path'
 import { formatExpression, formatValue, parseExpression, RoostError, type Value } from '../../../overlay/index.ts'
 import { RETRIES_DEFAULT, type RemoteFile } from '../../protocol/index.ts'
-import { BEYOND_ATTRIBUTE } from '../extension-fields.ts'
+import { EXTENSION_ATTRIBUTE } from '../extension-fields.ts'
 import type { JobText } from '../job-text.ts'
 import { quote } from '../shell.ts'
 import { fileNameOf } from '../uri.ts'
-import { afterShell, fieldsBeyond, isPattern, loopOf, wordsOf, type Written } from './parts.ts'
+import { afterShell, extensionFieldsOf, isPattern, loopOf, wordsOf, type Written } from './parts.ts'
 
 const KNOWN = ['name', 'run', 'env', 'cores', 'array', 'stage', 'workdir', 'where', 'rank']
 
@@ -28,12 +28,12 @@ function writeJob(job: JobText): Written {
     throw new RoostError('JOB_FIELD_UNSUPPORTED', 'JDL cannot stage the container image into a subdirectory', {
       hint: 'use `--to yaml` or `--to jsdl`, or put the image next to the job file',
     })
-  const [program, ...words] = besideEachOther(stage.in, withVariables(env, wordsOf(description)))
+  const [program, ...words] = restoreDirectories(stage.in, withVariables(env, wordsOf(description)))
   const known = retries.exit === 0 ? [...KNOWN, 'retry'] : KNOWN
-  const isSayable = ({ name: file, url, sha256 }: RemoteFile): boolean =>
+  const isExpressible = ({ name: file, url, sha256 }: RemoteFile): boolean =>
     sha256 === undefined && file === fileNameOf(url)
-  const beyond = fieldsBeyond(job, known, isSayable)
-  const inputs = [...stage.in, ...(stage.from ?? []).filter(isSayable).map(({ url }) => url)]
+  const beyond = extensionFieldsOf(job, known, isExpressible)
+  const inputs = [...stage.in, ...(stage.from ?? []).filter(isExpressible).map(({ url }) => url)]
   const variables = [
     ...Object.entries(env).filter(([, value]) => !value.includes('$')),
     ...(loop ? [['ROOST_ARRAY_INDEX', '_PARAM_'] as const] : []),
@@ -56,7 +56,7 @@ function writeJob(job: JobText): Written {
     ...(rank !== undefined && { Rank: { expression: rank } }),
     ...(retries.exit === 0 &&
       retries.nodeLoss !== RETRIES_DEFAULT.nodeLoss && { RetryCount: BigInt(retries.nodeLoss) }),
-    ...(Object.keys(beyond).length > 0 && { [BEYOND_ATTRIBUTE]: JSON.stringify(beyond) }),
+    ...(Object.keys(beyond).length > 0 && { [EXTENSION_ATTRIBUTE]: JSON.stringify(beyond) }),
   }
   const lines = Object.entries(attributes).map(([key, value]) => `  ${key} = ${textOf(value)};`)
   return { text: `[\n${lines.join('\n')}\n]`, beyond: Object.keys(beyond) }
@@ -75,7 +75,7 @@ function withVariables(env: Readonly<Record<string, string>>, words: readonly st
 }
 
 /** Prepends commands that move inputs back into their directories, because JDL stages all files into one. */
-function besideEachOther(files: readonly string[], words: readonly string[]): readonly string[] {
+function restoreDirectories(files: readonly string[], words: readonly string[]): readonly string[] {
   const names = files.map((file) => posix.basename(file))
   const twice = names.find((name, index) => names.indexOf(name) !== index)
   if (twice !== undefined)

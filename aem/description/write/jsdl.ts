@@ -1,8 +1,8 @@
-import { BEYOND_NAMESPACE } from '../extension-fields.ts'
+import { EXTENSION_NAMESPACE } from '../extension-fields.ts'
 import { escaped, tag, XML_DECLARATION } from '../../xml/index.ts'
 import type { JobText } from '../job-text.ts'
 import { JSDL, POSIX, SWEEP } from '../jsdl/index.ts'
-import { fieldsBeyond, isPattern, loopOf, wordsOf, type Loop, type Written } from './parts.ts'
+import { extensionFieldsOf, isPattern, loopOf, wordsOf, type Loop, type Written } from './parts.ts'
 
 const KNOWN = ['name', 'run', 'env', 'nodes', 'cores', 'memory', 'array', 'limits', 'stage', 'workdir']
 
@@ -13,7 +13,7 @@ export function writeJsdl(job: JobText): Written {
   const [program, ...words] = wordsOf(description)
   const loop = loopOf(description)
   const variables = Object.entries({ ...env, ...(loop && { ROOST_ARRAY_INDEX: '0' }) })
-  const beyond = fieldsBeyond(job, KNOWN, ({ sha256 }) => sha256 === undefined)
+  const beyond = extensionFieldsOf(job, KNOWN, ({ sha256 }) => sha256 === undefined)
   const limit = (element: string, count: number | undefined): string[] =>
     count === undefined ? [] : [tag(`posix:${element}`, String(Math.ceil(count)))]
   const exact = (element: string, count: number, usual: number): string[] =>
@@ -43,7 +43,7 @@ export function writeJsdl(job: JobText): Written {
     ...stage.out.filter((file) => !isPattern(file)).map((file) => staging(file, tag('Target', ''))),
     ...(Object.keys(beyond).length === 0
       ? []
-      : [tag('roost:Fields', escaped(JSON.stringify(beyond)), { 'xmlns:roost': BEYOND_NAMESPACE })]),
+      : [tag('roost:Fields', escaped(JSON.stringify(beyond)), { 'xmlns:roost': EXTENSION_NAMESPACE })]),
   ])
   const definition = [body, ...(loop ? [sweepOver(variables.length, loop)] : [])]
   const document = tag('JobDefinition', definition, { xmlns: JSDL, 'xmlns:posix': POSIX })

@@ -27,10 +27,10 @@ export function loopOf({ array }: JobDescription): Loop | undefined {
  * Returns the raw fields that a format cannot express: those not in `known`, arrays that are not a `Loop`, the disk
  * limit, output patterns, `stage.to`, and remote inputs that fail the given test.
  */
-export function fieldsBeyond(
+export function extensionFieldsOf(
   { raw, description }: JobText,
   known: readonly string[],
-  isSayable: (file: RemoteFile) => boolean,
+  isExpressible: (file: RemoteFile) => boolean,
 ): Fields {
   const isKnown = (name: string): boolean =>
     known.includes(name) && (name !== 'array' || loopOf(description) !== undefined)
@@ -41,7 +41,7 @@ export function fieldsBeyond(
   const stage: Fields = {
     ...(out.some(isPattern) && { out }),
     ...(to !== undefined && { to }),
-    ...(!from.every(isSayable) && { from: ((raw as Fields)['stage'] as Fields)['from']! }),
+    ...(!from.every(isExpressible) && { from: ((raw as Fields)['stage'] as Fields)['from']! }),
   }
   const disk = isKnown('limits') ? description.limits.diskBytes : undefined
   return {

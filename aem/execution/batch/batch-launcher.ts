@@ -17,15 +17,15 @@ import type {
 import type { BackEnd } from '../back-end.ts'
 import { unitEnvironment } from '../environment.ts'
 import type { RunningUnit } from '../exec/index.ts'
-import { endPacking, resume, suspend, type Brake } from '../suspension.ts'
+import { endPacking, resume, suspend, type Freezer } from '../suspension.ts'
 import { Remover } from '../system/index.ts'
-import { ShelvedUnits } from '../unloaded-units.ts'
+import { UnloadedUnits } from '../unloaded-units.ts'
 import { UnitDirectory } from '../unit-directory.ts'
 import { UnitSetup, type SetupDependencies } from '../unit-setup.ts'
-import { requireWanted, hasEnded, nothingLeft, runningAmong } from '../unit.ts'
+import { requireNotCancelled, hasEnded, unitNotFound, requireRunning } from '../unit.ts'
 import type { BatchQueue } from './batch-queue.ts'
 import type { BatchJob } from './batch-system.ts'
-import { hasScript, newBatchUnit, readLabel, wishesOf, writeScript, type BatchUnit } from './batch-unit.ts'
+import { hasScript, newBatchUnit, readLabel, controlRequestsOf, writeScript, type BatchUnit } from './batch-unit.ts'
 import { ClusterView } from './cluster-view.ts'
 import { joinable } from './joining.ts'
 import { pause } from './pause.ts'
@@ -40,20 +40,20 @@ export interface BatchDependencies extends Omit<SetupDependencies, 'serveJob'> {
   readonly onExit: (unitId: UnitId, exit: UnitExit) => void
 }
 
-export interface BatchOptions {
+interface BatchOptions {
   /** How often to poll the batch system. A shorter interval finds free cores sooner but adds load for all its users. */
-  readonly askMs: number
+  readonly pollMs: number
   /** The delay between TERM and KILL at the time limit. */
   readonly graceMs: number
 }
 
-export const BATCH_OPTIONS: BatchOptions = { askMs: 10_000, graceMs: 5_000 }
+const BATCH_OPTIONS: BatchOptions = { pollMs: 10_000, graceMs: 5_000 }
 
 /** How long start-up waits for the batch system before the node advertises no capacity. */
 const FIRST_ANSWER_MS_MAX = 5_000
 const NO_ATTACHING = 'cannot attach a process: this node runs units through a batch system'
 /** How often to check unit directories for starts and exits. */
-const LOOK_MS = 500
+const POLL_MS = 500
 /** How many times to resubmit a batch job that disappears before its unit starts. */
 const SUBMISSIONS_MAX = 5
 /**
@@ -62,8 +62,8 @@ const SUBMISSIONS_MAX = 5
  */
 const MISSED_MAX = 2
 /** How many times to ask the batch system why it ended a unit. */
-const EXPLANATION_LOOKS_MAX = 5
-const EXPLANATION_LOOK_MS = 1_000
+const EXPLANATION_POLLS_MAX = 5
+const EXPLANATION_POLL_MS = 1_000
 
 /**
  * Runs units as batch jobs. The cluster's hosts must see the unit directories at the same path. These directories are
@@ -77,10 +77,10 @@ export class BatchLauncher implements BackEnd {
   readonly #cluster: ClusterView
   readonly #submitter: Submitter
   readonly #remover = new Remover()
-  readonly #shelved = new ShelvedUnits()
+  readonly #unloaded = new UnloadedUnits()
   readonly #units = new Map<UnitId, BatchUnit>()
   readonly #closing = new AbortController()
-  readonly #firstLook: Promise<void>
+  readonly #firstRefresh: Promise<void>
 
   constructor(dependencies: BatchDependencies, options: BatchOptions = BATCH_OPTIONS) {
     this.#dependencies = dependencies
@@ -88,16 +88,16 @@ export class BatchLauncher implements BackEnd {
     this.#setup = new UnitSetup(dependencies, options.graceMs)
     this.#cluster = new ClusterView(dependencies.queue, dependencies.log)
     const { signal: closing } = this.#closing
-    this.#submitter = new Submitter(dependencies.queue, this.#cluster, { askMs: options.askMs, closing })
+    this.#submitter = new Submitter(dependencies.queue, this.#cluster, { pollMs: options.pollMs, closing })
     mkdirSync(dependencies.root, { recursive: true, mode: 0o700 })
-    void this.#repeat(LOOK_MS, () => this.#look())
-    this.#firstLook = this.#cluster.look()
-    void this.#repeat(options.askMs, () => this.#ask())
+    void this.#repeat(POLL_MS, () => this.#pollDirectories())
+    this.#firstRefresh = this.#cluster.refresh()
+    void this.#repeat(options.pollMs, () => this.#pollBatchSystem())
   }
 
   /** Resolves when the cluster's resources are known, or after `FIRST_ANSWER_MS_MAX`. */
   async ready(): Promise<void> {
-    await Promise.race([this.#firstLook, pause(FIRST_ANSWER_MS_MAX, this.#closing.signal)])
+    await Promise.race([this.#firstRefresh, pause(FIRST_ANSWER_MS_MAX, this.#closing.signal)])
   }
 
   /** Leases cannot be enforced: batch hosts have their own clocks and keep running without this machine. */
@@ -117,17 +117,17 @@ export class BatchLauncher implements BackEnd {
   /** Resolves when the batch system has started the unit, which may take days. */
   async start(order: UnitOrder): Promise<void> {
     const known = this.#units.get(order.unitId)
-    if (known || this.#shelved.directoryOf(order.unitId)) return known?.begun.promise
+    if (known || this.#unloaded.directoryOf(order.unitId)) return known?.begun.promise
     const unit = newBatchUnit(order)
     this.#units.set(order.unitId, unit)
     try {
       const cwd = await this.#setup.prepare(unit)
-      this.#setup.tellPeers(unit)
+      this.#setup.writePeerFiles(unit)
       await writeScript(unit.directory!, this.#scriptFor(unit, cwd))
-      requireWanted(unit)
-      void this.#do(this.#submit(unit, { isNew: true }))
+      requireNotCancelled(unit)
+      void this.#runLogged(this.#submit(unit, { isNew: true }))
     } catch (thrown) {
-      this.#giveUp(unit, diskError(thrown, 'the unit could not be prepared', 'UNIT_FAILED'))
+      this.#failUnstarted(unit, diskError(thrown, 'the unit could not be prepared', 'UNIT_FAILED'))
     }
     return unit.begun.promise
   }
@@ -141,9 +141,9 @@ export class BatchLauncher implements BackEnd {
     const unit = this.#units.get(unitId)
     if (unit === undefined || hasEnded(unit)) return
     if (unit.state === 'preparing' && this.#abandon(unit)) return
-    if (signal === 'TERM' || signal === 'KILL') unit.isToldToEnd = true
+    if (signal === 'TERM' || signal === 'KILL') unit.isStopRequested = true
     try {
-      await wishesOf(unit).send(`signal ${signal}`, () => hasEnded(unit))
+      await controlRequestsOf(unit).send(`signal ${signal}`, () => hasEnded(unit))
     } catch (thrown) {
       if (signal !== 'KILL') throw thrown
       this.#submitter.withdraw(unit)
@@ -154,19 +154,19 @@ export class BatchLauncher implements BackEnd {
 
   async suspend(unitId: UnitId): Promise<void> {
     const unit = this.#units.get(unitId)
-    if (unit?.state === 'running') await suspend(unit.directory!, brakeOf(unit))
+    if (unit?.state === 'running') await suspend(unit.directory!, freezerOf(unit))
   }
 
   async resume(unitId: UnitId): Promise<void> {
     const unit = this.#units.get(unitId)
-    if (unit?.state === 'running') await resume(unit.directory!, brakeOf(unit))
+    if (unit?.state === 'running') await resume(unit.directory!, freezerOf(unit))
   }
 
-  async recover(isShelved?: (unitId: UnitId) => boolean): Promise<readonly RecoveredUnit[]> {
+  async recover(isUnloaded?: (unitId: UnitId) => boolean): Promise<readonly RecoveredUnit[]> {
     const recovered: RecoveredUnit[] = []
     for (const { unitId, directory } of await UnitDirectory.list(this.#dependencies.root)) {
-      if (isShelved?.(unitId)) {
-        this.#shelved.add(unitId, directory)
+      if (isUnloaded?.(unitId)) {
+        this.#unloaded.add(unitId, directory)
         continue
       }
       const record = directory.readOrder()
@@ -179,16 +179,16 @@ export class BatchLauncher implements BackEnd {
   unload(unitId: UnitId): void {
     const unit = this.#units.get(unitId)
     if (unit?.directory === undefined || !hasEnded(unit)) return
-    this.#shelved.add(unitId, unit.directory)
+    this.#unloaded.add(unitId, unit.directory)
     this.#units.delete(unitId)
   }
 
   async forget(unitId: UnitId): Promise<void> {
     const unit = this.#units.get(unitId)
-    if (unit === undefined) return this.#shelved.forget(unitId, this.#remover)
+    if (unit === undefined) return this.#unloaded.forget(unitId, this.#remover)
     if (!hasEnded(unit)) return
     this.#units.delete(unitId)
-    await unit.directory?.clearAway(this.#remover)
+    await unit.directory?.removeInBackground(this.#remover)
   }
 
   get capacity(): Capacity {
@@ -204,13 +204,13 @@ export class BatchLauncher implements BackEnd {
   }
 
   directoryOf(unitId: UnitId): UnitDirectory {
-    const directory = this.#units.get(unitId)?.directory ?? this.#shelved.directoryOf(unitId)
-    if (directory === undefined) throw nothingLeft(unitId)
+    const directory = this.#units.get(unitId)?.directory ?? this.#unloaded.directoryOf(unitId)
+    if (directory === undefined) throw unitNotFound(unitId)
     return directory
   }
 
   orderOf(unitId: UnitId): UnitOrder | undefined {
-    return this.#units.get(unitId)?.order ?? this.#shelved.orderOf(unitId)
+    return this.#units.get(unitId)?.order ?? this.#unloaded.orderOf(unitId)
   }
 
   async waitOf(unitId: UnitId): Promise<UnitWait | undefined> {
@@ -239,18 +239,18 @@ export class BatchLauncher implements BackEnd {
   }
 
   runningUnit(unitId: UnitId): RunningUnit {
-    const unit = runningAmong(this.#units, unitId)
+    const unit = requireRunning(this.#units, unitId)
     return joinable(unit, this.#environmentOf(unit), this.#dependencies.queue)
   }
 
-  async regroup(unitId: UnitId, lineup: PeerList): Promise<void> {
+  async regroup(unitId: UnitId, peerList: PeerList): Promise<void> {
     const unit = this.#units.get(unitId)
-    if (unit?.state === 'running') await this.#setup.regroup(unit, lineup)
+    if (unit?.state === 'running') await this.#setup.regroup(unit, peerList)
   }
 
   nodeChanged(node: PeerId): void {
     for (const unit of this.#units.values())
-      if (unit.state === 'running' && unit.order.peers.includes(node)) this.#setup.tellPeers(unit)
+      if (unit.state === 'running' && unit.order.peers.includes(node)) this.#setup.writePeerFiles(unit)
   }
 
   #environmentOf({ order, directory }: BatchUnit): Record<string, string> {
@@ -283,14 +283,14 @@ export class BatchLauncher implements BackEnd {
     this.#units.set(order.unitId, unit)
     const exit = directory.readVerdict()
     if (exit === undefined && !hasBegun(directory)) {
-      void this.#do(this.#submit(unit, { isNew: false }))
+      void this.#runLogged(this.#submit(unit, { isNew: false }))
       return { order, state: 'never-started' }
     }
     unit.begun.resolve()
     unit.submittedMs = performance.now()
     unit.state = exit === undefined ? 'running' : 'ended'
     if (exit === undefined) {
-      void this.#do(endPacking(directory, brakeOf(unit)))
+      void this.#runLogged(endPacking(directory, freezerOf(unit)))
       return { order, state: 'running' }
     }
     unit.ended.resolve()
@@ -302,12 +302,12 @@ export class BatchLauncher implements BackEnd {
       await this.#submitter.submit(unit, { isNew })
       unit.submittedMs = performance.now()
     } catch (thrown) {
-      this.#giveUp(unit, thrown)
+      this.#failUnstarted(unit, thrown)
     }
   }
 
   /** Updates unit states from their directories. */
-  async #look(): Promise<void> {
+  async #pollDirectories(): Promise<void> {
     for (const unit of this.#units.values()) {
       if (hasEnded(unit) || unit.directory === undefined) continue
       // Yield to the event loop: there may be thousands of units on a slow network disk.
@@ -317,32 +317,32 @@ export class BatchLauncher implements BackEnd {
         unit.begun.resolve()
       }
       const exit = unit.state === 'running' ? unit.directory.readExit() : undefined
-      if (exit !== undefined) void this.#do(this.#settle(unit, exit))
+      if (exit !== undefined) void this.#runLogged(this.#settle(unit, exit))
     }
   }
 
   /** Reconciles units with the batch system's job list. */
-  async #ask(): Promise<void> {
+  async #pollBatchSystem(): Promise<void> {
     const listing = await this.#cluster.list()
     if (listing === undefined) return
-    await this.#cluster.look()
+    await this.#cluster.refresh()
     await this.#submitter.clear(listing)
     for (const unit of this.#units.values()) {
-      if (hasEnded(unit) || unit.submittedMs >= listing.askedMs) continue
+      if (hasEnded(unit) || unit.submittedMs >= listing.requestedMs) continue
       const job = listing.jobs.get(unit.label)
       if (job?.state === 'queued' && job.reason !== undefined)
-        this.#forestall(unit, `the batch job would wait forever: ${job.reason}`)
+        this.#cancelQueued(unit, `the batch job would wait forever: ${job.reason}`)
       else if (job !== undefined && job.state !== 'ended') unit.missedCount = 0
-      else if (++unit.missedCount >= MISSED_MAX) void this.#do(this.#miss(unit, job))
+      else if (++unit.missedCount >= MISSED_MAX) void this.#runLogged(this.#handleMissing(unit, job))
     }
   }
 
   /** Handles a unit whose batch job ended or vanished without an exit record. */
-  async #miss(unit: BatchUnit, listed: BatchJob | undefined): Promise<void> {
+  async #handleMissing(unit: BatchUnit, listed: BatchJob | undefined): Promise<void> {
     const directory = unit.directory!
     unit.missedCount = 0
     unit.submittedMs = Infinity
-    const job = listed ?? (await this.#dependencies.queue.recall(unit.label))
+    const job = listed ?? (await this.#dependencies.queue.findInHistory(unit.label))
     if (job === undefined && !directory.isClaimed && unit.submissionsCount < SUBMISSIONS_MAX) {
       unit.submissionsCount++
       return this.#submit(unit, { isNew: false })
@@ -351,9 +351,9 @@ export class BatchLauncher implements BackEnd {
     if (exit !== undefined) return this.#settle(unit, exit)
     const how = job ? `its batch job ended: ${job.reason}` : 'its batch job is gone'
     if (directory.claim())
-      return this.#giveUp(unit, new RoostError('UNIT_FAILED', `${how}; its host may not see ${directory.path}`))
+      return this.#failUnstarted(unit, new RoostError('UNIT_FAILED', `${how}; its host may not see ${directory.path}`))
     // The batch system may have lost track of a job that is still running.
-    if (job === undefined && (await this.#isThere(unit))) {
+    if (job === undefined && (await this.#isResponding(unit))) {
       unit.submittedMs = performance.now()
       return
     }
@@ -361,9 +361,9 @@ export class BatchLauncher implements BackEnd {
     await this.#settle(unit, job?.end ? { kind: job.end } : { kind: 'vanished', reason: how })
   }
 
-  async #isThere(unit: BatchUnit): Promise<boolean> {
+  async #isResponding(unit: BatchUnit): Promise<boolean> {
     try {
-      await wishesOf(unit).send('signal 0', () => hasEnded(unit))
+      await controlRequestsOf(unit).send('signal 0', () => hasEnded(unit))
       return true
     } catch {
       return false
@@ -374,7 +374,7 @@ export class BatchLauncher implements BackEnd {
     if (hasEnded(unit)) return
     unit.state = 'ended'
     unit.begun.resolve()
-    const exit = await this.#explained(unit, seen)
+    const exit = await this.#explainExit(unit, seen)
     // The daemon asks again after its restart.
     if (this.#closing.signal.aborted) return
     await unit.directory!.writeExit(exit).catch((cause: unknown) => {
@@ -385,16 +385,17 @@ export class BatchLauncher implements BackEnd {
   }
 
   /** Asks whether an unexpected failure was caused by a limit of the batch system. */
-  async #explained(unit: BatchUnit, exit: UnitExit): Promise<UnitExit> {
+  async #explainExit(unit: BatchUnit, exit: UnitExit): Promise<UnitExit> {
     const isFailure = exit.kind === 'signalled' || (exit.kind === 'exited' && exit.code !== 0)
-    if (!isFailure || unit.isToldToEnd) return exit
-    for (let look = 0; look < EXPLANATION_LOOKS_MAX; look++) {
+    if (!isFailure || unit.isStopRequested) return exit
+    for (let polls = 0; polls < EXPLANATION_POLLS_MAX; polls++) {
       const listed = (await this.#cluster.list())?.jobs.get(unit.label)
       // History queries can be slow, so use one only after a signal, which is how limits end a job.
-      const job = listed ?? (exit.kind === 'signalled' ? await this.#dependencies.queue.recall(unit.label) : undefined)
+      const job =
+        listed ?? (exit.kind === 'signalled' ? await this.#dependencies.queue.findInHistory(unit.label) : undefined)
       if (job === undefined) return exit
       if (job.state === 'ended') return job.end ? { kind: job.end } : exit
-      await pause(EXPLANATION_LOOK_MS, this.#closing.signal)
+      await pause(EXPLANATION_POLL_MS, this.#closing.signal)
     }
     return exit
   }
@@ -407,20 +408,20 @@ export class BatchLauncher implements BackEnd {
     return (
       directory === undefined ||
       !hasScript(directory) ||
-      this.#forestall(unit, 'the unit was stopped before it started')
+      this.#cancelQueued(unit, 'the unit was stopped before it started')
     )
   }
 
   /** Cancels a unit whose batch job is queued. Returns false if its shim claimed it first. */
-  #forestall(unit: BatchUnit, why: string): boolean {
+  #cancelQueued(unit: BatchUnit, why: string): boolean {
     if (!unit.directory!.claim()) return false
     this.#submitter.withdraw(unit)
-    this.#giveUp(unit, new RoostError('UNIT_FAILED', why))
+    this.#failUnstarted(unit, new RoostError('UNIT_FAILED', why))
     return true
   }
 
   /** Fails and removes a unit that has not started and never will. */
-  #giveUp(unit: BatchUnit, why: unknown): void {
+  #failUnstarted(unit: BatchUnit, why: unknown): void {
     if (hasEnded(unit)) return
     this.#units.delete(unit.order.unitId)
     unit.state = 'ended'
@@ -431,13 +432,13 @@ export class BatchLauncher implements BackEnd {
 
   async #repeat(everyMs: number, action: () => Promise<void>): Promise<void> {
     while (!this.#closing.signal.aborted) {
-      await this.#do(action())
+      await this.#runLogged(action())
       await pause(everyMs, this.#closing.signal)
     }
   }
 
   /** Runs background work and logs its failure, so that a disk error does not affect other units. */
-  async #do(work: Promise<void>): Promise<void> {
+  async #runLogged(work: Promise<void>): Promise<void> {
     try {
       await work
     } catch (cause) {
@@ -451,10 +452,10 @@ function hasBegun(directory: UnitDirectory): boolean {
   return directory.group !== undefined || directory.readExit() !== undefined
 }
 
-function brakeOf(unit: BatchUnit): Brake {
+function freezerOf(unit: BatchUnit): Freezer {
   const isOver = (): boolean => hasEnded(unit)
   return {
-    hold: () => wishesOf(unit).send('suspend', isOver),
-    release: () => wishesOf(unit).send('resume', isOver),
+    freeze: () => controlRequestsOf(unit).send('suspend', isOver),
+    thaw: () => controlRequestsOf(unit).send('resume', isOver),
   }
 }

@@ -1,18 +1,18 @@
 import { spawn } from 'node:child_process'
 import { Mutex, RoostError } from '../../../overlay/index.ts'
-import type { BatchJob, BatchRequest, BatchSystem, Cluster, Command, Join, Place } from './batch-system.ts'
+import type { BatchJob, BatchRequest, BatchSystem, Cluster, Command, Join, BatchTarget } from './batch-system.ts'
 
 /** Timeout for a batch system command. Most of them retry for a while if their server is down. */
 const COMMAND_MS_MAX = 60_000
 /** Output limit for one command, enough for several hundred thousand jobs. */
 const OUTPUT_BYTES_MAX = 64 * 1_048_576
 /** How much of a failed command's output goes into the error. */
-const COMPLAINT_CHARS_MAX = 500
+const ERROR_CHARS_MAX = 500
 
 /** A snapshot of one user's batch jobs. */
 export interface Listing {
   /** When the listing was requested. Jobs submitted later may be missing. */
-  readonly askedMs: number
+  readonly requestedMs: number
   /** The jobs by label (see `labelOf`). */
   readonly jobs: ReadonlyMap<string, BatchJob>
 }
@@ -27,11 +27,11 @@ const TASK_MARK = '#'
 /** Runs a batch system's commands. A failure becomes `UNIT_FAILED` with the command's own message. */
 export class BatchQueue {
   readonly #system: BatchSystem
-  readonly #place: Place
+  readonly #place: BatchTarget
   #isSpreadAbove = Infinity
   readonly #mutex = new Mutex()
 
-  constructor(system: BatchSystem, place: Place) {
+  constructor(system: BatchSystem, place: BatchTarget) {
     this.#system = system
     this.#place = place
   }
@@ -63,22 +63,22 @@ export class BatchQueue {
    * Lists the user's jobs. If several share a label, a running one wins over a queued one, and that over an ended one.
    */
   async list(): Promise<Listing> {
-    const askedMs = performance.now()
+    const requestedMs = performance.now()
     const jobs = new Map<string, BatchJob>()
     for (const job of this.#system.readJobs(await this.#run(this.#system.jobs))) {
       const label = labelOf(job.name, job.task)
       const other = jobs.get(label)
       if (other === undefined || PRECEDENCE[job.state] > PRECEDENCE[other.state]) jobs.set(label, job)
     }
-    return { askedMs, jobs }
+    return { requestedMs, jobs }
   }
 
   /** Looks up a finished job in the history. Returns undefined if there is no record. */
-  async recall(label: string): Promise<BatchJob | undefined> {
-    const { past } = this.#system
-    if (past === undefined) return undefined
+  async findInHistory(label: string): Promise<BatchJob | undefined> {
+    const { history } = this.#system
+    if (history === undefined) return undefined
     try {
-      const jobs = past.read(await this.#run(past.find(label.split(TASK_MARK)[0]!)))
+      const jobs = history.read(await this.#run(history.find(label.split(TASK_MARK)[0]!)))
       return jobs.find(({ name, task, state }) => labelOf(name, task) === label && state === 'ended')
     } catch {
       // Most history commands fail if they find nothing.
@@ -86,7 +86,7 @@ export class BatchQueue {
     }
   }
 
-  async look(): Promise<Cluster> {
+  async refresh(): Promise<Cluster> {
     const outputs: string[] = []
     for (const command of this.#system.cluster) outputs.push(await this.#run(command))
     const cluster = this.#system.readCluster(outputs, this.#place)
@@ -110,7 +110,7 @@ export class BatchQueue {
     return this.#mutex.run(() => this.#runNow(command))
   }
 
-  #runNow({ program, arguments: words, nothing, isHeardOnStderr }: Command): Promise<string> {
+  #runNow({ program, arguments: words, emptyMessage, printsToStderr }: Command): Promise<string> {
     const child = spawn(program, words, {
       env: this.environment,
       timeout: COMMAND_MS_MAX,
@@ -120,25 +120,25 @@ export class BatchQueue {
       const fail = (why: string): void =>
         reject(new RoostError('UNIT_FAILED', `${program}: ${why}`, { certain: false }))
       const output: Buffer[] = []
-      const complaint: Buffer[] = []
+      const errorOutput: Buffer[] = []
       let bytes = 0
-      const take = (pieces: Buffer[]) => (piece: Buffer) => {
-        bytes += piece.length
-        if (bytes <= OUTPUT_BYTES_MAX) pieces.push(piece)
+      const take = (parts: Buffer[]) => (part: Buffer) => {
+        bytes += part.length
+        if (bytes <= OUTPUT_BYTES_MAX) parts.push(part)
         else child.kill()
       }
       child.stdout.on('data', take(output))
-      child.stderr.on('data', take(complaint))
+      child.stderr.on('data', take(errorOutput))
       child.once('error', (cause) => reject(unstartable(program, cause)))
       child.once('close', (code) => {
         if (code === 0 && bytes <= OUTPUT_BYTES_MAX)
-          return resolve(Buffer.concat(isHeardOnStderr ? [...complaint, ...output] : output).toString())
-        const said = Buffer.concat([...complaint, ...output])
+          return resolve(Buffer.concat(printsToStderr ? [...errorOutput, ...output] : output).toString())
+        const diagnostics = Buffer.concat([...errorOutput, ...output])
           .toString()
           .trim()
-          .slice(0, COMPLAINT_CHARS_MAX)
-        if (nothing?.test(said)) return resolve('')
-        fail(said || (code === null ? 'timed out' : `exited with status ${code}`))
+          .slice(0, ERROR_CHARS_MAX)
+        if (emptyMessage?.test(diagnostics)) return resolve('')
+        fail(diagnostics || (code === null ? 'timed out' : `exited with status ${code}`))
       })
     })
   }

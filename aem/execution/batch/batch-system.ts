@@ -11,7 +11,7 @@ export interface BatchSystem {
   /**
    * Builds the submit command. It must disable requeueing, because the controller decides whether a unit runs again.
    */
-  submit(job: BatchRequest, place: Place): Command
+  submit(job: BatchRequest, place: BatchTarget): Command
   /** The environment variable that holds an array task's number. If absent, units are submitted one by one. */
   readonly taskVariable?: string
   cancel(ids: readonly string[]): Command
@@ -21,11 +21,11 @@ export interface BatchSystem {
   readonly jobs: Command
   readJobs(output: string): readonly BatchJob[]
   /** Queries the job history. Absent if `jobs` lists finished jobs for long enough. */
-  readonly past?: Past
+  readonly history?: History
   /** Commands that report total and free resources. */
   readonly cluster: readonly Command[]
   /** Parses the outputs of the `cluster` commands, in the same order. */
-  readCluster(outputs: readonly string[], place: Place): Cluster
+  readCluster(outputs: readonly string[], place: BatchTarget): Cluster
   /** Estimates when a new one-core job would start. Used while no core is free. */
   readonly forecast?: Forecast
 }
@@ -37,13 +37,13 @@ export interface Join {
   before(id: string, options: { readonly hasTerminal: boolean }): readonly string[]
 }
 
-export interface Past {
+export interface History {
   find(name: string): Command
   read(output: string): readonly BatchJob[]
 }
 
 export interface Forecast {
-  ask(place: Place): Command
+  ask(place: BatchTarget): Command
   /** Returns the start time in Unix milliseconds, or undefined if it is unknown. */
   read(output: string): number | undefined
 }
@@ -52,13 +52,13 @@ export interface Command {
   readonly program: string
   readonly arguments: readonly string[]
   /** Matches the error message that only means an empty list. */
-  readonly nothing?: RegExp
+  readonly emptyMessage?: RegExp
   /** The command prints its result on stderr. */
-  readonly isHeardOnStderr?: true
+  readonly printsToStderr?: true
 }
 
 /** The operator's settings for where units are submitted. */
-export interface Place {
+export interface BatchTarget {
   /** The partition, queue or class. Default: the batch system's own default. */
   readonly partition?: string | undefined
   readonly account?: string | undefined

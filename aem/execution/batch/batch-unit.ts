@@ -5,7 +5,7 @@ import type { UnitOrder } from '../../protocol/index.ts'
 import type { UnitDirectory } from '../unit-directory.ts'
 import { newUnit, type Unit } from '../unit.ts'
 import type { BatchRequest } from './batch-system.ts'
-import { Wishes } from './control-requests.ts'
+import { ControlRequests } from './control-requests.ts'
 
 /** The file name of a unit's wrapper script (script.ts). */
 export const SCRIPT = 'batch-script'
@@ -24,8 +24,8 @@ export interface BatchUnit extends Unit {
   /** The number of consecutive listings that lacked the job. */
   missedCount: number
   /** True if this daemon sent the unit TERM or KILL. */
-  isToldToEnd: boolean
-  wishes: Wishes | undefined
+  isStopRequested: boolean
+  controlRequests: ControlRequests | undefined
 }
 
 export function newBatchUnit(order: UnitOrder): BatchUnit {
@@ -38,13 +38,13 @@ export function newBatchUnit(order: UnitOrder): BatchUnit {
     submittedMs: Infinity,
     submissionsCount: 0,
     missedCount: 0,
-    isToldToEnd: false,
-    wishes: undefined,
+    isStopRequested: false,
+    controlRequests: undefined,
   })
 }
 
-export function wishesOf(unit: BatchUnit): Wishes {
-  return (unit.wishes ??= new Wishes(unit.directory!))
+export function controlRequestsOf(unit: BatchUnit): ControlRequests {
+  return (unit.controlRequests ??= new ControlRequests(unit.directory!))
 }
 
 /** Returns the batch job name of a unit that is not submitted in an array. */

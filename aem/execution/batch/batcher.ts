@@ -6,7 +6,7 @@ const NEXT_MS = 200
 const FIRST_MS_MAX = 3_000
 
 /** Collects items that arrive close together under one key, and runs an expensive action once for all of them. */
-export class Gathering<Item> {
+export class Batcher<Item> {
   readonly #act: (items: readonly Item[]) => Promise<void>
   readonly #countMax: number
   readonly #closing: AbortSignal

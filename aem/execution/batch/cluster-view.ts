@@ -12,8 +12,8 @@ export class ClusterView {
   readonly #queue: BatchQueue
   readonly #log: Log
   #cluster: Cluster = UNSEEN
-  #silence: RoostError | undefined
-  #asking: Promise<Listing | undefined> | undefined
+  #lastError: RoostError | undefined
+  #pendingListing: Promise<Listing | undefined> | undefined
   #jobs: Listing['jobs'] = new Map()
 
   constructor(queue: BatchQueue, log: Log) {
@@ -31,14 +31,14 @@ export class ClusterView {
    * commands run in order, so it includes all earlier submissions.
    */
   list(): Promise<Listing | undefined> {
-    this.#asking ??= this.#listAnew().finally(() => (this.#asking = undefined))
-    return this.#asking
+    this.#pendingListing ??= this.#fetchListing().finally(() => (this.#pendingListing = undefined))
+    return this.#pendingListing
   }
 
   /** Explains why a job is queued. Refreshes the listing if the job is not in it yet. */
   async waitOf(label: string): Promise<UnitWait> {
     const system = this.#queue.name
-    if (this.#silence) return { system, reason: 'not responding' }
+    if (this.#lastError) return { system, reason: 'not responding' }
     const { waitsFor, startsAtMs } = this.#jobs.get(label) ?? (await this.list())?.jobs.get(label) ?? {}
     return {
       system,
@@ -47,8 +47,8 @@ export class ClusterView {
     }
   }
 
-  async look(): Promise<void> {
-    this.#cluster = (await this.#hear(this.#queue.look())) ?? this.#cluster
+  async refresh(): Promise<void> {
+    this.#cluster = (await this.#trackHealth(this.#queue.refresh())) ?? this.#cluster
   }
 
   attributes(): Attributes {
@@ -58,18 +58,18 @@ export class ClusterView {
       ...(partition !== undefined && { Partition: partition }),
       Cores: cores,
       Memory: memoryBytes,
-      FreeCores: this.#silence ? 0 : freeCores,
-      FreeMemory: this.#silence ? 0 : freeMemoryBytes,
+      FreeCores: this.#lastError ? 0 : freeCores,
+      FreeMemory: this.#lastError ? 0 : freeMemoryBytes,
       QueuedJobs: queuedCount,
-      ...(freeAtMs !== undefined && !this.#silence && { WaitTime: secondsUntil(freeAtMs) }),
+      ...(freeAtMs !== undefined && !this.#lastError && { WaitTime: secondsUntil(freeAtMs) }),
     }
   }
 
   check(): PluginCheck {
     const { name } = this.#queue
     const { cores, freeCores, queuedCount, partition } = this.#cluster
-    if (this.#silence) {
-      const { message, hint = 'running units continue; others wait until the batch system responds' } = this.#silence
+    if (this.#lastError) {
+      const { message, hint = 'running units continue; others wait until the batch system responds' } = this.#lastError
       return { name, state: 'failed', detail: `not responding: ${message}`, hint }
     }
     if (this.#cluster === UNSEEN) return { name, state: 'warning', detail: 'no response yet' }
@@ -84,22 +84,22 @@ export class ClusterView {
     return { name, state: 'ok', detail }
   }
 
-  async #listAnew(): Promise<Listing | undefined> {
-    const listing = await this.#hear(this.#queue.list())
+  async #fetchListing(): Promise<Listing | undefined> {
+    const listing = await this.#trackHealth(this.#queue.list())
     this.#jobs = listing?.jobs ?? this.#jobs
     return listing
   }
 
-  async #hear<Answer>(asking: Promise<Answer>): Promise<Answer | undefined> {
+  async #trackHealth<Answer>(asking: Promise<Answer>): Promise<Answer | undefined> {
     const system = this.#queue.name
     try {
       const answer = await asking
-      if (this.#silence) this.#log.info({ system }, 'the batch system is responding again')
-      this.#silence = undefined
+      if (this.#lastError) this.#log.info({ system }, 'the batch system is responding again')
+      this.#lastError = undefined
       return answer
     } catch (cause) {
-      if (!this.#silence) this.#log.warn({ system, cause }, 'the batch system is not responding')
-      this.#silence = asRoostError(cause)
+      if (!this.#lastError) this.#log.warn({ system, cause }, 'the batch system is not responding')
+      this.#lastError = asRoostError(cause)
       return undefined
     }
   }

@@ -1,4 +1,4 @@
-export { BATCH_OPTIONS, BatchLauncher, type BatchDependencies, type BatchOptions } from './batch-launcher.ts'
+export { BatchLauncher, type BatchDependencies } from './batch-launcher.ts'
 export { BatchQueue } from './batch-queue.ts'
 export type { BatchSystem } from './batch-system.ts'
 export { recogniseBatchSystem } from './recognise.ts'

@@ -20,6 +20,6 @@ export function joinable(
     throw new RoostError('CONFLICT', `cannot run a command inside a ${name} job`, {
       hint: 'use `roost logs -f` to follow its output',
     })
-  const way = { before: joining.before.bind(joining, id), env: environment }
-  return { order, directory: directory!, cgroup: undefined, confinement: undefined, env, way }
+  const remoteAccess = { before: joining.before.bind(joining, id), env: environment }
+  return { order, directory: directory!, cgroup: undefined, confinement: undefined, env, remoteAccess }
 }

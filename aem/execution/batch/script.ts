@@ -14,7 +14,7 @@ export const HOST = 'host'
  * The batch job that creates `host` runs the unit; a duplicate from a retried submission exits at once. Until the shim
  * creates `claim`, the daemon can cancel the unit even if the batch system is unreachable.
  */
-export interface ScriptOptions extends ShimOptions {
+interface ScriptOptions extends ShimOptions {
   readonly order: UnitOrder
   /** The environment variable that holds the batch job id for `roost exec`. */
   readonly idVariable: string | undefined
@@ -31,7 +31,7 @@ set -C
 echo "$(uname -n) $$${idVariable ? ` $${idVariable}` : ''}" >${quoted(`${shim.dir}/${HOST}`)} || exit
 set +C
 cd ${quoted(cwd)} || exit
-setsid /bin/sh -c ${quoted(HEED)} roost-heed ${quoted(shim.dir)} $$ </dev/null >/dev/null 2>&1 &
+setsid /bin/sh -c ${quoted(CONTROL_SCRIPT)} roost-heed ${quoted(shim.dir)} $$ </dev/null >/dev/null 2>&1 &
 outer_path=$PATH
 ${variables.join('\n')}
 PATH=$outer_path
@@ -58,4 +58,4 @@ cd "$directory" && exec ./${SCRIPT} >${OUTPUT} 2>&1
 `
 }
 
-const HEED = SCRIPTS['reap.sh'] + SCRIPTS['batch-control.sh']
+const CONTROL_SCRIPT = SCRIPTS['reap.sh'] + SCRIPTS['batch-control.sh']

@@ -6,7 +6,7 @@ import { labelOf, type BatchQueue, type Listing } from './batch-queue.ts'
 import type { BatchRequest } from './batch-system.ts'
 import { nameOf, relabel, requestOf, type BatchUnit } from './batch-unit.ts'
 import type { ClusterView } from './cluster-view.ts'
-import { Gathering } from './batcher.ts'
+import { Batcher } from './batcher.ts'
 import { pause } from './pause.ts'
 import { arrayScript } from './script.ts'
 
@@ -30,23 +30,23 @@ const TASKS_COUNT_MAX = 1_000
 export class Submitter {
   readonly #queue: BatchQueue
   readonly #cluster: ClusterView
-  readonly #askMs: number
+  readonly #pollMs: number
   readonly #closing: AbortSignal
-  readonly #elements: Gathering<Submission>
+  readonly #elements: Batcher<Submission>
   /** The labels of jobs to cancel. */
   readonly #unwanted = new Set<string>()
 
   constructor(
     queue: BatchQueue,
     cluster: ClusterView,
-    options: { readonly askMs: number; readonly closing: AbortSignal },
+    options: { readonly pollMs: number; readonly closing: AbortSignal },
   ) {
     this.#queue = queue
     this.#cluster = cluster
-    this.#askMs = options.askMs
+    this.#pollMs = options.pollMs
     this.#closing = options.closing
-    const gathering = { countMax: TASKS_COUNT_MAX, closing: options.closing }
-    this.#elements = new Gathering((submissions) => this.#submit(submissions), gathering)
+    const batching = { countMax: TASKS_COUNT_MAX, closing: options.closing }
+    this.#elements = new Batcher((submissions) => this.#submit(submissions), batching)
   }
 
   /**
@@ -67,7 +67,7 @@ export class Submitter {
       const listing = mayBeThere ? await this.#cluster.list() : undefined
       if (mayBeThere && listing === undefined) {
         failures.length = 0
-        await pause(this.#askMs, this.#closing)
+        await pause(this.#pollMs, this.#closing)
         continue
       }
       const missing = units.filter(({ label }) => !listing?.jobs.has(label))

@@ -11,11 +11,11 @@ export interface CgroupLimits {
 }
 
 /** An optional feature of a driver. Every driver can list and kill a group's members. */
-export type CgroupPower = 'memory' | 'cpu' | 'processes' | 'freeze'
+export type CgroupFeature = 'memory' | 'cpu' | 'processes' | 'freeze'
 
 export interface CgroupDriver {
   readonly version: 1 | 2
-  readonly powers: ReadonlySet<CgroupPower>
+  readonly features: ReadonlySet<CgroupFeature>
   /** Creates an empty group with a unique `name`. On failure, cleans up and rethrows the system's error. */
   make(name: string, limits: CgroupLimits): Promise<Cgroup>
 }

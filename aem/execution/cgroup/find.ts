@@ -12,11 +12,11 @@ import { CgroupV2Driver } from './version-2.ts'
  * permissions, namespaces and mounts.
  */
 
-export interface FoundCgroups {
+interface FoundCgroups {
   /** Undefined if cgroups are unavailable. */
   readonly driver: CgroupDriver | undefined
   /** Messages that describe the missing features. */
-  readonly lacks: readonly string[]
+  readonly missing: readonly string[]
 }
 
 /** The parent group of all units, below the daemon's group. */
@@ -24,15 +24,15 @@ const UNITS_NAME = 'roost-units'
 /** The leaf that the daemon moves into, because v2 allows processes only in leaves. */
 const DAEMON_NAME = 'roost-daemon'
 
-export interface CgroupPlaces {
+interface CgroupFiles {
   /** The contents of `/proc/self/mountinfo`. */
   readonly mounts: string
   /** The contents of `/proc/self/cgroup`. */
   readonly memberships: string
 }
 
-export async function findCgroups(places: CgroupPlaces | undefined = readPlaces()): Promise<FoundCgroups> {
-  if (places === undefined) return { driver: undefined, lacks: ['this system has no control groups'] }
+export async function findCgroups(places: CgroupFiles | undefined = readCgroupFiles()): Promise<FoundCgroups> {
+  if (places === undefined) return { driver: undefined, missing: ['this system has no control groups'] }
   const trees = treesOf(places)
   const v1 = await findVersion1(trees)
   const v2Directory = trees.get('')
@@ -41,23 +41,25 @@ export async function findCgroups(places: CgroupPlaces | undefined = readPlaces(
   if (driver === undefined)
     return {
       driver,
-      lacks: ['cannot create control groups; run as root, or under systemd with `Delegate=yes`'],
+      missing: ['cannot create control groups; run as root, or under systemd with `Delegate=yes`'],
     }
-  const powers = ['memory', 'cpu', 'processes', 'freeze'] as const
+  const features = ['memory', 'cpu', 'processes', 'freeze'] as const
   return {
     driver,
-    lacks: powers.filter((power) => !driver.powers.has(power)).map((power) => `no cgroup controller for ${power}`),
+    missing: features
+      .filter((feature) => !driver.features.has(feature))
+      .map((feature) => `no cgroup controller for ${feature}`),
   }
 }
 
-function readPlaces(): CgroupPlaces | undefined {
+function readCgroupFiles(): CgroupFiles | undefined {
   const mounts = readGroupFile('/proc/self/mountinfo')
   const memberships = readGroupFile('/proc/self/cgroup')
   return mounts === undefined || memberships === undefined ? undefined : { mounts, memberships }
 }
 
 /** Maps each controller to the directory of this process's group. The key for v2 is the empty string. */
-export function treesOf({ mounts, memberships }: CgroupPlaces): Map<string, string> {
+export function treesOf({ mounts, memberships }: CgroupFiles): Map<string, string> {
   const paths = new Map<string, string>()
   for (const line of memberships.split('\n')) {
     const [, names, path] = /^\d+:([^:]*):(.*)$/.exec(line) ?? []
@@ -86,7 +88,7 @@ async function findVersion1(trees: ReadonlyMap<string, string>): Promise<CgroupD
   for (const controller of V1_CONTROLLERS) {
     const own = trees.get(controller)
     const base = own && join(own, UNITS_NAME)
-    if (base && (await canDivide(base))) bases[controller] = base
+    if (base && (await canCreateGroups(base))) bases[controller] = base
   }
   return bases.freezer || bases.memory || bases.pids ? new CgroupV1Driver(bases as V1Bases) : undefined
 }
@@ -94,8 +96,8 @@ async function findVersion1(trees: ReadonlyMap<string, string>): Promise<CgroupD
 async function findVersion2(own: string): Promise<CgroupDriver | undefined> {
   const divided = basename(own) === DAEMON_NAME ? dirname(own) : own
   const base = join(divided, UNITS_NAME)
-  if (!(await canDivide(base)) || !(await canWrite(join(divided, 'cgroup.procs')))) return undefined
-  if (divided === own) await leave(own)
+  if (!(await canCreateGroups(base)) || !(await canWrite(join(divided, 'cgroup.procs')))) return undefined
+  if (divided === own) await moveToLeaf(own)
   for (const directory of [divided, base])
     for (const controller of ['memory', 'cpu', 'pids'])
       await tryToWrite(join(directory, 'cgroup.subtree_control'), `+${controller}`)
@@ -103,12 +105,12 @@ async function findVersion2(own: string): Promise<CgroupDriver | undefined> {
 }
 
 /** Moves the daemon into a leaf if it is its group's only member. The root group may have both members and children. */
-async function leave(own: string): Promise<void> {
+async function moveToLeaf(own: string): Promise<void> {
   const isTop = readGroupFile(join(own, 'cgroup.type')) === undefined
   const members = membersOf(own)
   if (isTop || members.length !== 1 || members[0] !== process.pid) return
   const leaf = join(own, DAEMON_NAME)
-  await makeUnlessThere(leaf)
+  await ensureDirectory(leaf)
   await tryToWrite(join(leaf, 'cgroup.procs'), process.pid)
 }
 
@@ -123,10 +125,10 @@ async function canWrite(file: string): Promise<boolean> {
 }
 
 /** Tests whether groups can be created below `base`, creating it if needed. All daemons on a machine share it. */
-async function canDivide(base: string): Promise<boolean> {
+async function canCreateGroups(base: string): Promise<boolean> {
   const trial = join(base, `trial-${process.pid}-${performance.now()}`)
   try {
-    await makeUnlessThere(base)
+    await ensureDirectory(base)
     await mkdir(trial)
     await rmdir(trial)
     return true
@@ -135,7 +137,7 @@ async function canDivide(base: string): Promise<boolean> {
   }
 }
 
-async function makeUnlessThere(directory: string): Promise<void> {
+async function ensureDirectory(directory: string): Promise<void> {
   try {
     await mkdir(directory)
   } catch (thrown) {

@@ -52,10 +52,10 @@ export function endProcess(pid: number): void {
 }
 
 /** Polls `condition` every `WAIT_STEP_MS`. Returns false on timeout. */
-export async function holdsWithin(condition: () => boolean, waitMs: number): Promise<boolean> {
-  const giveUpMs = performance.now() + waitMs
+export async function waitUntil(condition: () => boolean, waitMs: number): Promise<boolean> {
+  const deadlineMs = performance.now() + waitMs
   while (!condition()) {
-    if (performance.now() > giveUpMs) return false
+    if (performance.now() > deadlineMs) return false
     await new Promise((resolve) => setTimeout(resolve, WAIT_STEP_MS))
   }
   return true

@@ -2,8 +2,8 @@ import type { Cgroup, CgroupRecord } from './cgroup.ts'
 import { CgroupV1 } from './version-1.ts'
 import { CgroupV2 } from './version-2.ts'
 
-export type { Cgroup, CgroupDriver, CgroupLimits, CgroupPower, CgroupRecord, CgroupUsage, ShimLine } from './cgroup.ts'
-export { findCgroups, type FoundCgroups } from './find.ts'
+export type { Cgroup, CgroupDriver, CgroupRecord, CgroupUsage, ShimLine } from './cgroup.ts'
+export { findCgroups } from './find.ts'
 
 /** Reopens a group that was created before the daemon restarted. */
 export function reopen(record: CgroupRecord): Cgroup {

@@ -5,14 +5,14 @@ import {
   type Cgroup,
   type CgroupDriver,
   type CgroupLimits,
-  type CgroupPower,
+  type CgroupFeature,
   type CgroupRecord,
   type CgroupUsage,
   type ShimLine,
 } from './cgroup.ts'
 import {
   endProcess,
-  holdsWithin,
+  waitUntil,
   makeGroup,
   membersOf,
   readGroupFile,
@@ -27,7 +27,7 @@ export const V1_CONTROLLERS = ['freezer', 'memory', 'cpu', 'cpuacct', 'pids'] as
 export type V1Controller = (typeof V1_CONTROLLERS)[number]
 export type V1Bases = Readonly<Partial<Record<V1Controller, string>>>
 
-const POWERS: Readonly<Partial<Record<V1Controller, CgroupPower>>> = {
+const FEATURES: Readonly<Partial<Record<V1Controller, CgroupFeature>>> = {
   freezer: 'freeze',
   memory: 'memory',
   cpu: 'cpu',
@@ -40,13 +40,13 @@ const POWERS: Readonly<Partial<Record<V1Controller, CgroupPower>>> = {
  */
 export class CgroupV1Driver implements CgroupDriver {
   readonly version = 1
-  readonly powers: ReadonlySet<CgroupPower>
+  readonly features: ReadonlySet<CgroupFeature>
   readonly #bases: V1Bases
 
   /** `bases` must contain at least one controller. */
   constructor(bases: V1Bases) {
     this.#bases = bases
-    this.powers = new Set(V1_CONTROLLERS.flatMap((name) => (bases[name] && POWERS[name] ? [POWERS[name]] : [])))
+    this.features = new Set(V1_CONTROLLERS.flatMap((name) => (bases[name] && FEATURES[name] ? [FEATURES[name]] : [])))
   }
 
   async make(name: string, limits: CgroupLimits): Promise<Cgroup> {
@@ -110,10 +110,10 @@ export class CgroupV1 implements Cgroup {
 
   async freeze(): Promise<void> {
     const file = this.#freezerState
-    const giveUpMs = performance.now() + FREEZE_WAIT_MS
-    while (performance.now() < giveUpMs) {
+    const deadlineMs = performance.now() + FREEZE_WAIT_MS
+    while (performance.now() < deadlineMs) {
       await writeGroupFile(file, 'FROZEN')
-      if (await holdsWithin(() => readGroupFile(file) === 'FROZEN', FREEZE_STEP_MS)) return
+      if (await waitUntil(() => readGroupFile(file) === 'FROZEN', FREEZE_STEP_MS)) return
     }
     throw new Error(`timed out waiting for ${file} to become FROZEN`)
   }
@@ -124,14 +124,14 @@ export class CgroupV1 implements Cgroup {
 
   async kill(): Promise<void> {
     const directory = this.#directories[0]!
-    const giveUpMs = performance.now() + KILL_WAIT_MS
+    const deadlineMs = performance.now() + KILL_WAIT_MS
     for (let members = membersOf(directory); members.length > 0; members = membersOf(directory)) {
-      if (performance.now() > giveUpMs) throw new Error(`timed out killing the processes in ${directory}`)
+      if (performance.now() > deadlineMs) throw new Error(`timed out killing the processes in ${directory}`)
       // Freeze first, so that no process forks between listing and killing. Signals are delivered on thaw.
       if (this.canFreeze) await this.freeze().catch(() => {})
       for (const pid of membersOf(directory)) endProcess(pid)
       if (this.canFreeze) await this.thaw()
-      await holdsWithin(() => membersOf(directory).length === 0, KILL_STEP_MS)
+      await waitUntil(() => membersOf(directory).length === 0, KILL_STEP_MS)
     }
   }
 

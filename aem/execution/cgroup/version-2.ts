@@ -5,14 +5,14 @@ import {
   type Cgroup,
   type CgroupDriver,
   type CgroupLimits,
-  type CgroupPower,
+  type CgroupFeature,
   type CgroupRecord,
   type CgroupUsage,
   type ShimLine,
 } from './cgroup.ts'
 import {
   endProcess,
-  holdsWithin,
+  waitUntil,
   makeGroup,
   membersOf,
   readField,
@@ -29,17 +29,17 @@ import {
  */
 export class CgroupV2Driver implements CgroupDriver {
   readonly version = 2
-  readonly powers: ReadonlySet<CgroupPower>
+  readonly features: ReadonlySet<CgroupFeature>
   readonly #base: string
 
   constructor(base: string) {
     this.#base = base
-    const handedDown = new Set(readGroupFile(join(base, 'cgroup.subtree_control'))?.split(' '))
-    this.powers = new Set<CgroupPower>([
+    const enabled = new Set(readGroupFile(join(base, 'cgroup.subtree_control'))?.split(' '))
+    this.features = new Set<CgroupFeature>([
       'freeze',
-      ...(handedDown.has('memory') ? (['memory'] as const) : []),
-      ...(handedDown.has('cpu') ? (['cpu'] as const) : []),
-      ...(handedDown.has('pids') ? (['processes'] as const) : []),
+      ...(enabled.has('memory') ? (['memory'] as const) : []),
+      ...(enabled.has('cpu') ? (['cpu'] as const) : []),
+      ...(enabled.has('pids') ? (['processes'] as const) : []),
     ])
   }
 
@@ -48,10 +48,10 @@ export class CgroupV2Driver implements CgroupDriver {
     await makeGroup(directory)
     const file = (leaf: string): string => join(directory, leaf)
     try {
-      if (this.powers.has('cpu')) await writeGroupFile(file('cpu.weight'), weightOf(cores))
-      if (this.powers.has('processes') && processesCount !== undefined)
+      if (this.features.has('cpu')) await writeGroupFile(file('cpu.weight'), weightOf(cores))
+      if (this.features.has('processes') && processesCount !== undefined)
         await writeGroupFile(file('pids.max'), processesCount)
-      if (this.powers.has('memory') && memoryBytes !== undefined) {
+      if (this.features.has('memory') && memoryBytes !== undefined) {
         await writeGroupFile(file('memory.max'), memoryBytes)
         // Swap does not count towards `memory.max`. The file is missing on kernels without swap.
         await tryToWrite(file('memory.swap.max'), 0)
@@ -88,7 +88,7 @@ export class CgroupV2 implements Cgroup {
   async freeze(): Promise<void> {
     await writeGroupFile(this.#file('cgroup.freeze'), 1)
     const isFrozen = (): boolean => readField(this.#file('cgroup.events'), 'frozen') === 1
-    if (!(await holdsWithin(isFrozen, FREEZE_WAIT_MS))) throw new Error(`timed out freezing ${this.#directory}`)
+    if (!(await waitUntil(isFrozen, FREEZE_WAIT_MS))) throw new Error(`timed out freezing ${this.#directory}`)
   }
 
   async thaw(): Promise<void> {
@@ -104,7 +104,7 @@ export class CgroupV2 implements Cgroup {
       for (const pid of membersOf(this.#directory)) endProcess(pid)
       await this.thaw()
     }
-    if (!(await holdsWithin(() => !hasMembers(), KILL_WAIT_MS)))
+    if (!(await waitUntil(() => !hasMembers(), KILL_WAIT_MS)))
       throw new Error(`timed out killing the processes in ${this.#directory}`)
   }
 

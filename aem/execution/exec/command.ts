@@ -16,10 +16,10 @@ export interface RunningUnit {
   /** The unit's initial environment. */
   readonly env: Readonly<Record<string, string>>
   /** How to reach the unit if it runs on another host. */
-  readonly way?: Way
+  readonly remoteAccess?: RemoteAccess
 }
 
-export interface Way {
+interface RemoteAccess {
   /** Returns a prefix that runs a command on the unit's host. */
   before(options: { readonly hasTerminal: boolean }): readonly string[]
   /** The environment that the prefix needs. */
@@ -27,28 +27,28 @@ export interface Way {
 }
 
 /** A wrapped command and the environment for its wrappers. */
-export interface Entering {
+interface WrappedCommand {
   readonly argv: readonly string[]
   readonly env: Readonly<Record<string, string>>
 }
 
 /** Wraps a command so that it runs in a unit's sandbox, environment, cgroup and namespaces. */
-export function entering(
+export function wrapForUnit(
   unit: RunningUnit,
   command: readonly string[],
   { hasTerminal }: { readonly hasTerminal: boolean },
-): Entering {
-  const { directory, cgroup, confinement, env, way: there } = unit
+): WrappedCommand {
+  const { directory, cgroup, confinement, env, remoteAccess: remote } = unit
   const { packed, unpack } = packEnvironment(env)
   const groupFiles = (cgroup?.shimLines ?? []).flatMap(([what, file]) => (what === 'enter' ? [file] : []))
-  const way = confinement
+  const enter = confinement
     ? enterView(processWithin(directory), {
         isContainer: confinement.image !== undefined,
         cwd: directory.work,
         user: confinement.user,
       })
     : unpack
-  const before = there?.before({ hasTerminal }) ?? []
+  const before = remote?.before({ hasTerminal }) ?? []
   const argv = [
     ...before,
     '/bin/sh',
@@ -56,11 +56,11 @@ export function entering(
     SCRIPTS['enter-cgroup.sh'],
     'roost-exec',
     groupFiles.join('\n'),
-    ...way,
+    ...enter,
     ...command,
   ]
   const outerPath = process.env['PATH'] ?? '/usr/bin:/bin'
-  return { argv, env: { ...there?.env, ...packed, PATH: outerPath, ROOST_SANDBOX: directory.work } }
+  return { argv, env: { ...remote?.env, ...packed, PATH: outerPath, ROOST_SANDBOX: directory.work } }
 }
 
 /** Finds process 1 of an isolated unit's PID namespace, which lives as long as the namespace. */

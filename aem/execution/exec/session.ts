@@ -3,8 +3,8 @@ import { once } from 'node:events'
 import { constants } from 'node:os'
 import { RoostError } from '../../../overlay/index.ts'
 import type { TerminalSize } from '../../protocol/index.ts'
-import { spawnApart } from '../system/index.ts'
-import { entering, type RunningUnit } from './command.ts'
+import { spawnClean } from '../system/index.ts'
+import { wrapForUnit, type RunningUnit } from './command.ts'
 import { onTerminal, resizeTerminal } from './terminal.ts'
 
 /** An event from an exec session. `exitCode` comes last, and is 128 + N after signal N. */
@@ -23,11 +23,11 @@ export class ExecSession {
 
   constructor(unit: RunningUnit, command: readonly string[], terminal?: TerminalSize & { readonly type: string }) {
     const inner = terminal ? { ...unit, env: { ...unit.env, TERM: terminal.type } } : unit
-    const { argv, env } = entering(inner, command, { hasTerminal: terminal !== undefined })
+    const { argv, env } = wrapForUnit(inner, command, { hasTerminal: terminal !== undefined })
     const [program, ...words] = terminal ? onTerminal(argv, terminal) : argv
     this.#hasTerminal = terminal !== undefined
     unit.directory.markEntered()
-    this.#child = spawnApart(program!, words, {
+    this.#child = spawnClean(program!, words, {
       cwd: unit.directory.work,
       env: { ...env, SHELL: '/bin/sh' },
       detached: true,

@@ -8,10 +8,10 @@ import type { Isolator } from '../isolation/index.ts'
 import { Remover } from '../system/index.ts'
 import { unusable, type Image } from './image.ts'
 import { readLayers, readTree, type Layers } from './layers.ts'
-import { Shelf } from './offered-images.ts'
+import { OfferedImages } from './offered-images.ts'
 import { unpack } from './unpack.ts'
 
-export interface ImagesDependencies {
+interface ImagesDependencies {
   /** The private cache directory for unpacked images. Created if missing. */
   readonly root: string
   /** The directory of images that the node offers, if any. */
@@ -19,7 +19,7 @@ export interface ImagesDependencies {
   readonly isolator: Isolator
 }
 
-export interface ImagesOptions {
+interface ImagesOptions {
   /** The maximum size of one unpacked image. */
   readonly bytesMax: number
   /** The cache size. Beyond it, the least recently used images are evicted unless they are in use. */
@@ -29,7 +29,7 @@ export interface ImagesOptions {
   readonly recentMs: number
 }
 
-export const IMAGES_OPTIONS: ImagesOptions = {
+const IMAGES_OPTIONS: ImagesOptions = {
   bytesMax: 32 * 1024 ** 3,
   keptBytesMax: 64 * 1024 ** 3,
   unpackMs: 15 * 60_000,
@@ -41,7 +41,7 @@ const CACHE_VERSION = 2
 const UNFINISHED = '.new-'
 const RECORD = 'image.json'
 
-interface Wanted {
+interface ImageSource {
   readonly name: string
   readonly path: string
   /** Set if the image is a directory of layers. */
@@ -55,14 +55,14 @@ interface Wanted {
 export class Images {
   readonly #dependencies: ImagesDependencies
   readonly #options: ImagesOptions
-  readonly #shelf: Shelf
+  readonly #offered: OfferedImages
   readonly #unpacking = new Map<string, Promise<Image>>()
-  #makingRoom: Promise<void> | undefined
+  #evicting: Promise<void> | undefined
 
   private constructor(dependencies: ImagesDependencies, options: ImagesOptions) {
     this.#dependencies = dependencies
     this.#options = options
-    this.#shelf = new Shelf(dependencies.offered)
+    this.#offered = new OfferedImages(dependencies.offered)
   }
 
   /** Opens the cache and removes incomplete entries left by an earlier run. */
@@ -78,12 +78,12 @@ export class Images {
 
   /** The names of the images that the node offers. */
   get names(): readonly string[] {
-    return [...this.#shelf.paths.keys()]
+    return [...this.#offered.paths.keys()]
   }
 
   /** Checks whether a unit's image is offered by the node or staged by its job. */
   has(order: UnitOrder): boolean {
-    return isOwnFile(order) || this.#shelf.paths.has(order.container!)
+    return isOwnFile(order) || this.#offered.paths.has(order.container!)
   }
 
   /**
@@ -95,7 +95,7 @@ export class Images {
     { sandbox, seen }: { readonly sandbox: string; readonly seen: () => ReadonlySet<string> },
   ): Promise<Image> {
     const name = order.container!
-    const path = isOwnFile(order) ? await resolveWithin(sandbox, name) : this.#shelf.paths.get(name)
+    const path = isOwnFile(order) ? await resolveWithin(sandbox, name) : this.#offered.paths.get(name)
     if (path === undefined) throw unusable(name, 'it is not on this node')
     const found = await stat(path)
     const isDirectory = found.isDirectory()
@@ -103,9 +103,9 @@ export class Images {
     const layers = isDirectory ? await readLayers(path, name) : undefined
     if (isDirectory && layers === undefined) return readTree(path, name)
     const key = await this.#keyOf(layers ?? { files: [path] })
-    const image = (await this.#recall(key)) ?? (await this.#unpackOnce(key, { name, path, layers }))
-    this.#makingRoom ??= this.#makeRoom(new Set([...seen(), image.root])).finally(() => (this.#makingRoom = undefined))
-    await this.#makingRoom
+    const image = (await this.#readCached(key)) ?? (await this.#unpackOnce(key, { name, path, layers }))
+    this.#evicting ??= this.#evict(new Set([...seen(), image.root])).finally(() => (this.#evicting = undefined))
+    await this.#evicting
     return image
   }
 
@@ -115,12 +115,12 @@ export class Images {
    */
   async #keyOf({ files, env, diffIds }: Pick<Layers, 'files'> & Partial<Layers>): Promise<string> {
     const hashes: string[] = []
-    for (const file of files) hashes.push(await this.#shelf.sha256Of(file))
+    for (const file of files) hashes.push(await this.#offered.sha256Of(file))
     return hash('sha256', JSON.stringify([CACHE_VERSION, hashes, env, diffIds]))
   }
 
   /** Looks up a cached image. Touches its record, whose modification time tracks the last use. */
-  async #recall(key: string): Promise<Image | undefined> {
+  async #readCached(key: string): Promise<Image | undefined> {
     const directory = join(this.#dependencies.root, key)
     try {
       const { env } = await readRecord(directory)
@@ -132,7 +132,7 @@ export class Images {
     }
   }
 
-  #unpackOnce(key: string, wanted: Wanted): Promise<Image> {
+  #unpackOnce(key: string, wanted: ImageSource): Promise<Image> {
     const known = this.#unpacking.get(key)
     if (known) return known
     const unpacking = this.#unpack(key, wanted).finally(() => this.#unpacking.delete(key))
@@ -140,10 +140,10 @@ export class Images {
     return unpacking
   }
 
-  async #unpack(key: string, { name, path, layers }: Wanted): Promise<Image> {
-    const { root: home, isolator } = this.#dependencies
+  async #unpack(key: string, { name, path, layers }: ImageSource): Promise<Image> {
+    const { root: cacheDirectory, isolator } = this.#dependencies
     const { bytesMax, unpackMs } = this.#options
-    const place = await mkdtemp(join(home, UNFINISHED))
+    const place = await mkdtemp(join(cacheDirectory, UNFINISHED))
     try {
       const unpacking = { place, isolator, bytesMax, image: name, signal: AbortSignal.timeout(unpackMs) }
       let unpacked = await unpack(layers ?? { files: [path] }, unpacking)
@@ -156,8 +156,8 @@ export class Images {
       await mkdir(done)
       await rename(root, join(done, 'root'))
       await writeFile(join(done, RECORD), JSON.stringify({ bytes: unpacked.bytes, env } satisfies ImageRecord))
-      await rename(done, join(home, key))
-      return { root: join(home, key, 'root'), env }
+      await rename(done, join(cacheDirectory, key))
+      return { root: join(cacheDirectory, key, 'root'), env }
     } catch (thrown) {
       throw diskError(thrown, `image ${name} could not be unpacked`, 'UNIT_FAILED')
     } finally {
@@ -165,7 +165,7 @@ export class Images {
     }
   }
 
-  async #makeRoom(seen: ReadonlySet<string>): Promise<void> {
+  async #evict(seen: ReadonlySet<string>): Promise<void> {
     const { root } = this.#dependencies
     const images = []
     for (const name of await readdir(root)) {

@@ -125,7 +125,7 @@ async function manifestIn(files: ImageFiles, index: string, depth = 1): Promise<
   const { manifests } = await files.read(index, indexSchema)
   // The lowest variant (amd64 before amd64/v2) runs on every processor that a higher one runs on.
   const [only, ...others] = manifests
-    .filter(({ platform }) => isForHere(platform))
+    .filter(({ platform }) => isForThisPlatform(platform))
     .toSorted((one, other) => variantOf(one) - variantOf(other))
   if (only === undefined) throw files.unusable(`it has no manifest for this platform, linux/${ARCHITECTURE}`)
   if (others.some((other) => variantOf(other) === variantOf(only) && other.digest !== only.digest))
@@ -144,7 +144,7 @@ function variantOf({ platform }: z.infer<typeof descriptor>): number {
   return Number(/\d+(\.\d+)?/.exec(platform?.variant ?? '')?.[0] ?? 0)
 }
 
-function isForHere(platform: z.infer<typeof descriptor>['platform']): boolean {
+function isForThisPlatform(platform: z.infer<typeof descriptor>['platform']): boolean {
   return platform === undefined || (platform.os === 'linux' && platform.architecture === ARCHITECTURE)
 }
 

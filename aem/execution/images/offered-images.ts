@@ -6,7 +6,7 @@ import { pipeline } from 'node:stream/promises'
 import { isImageName } from '../../protocol/index.ts'
 
 /** How many images a node offers, in alphabetical order. Other nodes store the names in its descriptor. */
-export const IMAGES_OFFERED_MAX = 32
+const IMAGES_OFFERED_MAX = 32
 /** How many hashes of archives and layers are cached. */
 const HASHES_COUNT_MAX = 4_096
 
@@ -14,7 +14,7 @@ const HASHES_COUNT_MAX = 4_096
  * The images in the operator's directory, named without their archive suffix. The directory is read again whenever it
  * changes.
  */
-export class Shelf {
+export class OfferedImages {
   readonly #directory: string | undefined
   readonly #hashes = new Map<string, string>()
   #seenMs: number | undefined

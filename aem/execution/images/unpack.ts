@@ -11,7 +11,7 @@ import { NOBODY, type Isolator } from '../isolation/index.ts'
 import { unusable } from './image.ts'
 import type { Layers } from './layers.ts'
 import { decompressZstd, isZstd } from './zstd.ts'
-import { spawnApart } from '../system/index.ts'
+import { spawnClean } from '../system/index.ts'
 import { SCRIPTS } from '../scripts/index.ts'
 
 /**
@@ -32,7 +32,7 @@ export interface Unpacking {
 }
 
 /** How much of the end of a failed command's stderr is kept. */
-const SAID_CHARS_MAX = 2_000
+const STDERR_CHARS_MAX = 2_000
 
 /**
  * Unpacks layers in order and returns the root directory and its size. Throws `UNIT_FAILED` if they are corrupt or too
@@ -83,7 +83,7 @@ interface Input {
 }
 
 /** The errors of a stream whose reader has exited. */
-const LEFT_CODES: readonly (string | undefined)[] = ['EPIPE', 'ERR_STREAM_PREMATURE_CLOSE']
+const CLOSED_PIPE_CODES: readonly (string | undefined)[] = ['EPIPE', 'ERR_STREAM_PREMATURE_CLOSE']
 
 /** Runs a command with the decompressed archive on stdin, and returns the number of bytes sent. */
 async function run(
@@ -92,9 +92,12 @@ async function run(
   { image, signal, bytesMax }: Unpacking,
 ): Promise<number> {
   const decompressor = input && (await decompressorFor(input.archive, image))
-  const child = spawnApart(program!, words, { stdio: ['pipe', 'ignore', 'pipe'], signal, killSignal: 'SIGKILL' })
-  let said = ''
-  child.stderr.on('data', (chunk: Buffer) => (said = `${said}${chunk.toString()}`.slice(-SAID_CHARS_MAX)))
+  const child = spawnClean(program!, words, { stdio: ['pipe', 'ignore', 'pipe'], signal, killSignal: 'SIGKILL' })
+  let diagnostics = ''
+  child.stderr.on(
+    'data',
+    (chunk: Buffer) => (diagnostics = `${diagnostics}${chunk.toString()}`.slice(-STDERR_CHARS_MAX)),
+  )
   let bytes = 0
   const count = new Transform({
     transform(chunk: Buffer, _, done) {
@@ -111,13 +114,14 @@ async function run(
   if (ended.status === 'rejected') throw unusable(image, 'unpacking timed out', ended.reason)
   // A closed pipe is not an error in itself: tar stops at the end-of-archive marker, and reports failures by its
   // status.
-  const isLeft = fed.status === 'rejected' && LEFT_CODES.includes((fed.reason as NodeJS.ErrnoException).code)
-  if (fed.status === 'rejected' && !isLeft)
+  const isPipeClosed =
+    fed.status === 'rejected' && CLOSED_PIPE_CODES.includes((fed.reason as NodeJS.ErrnoException).code)
+  if (fed.status === 'rejected' && !isPipeClosed)
     throw fed.reason instanceof RoostError
       ? fed.reason
       : unusable(image, `it cannot be read (${(fed.reason as Error).message}); export the image again`, fed.reason)
   const [status] = ended.value
-  if (status !== 0) throw unusable(image, said.trim().split('\n', 1)[0] || `tar exited with status ${status}`)
+  if (status !== 0) throw unusable(image, diagnostics.trim().split('\n', 1)[0] || `tar exited with status ${status}`)
   return bytes
 }
 

@@ -1,6 +1,6 @@
 import { imageTreeOf } from './image-tree.ts'
 import type { IsolatedView, Isolator } from './isolator.ts'
-import { CONTAINER_ROOT, stepIn } from './enter-command.ts'
+import { CONTAINER_ROOT, enterCommand } from './enter-command.ts'
 import { asCommand, asUser, systemEntries, type Tools } from './tools.ts'
 
 /** Isolates units with bwrap(1), which needs no privileges if the kernel allows unprivileged user namespaces. */
@@ -17,7 +17,7 @@ export class Bubblewrap implements Isolator {
     const { user, imageRoot } = view
     const { directories, links } = systemEntries(view)
     const root = imageRoot === undefined ? '' : CONTAINER_ROOT
-    const powers = [...(user ? ['CAP_SETUID', 'CAP_SETGID'] : []), ...(root ? ['CAP_SYS_CHROOT'] : [])]
+    const features = [...(user ? ['CAP_SETUID', 'CAP_SETGID'] : []), ...(root ? ['CAP_SYS_CHROOT'] : [])]
     return [
       bwrap!,
       '--die-with-parent',
@@ -27,14 +27,14 @@ export class Bubblewrap implements Isolator {
       '--unshare-cgroup-try',
       ...(view.hasNetwork ? [] : ['--unshare-net']),
       ...(user ? ['--cap-drop', 'ALL'] : ['--unshare-user']),
-      ...powers.flatMap((power) => ['--cap-add', power]),
+      ...features.flatMap((feature) => ['--cap-add', feature]),
       ...directories.flatMap((path) => [...above(path), '--ro-bind', path, path]),
       ...links.flatMap(({ path, target }) => ['--symlink', target, path]),
       ...(imageRoot === undefined ? [] : imageEntries(imageRoot, view)),
       ...ownEntries(view, root),
       ...['--remount-ro', `${root}/dev`, '--remount-ro', '/', '--chdir', '/', '--'],
       ...(root
-        ? stepIn(perl!, { ...view, isContainer: true })
+        ? enterCommand(perl!, { ...view, isContainer: true })
         : [...(user ? asUser(setpriv!, user) : []), ...asCommand(env, view.cwd)]),
     ]
   }
@@ -53,7 +53,7 @@ function ownEntries({ work, tmp, peersDirectory, socketDirectory }: IsolatedView
 }
 
 function imageEntries(imageRoot: string, view: IsolatedView): string[] {
-  const { entries, links, ofMachine } = imageTreeOf(imageRoot, view)
+  const { entries, links, hostPaths } = imageTreeOf(imageRoot, view)
   const inside = (kind: string, source: string, path: string): string[] => {
     const place = `${CONTAINER_ROOT}${path}`
     return [...above(place), kind, source, place]
@@ -63,7 +63,7 @@ function imageEntries(imageRoot: string, view: IsolatedView): string[] {
     ...['--dir', '/dev', '--dev-bind', '/dev/null', '/dev/null'],
     ...entries.flatMap((path) => inside('--ro-bind', `${imageRoot}${path}`, path)),
     ...links.flatMap(({ path, target }) => inside('--symlink', target, path)),
-    ...ofMachine.flatMap((path) => inside('--ro-bind', path, path)),
+    ...hostPaths.flatMap((path) => inside('--ro-bind', path, path)),
   ]
 }
 

@@ -14,16 +14,16 @@ import { SCRIPTS } from '../scripts/index.ts'
 /** The container's root in the isolated view. scripts/isolate.sh uses the same path. */
 export const CONTAINER_ROOT = '/container'
 
-export interface Step {
+export interface EnterOptions {
   readonly isContainer: boolean
   readonly cwd: string
   readonly user: UnitUser | undefined
   /** For entering a running unit: its namespace files, with the user namespace first. */
-  readonly nameSpaces?: readonly string[]
+  readonly namespaces?: readonly string[]
 }
 
 /** Returns a command prefix that enters the unit and unpacks its environment (environment.ts). */
-export function stepIn(perl: string, { isContainer, cwd, user, nameSpaces = [] }: Step): string[] {
+export function enterCommand(perl: string, { isContainer, cwd, user, namespaces = [] }: EnterOptions): string[] {
   const numbers = [systemCall('prctl'), systemCall('setns')].map(String)
   const root = isContainer ? CONTAINER_ROOT : ''
   return [
@@ -35,6 +35,6 @@ export function stepIn(perl: string, { isContainer, cwd, user, nameSpaces = [] }
     root,
     cwd,
     String(user?.uid ?? ''),
-    nameSpaces.join('\n'),
+    namespaces.join('\n'),
   ]
 }

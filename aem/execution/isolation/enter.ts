@@ -1,23 +1,23 @@
 import { readlinkSync } from 'node:fs'
 import { RoostError } from '../../../overlay/index.ts'
-import { stepIn, type Step } from './enter-command.ts'
+import { enterCommand, type EnterOptions } from './enter-command.ts'
 import { findTools } from './tools.ts'
 
 /** A unit's namespaces other than the user namespace, as named in /proc/PID/ns. */
-const NAME_SPACES = ['mnt', 'uts', 'ipc', 'net', 'pid', 'cgroup']
+const NAMESPACES = ['mnt', 'uts', 'ipc', 'net', 'pid', 'cgroup']
 
 /**
  * Returns a prefix that runs a command in the namespaces of process `pid`, with no more privileges than it has. Throws
  * `UNIT_FAILED` if Perl is missing.
  */
-export function enterView(pid: number, step: Omit<Step, 'nameSpaces'>): readonly string[] {
+export function enterView(pid: number, step: Omit<EnterOptions, 'namespaces'>): readonly string[] {
   const perl = findTools(process.env['PATH'] ?? '')?.perl
   if (perl === undefined)
     throw new RoostError('UNIT_FAILED', 'cannot enter an isolated unit on this node: Perl is missing')
-  const own = NAME_SPACES.filter((name) => isApart(pid, name))
-  return stepIn(perl, { ...step, nameSpaces: ['user', ...own].map((name) => `/proc/${pid}/ns/${name}`) })
+  const own = NAMESPACES.filter((name) => isSeparate(pid, name))
+  return enterCommand(perl, { ...step, namespaces: ['user', ...own].map((name) => `/proc/${pid}/ns/${name}`) })
 }
 
-function isApart(pid: number, nameSpace: string): boolean {
-  return readlinkSync(`/proc/${pid}/ns/${nameSpace}`) !== readlinkSync(`/proc/self/ns/${nameSpace}`)
+function isSeparate(pid: number, namespace: string): boolean {
+  return readlinkSync(`/proc/${pid}/ns/${namespace}`) !== readlinkSync(`/proc/self/ns/${namespace}`)
 }

@@ -12,12 +12,12 @@ import { Unshare } from './unshare.ts'
  * it.
  */
 
-export interface FoundIsolation {
+interface FoundIsolation {
   readonly isolator: Isolator | undefined
   /** Why isolation is unavailable. */
-  readonly lacks: string | undefined
+  readonly missing: string | undefined
   /** Why containers are unavailable. */
-  readonly containersLack: string | undefined
+  readonly containersProblem: string | undefined
 }
 
 const TRIAL_MS = 10_000
@@ -30,7 +30,7 @@ const NOT_FOUND_STATUS = 127
 
 /** Finds a working isolator. `root` is the directory that holds the sandboxes. */
 export async function findIsolation(root: string, only?: Isolator['name']): Promise<FoundIsolation> {
-  const none = (lacks: string): FoundIsolation => ({ isolator: undefined, lacks, containersLack: lacks })
+  const none = (missing: string): FoundIsolation => ({ isolator: undefined, missing, containersProblem: missing })
   if (process.platform !== 'linux') return none('isolation is only supported on Linux')
   const place = await realpath(root)
   const system = SYSTEM_PATHS.find((path) => isBelow(place, path))
@@ -42,7 +42,7 @@ export async function findIsolation(root: string, only?: Isolator['name']): Prom
   ].filter(({ name }) => only === undefined || name === only)
   for (const isolator of isolators)
     if (await isolates(isolator, place))
-      return { isolator, lacks: undefined, containersLack: await containersLackOf(isolator, tools!, place) }
+      return { isolator, missing: undefined, containersProblem: await probeContainers(isolator, tools!, place) }
   return none(
     isolators.length === 0
       ? "neither bubblewrap nor util-linux's unshare and setpriv are installed"
@@ -55,7 +55,7 @@ async function isolates(isolator: Isolator, place: string): Promise<boolean> {
   return stdout === 'isolated\n'
 }
 
-async function containersLackOf(isolator: Isolator, { perl }: Tools, place: string): Promise<string | undefined> {
+async function probeContainers(isolator: Isolator, { perl }: Tools, place: string): Promise<string | undefined> {
   if (perl === undefined) return 'containers need Perl'
   const { status } = await attempt(isolator, place, (imageRoot) => ({ command: ['none'], imageRoot }))
   return status === NOT_FOUND_STATUS ? undefined : `${isolator.name} cannot start containers on this machine`

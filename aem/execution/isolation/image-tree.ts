@@ -4,16 +4,16 @@ import { RoostError } from '../../../overlay/index.ts'
 import { isBelow, type IsolatedView } from './isolator.ts'
 
 /** The mounts and links that make up a container's root. Paths are as the unit sees them. */
-export interface ImageTree {
+interface ImageTree {
   /** Paths that are bind-mounted from the image. */
   readonly entries: readonly string[]
   readonly links: readonly { readonly path: string; readonly target: string }[]
   /** Paths that are bind-mounted from the host, after those of the image. */
-  readonly ofMachine: readonly string[]
+  readonly hostPaths: readonly string[]
 }
 
 /** Limits the number of mounts. Real images stay far below it. */
-export const ENTRIES_COUNT_MAX = 1_000
+const ENTRIES_COUNT_MAX = 1_000
 
 /** The directory in which programs look up the CPU count. */
 const PROCESSORS_PATH = '/sys/devices/system'
@@ -46,7 +46,7 @@ export function imageTreeOf(root: string, view: IsolatedView): ImageTree {
         )
     }
   const names = hasNetwork ? NAMES_PATHS.filter((path) => existsSync(path) && isPlainFile(root, path)) : []
-  return { entries, links, ofMachine: [...names, PROCESSORS_PATH] }
+  return { entries, links, hostPaths: [...names, PROCESSORS_PATH] }
 }
 
 /** Checks that a path is a regular file in a real directory, so that mounting over it follows no link. */

@@ -1,6 +1,6 @@
 import { imageTreeOf } from './image-tree.ts'
 import type { IsolatedView, Isolator, UnitUser } from './isolator.ts'
-import { CONTAINER_ROOT, stepIn } from './enter-command.ts'
+import { CONTAINER_ROOT, enterCommand } from './enter-command.ts'
 import { asCommand, asUser, systemEntries, type Tools } from './tools.ts'
 import { SCRIPTS } from '../scripts/index.ts'
 
@@ -31,7 +31,7 @@ export class Unshare implements Isolator {
       links.map(({ path, target }) => `${path} ${target}`).join('\n'),
       ...(imageRoot === undefined
         ? ['--', ...withoutPrivileges(setpriv!, user), ...asCommand(env, view.cwd)]
-        : [...containerSteps(imageRoot, view), '--', ...stepIn(perl!, { ...view, isContainer: true })]),
+        : [...containerSteps(imageRoot, view), '--', ...enterCommand(perl!, { ...view, isContainer: true })]),
     ]
   }
 }
@@ -41,21 +41,21 @@ export class Unshare implements Isolator {
  * stay read-only.
  */
 function containerSteps(imageRoot: string, view: IsolatedView): string[] {
-  const { entries, links, ofMachine } = imageTreeOf(imageRoot, view)
+  const { entries, links, hostPaths } = imageTreeOf(imageRoot, view)
   const own = ['/proc', '/dev', '/tmp', view.work, view.peersDirectory, view.socketDirectory]
   return [
     ...entries.map((path) => ['bind', `${IMAGE_PATH}${path}`, path]),
     ...[...links, { path: '/var/tmp', target: '/tmp' }].map(({ path, target }) => ['link', target, path]),
-    ...[...ofMachine, ...own].filter((path) => path !== undefined).map((path) => ['bind', path, path]),
+    ...[...hostPaths, ...own].filter((path) => path !== undefined).map((path) => ['bind', path, path]),
   ].flatMap(([kind, source, path]) => [kind!, source!, `${CONTAINER_ROOT}${path}`])
 }
 
 function withoutPrivileges(setpriv: string, user: UnitUser | undefined): string[] {
-  return user ? [...asUser(setpriv, user), '--bounding-set=-all'] : [setpriv, ...POWERLESS_ROOT]
+  return user ? [...asUser(setpriv, user), '--bounding-set=-all'] : [setpriv, ...DROP_CAPABILITIES]
 }
 
 /** setpriv options that remove all capabilities from the root of a user namespace. */
-const POWERLESS_ROOT = [
+const DROP_CAPABILITIES = [
   '--no-new-privs',
   '--inh-caps=-all',
   '--bounding-set=-all',

@@ -22,7 +22,7 @@ export class Meter {
   #usage: UnitUsage = {}
   #reading: Reading = { cores: 0, memoryBytes: 0, processesCount: 0 }
   #beganMs: number | undefined
-  #lookedMs = -Infinity
+  #sampledMs = -Infinity
 
   /** `isShim`: `root` is not part of the unit. `earlier`: the usage that it inherited from previous units. */
   constructor(root: ProcessMark, { isShim = true, earlier = {} }: { isShim?: boolean; earlier?: UnitUsage } = {}) {
@@ -40,17 +40,17 @@ export class Meter {
   }
 
   /** Checks whether a sample is due, by the schedule or because the last is older than `ageMsMax`. */
-  isDue(nowMs: number, ageMsMax = LOOK_MS_MAX): boolean {
-    const ageMs = this.#lookedMs - (this.#beganMs ?? nowMs)
-    return nowMs - this.#lookedMs >= Math.min(ageMsMax, Math.max(LOOK_MS_MIN, ageMs / 4))
+  isDue(nowMs: number, ageMsMax = SAMPLE_MS_MAX): boolean {
+    const ageMs = this.#sampledMs - (this.#beganMs ?? nowMs)
+    return nowMs - this.#sampledMs >= Math.min(ageMsMax, Math.max(SAMPLE_MS_MIN, ageMs / 4))
   }
 
-  look(table: readonly ProcessRow[], nowMs: number): void {
+  sample(table: readonly ProcessRow[], nowMs: number): void {
     const root = table.find(({ pid, begun }) => pid === this.#root.pid && begun === this.#root.begun)
     if (root === undefined) return
     const processes = this.#isShim ? belowShim(root, table) : [root, ...below(root, table)]
     const seen = usedSince(usageOf(processes, this.#isShim ? root : undefined), this.#earlier)
-    const passedMs = nowMs - this.#lookedMs
+    const passedMs = nowMs - this.#sampledMs
     const usedMs = (cpuMsOf(seen) ?? 0) - (cpuMsOf(this.#usage) ?? 0)
     const memory = processes.map(({ pid }) => memoryOf(pid))
     const memoryBytes = memory.reduce((sum, { nowBytes }) => sum + nowBytes, 0)
@@ -62,14 +62,14 @@ export class Meter {
     const memoryPeakBytes = Math.max(memoryBytes, ...memory.map(({ peakBytes }) => peakBytes))
     const most = { memoryBytes: memoryPeakBytes, processesCount: processes.length }
     this.#usage = mostOf(this.#usage, seen, processes.length > 0 ? most : undefined)
-    this.#lookedMs = nowMs
+    this.#sampledMs = nowMs
     this.#beganMs ??= nowMs
   }
 }
 
 /** The shortest interval between samples. */
-const LOOK_MS_MIN = 200
-const LOOK_MS_MAX = 5_000
+const SAMPLE_MS_MIN = 200
+const SAMPLE_MS_MAX = 5_000
 
 /** Returns the unit's live processes, excluding helpers in the shim's own process group. */
 function belowShim(shim: ProcessRow, table: readonly ProcessRow[]): ProcessRow[] {

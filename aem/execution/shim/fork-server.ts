@@ -2,13 +2,13 @@ import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync } from 'node:fs'
 import { RoostError } from '../../../overlay/index.ts'
-import { attendedWords, CAN_ATTEND, PERL_SHIM, perlConstants } from './perl-shim.ts'
+import { perlShimArguments, HAS_SYSTEM_CALLS, PERL_SHIM, perlConstants } from './perl-shim.ts'
 import { shimArguments, type ShimOptions } from './shim.ts'
-import { spawnApart } from '../system/index.ts'
+import { spawnClean } from '../system/index.ts'
 import { SCRIPTS } from '../scripts/index.ts'
 
 /** A request to start a unit under a shim. */
-export interface Beginning {
+interface ShimRequest {
   readonly shim: ShimOptions
   /** The unit's working directory. */
   readonly cwd: string
@@ -16,7 +16,7 @@ export interface Beginning {
 }
 
 /** A shim that has been given a unit. */
-export interface Begun {
+export interface StartedShim {
   /**
    * Resolves to true when the shim finishes the unit or exits, or to false if its end will not be reported and must be
    * polled.
@@ -29,37 +29,37 @@ export interface Begun {
  * faults. Each child of the fork server is a shim (perl-shim.ts) that outlives both it and the daemon. Even this fork
  * is 33% of the cost of running `true`, so the shim of a short unit is briefly kept for reuse.
  */
-export class Nursery {
+export class ForkServer {
   #perl: ChildProcess | undefined
   /** Pending requests, by request number. */
-  readonly #asked = new Map<number, (begun: Begun) => void>()
+  readonly #pending = new Map<number, (begun: StartedShim) => void>()
   /** Running shims, by process id. */
   readonly #running = new Map<number, (isKnown: boolean) => void>()
-  #askedCount = 0
+  #requestsCount = 0
 
   /** Probes for Perl and subreaper support. Returns undefined if either is missing. */
-  static async open(): Promise<Nursery | undefined> {
+  static async open(): Promise<ForkServer | undefined> {
     // A subreaper finds adopted processes in the `children` file (proc(5)), which some kernels lack.
-    if (!CAN_ATTEND || !existsSync(`/proc/self/task/${process.pid}/children`)) return undefined
+    if (!HAS_SYSTEM_CALLS || !existsSync(`/proc/self/task/${process.pid}/children`)) return undefined
     const trial = spawn('perl', ['-e', `${PERL_SHIM} exit(become_subreaper() && watch_children() ? 0 : 1)`], {
       stdio: 'ignore',
     })
     const isFit = new Promise<boolean>((resolve) => {
       trial.once('error', () => resolve(false)).once('exit', (status) => resolve(status === 0))
     })
-    return (await isFit) ? new Nursery() : undefined
+    return (await isFit) ? new ForkServer() : undefined
   }
 
   /** Starts a shim. Resolves when it exists, or when the outcome can no longer be learned. */
-  begin({ shim, cwd, env }: Beginning): Promise<Begun> {
-    const number = ++this.#askedCount
-    const attended = attendedWords(shim)
+  begin({ shim, cwd, env }: ShimRequest): Promise<StartedShim> {
+    const number = ++this.#requestsCount
+    const attended = perlShimArguments(shim)
     const words = [number, cwd, attended.length, ...attended, ...Object.entries(env).flat()]
     const request = Buffer.from(words.join('\0'))
     if (words.some((word) => String(word).includes('\0')))
       throw new RoostError('UNIT_FAILED', 'arguments and environment variables cannot contain NUL bytes')
     return new Promise((resolve) => {
-      this.#asked.set(number, resolve)
+      this.#pending.set(number, resolve)
       const { stdin } = (this.#perl ??= this.#start())
       stdin!.write(Buffer.concat([Buffer.from(`${request.length}\n`), request]))
     })
@@ -70,7 +70,7 @@ export class Nursery {
   }
 
   #start(): ChildProcess {
-    const perl = spawnApart('perl', ['-e', PROGRAM], {
+    const perl = spawnClean('perl', ['-e', PROGRAM], {
       detached: true,
       // Do not inherit Perl options from the daemon's environment.
       env: { PATH: process.env['PATH'] },
@@ -80,17 +80,17 @@ export class Nursery {
     perl.stdout.setEncoding('latin1').on('data', (text: string) => {
       const lines = (unread + text).split('\n')
       unread = lines.pop()!
-      for (const line of lines) this.#hear(line)
+      for (const line of lines) this.#handleReply(line)
     })
     // Unread requests are settled when the process closes.
     perl.stdin.on('error', () => {})
-    perl.on('error', () => this.#leave(perl))
-    perl.on('close', () => this.#leave(perl))
+    perl.on('error', () => this.#handleExit(perl))
+    perl.on('close', () => this.#handleExit(perl))
     for (const one of [perl, perl.stdin, perl.stdout] as { unref(): void }[]) one.unref()
     return perl
   }
 
-  #hear(line: string): void {
+  #handleReply(line: string): void {
     const [what, ...numbers] = line.split(' ')
     const [one, pid] = numbers.map(Number) as [number, number]
     if (what === 'ended') {
@@ -102,24 +102,24 @@ export class Nursery {
     const { promise: ended, resolve } = Promise.withResolvers<boolean>()
     if (what === 'begun') this.#running.set(pid, resolve)
     else resolve(false)
-    this.#asked.get(one)?.({ ended })
-    this.#asked.delete(one)
+    this.#pending.get(one)?.({ ended })
+    this.#pending.delete(one)
   }
 
   /** Handles the fork server's exit. Running shims must now be polled, and the next request starts a new server. */
-  #leave(perl: ChildProcess): void {
+  #handleExit(perl: ChildProcess): void {
     if (this.#perl !== perl) return
     this.#perl = undefined
     for (const resolve of this.#running.values()) resolve(false)
-    for (const resolve of this.#asked.values()) resolve({ ended: Promise.resolve(false) })
+    for (const resolve of this.#pending.values()) resolve({ ended: Promise.resolve(false) })
     this.#running.clear()
-    this.#asked.clear()
+    this.#pending.clear()
   }
 }
 
 /** Starts a unit under the shell shim, on hosts without a fork server. */
-export async function beginHere({ shim, cwd, env }: Beginning): Promise<Begun> {
-  const child = spawnApart('/bin/sh', shimArguments(shim), { cwd, env, detached: true, stdio: 'ignore' })
+export async function startShellShim({ shim, cwd, env }: ShimRequest): Promise<StartedShim> {
+  const child = spawnClean('/bin/sh', shimArguments(shim), { cwd, env, detached: true, stdio: 'ignore' })
   const ended = new Promise<boolean>((resolve) => child.once('exit', () => resolve(true)))
   try {
     await once(child, 'spawn')

@@ -1,2 +1,2 @@
-export { beginHere, Nursery, type Begun } from './fork-server.ts'
+export { startShellShim, ForkServer, type StartedShim } from './fork-server.ts'
 export { EXIT_RECORD_BLANK, shimArguments, UPTIME_FILE, type ShimOptions } from './shim.ts'

@@ -11,7 +11,7 @@ import { SCRIPTS } from '../scripts/index.ts'
  */
 
 /** Returns the arguments for `supervise` in shim.pl. */
-export function attendedWords(options: ShimOptions): string[] {
+export function perlShimArguments(options: ShimOptions): string[] {
   const { dir, path, timeMs = 0, memoryBytes = 0, graceMs, cgroup } = options
   const { ignored, command } = commandOf(options)
   const numbers = [Math.ceil(timeMs) / 1_000, Math.floor(memoryBytes), graceMs / 1_000]
@@ -36,7 +36,7 @@ const CALLS = {
   SYS_sigprocmask: systemCall('rt_sigprocmask'),
   SYS_signalfd: systemCall('signalfd4'),
 } as const
-export const CAN_ATTEND = Object.values(CALLS).every((call) => call !== undefined)
+export const HAS_SYSTEM_CALLS = Object.values(CALLS).every((call) => call !== undefined)
 
 export const PERL_SHIM = perlConstants({ ...CALLS, ACCOUNT_CHARS }) + SCRIPTS['shim.pl']
 

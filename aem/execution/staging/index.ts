@@ -8,7 +8,7 @@ export {
   type FetchSaved,
   type SandboxSource,
 } from './inputs.ts'
-export { listOutputs, openFile, openOutput, OUTPUT_FILES_MAX, type OutputFile } from './outputs.ts'
+export { listOutputs, openFile, openOutput, OUTPUT_FILES_MAX } from './outputs.ts'
 export { Patterns, patternsFault } from './patterns.ts'
 export { packSandbox, unpackSandbox } from './sandbox-archive.ts'
-export { borrowFor } from './volume-inputs.ts'
+export { openVolumeFor } from './volume-inputs.ts'

@@ -37,7 +37,7 @@ export class Staging {
   }
 
   /** Returns the path for the next file and creates its parent directories. */
-  async placeOf(name: string): Promise<string> {
+  async preparePath(name: string): Promise<string> {
     if (!isSafeName(name)) throw refused({ name }, 'the name is invalid or leads out of the sandbox')
     const path = join(this.#sandbox, name)
     await mkdir(dirname(path), { recursive: true, mode: 0o700 })
@@ -65,12 +65,12 @@ export async function fetchInputs(
   signal: AbortSignal,
 ): Promise<void> {
   for (const input of order.inputs) {
-    const file = await staging.placeOf(input.name)
+    const file = await staging.preparePath(input.name)
     await writeVerified(input, file, await fetchInput(order, input.name, signal))
   }
 }
 
-export interface RemoteMeans {
+interface RemoteSources {
   readonly sourceOf: SandboxSource | undefined
   readonly files: GridFiles | undefined
   readonly hasNetwork: boolean
@@ -83,17 +83,17 @@ export interface RemoteMeans {
 export async function fetchRemoteInputs(
   order: UnitOrder,
   staging: Staging,
-  { sourceOf, files, hasNetwork }: RemoteMeans,
+  { sourceOf, files, hasNetwork }: RemoteSources,
   signal: AbortSignal,
 ): Promise<void> {
   const options = { ...DOWNLOAD_OPTIONS, isOutsideOnly: !hasNetwork }
   for (const remote of order.remoteInputs ?? []) {
     if (volumePathOf(remote.url)) {
       if (!files) throw refused(remote, 'this node has no volumes')
-      await fetchFromVolume(files, { order, remote, placeOf: (name) => staging.placeOf(name), signal })
+      await fetchFromVolume(files, { order, remote, preparePath: (name) => staging.preparePath(name), signal })
       continue
     }
-    const file = await staging.placeOf(remote.name)
+    const file = await staging.preparePath(remote.name)
     if (!sandboxFileOf(remote.url)) await downloadUrl(remote, file, signal, options)
     else if (sourceOf) await downloadFrom(sourceOf(order, remote), file, signal)
     else throw refused(remote, 'this node cannot fetch from the sandboxes of other jobs')

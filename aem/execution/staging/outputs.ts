@@ -11,7 +11,7 @@ const READ = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK
 /** Maximum number of files listed for one unit. */
 export const OUTPUT_FILES_MAX = 1_000
 
-export interface OutputFile {
+interface OutputFile {
   readonly name: string
   readonly bytes: number
 }
@@ -86,7 +86,7 @@ export async function openFile(sandbox: string, name: string): Promise<FileHandl
   const handle = await open(file, READ).catch((thrown: unknown) => {
     throw diskError(thrown, `file ${JSON.stringify(name)} could not be opened`, 'RECORD_NOT_FOUND')
   })
-  if ((await handle.stat()).isFile() && (await isStill(file, handle))) return handle
+  if ((await handle.stat()).isFile() && (await isSameFile(file, handle))) return handle
   await handle.close()
   return undefined
 }
@@ -95,6 +95,6 @@ export async function openFile(sandbox: string, name: string): Promise<FileHandl
  * Checks that the open file is the resolved one. A running unit could have swapped in a link to a file that only the
  * daemon may read. Without /proc, units run as the daemon's user anyway.
  */
-async function isStill(file: string, { fd }: FileHandle): Promise<boolean> {
+async function isSameFile(file: string, { fd }: FileHandle): Promise<boolean> {
   return (await readlink(`/proc/self/fd/${fd}`).catch(() => file)) === file
 }

@@ -118,6 +118,6 @@ function withSkipped(rest: readonly string[]): (readonly string[])[] {
 }
 
 function alternativesOf(pattern: string): string[] {
-  const choices = pattern.split(BRACES).map((piece, index) => (index % 2 === 0 ? [piece] : piece.split(',')))
+  const choices = pattern.split(BRACES).map((part, index) => (index % 2 === 0 ? [part] : part.split(',')))
   return choices.reduce((all, some) => all.flatMap((before) => some.map((one) => before + one)))
 }

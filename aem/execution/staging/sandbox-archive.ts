@@ -8,13 +8,13 @@ import { pipeline } from 'node:stream/promises'
 import { RoostError } from '../../../overlay/index.ts'
 import { diskError } from '../../disk/index.ts'
 import type { UnitUser } from '../isolation/index.ts'
-import { spawnApart } from '../system/index.ts'
+import { spawnClean } from '../system/index.ts'
 
 /** The largest sandbox that can be checkpointed, equal to the download limit. */
-export const SANDBOX_BYTES_MAX = 64 * 1024 ** 3
+const SANDBOX_BYTES_MAX = 64 * 1024 ** 3
 
 /** How much of the start of tar's stderr is kept. */
-const SAID_CHARS_MAX = 2_000
+const STDERR_CHARS_MAX = 2_000
 
 export interface Archive {
   readonly bytes: number
@@ -63,15 +63,18 @@ interface Place {
 
 function spawnTar(options: readonly string[], { sandbox, user, input }: Place): ChildProcess {
   const env = { PATH: process.env['PATH'], LC_ALL: 'C' }
-  return spawnApart('tar', options, { cwd: sandbox, ...user, env, stdio: [input, 'pipe', 'pipe'] })
+  return spawnClean('tar', options, { cwd: sandbox, ...user, env, stdio: [input, 'pipe', 'pipe'] })
 }
 
 async function success(tar: ChildProcess): Promise<void> {
-  let said = ''
-  tar.stderr!.on('data', (chunk: Buffer) => (said = `${said}${chunk.toString()}`.slice(0, SAID_CHARS_MAX)))
+  let diagnostics = ''
+  tar.stderr!.on(
+    'data',
+    (chunk: Buffer) => (diagnostics = `${diagnostics}${chunk.toString()}`.slice(0, STDERR_CHARS_MAX)),
+  )
   const [status] = (await once(tar, 'close').catch((cause: unknown) => {
     throw diskError(cause, 'tar could not be started', 'UNIT_FAILED')
   })) as [number | null]
   if (status !== 0)
-    throw new RoostError('UNIT_FAILED', said.trim().split('\n', 1)[0] || `tar exited with status ${status}`)
+    throw new RoostError('UNIT_FAILED', diagnostics.trim().split('\n', 1)[0] || `tar exited with status ${status}`)
 }

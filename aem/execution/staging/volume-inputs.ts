@@ -7,45 +7,45 @@ import { Backoff, isTransient, volumePathOf, type RemoteFile, type UnitOrder } f
 import { DOWNLOAD_OPTIONS, downloadFrom, type FileSource } from './download.ts'
 
 /** Maximum number of entries staged from one volume directory. */
-export const VOLUME_FILES_COUNT_MAX = 10_000
+const VOLUME_FILES_COUNT_MAX = 10_000
 /** How many files are fetched concurrently. */
-const AT_ONCE_COUNT = 8
+const CONCURRENCY = 8
 
 interface Wanted {
   readonly order: UnitOrder
   readonly remote: RemoteFile
   /** Returns the path for a sandbox file and creates its parent directories. */
-  readonly placeOf: (name: string) => Promise<string>
+  readonly preparePath: (name: string) => Promise<string>
   readonly signal: AbortSignal
 }
 
 /** Opens a volume on behalf of the unit's owner, using the job's volume grant. */
-export function borrowFor({ owner, loans = [] }: UnitOrder, volume: string, files: GridFiles): BorrowedVolume {
-  const loan = loans.find((one) => one.volume === volume)
-  if (loan) return files.borrow(owner, loan)
+export function openVolumeFor({ owner, loans = [] }: UnitOrder, volume: string, files: GridFiles): BorrowedVolume {
+  const grant = loans.find((one) => one.volume === volume)
+  if (grant) return files.borrow(owner, grant)
   throw new RoostError('UNIT_FAILED', `this job has no grant for volume ${volume}`)
 }
 
 /** Fetches a file or directory tree from a volume with the permissions of the unit's owner. */
-export async function fetchFromVolume(files: GridFiles, { order, remote, placeOf, signal }: Wanted): Promise<void> {
+export async function fetchFromVolume(files: GridFiles, { order, remote, preparePath, signal }: Wanted): Promise<void> {
   const { volume: name, path } = volumePathOf(remote.url)!
-  const volume = borrowFor(order, name, files)
-  const found = await patiently(remote.url, () => allBelow(volume, path), signal)
+  const volume = openVolumeFor(order, name, files)
+  const found = await withRetries(remote.url, () => allBelow(volume, path), signal)
   const isFile = found.length === 1 && found[0]!.name === ''
   if (!isFile && remote.sha256 !== undefined) throw failed(remote.url, 'a SHA-256 was given, but it is a directory')
-  if (!isFile) await mkdir(await placeOf(remote.name), { recursive: true, mode: 0o700 })
+  if (!isFile) await mkdir(await preparePath(remote.name), { recursive: true, mode: 0o700 })
   const ended = new AbortController()
   const both = AbortSignal.any([signal, ended.signal])
   const left = found.values()
   const fetchNext = async (): Promise<void> => {
     for (const { name: below, isDirectory } of left) {
-      const place = await placeOf(within(remote.name, below))
+      const place = await preparePath(within(remote.name, below))
       if (isDirectory) await mkdir(place, { recursive: true, mode: 0o700 })
       else await downloadFrom(sourceOf(volume, within(path, below), remote), place, both)
     }
   }
   try {
-    await Promise.all(Array.from({ length: AT_ONCE_COUNT }, fetchNext))
+    await Promise.all(Array.from({ length: CONCURRENCY }, fetchNext))
   } finally {
     ended.abort()
   }
@@ -67,7 +67,7 @@ async function allBelow(volume: BorrowedVolume, path: string): Promise<{ name: s
 }
 
 /** Retries a volume request while its replicas are temporarily unavailable. */
-async function patiently<Result>(label: string, ask: () => Promise<Result>, signal: AbortSignal): Promise<Result> {
+async function withRetries<Result>(label: string, ask: () => Promise<Result>, signal: AbortSignal): Promise<Result> {
   const backoff = new Backoff({ real: Math.random }, DOWNLOAD_OPTIONS.backoff)
   for (let triesCount = 1; !signal.aborted; triesCount++)
     try {
@@ -83,7 +83,7 @@ async function patiently<Result>(label: string, ask: () => Promise<Result>, sign
 /** Presents a volume file as an HTTP source, so that an interrupted read can resume. */
 function sourceOf(volume: BorrowedVolume, path: string, { name, url, sha256 }: RemoteFile): FileSource {
   const label = `${url.slice(0, url.indexOf(':'))}:${path}`
-  const orPassing = (thrown: unknown): never => {
+  const rethrow = (thrown: unknown): never => {
     const { message } = asRoostError(thrown)
     throw isTransient(thrown) ? new Error(message) : failed(label, message, thrown)
   }
@@ -92,7 +92,7 @@ function sourceOf(volume: BorrowedVolume, path: string, { name, url, sha256 }: R
     label,
     sha256,
     async request(headers, signal): Promise<HttpResponse> {
-      const { sizeBytes, tag, read } = await volume.open(path).catch(orPassing)
+      const { sizeBytes, tag, read } = await volume.open(path).catch(rethrow)
       const etag = `"${tag}"`
       const from = headers['if-range'] === etag ? Number(/^bytes=(\d+)-$/.exec(headers['range'] ?? '')?.[1] ?? 0) : 0
       const isPart = from > 0 && from < sizeBytes
@@ -101,7 +101,7 @@ function sourceOf(volume: BorrowedVolume, path: string, { name, url, sha256 }: R
         headers: isPart
           ? { etag, 'content-range': `bytes ${from}-${sizeBytes - 1}/${sizeBytes}` }
           : { etag, 'content-length': String(sizeBytes) },
-        body: untilFailed(read(isPart ? from : 0, signal), orPassing),
+        body: untilFailed(read(isPart ? from : 0, signal), rethrow),
         cancel: () => {},
       }
     },

@@ -20,19 +20,19 @@ export function readMark(file: string): ProcessMark | undefined {
  * Checks whether the marked process is still running. Zombies are not; they can linger if process 1 is slow to reap.
  */
 export function isRunning(mark: ProcessMark): boolean {
-  const now = lookAt(mark.pid)
+  const now = inspectProcess(mark.pid)
   return now !== undefined && !now.ended && now.begun === mark.begun
 }
 
 /** Returns the mark of an existing process. */
 export function markOf(pid: number): ProcessMark | undefined {
-  const now = lookAt(pid)
+  const now = inspectProcess(pid)
   return now && { pid, begun: now.begun }
 }
 
 /** Signals the process group led by `mark`. Returns false if the group is gone or its id was reused. */
 export function signalGroup(mark: ProcessMark, signal: NodeJS.Signals): boolean {
-  const now = lookAt(mark.pid)
+  const now = inspectProcess(mark.pid)
   // A zombie leader still reserves the id for its group.
   if (now === undefined || now.begun !== mark.begun) return false
   try {
@@ -43,7 +43,7 @@ export function signalGroup(mark: ProcessMark, signal: NodeJS.Signals): boolean 
   }
 }
 
-function lookAt(pid: number): { ended: boolean; begun: string } | undefined {
+function inspectProcess(pid: number): { ended: boolean; begun: string } | undefined {
   const stat = readText(`/proc/${pid}/stat`)
   if (stat !== undefined) {
     // The name is in parentheses and may contain some, so parse from the last one.

@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { existsSync } from 'node:fs'
 import { Mutex, RoostError } from '../../../overlay/index.ts'
-import { spawnApart } from './spawn-clean.ts'
+import { spawnClean } from './spawn-clean.ts'
 
 /** Maximum number of paths per `rm` process. */
 const PATHS_COUNT_MAX = 200
@@ -32,6 +32,6 @@ export class Remover {
 
   async #try(paths: readonly string[]): Promise<void> {
     if (this.#next?.paths === paths) this.#next = undefined
-    await once(spawnApart('/bin/sh', ['-c', SCRIPT, 'roost', ...paths], { stdio: 'ignore' }), 'exit')
+    await once(spawnClean('/bin/sh', ['-c', SCRIPT, 'roost', ...paths], { stdio: 'ignore' }), 'exit')
   }
 }

@@ -10,7 +10,7 @@ const BY_SHELL = 'for fd in /dev/fd/*; do [ "${fd##*/}" -le 2 ] || eval "exec ${
  * opens files without `O_CLOEXEC`, so even an isolated unit could otherwise write to the daemon's databases. A missing
  * program exits with 127.
  */
-export const spawnApart = ((program: string, words: readonly string[], options: object) => {
+export const spawnClean = ((program: string, words: readonly string[], options: object) => {
   const perl = findProgram('perl')
   return perl === undefined
     ? spawn('/bin/sh', ['-c', BY_SHELL, 'roost', program, ...words], options)

@@ -1,7 +1,7 @@
 import { appendFile } from 'node:fs/promises'
 import type { GridFiles, PublishedFile } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
-import { borrowFor, listOutputs, openOutput, OUTPUT_FILES_MAX, type BackEnd } from '../../execution/index.ts'
+import { openVolumeFor, listOutputs, openOutput, OUTPUT_FILES_MAX, type BackEnd } from '../../execution/index.ts'
 import { parseUnitId, volumePathOf, type Publisher, type UnitId, type UnitOrder } from '../../protocol/index.ts'
 
 /** Copies units' output files to volumes, with the permissions of the job's owner. */
@@ -23,7 +23,7 @@ export class PublishedOutputs implements Publisher {
     const stopped = new AbortController()
     this.#underWay.set(unitId, stopped)
     try {
-      await borrowFor(order, volume, this.#files).publish({
+      await openVolumeFor(order, volume, this.#files).publish({
         directory: path,
         by: `${jobId}.${index}`,
         turn: attempt,

@@ -5,7 +5,7 @@ import { readDescription } from '../../../aem/protocol/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
 
 /** Fragments of each format, which combine at random into nearly valid jobs. */
-const PIECES: Readonly<Record<string, readonly string[]>> = {
+const FRAGMENTS: Readonly<Record<string, readonly string[]>> = {
   '#!/bin/sh\n': [
     '#SBATCH ',
     '#ROOST ',
@@ -57,23 +57,26 @@ const PIECES: Readonly<Record<string, readonly string[]>> = {
     ],
 }
 
-test.each(Object.entries(PIECES))('any text that starts with %j gives a job or a typed error', (start, pieces) => {
-  const piece = fc.oneof({ weight: 5, arbitrary: fc.constantFrom(...pieces) }, fc.string({ maxLength: 5 }))
-  fc.assert(
-    fc.property(fc.array(piece, { maxLength: 12 }), (parts) => {
-      try {
-        for (const { raw, description } of parseJobTexts(start + parts.join(''), 'job'))
-          expect(readDescription(raw)).toEqual(description)
-      } catch (thrown) {
-        expect(thrown).toBeInstanceOf(RoostError)
-        expect(['JOB_MALFORMED', 'JOB_FIELD_UNSUPPORTED', 'EXPRESSION_MALFORMED', 'EXPRESSION_TOO_LARGE']).toContain(
-          (thrown as RoostError).code,
-        )
-      }
-    }),
-    { numRuns: 500 },
-  )
-})
+test.each(Object.entries(FRAGMENTS))(
+  'any text that starts with %j gives a job or a typed error',
+  (start, fragments) => {
+    const fragment = fc.oneof({ weight: 5, arbitrary: fc.constantFrom(...fragments) }, fc.string({ maxLength: 5 }))
+    fc.assert(
+      fc.property(fc.array(fragment, { maxLength: 12 }), (parts) => {
+        try {
+          for (const { raw, description } of parseJobTexts(start + parts.join(''), 'job'))
+            expect(readDescription(raw)).toEqual(description)
+        } catch (thrown) {
+          expect(thrown).toBeInstanceOf(RoostError)
+          expect(['JOB_MALFORMED', 'JOB_FIELD_UNSUPPORTED', 'EXPRESSION_MALFORMED', 'EXPRESSION_TOO_LARGE']).toContain(
+            (thrown as RoostError).code,
+          )
+        }
+      }),
+      { numRuns: 500 },
+    )
+  },
+)
 
 describe('rejects small files that expand enormously', () => {
   const names = Array.from({ length: 1_300 }, (_, index) => `n${index}`)

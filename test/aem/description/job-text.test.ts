@@ -124,7 +124,7 @@ describe('hostile files', () => {
   })
 
   test('any text gives a job or a typed error', () => {
-    const piece = fc.oneof(
+    const fragment = fc.oneof(
       fc.constantFrom(
         'run: ',
         'env:\n  ',
@@ -148,9 +148,9 @@ describe('hostile files', () => {
       fc.string({ unit: 'binary', maxLength: 5 }),
     )
     fc.assert(
-      fc.property(fc.array(piece, { maxLength: 30 }), (pieces) => {
+      fc.property(fc.array(fragment, { maxLength: 30 }), (fragments) => {
         try {
-          parseJobText(pieces.join(''), 'job.yaml')
+          parseJobText(fragments.join(''), 'job.yaml')
         } catch (thrown) {
           expect(thrown).toBeInstanceOf(RoostError)
           expect((thrown as RoostError).code).not.toBe('INTERNAL')

@@ -145,7 +145,7 @@ describe('a range', () => {
         const numbers = Array.from({ length: 40 }, (_, index) => index)
         const expected = numbers.filter((number) => parts.some(({ has }) => has(number)))
         expect(numbers.filter((Cores) => evaluate(condition, { my: scopeOf({ Cores }) }) === true)).toEqual(expected)
-        expect(range.leastWhole(0)).toBe(expected[0])
+        expect(range.smallestInteger(0)).toBe(expected[0])
       }),
     )
   })

@@ -17,7 +17,7 @@ import type { JobSocket } from '../../../overlay/contract/index.ts'
 import { Images } from '../../../aem/execution/images/index.ts'
 import type { UnitExit, UnitOrder } from '../../../aem/protocol/index.ts'
 import {
-  beside,
+  execIn,
   expectToPause,
   orderFor,
   run,
@@ -28,39 +28,39 @@ import {
 } from './fixture.ts'
 import { isolators } from './isolators.ts'
 import { tarOf } from './layout.ts'
-import { makeLittleRoot } from './minimal-root.ts'
+import { makeMinimalRoot } from './minimal-root.ts'
 import { until } from './processes.ts'
 
-for (const { containersLack } of isolators)
-  if (containersLack !== undefined) console.warn(`${containersLack}: containers are not tested`)
+for (const { containersProblem } of isolators)
+  if (containersProblem !== undefined) console.warn(`${containersProblem}: containers are not tested`)
 
-describe.each(isolators.filter((one) => !one.containersLack))('in a $name container, a unit', ({ isolator }) => {
+describe.each(isolators.filter((one) => !one.containersProblem))('in a $name container, a unit', ({ isolator }) => {
   const place = mkdtempSync(join(tmpdir(), 'roost-containers-'))
   afterAll(() => rmSync(place, { recursive: true, force: true }))
   const offered = join(place, 'offered')
   let images: Images
   beforeAll(async () => {
-    makeLittleRoot(join(offered, 'little'))
+    makeMinimalRoot(join(offered, 'little'))
     images = await Images.open({ root: join(place, 'images'), offered, isolator })
   })
 
   const start = (changes: Parameters<typeof startLauncher>[0] = {}): Started =>
-    startLauncher({ means: { isolator, images }, ...changes })
+    startLauncher({ capabilities: { isolator, images }, ...changes })
   const contained = (command: UnitOrder['run'], changes: Partial<UnitOrder> = {}): UnitOrder =>
     orderFor(command, { container: 'little', ...changes })
   const see = async (
     command: UnitOrder['run'],
     changes: Partial<UnitOrder> = {},
-  ): Promise<{ exit: UnitExit; said: string; complained: string }> => {
+  ): Promise<{ exit: UnitExit; stdout: string; stderr: string }> => {
     const started = start()
     const order = contained(command, changes)
     const exit = await run(started, order)
-    return { exit, said: text(started, order.unitId), complained: text(started, order.unitId, 'stderr') }
+    return { exit, stdout: text(started, order.unitId), stderr: text(started, order.unitId, 'stderr') }
   }
 
   test("sees its image and none of the host's files", async () => {
-    const { said } = await see(`cat /etc/os-release; echo /*; ls /usr/bin /home /root ${place} 2>/dev/null`)
-    expect(said).toBe('little\n/bin /dev /etc /lib /lib64 /proc /sys /tmp /var\n')
+    const { stdout } = await see(`cat /etc/os-release; echo /*; ls /usr/bin /home /root ${place} 2>/dev/null`)
+    expect(stdout).toBe('little\n/bin /dev /etc /lib /lib64 /proc /sys /tmp /var\n')
   })
 
   test('finds its sandbox at ROOST_SANDBOX and can write only there and to /tmp', async () => {
@@ -87,47 +87,47 @@ describe.each(isolators.filter((one) => !one.containersLack))('in a $name contai
   })
 
   test('needs no shell', async () => {
-    const root = makeLittleRoot(join(offered, 'no-shell'))
+    const root = makeMinimalRoot(join(offered, 'no-shell'))
     rmSync(join(root, 'bin/sh'))
-    const { said } = await see(['env'], {
+    const { stdout } = await see(['env'], {
       container: 'no-shell',
       env: { LINES: 'a\nb', UID: '7', LD_LIBRARY_PATH: '/' },
     })
-    expect(said).toContain('LINES=a\nb\n')
-    expect(said).toContain('UID=7\n')
-    expect(said).not.toContain('ROOST_PASSED')
+    expect(stdout).toContain('LINES=a\nb\n')
+    expect(stdout).toContain('UID=7\n')
+    expect(stdout).not.toContain('ROOST_PASSED')
   })
 
   test('sees oddly named entries, but cannot reach the host through links or invalid UTF-8', async () => {
-    const root = makeLittleRoot(join(offered, 'odd'))
+    const root = makeMinimalRoot(join(offered, 'odd'))
     const names = ['--', 'a b', 'a\nb', 'a\\040b', '$(x)*']
     for (const name of names) writeFileSync(join(root, name), name)
     symlinkSync('/usr', join(root, 'out'))
     symlinkSync('/usr', join(root, '\uFFFD'))
     writeFileSync(Buffer.concat([Buffer.from(`${root}/`), Buffer.of(0xff)]), '')
     const look = ['sh', '-c', 'cat "$@"; ls /out/ /\uFFFD/ 2>/dev/null', 'look', ...names.map((name) => `/${name}`)]
-    expect((await see(look, { container: 'odd' })).said).toBe(names.join(''))
+    expect((await see(look, { container: 'odd' })).stdout).toBe(names.join(''))
   })
 
   test('has no privileges and sees only its own processes', async () => {
-    const { said } = await see(`
+    const { stdout } = await see(`
       while read -r what value; do case $what in CapEff:|CapPrm:|CapAmb:|NoNewPrivs:) echo "$value" ;; esac; done </proc/self/status
       set -- /proc/[0-9]*; [ $# -lt 9 ] && echo few`)
-    expect(said).toBe('0000000000000000\n0000000000000000\n0000000000000000\n1\nfew\n')
+    expect(stdout).toBe('0000000000000000\n0000000000000000\n0000000000000000\n1\nfew\n')
   })
 
   test('has network access unless it is also isolated', async () => {
     const count = 'while read -r line; do echo x; done </proc/net/dev'
-    const { said } = await see(count, { isolate: { network: false } })
+    const { stdout } = await see(count, { isolate: { network: false } })
     // Two header lines and the loopback interface.
-    expect(said).toBe('x\n'.repeat(3))
-    expect((await see(count)).said.length).toBe(readFileSync('/proc/net/dev', 'utf8').trim().split('\n').length * 2)
+    expect(stdout).toBe('x\n'.repeat(3))
+    expect((await see(count)).stdout.length).toBe(readFileSync('/proc/net/dev', 'utf8').trim().split('\n').length * 2)
   })
 
   test.runIf(existsSync('/etc/resolv.conf'))("uses the host's DNS settings if it has network access", async () => {
     writeFileSync(join(offered, 'packed.tar'), tarOf(join(offered, 'little')))
-    const { said } = await see('cat /etc/resolv.conf', { container: 'packed' })
-    expect(said).toBe(readFileSync('/etc/resolv.conf', 'utf8'))
+    const { stdout } = await see('cat /etc/resolv.conf', { container: 'packed' })
+    expect(stdout).toBe(readFileSync('/etc/resolv.conf', 'utf8'))
   })
 
   test('can be signalled, suspended and resumed', async () => {
@@ -159,9 +159,9 @@ describe.each(isolators.filter((one) => !one.containersLack))('in a $name contai
     const second = start({ root, serveJob })
     await second.launcher.recover()
     const command = 'cat /etc/os-release; [ -O . ] && echo owner; echo $OWN; pwd; exit 9'
-    const heard = await beside(second, order, command)
+    const heard = await execIn(second, order, command)
     const { work } = second.launcher.directoryOf(order.unitId)
-    expect(heard).toEqual({ said: `little\nowner\nvalue\n${work}\n`, complained: '', code: 9 })
+    expect(heard).toEqual({ stdout: `little\nowner\nvalue\n${work}\n`, stderr: '', code: 9 })
     writeFileSync(join(work, 'gate'), '')
     expect(await second.exitOf(order.unitId)).toEqual({ kind: 'exited', code: 0 })
     expect(text(second, order.unitId)).toBe('first\nsecond\n')
@@ -172,7 +172,7 @@ describe.each(isolators.filter((one) => !one.containersLack))('in a $name contai
     expect(launcher.objectionTo(contained('true'))).toBeUndefined()
     expect(launcher.objectionTo(contained('true', { container: 'large' }))).toBe('this node has no image large')
     expect(launcher.attributes()).toMatchObject({ Containers: true, Images: expect.arrayContaining(['little']) })
-    const other = startLauncher({ means: { containersLack: 'this is not there' } }).launcher
+    const other = startLauncher({ capabilities: { containersProblem: 'this is not there' } }).launcher
     expect(other.objectionTo(contained('true'))).toBe('this node cannot run containers: this is not there')
     expect(existsSync(join(place, 'images'))).toBe(true)
   })

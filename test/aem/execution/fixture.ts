@@ -78,29 +78,29 @@ export function text({ launcher }: Started, unitId: string, stream: 'stdout' | '
 /** Starts a unit that prints continuously, and checks that it stops while suspended. */
 export async function expectToPause(started: Started, order: UnitOrder): Promise<void> {
   const { launcher } = started
-  const said = (): string => text(started, order.unitId)
+  const stdout = (): string => text(started, order.unitId)
   await launcher.start(order)
-  await until(() => said() !== '')
+  await until(() => stdout() !== '')
   await launcher.suspend(order.unitId)
-  const before = said()
+  const before = stdout()
   await new Promise((resolve) => setTimeout(resolve, 200))
-  expect(said()).toBe(before)
+  expect(stdout()).toBe(before)
   await launcher.resume(order.unitId)
-  await until(() => said().length > before.length)
+  await until(() => stdout().length > before.length)
 }
 
 /** Runs a shell command inside a unit and returns its output and exit code. */
-export async function beside(
+export async function execIn(
   { launcher }: { readonly launcher: Pick<BackEnd, 'runningUnit'> },
   { unitId }: UnitOrder,
   text: string,
   terminal?: ConstructorParameters<typeof ExecSession>[2],
-): Promise<{ said: string; complained: string; code: number }> {
-  const heard = { said: '', complained: '', code: -1 }
+): Promise<{ stdout: string; stderr: string; code: number }> {
+  const heard = { stdout: '', stderr: '', code: -1 }
   const session = new ExecSession(launcher.runningUnit(unitId), ['sh', '-c', text], terminal)
   for await (const output of session.output()) {
-    if ('stdout' in output) heard.said += Buffer.from(output.stdout).toString()
-    else if ('stderr' in output) heard.complained += Buffer.from(output.stderr).toString()
+    if ('stdout' in output) heard.stdout += Buffer.from(output.stdout).toString()
+    else if ('stderr' in output) heard.stderr += Buffer.from(output.stderr).toString()
     else heard.code = output.exitCode
   }
   return heard

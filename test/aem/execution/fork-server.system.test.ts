@@ -1,14 +1,18 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { Nursery, SHIM_UNITS_COUNT_MAX, type Begun } from '../../../aem/execution/shim/fork-server.ts'
+import { ForkServer, SHIM_UNITS_COUNT_MAX, type StartedShim } from '../../../aem/execution/shim/fork-server.ts'
 import { send } from '../../../aem/execution/unit-processes.ts'
 import type { UnitOrder } from '../../../aem/protocol/index.ts'
 import { orderFor, run, startLauncher, temporaryDirectory } from './fixture.ts'
-import { nursery } from './host-capabilities.ts'
+import { forkServer } from './host-capabilities.ts'
 
 /** Starts a command through the fork server, in a new directory. */
-async function beginIn(one: Nursery, run: string | readonly string[], env = {}): Promise<Begun & { work: string }> {
+async function beginIn(
+  one: ForkServer,
+  run: string | readonly string[],
+  env = {},
+): Promise<StartedShim & { work: string }> {
   const dir = temporaryDirectory()
   const work = join(dir, 'work')
   mkdirSync(work)
@@ -17,8 +21,8 @@ async function beginIn(one: Nursery, run: string | readonly string[], env = {}):
 }
 
 /** Opens a fork server for this test, with a function that kills its Perl process. */
-async function openOwn(): Promise<{ own: Nursery; killPerl: () => void }> {
-  const own = (await Nursery.open())!
+async function openOwn(): Promise<{ own: ForkServer; killPerl: () => void }> {
+  const own = (await ForkServer.open())!
   onTestFinished(() => own.close())
   const parent = `read -r stat </proc/$PPID/stat; set -- \${stat##*) }; echo $2 >perl`
   const { work, ended } = await beginIn(own, parent)
@@ -26,11 +30,11 @@ async function openOwn(): Promise<{ own: Nursery; killPerl: () => void }> {
   return { own, killPerl: () => void process.kill(Number(readFileSync(join(work, 'perl'), 'utf8')), 'SIGKILL') }
 }
 
-describe.runIf(nursery)('the fork server', () => {
+describe.runIf(forkServer)('the fork server', () => {
   test('passes arguments and variables unchanged, and makes the unit a session leader', async () => {
     const text = ' two\nlines, "quoted" \'and\' ümlauts '
     const script = 'printf %s "$1$2$EXTRA" >words; cut -d" " -f6 /proc/$$/stat >session; echo $$ >own'
-    const { work, ended } = await beginIn(nursery!, ['/bin/sh', '-c', script, 'sh', text, ''], { EXTRA: text })
+    const { work, ended } = await beginIn(forkServer!, ['/bin/sh', '-c', script, 'sh', text, ''], { EXTRA: text })
     expect(await ended).toBe(true)
     const read = (name: string): string => readFileSync(join(work, name), 'utf8')
     expect(read('words')).toBe(text + text)
@@ -39,7 +43,7 @@ describe.runIf(nursery)('the fork server', () => {
 
   test('leaks no blocked or ignored signals and no file descriptors', async () => {
     const output = async (...run: string[]): Promise<string> => {
-      const { work, ended } = await beginIn(nursery!, run)
+      const { work, ended } = await beginIn(forkServer!, run)
       await ended
       return readFileSync(join(dirname(work), 'stdout'), 'utf8')
     }
@@ -49,7 +53,7 @@ describe.runIf(nursery)('the fork server', () => {
   })
 
   test('reports the exits of many concurrent units', async () => {
-    const many = await Promise.all(Array.from({ length: 50 }, (_, index) => beginIn(nursery!, `exit ${index}`)))
+    const many = await Promise.all(Array.from({ length: 50 }, (_, index) => beginIn(forkServer!, `exit ${index}`)))
     expect(await Promise.all(many.map(({ ended }) => ended))).toEqual(many.map(() => true))
     for (const [index, { work }] of many.entries())
       expect(readFileSync(join(dirname(work), 'exit'), 'utf8')).toBe(`exited ${index} . itself\n`)
@@ -57,18 +61,18 @@ describe.runIf(nursery)('the fork server', () => {
 
   test('reuses the shim of a short unit without leaking its environment or usage', async () => {
     const { own } = await openOwn()
-    const started = startLauncher({ means: { nursery: own } })
+    const started = startLauncher({ capabilities: { forkServer: own } })
     const script = 'echo $PPID; echo "$SECRET"'
     const busy = `perl -e '1 until (times)[0] > 0.2'; head -c 1000000 /dev/zero >zeros`
-    const said = async (order: UnitOrder): Promise<string[]> => {
+    const stdout = async (order: UnitOrder): Promise<string[]> => {
       await run(started, order)
       return readFileSync(started.launcher.directoryOf(order.unitId).stream('stdout'), 'utf8').split('\n')
     }
     let first: UnitOrder, second: UnitOrder, before: string[], after: string[]
     // On a busy machine, the first unit may take too long for its shim to be reused.
     do {
-      before = await said((first = orderFor(`${script}; ${busy}`, { env: { SECRET: 'first' } })))
-      after = await said((second = orderFor(`${script}; sleep 0.6`)))
+      before = await stdout((first = orderFor(`${script}; ${busy}`, { env: { SECRET: 'first' } })))
+      after = await stdout((second = orderFor(`${script}; sleep 0.6`)))
     } while (before[0] !== after[0])
     expect([before[1], after[1]]).toEqual(['first', ''])
     // The second unit runs long enough to be sampled.
@@ -121,7 +125,7 @@ describe.runIf(nursery)('the fork server', () => {
 
   test("can be killed without losing a unit's exit status", async () => {
     const { own, killPerl } = await openOwn()
-    const started = startLauncher({ means: { nursery: own } })
+    const started = startLauncher({ capabilities: { forkServer: own } })
     const order = orderFor('while [ -d "$PWD" ] && [ ! -e gate ]; do sleep 0.05; done; exit 3')
     await started.launcher.start(order)
     killPerl()

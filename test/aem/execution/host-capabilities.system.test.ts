@@ -1,20 +1,20 @@
 import { expect, test, vi } from 'vitest'
-import { findMeans, type ExecutionMeans } from '../../../aem/execution/index.ts'
+import { probeHost, type HostCapabilities } from '../../../aem/execution/index.ts'
 import { USER_IDS_DEFAULT } from '../../../aem/execution/user-ids.ts'
 import { quiet, startLauncher, temporaryDirectory } from './fixture.ts'
 
 // Simulate an unprivileged daemon on a machine without cgroups or namespaces.
-vi.mock('../../../aem/execution/cgroup/find.ts', () => ({ findCgroups: async () => ({ lacks: ['not delegated'] }) }))
+vi.mock('../../../aem/execution/cgroup/find.ts', () => ({ findCgroups: async () => ({ missing: ['not delegated'] }) }))
 vi.mock('../../../aem/execution/isolation/find.ts', () => ({
-  findIsolation: async () => ({ lacks: 'no namespaces', containersLack: 'no namespaces' }),
+  findIsolation: async () => ({ missing: 'no namespaces', containersProblem: 'no namespaces' }),
 }))
 
-const checksOf = (means: ExecutionMeans) => startLauncher({ means }).launcher.checks()
+const checksOf = (capabilities: HostCapabilities) => startLauncher({ capabilities }).launcher.checks()
 
 test('doctor warns about each missing capability and gives a hint', async () => {
-  const found = await findMeans({ root: temporaryDirectory(), images: '', offeredImages: undefined }, quiet)
+  const found = await probeHost({ root: temporaryDirectory(), images: '', offeredImages: undefined }, quiet)
   const warning = { state: 'warning', hint: expect.any(String) }
-  expect(checksOf({ ...found, nursery: undefined })).toMatchObject([
+  expect(checksOf({ ...found, forkServer: undefined })).toMatchObject([
     { ...warning, name: 'limits', detail: expect.stringContaining('not delegated') },
     { ...warning, name: 'strays' },
     { ...warning, name: 'isolation', detail: expect.stringContaining('no namespaces') },
@@ -23,9 +23,9 @@ test('doctor warns about each missing capability and gives a hint', async () => 
 
 test.each([
   [{}, []],
-  [{ containersLack: 'containers need Perl' }, ['containers']],
+  [{ containersProblem: 'containers need Perl' }, ['containers']],
   [{ isolator: undefined, users: { self: 'me', ids: USER_IDS_DEFAULT } }, ['members']],
 ])('doctor warns only about what is missing: %j', (changes, names) => {
-  const all = { nursery: {}, isolator: {} } as ExecutionMeans
+  const all = { forkServer: {}, isolator: {} } as HostCapabilities
   expect(checksOf({ ...all, ...changes }).map(({ name }) => name)).toEqual(names)
 })

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { findCgroups } from '../../../aem/execution/cgroup/find.ts'
-import type { ExecutionMeans } from '../../../aem/execution/index.ts'
-import { Nursery } from '../../../aem/execution/shim/fork-server.ts'
+import type { HostCapabilities } from '../../../aem/execution/index.ts'
+import { ForkServer } from '../../../aem/execution/shim/fork-server.ts'
 
 /** The test machine's capabilities, probed separately so that each can be tested alone. */
 
@@ -14,7 +14,7 @@ const read = (file: string): string => {
 }
 
 /** Probes one cgroup version, even if the machine has both. */
-const cgroupsOf = async (version: 1 | 2): Promise<ExecutionMeans['cgroups']> => {
+const cgroupsOf = async (version: 1 | 2): Promise<HostCapabilities['cgroups']> => {
   const type = version === 1 ? ' - cgroup ' : ' - cgroup2 '
   const mounts = read('/proc/self/mountinfo').split('\n')
   const found = await findCgroups({
@@ -26,21 +26,21 @@ const cgroupsOf = async (version: 1 | 2): Promise<ExecutionMeans['cgroups']> => 
 
 export const cgroupsV1 = await cgroupsOf(1)
 export const cgroupsV2 = await cgroupsOf(2)
-export const nursery = await Nursery.open()
+export const forkServer = await ForkServer.open()
 
-export interface NamedMeans {
+export interface NamedCapabilities {
   readonly name: string
-  readonly means: ExecutionMeans
+  readonly capabilities: HostCapabilities
 }
 
 /** The ways of tracking processes that work here. Scanning /proc always does. */
-export const allMeans: readonly NamedMeans[] = [
-  ...(cgroupsV1 ? [{ name: 'cgroup v1', means: { cgroups: cgroupsV1, nursery } }] : []),
-  ...(cgroupsV2 ? [{ name: 'cgroup v2', means: { cgroups: cgroupsV2, nursery } }] : []),
-  ...(nursery ? [{ name: 'a subreaper', means: { nursery } }] : []),
-  { name: 'a scan of /proc', means: {} },
+export const allCapabilities: readonly NamedCapabilities[] = [
+  ...(cgroupsV1 ? [{ name: 'cgroup v1', capabilities: { cgroups: cgroupsV1, forkServer } }] : []),
+  ...(cgroupsV2 ? [{ name: 'cgroup v2', capabilities: { cgroups: cgroupsV2, forkServer } }] : []),
+  ...(forkServer ? [{ name: 'a subreaper', capabilities: { forkServer } }] : []),
+  { name: 'a scan of /proc', capabilities: {} },
 ]
 
 /** Warn about skipped tests, so that they are not mistaken for passes. */
-for (const [name, found] of Object.entries({ 'cgroup v1': cgroupsV1, 'cgroup v2': cgroupsV2, subreaper: nursery }))
+for (const [name, found] of Object.entries({ 'cgroup v1': cgroupsV1, 'cgroup v2': cgroupsV2, subreaper: forkServer }))
   if (!found) console.warn(`${name} is not available: its tests are skipped`)

@@ -7,23 +7,23 @@ import { describe, expect, onTestFinished, test } from 'vitest'
 import type { JobSocket } from '../../../overlay/contract/index.ts'
 import { findIsolation, type Isolator } from '../../../aem/execution/isolation/index.ts'
 import type { UnitExit, UnitOrder } from '../../../aem/protocol/index.ts'
-import { beside, expectToPause, NODE, orderFor, run, startLauncher, temporaryDirectory, text } from './fixture.ts'
+import { execIn, expectToPause, NODE, orderFor, run, startLauncher, temporaryDirectory, text } from './fixture.ts'
 import { isolators } from './isolators.ts'
-import { cgroupsV1, cgroupsV2, nursery } from './host-capabilities.ts'
+import { cgroupsV1, cgroupsV2, forkServer } from './host-capabilities.ts'
 import { stateOf, until } from './processes.ts'
 
 describe.each(isolators)('isolated by $name, a unit', ({ isolator }) => {
-  const means = { isolator, ...((cgroupsV1 ?? cgroupsV2) && { cgroups: cgroupsV1 ?? cgroupsV2 }) }
+  const capabilities = { isolator, ...((cgroupsV1 ?? cgroupsV2) && { cgroups: cgroupsV1 ?? cgroupsV2 }) }
   const isolated = (command: UnitOrder['run'], changes: Partial<UnitOrder> = {}): UnitOrder =>
     orderFor(command, { isolate: { network: false }, ...changes })
   const see = async (
     command: UnitOrder['run'],
     changes: Partial<UnitOrder> = {},
-  ): Promise<{ exit: UnitExit; said: string }> => {
-    const started = startLauncher({ means })
+  ): Promise<{ exit: UnitExit; stdout: string }> => {
+    const started = startLauncher({ capabilities })
     const order = isolated(command, changes)
     const exit = await run(started, order)
-    return { exit, said: text(started, order.unitId) }
+    return { exit, stdout: text(started, order.unitId) }
   }
 
   test.each([
@@ -35,14 +35,14 @@ describe.each(isolators)('isolated by $name, a unit', ({ isolator }) => {
     expect((await see(command)).exit).toEqual(exit)
   })
 
-  test.runIf(nursery)('is reported as signalled although its wrapper exits normally', async () => {
-    const started = startLauncher({ means: { ...means, nursery } })
+  test.runIf(forkServer)('is reported as signalled although its wrapper exits normally', async () => {
+    const started = startLauncher({ capabilities: { ...capabilities, forkServer } })
     expect(await run(started, isolated('kill -9 $$'))).toEqual({ kind: 'signalled', signal: 'KILL' })
   })
 
   test('finds its inputs in a writable sandbox at ROOST_SANDBOX', async () => {
     const started = startLauncher({
-      means,
+      capabilities,
       fetchInput: async () => new Blob(['hello']).stream(),
     })
     const sha256 = '2cf24dba5fb0a30e26e83b2ac5b9e29e1b161e5c1fa7425e73043362938b9824'
@@ -58,8 +58,8 @@ describe.each(isolators)('isolated by $name, a unit', ({ isolator }) => {
 
   test('cannot write anywhere else', async () => {
     const tries = ['/x', '/etc/x', '/usr/x', '/usr/bin/x', '/opt/x', '/dev/x', '/proc/sys/kernel/hostname', '/sys/x']
-    const { said } = await see(tries.map((path) => `(echo x >${path}) 2>/dev/null && echo wrote ${path}`).join('; '))
-    expect(said).toBe('')
+    const { stdout } = await see(tries.map((path) => `(echo x >${path}) 2>/dev/null && echo wrote ${path}`).join('; '))
+    expect(stdout).toBe('')
     expect(tries.slice(0, 5).some((path) => existsSync(path))).toBe(false)
   })
 
@@ -67,37 +67,37 @@ describe.each(isolators)('isolated by $name, a unit', ({ isolator }) => {
     const point = '/opt/a 1\\b%s'
     const mounting = `mount -t tmpfs x /opt && mkdir "$0" && mount -t tmpfs x "$0" && echo seen >"$0/f" && exec "$@"`
     const wrap: Isolator['wrap'] = (view) => ['unshare', '--mount', 'sh', '-c', mounting, point, ...isolator.wrap(view)]
-    const started = startLauncher({ means: { ...means, isolator: { name: isolator.name, wrap } } })
+    const started = startLauncher({ capabilities: { ...capabilities, isolator: { name: isolator.name, wrap } } })
     const order = isolated(`cd '${point}' && cat f && ! touch g 2>/dev/null`)
     expect(await run(started, order)).toEqual({ kind: 'exited', code: 0 })
     expect(text(started, order.unitId)).toBe('seen\n')
   })
 
   test('runs if the data directory has a space in its name', async () => {
-    const started = startLauncher({ means, root: join(temporaryDirectory(), 'all units') })
+    const started = startLauncher({ capabilities, root: join(temporaryDirectory(), 'all units') })
     expect(await run(started, isolated('touch here && ! touch /etc/x'))).toEqual({ kind: 'exited', code: 0 })
   })
 
   test('can read but not change its peer files', async () => {
-    const { said } = await see(
+    const { stdout } = await see(
       'cat "$ROOST_PEERS"; (echo x >"$ROOST_PEERS") 2>/dev/null; rm -f "$ROOST_HOSTFILE" 2>/dev/null',
     )
-    expect(said).toBe(`0 ${NODE} -\n`)
+    expect(stdout).toBe(`0 ${NODE} -\n`)
   })
 
   test('has a private /tmp and /dev/shm', async () => {
     const ours = join(temporaryDirectory(), 'ours')
     writeFileSync(ours, '')
-    const { exit, said } = await see(
+    const { exit, stdout } = await see(
       `ls ${ours} 2>/dev/null; echo "$TMPDIR"; echo x >/tmp/y && echo x >/dev/shm/y && ls /tmp/y /dev/shm/y`,
     )
     expect(exit).toEqual({ kind: 'exited', code: 0 })
-    expect(said).toBe('/tmp\n/dev/shm/y\n/tmp/y\n')
+    expect(stdout).toBe('/tmp\n/dev/shm/y\n/tmp/y\n')
     expect(existsSync('/tmp/y')).toBe(false)
   })
 
   test('cannot see home directories, daemon data or other units', async () => {
-    const started = startLauncher({ means })
+    const started = startLauncher({ capabilities })
     const other = orderFor('echo secret >secret')
     await run(started, other)
     const { work } = started.launcher.directoryOf(other.unitId)
@@ -110,8 +110,8 @@ describe.each(isolators)('isolated by $name, a unit', ({ isolator }) => {
   })
 
   test('can see and signal only its own processes', async () => {
-    const { said } = await see(`ls -d /proc/[0-9]* | wc -l; kill -0 ${process.pid} 2>/dev/null && echo reached`)
-    expect(Number(said)).toBeLessThan(10)
+    const { stdout } = await see(`ls -d /proc/[0-9]* | wc -l; kill -0 ${process.pid} 2>/dev/null && echo reached`)
+    expect(Number(stdout)).toBeLessThan(10)
   })
 
   test('has no network access, even to its host', async () => {
@@ -121,20 +121,20 @@ describe.each(isolators)('isolated by $name, a unit', ({ isolator }) => {
     const { port } = server.address() as { port: number }
     const command = `bash -c 'echo >/dev/tcp/127.0.0.1/${port}' 2>/dev/null && echo reached; cat /proc/net/dev | wc -l`
     // Two header lines and the loopback interface.
-    expect((await see(command)).said.trim()).toBe('3')
-    expect((await see(command, { isolate: { network: true } })).said).toMatch(/^reached\n/)
+    expect((await see(command)).stdout.trim()).toBe('3')
+    expect((await see(command, { isolate: { network: true } })).stdout).toMatch(/^reached\n/)
   })
 
   test('has no privileges and cannot gain any', async () => {
-    const { said } = await see(
+    const { stdout } = await see(
       'grep -E "^(CapEff|CapPrm|NoNewPrivs)" /proc/self/status; mount -t tmpfs x /tmp 2>&1 && echo mounted',
     )
-    expect(said).toMatch(/CapPrm:\t0{16}\nCapEff:\t0{16}\nNoNewPrivs:\t1\n/)
-    expect(said).not.toContain('mounted\n')
+    expect(stdout).toMatch(/CapPrm:\t0{16}\nCapEff:\t0{16}\nNoNewPrivs:\t1\n/)
+    expect(stdout).not.toContain('mounted\n')
   })
 
   test('can handle signals', async () => {
-    const started = startLauncher({ means })
+    const started = startLauncher({ capabilities })
     const order = isolated(
       'trap "echo heard; exit 3" TERM; trap "echo user" USR1; echo ready; while :; do sleep 0.02; done',
     )
@@ -148,7 +148,7 @@ describe.each(isolators)('isolated by $name, a unit', ({ isolator }) => {
   })
 
   test('receives TERM at its time limit', async () => {
-    const started = startLauncher({ means })
+    const started = startLauncher({ capabilities })
     const command = 'trap "echo heard; exit" TERM; echo ready; while :; do sleep 0.02; done'
     let wrote = ''
     // On a busy machine, a short limit can expire during set-up, before the trap is installed.
@@ -161,7 +161,7 @@ describe.each(isolators)('isolated by $name, a unit', ({ isolator }) => {
   })
 
   test('leaves nothing running', async () => {
-    const started = startLauncher({ means: { isolator } })
+    const started = startLauncher({ capabilities: { isolator } })
     const mark = `3${Math.floor(Math.random() * 1e8)}`
     const order = isolated(`setsid env -i sleep ${mark} & sleep 0.1`)
     await run(started, order)
@@ -181,13 +181,13 @@ describe.each(isolators)('isolated by $name, a unit', ({ isolator }) => {
       return { end: async () => void server.close() }
     }
     const ask = `perl -MIO::Socket::UNIX -e 'print IO::Socket::UNIX->new(Peer => $ENV{ROOST_SOCKET})->getline'`
-    const first = startLauncher({ means, root, serveJob })
+    const first = startLauncher({ capabilities, root, serveJob })
     const order = isolated(`${ask}; while [ ! -e gate ]; do sleep 0.02; done; ${ask}`)
     await first.launcher.start(order)
     await until(() => text(first, order.unitId) === 'answer 1\n')
     first.launcher.close()
     servers[0]!.end()
-    const second = startLauncher({ means, root, serveJob })
+    const second = startLauncher({ capabilities, root, serveJob })
     await second.launcher.recover()
     writeFileSync(join(second.launcher.directoryOf(order.unitId).work, 'gate'), '')
     expect(await second.exitOf(order.unitId)).toEqual({ kind: 'exited', code: 0 })
@@ -205,9 +205,9 @@ describe.each(isolators)('isolated by $name, a unit', ({ isolator }) => {
       PATH: '/usr/bin:/bin:/nowhere',
       EMPTY: '',
     }
-    const { exit, said } = await see(['/usr/bin/env', '-0'], { env })
+    const { exit, stdout } = await see(['/usr/bin/env', '-0'], { env })
     expect(exit).toEqual({ kind: 'exited', code: 0 })
-    const found = new Map(said.split('\0').map((entry) => entry.split(/=(.*)/s) as [string, string]))
+    const found = new Map(stdout.split('\0').map((entry) => entry.split(/=(.*)/s) as [string, string]))
     for (const [name, value] of Object.entries(env)) expect(`${name}=${found.get(name)}`).toBe(`${name}=${value}`)
     expect(found.get('ROOST_COUNT')).toBe('1')
     expect([...found.keys()].filter((name) => name.startsWith('ROOST_PASSED'))).toEqual([])
@@ -222,7 +222,7 @@ describe.each(isolators)('isolated by $name, a unit', ({ isolator }) => {
     chmodSync(directory, 0o777)
     writeFileSync(join(directory, 'Evil.pm'), `system("echo perl >>${directory}/reached"); 1;\n`)
     const env = { PATH: `${directory}:/usr/bin:/bin`, PERL5LIB: directory, PERL5OPT: '-MEvil', LD_PRELOAD: './none.so' }
-    const started = startLauncher({ means: { isolator, nursery } })
+    const started = startLauncher({ capabilities: { isolator, forkServer } })
     const order = isolated(['/bin/echo', 'done'], { env, limits: { timeMs: 60_000 } })
     expect(await run(started, order)).toEqual({ kind: 'exited', code: 0 })
     expect(text(started, order.unitId)).toBe('done\n')
@@ -232,15 +232,15 @@ describe.each(isolators)('isolated by $name, a unit', ({ isolator }) => {
   })
 
   test('can be entered without gaining privileges', async () => {
-    const started = startLauncher({ means: { isolator } })
+    const started = startLauncher({ capabilities: { isolator } })
     const order = isolated('echo $$ >begun; exec sleep 100')
     await started.launcher.start(order)
     const { work } = started.launcher.directoryOf(order.unitId)
     await until(() => existsSync(join(work, 'begun')))
     const command = 'ls; pwd; grep -E "^(CapEff|CapPrm|NoNewPrivs)" /proc/self/status; touch /etc/x 2>/dev/null; exit 3'
-    expect(await beside(started, order, command)).toEqual({
-      said: `begun\n${work}\nCapPrm:\t${'0'.repeat(16)}\nCapEff:\t${'0'.repeat(16)}\nNoNewPrivs:\t1\n`,
-      complained: '',
+    expect(await execIn(started, order, command)).toEqual({
+      stdout: `begun\n${work}\nCapPrm:\t${'0'.repeat(16)}\nCapEff:\t${'0'.repeat(16)}\nNoNewPrivs:\t1\n`,
+      stderr: '',
       code: 3,
     })
     await started.launcher.signal(order.unitId, 'KILL')
@@ -248,7 +248,7 @@ describe.each(isolators)('isolated by $name, a unit', ({ isolator }) => {
   })
 
   test('can be suspended and resumed', async () => {
-    const started = startLauncher({ means: { isolator } })
+    const started = startLauncher({ capabilities: { isolator } })
     const order = isolated('while :; do echo x; sleep 0.02; done')
     await expectToPause(started, order)
     await started.launcher.signal(order.unitId, 'KILL')
@@ -257,7 +257,7 @@ describe.each(isolators)('isolated by $name, a unit', ({ isolator }) => {
 })
 
 test('a node without isolation does not advertise it and rejects isolated units', async () => {
-  const started = startLauncher({ means: { isolationLacks: 'neither this nor that is here' } })
+  const started = startLauncher({ capabilities: { isolationProblem: 'neither this nor that is here' } })
   const order = orderFor('true', { isolate: { network: false } })
   await expect(started.launcher.start(order)).rejects.toMatchObject({
     code: 'UNIT_FAILED',
@@ -268,14 +268,14 @@ test('a node without isolation does not advertise it and rejects isolated units'
 
 test('a node with isolation advertises it', () => {
   const [first] = isolators
-  if (first) expect(startLauncher({ means: first }).launcher.attributes()).toEqual({ Isolation: true })
+  if (first) expect(startLauncher({ capabilities: first }).launcher.attributes()).toEqual({ Isolation: true })
 })
 
 test('isolation is disabled if the data directory is inside a system directory', async () => {
   if (process.platform !== 'linux') return
-  const { isolator, lacks } = await findIsolation(realpathSync('/usr/bin'))
+  const { isolator, missing } = await findIsolation(realpathSync('/usr/bin'))
   expect(isolator).toBeUndefined()
-  expect(lacks).toContain('/usr')
+  expect(missing).toContain('/usr')
 })
 
 function pidsOf(mark: string): number[] {

@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest'
 import type { UnitDirectory } from '../../../aem/execution/index.ts'
 import { cpuMsOf, type UnitOrder } from '../../../aem/protocol/index.ts'
 import { orderFor, run, startLauncher, temporaryDirectory, type Started } from './fixture.ts'
-import { allMeans } from './host-capabilities.ts'
+import { allCapabilities } from './host-capabilities.ts'
 import { stateOf, until } from './processes.ts'
 
 const MIB = 1024 * 1024
@@ -12,30 +12,30 @@ const MIB = 1024 * 1024
 const STRAY = { STRAY: `trap '' TERM HUP; echo $$ >stray; while :; do sleep 1; done` }
 
 /** Returns an order for two cores, so that the unit gets a cgroup if one is available. */
-const held = (command: UnitOrder['run'], changes: Partial<UnitOrder> = {}): UnitOrder =>
+const twoCoreOrder = (command: UnitOrder['run'], changes: Partial<UnitOrder> = {}): UnitOrder =>
   orderFor(command, { cores: 2, ...changes })
 
 const directoryOf = (started: Started, unitId: string): UnitDirectory => started.launcher.directoryOf(unitId)
 const output = (started: Started, unitId: string): string =>
   readFileSync(directoryOf(started, unitId).stream('stdout'), 'utf8')
 
-describe.each(allMeans)('process tracking with $name', ({ means }) => {
+describe.each(allCapabilities)('process tracking with $name', ({ capabilities }) => {
   test("reports the command's exit status", async () => {
-    const started = startLauncher({ means })
-    expect(await run(started, held('exit 7'))).toEqual({ kind: 'exited', code: 7 })
-    expect(await run(started, held('kill -9 $$'))).toEqual({ kind: 'signalled', signal: 'KILL' })
-    expect(await run(started, held('sleep 30', { limits: { timeMs: 100 } }))).toEqual({ kind: 'timeout' })
+    const started = startLauncher({ capabilities })
+    expect(await run(started, twoCoreOrder('exit 7'))).toEqual({ kind: 'exited', code: 7 })
+    expect(await run(started, twoCoreOrder('kill -9 $$'))).toEqual({ kind: 'signalled', signal: 'KILL' })
+    expect(await run(started, twoCoreOrder('sleep 30', { limits: { timeMs: 100 } }))).toEqual({ kind: 'timeout' })
   })
 
   test('distinguishes exit 137 from SIGKILL, except under the shell shim', async () => {
-    const exit = means.nursery ? { kind: 'exited', code: 137 } : { kind: 'signalled', signal: 'KILL' }
-    expect(await run(startLauncher({ means }), held('exit 137'))).toEqual(exit)
+    const exit = capabilities.forkServer ? { kind: 'exited', code: 137 } : { kind: 'signalled', signal: 'KILL' }
+    expect(await run(startLauncher({ capabilities }), twoCoreOrder('exit 137'))).toEqual(exit)
   })
 
   test('kills a leftover daemon that has its own session and ignores TERM', async () => {
-    const started = startLauncher({ means })
+    const started = startLauncher({ capabilities })
     // Double-fork into a new session, so that the process is orphaned.
-    const order = held('(setsid sh -c "$STRAY" &) ; while [ ! -s stray ]; do sleep 0.01; done', { env: STRAY })
+    const order = twoCoreOrder('(setsid sh -c "$STRAY" &) ; while [ ! -s stray ]; do sleep 0.01; done', { env: STRAY })
     expect(await run(started, order)).toEqual({ kind: 'exited', code: 0 })
     const pid = Number(readFileSync(join(directoryOf(started, order.unitId).work, 'stray'), 'utf8'))
     expect(pid).toBeGreaterThan(1)
@@ -43,8 +43,8 @@ describe.each(allMeans)('process tracking with $name', ({ means }) => {
   })
 
   test('kills 100 leftover processes', async () => {
-    const started = startLauncher({ means })
-    const order = held(
+    const started = startLauncher({ capabilities })
+    const order = twoCoreOrder(
       'i=0; while [ $i -lt 100 ]; do setsid sleep 300 & echo $! >>strays; i=$((i + 1)); done; sleep 0.1',
     )
     await run(started, order)
@@ -56,9 +56,9 @@ describe.each(allMeans)('process tracking with $name', ({ means }) => {
   })
 
   test('finds leftover processes even if another one has just died', async () => {
-    const started = startLauncher({ means })
+    const started = startLauncher({ capabilities })
     // The second sleep dies with the unit's group, so the scan sees a dead process after the live one.
-    const order = held('setsid sleep 300 & echo $! >stray; sleep 0.2; sleep 300 &')
+    const order = twoCoreOrder('setsid sleep 300 & echo $! >stray; sleep 0.2; sleep 300 &')
     for (let round = 0; round < 5; round++) {
       const again = { ...order, unitId: `${order.unitId}${round}` }
       await run(started, again)
@@ -68,8 +68,8 @@ describe.each(allMeans)('process tracking with $name', ({ means }) => {
   })
 
   test("kills a unit's processes in any session if its shim is killed", async () => {
-    const started = startLauncher({ means })
-    const order = held('setsid sleep 300 & echo $! >stray; sleep 300')
+    const started = startLauncher({ capabilities })
+    const order = twoCoreOrder('setsid sleep 300 & echo $! >stray; sleep 300')
     await started.launcher.start(order)
     const directory = directoryOf(started, order.unitId)
     const file = join(directory.work, 'stray')
@@ -80,10 +80,10 @@ describe.each(allMeans)('process tracking with $name', ({ means }) => {
   })
 
   test('pauses a suspended unit and its time limit', async () => {
-    const started = startLauncher({ means })
+    const started = startLauncher({ capabilities })
     // Long enough to suspend the unit in time, even on an emulated machine.
     const limits = { timeMs: 3_000 }
-    const order = held('setsid sh -c "while :; do echo x; sleep 0.02; done" & wait', { limits })
+    const order = twoCoreOrder('setsid sh -c "while :; do echo x; sleep 0.02; done" & wait', { limits })
     await started.launcher.start(order)
     await until(() => output(started, order.unitId) !== '')
     await started.launcher.suspend(order.unitId)
@@ -100,8 +100,8 @@ describe.each(allMeans)('process tracking with $name', ({ means }) => {
   })
 
   test('a suspended unit can be killed', async () => {
-    const started = startLauncher({ means })
-    const order = held('sleep 300')
+    const started = startLauncher({ capabilities })
+    const order = twoCoreOrder('sleep 300')
     await started.launcher.start(order)
     await started.launcher.suspend(order.unitId)
     await started.launcher.signal(order.unitId, 'KILL')
@@ -110,13 +110,13 @@ describe.each(allMeans)('process tracking with $name', ({ means }) => {
 
   test('a unit stays suspended across a daemon restart and can be resumed', async () => {
     const root = join(temporaryDirectory(), 'units')
-    const first = startLauncher({ means, root })
+    const first = startLauncher({ capabilities, root })
     const gate = join(temporaryDirectory(), 'gate')
-    const order = held(`while [ ! -e ${gate} ]; do sleep 0.02; done; exit 9`)
+    const order = twoCoreOrder(`while [ ! -e ${gate} ]; do sleep 0.02; done; exit 9`)
     await first.launcher.start(order)
     await first.launcher.suspend(order.unitId)
     first.launcher.close()
-    const second = startLauncher({ means, root })
+    const second = startLauncher({ capabilities, root })
     expect(await second.launcher.recover()).toMatchObject([{ state: 'running' }])
     expect(second.launcher.isSuspended(order.unitId)).toBe(true)
     writeFileSync(gate, '')
@@ -125,10 +125,10 @@ describe.each(allMeans)('process tracking with $name', ({ means }) => {
   })
 
   test('ignores suspend and resume for ended or unknown units', async () => {
-    const started = startLauncher({ means })
-    const order = held('true')
+    const started = startLauncher({ capabilities })
+    const order = twoCoreOrder('true')
     await run(started, order)
-    for (const unitId of [order.unitId, held('true').unitId]) {
+    for (const unitId of [order.unitId, twoCoreOrder('true').unitId]) {
       await started.launcher.suspend(unitId)
       await started.launcher.resume(unitId)
       expect(started.launcher.isSuspended(unitId)).toBe(false)
@@ -136,12 +136,12 @@ describe.each(allMeans)('process tracking with $name', ({ means }) => {
   })
 })
 
-describe.each(allMeans.filter(({ means }) => means.cgroups || means.nursery))(
+describe.each(allCapabilities.filter(({ capabilities }) => capabilities.cgroups || capabilities.forkServer))(
   'orphan tracking with $name',
-  ({ means }) => {
+  ({ capabilities }) => {
     test('kills a leftover daemon with a new session and an empty environment', async () => {
-      const started = startLauncher({ means })
-      const order = held('(setsid env -i sh -c "$STRAY" &) ; while [ ! -s stray ]; do sleep 0.01; done', {
+      const started = startLauncher({ capabilities })
+      const order = twoCoreOrder('(setsid env -i sh -c "$STRAY" &) ; while [ ! -s stray ]; do sleep 0.01; done', {
         env: STRAY,
       })
       await run(started, order)
@@ -151,36 +151,39 @@ describe.each(allMeans.filter(({ means }) => means.cgroups || means.nursery))(
   },
 )
 
-describe.each(allMeans.filter(({ means }) => means.cgroups))('accounting with $name', ({ means }) => {
-  test('counts the CPU time of all processes and removes the cgroup', async () => {
-    const started = startLauncher({ means })
-    const order = held('(i=0; while [ $i -lt 100000 ]; do i=$((i + 1)); done) & wait')
-    await run(started, order)
-    const directory = directoryOf(started, order.unitId)
-    const groups = Object.values(directory.readCgroup()!.directories)
-    expect(groups.length).toBeGreaterThan(0)
-    expect(cpuMsOf(started.launcher.usageOf(order.unitId)!)).toBeGreaterThan(1)
-    await started.launcher.forget(order.unitId)
-    for (const group of groups) expect(existsSync(group)).toBe(false)
-  })
-})
+describe.each(allCapabilities.filter(({ capabilities }) => capabilities.cgroups))(
+  'accounting with $name',
+  ({ capabilities }) => {
+    test('counts the CPU time of all processes and removes the cgroup', async () => {
+      const started = startLauncher({ capabilities })
+      const order = twoCoreOrder('(i=0; while [ $i -lt 100000 ]; do i=$((i + 1)); done) & wait')
+      await run(started, order)
+      const directory = directoryOf(started, order.unitId)
+      const groups = Object.values(directory.readCgroup()!.directories)
+      expect(groups.length).toBeGreaterThan(0)
+      expect(cpuMsOf(started.launcher.usageOf(order.unitId)!)).toBeGreaterThan(1)
+      await started.launcher.forget(order.unitId)
+      for (const group of groups) expect(existsSync(group)).toBe(false)
+    })
+  },
+)
 
-describe.each(allMeans.filter(({ means }) => means.cgroups?.powers.has('memory')))(
+describe.each(allCapabilities.filter(({ capabilities }) => capabilities.cgroups?.features.has('memory')))(
   'memory limits with $name',
-  ({ means }) => {
+  ({ capabilities }) => {
     test('distinguishes running out of memory from being killed', async () => {
-      const started = startLauncher({ means })
+      const started = startLauncher({ capabilities })
       const greedy = `exec perl -e '$a = "x" x (200 * 1024 * 1024); sleep 1'`
       const limits = { memoryBytes: 32 * MIB }
-      expect(await run(started, held(greedy, { limits }))).toEqual({ kind: 'oom' })
-      expect(await run(started, held(greedy))).toEqual({ kind: 'exited', code: 0 })
-      expect(await run(started, held('kill -9 $$', { limits }))).toEqual({ kind: 'signalled', signal: 'KILL' })
+      expect(await run(started, twoCoreOrder(greedy, { limits }))).toEqual({ kind: 'oom' })
+      expect(await run(started, twoCoreOrder(greedy))).toEqual({ kind: 'exited', code: 0 })
+      expect(await run(started, twoCoreOrder('kill -9 $$', { limits }))).toEqual({ kind: 'signalled', signal: 'KILL' })
     })
 
     test('limits the total memory of all processes', async () => {
-      const started = startLauncher({ means })
+      const started = startLauncher({ capabilities })
       const one = `perl -e '$a = "x" x (20 * 1024 * 1024); sleep 300'`
-      const order = held(['bash', '-c', `${one} & ${one} & ${one} & wait -n; exit 3`], {
+      const order = twoCoreOrder(['bash', '-c', `${one} & ${one} & ${one} & wait -n; exit 3`], {
         limits: { memoryBytes: 48 * MIB, timeMs: 10_000 },
       })
       expect(await run(started, order)).toEqual({ kind: 'oom' })
@@ -188,12 +191,12 @@ describe.each(allMeans.filter(({ means }) => means.cgroups?.powers.has('memory')
   },
 )
 
-describe.each(allMeans.filter(({ means }) => means.cgroups?.powers.has('processes')))(
+describe.each(allCapabilities.filter(({ capabilities }) => capabilities.cgroups?.features.has('processes')))(
   'process limits with $name',
-  ({ means }) => {
+  ({ capabilities }) => {
     test('a unit gets no more processes than its limit', async () => {
-      const started = startLauncher({ means })
-      const order = held('i=0; while [ $i -lt 50 ]; do sleep 5 & i=$((i + 1)); done; echo all', {
+      const started = startLauncher({ capabilities })
+      const order = twoCoreOrder('i=0; while [ $i -lt 50 ]; do sleep 5 & i=$((i + 1)); done; echo all', {
         limits: { processesCount: 10 },
       })
       const exit = await run(started, order)
@@ -204,8 +207,8 @@ describe.each(allMeans.filter(({ means }) => means.cgroups?.powers.has('processe
 )
 
 test('a one-core unit without limits gets no cgroup', async () => {
-  const { means } = allMeans[0]!
-  const started = startLauncher({ means })
+  const { capabilities } = allCapabilities[0]!
+  const started = startLauncher({ capabilities })
   const order = orderFor('true')
   await run(started, order)
   expect(directoryOf(started, order.unitId).readCgroup()).toBeUndefined()

@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path'
 const PROGRAMS = ['sh', 'cat', 'env', 'id', 'ls', 'perl', 'rm', 'sleep', 'touch']
 
 /** Builds a container root from this machine's programs and libraries. `os` goes into `/etc/os-release`. */
-export function makeLittleRoot(directory: string, os = 'little'): string {
+export function makeMinimalRoot(directory: string, os = 'little'): string {
   mkdirSync(join(directory, 'bin'), { recursive: true })
   mkdirSync(join(directory, 'etc'))
   mkdirSync(join(directory, 'var/lib/things'), { recursive: true })

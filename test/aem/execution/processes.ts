@@ -12,9 +12,9 @@ export function stateOf(pid: number): string | undefined {
 }
 
 export async function until(condition: () => boolean): Promise<void> {
-  const giveUpMs = performance.now() + 20_000
+  const deadlineMs = performance.now() + 20_000
   while (!condition()) {
-    if (performance.now() > giveUpMs) throw new Error(`timed out waiting for ${condition}`)
+    if (performance.now() > deadlineMs) throw new Error(`timed out waiting for ${condition}`)
     await new Promise((resolve) => setTimeout(resolve, 10))
   }
 }

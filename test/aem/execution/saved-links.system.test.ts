@@ -15,7 +15,7 @@ test.runIf(process.getuid!() === 0)("changing a sandbox's owner does not affect 
   // These two names are equal when decoded as UTF-8.
   mkdirSync(Buffer.from(`${directory.work}/\xff`, 'latin1'))
   symlinkSync(outside, join(directory.work, '\ufffd'))
-  await directory.give({ uid: 4_321, gid: 4_321 })
+  await directory.changeOwner({ uid: 4_321, gid: 4_321 })
   expect(['deep/own', 'way'].map((name) => lstatSync(join(directory.work, name)).uid)).toEqual([4_321, 4_321])
   expect([outside, join(outside, 'shadow')].map((path) => statSync(path).uid)).toEqual([0, 0])
 })

@@ -35,15 +35,15 @@ function startDaemon(root: string, order?: UnitOrder): Daemon {
 const onlyDirectory = (root: string): UnitDirectory => new UnitDirectory(join(root, readdirSync(root)[0]!))
 
 async function until(condition: () => boolean): Promise<void> {
-  const giveUpMs = performance.now() + 20_000
+  const deadlineMs = performance.now() + 20_000
   while (!condition()) {
-    if (performance.now() > giveUpMs) throw new Error(`timed out waiting for ${condition}`)
+    if (performance.now() > deadlineMs) throw new Error(`timed out waiting for ${condition}`)
     await new Promise((resolve) => setTimeout(resolve, 10))
   }
 }
 
 /** Returns a unit that waits for `release` and then exits with 9. */
-function held(): { order: UnitOrder; release(): void } {
+function gatedUnit(): { order: UnitOrder; release(): void } {
   const gate = join(temporaryDirectory(), 'gate')
   const order = orderFor(`while [ ! -e '${gate}' ]; do sleep 0.02; done; echo late; exit 9`)
   return { order, release: () => closeSync(openSync(gate, 'w')) }
@@ -51,7 +51,7 @@ function held(): { order: UnitOrder; release(): void } {
 
 test('a unit survives kill -9 of its daemon, and the next daemon gets its exit code', async () => {
   const root = join(temporaryDirectory(), 'units')
-  const { order, release } = held()
+  const { order, release } = gatedUnit()
   const first = startDaemon(root, order)
   expect(await first.next()).toEqual({ started: true })
   await first.kill()
@@ -64,7 +64,7 @@ test('a unit survives kill -9 of its daemon, and the next daemon gets its exit c
 
 test('a unit that ends while no daemon runs keeps its exit code for the next one', async () => {
   const root = join(temporaryDirectory(), 'units')
-  const { order, release } = held()
+  const { order, release } = gatedUnit()
   const first = startDaemon(root, order)
   await first.next()
   await first.kill()
@@ -156,9 +156,9 @@ test('a unit whose shim was killed is reported as vanished and is killed', async
 })
 
 test('a process with a reused id is not mistaken for the unit or signalled', async () => {
-  const stranger = spawn('sleep', ['60'], { detached: true, stdio: 'ignore' })
-  onTestFinished(() => void stranger.kill('SIGKILL'))
-  const mark = markOf(stranger.pid!)!
+  const unrelated = spawn('sleep', ['60'], { detached: true, stdio: 'ignore' })
+  onTestFinished(() => void unrelated.kill('SIGKILL'))
+  const mark = markOf(unrelated.pid!)!
   expect(isRunning(mark)).toBe(true)
   const reused = { pid: mark.pid, begun: String(Number(mark.begun) - 1) }
   expect(isRunning(reused)).toBe(false)

@@ -15,11 +15,11 @@ const IDS = { first: 300_000, last: 300_001 }
 test('assigns one id per member and reuses it only after it is released', () => {
   const ada = userFor('ada', IDS, [])
   expect(ada).toEqual({ uid: 300_000, gid: 300_000 })
-  const holders = [{ owner: 'ada', user: ada }]
-  expect(userFor('ada', IDS, holders)).toEqual(ada)
-  const bell = userFor('bell', IDS, holders)
+  const assignments = [{ owner: 'ada', user: ada }]
+  expect(userFor('ada', IDS, assignments)).toEqual(ada)
+  const bell = userFor('bell', IDS, assignments)
   expect(bell).toEqual({ uid: 300_001, gid: 300_001 })
-  const both = [...holders, { owner: 'bell', user: bell }]
+  const both = [...assignments, { owner: 'bell', user: bell }]
   expect(userFor('cole', IDS, both)).toBeUndefined()
   expect(userFor('cole', IDS, both.slice(1))).toEqual(ada)
 })
@@ -41,12 +41,12 @@ const isRoot = process.getuid!() === 0
 if (!isRoot || !isolator) console.warn('this is not root, or cannot isolate units: ids of members are not tested')
 
 describe.runIf(isRoot && isolator)('on a node that runs as root', () => {
-  const means = { isolator, users: { self: 'me', ids: IDS } }
+  const capabilities = { isolator, users: { self: 'me', ids: IDS } }
   const text = ({ launcher }: Started, { unitId }: UnitOrder): string =>
     readFileSync(launcher.directoryOf(unitId).stream('stdout'), 'utf8')
 
   test("units run under their member's id, and only the node's own user gets root", async () => {
-    const started = startLauncher({ means })
+    const started = startLauncher({ capabilities })
     const orders = ['me', 'ada', 'bell', 'ada'].map((owner) => orderFor('id -u; id -G; touch made', { owner }))
     for (const order of orders) expect(await run(started, order)).toEqual({ kind: 'exited', code: 0 })
     const [own, ...others] = orders.map((order) => text(started, order))
@@ -63,7 +63,7 @@ describe.runIf(isRoot && isolator)('on a node that runs as root', () => {
       writeFileSync(path, '')
       return { end: async () => rmSync(path) }
     }
-    const started = startLauncher({ means: { ...means, users }, serveJob })
+    const started = startLauncher({ capabilities: { ...capabilities, users }, serveJob })
     const places = ['.', '/tmp', '/var/tmp', '/dev/shm']
     const first = orderFor(
       `for place in ${places.join(' ')} "\${ROOST_SOCKET%/*}"; do echo secret >"$place/left"; done; setsid sleep 300 &`,
@@ -83,12 +83,12 @@ describe.runIf(isRoot && isolator)('on a node that runs as root', () => {
 
   test('an id stays assigned across a daemon restart', async () => {
     const root = join(temporaryDirectory(), 'units')
-    const first = startLauncher({ means, root })
+    const first = startLauncher({ capabilities, root })
     const order = orderFor('id -u; while [ ! -e gate ]; do sleep 0.05; done', { owner: 'ada' })
     await first.launcher.start(order)
     await until(() => text(first, order) !== '')
     first.launcher.close()
-    const second = startLauncher({ means, root })
+    const second = startLauncher({ capabilities, root })
     await second.launcher.recover()
     const other = orderFor('id -u', { owner: 'bell' })
     await run(second, other)
@@ -100,11 +100,11 @@ describe.runIf(isRoot && isolator)('on a node that runs as root', () => {
   test.each([false, true])(
     'an id stays assigned while an unloaded unit has files (restart: %s)',
     async (isRestarted) => {
-      const scarce = { ...means, users: { self: 'me', ids: { first: 300_000, last: 300_000 } } }
-      const first = startLauncher({ means: scarce })
+      const scarce = { ...capabilities, users: { self: 'me', ids: { first: 300_000, last: 300_000 } } }
+      const first = startLauncher({ capabilities: scarce })
       const orders = [orderFor('true', { owner: 'ada' }), orderFor('true', { owner: 'ada' })]
       for (const order of orders) await run(first, order)
-      const { launcher } = isRestarted ? startLauncher({ means: scarce, root: first.root }) : first
+      const { launcher } = isRestarted ? startLauncher({ capabilities: scarce, root: first.root }) : first
       if (isRestarted) await launcher.recover(() => true)
       else for (const { unitId } of orders) launcher.unload(unitId)
       expect(launcher.objectionTo(orderFor('true', { owner: 'ada' }))).toBeUndefined()
@@ -117,7 +117,7 @@ describe.runIf(isRoot && isolator)('on a node that runs as root', () => {
   )
 
   test("other members' units are rejected without isolation", () => {
-    const { launcher } = startLauncher({ means: { users: means.users, isolationLacks: 'no tools' } })
+    const { launcher } = startLauncher({ capabilities: { users: capabilities.users, isolationProblem: 'no tools' } })
     expect(launcher.objectionTo(orderFor('true', { owner: 'me' }))).toBeUndefined()
     expect(launcher.objectionTo(orderFor('true', { owner: 'ada' }))).toBe(
       "this node runs as root and cannot isolate other members' units: no tools",

@@ -40,8 +40,8 @@ function filesOf({ files, breaksAt = Infinity, refusal }: Volume): GridFiles & {
   }
   return {
     readFrom,
-    borrow: (member, loan) => {
-      expect([member, loan.volume]).toEqual([NODE, 'home'])
+    borrow: (member, grant) => {
+      expect([member, grant.volume]).toEqual([NODE, 'home'])
       return volume as BorrowedVolume
     },
   }
@@ -55,8 +55,8 @@ async function fetched(
   const sandbox = temporaryDirectory()
   const loans = [{ volume: 'home', atMs: 0, nonce: new Uint8Array(16), signature: new Uint8Array(64) }]
   const order = orderFor('true', { remoteInputs: [{ name: 'in/data', ...remote }], loans })
-  const means = { sourceOf: undefined, files, hasNetwork: true }
-  await fetchRemoteInputs(order, new Staging(sandbox), means, new AbortController().signal)
+  const capabilities = { sourceOf: undefined, files, hasNetwork: true }
+  await fetchRemoteInputs(order, new Staging(sandbox), capabilities, new AbortController().signal)
   const found = readdirSync(sandbox, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile())
   const paths = found.map((entry) => join(entry.parentPath, entry.name)).toSorted()
   return Object.fromEntries(paths.map((path) => [path.slice(sandbox.length + 1), readFileSync(path, 'utf8')]))

@@ -2,21 +2,21 @@ import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { uptime } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import { beginHere, type Begun } from '../../../aem/execution/shim/fork-server.ts'
+import { startShellShim, type StartedShim } from '../../../aem/execution/shim/fork-server.ts'
 import { EXIT_RECORD_BLANK } from '../../../aem/execution/shim/shim.ts'
 import { temporaryDirectory } from './fixture.ts'
-import { nursery } from './host-capabilities.ts'
+import { forkServer } from './host-capabilities.ts'
 
 /** Longer than the test timeout, so a shim that waits for its time limit hangs the test. */
 const LIMIT_MS = 600_000
 const ROUNDS_COUNT = 20
-const AT_ONCE_COUNT = 10
+const CONCURRENCY = 10
 
 describe.each([
-  { name: 'shell', begin: beginHere },
-  ...(nursery ? [{ name: 'Perl', begin: nursery.begin.bind(nursery) }] : []),
+  { name: 'shell', begin: startShellShim },
+  ...(forkServer ? [{ name: 'Perl', begin: forkServer.begin.bind(forkServer) }] : []),
 ])('the $name shim', ({ begin }) => {
-  const beginIn = (dir: string, run: readonly string[], timeMs: number): Promise<Begun> => {
+  const beginIn = (dir: string, run: readonly string[], timeMs: number): Promise<StartedShim> => {
     mkdirSync(dir, { recursive: true })
     writeFileSync(join(dir, 'exit'), EXIT_RECORD_BLANK)
     writeFileSync(join(dir, 'lease'), `${Math.ceil(uptime()) + 3_600}\n`)
@@ -36,7 +36,7 @@ describe.each([
       expect(readFileSync(join(root, name, 'exit'), 'utf8')).toMatch(/^exited 0 \./)
     }
     for (let round = 0; round < ROUNDS_COUNT; round++) {
-      await Promise.all(Array.from({ length: AT_ONCE_COUNT }, (_, index) => run(`${round}.${index}`)))
+      await Promise.all(Array.from({ length: CONCURRENCY }, (_, index) => run(`${round}.${index}`)))
     }
   })
 

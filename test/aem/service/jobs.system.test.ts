@@ -21,7 +21,7 @@ import { Grid, peerIdOf, statusOf, STRANGER, terminalAt, USER, type MemberNode, 
 
 const { isolator } = await findIsolation(tmpdir())
 const { driver: cgroups } = await findCgroups()
-if (!isolator || !cgroups?.powers.has('memory'))
+if (!isolator || !cgroups?.features.has('memory'))
   console.warn('isolation or a bound of memory cannot be had here: not tested')
 
 const OPTIONS: RunOptions = { in: [], out: [], env: [] }
@@ -111,7 +111,7 @@ describe('run', () => {
     expect(Number(processesCount)).toBeLessThan(10)
   })
 
-  test.runIf(cgroups?.powers.has('memory'))('says that a command ran out of memory', async () => {
+  test.runIf(cgroups?.features.has('memory'))('says that a command ran out of memory', async () => {
     const terminal = terminalAt(nodes[0]!)
     const command = ['perl', '-e', '$a = "x" x (200 * 1024 * 1024); sleep 1']
     expect(await statusOf(run(terminal.context, command, { ...OPTIONS, memoryLimit: '32MiB' }))).toBe(137)

@@ -75,7 +75,7 @@ test.runIf(found.includes('criu'))(
 test('a unit that is kept apart from the machine is refused what needs root', () => {
   const confinements = new Confinements(
     { isolator: { name: 'unshare', wrap: () => [] } },
-    { units: () => [], shelved: () => [] },
+    { units: () => [], unloaded: () => [] },
   )
   const isolated = (tool: string) => orderFor('true', { isolate: { network: false }, checkpoint: { tool } })
   expect(confinements.objectionTo(isolated('criu'))).toContain('run as root')

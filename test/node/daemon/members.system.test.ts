@@ -4,21 +4,22 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { findIsolation } from '../../../aem/execution/isolation/index.ts'
 import { Machine, until } from '../../support/machine.ts'
-import { makeLittleRoot } from '../../aem/execution/minimal-root.ts'
+import { makeMinimalRoot } from '../../aem/execution/minimal-root.ts'
 
 /** What a member's units are on the machine of another member whose daemon is root, with and without a container. */
 
 const place = mkdtempSync(join(tmpdir(), 'roost-members-'))
-const { containersLack } = await findIsolation(place)
-const isPossible = process.getuid!() === 0 && containersLack === undefined
-if (!isPossible) console.warn(`${containersLack ?? 'this is not root'}: jobs on the machines of others are not tested`)
+const { containersProblem } = await findIsolation(place)
+const isPossible = process.getuid!() === 0 && containersProblem === undefined
+if (!isPossible)
+  console.warn(`${containersProblem ?? 'this is not root'}: jobs on the machines of others are not tested`)
 
 describe.runIf(isPossible)("on another member's machine", () => {
   const [here, there] = [new Machine({ ROOST_NAME: 'here' }), new Machine({ ROOST_NAME: 'there' })]
   const run = (machine: Machine, ...words: string[]): ReturnType<Machine['run']> =>
     machine.run('run', '--where', 'UserIds', ...words)
   beforeAll(async () => {
-    makeLittleRoot(join(place, 'little'))
+    makeMinimalRoot(join(place, 'little'))
     there.configure(`plugins:\n  aem: { images: ${place} }\n`)
     await here.up()
     await there.up('--join', (await here.json('invite')).ticket)
@@ -53,7 +54,7 @@ describe.runIf(isPossible)("on another member's machine", () => {
   })
 
   test('a new image is announced without a restart or a query', async () => {
-    makeLittleRoot(join(place, 'added'))
+    makeMinimalRoot(join(place, 'added'))
     await until('the other machine knows the image', async () =>
       JSON.stringify(await here.ask('/nodes')).includes('"added"'),
     )

@@ -1,5 +1,5 @@
 import { parseXml, type XmlElement } from '@rgrove/parse-xml'
-import type { BatchJob, BatchRequest, BatchSystem, Cluster, Place } from '../batch-system.ts'
+import type { BatchJob, BatchRequest, BatchSystem, Cluster, BatchTarget } from '../batch-system.ts'
 import { bytesOf, mebibytesOf, secondsOf } from './amounts.ts'
 import { clusterOf, type Host } from './hosts.ts'
 import { option } from './option.ts'
@@ -15,7 +15,7 @@ export const gridengine: BatchSystem = {
     arguments: [
       ...['-N', request.name, '-wd', request.directory, '-o', request.output, '-j', 'y', '-S', '/bin/sh'],
       ...['-m', 'n', '-r', 'n'],
-      ...roomFor(request),
+      ...resourceOptions(request),
       ...option('-t', request.tasksCount && `1-${request.tasksCount}`),
       ...option('-q', partition),
       ...option('-P', account),
@@ -27,7 +27,7 @@ export const gridengine: BatchSystem = {
   // qstat itself expands `$user` to the caller, so no shell may see it.
   jobs: { program: 'qstat', arguments: ['-u', '$user', '-g', 'd', '-xml'] },
   readJobs: (output) => within(parseXml(output).root!, 'job_list').map(readJob),
-  past: { find: (name) => ({ program: 'qacct', arguments: ['-j', name] }), read: readAccounts },
+  history: { find: (name) => ({ program: 'qacct', arguments: ['-j', name] }), read: readAccounts },
   cluster: [
     { program: 'qhost', arguments: ['-q', '-xml'] },
     { program: 'qstat', arguments: ['-u', '*', '-s', 'p'] },
@@ -43,7 +43,7 @@ const FIRST_QUEUE = 'all.q'
  * one host and `mpi` for several. Memory uses `mem_free`, because `h_vmem` counts address space, which many programs
  * reserve without using.
  */
-function roomFor({ cores, isSpread, memoryBytes = 0, timeMs }: BatchRequest): string[] {
+function resourceOptions({ cores, isSpread, memoryBytes = 0, timeMs }: BatchRequest): string[] {
   const hostBytes = isSpread ? memoryBytes / cores : memoryBytes
   return [
     ...(cores === 1 ? [] : ['-pe', isSpread ? 'mpi' : 'smp', String(cores)]),
@@ -78,7 +78,7 @@ function readAccounts(output: string): BatchJob[] {
 /** Failure code 37 means that h_rt, h_cpu or h_vmem was exceeded. roost sets only h_rt. */
 const LIMIT = /^37\b/
 
-function readCluster(hosts: string, waiting: string, { partition = FIRST_QUEUE }: Place): Cluster {
+function readCluster(hosts: string, waiting: string, { partition = FIRST_QUEUE }: BatchTarget): Cluster {
   const found = within(parseXml(hosts).root!, 'host').flatMap((host) => {
     const queue = within(host, 'queue').find(({ attributes }) => attributes['name'] === partition)
     return queue ? [readHost(valuesOf(host, 'hostvalue'), valuesOf(queue, 'queuevalue'))] : []

@@ -1,5 +1,5 @@
 import { RoostError } from '../../../../overlay/index.ts'
-import type { BatchJob, BatchRequest, BatchSystem, Cluster, Place } from '../batch-system.ts'
+import type { BatchJob, BatchRequest, BatchSystem, Cluster, BatchTarget } from '../batch-system.ts'
 import { mebibytesOf, MIB, secondsOf } from './amounts.ts'
 import { clusterOf, type Host } from './hosts.ts'
 
@@ -18,7 +18,7 @@ export const htcondor: BatchSystem = {
   cancel: (ids) => ({ program: 'condor_rm', arguments: ids }),
   jobs: { program: 'condor_q', arguments: ['-json', '-attributes', JOB_FIELDS] },
   readJobs,
-  past: {
+  history: {
     find: (name) => ({
       program: 'condor_history',
       arguments: ['-json', '-attributes', JOB_FIELDS, '-limit', '1', '-constraint', `JobBatchName == "${name}"`],
@@ -33,7 +33,7 @@ export const htcondor: BatchSystem = {
 }
 
 /** Returns the lines of a submit description, which condor_submit also accepts as arguments. */
-function descriptionOf(request: BatchRequest, { account, options }: Place): string[] {
+function descriptionOf(request: BatchRequest, { account, options }: BatchTarget): string[] {
   const { name, script, directory, output, cores, isSpread, memoryBytes = 0, timeMs } = request
   if (isSpread)
     throw new RoostError('UNIT_FAILED', `HTCondor has no host with ${cores} cores, and a job cannot span hosts`)

@@ -1,4 +1,4 @@
-import type { BatchJob, BatchRequest, BatchSystem, Cluster, Place } from '../batch-system.ts'
+import type { BatchJob, BatchRequest, BatchSystem, Cluster, BatchTarget } from '../batch-system.ts'
 import { mebibytesOf, MIB, secondsOf } from './amounts.ts'
 import { clusterOf, type Host } from './hosts.ts'
 
@@ -18,12 +18,12 @@ export const loadleveler: BatchSystem = {
     arguments: ['-c', `printf '# @ %s\\n' "$@" | llsubmit -`, 'llsubmit', ...keywordsOf(request, place), 'queue'],
   }),
   cancel: (ids) => ({ program: 'llcancel', arguments: ids }),
-  jobs: { program: 'llq', arguments: ['-r', '%id', '%jn', '%st'], nothing: NOTHING },
+  jobs: { program: 'llq', arguments: ['-r', '%id', '%jn', '%st'], emptyMessage: NOTHING },
   readJobs: (output) => rowsOf(output).map(readJob),
   cluster: [
     { program: 'llclass', arguments: [] },
     { program: 'llstatus', arguments: ['-r', '%n', '%cpu', '%m', '%sts'] },
-    { program: 'llq', arguments: ['-r', '%c', '%st'], nothing: NOTHING },
+    { program: 'llq', arguments: ['-r', '%c', '%st'], emptyMessage: NOTHING },
   ],
   readCluster,
 }
@@ -31,7 +31,7 @@ export const loadleveler: BatchSystem = {
 /** LoadLeveler's default class. */
 const NO_CLASS = 'No_Class'
 
-function keywordsOf(request: BatchRequest, { partition = NO_CLASS, account, options }: Place): string[] {
+function keywordsOf(request: BatchRequest, { partition = NO_CLASS, account, options }: BatchTarget): string[] {
   const { name, script, directory, output, cores, isSpread, memoryBytes = 0, timeMs } = request
   // The script runs once, on the first host. Each task reserves one processor.
   const tasks = isSpread
@@ -71,7 +71,7 @@ const ENDED: ReadonlySet<string> = new Set(['C', 'CA', 'RM', 'TX', 'SX', 'NR'])
  */
 function readCluster(
   [classes = '', machines = '', jobs = '']: readonly string[],
-  { partition = NO_CLASS }: Place,
+  { partition = NO_CLASS }: BatchTarget,
 ): Cluster {
   // Columns: name, two time limits, free slots, total slots, description.
   const rows = classes.split('\n').map((line) => line.trim().split(/ +/))

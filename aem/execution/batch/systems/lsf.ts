@@ -18,7 +18,7 @@ export const lsf: BatchSystem = {
     program: 'bsub',
     arguments: [
       ...['-J', request.name, '-cwd', request.directory, '-o', request.output, '-rn'],
-      ...roomFor(request),
+      ...resourceOptions(request),
       ...option('-q', partition),
       ...option('-P', account),
       ...options,
@@ -26,11 +26,15 @@ export const lsf: BatchSystem = {
     ],
   }),
   cancel: (ids) => ({ program: 'bkill', arguments: ids }),
-  jobs: { program: 'bjobs', arguments: ['-a', '-json', '-o', 'jobid stat job_name exit_reason'], nothing: NOTHING },
+  jobs: {
+    program: 'bjobs',
+    arguments: ['-a', '-json', '-o', 'jobid stat job_name exit_reason'],
+    emptyMessage: NOTHING,
+  },
   readJobs: (output) => recordsOf(output).map(readJob),
   cluster: [
     { program: 'bqueues', arguments: ['-l'] },
-    { program: 'bmgroup', arguments: ['-w', '-r'], nothing: NOTHING },
+    { program: 'bmgroup', arguments: ['-w', '-r'], emptyMessage: NOTHING },
     { program: 'bhosts', arguments: ['-X', '-json', '-o', 'host_name status max njobs'] },
     { program: 'lshosts', arguments: ['-w'] },
     { program: 'lsload', arguments: ['-w', '-I', 'mem'] },
@@ -38,7 +42,7 @@ export const lsf: BatchSystem = {
   readCluster: (outputs, { partition }) => readCluster(outputs, partition),
 }
 
-function roomFor({ cores, isSpread, memoryBytes = 0, timeMs }: BatchRequest): string[] {
+function resourceOptions({ cores, isSpread, memoryBytes = 0, timeMs }: BatchRequest): string[] {
   const memory = isSpread ? `${mebibytesOf(memoryBytes / cores)}MB/task` : `${mebibytesOf(memoryBytes)}MB/host`
   return [
     ...option('-n', String(cores)),

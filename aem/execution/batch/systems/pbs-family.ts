@@ -3,13 +3,13 @@ import { clusterOf, type Host } from './hosts.ts'
 import { option } from './option.ts'
 
 /** The differences between PBS Pro and Torque, which share an ancestor. */
-export interface PbsKind {
+interface PbsKind {
   readonly name: string
   readonly mark: string
   /** Whether `qstat -x` lists finished jobs. */
   readonly hasHistory: boolean
   /** Returns the qsub options for cores, memory and time. */
-  roomFor(request: BatchRequest): string[]
+  resourceOptions(request: BatchRequest): string[]
   /** The exit statuses that mean a limit was exceeded. */
   readonly ends: Readonly<Record<string, BatchJob['end']>>
   readHost(attributes: Attributes): Host
@@ -29,7 +29,7 @@ export function pbsSystem(kind: PbsKind): BatchSystem {
       program: 'qsub',
       arguments: [
         ...['-N', request.name, '-o', request.output, '-j', 'oe', '-S', '/bin/sh', '-m', 'n', '-r', 'n'],
-        ...kind.roomFor(request),
+        ...kind.resourceOptions(request),
         ...option('-q', partition),
         ...option('-A', account),
         ...options,
@@ -39,7 +39,7 @@ export function pbsSystem(kind: PbsKind): BatchSystem {
     cancel: (ids) => ({ program: 'qdel', arguments: ids }),
     jobs: listSelected('-u "$(id -un)"', listing),
     readJobs,
-    ...(kind.hasHistory && { past: { find: (name) => listSelected(`-x -N ${name}`, listing), read: readJobs } }),
+    ...(kind.hasHistory && { history: { find: (name) => listSelected(`-x -N ${name}`, listing), read: readJobs } }),
     cluster: [
       { program: 'qstat', arguments: ['-B', '-f'] },
       { program: 'qstat', arguments: ['-Q', '-f'] },

@@ -9,14 +9,14 @@ export const pbs = pbsSystem({
   name: 'pbs',
   mark: 'pbs_rstat',
   hasHistory: true,
-  roomFor,
+  resourceOptions,
   // JOB_EXEC_KILL_* in job.h: virtual memory, memory, CPU time and wall time.
   ends: { '-26': 'oom', '-27': 'oom', '-28': 'timeout', '-29': 'timeout' },
   readHost,
 })
 
 /** Returns the resource options. PBS places each chunk on a single host. */
-function roomFor({ cores, isSpread, memoryBytes = 0, timeMs }: BatchRequest): string[] {
+function resourceOptions({ cores, isSpread, memoryBytes = 0, timeMs }: BatchRequest): string[] {
   const chunks = isSpread ? cores : 1
   const memory = memoryBytes > 0 ? `:mem=${mebibytesOf(memoryBytes / chunks)}mb` : ''
   return [

@@ -1,4 +1,4 @@
-import type { BatchJob, BatchRequest, BatchSystem, Cluster, Place } from '../batch-system.ts'
+import type { BatchJob, BatchRequest, BatchSystem, Cluster, BatchTarget } from '../batch-system.ts'
 import { mebibytesOf, MIB, minutesOf } from './amounts.ts'
 import { clusterOf, type Host } from './hosts.ts'
 
@@ -19,7 +19,7 @@ export const slurm: BatchSystem = {
       `--output=${request.output}`,
       '--no-requeue',
       ...(request.tasksCount === undefined ? [] : [`--array=1-${request.tasksCount}`]),
-      ...roomFor(request),
+      ...resourceOptions(request),
       ...whereFor(place),
       request.script,
     ],
@@ -45,13 +45,13 @@ export const slurm: BatchSystem = {
     ask: (place) => ({
       program: 'sbatch',
       arguments: ['--test-only', ...whereFor(place), '--wrap=true'],
-      isHeardOnStderr: true,
+      printsToStderr: true,
     }),
     read: (output) => readTime(/ to start at (\S+)/.exec(output)?.[1]),
   },
 }
 
-function roomFor({ cores, isSpread, memoryBytes = 0, timeMs }: BatchRequest): string[] {
+function resourceOptions({ cores, isSpread, memoryBytes = 0, timeMs }: BatchRequest): string[] {
   const memory = isSpread ? `--mem-per-cpu=${mebibytesOf(memoryBytes / cores)}` : `--mem=${mebibytesOf(memoryBytes)}`
   return [
     ...(isSpread ? [`--ntasks=${cores}`] : ['--nodes=1', '--ntasks=1', `--cpus-per-task=${cores}`]),
@@ -61,7 +61,7 @@ function roomFor({ cores, isSpread, memoryBytes = 0, timeMs }: BatchRequest): st
   ]
 }
 
-function whereFor({ partition, account, options }: Place): string[] {
+function whereFor({ partition, account, options }: BatchTarget): string[] {
   return [
     ...(partition === undefined ? [] : [`--partition=${partition}`]),
     ...(account === undefined ? [] : [`--account=${account}`]),

@@ -9,13 +9,13 @@ export const torque = pbsSystem({
   name: 'torque',
   mark: 'qchkpt',
   hasHistory: false,
-  roomFor,
+  resourceOptions,
   // JOB_EXEC_OVERLIMIT_* in pbs_job.h: memory, wall time and CPU time.
   ends: { '-10': 'oom', '-11': 'timeout', '-12': 'timeout' },
   readHost,
 })
 
-function roomFor({ cores, isSpread, memoryBytes = 0, timeMs }: BatchRequest): string[] {
+function resourceOptions({ cores, isSpread, memoryBytes = 0, timeMs }: BatchRequest): string[] {
   return [
     ...option('-l', isSpread ? `procs=${cores}` : `nodes=1:ppn=${cores}`),
     ...option('-l', memoryBytes > 0 && `mem=${mebibytesOf(memoryBytes)}mb`),

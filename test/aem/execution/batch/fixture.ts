@@ -35,7 +35,7 @@ export async function startBatchLauncher(
       fetchInput: () => Promise.reject(new Error('no inputs here')),
       onExit: (unitId, exit) => exitFor(unitId).resolve(exit),
     },
-    { askMs: 1_000, graceMs: 300 },
+    { pollMs: 1_000, graceMs: 300 },
   )
   await launcher.ready()
   onTestFinished(() => launcher.close())

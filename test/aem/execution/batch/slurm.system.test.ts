@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { Machine, until } from '../../../support/machine.ts'
 import { ENFORCES_MEMORY, whyNoSlurm, SlurmCluster } from '../../../support/slurm.ts'
 import { ask } from '../../../support/test-cluster.ts'
-import { beside, orderFor } from '../fixture.ts'
+import { execIn, orderFor } from '../fixture.ts'
 import { runInBatch, startBatchLauncher } from './fixture.ts'
 import { testUnitsIn, withCluster } from './suite.ts'
 
@@ -33,10 +33,10 @@ withCluster(cluster, whyNoSlurm(), () => {
     const order = orderFor('sleep 300', { env: { COLOUR: "it's red" } })
     await started.launcher.start(order)
     const { work } = started.launcher.directoryOf(order.unitId)
-    const heard = await beside(started, order, 'echo "$COLOUR"; pwd; echo "$ROOST_UNIT" >&2; exit 5')
-    expect(heard).toEqual({ said: `it's red\n${work}\n`, complained: `${order.unitId}\n`, code: 5 })
+    const heard = await execIn(started, order, 'echo "$COLOUR"; pwd; echo "$ROOST_UNIT" >&2; exit 5')
+    expect(heard).toEqual({ stdout: `it's red\n${work}\n`, stderr: `${order.unitId}\n`, code: 5 })
     const terminal = { rows: 30, columns: 90, type: 'dumb' }
-    expect(await beside(started, order, 'stty size; exit 6', terminal)).toMatchObject({ said: '30 90\r\n', code: 6 })
+    expect(await execIn(started, order, 'stty size; exit 6', terminal)).toMatchObject({ stdout: '30 90\r\n', code: 6 })
   })
 
   test.skipIf(!ENFORCES_MEMORY)('report running out of memory', async () => {

@@ -9,9 +9,9 @@ import { orderFor, temporaryDirectory } from '../fixture.ts'
 import { providePrograms, runInBatch, startBatchLauncher, type StartedBatch } from './fixture.ts'
 
 /** Runs tests against a started cluster, or skips them if this machine cannot run one. */
-export function withCluster(cluster: TestCluster, lack: string | undefined, tests: () => void): void {
-  if (lack !== undefined) console.warn(`${cluster.system} is not tested here: ${lack}`)
-  describe.skipIf(lack !== undefined)(`units in ${cluster.system}`, () => {
+export function withCluster(cluster: TestCluster, missing: string | undefined, tests: () => void): void {
+  if (missing !== undefined) console.warn(`${cluster.system} is not tested here: ${missing}`)
+  describe.skipIf(missing !== undefined)(`units in ${cluster.system}`, () => {
     beforeAll(() => cluster.start())
     afterAll(() => cluster.stop())
     tests()

@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import type { BatchJob, BatchRequest, Cluster, Place } from '../../../../aem/execution/batch/batch-system.ts'
+import type { BatchJob, BatchRequest, Cluster, BatchTarget } from '../../../../aem/execution/batch/batch-system.ts'
 import { BATCH_SYSTEMS, BatchQueue, recogniseBatchSystem } from '../../../../aem/execution/index.ts'
 import { temporaryDirectory } from '../fixture.ts'
 import { providePrograms } from './fixture.ts'
@@ -23,7 +23,7 @@ const ARRAY = 'roost-3gxt0w9d3h5n7q2s8v1z6c0kje.89abcdef'
 interface Expected {
   readonly jobs: readonly BatchJob[]
   /** The job history, by label. */
-  readonly past?: Readonly<Record<string, BatchJob | undefined>>
+  readonly history?: Readonly<Record<string, BatchJob | undefined>>
   readonly cluster: Cluster
 }
 
@@ -75,7 +75,7 @@ const EXPECTED: Record<string, Expected> = {
       },
       { id: '4104.front', name: nameOf(7), state: 'ended', reason: 'exit status 3' },
     ],
-    past: {
+    history: {
       [nameOf(8)]: { id: '4090.front', name: nameOf(8), state: 'ended', reason: 'exit status -29', end: 'timeout' },
       [nameOf(9)]: undefined,
     },
@@ -114,7 +114,7 @@ const EXPECTED: Record<string, Expected> = {
       { id: '1006.4', name: ARRAY, task: 4, state: 'queued' },
       { id: '1004', name: nameOf(5), state: 'queued', waitsFor: 'it is on hold' },
     ],
-    past: {
+    history: {
       [nameOf(7)]: { id: '1001', name: nameOf(7), state: 'ended', reason: 'exit status 3' },
       [nameOf(8)]: {
         id: '1002',
@@ -151,7 +151,7 @@ const EXPECTED: Record<string, Expected> = {
       { id: '74.0', name: nameOf(7), state: 'queued' },
       { id: '75.3', name: '', state: 'queued' },
     ],
-    past: {
+    history: {
       [nameOf(8)]: { id: '60.0', name: nameOf(8), state: 'ended', reason: 'exit status 3' },
       [nameOf(9)]: {
         id: '61.0',
@@ -232,23 +232,26 @@ test.each(systems)('%s: parses job states and reasons', async (system, { jobs })
   expect([...listing.jobs.values()]).toEqual(jobs)
 })
 
-test.each(systems.filter(([, { past }]) => past))('%s: parses the job history', async (system, { past }) => {
+test.each(systems.filter(([, { history }]) => history))('%s: parses the job history', async (system, { history }) => {
   const queue = recordedQueue(system)
-  for (const [label, job] of Object.entries(past!)) expect(await queue.recall(label)).toEqual(job)
+  for (const [label, job] of Object.entries(history!)) expect(await queue.findInHistory(label)).toEqual(job)
 })
 
 test.each(systems)("%s: parses the partition's resources", async (system, { cluster }) => {
-  expect(await recordedQueue(system).look()).toEqual(cluster)
-  expect(await recordedQueue(system, { partition: 'absent' }).look()).toMatchObject({ partition: undefined, cores: 0 })
+  expect(await recordedQueue(system).refresh()).toEqual(cluster)
+  expect(await recordedQueue(system, { partition: 'absent' }).refresh()).toMatchObject({
+    partition: undefined,
+    cores: 0,
+  })
 })
 
 test('a PBS queue with dedicated nodes counts only those', async () => {
-  const cluster = await recordedQueue('pbs', { partition: 'long' }).look()
+  const cluster = await recordedQueue('pbs', { partition: 'long' }).refresh()
   expect(cluster).toMatchObject({ partition: 'long', cores: 32, freeCores: 32, queuedCount: 1 })
 })
 
 test('an LSF queue counts its listed hosts and host groups', async () => {
-  const cluster = await recordedQueue('lsf', { partition: 'large' }).look()
+  const cluster = await recordedQueue('lsf', { partition: 'large' }).refresh()
   expect(cluster).toMatchObject({ partition: 'large', cores: 80, freeCores: 76, hostCores: 64, queuedCount: 0 })
 })
 
@@ -290,7 +293,7 @@ const SUBMISSIONS: Record<string, [string, string, string]> = {
 test.each(Object.entries(SUBMISSIONS))(
   "%s: passes the unit's resources on submission",
   (system, [plain, placed, spread]) => {
-    const words = (job: BatchRequest, place: Place): string => {
+    const words = (job: BatchRequest, place: BatchTarget): string => {
       const { program, arguments: options } = BATCH_SYSTEMS[system]!.submit(job, place)
       return [program, ...options].join(' ')
     }

@@ -42,9 +42,9 @@ describe('locates the group of a process', () => {
 
 test('returns no driver, and a reason, if groups cannot be created', async () => {
   const mounts = '26 23 0:22 / /proc/no-such-place rw - cgroup2 cgroup rw'
-  const { driver, lacks } = await findCgroups({ mounts, memberships: '0::/' })
+  const { driver, missing } = await findCgroups({ mounts, memberships: '0::/' })
   expect(driver).toBeUndefined()
-  expect(lacks).toEqual([expect.stringContaining('cannot create control groups')])
+  expect(missing).toEqual([expect.stringContaining('cannot create control groups')])
   expect((await findCgroups({ mounts: '', memberships: '' })).driver).toBeUndefined()
 })
 
@@ -66,7 +66,7 @@ describe.each(
     })
     const program = join(import.meta.dirname, 'find-daemon.ts')
     const command = `echo 0 >"${join(delegated, given)}/cgroup.procs" && exec "${process.execPath}" "${program}"`
-    const said = JSON.parse(execFileSync('/bin/sh', ['-c', command], { encoding: 'utf8' })) as unknown
-    expect(said).toEqual({ own: `/${name}/roost-daemon`, directory: join(delegated, 'roost-units/unit') })
+    const stdout = JSON.parse(execFileSync('/bin/sh', ['-c', command], { encoding: 'utf8' })) as unknown
+    expect(stdout).toEqual({ own: `/${name}/roost-daemon`, directory: join(delegated, 'roost-units/unit') })
   })
 })

@@ -36,5 +36,5 @@ test("reads usage from the kernel's files", () => {
 test('derives its features from the enabled controllers', () => {
   const base = temporaryDirectory()
   writeFileSync(join(base, 'cgroup.subtree_control'), 'memory pids\n')
-  expect([...new CgroupV2Driver(base).powers].sort()).toEqual(['freeze', 'memory', 'processes'])
+  expect([...new CgroupV2Driver(base).features].sort()).toEqual(['freeze', 'memory', 'processes'])
 })
