@@ -29,10 +29,10 @@ export class DependencyWaiter {
 
   /** Waits until the job may start or is cancelled. Ends the job if a dependency can never be met. */
   async pass(job: ControlledJob): Promise<void> {
-    while (isKept(job.view)) {
+    while (isBlocked(job.view)) {
       const refusal = refusalOf(job.view)
       if (refusal) {
-        await retryForever(this.#context, job.id, () => job.append((view) => (isKept(view) ? refusal : undefined)))
+        await retryForever(this.#context, job.id, () => job.append((view) => (isBlocked(view) ? refusal : undefined)))
         continue
       }
       this.#watch(job)
@@ -58,7 +58,7 @@ export class DependencyWaiter {
   }
 }
 
-function isKept(view: JobView): boolean {
+function isBlocked(view: JobView): boolean {
   if (isFinal(view.state) || view.cancelling) return false
   // Holding an array blocks only its waiting elements, not the array itself.
   const isHeld = view.held !== undefined && !view.array

@@ -45,7 +45,7 @@ export class UnitMonitor {
     const backoff = new Backoff(this.#context.runtime.rng, REPEAT_BACKOFF)
     const acknowledged: Acknowledged = { start: false, stop: false, isSuspended: undefined, asOf: undefined }
     const { unitId } = job.view.units[index]!
-    let awaySinceMs: number | undefined
+    let downSinceMs: number | undefined
     for (;;) {
       const unit = job.view.units[index]
       if (isFinal(job.view.state) || !unit || unit.unitId !== unitId || unit.state === 'exited') return
@@ -55,27 +55,27 @@ export class UnitMonitor {
       }
       const failure = await this.#ask(job, unit, acknowledged)
       if (failure === undefined) {
-        awaySinceMs = undefined
+        downSinceMs = undefined
         backoff.reset()
         if (isFullyReported(job.view, index, acknowledged)) await waker.wait(FOLLOW_MS)
         continue
       }
       const { nowMs } = this.#context.runtime
-      awaySinceMs = this.#isAway(unit, job.view) ? (awaySinceMs ?? nowMs) : undefined
-      const givenUpMs = this.#givenUpMs(job, index, awaySinceMs)
-      if (nowMs >= givenUpMs) await this.#lose(job, unit, failure.lost ?? this.#silenceOf(unit.node!, awaySinceMs))
+      downSinceMs = this.#isDown(unit, job.view) ? (downSinceMs ?? nowMs) : undefined
+      const lostAtMs = this.#lostAtMs(job, index, downSinceMs)
+      if (nowMs >= lostAtMs) await this.#lose(job, unit, failure.lost ?? this.#silenceOf(unit.node!, downSinceMs))
       else if (failure.lost !== undefined && !isLeased(job.view, index)) await this.#lose(job, unit, failure.lost)
-      else await waker.wait(Math.min(backoff.next(), Math.max(1, givenUpMs - nowMs)))
+      else await waker.wait(Math.min(backoff.next(), Math.max(1, lostAtMs - nowMs)))
     }
   }
 
   /** Returns the time at which a unit on a silent node counts as lost. */
-  #givenUpMs(job: ControlledJob, index: number, awaySinceMs = Infinity): number {
+  #lostAtMs(job: ControlledJob, index: number, downSinceMs = Infinity): number {
     if (isLeased(job.view, index)) return job.leaseEndsMs(index)
     // A reservation runs nothing that could finish in the meantime, so report the loss at once.
-    if (job.view.reserved) return awaySinceMs
+    if (job.view.reserved) return downSinceMs
     const isAwaited = job.view.description.onNodeLoss === 'wait' && !isUnwanted(job.view, job.view.units[index])
-    return isAwaited ? Infinity : awaySinceMs + this.#graceMs
+    return isAwaited ? Infinity : downSinceMs + this.#graceMs
   }
 
   /**
@@ -142,17 +142,17 @@ export class UnitMonitor {
    * Returns whether the unit's node is down. A batch cluster keeps running without its gateway, so a known gateway
    * counts as down only if the unit is no longer wanted.
    */
-  #isAway(unit: UnitView, view: JobView): boolean {
+  #isDown(unit: UnitView, view: JobView): boolean {
     if (unit.node === this.#context.runtime.self) return false
     const { state, attributes } = this.#nodes.get(unit.node!) ?? {}
     if (attributes?.['BatchSystem'] !== undefined && !isUnwanted(view, unit)) return false
     return state !== 'alive' && state !== 'suspect'
   }
 
-  #silenceOf(node: PeerId, awaySinceMs: number | undefined): string {
+  #silenceOf(node: PeerId, downSinceMs: number | undefined): string {
     const { nowMs, wallMs } = this.#context.runtime
-    if (awaySinceMs === undefined) return `${this.#context.nameOf(node)} is not responding`
-    return `${this.#context.nameOf(node)} has been unreachable since ${utcText(wallMs - (nowMs - awaySinceMs))}`
+    if (downSinceMs === undefined) return `${this.#context.nameOf(node)} is not responding`
+    return `${this.#context.nameOf(node)} has been unreachable since ${utcText(wallMs - (nowMs - downSinceMs))}`
   }
 }
 

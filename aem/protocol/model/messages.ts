@@ -93,7 +93,7 @@ const need = { cores: shape.integer(1, CORES_MAX), memoryBytes: shape.integer() 
  * The resources to hold, and for how long. A request without a claim ranks last. `reserved` holds them for a future
  * period, and `reservation` takes them from an existing reservation.
  */
-const room = {
+const holdFields = {
   ...need,
   holdMs: shape.integer(1, HOLD_MS_MAX),
   claim: shape.optional(claim),
@@ -106,7 +106,7 @@ const request = shape.union({
    * Holds resources, or restarts the unit's hold. Replies `held`, or `refused` if they are in use or queued jobs go
    * first.
    */
-  hold: shape.record({ unitId, ...room }),
+  hold: shape.record({ unitId, ...holdFields }),
   /** Asks for the earliest time at which a reservation of this size and length fits. Replies `free-from`. */
   'when-free': shape.record({ jobId, ...need, owner: shape.peerId, reserved: spanShape }),
   /** Queues a job, or refreshes its entry without changing its position. Replies `waiting` or `refused`. */
@@ -131,7 +131,7 @@ const request = shape.union({
    * Confirms a held unit. Replies `confirmed` or `refused`. With `room`, the worker first takes the hold and releases
    * it on failure, and replies `given-up` if the unit has already ended.
    */
-  confirm: shape.record({ ...assignmentFields, room: shape.optional(shape.record(room)) }),
+  confirm: shape.record({ ...assignmentFields, room: shape.optional(shape.record(holdFields)) }),
   /** Starts a unit. Replies `noted`, or `refused` if it is not confirmed or was stopped. */
   start: shape.record({ unitId }),
   /**

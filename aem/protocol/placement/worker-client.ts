@@ -118,7 +118,7 @@ export class WorkerClient {
   ): Promise<{ readonly refusal: Refusal | undefined; readonly isLeased: boolean }> {
     const { node, ...asked } = unit
     const { statement: modified } = modification ?? job.view.modification ?? {}
-    const leaseMs = this.#isBound(node) ? undefined : this.leaseMsOf(job)
+    const leaseMs = this.#needsNoLease(node) ? undefined : this.leaseMsOf(job)
     const saved = savedStateOf(job.view, unit.index)
     const request: JobRequest = {
       type: 'confirm',
@@ -164,7 +164,7 @@ export class WorkerClient {
    * Returns whether the node is this controller and its log is not replicated. No other node could then rerun the
    * units, so they need no lease and survive any pause of the daemon.
    */
-  #isBound(node: PeerId): boolean {
+  #needsNoLease(node: PeerId): boolean {
     return node === this.#context.runtime.self && this.#leadership.delegation === undefined
   }
 

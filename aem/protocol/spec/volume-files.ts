@@ -30,7 +30,7 @@ export function volumePathOf(text: string): VolumePath | undefined {
 }
 
 /** The placeholders of `stage.to`, and their values for a unit. */
-const PLACES: Readonly<Record<string, (unitId: UnitId) => string>> = {
+const PLACEHOLDERS: Readonly<Record<string, (unitId: UnitId) => string>> = {
   '{job}': (unitId) => submittedIdOf(unitId),
   '{element}': (unitId) => /_(\d+)/.exec(unitId)?.[1] ?? '0',
   '{unit}': (unitId) => String(parseUnitId(unitId)!.index),
@@ -43,9 +43,9 @@ export function readDestination(stage: FieldReader, charsMax: number): string | 
   const { path } = volumePathOf(to) ?? {}
   if (path === undefined || path.split('/').some((part) => part === '..' || part === '.') || /^\/+$/.test(path))
     throw malformedJob(['stage', 'to'], 'expected a directory in a volume, such as `home:/results/{job}`')
-  const unknown = to.match(/\{[^{}]*\}/g)?.find((place) => !Object.hasOwn(PLACES, place))
+  const unknown = to.match(/\{[^{}]*\}/g)?.find((placeholder) => !Object.hasOwn(PLACEHOLDERS, placeholder))
   if (unknown !== undefined)
-    throw malformedJob(['stage', 'to'], `unknown placeholder ${unknown}; use ${Object.keys(PLACES).join(', ')}`)
+    throw malformedJob(['stage', 'to'], `unknown placeholder ${unknown}; use ${Object.keys(PLACEHOLDERS).join(', ')}`)
   return to
 }
 
@@ -60,15 +60,15 @@ export function checkVolumes({
   if (stage.to === undefined) return
   if (stage.out.length === 0)
     throw malformedJob(['stage', 'to'], 'there are no files to copy; list them in `stage.out`')
-  const lacks = (place: string): boolean => !stage.to!.includes(place)
-  if (array && lacks('{element}'))
+  const omits = (placeholder: string): boolean => !stage.to!.includes(placeholder)
+  if (array && omits('{element}'))
     throw malformedJob(['stage', 'to'], 'each element needs a directory of its own: put `{element}` into the path')
-  if (nodes > 1 && lacks('{unit}'))
+  if (nodes > 1 && omits('{unit}'))
     throw malformedJob(['stage', 'to'], 'each unit needs a directory of its own: put `{unit}` into the path')
 }
 
 export function destinationOf(to: string, unitId: UnitId): string {
-  return Object.entries(PLACES).reduce((path, [place, of]) => path.replaceAll(place, of(unitId)), to)
+  return Object.entries(PLACEHOLDERS).reduce((path, [placeholder, of]) => path.replaceAll(placeholder, of(unitId)), to)
 }
 
 /** Returns the volume paths that a job stages in. */

@@ -91,7 +91,7 @@ export class NodeQueue {
     }
     this.#settleSoon()
     this.#node.onWaiting()
-    this.#look()
+    this.#startPolling()
     const place = this.#placeOf(id)
     return { type: 'waiting', isNew: !entry, ...(place && { place }) }
   }
@@ -105,7 +105,7 @@ export class NodeQueue {
    * Lets a unit take a hold and removes it from the queue, or returns why others go first. A gang asks only when its
    * other nodes are ready.
    */
-  admit(from: PeerId, asked: Wanted, claim: Claim = lastOf(from)): string | undefined {
+  admit(from: PeerId, asked: Wanted, claim: Claim = lowestClaim(from)): string | undefined {
     const count = this.#queue.count
     if (count === 0) return undefined
     const id = idOf(from, asked.jobId)
@@ -134,7 +134,7 @@ export class NodeQueue {
     for (const entry of this.#offered) {
       if (before.has(entry)) continue
       if (entry.isOffering) entry.waker.wake()
-      else inBackground(this.#context, entry.jobId, this.#send(entry))
+      else inBackground(this.#context, entry.jobId, this.#sendOffers(entry))
     }
     this.#node.onWaiting()
   }
@@ -165,7 +165,7 @@ export class NodeQueue {
   }
 
   /** Repeats an offer until the controller takes it, declines it or stays silent for too long. */
-  async #send(entry: Entry): Promise<void> {
+  async #sendOffers(entry: Entry): Promise<void> {
     const { runtime } = this.#context
     const backoff = new Backoff(runtime.rng, OFFER_BACKOFF)
     let heardMs = runtime.nowMs
@@ -227,7 +227,7 @@ export class NodeQueue {
   }
 
   /** Replans periodically, because holds expire and gangs become ready without any message. */
-  #look(): void {
+  #startPolling(): void {
     if (this.#isPolling) return
     this.#isPolling = true
     const looking = async (): Promise<void> => {
@@ -310,7 +310,7 @@ const ESTIMATE_REUSED_MS_MAX = 1_000
 const SENT_AWAY_AT_ONCE = 32
 
 /** Returns the lowest-ranking claim, for a request that came without one. */
-function lastOf(controller: PeerId): Claim {
+function lowestClaim(controller: PeerId): Claim {
   return { owner: controller, priority: -PRIORITY_MAX, waitedMs: 0 }
 }
 

@@ -41,7 +41,7 @@ interface Group {
 }
 
 /** The replicas of one daemon incarnation. */
-interface Life {
+interface Incarnation {
   readonly replicas: Replicas
   readonly env: GroupEnv
   readonly isReplicated: Map<string, ReplicatedJobLog>
@@ -59,7 +59,7 @@ export class GridLogGroups {
   readonly #sim: Simulation
   readonly #groups: Group[] = []
   readonly #disks = new Map<string, MemoryDisk>()
-  readonly #lives = new Map<PeerId, Life>()
+  readonly #lives = new Map<PeerId, Incarnation>()
   readonly #waitForCreation = new Set<string>()
   /** The most advanced state of each group at the last crash, so that it stays readable while its replica is down. */
   readonly #fallen = new Map<string, Applied>()
@@ -110,24 +110,24 @@ export class GridLogGroups {
 
   /** Makes the agent control the jobs of every group that its node leads from now on. */
   keep(node: NodeHost, agent: JobAgent, onError: (about: string) => void): void {
-    const life = this.#lives.get(node.self)!
-    const clients = new Map(this.#groups.map((group) => [group.name, this.#clientOf(group, life)]))
+    const incarnation = this.#lives.get(node.self)!
+    const clients = new Map(this.#groups.map((group) => [group.name, this.#clientOf(group, incarnation)]))
     const replicasNow = (): LogReplica[] =>
       this.#groups.flatMap(({ name }) => {
-        const status = life.replicas.status(name)
+        const status = incarnation.replicas.status(name)
         if (status === undefined) return []
-        const jobLog = life.isReplicated.get(name)
-        if (status.role === 'leader') life.led.add(name)
+        const jobLog = incarnation.isReplicated.get(name)
+        if (status.role === 'leader') incarnation.led.add(name)
         return [
           {
             name,
-            isLeader: status.role === 'leader' || (this.#bugs.skipsLeaderCheck === true && life.led.has(name)),
+            isLeader: status.role === 'leader' || (this.#bugs.skipsLeaderCheck === true && incarnation.led.has(name)),
             jobLog: jobLog?.head && jobLog,
             client: buggy(clients.get(name)!, this.#bugs),
           },
         ]
       })
-    const keeper = new LeaderWatcher(agent, replicasNow, {
+    const watcher = new LeaderWatcher(agent, replicasNow, {
       onError: (jobLog, error) => onError(`${jobLog}: ${String(error)}`),
     })
     const found = async (): Promise<void> => {
@@ -136,7 +136,7 @@ export class GridLogGroups {
       await clients.get(own.name)!.execute({ type: 'found', mandate: delegation }, { timeoutMs: 600_000 })
     }
     found().catch(() => undefined)
-    keeper.run(life.env).catch(() => undefined)
+    watcher.run(incarnation.env).catch(() => undefined)
   }
 
   crash(id: PeerId): void {
@@ -186,7 +186,7 @@ export class GridLogGroups {
 
   #clientOf(
     { name, members }: Group,
-    { env, replicas }: Life,
+    { env, replicas }: Incarnation,
   ): GroupClient<LogCommand, LogReply, Record<string, never>> {
     const resolve = async (): Promise<readonly PeerId[]> => members
     return new GroupClient({ group: name, env, resolve, reply: logReply, local: replicas })

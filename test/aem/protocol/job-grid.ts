@@ -178,14 +178,14 @@ export class JobGrid {
   /** Pauses a daemon for `forMs`. */
   pause(id: PeerId, forMs: number): void {
     if (!this.sim.isUp(id) || this.#paused.has(id)) return
-    const told: (() => void)[] = []
-    this.#paused.set(id, told)
+    const reported: (() => void)[] = []
+    this.#paused.set(id, reported)
     this.sim.pause(id, 'held')
     this.sim.act(forMs, () => {
-      if (this.#paused.get(id) !== told) return
+      if (this.#paused.get(id) !== reported) return
       this.#paused.delete(id)
       this.sim.resume(id)
-      for (const tell of told) tell()
+      for (const notify of reported) notify()
     })
   }
 
@@ -345,15 +345,15 @@ export class JobGrid {
     const late: { service?: JobAgent } = {}
     const env = node.serve(jobWire, { answer: (from, request) => late.service!.answer(from, request) })
     const onExit = (unitId: UnitId, exit: UnitExit): void => {
-      const tell = (): void => late.service!.unitExited(unitId, exit)
+      const notify = (): void => late.service!.unitExited(unitId, exit)
       const paused = this.#paused.get(self)
-      if (paused) paused.push(tell)
-      else tell()
+      if (paused) paused.push(notify)
+      else notify()
     }
     const isReached = (id: PeerId): boolean => this.sim.isUp(id) && !this.#paused.has(id) && this.#areTogether(self, id)
-    const life = machine.begin(env, onExit, (id) => (isReached(id) ? this.machines.get(id) : undefined))
-    const { jobs, ...others } = life
-    if (this.#options.clusters) Object.defineProperty(life.launcher, 'holdsLeases', { value: false })
+    const incarnation = machine.begin(env, onExit, (id) => (isReached(id) ? this.machines.get(id) : undefined))
+    const { jobs, ...others } = incarnation
+    if (this.#options.clusters) Object.defineProperty(incarnation.launcher, 'holdsLeases', { value: false })
     const { units } = others
     const listed = async (): Promise<readonly UnitId[]> => {
       const ids = await units.list()

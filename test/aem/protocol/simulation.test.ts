@@ -83,12 +83,12 @@ describe('a two-unit gang with a replicated log, whose controller crashes at var
       const before = grid.sim.counts.events
       await grid.sim.until(() => grid.sim.counts.events >= before + moment, 5_000)
       isOver = grid.view(jobId)?.state === 'failed'
-      const isPromised = grid.acknowledged.has(jobId)
+      const isAcknowledged = grid.acknowledged.has(jobId)
       grid.crash(origin)
       if (backAfterMs !== undefined) grid.sim.act(backAfterMs, () => grid.restart(origin))
       await grid.sim.run(CALM_MS)
       const view = grid.view(jobId)
-      if (isPromised) expect({ moment, isThere: view !== undefined }).toEqual({ moment, isThere: true })
+      if (isAcknowledged) expect({ moment, isThere: view !== undefined }).toEqual({ moment, isThere: true })
       if (view === undefined) continue
       if (view.state !== 'failed' || view.exitCode !== 7)
         // A unit on the crashed node keeps running, but no daemon can report its exit.

@@ -105,9 +105,9 @@ test('show --watch adds what happens, and ends with the job', async () => {
   const terminal = terminalAt(nodes[0]!)
   await submitted(terminal, 'run: sleep 0.5')
   await show(terminal.context, '@last', { watch: true })
-  const told = terminal.lines.filter((line) => /^\s*\+/.test(line))
-  expect(told[0]).toMatch(/\+0\.000s {2}submitted/)
-  expect(told.at(-1)).toMatch(/ended +done, exit status 0/)
+  const reported = terminal.lines.filter((line) => /^\s*\+/.test(line))
+  expect(reported[0]).toMatch(/\+0\.000s {2}submitted/)
+  expect(reported.at(-1)).toMatch(/ended +done, exit status 0/)
 })
 
 test('show --watch as JSON gives the job whenever it has changed, and ends with it', async () => {

@@ -13,18 +13,18 @@ const logOf = (atMs: number): JobEvent[] => [
 
 async function open({ path = join(temporaryDirectory(), 'database'), bytesMax = Infinity, wallMs = 500 } = {}) {
   const database = await openDatabase(path)
-  const troubles: unknown[] = []
+  const errors: unknown[] = []
   const options = {
     ageMaxMs: 1_000,
     bytesMax,
     wallMs: () => wallMs,
-    onError: (error: unknown) => troubles.push(error),
+    onError: (error: unknown) => errors.push(error),
   }
   const archive = new DiskArchive(database, options)
   const close = async (): Promise<void> => archive.close().then(() => database.close())
   onTestFinished(async () => {
     await close()
-    expect(troubles).toEqual([])
+    expect(errors).toEqual([])
   })
   return { archive, path, close }
 }

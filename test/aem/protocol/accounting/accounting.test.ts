@@ -11,15 +11,15 @@ test('a usage record is accepted only from, and with the signature of, the node 
   const ledger = grid.machines.get(origin)!.ledger
   expect([...ledger.keys()].toSorted()).toEqual([`${id}.1.0`, `${id}.1.1`, `${id}.1.2`])
   const record = [...ledger.values()].find((one) => one.node === node)!
-  const told = { ...record, unitId: `${id}.2.0`, usage: { userMs: 3_600_000 } }
-  const tell = (from: string, of: UsageRecord) =>
+  const reported = { ...record, unitId: `${id}.2.0`, usage: { userMs: 3_600_000 } }
+  const notify = (from: string, of: UsageRecord) =>
     grid.services
       .get(origin)!
       .answer(from, { type: 'unit-report', unitId: of.unitId, home: origin, events: [], record: of })
   // Report another node's record, an altered record, and a record with a false node and owner.
-  await tell(liar, record)
-  await tell(node, told)
-  await tell(liar, { ...told, node: liar, owner: liar })
+  await notify(liar, record)
+  await notify(node, reported)
+  await notify(liar, { ...reported, node: liar, owner: liar })
   expect(ledger.size).toBe(3)
   expect(grid.errors.filter((error) => error.includes('invalid usage record'))).toHaveLength(3)
 })

@@ -16,7 +16,7 @@ async function runningGang(seed: number): Promise<{ grid: JobGrid; home: string;
 
 test('suspend and resume reach all nodes across restarts', async () => {
   const { grid, home: origin, id, nodes } = await runningGang(1)
-  const standing = (): boolean[] =>
+  const suspendedFlags = (): boolean[] =>
     nodes.map((node, index) => grid.machines.get(node)!.suspended.has(unitIdOf(id, grid.view(id)!.attempt, index)))
   // A node that is down receives the request when it returns.
   const away = nodes.find((node) => node !== origin)!
@@ -24,7 +24,7 @@ test('suspend and resume reach all nodes across restarts', async () => {
   grid.sign('suspend', id, origin, { reason: 'the night is for others' })
   await grid.sim.run(2_000)
   grid.restart(away)
-  expect(await grid.sim.until(() => standing().every(Boolean), 60_000)).toBe(true)
+  expect(await grid.sim.until(() => suspendedFlags().every(Boolean), 60_000)).toBe(true)
   expect(grid.view(id)).toMatchObject({ state: 'suspended', reason: 'the night is for others' })
   await grid.sim.run(200_000)
   expect(grid.view(id)?.state).toBe('suspended')
@@ -34,7 +34,7 @@ test('suspend and resume reach all nodes across restarts', async () => {
   grid.crash(origin)
   grid.restart(origin)
   expect(await grid.sim.until(() => grid.view(id)?.state === 'done', 60_000)).toBe(true)
-  expect(standing()).toEqual([false, false])
+  expect(suspendedFlags()).toEqual([false, false])
 })
 
 test('a suspended job can be cancelled', async () => {

@@ -26,10 +26,10 @@ test('a submission waits while local jobs are moved to the replicated log', asyn
   expect(await isReplicated.ownLeader()).toBe(self)
 
   localJobs.isClosed = true
-  let holder: string | undefined
-  const asked = isReplicated.ownLeader().then((found) => (holder = found))
+  let leader: string | undefined
+  const asked = isReplicated.ownLeader().then((found) => (leader = found))
   for (let turns = 0; turns < 5; turns++) await turn()
-  expect(holder).toBeUndefined()
+  expect(leader).toBeUndefined()
   agent.leaderships = [{ origin: self, delegation: {} }]
   expect(await asked).toBe(self)
   isOver = true

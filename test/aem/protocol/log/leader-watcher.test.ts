@@ -21,9 +21,9 @@ test("a leader starts a new epoch if it missed another node's leadership", async
   }
   const replicas = [{ name: 'board', isLeader: true, jobLog, client: askerOf(origin) }]
   const onError = (_jobLog: string, error: unknown): void => expect.unreachable(String(error))
-  const keeper = new LeaderWatcher(agent as unknown as JobAgent, () => replicas, { onError })
+  const watcher = new LeaderWatcher(agent as unknown as JobAgent, () => replicas, { onError })
   const look = async (): Promise<void> => {
-    keeper.look()
+    watcher.look()
     for (let turn = 0; turn < 10; turn++) await Promise.resolve()
   }
   await look()
@@ -48,7 +48,7 @@ test('a new leader still knows its predecessor if the takeover reply is lost', a
   const predecessors: unknown[] = []
   const agent = { lead: async ({ predecessor }: { predecessor: unknown }) => void predecessors.push(predecessor) }
   const replicas = [{ name: 'board', isLeader: true, jobLog, client: { execute, read: async () => jobLog.read() } }]
-  const keeper = new LeaderWatcher(agent as unknown as JobAgent, () => replicas, { onError: () => {} })
-  for (let turn = 0; turn < 20; turn++) await Promise.resolve(keeper.look())
+  const watcher = new LeaderWatcher(agent as unknown as JobAgent, () => replicas, { onError: () => {} })
+  for (let turn = 0; turn < 20; turn++) await Promise.resolve(watcher.look())
   expect(predecessors).toEqual([origin])
 })

@@ -7,7 +7,7 @@ const FAILED = { exit: { kind: 'exited', code: 127 }, ranMs: 20 } as const
 const DONE = { exit: { kind: 'exited', code: 0 }, ranMs: 20 } as const
 
 /** Returns a blocklist that has recorded the given job results for one node. */
-function judged(...ends: readonly (readonly [job: string, end: Parameters<NodeBlocklist['note']>[2]])[]) {
+function blocklistAfter(...ends: readonly (readonly [job: string, end: Parameters<NodeBlocklist['note']>[2]])[]) {
   const time = { nowMs: 0 }
   const nodes = new NodeBlocklist(() => time.nowMs)
   for (const [job, end] of ends) nodes.note('bad', job, end)
@@ -15,17 +15,17 @@ function judged(...ends: readonly (readonly [job: string, end: Parameters<NodeBl
 }
 
 test('a node is blocklisted after three different jobs in a row fail quickly on it', () => {
-  expect(judged(['a', FAILED], ['b', FAILED], ['c', FAILED]).avoided()).toEqual(['bad'])
-  expect(judged(['a', FAILED], ['b', FAILED], ['b', FAILED], ['a', FAILED]).avoided()).toEqual([])
-  expect(judged(['a', FAILED], ['b', FAILED], ['d', DONE], ['c', FAILED]).avoided()).toEqual([])
+  expect(blocklistAfter(['a', FAILED], ['b', FAILED], ['c', FAILED]).avoided()).toEqual(['bad'])
+  expect(blocklistAfter(['a', FAILED], ['b', FAILED], ['b', FAILED], ['a', FAILED]).avoided()).toEqual([])
+  expect(blocklistAfter(['a', FAILED], ['b', FAILED], ['d', DONE], ['c', FAILED]).avoided()).toEqual([])
   const atLimit = { exit: { kind: 'oom' }, ranMs: 20 } as const
-  expect(judged(['a', FAILED], ['b', FAILED], ['d', atLimit], ['c', FAILED]).avoided()).toEqual(['bad'])
+  expect(blocklistAfter(['a', FAILED], ['b', FAILED], ['d', atLimit], ['c', FAILED]).avoided()).toEqual(['bad'])
   const late = { ...FAILED, ranMs: 60_000 }
-  expect(judged(['a', FAILED], ['b', FAILED], ['c', late]).avoided()).toEqual([])
+  expect(blocklistAfter(['a', FAILED], ['b', FAILED], ['c', late]).avoided()).toEqual([])
 })
 
 test('one more failure renews an expired entry, and clearing removes it', () => {
-  const { time, nodes, avoided } = judged(['a', FAILED], ['b', FAILED], ['c', FAILED])
+  const { time, nodes, avoided } = blocklistAfter(['a', FAILED], ['b', FAILED], ['c', FAILED])
   time.nowMs += BAD_NODE_MS
   expect(avoided()).toEqual([])
   nodes.note('bad', 'd', FAILED)

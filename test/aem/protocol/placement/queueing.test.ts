@@ -223,10 +223,10 @@ test("an unauthorised confirmation does not release a unit's resources", async (
   await grid.sim.until(() => grid.view(id)?.state === 'running', 10_000)
   const [{ statement }] = grid.logOf(id) as unknown as [{ statement: never }]
   const assignment = { jobId: id, attempt: 1, index: 0, peers: [at], controller: at, statement }
-  const room = { cores: 1, memoryBytes: 0, holdMs: 1_000 }
-  await expect(service.answer(OTHER, { type: 'confirm', ...assignment, room })).rejects.toMatchObject({
+  const resources = { cores: 1, memoryBytes: 0, holdMs: 1_000 }
+  await expect(service.answer(OTHER, { type: 'confirm', ...assignment, room: resources })).rejects.toMatchObject({
     code: 'CONTROLLER_UNKNOWN',
   })
-  const reply = await service.answer(at, { type: 'hold', unitId: unitIdOf(id, 9, 0), ...room })
+  const reply = await service.answer(at, { type: 'hold', unitId: unitIdOf(id, 9, 0), ...resources })
   expect(reply.type).toBe('refused')
 })

@@ -26,8 +26,8 @@ function fourCores(present: Present[] = []) {
     },
   }
   const capacity = { cores: 4, memoryBytes: 1_000 }
-  const room = new ReservationCalendar(runtime, { capacity, present: () => present, closures: () => [] })
-  return { room, present, pass: (byMs: number) => void (ms += byMs), nowMs: () => ms }
+  const calendar = new ReservationCalendar(runtime, { capacity, present: () => present, closures: () => [] })
+  return { calendar, present, pass: (byMs: number) => void (ms += byMs), nowMs: () => ms }
 }
 
 let count = 0
@@ -36,8 +36,8 @@ function reserved(fromMs: number, forMs: number, cores: number, owner = 'ada'): 
   return { jobId: `job ${count++}`, owner, cores, memoryBytes: 0, span }
 }
 
-function keep(room: ReservationCalendar, one: Reserved): string | undefined {
-  return room.hold(one.jobId, one, 1e9) ?? room.confirm(one.jobId, one)
+function keep(calendar: ReservationCalendar, one: Reserved): string | undefined {
+  return calendar.hold(one.jobId, one, 1e9) ?? calendar.confirm(one.jobId, one)
 }
 
 const unit = (cores: number, endsByMs?: number): Present => ({
@@ -50,42 +50,42 @@ const unit = (cores: number, endsByMs?: number): Present => ({
 
 describe('ReservationCalendar', () => {
   test('allows back-to-back reservations and reports the earliest free time', () => {
-    const { room } = fourCores()
-    expect(keep(room, reserved(MINUTE_MS, MINUTE_MS, 3))).toBeUndefined()
+    const { calendar } = fourCores()
+    expect(keep(calendar, reserved(MINUTE_MS, MINUTE_MS, 3))).toBeUndefined()
     const wanted = reserved(MINUTE_MS, 5_000, 2)
-    expect(room.freeFrom(wanted)).toMatchObject({ atMs: WALL_MS + 2 * MINUTE_MS })
-    expect(keep(room, wanted)).toContain('3 cores reserved from')
-    expect(keep(room, reserved(2 * MINUTE_MS, MINUTE_MS, 4))).toBeUndefined()
-    expect(keep(room, reserved(0, MINUTE_MS, 4))).toBeUndefined()
+    expect(calendar.freeFrom(wanted)).toMatchObject({ atMs: WALL_MS + 2 * MINUTE_MS })
+    expect(keep(calendar, wanted)).toContain('3 cores reserved from')
+    expect(keep(calendar, reserved(2 * MINUTE_MS, MINUTE_MS, 4))).toBeUndefined()
+    expect(keep(calendar, reserved(0, MINUTE_MS, 4))).toBeUndefined()
   })
 
   test('a tentative hold blocks other reservations but does not affect the earliest free time', () => {
-    const { room, pass } = fourCores()
-    room.hold('a', reserved(MINUTE_MS, MINUTE_MS, 4), 15_000)
+    const { calendar, pass } = fourCores()
+    calendar.hold('a', reserved(MINUTE_MS, MINUTE_MS, 4), 15_000)
     const wanted = reserved(MINUTE_MS, MINUTE_MS, 1)
-    expect(room.freeFrom(wanted)).toEqual({ atMs: wanted.span.fromMs })
-    expect(keep(room, wanted)).toContain('reserved')
+    expect(calendar.freeFrom(wanted)).toEqual({ atMs: wanted.span.fromMs })
+    expect(keep(calendar, wanted)).toContain('reserved')
     pass(15_001)
-    expect(keep(room, wanted)).toBeUndefined()
+    expect(keep(calendar, wanted)).toBeUndefined()
   })
 
   test('backfills reserved cores only with units whose time limit ends early enough', () => {
-    const { room } = fourCores()
-    expect(keep(room, reserved(10 * MINUTE_MS, MINUTE_MS, 3))).toBeUndefined()
+    const { calendar } = fourCores()
+    expect(keep(calendar, reserved(10 * MINUTE_MS, MINUTE_MS, 3))).toBeUndefined()
     const starts = (cores: number, limitMs?: number): boolean =>
-      room.startBlocker({ cores, memoryBytes: 0, limitMs }) === undefined
+      calendar.startBlocker({ cores, memoryBytes: 0, limitMs }) === undefined
     expect([starts(1), starts(2), starts(4, 9 * MINUTE_MS)]).toEqual([true, false, true])
     expect(starts(4, 10 * MINUTE_MS - CLEARANCE_MS + 1_000)).toBe(false)
   })
 
   test("limits the lead time, the number of reservations and each member's total", () => {
-    const { room } = fourCores()
-    expect(keep(room, reserved(RESERVE_AHEAD_MS_MAX + MINUTE_MS, 1, 1))).toContain('at most 30 days ahead')
-    expect(keep(room, reserved(0, RESERVED_MS_MAX, 3))).toBeUndefined()
-    expect(keep(room, reserved(RESERVED_MS_MAX, RESERVED_MS_MAX, 2))).toContain('limit per member')
+    const { calendar } = fourCores()
+    expect(keep(calendar, reserved(RESERVE_AHEAD_MS_MAX + MINUTE_MS, 1, 1))).toContain('at most 30 days ahead')
+    expect(keep(calendar, reserved(0, RESERVED_MS_MAX, 3))).toBeUndefined()
+    expect(keep(calendar, reserved(RESERVED_MS_MAX, RESERVED_MS_MAX, 2))).toContain('limit per member')
     for (let other = 1; other < RESERVED_COUNT_MAX; other++)
-      expect(keep(room, reserved(RESERVED_MS_MAX + other, 1, 1, `member ${other}`))).toBeUndefined()
-    expect(keep(room, reserved(0, 1, 1, 'eve'))).toContain(`${RESERVED_COUNT_MAX} reservations`)
+      expect(keep(calendar, reserved(RESERVED_MS_MAX + other, 1, 1, `member ${other}`))).toBeUndefined()
+    expect(keep(calendar, reserved(0, 1, 1, 'eve'))).toContain(`${RESERVED_COUNT_MAX} reservations`)
   })
 
   test('property: never overcommits', () => {
@@ -98,24 +98,24 @@ describe('ReservationCalendar', () => {
     })
     fc.assert(
       fc.property(fc.array(step, { maxLength: 50 }), (steps) => {
-        const { room, present, pass, nowMs } = fourCores()
+        const { calendar, present, pass, nowMs } = fourCores()
         for (const { kind, cores, inMs, forMs, passMs } of steps) {
           pass(passMs)
           // Each unit ends at its time limit.
           const rest = present.filter(({ endsByMs = Infinity }) => endsByMs > nowMs())
           present.splice(0, present.length, ...rest)
           const limitMs = kind === 'start' ? forMs : undefined
-          if (kind === 'reserve') keep(room, reserved(nowMs() + inMs, forMs, cores, `member ${count}`))
+          if (kind === 'reserve') keep(calendar, reserved(nowMs() + inMs, forMs, cores, `member ${count}`))
           else if (kind === 'end') present.shift()
           else {
             const free = present.reduce((left, one) => left - one.cores, 4)
-            const isKept = room.startBlocker({ cores, memoryBytes: 0, limitMs }) !== undefined
+            const isKept = calendar.startBlocker({ cores, memoryBytes: 0, limitMs }) !== undefined
             if (cores <= free && !isKept) present.push(unit(cores, limitMs && nowMs() + limitMs))
           }
           const wallMs = WALL_MS + nowMs()
-          for (const atMs of [wallMs, ...room.list.map(({ span }) => span.fromMs)]) {
+          for (const atMs of [wallMs, ...calendar.list.map(({ span }) => span.fromMs)]) {
             if (atMs < wallMs) continue
-            const taken = room.list.filter(({ span }) => span.fromMs <= atMs && atMs < span.untilMs)
+            const taken = calendar.list.filter(({ span }) => span.fromMs <= atMs && atMs < span.untilMs)
             const still = present.filter(({ endsByMs = Infinity }) => WALL_MS + endsByMs > atMs)
             expect([...taken, ...still].reduce((sum, one) => sum + one.cores, 0)).toBeLessThanOrEqual(4)
           }

@@ -238,10 +238,10 @@ describe('each invariant detects an injected bug', () => {
       const [origin, other] = grid.ids as [PeerId, PeerId]
       grid.reserve(origin, { inMs: 10 * MINUTE_MS, nodes: 2 })
       await grid.sim.run(2_000)
-      expect(untold(grid)).toBeUndefined()
+      expect(unreportedLoss(grid)).toBeUndefined()
       grid.crash(other)
       await grid.sim.run(REPORTED_MS + 1_000)
-      expect(untold(grid)).toEqual(broken)
+      expect(unreportedLoss(grid)).toEqual(broken)
     },
   )
 })
@@ -255,7 +255,7 @@ const REPORTED_MS = 15_000
 async function faultRun(seed: number, options: { bugs?: Bugs; isReplicated?: boolean } = {}): Promise<JobGrid> {
   const grid = faultyGrid(seed, options)
   const { rng } = grid.sim
-  grid.sim.invariant('who has reserved a node that dies is told at once', () => untold(grid), { everyMs: 500 })
+  grid.sim.invariant('who has reserved a node that dies is told at once', () => unreportedLoss(grid), { everyMs: 500 })
   for (let count = 0; count < 12; count++) {
     const at = grid.ids[rng.below(grid.ids.length)]!
     grid.sim.act(rng.below(40_000), () => {
@@ -284,14 +284,14 @@ async function faultRun(seed: number, options: { bugs?: Bugs; isReplicated?: boo
 }
 
 /** Describes a reserved node that has been down for `REPORTED_MS` without a working controller reporting it, if any. */
-function untold(grid: JobGrid): string | undefined {
+function unreportedLoss(grid: JobGrid): string | undefined {
   for (const jobId of grid.acknowledged.keys()) {
     const view = grid.view(jobId)
     const isAble = grid.inChargeMs(jobId) > REPORTED_MS
     if (!isAble || !view?.reserved || view.placement !== 'placed' || view.endedAtMs !== undefined) continue
-    const isUntold = ({ state, node, isGivenBack }: UnitView): boolean =>
+    const isUnreported = ({ state, node, isGivenBack }: UnitView): boolean =>
       state === 'running' && !isGivenBack && grid.awayMs(node!) > REPORTED_MS
-    const unit = view.units.find(isUntold)
+    const unit = view.units.find(isUnreported)
     if (unit) return `${unit.unitId} is on ${unit.node}, which is away`
   }
   return undefined

@@ -30,15 +30,15 @@ test('a unit of any length can start if it fits beside a reservation', () => {
 })
 
 test('computes the spare capacity for each interval', () => {
-  const room = (cores: number) => ({ cores, memoryBytes: 0 })
+  const resources = (cores: number) => ({ cores, memoryBytes: 0 })
   const taken = [
-    { ...room(2), fromMs: 0, untilMs: 20 },
-    { ...room(1), fromMs: 10, untilMs: Infinity },
+    { ...resources(2), fromMs: 0, untilMs: 20 },
+    { ...resources(1), fromMs: 10, untilMs: Infinity },
   ]
-  expect(spareTimeline(taken, room(4))).toEqual([
-    { fromMs: 0, untilMs: 10, spare: room(2) },
-    { fromMs: 10, untilMs: 20, spare: room(1) },
-    { fromMs: 20, untilMs: Infinity, spare: room(3) },
+  expect(spareTimeline(taken, resources(4))).toEqual([
+    { fromMs: 0, untilMs: 10, spare: resources(2) },
+    { fromMs: 10, untilMs: 20, spare: resources(1) },
+    { fromMs: 20, untilMs: Infinity, spare: resources(3) },
   ])
 })
 

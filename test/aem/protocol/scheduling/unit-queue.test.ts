@@ -75,8 +75,8 @@ describe('a plan', () => {
             ...(notBeforeMs === undefined ? {} : { notBeforeMs }),
             ...(sinceMs === undefined ? {} : { gang: { jobId: `j${index % 5}`, sinceMs } }),
           })
-        const units = busy.map(({ leftMs, ...room }, index) => ({
-          ...room,
+        const units = busy.map(({ leftMs, ...resources }, index) => ({
+          ...resources,
           unitId: `r${index}`,
           startedAtMs: 0,
           ...(leftMs === 0 ? {} : { endsByMs: 100 + leftMs }),

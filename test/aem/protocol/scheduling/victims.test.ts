@@ -4,14 +4,14 @@ import { listed } from '../../../../aem/protocol/scheduling/queue-order.ts'
 import { fits, minus, plus, type Resources } from '../../../../aem/protocol/scheduling/request.ts'
 import { planPreemptions } from '../../../../aem/protocol/scheduling/victims.ts'
 
-const room = { cores: fc.integer({ min: 1, max: 6 }), memoryBytes: fc.nat(6) }
+const resources = { cores: fc.integer({ min: 1, max: 6 }), memoryBytes: fc.nat(6) }
 const priority = fc.integer({ min: -2, max: 2 })
 const NOTHING: Resources = { cores: 0, memoryBytes: 0 }
 
 test('preempts exactly when lower priorities can free enough, with no unnecessary victim', () => {
-  const running = fc.array(fc.record({ ...room, priority, startedAtMs: fc.nat(9), isLeaving: fc.boolean() }))
+  const running = fc.array(fc.record({ ...resources, priority, startedAtMs: fc.nat(9), isLeaving: fc.boolean() }))
   fc.assert(
-    fc.property(running, fc.record({ ...room, priority }), fc.record(room), (units, wanted, free) => {
+    fc.property(running, fc.record({ ...resources, priority }), fc.record(resources), (units, wanted, free) => {
       const preemptible = units.map((unit, index) => ({ ...unit, unitId: `${index}` }))
       const request = { ...wanted, unitId: 'urgent', owner: 'ada', queuedAtMs: 0 }
       const [planned] = planPreemptions(listed([request]), { nowMs: 10, free, running: preemptible }, preemptible)

@@ -51,8 +51,8 @@ test('property: any consecutive selection respects the minimum or maximum', () =
       // An arrangement must also be found whenever one exists.
       const sizes = [...Map.groupBy(there.filter(Boolean), (name) => name)].map(([, { length }]) => length)
       const largest = sizes.toSorted((one, other) => other - one).slice(0, placesMax)
-      const roomCount = largest.reduce((sum, size) => sum + size, 0)
-      expect(found.length >= count).toBe(roomCount >= count && Math.min(sizes.length, count) >= placesMin)
+      const capacityCount = largest.reduce((sum, size) => sum + size, 0)
+      expect(found.length >= count).toBe(capacityCount >= count && Math.min(sizes.length, count) >= placesMin)
     }),
   )
 })

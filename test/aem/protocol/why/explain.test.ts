@@ -28,7 +28,7 @@ function why(job: Record<string, unknown>, nodes: readonly NodeFacts[], isComple
   return explain(readDescription({ run: 'true', ...job }), nodes, { coverage, runtime })
 }
 
-const roomOf = (free: number, allocations: CapacityReport['promises'], cores = 8): CapacityReport => ({
+const reportOf = (free: number, allocations: CapacityReport['promises'], cores = 8): CapacityReport => ({
   capacity: { cores, memoryBytes: 16 * GIB },
   free: { cores: free, memoryBytes: 16 * GIB },
   promises: allocations,
@@ -38,7 +38,7 @@ describe('the verdict for one node', () => {
   test('reports a reservation that is active or starts before the job would end', () => {
     const owner = '12D3KooWJ2sZ9LSRm3Hnkuser11111111111111111111111111'
     const span = { fromMs: WALL_MS + 3_600_000, untilMs: WALL_MS + 7_200_000 }
-    const report = { ...roomOf(8, []), reserved: [{ cores: 7, memoryBytes: 0, owner, ...span }] }
+    const report = { ...reportOf(8, []), reserved: [{ cores: 7, memoryBytes: 0, owner, ...span }] }
     const queued = { aheadCount: 0 }
     const later = why({ cores: 2 }, [node({ Cores: 8 }, { report, queued })]).nodes[0]
     expect(later).toMatchObject({
@@ -185,7 +185,7 @@ describe('the verdict for one node', () => {
       { cores: 2, memoryBytes: 0, untilMs: WALL_MS + 600_000 },
       { cores: 4, memoryBytes: 0, untilMs: WALL_MS + 60_000 },
     ]
-    const facts = node({ FreeCores: 1, Cores: 8 }, { report: roomOf(1, allocations) })
+    const facts = node({ FreeCores: 1, Cores: 8 }, { report: reportOf(1, allocations) })
     expect(why({ cores: 5 }, [facts]).nodes[0]).toMatchObject({
       reason: '5 cores requested, 1 free; available within 60 s',
       roomAtMs: WALL_MS + 60_000,
@@ -195,7 +195,7 @@ describe('the verdict for one node', () => {
   })
 
   test('is too-small if the node offers jobs fewer cores than needed', () => {
-    const facts = node({ Cores: 64, FreeCores: 2 }, { report: roomOf(2, [], 2) })
+    const facts = node({ Cores: 64, FreeCores: 2 }, { report: reportOf(2, [], 2) })
     expect(why({ cores: 4 }, [facts]).nodes[0]).toMatchObject({ kind: 'too-small' })
   })
 
@@ -315,7 +315,7 @@ describe('the headline', () => {
       [
         node(
           { FreeCores: 0, Cores: 4 },
-          { report: roomOf(0, [{ cores: 4, memoryBytes: 0, untilMs: WALL_MS + 720_000 }], 4) },
+          { report: reportOf(0, [{ cores: 4, memoryBytes: 0, untilMs: WALL_MS + 720_000 }], 4) },
         ),
       ],
       '1 node requested, 1 node matches, 0 of them free: 1 is busy and resources will be free within 12 min',

@@ -6,7 +6,7 @@ const OWNER = '12D3KooWJ2sZ9LSRm3Hnkuser11111111111111111111111111'
 const JOB_ID = '0123456789abcdefghjkmnpqrs'
 const OTHER = 'zzzzzzzzzzzzzzzzzzzzzzzzzz'
 
-function standing(description: Readonly<Record<string, unknown>>, ...payloads: JobEventPayload[]): string | undefined {
+function statusOf(description: Readonly<Record<string, unknown>>, ...payloads: JobEventPayload[]): string | undefined {
   const body = { controller: NODE, description: { run: 'true', ...description }, inputs: [] } as never
   const submitted: JobEventPayload = { type: 'submitted', jobId: JOB_ID, owner: OWNER, controller: NODE, body }
   const events = [submitted, ...payloads].map((event, index) => ({
@@ -39,5 +39,5 @@ test.each<readonly [string, Readonly<Record<string, unknown>>, JobEventPayload[]
     'the array is at its concurrency limit: 3 matched, 6 queued',
   ],
 ])('describes a job that %s, unless it is waiting for nodes', (_how, description, payloads, words) => {
-  expect(standing(description, ...payloads)).toBe(words)
+  expect(statusOf(description, ...payloads)).toBe(words)
 })

@@ -3,12 +3,12 @@ import { AlertWatch, factsOf, type Alarm } from '../../../../aem/protocol/spec/a
 import { seededRng, type Attributes } from '../../../../overlay/index.ts'
 import { JobGrid } from '../job-grid.ts'
 
-const WORLD = { wallMs: 1_795_000_000_000, rng: seededRng(1) }
+const RUNTIME = { wallMs: 1_795_000_000_000, rng: seededRng(1) }
 
 test('a boolean alert fires each time it becomes true, and other alerts fire on each change', () => {
   const watch = new AlertWatch({ hot: 'loss > 10', phase: 'phase', big: 'MemoryUsed > 1GiB', broken: 'loss + "x"' })
   const seen = (metrics: Attributes, memoryBytes = 0): string[] => {
-    const alarms: readonly Alarm[] = watch.look(factsOf(metrics, { memoryBytes }), WORLD)
+    const alarms: readonly Alarm[] = watch.look(factsOf(metrics, { memoryBytes }), RUNTIME)
     for (const alarm of alarms) watch.markReported(alarm)
     return alarms.map(({ name, value }) => `${name}=${value}`)
   }

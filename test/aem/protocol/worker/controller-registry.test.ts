@@ -54,8 +54,8 @@ test('a takeover needs a valid delegation from that submit node which names the 
     { ...delegation, holders: [THIRD] },
     { ...delegation, home: OTHER },
   ]
-  for (const word of bad)
-    await expect(registry.register(OTHER, { home: ORIGIN, epoch: 7, mandate: word })).rejects.toMatchObject({
+  for (const claim of bad)
+    await expect(registry.register(OTHER, { home: ORIGIN, epoch: 7, mandate: claim })).rejects.toMatchObject({
       code: 'DENIED',
     })
   expect(disk.size).toBe(0)

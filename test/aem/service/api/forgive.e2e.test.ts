@@ -22,7 +22,7 @@ test('a failing node appears on the blocklist until `forgive` clears it', async 
 })
 
 test("after a failover, the submit node but no other peer can clear the leader's blocklist", async () => {
-  const [origin, holder, bad] = [peerIdOf(0), peerIdOf(1), peerIdOf(2)]
+  const [origin, leader, bad] = [peerIdOf(0), peerIdOf(1), peerIdOf(2)]
   const by = (caller: Caller): ApiRequest => ({ caller, signal: new AbortController().signal }) as ApiRequest
   const [user, peer] = [by({ via: 'socket' }), by({ via: 'peer', peer: origin })]
   const ask = async (_leader: string, path: string, { method }: RequestInit): Promise<Response> =>
@@ -36,22 +36,22 @@ test("after a failover, the submit node but no other peer can clear the leader's
       self,
       nodes: new Map(),
       runtime: { nowMs: 0 },
-      logGroups: { replicasOf: () => [origin, holder, bad], ownLeader: async () => holder },
+      logGroups: { replicasOf: () => [origin, leader, bad], ownLeader: async () => leader },
       controllers: { ask },
       agent: {
-        leaderships: self === holder ? [{ origin }] : [],
+        leaderships: self === leader ? [{ origin }] : [],
         forgive: (node: string) => blocklist.clear(node),
         get avoided() {
           return blocklist.avoided
         },
       },
     } as never)
-  const judged = new NodeBlocklist(() => 0)
+  const blocklist = new NodeBlocklist(() => 0)
   for (let job = 0; job < FAILED_JOBS_MAX; job++)
-    judged.note(bad, `${job}`.repeat(26), { exit: { kind: 'exited', code: 1 }, ranMs: 0 })
-  const [atOrigin, atLeader] = [at(origin, new NodeBlocklist(() => 0)), at(holder, judged)]
+    blocklist.note(bad, `${job}`.repeat(26), { exit: { kind: 'exited', code: 1 }, ranMs: 0 })
+  const [atOrigin, atLeader] = [at(origin, new NodeBlocklist(() => 0)), at(leader, blocklist)]
   await expect(atLeader.forgive(bad, by({ via: 'peer', peer: bad }))).rejects.toMatchObject({ code: 'DENIED' })
   expect(await atOrigin.avoided(user)).toMatchObject({ nodes: [{ id: bad }] })
   expect(await atOrigin.forgive(bad, user)).toBe(true)
-  expect(judged.avoided.size).toBe(0)
+  expect(blocklist.avoided.size).toBe(0)
 })

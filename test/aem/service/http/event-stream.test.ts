@@ -17,9 +17,9 @@ test('who follows a job hears that another node has taken it over, though nobody
   const events = eventStream('job', read, new LogNotifier(), options)
   expect((await events.next()).value).toEqual(first)
   const next = events.next()
-  const told = expect(next).rejects.toMatchObject({ code: 'JOB_NOT_FOUND' })
+  const reported = expect(next).rejects.toMatchObject({ code: 'JOB_NOT_FOUND' })
   await vi.advanceTimersByTimeAsync(60_000)
   isHere = false
   await vi.advanceTimersByTimeAsync(60_000)
-  await told
+  await reported
 })

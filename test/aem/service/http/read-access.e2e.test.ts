@@ -71,7 +71,7 @@ async function everythingAt(
 }
 
 /** What a request must not be told anything by: its own words come back in errors. */
-const tells = (texts: readonly string[]): boolean =>
+const reveals = (texts: readonly string[]): boolean =>
   texts.some((text) => text.replaceAll(`${SECRET}.in`, '').includes(SECRET))
 
 describe('whoever is not the owner', () => {
@@ -83,7 +83,7 @@ describe('whoever is not the owner', () => {
   test.each(Object.keys(nobody))('%s: no node says what the job runs, has or wrote', async (who) => {
     const headers = await nobody[who]!()
     for (const node of nodes)
-      for (const via of ['socket', 'peer'] as const) expect(tells(await everythingAt(node, via, headers))).toBe(false)
+      for (const via of ['socket', 'peer'] as const) expect(reveals(await everythingAt(node, via, headers))).toBe(false)
   })
 
   test('sees that it exists, whose it is, and how it stands', async () => {
@@ -137,8 +137,8 @@ test('a node that has seen what the owner signed reads nothing by it, wherever i
   for (const asked of nodes) {
     const headers = await readingHeaders(terminalAt(asked).context, id)
     for (const node of nodes) {
-      expect(tells(await everythingAt(node, 'peer', headers))).toBe(false)
-      expect(tells(await everythingAt(node, 'socket', headers))).toBe(node === asked)
+      expect(reveals(await everythingAt(node, 'peer', headers))).toBe(false)
+      expect(reveals(await everythingAt(node, 'socket', headers))).toBe(node === asked)
     }
   }
 })

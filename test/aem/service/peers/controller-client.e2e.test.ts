@@ -12,7 +12,7 @@ const IDS = peerIds(100)
 const idOf = (prefix: string): string => prefix.padEnd(26, '0')
 
 /** More than a list holds. */
-const CROWD = Array.from({ length: 1_000 }, (_, index) => `z${index}z`)
+const MANY_IDS = Array.from({ length: 1_000 }, (_, index) => `z${index}z`)
 
 const SUCCESSOR = 'who takes over'
 
@@ -49,7 +49,7 @@ function among(...others: readonly Other[]): ControllerClient {
 }
 
 test('a prefix finds the job of another node, however many came after it', async () => {
-  const found = await among({ jobs: ['ac'] }, { jobs: ['ab', ...CROWD] }).resolve('ab')
+  const found = await among({ jobs: ['ac'] }, { jobs: ['ab', ...MANY_IDS] }).resolve('ab')
   expect(found).toEqual({ id: idOf('ab'), controller: IDS[1] })
 })
 
@@ -59,8 +59,8 @@ test('among more nodes than are asked, a prefix finds a job at the controller th
 })
 
 test('a prefix finds a job that is being taken over', async () => {
-  const keeper = { jobs: [], kept: ['ab', 'b'] }
-  expect(await among({}, keeper, keeper).resolve('a')).toEqual({ id: idOf('ab'), controller: SUCCESSOR })
+  const replica = { jobs: [], kept: ['ab', 'b'] }
+  expect(await among({}, replica, replica).resolve('a')).toEqual({ id: idOf('ab'), controller: SUCCESSOR })
 })
 
 test('a prefix means a job that is controlled before one that is only kept', async () => {
@@ -76,7 +76,7 @@ test.each([
       { jobs: [], kept: ['ac'] },
     ],
   ],
-  ['two jobs of one node', [{ jobs: ['ab', ...CROWD, 'ac'] }]],
+  ['two jobs of one node', [{ jobs: ['ab', ...MANY_IDS, 'ac'] }]],
   ['jobs of two nodes', [{ jobs: ['ab'] }, { jobs: ['ac'] }]],
 ])('a prefix of %s is ambiguous', async (_name, others) => {
   const refusal = { code: 'ID_AMBIGUOUS', data: { ids: expect.arrayContaining([idOf('ab'), idOf('ac')]) } }
@@ -84,8 +84,8 @@ test.each([
 })
 
 test('that no job begins so is said only where all were searched', async () => {
-  await expect(among({ jobs: ['b', ...CROWD] }).resolve('a')).rejects.toMatchObject({ code: 'JOB_NOT_FOUND' })
-  for (const other of [{}, { jobs: ['ab', ...CROWD], isOld: true }])
+  await expect(among({ jobs: ['b', ...MANY_IDS] }).resolve('a')).rejects.toMatchObject({ code: 'JOB_NOT_FOUND' })
+  for (const other of [{}, { jobs: ['ab', ...MANY_IDS], isOld: true }])
     await expect(among({ jobs: ['b'] }, other).resolve('a')).rejects.toMatchObject({
       code: 'PEER_UNREACHABLE',
       data: { unsearchedCount: 1 },
