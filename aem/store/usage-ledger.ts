@@ -4,7 +4,7 @@ import { usageRecord, type LedgerStore, type UsageRecord } from '../protocol/ind
 import { storeError, type Database, type Write } from './database.ts'
 
 /** Maximum number of usage records, which take about 200 MB. Above it, the oldest are removed. */
-export const USAGE_COUNT_MAX = 500_000
+const USAGE_COUNT_MAX = 500_000
 /** Number of records removed at a time, so that not every insert triggers a removal. */
 const DROPPED_COUNT = 5_000
 const PAGE_COUNT = 1_000

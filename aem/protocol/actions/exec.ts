@@ -27,8 +27,7 @@ const side = shape.integer(1, 10_000)
 /** A terminfo(5) terminal name. */
 const terminalType = shape.text(64)
 
-/** Parses a terminal size, or throws `MESSAGE_MALFORMED`. */
-export const readTerminalSize: shape.Shape<TerminalSize> = shape.record({ rows: side, columns: side })
+
 
 /** Parses the signed body of an exec request, or throws `MESSAGE_MALFORMED`. */
 export const readExec: shape.Shape<Exec> = shape.record({

@@ -27,10 +27,10 @@ export const APPEND_BYTES_MAX = 32 * 1024
 const STATEMENT_DEPTH_MAX = 32
 
 /** The most placement attempts for one job. At over 1 s per attempt, this lasts for more than 3 months. */
-export const ATTEMPTS_MAX = 9_999_999
+const ATTEMPTS_MAX = 9_999_999
 
 /** The shortest lease. A lease is renewed several times per period, so a shorter one would cause constant renewals. */
-export const LEASE_MS_MIN = 1_000
+const LEASE_MS_MIN = 1_000
 export const leaseMs = shape.integer(LEASE_MS_MIN, 366 * 86_400_000)
 
 export const eventNumber = shape.integer(1)

@@ -14,7 +14,7 @@ import {
 import { inBackground, retryForever, type JobContext } from '../ports/index.ts'
 
 /** How many elements of one array search for nodes at once. The rest wait at no cost. */
-export const ELEMENTS_PLACING_MAX = 16
+const ELEMENTS_PLACING_MAX = 16
 
 export interface ArrayRunPorts {
   readonly context: JobContext

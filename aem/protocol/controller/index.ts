@@ -1,4 +1,3 @@
 export type { JobOptions } from './controller-ports.ts'
 export { JobController } from './controller.ts'
 export { EndWatcher } from './end-watcher.ts'
-export { JOBS_COUNT_MAX } from './job-table.ts'

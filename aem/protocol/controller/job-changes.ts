@@ -4,7 +4,7 @@ import type { ControlledJob } from '../log/index.ts'
 import { isFinal, type JobEventPayload, type Size } from '../model/index.ts'
 
 /** The most events that a job's owner and programs may send. The job log is never truncated. */
-export const SENT_COUNT_MAX = 10_000
+const SENT_COUNT_MAX = 10_000
 
 /** Records a new size, requested by the owner or by a program in the job. */
 export async function resizeJob(job: ControlledJob, size: Size, asker: Asker): Promise<void> {

@@ -8,7 +8,7 @@ import type { JobTable } from './job-table.ts'
 import { preempted } from './preemption.ts'
 
 /** The most usage samples in one job log. */
-export const SAMPLES_COUNT_MAX = 10_000
+const SAMPLES_COUNT_MAX = 10_000
 
 /**
  * Handles what workers ask for on behalf of a running unit: lease renewals, resizing, migration, preemption, events

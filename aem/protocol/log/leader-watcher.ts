@@ -7,7 +7,7 @@ import { LOG_REQUEST_MS, ReplicatedJobStore, type LogClient } from './replicated
 /**
  * How often a node checks which job log groups it leads. A shorter interval fails over sooner, but wakes more often.
  */
-export const LEADER_POLL_MS = 250
+const LEADER_POLL_MS = 250
 
 /** The state of one job log replica on this node. */
 export interface LogReplica {

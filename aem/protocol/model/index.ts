@@ -1,17 +1,8 @@
 export { applyEvent, viewOf } from './apply-event.ts'
-export {
-  countOf,
-  groupsOf,
-  positionOf,
-  progressText,
-  runningCountOf,
-  stateAt,
-  type ArrayProgress,
-  type ElementGroup,
-} from './array-progress.ts'
-export { attemptsOf, type Attempt, type AttemptUnit } from './attempts.ts'
+export { countOf, groupsOf, positionOf, runningCountOf, stateAt, type ArrayProgress } from './array-progress.ts'
+export { attemptsOf, type Attempt } from './attempts.ts'
 export { hasSavedItself, savedStateOf } from './checkpoint-events.ts'
-export { checkpointNumber, type Checkpoints, type CheckpointSequel, type SavedState } from './checkpoints.ts'
+export { checkpointNumber, type CheckpointSequel, type SavedState } from './checkpoints.ts'
 export { allows, delegationShape, REPLICAS_COUNT_MAX, signDelegation, type Delegation } from './delegation.ts'
 export {
   ELEMENT_EVENTS_COUNT_MAX,
@@ -37,7 +28,6 @@ export {
   openConditions,
   type JobView,
   type ReservationView,
-  type UnitState,
   type UnitView,
 } from './job-view.ts'
 export {
@@ -52,18 +42,11 @@ export {
   type QueuePlace,
   type ReportedEvent,
 } from './messages.ts'
-export { EXIT_CODES, exitCodeOf, isLost, outcomeOf, type Outcome } from './outcome.ts'
+export { EXIT_CODES, exitCodeOf, isLost, outcomeOf } from './outcome.ts'
 export { isGrowing, isUnplaced, needsNodes, shortfallOf, type Shortfall } from './shortfall.ts'
 export { absentUnits, ownUnits, peerListOf, readSize, runningUnits, savedUnits, type Size } from './size.ts'
-export { ENDED_BUT_KEPT, STATE_NAMES, type StateNames } from './state-names.ts'
-export {
-  orderOf,
-  readSubmission,
-  SUBMIT_ACTION,
-  type CheckedStatement,
-  type CheckStatement,
-  type Submission,
-} from './submission.ts'
+export { STATE_NAMES, type StateNames } from './state-names.ts'
+export { orderOf, SUBMIT_ACTION, type CheckedStatement, type CheckStatement } from './submission.ts'
 export {
   applyUnitEvent,
   CONTROLLER_TIMEOUT_REASON,

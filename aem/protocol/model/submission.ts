@@ -57,7 +57,7 @@ export interface Submission {
   readonly loans?: readonly KeyedVolumeGrant[]
 }
 
-export const KEY_CHARS_MAX = 200
+const KEY_CHARS_MAX = 200
 
 const submissionBody = shape.record({
   controller: shape.peerId,

@@ -5,7 +5,7 @@ import { BAD_NODE_MS, QUICK_FAILURE_MS, type JobId, type UnitExit } from '../bas
 export const FAILED_JOBS_MAX = 3
 
 /** How many nodes are tracked. The least recently updated is evicted first. */
-export const TRACKED_NODES_MAX = 10_000
+const TRACKED_NODES_MAX = 10_000
 
 /** A node's recent failures. */
 export interface Avoided {

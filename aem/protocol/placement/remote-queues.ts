@@ -6,7 +6,7 @@ import { inBackground, unlessStopping, type JobContext } from '../ports/index.ts
 import { allocatedBytes } from '../spec/index.ts'
 
 /** How many more queues a job joins than it needs nodes. More queues start it sooner, but cost more messages. */
-export const SPARE_PLACES_COUNT = 3
+const SPARE_PLACES_COUNT = 3
 
 /** The most concurrent requests for one job. */
 const ASKED_AT_ONCE = 32

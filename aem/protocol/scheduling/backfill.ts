@@ -73,7 +73,7 @@ export interface Reservation {
 }
 
 /** The minimum remaining run time assumed for a unit without a time limit. */
-export const REMAINING_MS_MIN = 60_000
+const REMAINING_MS_MIN = 60_000
 
 /**
  * How far ahead a reservation may be if it is based on a guess or on a gang's other nodes. A longer horizon idles more

@@ -125,10 +125,10 @@ export interface FairShareOptions {
  * One week, as in Slurm. A shorter half-life discounts a burst sooner, but lets a user with a weekly burst go first
  * every time.
  */
-export const USAGE_HALF_LIFE_MS = 7 * 24 * 3_600_000
+const USAGE_HALF_LIFE_MS = 7 * 24 * 3_600_000
 
 /** The most users that a node tracks. */
-export const USERS_COUNT_MAX = 10_000
+const USERS_COUNT_MAX = 10_000
 
 /** A baseline of one core-hour. Usage far below it has no effect on priority. */
 export const QUIET_CORE_SECONDS = 3_600

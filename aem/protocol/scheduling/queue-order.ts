@@ -72,7 +72,7 @@ function comparePlaces(one: Place, other: Place): number {
 }
 
 /** Compares gangs in a way that all nodes agree on: by priority, then age, then job id. */
-export function compareGangs(one: UnitRequest, other: UnitRequest): number {
+function compareGangs(one: UnitRequest, other: UnitRequest): number {
   return (
     other.priority - one.priority ||
     (one.gang?.sinceMs ?? 0) - (other.gang?.sinceMs ?? 0) ||

@@ -144,7 +144,7 @@ export type Added =
   | { readonly isAccepted: false; readonly reason: string }
 
 /** The most units in one node's queue. Each plan visits all of them. */
-export const QUEUE_COUNT_MAX = 10_000
+const QUEUE_COUNT_MAX = 10_000
 
 /** Returns whether one unit ranks behind another of the same user. */
 function isBehind(one: UnitRequest, other: UnitRequest): boolean {

@@ -15,7 +15,7 @@ import { malformedJob, type FieldReader } from './field-reader.ts'
 /** Expressions over a unit's metrics and usage, by the name of the event that each one sends. */
 export type Alerts = Readonly<Record<string, string>>
 
-export const ALERTS_COUNT_MAX = 16
+const ALERTS_COUNT_MAX = 16
 /** The maximum length of an alert, which workers evaluate repeatedly. */
 const ALERT_CHARS_MAX = 1_024
 

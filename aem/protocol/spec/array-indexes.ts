@@ -1,7 +1,7 @@
 /** The most elements in one array. */
 export const ELEMENTS_COUNT_MAX = 10_000
 /** The maximum length of an index expression. */
-export const INDEXES_CHARS_MAX = 8_192
+const INDEXES_CHARS_MAX = 8_192
 
 /** The elements of a job array. */
 export interface ArrayDescription {

@@ -25,14 +25,14 @@ export interface PastCheckpoint {
 export const CHECKPOINTED_CODE = 85
 
 /** The shortest interval. More frequent checkpoints would leave little time for work. */
-export const EVERY_MS_MIN = 1_000
+const EVERY_MS_MIN = 1_000
 const EVERY_MS_MAX = 366 * 86_400_000
-export const WITHIN_MS_MAX = 3_600_000
+const WITHIN_MS_MAX = 3_600_000
 /** The signal for the checkpoint tool's wrapper. Other processes ignore it by default (signal(7)). */
 const TOOL_SIGNAL = 'URG'
 const TOOL_CHARS_MAX = 32
 /** The default time to write state, enough for a few gigabytes. */
-export const WITHIN_MS_DEFAULT = 10_000
+const WITHIN_MS_DEFAULT = 10_000
 
 export const checkpointPlan: Shape<CheckpointPlan> = shape.record({
   everyMs: shape.optional(shape.integer(EVERY_MS_MIN, EVERY_MS_MAX)),

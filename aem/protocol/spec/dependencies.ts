@@ -7,7 +7,7 @@ export interface Dependency {
   readonly on: 'done' | 'failed' | 'any'
 }
 
-export const AFTER_COUNT_MAX = 100
+const AFTER_COUNT_MAX = 100
 const JOB_CHARS_MAX = 200
 
 /** Parses `after`: one dependency or a list, each a string or `{ job, on }`. */

@@ -9,7 +9,7 @@ export {
   type ArrayDescription,
 } from './array-indexes.ts'
 export { attachedProcess, type AttachedProcess } from './attached.ts'
-export { CHECKPOINTED_CODE, checkpointPlan, type CheckpointPlan, type PastCheckpoint } from './checkpoint-plan.ts'
+export { CHECKPOINTED_CODE, checkpointPlan, type CheckpointPlan } from './checkpoint-plan.ts'
 export type { Dependency } from './dependencies.ts'
 export {
   allocatedBytes,
@@ -43,14 +43,6 @@ export {
 export { malformedJob, type FieldPath } from './field-reader.ts'
 export type { Notify } from './notify.ts'
 export { sandboxFileOf, sandboxUrl, URL_CHARS_MAX, type RemoteFile, type SandboxFile } from './remote-files.ts'
-export type { Reserve } from './reserve.ts'
 export { NODE_LOSS_CHOICES, RETRIES_COUNT_MAX, RETRIES_DEFAULT, type RetryCounts } from './retry.ts'
 export { spanFault, spanOf, spanShape, timesText, type Span } from './span.ts'
-export {
-  destinationOf,
-  volumeInputsOf,
-  volumePathOf,
-  VOLUMES_COUNT_MAX,
-  volumesOf,
-  type VolumePath,
-} from './volume-files.ts'
+export { destinationOf, volumeInputsOf, volumePathOf, VOLUMES_COUNT_MAX, volumesOf } from './volume-files.ts'

@@ -12,7 +12,7 @@ export interface Notify {
   readonly on: readonly string[]
 }
 
-export const ON_COUNT_MAX = 32
+const ON_COUNT_MAX = 32
 const ADDRESS_CHARS_MAX = 254
 
 /** Matches an email address or a local user name. It cannot start a command-line option or end a mail header. */

@@ -7,7 +7,7 @@ import { isStopping } from '../ports/index.ts'
 export const FEED_BUFFER_COUNT_MAX = 256
 
 /** How long a feed waits without hints before it polls the log, in case the last hint was lost. */
-export const FEED_READ_MS = 5_000
+const FEED_READ_MS = 5_000
 
 /**
  * The limit of the polling backoff, in multiples of `FEED_READ_MS`. Hundreds of long jobs can then be followed cheaply,

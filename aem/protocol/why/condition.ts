@@ -51,7 +51,7 @@ export interface Wanted {
 }
 
 /** The most conditions that are reported separately. The rest are merged into one. */
-export const CONDITION_COUNT_MAX = 64
+const CONDITION_COUNT_MAX = 64
 
 /** Splits a job's requirements into conditions, keeping the order of `where`. */
 export function conditionsOf({ where, needs = [], cores, memoryBytes }: Wanted): Condition[] {

@@ -5,7 +5,7 @@ import { AlertWatch, factsOf } from '../spec/index.ts'
 import type { UnitRecord } from './unit-record.ts'
 
 /** The interval between alert evaluations. A shorter one reports sooner, and catches briefer conditions. */
-export const ALERT_LOOK_MS = 2_000
+const ALERT_LOOK_MS = 2_000
 
 /**
  * Sends an event to the job whenever one of the unit's alerts fires, until the unit ends. An unacknowledged event is

@@ -11,7 +11,7 @@ import { UnitRunner } from './unit-runner.ts'
 import { matchesClaim, verifyOrder } from './verify-order.ts'
 
 /** The most units in memory, including recently finished ones. At the limit, no more are confirmed. */
-export const UNITS_COUNT_MAX = 10_000
+const UNITS_COUNT_MAX = 10_000
 
 /**
  * The worker: it handles controllers' requests for the units on this node. A unit goes through these phases. All but

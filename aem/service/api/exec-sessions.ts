@@ -6,7 +6,7 @@ import { EXEC_ACTION, readExec, type CheckStatement, type TerminalSize, type Uni
 import { arrivedVia } from '../http/index.ts'
 
 /** Maximum number of concurrent exec sessions on a node. */
-export const SESSIONS_COUNT_MAX = 64
+const SESSIONS_COUNT_MAX = 64
 
 /** Client input for an exec session: stdin data, the end of stdin, or a new terminal size. */
 export interface ExecInput {

@@ -272,7 +272,7 @@ export const jobSchema = z
   })
   .openapi('Job')
 
-export const jobSummarySchema = z
+const jobSummarySchema = z
   .object({
     id: jobId,
     name: z.string(),
@@ -486,7 +486,7 @@ export const waitSchema = z
 const wallMs = z.coerce.number().int().min(0).max(Number.MAX_SAFE_INTEGER)
 
 /** Filters for usage records. The period applies to the time at which a unit ended. */
-export const usageQuerySchema = z.object({
+const usageQuerySchema = z.object({
   user: peer.optional().openapi({ description: "A user's key id." }),
   job: jobId.optional().openapi({ description: 'A job id or id prefix.' }),
   node: peer.optional().openapi({ description: 'The id of the node that ran the units.' }),

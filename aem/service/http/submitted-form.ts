@@ -15,7 +15,7 @@ export interface SubmittedForm {
   readonly files: ReadonlyMap<string, Uint8Array>
 }
 
-export const STATEMENT_FIELD = 'statement'
+const STATEMENT_FIELD = 'statement'
 
 export async function readForm(request: Request): Promise<SubmittedForm> {
   if (request.headers.get('content-type') === 'application/cbor')
