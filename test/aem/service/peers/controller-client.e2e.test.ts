@@ -32,14 +32,14 @@ function among(...others: readonly Other[]): ControllerClient {
     const job = { owner: USER, controller, description, state: 'done', reason: '', units: [] }
     const views = jobs!.map((id, submittedAtMs) => ({ ...job, id: idOf(id), submittedAtMs }) as unknown as JobView)
     const query = jobListQuerySchema.parse(Object.fromEntries(new URL(url).searchParams))
-    const logGroups = { ids: (prefix: string) => kept.map(idOf).filter((id) => id.startsWith(prefix)) }
+    const logGroups = { waitForTakeover: async () => {}, statuses: () => [], ids: (prefix: string) => kept.map(idOf).filter((id) => id.startsWith(prefix)) }
     const archive = { ids: async () => [] }
     const dependencies = { agent: { views: () => views }, logGroups, archive, controllers } as never
     const there = new JobApi(dependencies, new JobResolver(dependencies))
     const asking = { caller: { via: 'peer' } } as never
     return Response.json(await there.list(isOld ? { all: query.all } : query, asking))
   }
-  const nodes = { list: () => ids.map((id) => ({ id, state: 'alive' })) }
+  const nodes = { get: () => undefined, list: () => ids.map((id) => ({ id, state: 'alive' })) }
   const directory = { findControllers: async () => ids.slice(-1) }
   const controllers = new ControllerClient(
     { self: 'self', nodes, peerFetch, directory, trust: { user: USER } } as never,
