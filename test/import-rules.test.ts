@@ -106,7 +106,7 @@ describe('the layers of aem/protocol', () => {
 
   test('no folder may import even a type from a folder above it', () => {
     const layers = [
-      ...['base', 'scheduling', 'spec', 'model', 'actions', 'ports', 'accounting', 'log', 'reservations', 'watch'],
+      ...['base', 'scheduling', 'jobspec', 'model', 'actions', 'ports', 'accounting', 'log', 'reservations', 'watch'],
       ...['why', 'worker', 'placement', 'controller', 'agent'],
     ]
     const folders = readdirSync(join(root, 'aem/protocol')).filter((name) => !name.includes('.'))

@@ -156,7 +156,7 @@ export {
   type RemoteFile,
   type SandboxFile,
   type Span,
-} from './spec/index.ts'
+} from './jobspec/index.ts'
 export {
   CONTROLLERS_ASKED_MAX,
   FEED_BUFFER_COUNT_MAX,

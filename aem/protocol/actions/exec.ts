@@ -1,6 +1,6 @@
 import { shape, type PeerId } from '../../../overlay/index.ts'
 import { placedJobId, unitIndex, type JobId } from '../base/index.ts'
-import { ARGUMENTS_COUNT_MAX, RUN_CHARS_MAX } from '../spec/index.ts'
+import { ARGUMENTS_COUNT_MAX, RUN_CHARS_MAX } from '../jobspec/index.ts'
 
 /** The signed action that runs a command inside a running unit. Its body is an `Exec`. */
 export const EXEC_ACTION = 'job.exec'
@@ -26,8 +26,6 @@ export interface Exec {
 const side = shape.integer(1, 10_000)
 /** A terminfo(5) terminal name. */
 const terminalType = shape.text(64)
-
-
 
 /** Parses the signed body of an exec request, or throws `MESSAGE_MALFORMED`. */
 export const readExec: shape.Shape<Exec> = shape.record({

@@ -1,6 +1,6 @@
 import { RoostError, shape, type PeerId, type Plain } from '../../../overlay/index.ts'
 import { jobId, type JobId } from '../base/index.ts'
-import { spanShape, type Span } from '../spec/index.ts'
+import { spanShape, type Span } from '../jobspec/index.ts'
 
 /** A reservation's new period, with the signed request that its nodes verify. */
 export interface Modification {

@@ -9,7 +9,7 @@ import {
   type JobView,
 } from '../model/index.ts'
 import { inBackground, retryForever, type JobContext } from '../ports/index.ts'
-import type { Dependency } from '../spec/index.ts'
+import type { Dependency } from '../jobspec/index.ts'
 import type { EndWatcher } from './end-watcher.ts'
 
 /**

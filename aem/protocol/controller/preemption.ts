@@ -2,7 +2,7 @@ import type { PeerId } from '../../../overlay/index.ts'
 import { nextCheckpoint } from '../actions/index.ts'
 import { shorten } from '../base/index.ts'
 import { isActive, isRunning, type JobEventPayload, type JobView } from '../model/index.ts'
-import { RETRIES_COUNT_MAX } from '../spec/index.ts'
+import { RETRIES_COUNT_MAX } from '../jobspec/index.ts'
 
 /**
  * Returns the event for a job that a worker wants to preempt (`worker/preemptor.ts`), or undefined if it is already

@@ -1,6 +1,6 @@
 import type { PeerId } from '../../../overlay/index.ts'
 import { parseElementId, shorten, unitIdOf, type JobId } from '../base/index.ts'
-import { spanOf, timesText, type RetryCounts } from '../spec/index.ts'
+import { spanOf, timesText, type RetryCounts } from '../jobspec/index.ts'
 import {
   firstProgress,
   progressAfter,

@@ -1,4 +1,4 @@
-import { indexesOf, indexesText, type ArrayDescription } from '../spec/index.ts'
+import { indexesOf, indexesText, type ArrayDescription } from '../jobspec/index.ts'
 import { isFinal, JOB_STATES, type FinalState, type JobEvent, type JobState } from './events.ts'
 
 /** The state of an array, with one byte per element. */

@@ -1,4 +1,4 @@
-import { CHECKPOINTED_CODE } from '../spec/index.ts'
+import { CHECKPOINTED_CODE } from '../jobspec/index.ts'
 import { CHECKPOINTS_KEPT_MAX, type Checkpoints, type SavedState } from './checkpoints.ts'
 import type { JobEvent } from './events.ts'
 import type { JobView, UnitView } from './job-view.ts'

@@ -19,7 +19,7 @@ import {
   type UnitEnd,
   type UnitUsage,
 } from '../base/index.ts'
-import { spanShape, type Span } from '../spec/index.ts'
+import { spanShape, type Span } from '../jobspec/index.ts'
 import { CHECKPOINT_SEQUELS, checkpointNumber, replicas, type CheckpointSequel } from './checkpoints.ts'
 
 /**

@@ -7,7 +7,7 @@ import {
   type UnitId,
   type UnitUsage,
 } from '../base/index.ts'
-import type { Dependency, JobDescription, RetryCounts, Span } from '../spec/index.ts'
+import type { Dependency, JobDescription, RetryCounts, Span } from '../jobspec/index.ts'
 import type { ArrayProgress } from './array-progress.ts'
 import type { Checkpoints } from './checkpoints.ts'
 import { isFinal, type FinalState, type JobState, type RetryCause } from './events.ts'

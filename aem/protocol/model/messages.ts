@@ -13,7 +13,7 @@ import {
   unitUsage,
   wallMs,
 } from '../base/index.ts'
-import { CORES_MAX, PRIORITY_MAX, spanShape, TIME_LIMIT_MS_MAX } from '../spec/index.ts'
+import { CORES_MAX, PRIORITY_MAX, spanShape, TIME_LIMIT_MS_MAX } from '../jobspec/index.ts'
 import { checkpointNumber, replicas } from './checkpoints.ts'
 import { REPLICAS_COUNT_MAX, delegationShape } from './delegation.ts'
 import { readSize } from './size.ts'

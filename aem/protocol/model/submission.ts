@@ -20,7 +20,7 @@ import {
   VOLUMES_COUNT_MAX,
   volumesOf,
   type JobDescription,
-} from '../spec/index.ts'
+} from '../jobspec/index.ts'
 import type { Assignment } from './unit-log.ts'
 import { inputFiles, type InputFile, type UnitOrder } from './unit-order.ts'
 

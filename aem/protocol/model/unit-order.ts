@@ -44,7 +44,7 @@ import {
   type RemoteFile,
   type Span,
   type UnitLimits,
-} from '../spec/index.ts'
+} from '../jobspec/index.ts'
 import { savedState, type SavedState } from './checkpoints.ts'
 import { REPLICAS_COUNT_MAX } from './delegation.ts'
 

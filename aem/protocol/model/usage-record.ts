@@ -1,6 +1,6 @@
 import { shape, type Crypto, type PeerId, type Plain } from '../../../overlay/index.ts'
 import { unitExit, unitId, unitUsage, wallMs } from '../base/index.ts'
-import { CORES_MAX, NAME_CHARS_MAX } from '../spec/index.ts'
+import { CORES_MAX, NAME_CHARS_MAX } from '../jobspec/index.ts'
 import type { UnitEvent } from './unit-log.ts'
 import type { UnitOrder } from './unit-order.ts'
 

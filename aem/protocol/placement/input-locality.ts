@@ -2,7 +2,7 @@ import { parseExpression, rankOf, referencedNames, type PeerId, type Runtime } f
 import { INPUT_PLACES_MS_MAX, submittedIdOf, type JobId } from '../base/index.ts'
 import type { ControlledJob } from '../log/index.ts'
 import type { FindAnswer, InputBytes, JobInputs, JobContext } from '../ports/index.ts'
-import { volumeInputsOf } from '../spec/index.ts'
+import { volumeInputsOf } from '../jobspec/index.ts'
 
 /** The attribute through which `rank` sees how much of the input a node stores. */
 const INPUT_ATTRIBUTE = 'InputBytes'

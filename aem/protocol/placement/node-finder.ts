@@ -10,7 +10,7 @@ import {
   type JobContext,
   type Leadership,
 } from '../ports/index.ts'
-import { arranged, unarrangedText, volumeInputsOf, type JobDescription } from '../spec/index.ts'
+import { arranged, unarrangedText, volumeInputsOf, type JobDescription } from '../jobspec/index.ts'
 import { CandidateCache } from './candidate-cache.ts'
 import { InputLocality, nearestFirst, ranksByInput } from './input-locality.ts'
 import type { NodeBlocklist } from './node-blocklist.ts'

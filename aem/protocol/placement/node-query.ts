@@ -2,7 +2,7 @@ import { attributeOf } from '../../../overlay/index.ts'
 import type { JobView } from '../model/index.ts'
 import type { FindAnswer } from '../ports/index.ts'
 import { UNLIMITED_MS } from '../scheduling/index.ts'
-import { allocatedBytes, requirementOf, volumeInputsOf, type JobDescription } from '../spec/index.ts'
+import { allocatedBytes, requirementOf, volumeInputsOf, type JobDescription } from '../jobspec/index.ts'
 import { conditionsOf, wantedOf } from '../why/index.ts'
 
 /**

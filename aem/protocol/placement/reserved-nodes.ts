@@ -13,7 +13,7 @@ import {
   unarrangedText,
   type Placed,
   type Span,
-} from '../spec/index.ts'
+} from '../jobspec/index.ts'
 import { conditionsOf, wantedOf } from '../why/index.ts'
 
 export interface ReservedNodesPorts {

@@ -10,7 +10,7 @@ import {
   type Resources,
   type Taken,
 } from '../scheduling/index.ts'
-import { spanFault, type Span } from '../spec/index.ts'
+import { spanFault, type Span } from '../jobspec/index.ts'
 import { inTheWayText, reservedText } from './text.ts'
 
 /** Resources of one node that are reserved for a member for a period. */

@@ -1,6 +1,6 @@
 import { utcText } from '../base/index.ts'
 import type { Resources } from '../scheduling/index.ts'
-import type { Span } from '../spec/index.ts'
+import type { Span } from '../jobspec/index.ts'
 
 /**
  * Formats a reservation as `4 cores reserved until 2026-11-22 10:00:00 UTC for 12D3KooWAbc123`. Includes the start if

@@ -1,5 +1,5 @@
 import type { FinalState, JobEvent } from '../model/index.ts'
-import type { Notify } from '../spec/index.ts'
+import type { Notify } from '../jobspec/index.ts'
 
 /** A notification about a job. */
 export interface Notice {

@@ -3,7 +3,7 @@ import { wallMs } from '../base/index.ts'
 import type { UnitOrder } from '../model/index.ts'
 import type { Capacity } from '../ports/index.ts'
 import { RESERVED_COUNT_MAX } from '../reservations/index.ts'
-import type { Span } from '../spec/index.ts'
+import type { Span } from '../jobspec/index.ts'
 
 /** A node's total and free resources, and when its allocations end. */
 export interface CapacityReport {

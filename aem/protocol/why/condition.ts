@@ -18,7 +18,7 @@ import {
   type Expression,
   type Runtime,
 } from '../../../overlay/index.ts'
-import type { Arrangement, Need, Placed } from '../spec/index.ts'
+import type { Arrangement, Need, Placed } from '../jobspec/index.ts'
 import { comparisonText, expressionText, numberText, type Comparison } from './text.ts'
 
 /** One requirement of a job: a conjunct of `where`, or a feature or size that its units need. */

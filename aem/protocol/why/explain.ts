@@ -1,6 +1,6 @@
 import type { PeerId, Runtime } from '../../../overlay/index.ts'
 import type { Shortfall } from '../model/index.ts'
-import { needsOf, allocatedBytes, type JobDescription } from '../spec/index.ts'
+import { needsOf, allocatedBytes, type JobDescription } from '../jobspec/index.ts'
 import { conditionsOf, type Wanted } from './condition.ts'
 import { groupVerdicts, type Group } from './group.ts'
 import {

@@ -1,6 +1,6 @@
 import { attributeOf, KNOWN_ATTRIBUTES, knownAttribute, nearest, resolvedName } from '../../../overlay/index.ts'
 import { countText, listText, spanText } from '../base/index.ts'
-import { arranged, unarrangedText } from '../spec/index.ts'
+import { arranged, unarrangedText } from '../jobspec/index.ts'
 import type { Condition, Wanted } from './condition.ts'
 import { extremes } from './group.ts'
 import { numberText, valueText } from './text.ts'

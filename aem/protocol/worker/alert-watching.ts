@@ -1,7 +1,7 @@
 import type { PeerId } from '../../../overlay/index.ts'
 import { jobIdOf, shorten, type JobId } from '../base/index.ts'
 import { unlessStopping, type JobContext, type Launcher } from '../ports/index.ts'
-import { AlertWatch, factsOf } from '../spec/index.ts'
+import { AlertWatch, factsOf } from '../jobspec/index.ts'
 import type { UnitRecord } from './unit-record.ts'
 
 /** The interval between alert evaluations. A shorter one reports sooner, and catches briefer conditions. */

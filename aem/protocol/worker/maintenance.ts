@@ -1,7 +1,7 @@
 import type { Runtime } from '../../../overlay/index.ts'
 import type { MaintenanceWindow } from '../ports/index.ts'
 import { openFrom, type Closure, type Limited } from '../scheduling/index.ts'
-import type { Span } from '../spec/index.ts'
+import type { Span } from '../jobspec/index.ts'
 import { closingText } from '../why/index.ts'
 
 /**

@@ -21,7 +21,7 @@ import {
   type QueueNode,
   type UnitRequest,
 } from '../scheduling/index.ts'
-import { PRIORITY_MAX } from '../spec/index.ts'
+import { PRIORITY_MAX } from '../jobspec/index.ts'
 import type { BackfillWindow } from '../why/index.ts'
 
 /**

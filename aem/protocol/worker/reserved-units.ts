@@ -2,7 +2,7 @@ import { EVICT_MS, RESERVED_LOOK_MS, Waker, type UnitExit } from '../base/index.
 import type { UnitOrder } from '../model/index.ts'
 import { inBackground, type JobContext } from '../ports/index.ts'
 import { ReservationCalendar, type Reserved, type ReservingNode } from '../reservations/index.ts'
-import type { Span } from '../spec/index.ts'
+import type { Span } from '../jobspec/index.ts'
 import type { UnitRecord } from './unit-record.ts'
 
 /**

@@ -8,7 +8,7 @@ import {
   type Present,
   type Reserved,
 } from '../../../../aem/protocol/reservations/reservation-calendar.ts'
-import { RESERVE_AHEAD_MS_MAX } from '../../../../aem/protocol/spec/span.ts'
+import { RESERVE_AHEAD_MS_MAX } from '../../../../aem/protocol/jobspec/span.ts'
 
 const WALL_MS = 1_800_000_000_000
 const MINUTE_MS = 60_000

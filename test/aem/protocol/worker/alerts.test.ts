@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { AlertWatch, factsOf, type Alarm } from '../../../../aem/protocol/spec/alerts.ts'
+import { AlertWatch, factsOf, type Alarm } from '../../../../aem/protocol/jobspec/alerts.ts'
 import { seededRng, type Attributes } from '../../../../overlay/index.ts'
 import { JobGrid } from '../job-grid.ts'
 

@@ -32,7 +32,11 @@ function among(...others: readonly Other[]): ControllerClient {
     const job = { owner: USER, controller, description, state: 'done', reason: '', units: [] }
     const views = jobs!.map((id, submittedAtMs) => ({ ...job, id: idOf(id), submittedAtMs }) as unknown as JobView)
     const query = jobListQuerySchema.parse(Object.fromEntries(new URL(url).searchParams))
-    const logGroups = { waitForTakeover: async () => {}, statuses: () => [], ids: (prefix: string) => kept.map(idOf).filter((id) => id.startsWith(prefix)) }
+    const logGroups = {
+      waitForTakeover: async () => {},
+      statuses: () => [],
+      ids: (prefix: string) => kept.map(idOf).filter((id) => id.startsWith(prefix)),
+    }
     const archive = { ids: async () => [] }
     const dependencies = { agent: { views: () => views }, logGroups, archive, controllers } as never
     const there = new JobApi(dependencies, new JobResolver(dependencies))

@@ -6,7 +6,7 @@ import {
   indexesOf,
   indexesText,
   readArray,
-} from '../../../../aem/protocol/spec/array-indexes.ts'
+} from '../../../../aem/protocol/jobspec/array-indexes.ts'
 
 describe('array indexes', () => {
   test.each([

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { arranged, type Arrangement } from '../../../../aem/protocol/spec/arrangement.ts'
+import { arranged, type Arrangement } from '../../../../aem/protocol/jobspec/arrangement.ts'
 import { ALWAYS } from '../../../../sim/jobs/index.ts'
 import { assertInvariants } from '../faults.ts'
 import { JobGrid } from '../job-grid.ts'
