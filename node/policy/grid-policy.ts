@@ -2,7 +2,7 @@ import {
   asRoostError,
   PolicyGossip,
   signedPolicyShape,
-  policyWire,
+  charterWire,
   verifyPolicy,
   Mutex,
   RoostError,
@@ -46,7 +46,7 @@ export class GridPolicy implements Omit<Policy, 'demand'> {
     const charter = kept === undefined ? undefined : signedPolicyShape(kept, 'charter')
     if (charter && verifyPolicy(vo.authorityId, charter, network.runtime.crypto)) this.#obey(charter)
     this.#gossip = new PolicyGossip({ authority: vo.authorityId, neighbours: () => network.connected() }, this.#charter)
-    this.#env = network.mount(policyWire, this.#gossip, (event) => this.#hear(event))
+    this.#env = network.mount(charterWire, this.#gossip, (event) => this.#hear(event))
     network.onAdmitted((peer) => this.#gossip.greet(peer, this.#env))
   }
 

@@ -3,10 +3,10 @@ import { DescriptorChecker, DescriptorOwner, type Columns, type Descriptor } fro
 import type { Env, Interning, PeerId, Plain, ProtocolHost, Runtime } from '../env/index.ts'
 import {
   SecureSampling,
-  secureSamplingWire,
+  guestsWire,
   type RegistrationTable,
   type SecureSamplingEvent,
-  type SecureSamplingMessage,
+  type GuestsMessage,
   type SecureSamplingOptions,
   type SecureSamplingState,
   type SecureSamplingTimer,
@@ -172,7 +172,7 @@ class MountedDiscovery implements Discovery {
   readonly #samplingEnv: Env<SamplingMessage, SamplingTimer, SamplingEvent>
   readonly #membershipEnv: Env<MembershipMessage, MembershipTimer, MembershipEvent>
   readonly #selectionEnv: Env<SelectionMessage, SelectionTimer, SelectionEvent>
-  readonly #secureSamplingEnv: Env<SecureSamplingMessage, SecureSamplingTimer, SecureSamplingEvent>
+  readonly #secureSamplingEnv: Env<GuestsMessage, SecureSamplingTimer, SecureSamplingEvent>
   /** Created lazily, because most simulated nodes never run a query. */
   #finder: Finder | undefined
   readonly #createFinder: () => Finder
@@ -290,9 +290,7 @@ class MountedDiscovery implements Discovery {
         search,
       )
     this.#samplingEnv = host.mount(samplingWire, this.#sampling, (event) => this.#onSampling(event))
-    this.#secureSamplingEnv = host.mount(secureSamplingWire, this.#secureSampling, (event) =>
-      this.#onSecureSampling(event),
-    )
+    this.#secureSamplingEnv = host.mount(guestsWire, this.#secureSampling, (event) => this.#onSecureSampling(event))
   }
 
   own(): Descriptor {

@@ -1,5 +1,5 @@
 export { RegistrationTable } from './registration-table.ts'
-export { secureSamplingWire, type SecureSamplingMessage } from './messages.ts'
+export { guestsWire, type GuestsMessage } from './messages.ts'
 export {
   SecureSampling,
   type SecureSamplingDependencies,

@@ -10,7 +10,7 @@ import { readRegistration, type Registration } from './registration.ts'
  * `summary`, and B always replies with its `holdings` in the buckets that differ. A then gives what B lacks and sends
  * `want` for the rest. `check` is a liveness check. `round` matches a reply to its request.
  */
-export type SecureSamplingMessage =
+export type GuestsMessage =
   | { readonly type: 'visit'; readonly round: number; readonly visit: Registration }
   | { readonly type: 'welcome'; readonly round: number }
   | { readonly type: 'ask'; readonly round: number; readonly key: number }
@@ -73,7 +73,7 @@ const readMessage = shape.union({
   alive: shape.record({ round }),
 })
 
-export const secureSamplingWire: Wire<SecureSamplingMessage> = {
+export const guestsWire: Wire<GuestsMessage> = {
   id: '/roost/guests/1',
   messageBytesMax: REGISTRATION_COUNT_MAX * (DESCRIPTOR_BYTES_MAX + 128) + 1_024,
   parse: (value) => readMessage(value, 'message'),

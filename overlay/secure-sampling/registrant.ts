@@ -5,7 +5,7 @@ import { Lookups, type Lookup } from './lookups.ts'
 import type { FairView } from './fair-view.ts'
 import type { SecureSamplingEnv, HomeCell } from './secure-sampling.ts'
 import type { RoutingTable } from './routing-table.ts'
-import type { SecureSamplingMessage } from './messages.ts'
+import type { GuestsMessage } from './messages.ts'
 import type { SecureSamplingOptions } from './options.ts'
 import { registrationKey, type Terms } from './terms.ts'
 import { VerifiedRegistration, signRegistration } from './registration.ts'
@@ -146,7 +146,7 @@ export class Registrant {
     return bootstrapContacts.length === 0 ? undefined : bootstrapContacts[env.rng.below(bootstrapContacts.length)]
   }
 
-  onRefer(from: PeerId, message: SecureSamplingMessage & { readonly type: 'refer' }, env: SecureSamplingEnv): void {
+  onRefer(from: PeerId, message: GuestsMessage & { readonly type: 'refer' }, env: SecureSamplingEnv): void {
     const { round, descriptors } = message
     if (!this.#lookups.onRefer(from, round, descriptors, env)) return
     for (const offered of descriptors) {

@@ -6,13 +6,13 @@ import type { GridClock } from './grid-clock.ts'
 import type { RegistrationTable } from './registration-table.ts'
 import type { SecureSamplingEnv, HomeCell } from './secure-sampling.ts'
 import type { RoutingTable } from './routing-table.ts'
-import { HASH_COUNT_MAX, REGISTRATION_COUNT_MAX, WANT_COUNT_MAX, type SecureSamplingMessage } from './messages.ts'
+import { HASH_COUNT_MAX, REGISTRATION_COUNT_MAX, WANT_COUNT_MAX, type GuestsMessage } from './messages.ts'
 import type { SecureSamplingOptions } from './options.ts'
 import type { RegistrationFilter } from './slice.ts'
 import { registrationKey, type Terms } from './terms.ts'
 import { VerifiedRegistration, type Registration } from './registration.ts'
 
-type MessageOf<Type extends SecureSamplingMessage['type']> = SecureSamplingMessage & { readonly type: Type }
+type MessageOf<Type extends GuestsMessage['type']> = GuestsMessage & { readonly type: Type }
 
 export interface RegistrarDependencies {
   readonly checker: DescriptorChecker

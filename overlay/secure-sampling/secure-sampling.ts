@@ -7,7 +7,7 @@ import { GridClock } from './grid-clock.ts'
 import { RegistrationTable } from './registration-table.ts'
 import { Registrar } from './registrar.ts'
 import { RoutingTable } from './routing-table.ts'
-import type { SecureSamplingMessage } from './messages.ts'
+import type { GuestsMessage } from './messages.ts'
 import { SECURE_SAMPLING_DEFAULTS, type SecureSamplingOptions } from './options.ts'
 import type { Slice } from './slice.ts'
 import { Terms } from './terms.ts'
@@ -26,7 +26,7 @@ import { Registrant } from './registrant.ts'
  * Replacing a trusted random draw with a verifiable hash comes from BASALT (Auvolat, Bromberg, Frey and Taiani 2023)
  * and Brahms. Registering at the hashed location and reconciling there is roost's addition.
  */
-export class SecureSampling implements Protocol<SecureSamplingMessage, SecureSamplingTimer, SecureSamplingEvent> {
+export class SecureSampling implements Protocol<GuestsMessage, SecureSamplingTimer, SecureSamplingEvent> {
   readonly #home: HomeCell
   readonly #options: SecureSamplingOptions
   readonly #table: RegistrationTable
@@ -120,7 +120,7 @@ export class SecureSampling implements Protocol<SecureSamplingMessage, SecureSam
     }
   }
 
-  receive(from: PeerId, message: SecureSamplingMessage, env: SecureSamplingEnv): void {
+  receive(from: PeerId, message: GuestsMessage, env: SecureSamplingEnv): void {
     if (!this.#rateLimit.allows(from, env.nowMs)) return this.#refuse(from, 'rate', env)
     switch (message.type) {
       case 'visit':
@@ -251,4 +251,4 @@ export type SecureSamplingEvent =
   /** A peer's message was rejected. */
   | { readonly type: 'refused'; readonly peer: PeerId; readonly reason: string }
 
-export type SecureSamplingEnv = Env<SecureSamplingMessage, SecureSamplingTimer, SecureSamplingEvent>
+export type SecureSamplingEnv = Env<GuestsMessage, SecureSamplingTimer, SecureSamplingEvent>

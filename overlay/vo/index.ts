@@ -10,7 +10,7 @@ export {
 export type { Role } from './certificate.ts'
 export { signedPolicyShape, verifyPolicy, POLICY_CHARS_MAX, signPolicy } from './signed-policy.ts'
 export type { SignedPolicy } from './signed-policy.ts'
-export { PolicyGossip, policyWire } from './policy-gossip.ts'
+export { PolicyGossip, charterWire } from './policy-gossip.ts'
 export type { PolicyGossipEnv, PolicyGossipEvent } from './policy-gossip.ts'
 export {
   verifyVolumeGrant,

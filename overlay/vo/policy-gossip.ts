@@ -11,7 +11,7 @@ const message = shape.union({
 })
 export type PolicyGossipMessage = ShapeOf<typeof message>
 
-export const policyWire: Wire<PolicyGossipMessage> = {
+export const charterWire: Wire<PolicyGossipMessage> = {
   id: '/roost/charter/1',
   messageBytesMax: 3 * POLICY_CHARS_MAX + 256,
   parse: (value) => message(value, 'message'),

@@ -9,7 +9,7 @@ import type {
   Runtime,
   Wire,
 } from '../../overlay/env/index.ts'
-import { secureSamplingWire } from '../../overlay/secure-sampling/index.ts'
+import { guestsWire } from '../../overlay/secure-sampling/index.ts'
 import { samplingWire } from '../../overlay/sampling/index.ts'
 import { questionWire, selectionWire, type Answer, type Question } from '../../overlay/selection/index.ts'
 import type { Collusion } from './collusion.ts'
@@ -80,7 +80,7 @@ export class HostileHost implements ProtocolHost {
   #tamperingFor(wireId: string): unknown {
     if (wireId === samplingWire.id) return new SamplingAttack(this.#collusion)
     if (wireId === selectionWire.id) return new SelectionAttack(this.#collusion)
-    return wireId === secureSamplingWire.id ? new SecureSamplingAttack(this.#collusion) : undefined
+    return wireId === guestsWire.id ? new SecureSamplingAttack(this.#collusion) : undefined
   }
 }
 

@@ -5,7 +5,7 @@ import {
   SECURE_SAMPLING_DEFAULTS,
   signRegistration,
   Terms,
-  type SecureSamplingMessage,
+  type GuestsMessage,
   type Registration,
 } from '../../overlay/secure-sampling/index.ts'
 import type { Collusion } from './collusion.ts'
@@ -16,7 +16,7 @@ import type { Tampering, TamperingEnv } from './hostile-host.ts'
  * and replay old registrations. As hosts they accept registrations but never pass them on, refer lookups to other
  * attackers, and answer anti-entropy with an empty set and a wrong time.
  */
-export class SecureSamplingAttack implements Tampering<SecureSamplingMessage> {
+export class SecureSamplingAttack implements Tampering<GuestsMessage> {
   readonly #collusion: Collusion
   readonly #terms = new Terms(SECURE_SAMPLING_DEFAULTS)
   /** Earlier registrations to replay, both sent and received. */
@@ -30,7 +30,7 @@ export class SecureSamplingAttack implements Tampering<SecureSamplingMessage> {
   /** Drops every message of the honest protocol. */
   onSend(): undefined {}
 
-  onReceive(from: PeerId, message: SecureSamplingMessage, env: TamperingEnv<SecureSamplingMessage>): boolean {
+  onReceive(from: PeerId, message: GuestsMessage, env: TamperingEnv<GuestsMessage>): boolean {
     switch (message.type) {
       case 'visit':
         this.#keep(message.visit)
@@ -53,7 +53,7 @@ export class SecureSamplingAttack implements Tampering<SecureSamplingMessage> {
     return true
   }
 
-  onCycle(env: TamperingEnv<SecureSamplingMessage>): void {
+  onCycle(env: TamperingEnv<GuestsMessage>): void {
     const own = this.#collusion.attackerNamed(env.self)
     if (own === undefined) return
     const key = keyOf(own)
@@ -73,7 +73,7 @@ export class SecureSamplingAttack implements Tampering<SecureSamplingMessage> {
     })
   }
 
-  #refer(to: PeerId, round: number, key: number, env: TamperingEnv<SecureSamplingMessage>): void {
+  #refer(to: PeerId, round: number, key: number, env: TamperingEnv<GuestsMessage>): void {
     env.send(to, { type: 'refer', round, descriptors: this.#collusion.attackersNear(key, 8, env.rng) })
   }
 

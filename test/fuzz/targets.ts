@@ -2,10 +2,10 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import {
   ExpressionCache,
-  secureSamplingWire,
+  guestsWire,
   Live,
   applicationsWire,
-  policyWire,
+  charterWire,
   liveWire,
   membershipWire,
   parseTicket,
@@ -73,7 +73,7 @@ export const WIRES: readonly (Wire<any> | CallWire<any, any>)[] = [
   samplingWire,
   membershipWire,
   selectionWire,
-  secureSamplingWire,
+  guestsWire,
   questionWire,
   liveWire,
   applicationsWire,
@@ -81,7 +81,7 @@ export const WIRES: readonly (Wire<any> | CallWire<any, any>)[] = [
   replicaCallWire,
   jobWire,
   dialBackWire,
-  policyWire,
+  charterWire,
 ]
 
 /** Protocols without a `Wire`, each with the targets or tests that cover it. */

@@ -1,7 +1,7 @@
 import {
   applicationsWire,
-  secureSamplingWire,
-  policyWire,
+  guestsWire,
+  charterWire,
   liveWire,
   membershipWire,
   parseJoinReply,
@@ -21,7 +21,7 @@ import {
   type ApplicationRequest,
   type Descriptor,
   type Entry,
-  type SecureSamplingMessage,
+  type GuestsMessage,
   type JoinReply,
   type JoinRequest,
   type Layout,
@@ -145,7 +145,7 @@ const selection: Examples<SelectionMessage> = {
   layout: { type: 'layout', layout },
 }
 const visit = { descriptor, term: 5_983_333, signature }
-const guests: Examples<SecureSamplingMessage> = {
+const guests: Examples<GuestsMessage> = {
   visit: { type: 'visit', round: 3, visit },
   welcome: { type: 'welcome', round: 3 },
   ask: { type: 'ask', round: 3, key: -5 },
@@ -680,14 +680,14 @@ export const goldenProtocols: readonly GoldenProtocol[] = [
   { name: 'sampling-1', parse: samplingWire.parse, examples: sampling },
   { name: 'membership-1', parse: membershipWire.parse, examples: membership },
   { name: 'selection-1', parse: selectionWire.parse, examples: selection },
-  { name: 'guests-1', parse: secureSamplingWire.parse, examples: guests },
+  { name: 'guests-1', parse: guestsWire.parse, examples: guests },
   { name: 'selection-question-1-request', parse: questionWire.parseRequest, examples: { question } },
   { name: 'selection-question-1-reply', parse: questionWire.parseReply, examples: answer },
   { name: 'dial-back-1-request', parse: dialBackWire.parseRequest, examples: { request: dialBackRequest } },
   { name: 'dial-back-1-reply', parse: dialBackWire.parseReply, examples: { reply: dialBackReply } },
   {
     name: 'charter-1',
-    parse: policyWire.parse,
+    parse: charterWire.parse,
     examples: {
       have: { type: 'have', edition: 1_795_000_000_000 },
       charter: {

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { mintDescriptor, type Descriptor } from '../../../overlay/descriptor/index.ts'
 import { LivenessChecks } from '../../../overlay/secure-sampling/liveness-checks.ts'
-import type { SecureSamplingMessage } from '../../../overlay/secure-sampling/messages.ts'
+import type { GuestsMessage } from '../../../overlay/secure-sampling/messages.ts'
 import { SECURE_SAMPLING_DEFAULTS } from '../../../overlay/secure-sampling/options.ts'
 import { HandEnv, peerIds } from '../descriptor/hand-env.ts'
 
@@ -12,7 +12,7 @@ const secureSampling = peerIds(3).map((id) =>
 /** Runs one cycle per view and returns the indexes of the probed peers. All peers reply, in reverse order. */
 function askedOf(views: readonly (readonly Descriptor[])[]): number[][] {
   const checks = new LivenessChecks(SECURE_SAMPLING_DEFAULTS)
-  const env = new HandEnv<SecureSamplingMessage, unknown, unknown>(peerIds(1)[0]!)
+  const env = new HandEnv<GuestsMessage, unknown, unknown>(peerIds(1)[0]!)
   return views.map((view) => {
     checks.run(view, env)
     const sent = env.takeSent()

@@ -5,7 +5,7 @@ import {
   registrationKey,
   SecureSampling,
   SECURE_SAMPLING_DEFAULTS,
-  secureSamplingWire,
+  guestsWire,
   keyOf,
   mintDescriptor,
   peerKey,
@@ -14,7 +14,7 @@ import {
   Terms,
   type Descriptor,
   type SecureSamplingEvent,
-  type SecureSamplingMessage,
+  type GuestsMessage,
   type SecureSamplingTimer,
   type HomeCell,
   type Registration,
@@ -60,7 +60,7 @@ function homeOf(fields: Partial<HomeCell> = {}): HomeCell {
 }
 
 class Played {
-  readonly env = new HandEnv<SecureSamplingMessage, SecureSamplingTimer, SecureSamplingEvent>(self)
+  readonly env = new HandEnv<GuestsMessage, SecureSamplingTimer, SecureSamplingEvent>(self)
   readonly secureSampling: SecureSampling
   own = descriptorOf(self)
 
@@ -75,13 +75,13 @@ class Played {
     this.secureSampling.start(this.env)
   }
 
-  say(from: string, message: SecureSamplingMessage): readonly { to: string; message: SecureSamplingMessage }[] {
+  say(from: string, message: GuestsMessage): readonly { to: string; message: GuestsMessage }[] {
     this.env.takeSent()
-    this.secureSampling.receive(from, secureSamplingWire.parse(message), this.env)
+    this.secureSampling.receive(from, guestsWire.parse(message), this.env)
     return this.env.takeSent()
   }
 
-  visit(peer: string, term = termOf(peer)): readonly { to: string; message: SecureSamplingMessage }[] {
+  visit(peer: string, term = termOf(peer)): readonly { to: string; message: GuestsMessage }[] {
     return this.say(peer, { type: 'visit', round: 1, visit: registrationOf(peer, term) })
   }
 
@@ -362,7 +362,7 @@ describe('a registering node', () => {
           asked.add(to)
           registrationCount++
           const { round } = message
-          const answer: SecureSamplingMessage =
+          const answer: GuestsMessage =
             registrationCount % 2 === 0
               ? { type: 'refer', round, descriptors: liars }
               : { type: 'refer', round, descriptors: [] }

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import {
   PolicyGossip,
-  policyWire,
+  charterWire,
   signPolicy,
   type SignedPolicy,
   type PolicyGossipEnv,
@@ -21,7 +21,7 @@ function ring(count: number, lossShare = 0) {
       mount: (host) => {
         const neighbours = () => [ids.at(index - 1)!, ids[(index + 1) % count]!]
         const gossip = new PolicyGossip({ authority: ids[0]!, neighbours })
-        const env = host.mount(policyWire, gossip, (event) => {
+        const env = host.mount(charterWire, gossip, (event) => {
           if (event.type === 'refused') refusals.push(event.reason)
         })
         nodes[index] = { gossip, env }
