@@ -193,7 +193,7 @@ describe('reports errors with their position', () => {
       'JOB_MALFORMED',
       2,
       1,
-      'OutputSandbox: a relative',
+      'OutputSandbox: expected a relative',
     ],
     [
       'an unsupported URL scheme',
