@@ -14,7 +14,8 @@ const ALIAS_COUNT_MAX = 32
  * bombs are `JOB_MALFORMED`.
  */
 export function parseNative(text: string, file: string): readonly JobText[] {
-  return parsePlain(text, file).flatMap(({ raw, source }) => jobsIn(raw, source))
+  // A lone CR is a line break in YAML, but not to this parser: a comment would swallow the rest of the file.
+  return parsePlain(text.replaceAll(/\r(?!\n)/g, '\n'), file).flatMap(({ raw, source }) => jobsIn(raw, source))
 }
 
 export interface PlacedFields {

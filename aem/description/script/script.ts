@@ -19,6 +19,7 @@ export function parseScript(text: string, file: string): readonly JobText[] {
   const whole: Origin = { line: 1, column: 1, name: 'script' }
   if (!text.startsWith('#!')) throw draft.fault(whole, 'the first line must name an interpreter, such as `#!/bin/sh`')
   if (/^.*\r\n/.test(text)) throw draft.fault(whole, 'the script has Windows line endings; convert it with `dos2unix`')
+  if (/^.*\r/.test(text)) throw draft.fault(whole, 'the script has CR line endings; convert it with `mac2unix`')
   const { above, below } = directivesIn(text)
   const of = (kind: Directive['kind']): readonly Directive[] => above.filter((directive) => directive.kind === kind)
   draft.setDefault(['name'], file === 'standard input' ? 'script' : basename(file))

@@ -69,3 +69,8 @@ describe('directives of other batch systems', () => {
     expect(read('#$Id$', '# @param count', '##PBS -N a', '#$HOME/bin/tool -v').notes).toEqual([])
   })
 })
+
+test('CR line endings are accepted in YAML and rejected in a script, instead of hiding settings', () => {
+  expect(parseJobText('run: date # now\rcores: 2\r', 'job').description.cores).toBe(2)
+  expect(() => parseJobText('#!/bin/sh\r#SBATCH -c 2\rdate\r', 'job')).toThrow('mac2unix')
+})
