@@ -9,11 +9,12 @@ import { MemoryLog, TestGrid, until, wordAdmission, type TestNode } from './grid
 
 const DAY_MS = 86_400_000
 const grid = new TestGrid()
+const newcomers = new TestGrid()
 
 afterEach(async () => {
   vi.useRealTimers()
   vi.restoreAllMocks()
-  await grid.stop()
+  await Promise.all([grid.stop(), newcomers.stop()])
 })
 
 /** Moves the wall clock by `ms`, and the monotonic clock far enough to empty the peer cache. Both keep running. */
@@ -34,11 +35,15 @@ test('DHT lookups still find peers after five days', async () => {
 
   moveClock(5 * DAY_MS)
 
-  const { self, directory } = first.network
-  await directory.publishJob({ jobId: 'job-1', epoch: 1, owner: self, controllers: [self] })
-  await first.network.stop()
-  for (const { network } of others)
-    expect(await network.directory.findJob('job-1')).toMatchObject({ controllers: [self] })
+  // The newcomer is introduced to one node only, and has to get the addresses of the others from its DHT answers.
+  const { network } = await newcomers.add({ admission })
+  network.know(first.network.self, first.network.addresses())
+  await network.connect(first.network.self)
+  await until('the newcomer has found the other nodes', async () => {
+    await network.directory.findControllers(network.self, { timeoutMs: 5_000 })
+    return network.connected().length === 3
+  })
+  expect(network.connected()).toEqual(expect.arrayContaining(others.map((other) => other.network.self)))
 })
 
 test('deletes a peer that is unused in two sweeps, and drops the former addresses of a peer in use', async () => {
