@@ -2,7 +2,7 @@ import { createDiscovery, DAEMON_PROBE_TIMEOUTS, type Discovery, type DiscoveryE
 import type { Log } from '../../overlay/contract/index.ts'
 import type { Network } from '../net/index.ts'
 import type { InGrid } from './grid.ts'
-import type { Keepsakes } from './kept.ts'
+import type { Keepsakes } from './state-store.ts'
 import type { SelfDescription } from './self-description.ts'
 
 /**

@@ -1,7 +1,7 @@
 import { Mutex, RoostError, type Attributes, type Runtime } from '../../overlay/index.ts'
 import type { Maintenance, MaintenanceWindow } from '../../overlay/contract/index.ts'
 import type { MaintenanceRequest } from '../surface/index.ts'
-import type { Keepsakes } from './kept.ts'
+import type { Keepsakes } from './state-store.ts'
 
 /** All of them are looked at whenever it is asked whether the node takes work. */
 const WINDOWS_COUNT_MAX = 100

@@ -2,10 +2,10 @@ import { flushCompileCache } from 'node:module'
 import { EXIT } from '../../overlay/index.ts'
 import type { BuiltInPlugins } from '../host/index.ts'
 import { startDaemon } from './daemon.ts'
-import { giveRoomWhileBusy } from './heap-room.ts'
+import { giveRoomWhileBusy } from './heap-growth.ts'
 import { createLog } from './log.ts'
 import type { DaemonOptions } from './options.ts'
-import { surviveUncaught } from './survival.ts'
+import { surviveUncaught } from './uncaught-errors.ts'
 
 /** A daemon that does not end by itself within this, once told to, is ended. */
 const STOP_MS_MAX = 25_000

@@ -1,6 +1,6 @@
 import { Mutex, type Attributes, type AttributeValue } from '../../overlay/index.ts'
 import { measureStatic, withLabels } from '../measure/index.ts'
-import type { Keepsakes, LabelChanges } from './kept.ts'
+import type { Keepsakes, LabelChanges } from './state-store.ts'
 import type { MaintenancePlan } from './maintenance.ts'
 import type { DaemonOptions } from './options.ts'
 

@@ -5,7 +5,7 @@ import type { Level } from 'level'
 import { RoostError } from '../../overlay/index.ts'
 import { mapDiskError } from './disk-error.ts'
 import { openLevel, SMALL_MEMORY } from './open-database.ts'
-import type { SoundLevel } from './sound-level.ts'
+import type { SoundLevel } from './recovering-level.ts'
 import { makePrivateDirectory, writeFileAtomic } from './write-file.ts'
 
 /** A part of the database that its holder has to itself: text keys in their order, bytes as values. */

@@ -1,7 +1,7 @@
 import { makePrivateDirectory } from './write-file.ts'
-import type { SoundLevel } from './sound-level.ts'
+import type { SoundLevel } from './recovering-level.ts'
 
-export type { SoundLevel } from './sound-level.ts'
+export type { SoundLevel } from './recovering-level.ts'
 
 /**
  * What a database keeps in memory: of what was written last, twice at most while it goes to a table, and of what was read. LevelDB
@@ -19,7 +19,7 @@ export const SMALL_MEMORY: DatabaseMemory = { writeBufferSize: 1_048_576, cacheS
 export async function openLevel(path: string, memory?: DatabaseMemory): Promise<SoundLevel> {
   await makePrivateDirectory(path)
   // Loaded here, since the command line comes in by the same door and never opens a database.
-  const { SoundLevel } = await import('./sound-level.ts')
+  const { SoundLevel } = await import('./recovering-level.ts')
   const level = new SoundLevel(path, { valueEncoding: 'view', ...memory })
   await level.open()
   return level

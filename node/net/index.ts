@@ -1,14 +1,15 @@
-export type {
-  Admission,
-  Admitted,
-  Network,
-  NetworkDependencies,
-  NetworkOptions,
-  Reach,
-  RelayLimits,
-} from './contract.ts'
-export { callerOf } from './http.ts'
+export {
+  misfitHint,
+  nameOf,
+  versionsText,
+  type Admission,
+  type Admitted,
+  type Misfit,
+  type Network,
+  type NetworkDependencies,
+  type NetworkOptions,
+  type Reach,
+  type RelayLimits,
+} from './base/index.ts'
+export { callerOf, joinStreams } from './streams/index.ts'
 export { createNetwork } from './network.ts'
-export { joinStreams } from './tunnel.ts'
-export { misfitHint, nameOf, versionsText } from './versions.ts'
-export type { Misfit } from './versions.ts'

@@ -16,31 +16,35 @@ import type {
   Wire,
 } from '../../overlay/index.ts'
 import type { Events, Fetch, JobDirectory } from '../../overlay/contract/index.ts'
-import { ClosestPeers } from './closest.ts'
-import type { Network, NetworkDependencies, NetworkOptions, Reach } from './contract.ts'
-import { Counters } from './counters.ts'
-import { cut } from './cut.ts'
-import { Dialer } from './dialer.ts'
-import { DhtDirectory, prefersJobValue, validateJobValue } from './directory.ts'
-import { Driver, GRID_PROTOCOL } from './driver.ts'
-import { Gate } from './gate.ts'
-import { HTTP_PROTOCOL, HttpClient, HttpServer, SOCKETS_PER_PEER_MAX } from './http.ts'
-import { JOIN_PROTOCOL, JoinDesk, askToJoin } from './join.ts'
-import { Judge } from './judge.ts'
-import { makeGridNode, startGridNode } from './libp2p.ts'
-import type { GridNode, GridNodeDependencies } from './libp2p.ts'
-import { PeerPruner } from './peer-pruner.ts'
-import { GossipEvents } from './pubsub.ts'
-import { guardPubsub } from './pubsub-guard.ts'
-import { DOUBTED_MS, Pulse, SHAKEN_MS } from './pulse.ts'
-import { Reachability } from './reachability.ts'
-import { guardStreams } from './stream-guard.ts'
-import { Subnets } from './subnets.ts'
-import { TUNNELS_PER_PEER_MAX, TUNNEL_PROTOCOL, TunnelServer, openTunnel } from './tunnel.ts'
-import type { ConnectTunnel } from './tunnel.ts'
-import { Versions } from './versions.ts'
-import type { Misfit } from './versions.ts'
-import { WakeWatch } from './wake-watch.ts'
+import { ClosestPeers, DhtDirectory, PeerPruner, prefersJobValue, validateJobValue } from './dht/index.ts'
+import {
+  Counters,
+  cut,
+  Subnets,
+  Versions,
+  type Misfit,
+  type Network,
+  type NetworkDependencies,
+  type NetworkOptions,
+  type Reach,
+} from './base/index.ts'
+import { Dialer, DOUBTED_MS, Pulse, SHAKEN_MS, WakeWatch } from './connections/index.ts'
+import { Driver, GRID_PROTOCOL } from './messaging/index.ts'
+import { askToJoin, Gate, guardStreams, JOIN_PROTOCOL, JoinDesk, Judge } from './admission/index.ts'
+import {
+  HTTP_PROTOCOL,
+  HttpClient,
+  HttpServer,
+  openTunnel,
+  SOCKETS_PER_PEER_MAX,
+  TUNNEL_PROTOCOL,
+  TUNNELS_PER_PEER_MAX,
+  TunnelServer,
+  type ConnectTunnel,
+} from './streams/index.ts'
+import { makeGridNode, startGridNode, type GridNode, type GridNodeDependencies } from './stack/index.ts'
+import { GossipEvents, guardPubsub } from './pubsub/index.ts'
+import { Reachability } from './nat/index.ts'
 
 /** Streams of the grid's protocol that one connection may have: one is used, and another while it is being replaced. */
 const GRID_STREAMS_COUNT_MAX = 4

@@ -20,7 +20,7 @@ import {
   type ReplicaEvent,
   type Shape,
 } from '../../overlay/index.ts'
-import { GROUP_ATTRIBUTE, MEMBERS_ATTRIBUTE, NamedGroup } from './group-asker.ts'
+import { GROUP_ATTRIBUTE, MEMBERS_ATTRIBUTE, NamedGroup } from './group-client.ts'
 import { applicationOf, checkWord, makeGroupId, parseGroupId, type GroupId } from './group-id.ts'
 import type { GroupDatabase } from './group-database.ts'
 

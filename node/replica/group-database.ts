@@ -11,10 +11,10 @@ import {
 import { mapDiskError, openLevel, SMALL_MEMORY, type SoundLevel } from '../data/index.ts'
 import { BatchRing } from './batch-ring.ts'
 import { GroupCommit, type Operation } from './group-commit.ts'
-import { GroupPlace } from './group-place.ts'
+import { GroupPlace } from './group-storage.ts'
 import { groupKey, GROUPS, isDamage, placeKeys, placeOf, PLACES, seal, unseal } from './records.ts'
 import { recover } from './recovery.ts'
-import { asidePath, removeAside, SET_ASIDE_DEFAULTS, type SetAsideOptions } from './set-aside.ts'
+import { asidePath, removeAside, SET_ASIDE_DEFAULTS, type SetAsideOptions } from './quarantine.ts'
 import { Sweeper } from './sweeper.ts'
 
 /** Where a group lies. Of what was damaged, the last is kept for whoever can make something of it. */

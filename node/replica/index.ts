@@ -1,3 +1,3 @@
 export { DaemonGroups } from './daemon-groups.ts'
-export { GROUP_ATTRIBUTE } from './group-asker.ts'
+export { GROUP_ATTRIBUTE } from './group-client.ts'
 export { GroupDatabase, type LoadedGroup } from './group-database.ts'

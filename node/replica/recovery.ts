@@ -1,5 +1,5 @@
 import { readEntry, type Entry, type StoredReplica } from '../../overlay/index.ts'
-import { EMPTY_HEAD, readHead, type Head } from './group-place.ts'
+import { EMPTY_HEAD, readHead, type Head } from './group-storage.ts'
 import { damaged, numberOf, unseal, type PlaceKeys, type Range } from './records.ts'
 
 export interface Readable {

@@ -26,19 +26,19 @@ import { readStoredState } from '../../overlay/discovery/stored-state.ts'
 import { readPassiveView } from '../../overlay/sampling/passive-views.ts'
 import { jobWire } from '../../aem/protocol/index.ts'
 import { decode, encode } from '../../node/codec/index.ts'
-import { dialBackWire } from '../../node/net/dial-back.ts'
-import { CREDENTIALS_BYTES_MAX } from '../../node/net/admission.ts'
-import { validateJobValue } from '../../node/net/directory.ts'
+import { dialBackWire } from '../../node/net/nat/dial-back.ts'
+import { CREDENTIALS_BYTES_MAX } from '../../node/net/admission/handshake.ts'
+import { validateJobValue } from '../../node/net/dht/directory.ts'
 import {
   ERROR_BYTES_MAX,
   FRAME_BYTES_MAX,
   decodeEnvelope,
   decodeError,
   encodeEnvelope,
-} from '../../node/net/envelope.ts'
-import { FrameReader } from '../../node/net/frame.ts'
-import { JOIN_BYTES_MAX } from '../../node/net/join.ts'
-import { TUNNEL_HEAD_BYTES_MAX } from '../../node/net/tunnel.ts'
+} from '../../node/net/framing/envelope.ts'
+import { FrameReader } from '../../node/net/framing/frame.ts'
+import { JOIN_BYTES_MAX } from '../../node/net/admission/join.ts'
+import { TUNNEL_HEAD_BYTES_MAX } from '../../node/net/streams/tunnel.ts'
 import { readAuthority } from '../../node/vo/check.ts'
 import { drawPeerId } from '../../sim/engine/peer-ids.ts'
 import { SimulatedCrypto } from '../../sim/engine/crypto.ts'

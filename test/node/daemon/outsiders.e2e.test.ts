@@ -9,8 +9,8 @@ import { encode } from '../../../node/codec/index.ts'
 import { generateKey, loadKey, rawPrivateKey } from '../../../node/keys/index.ts'
 import { Authority, foundAuthority } from '../../../node/vo/authority.ts'
 import { readAuthority } from '../../../node/vo/check.ts'
-import { UNADMITTED_MS } from '../../../node/net/gate.ts'
-import { Exchange } from '../../../node/net/exchange.ts'
+import { UNADMITTED_MS } from '../../../node/net/admission/gate.ts'
+import { Exchange } from '../../../node/net/framing/exchange.ts'
 import { CERTIFICATE_MS } from '../../../overlay/index.ts'
 import { DaemonClient } from '../../support/daemon.ts'
 import { Machine, until } from '../../support/machine.ts'
@@ -75,7 +75,7 @@ async function refusalOf(certificate: Uint8Array, key?: Uint8Array): Promise<unk
   )
 }
 
-/** Open to anybody, and why: see node/net/gate.ts; how a relay serves strangers: node/net/strangers.ts. */
+/** Open to anybody, and why: see node/net/admission/gate.ts; how a relay serves strangers: node/net/admission/join-relay.ts. */
 const OPEN = [
   '/ipfs/id/1.0.0',
   '/ipfs/id/push/1.0.0',

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { openDataDirectory, type DataDirectory } from '../../../node/data/index.ts'
-import { Keepsakes } from '../../../node/daemon/kept.ts'
+import { Keepsakes } from '../../../node/daemon/state-store.ts'
 import { SelfDescription } from '../../../node/daemon/self-description.ts'
 import type { Log } from '../../../overlay/contract/index.ts'
 

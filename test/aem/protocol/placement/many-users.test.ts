@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { publicEvent, type JobId } from '../../../../aem/protocol/index.ts'
 import { encode } from '../../../../node/codec/index.ts'
-import { EVENT_BYTES_MAX, TOPICS, TOPICS_COUNT, topicOf } from '../../../../node/net/topics.ts'
+import { EVENT_BYTES_MAX, TOPICS, TOPICS_COUNT, topicOf } from '../../../../node/net/pubsub/topics.ts'
 import type { Plain } from '../../../../overlay/index.ts'
 import { JobGrid, USER } from '../job-grid.ts'
 import { FINALLY } from '../../../../sim/jobs/index.ts'

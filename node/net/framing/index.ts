@@ -1,0 +1,11 @@
+export {
+  BODY_BYTES_MAX,
+  decodeEnvelope,
+  decodeError,
+  encodeEnvelope,
+  encodeError,
+  FRAME_BYTES_MAX,
+  type Envelope,
+} from './envelope.ts'
+export { Exchange } from './exchange.ts'
+export { FrameStream } from './frame.ts'

@@ -1,0 +1,1 @@
+export { Driver, GRID_PROTOCOL } from './driver.ts'

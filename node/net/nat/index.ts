@@ -1,0 +1,1 @@
+export { Reachability } from './reachability.ts'

@@ -1,0 +1,12 @@
+import type { PeerId as Libp2pPeerId } from '@libp2p/interface'
+
+export interface ReservedDetail {
+  readonly relay: Libp2pPeerId
+  readonly details: { readonly reservation: { readonly addrs: readonly Uint8Array[] } }
+}
+
+/** What is used of the store of reservations in libp2p's transport. */
+export interface ReservationStore extends EventTarget {
+  addRelay(relay: Libp2pPeerId, type: 'configured'): Promise<ReservedDetail>
+  cancelReservations(): void
+}

@@ -1,0 +1,60 @@
+import { connect, createServer, type AddressInfo, type Server, type Socket } from 'node:net'
+import { once } from 'node:events'
+import type { Connection, Libp2p } from '@libp2p/interface'
+import { multiaddr } from '@multiformats/multiaddr'
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import { Counters } from '../../../../node/net/base/counters.ts'
+import { Pulse } from '../../../../node/net/connections/keepalive.ts'
+import { makeOutsider } from '../outsider.ts'
+
+/** Two nodes, and a cable between them that can be cut so that neither notices. */
+
+const counters = new Counters()
+const pulse = new Pulse(counters)
+const sockets: Socket[] = []
+let server: Server
+let [one, other]: readonly (Libp2p | undefined)[] = []
+
+beforeAll(async () => {
+  ;[one, other] = [await makeOutsider(), await makeOutsider()]
+  const port = Number(/\/tcp\/(\d+)/.exec(other.getMultiaddrs()[0]!.toString())![1])
+  server = createServer((near) => {
+    const far = connect(port, '127.0.0.1')
+    sockets.push(near, far)
+    near.pipe(far).pipe(near)
+    for (const socket of [near, far]) socket.on('error', () => socket.destroy())
+  })
+  server.listen(0, '127.0.0.1')
+  await once(server, 'listening')
+})
+afterAll(async () => {
+  await Promise.all([one?.stop(), other?.stop()])
+  for (const socket of sockets) socket.destroy()
+  server.close()
+})
+
+async function dial(): Promise<Connection> {
+  const { port } = server.address() as AddressInfo
+  return await one!.dial(multiaddr(`/ip4/127.0.0.1/tcp/${port}/p2p/${other!.peerId.toString()}`), { force: true })
+}
+
+test('a connection stays with more pings under way than the other side allows', async () => {
+  const connection = await dial()
+  const pings = Array.from({ length: 4 }, () => connection.newStream('/ipfs/ping/1.0.0', { maxOutboundStreams: 8 }))
+  const open = (await Promise.allSettled(pings)).filter(({ status }) => status === 'fulfilled')
+  expect(open.length).toBeGreaterThan(0)
+  await pulse.feel([connection], 600_000)
+  expect(connection.status).toBe('open')
+  expect(counters.get('gate_silent_connections')).toBe(0)
+  await connection.close()
+})
+
+test('a connection that answers stays, one that carries nothing any more is ended in time', async () => {
+  const connection = await dial()
+  await pulse.feel([connection], 600_000)
+  expect(connection.status).toBe('open')
+  for (const socket of sockets) socket.unpipe().pause()
+  await Promise.all([pulse.feel([connection], 600_000), pulse.feel([connection], 200)])
+  expect(connection.status).not.toBe('open')
+  expect(counters.get('gate_silent_connections')).toBe(1)
+})

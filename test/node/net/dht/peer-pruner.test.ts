@@ -1,0 +1,67 @@
+import { peerIdFromString } from '@libp2p/peer-id'
+import { multiaddr } from '@multiformats/multiaddr'
+import { createLibp2p } from 'libp2p'
+import { afterEach, expect, test, vi } from 'vitest'
+import { createRuntime, generateKey } from '../../../../node/keys/index.ts'
+import { CACHED_MS } from '../../../../node/net/dht/peer-cache.ts'
+import { NO_PEER_EXPIRY, PeerPruner } from '../../../../node/net/dht/peer-pruner.ts'
+import { MemoryLog, TestGrid, until, wordAdmission, type TestNode } from '../grid.ts'
+
+const DAY_MS = 86_400_000
+const grid = new TestGrid()
+const newcomers = new TestGrid()
+
+afterEach(async () => {
+  vi.useRealTimers()
+  vi.restoreAllMocks()
+  await Promise.all([grid.stop(), newcomers.stop()])
+})
+
+/** Moves the wall clock by `ms`, and the monotonic clock far enough to empty the peer cache. Both keep running. */
+function moveClock(ms: number): void {
+  const monotonic = performance.now.bind(performance)
+  vi.useFakeTimers({ toFake: ['Date'], now: Date.now() + ms, shouldAdvanceTime: true })
+  vi.spyOn(performance, 'now').mockImplementation(() => monotonic() + CACHED_MS)
+}
+
+test('DHT lookups still find peers after five days', async () => {
+  const admission = wordAdmission('friend', { untilMs: () => Date.now() + 20 * DAY_MS })
+  for (let count = 0; count < 3; count++) await grid.add({ admission })
+  const [first, ...others] = grid.nodes as [TestNode, ...TestNode[]]
+  for (const left of grid.nodes) for (const right of grid.nodes) await left.network.connect(right.network.self)
+  await until('the routing tables are full', () =>
+    grid.nodes.every(({ network }) => network.metrics()['dht_table_peers_count'] === 2),
+  )
+
+  moveClock(5 * DAY_MS)
+
+  // The newcomer is introduced to one node only, and has to get the addresses of the others from its DHT answers.
+  const { network } = await newcomers.add({ admission })
+  network.know(first.network.self, first.network.addresses())
+  await network.connect(first.network.self)
+  await until('the newcomer has found the other nodes', async () => {
+    await network.directory.findControllers(network.self, { timeoutMs: 5_000 })
+    return network.connected().length === 3
+  })
+  expect(network.connected()).toEqual(expect.arrayContaining(others.map((other) => other.network.self)))
+})
+
+test('deletes a peer that is unused in two sweeps, and drops the former addresses of a peer in use', async () => {
+  const { peerStore: store } = await createLibp2p({ start: false, peerStore: NO_PEER_EXPIRY })
+  const used = peerIdFromString(createRuntime(generateKey()).self)
+  const unused = peerIdFromString(createRuntime(generateKey()).self)
+  const [former, current] = [multiaddr('/ip4/127.0.0.1/tcp/1'), multiaddr('/ip4/127.0.0.1/tcp/2')]
+  for (const peer of [used, unused]) await store.merge(peer, { multiaddrs: [former, current] })
+  const pruner = new PeerPruner({
+    store,
+    log: new MemoryLog(),
+    isInUse: async (peer) => peer.equals(used),
+    currentAddresses: () => [current.encapsulate(`/p2p/${used.toString()}`)],
+  })
+
+  await pruner.sweep()
+  expect(await store.has(unused)).toBe(true)
+  await pruner.sweep()
+  expect(await store.has(unused)).toBe(false)
+  expect((await store.get(used)).addresses.map((address) => String(address.multiaddr))).toEqual([String(current)])
+})
