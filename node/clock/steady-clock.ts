@@ -11,27 +11,27 @@ export class SteadyClock {
   readonly #clocks: SystemClocks
   readonly #listeners = new Set<() => void>()
   /** What the machine had slept, or was up before the monotonic clock began, when this clock did. */
-  readonly #beforeMs: number
+  readonly #offsetMs: number
   #sleptMs = 0
-  #lookedMs: number
+  #sampledMs: number
   #timer: NodeJS.Timeout | undefined
 
   constructor(clocks: SystemClocks) {
     this.#clocks = clocks
-    this.#lookedMs = clocks.awakeMs()
-    this.#beforeMs = (clocks.upMs?.() ?? 0) - this.#lookedMs
+    this.#sampledMs = clocks.awakeMs()
+    this.#offsetMs = (clocks.upMs?.() ?? 0) - this.#sampledMs
   }
 
   get nowMs(): number {
     const awakeMs = this.#clocks.awakeMs()
-    if (awakeMs - this.#lookedMs >= LOOK_MS) this.#look(awakeMs)
+    if (awakeMs - this.#sampledMs >= SAMPLE_MS) this.#sampleUptime(awakeMs)
     return awakeMs + this.#sleptMs
   }
 
   /** Tells when time has leapt because the machine slept. Returns how to stop. */
-  onLeap(listener: () => void): () => void {
+  onJump(listener: () => void): () => void {
     this.#listeners.add(listener)
-    this.#timer ??= setInterval(() => this.nowMs, TURN_MS).unref()
+    this.#timer ??= setInterval(() => this.nowMs, POLL_MS).unref()
     return () => {
       this.#listeners.delete(listener)
       if (this.#listeners.size > 0) return
@@ -40,11 +40,11 @@ export class SteadyClock {
     }
   }
 
-  #look(awakeMs: number): void {
-    this.#lookedMs = awakeMs
+  #sampleUptime(awakeMs: number): void {
+    this.#sampledMs = awakeMs
     const upMs = this.#clocks.upMs?.()
     if (upMs === undefined) return
-    const sleptMs = upMs - awakeMs - this.#beforeMs
+    const sleptMs = upMs - awakeMs - this.#offsetMs
     if (sleptMs - this.#sleptMs < SLEPT_MS_MIN) return
     this.#sleptMs = sleptMs
     for (const listener of this.#listeners) listener()
@@ -59,9 +59,9 @@ export interface SystemClocks {
 }
 
 /** Between two looks at most: for so long after it woke a machine may believe that it did not sleep. */
-const LOOK_MS = 250
+const SAMPLE_MS = 250
 /** How often somebody looks who waits for nothing else. */
-const TURN_MS = 1_000
+const POLL_MS = 1_000
 /** Less is what the two clocks differ by in their reading. */
 const SLEPT_MS_MIN = 1_000
 

@@ -14,17 +14,17 @@ import {
 } from '../surface/index.ts'
 import type { Intake } from './intake.ts'
 
-export interface WaysIn {
+export interface ApiListeners {
   /** URL of the loopback way. */
   readonly api: string
   close(): Promise<void>
 }
 
 /** Opens the surface: to this user by the socket, to programs on loopback that know the token, to nodes by libp2p. */
-export async function openWaysIn(
+export async function openApiListeners(
   surface: Surface,
   parts: { data: DataDirectory; network: Network; intake: Intake; apiPort: number; log: Log },
-): Promise<WaysIn> {
+): Promise<ApiListeners> {
   const { data, network, intake, apiPort, log } = parts
   const listener = (admit: (request: IncomingMessage) => Caller): NodeListener =>
     intake.guard(nodeListener(surface, admit, log))
@@ -35,7 +35,7 @@ export async function openWaysIn(
     const socket = await listenOnSocket(
       data.file(SOCKET_NAME),
       listener(() => ({ via: 'socket' })),
-      { isPatient: true },
+      { allowSlowUploads: true },
     )
     network.serveHttp(listener((request) => ({ via: 'peer', peer: callerOf(request) })))
     return {

@@ -24,7 +24,7 @@ import {
 } from '../../overlay/index.ts'
 import type { DataDirectory } from '../data/index.ts'
 import type { Network } from '../net/index.ts'
-import { PublicationStore, type KeptPublication, type Owner } from './publications.ts'
+import { PublicationStore, type StoredPublication, type Owner } from './publications.ts'
 
 /** Publications of one unit of a job; an array of a thousand units has enough. */
 const PER_UNIT_COUNT_MAX = 16
@@ -49,10 +49,10 @@ export class DaemonApplications {
   readonly #parts: ApplicationParts
   readonly #directory: Applications
   readonly #store: PublicationStore
-  readonly #kept = new Map<string, KeptPublication>()
+  readonly #publications = new Map<string, StoredPublication>()
   #known: { readonly atMs: number; readonly ids: readonly PeerId[] } = { atMs: -Infinity, ids: [] }
   /** Of units that ran when the daemon ended, and have not been heard of since. */
-  #waiting: KeptPublication[] = []
+  #unadopted: StoredPublication[] = []
 
   private constructor(parts: ApplicationParts) {
     this.#parts = parts
@@ -64,7 +64,7 @@ export class DaemonApplications {
         closest: (key, count) =>
           network.closest(key, {
             count,
-            known: this.#living(),
+            known: this.#liveNodes(),
             except: (peer) => isGone(discovery.get(peer)?.state),
           }),
         isGone: (peer) => isGone(discovery.get(peer)?.state),
@@ -79,9 +79,9 @@ export class DaemonApplications {
   /** Serves the directory, and goes on with what an earlier life of this daemon published. */
   static async start(parts: ApplicationParts): Promise<DaemonApplications> {
     const applications = new DaemonApplications(parts)
-    for (const kept of await applications.#store.list())
-      if (kept.owner.type === 'node') applications.#resume(kept)
-      else applications.#waiting.push(kept)
+    for (const stored of await applications.#store.list())
+      if (stored.owner.type === 'node') applications.#resume(stored)
+      else applications.#unadopted.push(stored)
     return applications
   }
 
@@ -131,27 +131,27 @@ export class DaemonApplications {
 
   /** A unit that ran before this daemon started still runs: what it published is published again. */
   adopt(unit: string): void {
-    const isOfUnit = ({ owner }: KeptPublication): boolean => owner.type === 'unit' && owner.unit === unit
-    for (const kept of this.#waiting.filter(isOfUnit)) this.#resume(kept)
-    this.#waiting = this.#waiting.filter((kept) => !isOfUnit(kept))
+    const isOfUnit = ({ owner }: StoredPublication): boolean => owner.type === 'unit' && owner.unit === unit
+    for (const stored of this.#unadopted.filter(isOfUnit)) this.#resume(stored)
+    this.#unadopted = this.#unadopted.filter((stored) => !isOfUnit(stored))
   }
 
   /** Every unit that still runs has been adopted: the others have ended. */
-  async forgetOthers(): Promise<void> {
-    for (const kept of this.#waiting.splice(0))
-      await this.#takeBack(kept).catch((error: unknown) => {
-        this.#parts.log.warn({ application: kept.fields.name, error }, 'an old publication could not be taken back')
+  async withdrawOrphans(): Promise<void> {
+    for (const stored of this.#unadopted.splice(0))
+      await this.#withdraw(stored).catch((error: unknown) => {
+        this.#parts.log.warn({ application: stored.fields.name, error }, 'an old publication could not be taken back')
       })
   }
 
   /** Takes back all that an owner published. */
   async end(owner: Owner): Promise<void> {
-    const own = [...this.#kept.values()].filter((kept) => isSame(kept.owner, owner))
-    await Promise.all(own.map((kept) => this.#takeBack(kept)))
+    const own = [...this.#publications.values()].filter((stored) => isSame(stored.owner, owner))
+    await Promise.all(own.map((stored) => this.#withdraw(stored)))
   }
 
   /** Nodes that are not known to be gone. Looked up anew after a moment: sixteen shards may ask at once, each second. */
-  #living(): readonly PeerId[] {
+  #liveNodes(): readonly PeerId[] {
     const { discovery, network } = this.#parts
     const { nowMs } = network.runtime
     if (nowMs - this.#known.atMs >= KNOWN_MS)
@@ -169,81 +169,81 @@ export class DaemonApplications {
       ttlMs: publication.ttlMs ?? APPLICATION_TTL_MS_DEFAULT,
     })
     this.#requireOwn(fields, owner)
-    const kept: KeptPublication = { fields, owner, ...(statement !== undefined && { statement }) }
-    const replaced = this.#kept.get(keyOf(fields))
+    const stored: StoredPublication = { fields, owner, ...(statement !== undefined && { statement }) }
+    const replaced = this.#publications.get(keyOf(fields))
     try {
-      return applicationOf(await this.#tell(kept))
+      return applicationOf(await this.#announce(stored))
     } catch (thrown) {
       // Where only nobody has taken it yet, they will be told again; all else leaves what was.
-      if (asRoostError(thrown).code !== 'RECORD_REFUSED') this.#forget(kept, replaced)
+      if (asRoostError(thrown).code !== 'RECORD_REFUSED') this.#rollBack(stored, replaced)
       throw thrown
     } finally {
-      await this.#keep(kept)
+      await this.#persist(stored)
     }
   }
 
   async #remove(name: string, instance: string | undefined, owner: Owner): Promise<void> {
-    const named = [...this.#kept.values()].filter(
+    const named = [...this.#publications.values()].filter(
       ({ fields }) => fields.name === name && (instance === undefined || fields.instance === instance),
     )
     if (named.length === 0)
       throw new RoostError('APPLICATION_NOT_FOUND', `this node does not publish ${name}`, {
         hint: '`roost app find` shows which node does; it is removed there',
       })
-    const own = named.filter((kept) => owner.type === 'node' || isSame(kept.owner, owner))
+    const own = named.filter((stored) => owner.type === 'node' || isSame(stored.owner, owner))
     if (own.length === 0) throw new RoostError('DENIED', `${name} was published by somebody else`)
-    await Promise.all(own.map((kept) => this.#takeBack(kept)))
+    await Promise.all(own.map((stored) => this.#withdraw(stored)))
   }
 
   #requireOwn(fields: PublicationFields, owner: Owner): void {
-    const known = this.#kept.get(keyOf(fields))
+    const known = this.#publications.get(keyOf(fields))
     if (known !== undefined && owner.type !== 'node' && !isSame(known.owner, owner))
       throw new RoostError('CONFLICT', `${fields.name} is published here by somebody else`, {
         hint: 'choose another name or another instance',
       })
     if (known !== undefined || owner.type !== 'unit') return
-    const ofUnit = [...this.#kept.values()].filter((kept) => isSame(kept.owner, owner))
+    const ofUnit = [...this.#publications.values()].filter((stored) => isSame(stored.owner, owner))
     if (ofUnit.length >= PER_UNIT_COUNT_MAX)
       throw new RoostError('BUSY', `a unit publishes at most ${PER_UNIT_COUNT_MAX} applications`)
   }
 
-  async #tell(kept: KeptPublication): Promise<SignedApplicationRecord> {
-    const { fields, owner, statement } = kept
-    this.#kept.set(keyOf(fields), kept)
+  async #announce(stored: StoredPublication): Promise<SignedApplicationRecord> {
+    const { fields, owner, statement } = stored
+    this.#publications.set(keyOf(fields), stored)
     return await this.#directory.publish(fields, {
       ...(owner.type === 'unit' && { job: owner.job }),
       ...(statement !== undefined && { statement }),
     })
   }
 
-  #resume(kept: KeptPublication): void {
-    const { fields, owner, statement } = kept
-    this.#tell(kept).catch((error: unknown) => {
+  #resume(stored: StoredPublication): void {
+    const { fields, owner, statement } = stored
+    this.#announce(stored).catch((error: unknown) => {
       this.#parts.log.warn(
         { application: fields.name, error },
         'a publication of an earlier life was not taken at once',
       )
       // One that no node took is told again and again.
       if (asRoostError(error).code === 'RECORD_REFUSED') return
-      this.#kept.delete(keyOf(fields))
+      this.#publications.delete(keyOf(fields))
       // The member's certificate may have ended meanwhile: the node alone goes on saying it.
       if (statement !== undefined) this.#resume({ fields, owner })
     })
   }
 
   /** A plugin publishes anew when it starts; what else is published now is to be published after a restart. */
-  async #keep(kept: KeptPublication): Promise<void> {
-    const isPublished = this.#kept.get(keyOf(kept.fields)) === kept
-    if (isPublished && kept.owner.type !== 'plugin') await this.#store.put(kept)
+  async #persist(stored: StoredPublication): Promise<void> {
+    const isPublished = this.#publications.get(keyOf(stored.fields)) === stored
+    if (isPublished && stored.owner.type !== 'plugin') await this.#store.put(stored)
   }
 
-  #forget({ fields }: KeptPublication, replaced: KeptPublication | undefined): void {
-    if (replaced === undefined) this.#kept.delete(keyOf(fields))
-    else this.#kept.set(keyOf(fields), replaced)
+  #rollBack({ fields }: StoredPublication, replaced: StoredPublication | undefined): void {
+    if (replaced === undefined) this.#publications.delete(keyOf(fields))
+    else this.#publications.set(keyOf(fields), replaced)
   }
 
-  async #takeBack({ fields, owner, statement }: KeptPublication): Promise<void> {
-    this.#kept.delete(keyOf(fields))
+  async #withdraw({ fields, owner, statement }: StoredPublication): Promise<void> {
+    this.#publications.delete(keyOf(fields))
     await this.#store.delete(fields)
     await this.#directory.withdraw({
       ...fields,

@@ -18,7 +18,7 @@ import type {
   PolicyReport,
   Status,
 } from '../surface/index.ts'
-import { checkHealth, type Checked } from './health.ts'
+import { checkHealth, type HealthDependencies } from './health.ts'
 import type { MaintenancePlan } from './maintenance.ts'
 import { describeReach } from './net-check.ts'
 import type { SelfDescription } from './self-description.ts'
@@ -32,7 +32,7 @@ const INVITE_MS_MAX = 10_000
 /** How long a node may take to say what it measures now. */
 const LIVE_MS_MAX = 2_000
 
-export interface CoreDependencies extends Checked {
+export interface CoreDependencies extends HealthDependencies {
   readonly self: SelfDescription
   readonly maintenance: MaintenancePlan
   readonly policy: GridPolicy
@@ -115,12 +115,12 @@ export class DaemonCore implements Core {
 
   async invite(signed: Uint8Array): Promise<Invite> {
     const { vo } = this.#parts
-    if (!vo.isAuthority) return this.#inviteElsewhere(signed)
+    if (!vo.isAuthority) return this.#forwardInvite(signed)
     const statement = parseSignedStatement(decode(signed, { bytesMax: INVITE_BYTES_MAX }))
     vo.trust.check(statement, 'vo.invite', { fresh: true })
     const { ttlMs } = (statement.statement.body ?? {}) as { ttlMs?: unknown }
     return vo.issueTicket({
-      addresses: this.#addressesForStrangers(),
+      addresses: this.#ticketAddresses(),
       ...(typeof ttlMs === 'number' && { ttlMs }),
     })
   }
@@ -137,12 +137,12 @@ export class DaemonCore implements Core {
 
   async drain(request: MaintenanceRequest): Promise<MaintenanceWindows> {
     await this.#parts.maintenance.add(request)
-    return this.#tellMaintenance()
+    return this.#publishMaintenance()
   }
 
   async undrain(): Promise<MaintenanceWindows> {
     await this.#parts.maintenance.end()
-    return this.#tellMaintenance()
+    return this.#publishMaintenance()
   }
 
   policy(): PolicyReport {
@@ -171,14 +171,14 @@ export class DaemonCore implements Core {
   }
 
   /** Others too: jobs that wait come to a node that has changed. */
-  #tellMaintenance(): MaintenanceWindows {
+  #publishMaintenance(): MaintenanceWindows {
     const { discovery, self, maintenance } = this.#parts
     discovery.update({ attributes: self.attributes() })
     return { windows: [...maintenance.windows()] }
   }
 
   /** Those over relays come first where there are any: this node cannot be dialed then, but for those who share its network. */
-  #addressesForStrangers(): readonly string[] {
+  #ticketAddresses(): readonly string[] {
     const addresses = this.#parts.network.addresses()
     if (addresses.length > 0) return addresses
     throw new RoostError(
@@ -190,7 +190,7 @@ export class DaemonCore implements Core {
     )
   }
 
-  async #inviteElsewhere(signed: Uint8Array): Promise<Invite> {
+  async #forwardInvite(signed: Uint8Array): Promise<Invite> {
     const { vo, network } = this.#parts
     try {
       const response = await network.peerFetch(vo.authorityPeer)('http://authority/invites', {

@@ -17,16 +17,16 @@ import { startDiscovery } from './discovery.ts'
 import { enterGrid } from './grid.ts'
 import { Intake } from './intake.ts'
 import { JobSockets } from './job-sockets.ts'
-import { Keepsakes } from './state-store.ts'
+import { NodeStateStore } from './state-store.ts'
 import { MaintenancePlan } from './maintenance.ts'
 import { observe } from './observe.ts'
 import type { DaemonOptions } from './options.ts'
 import { startPlugins } from './plugins.ts'
 import { SelfDescription } from './self-description.ts'
-import { startTidying } from './idle-gc.ts'
+import { startIdleGc } from './idle-gc.ts'
 import { Tunnels } from './tunnels.ts'
-import { startUpkeep } from './periodic-tasks.ts'
-import { openWaysIn, type WaysIn } from './api-listeners.ts'
+import { startPeriodicTasks } from './periodic-tasks.ts'
+import { openApiListeners, type ApiListeners } from './api-listeners.ts'
 
 /** How long goodbyes may travel before the connections go. */
 const GOODBYE_MS = 300
@@ -59,11 +59,11 @@ export interface Daemon {
  * ended again, and the failure is thrown as it is.
  */
 export async function startDaemon(options: DaemonOptions, dependencies: DaemonDependencies): Promise<Daemon> {
-  const ends: (() => void | Promise<void>)[] = []
+  const cleanups: (() => void | Promise<void>)[] = []
   try {
-    return await start(options, dependencies, ends)
+    return await start(options, dependencies, cleanups)
   } catch (error) {
-    await endAll(ends, dependencies.log)
+    await runCleanups(cleanups, dependencies.log)
     throw error
   }
 }
@@ -71,42 +71,42 @@ export async function startDaemon(options: DaemonOptions, dependencies: DaemonDe
 async function start(
   options: DaemonOptions,
   dependencies: DaemonDependencies,
-  ends: (() => void | Promise<void>)[],
+  cleanups: (() => void | Promise<void>)[],
 ): Promise<Daemon> {
   const { log } = dependencies
   const startedAtMs = Date.now()
   const data = await openDataDirectory(options.dataDir)
-  ends.push(() => data.close())
+  cleanups.push(() => data.close())
   const nodeKey = await loadOrCreateKey(data.file('node.key'))
   const runtime = createRuntime(nodeKey)
   const { vo, network, contacts } = await enterGrid(options, { data, nodeKey, runtime, log })
-  ends.push(() => network.stop())
+  cleanups.push(() => network.stop())
 
-  const keepsakes = new Keepsakes(data, log)
+  const stateStore = new NodeStateStore(data, log)
   const policy = new GridPolicy(
-    { vo, network, keep: (charter) => keepsakes.keepCharter(charter), log },
-    await keepsakes.charter(),
+    { vo, network, keep: (signedPolicy) => stateStore.savePolicy(signedPolicy), log },
+    await stateStore.charter(),
   )
-  const maintenance = new MaintenancePlan(keepsakes, runtime)
+  const maintenance = new MaintenancePlan(stateStore, runtime)
   await maintenance.load()
-  const self = new SelfDescription(keepsakes, options, maintenance)
+  const self = new SelfDescription(stateStore, options, maintenance)
   await self.load()
-  const discovery = await startDiscovery({ name: options.name, contacts, self, keepsakes, network, log })
-  ends.push(() => keepsakes.keepDiscovery(discovery.kept()))
+  const discovery = await startDiscovery({ name: options.name, contacts, self, stateStore, network, log })
+  cleanups.push(() => stateStore.saveDiscovery(discovery.kept()))
   discovery.offer('node', () => measureDynamic({ dataDir: data.path, production: !maintenance.isOn }))
   const sensors = new Sensors(options.sensors, { discovery, log })
-  ends.push(() => sensors.stop())
-  ends.push(startUpkeep({ discovery, network, vo, self, log }))
+  cleanups.push(() => sensors.stop())
+  cleanups.push(startPeriodicTasks({ discovery, network, vo, self, log }))
 
   const applications = await DaemonApplications.start({ data, network, discovery, trust: vo.trust, log })
-  ends.push(() => applications.stop())
+  cleanups.push(() => applications.stop())
   const groups = new DaemonGroups({
     network,
     applications: applications.of({ type: 'plugin', plugin: GROUPS_OWNER }),
     database: await GroupDatabase.open(data.file('groups'), log),
     log,
   })
-  ends.push(() => groups.stop())
+  cleanups.push(() => groups.stop())
   const tunnels = new Tunnels({
     network,
     vo: vo.fingerprint,
@@ -114,7 +114,7 @@ async function start(
     published: () => applications.published(),
     resolve: (name, options) => applications.resolve(name, options),
   })
-  ends.push(() => tunnels.stop())
+  cleanups.push(() => tunnels.stop())
   const served = Promise.withResolvers<Surface>()
   const jobSockets = new JobSockets(applications, served.promise, log)
 
@@ -136,12 +136,12 @@ async function start(
       log,
     },
   })
-  ends.push(() => plugins.stop())
-  void applications.forgetOthers()
+  cleanups.push(() => plugins.stop())
+  void applications.withdrawOrphans()
   observe(metrics, { network, discovery, applications, groups })
 
   const intake = new Intake()
-  let waysIn: WaysIn | undefined
+  let listeners: ApiListeners | undefined
   const core = new DaemonCore({
     discovery,
     network,
@@ -152,7 +152,7 @@ async function start(
     policy,
     sensors,
     stop: dependencies.onStop,
-    about: { version: dependencies.version, dataDir: data.path, startedAtMs, api: () => waysIn?.api ?? '' },
+    about: { version: dependencies.version, dataDir: data.path, startedAtMs, api: () => listeners?.api ?? '' },
   })
   const surface = createSurface({
     core,
@@ -166,10 +166,10 @@ async function start(
     log,
   })
   served.resolve(surface)
-  waysIn = await openWaysIn(surface, { data, network, intake, apiPort: options.apiPort, log })
-  ends.push(() => waysIn.close())
-  ends.push(startTidying(log))
-  return runningDaemon({ options, discovery, network, vo, plugins, groups, intake, log, ends, api: waysIn.api })
+  listeners = await openApiListeners(surface, { data, network, intake, apiPort: options.apiPort, log })
+  cleanups.push(() => listeners.close())
+  cleanups.push(startIdleGc(log))
+  return runningDaemon({ options, discovery, network, vo, plugins, groups, intake, log, ends: cleanups, api: listeners.api })
 }
 
 interface RunningParts {
@@ -186,7 +186,7 @@ interface RunningParts {
 }
 
 function runningDaemon(parts: RunningParts): Daemon {
-  const { options, network, vo, log, ends, api } = parts
+  const { options, network, vo, log, ends: cleanups, api } = parts
   let stopping: Promise<void> | undefined
   return {
     id: network.self,
@@ -198,7 +198,7 @@ function runningDaemon(parts: RunningParts): Daemon {
       stopping ??= (async () => {
         await drain(parts)
         if (how === 'leave') await vo.leave()
-        await endAll(ends, log)
+        await runCleanups(cleanups, log)
       })()
       return stopping
     },
@@ -222,13 +222,13 @@ async function drain({
   discovery.leave()
   const goodbye = network.connected().length > 0 ? sleep(GOODBYE_MS) : undefined
   await Promise.all([goodbye, groups.resign(), intake.idle(DRAIN_MS_MAX)])
-  const { underWayCount } = intake
-  if (underWayCount > 0) log.warn({ underWayCount }, 'requests took too long, and are cut off')
+  const { inFlightCount } = intake
+  if (inFlightCount > 0) log.warn({ underWayCount: inFlightCount }, 'requests took too long, and are cut off')
 }
 
 /** The last that began ends first; what fails to end keeps nothing else from ending. */
-async function endAll(ends: (() => void | Promise<void>)[], log: Logger): Promise<void> {
-  for (const end of ends.splice(0).reverse()) {
+async function runCleanups(cleanups: (() => void | Promise<void>)[], log: Logger): Promise<void> {
+  for (const end of cleanups.splice(0).reverse()) {
     try {
       await end()
     } catch (error) {

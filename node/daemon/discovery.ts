@@ -1,8 +1,8 @@
 import { createDiscovery, DAEMON_PROBE_TIMEOUTS, type Discovery, type DiscoveryEvent } from '../../overlay/index.ts'
 import type { Log } from '../../overlay/contract/index.ts'
 import type { Network } from '../net/index.ts'
-import type { InGrid } from './grid.ts'
-import type { Keepsakes } from './state-store.ts'
+import type { JoinedGrid } from './grid.ts'
+import type { NodeStateStore } from './state-store.ts'
 import type { SelfDescription } from './self-description.ts'
 
 /**
@@ -11,18 +11,18 @@ import type { SelfDescription } from './self-description.ts'
  */
 export async function startDiscovery(parts: {
   readonly name: string
-  readonly contacts: InGrid['contacts']
+  readonly contacts: JoinedGrid['contacts']
   readonly self: SelfDescription
-  readonly keepsakes: Keepsakes
+  readonly stateStore: NodeStateStore
   readonly network: Network
   readonly log: Log
 }): Promise<Discovery> {
-  const { name, contacts, self, keepsakes, network, log } = parts
+  const { name, contacts, self, stateStore, network, log } = parts
   const discovery = createDiscovery(
     {
       host: network,
       onAddress: (peer, addresses) => network.know(peer, addresses),
-      store: (kept) => void keepsakes.keepDiscovery(kept),
+      store: (kept) => void stateStore.saveDiscovery(kept),
       onEvent: (event) => {
         if (event.type === 'refused') network.blame(event.peer, event)
         logEvent(log, event)
@@ -33,7 +33,7 @@ export async function startDiscovery(parts: {
       addresses: network.addresses(),
       attributes: self.attributes(),
       seeds: contacts.filter(({ peer }) => peer !== network.self),
-      kept: await keepsakes.discovery(),
+      kept: await stateStore.discovery(),
       sampling: { cycleMs: SHUFFLE_MS },
       membership: DAEMON_PROBE_TIMEOUTS,
     },

@@ -8,7 +8,7 @@ import { createVo, joinWithTicket, loadVo, type Vo, type VoDependencies } from '
 import type { DaemonOptions } from './options.ts'
 
 /** A node that is in a grid and on the network. */
-export interface InGrid {
+export interface JoinedGrid {
   readonly vo: Vo
   readonly network: Network
   /** Who was told of by the ticket, or holds the authority: somebody to begin with. */
@@ -23,7 +23,7 @@ export interface InGrid {
 export async function enterGrid(
   options: DaemonOptions,
   parts: { data: DataDirectory; nodeKey: Key; runtime: Runtime; log: Log },
-): Promise<InGrid> {
+): Promise<JoinedGrid> {
   const { data, nodeKey, runtime, log } = parts
   const dependencies: VoDependencies = { data, nodeKey, user: await openUser(options.userDir) }
   let vo = options.ticket === undefined ? await loadOrCreate(dependencies, options) : undefined

@@ -2,7 +2,7 @@ import { statfs } from 'node:fs/promises'
 import type { Discovery, PeerId } from '../../overlay/index.ts'
 import type { DoctorReply, Status } from '../surface/index.ts'
 import type { PluginHost } from '../host/index.ts'
-import { misfitHint, nameOf, versionsText, type Network } from '../net/index.ts'
+import { mismatchHint, nameOf, versionsText, type Network } from '../net/index.ts'
 import type { Vo } from '../vo/index.ts'
 import { checkReach } from './net-check.ts'
 import type { Sensors } from '../sensors/index.ts'
@@ -11,7 +11,7 @@ import { checkRefusals } from './refusals.ts'
 type Check = DoctorReply['checks'][number]
 
 /** The parts of a daemon that a check looks at. */
-export interface Checked {
+export interface HealthDependencies {
   readonly discovery: Discovery
   readonly network: Network
   readonly vo: Vo
@@ -34,13 +34,13 @@ const FREE_BYTES_FAIL = 16 * 1024 ** 2
 const CERTIFICATE_LEFT_MS_WARN = 3 * 24 * 3_600_000
 
 /** What the daemon can tell of itself: peers, clock, disk, certificate, plugins. Nothing is changed. */
-export async function checkHealth(parts: Checked): Promise<DoctorReply> {
+export async function checkHealth(parts: HealthDependencies): Promise<DoctorReply> {
   return {
     checks: [
       checkListening(parts),
       checkPeers(parts),
       checkReach(parts),
-      ...checkCutOffs(parts),
+      ...checkBans(parts),
       checkRefusals(parts),
       ...checkVersions(parts),
       await checkClock(parts),
@@ -52,7 +52,7 @@ export async function checkHealth(parts: Checked): Promise<DoctorReply> {
   }
 }
 
-function checkListening({ network }: Checked): Check {
+function checkListening({ network }: HealthDependencies): Check {
   const addresses = network.addresses()
   if (addresses.length > 0) return { name: 'listening', state: 'ok', detail: addresses.join(' ') }
   return {
@@ -63,7 +63,7 @@ function checkListening({ network }: Checked): Check {
   }
 }
 
-function checkPeers({ discovery, network }: Checked): Check {
+function checkPeers({ discovery, network }: HealthDependencies): Check {
   const others = discovery.list().filter(({ id }) => id !== network.self)
   const alive = others.filter(({ state }) => state === 'alive').length
   const detail = `${alive} of ${others.length} other nodes alive, ${network.connected().length} connected`
@@ -84,7 +84,7 @@ function checkPeers({ discovery, network }: Checked): Check {
 }
 
 /** Peers that this node has nothing to do with for a while, each with what it did. */
-function checkCutOffs({ discovery, network }: Checked): Check[] {
+function checkBans({ discovery, network }: HealthDependencies): Check[] {
   return network.cutOffs().map(({ peer, reason, untilMs }) => {
     const seconds = Math.max(1, Math.ceil((untilMs - network.runtime.nowMs) / 1_000))
     return {
@@ -97,16 +97,16 @@ function checkCutOffs({ discovery, network }: Checked): Check[] {
 }
 
 /** Protocols that peers speak in other versions only: what rests on one does not work with that peer. */
-function checkVersions({ discovery, network }: Checked): Check[] {
-  return network.misfits().map(({ peer, ours, theirs }) => ({
+function checkVersions({ discovery, network }: HealthDependencies): Check[] {
+  return network.mismatches().map(({ peer, ours, theirs }) => ({
     name: `versions ${discovery.get(peer)?.name ?? peer}`,
     state: 'warning',
     detail: `it speaks ${nameOf(ours[0]!)} in ${versionsText(theirs)}, this node in ${versionsText(ours)} (${peer})`,
-    hint: misfitHint(ours, theirs),
+    hint: mismatchHint(ours, theirs),
   }))
 }
 
-async function checkClock({ discovery, network }: Checked): Promise<Check> {
+async function checkClock({ discovery, network }: HealthDependencies): Promise<Check> {
   const peers = discovery
     .list()
     .filter(({ id, state }) => id !== network.self && state === 'alive')
@@ -139,7 +139,7 @@ async function clockOffsetMs(network: Network, peer: PeerId): Promise<number | u
   }
 }
 
-async function checkDisk({ about }: Checked): Promise<Check> {
+async function checkDisk({ about }: HealthDependencies): Promise<Check> {
   const { bavail, bsize } = await statfs(about.dataDir)
   const detail = `${((bavail * bsize) / 1024 ** 3).toFixed(1)} GiB free in ${about.dataDir}`
   if (bavail * bsize >= FREE_BYTES_WARN) return { name: 'disk', state: 'ok', detail }
@@ -147,7 +147,7 @@ async function checkDisk({ about }: Checked): Promise<Check> {
   return { name: 'disk', state, detail, hint: 'free some space: nothing new is taken on when the disk is full' }
 }
 
-function checkCertificate({ vo }: Checked): Check {
+function checkCertificate({ vo }: HealthDependencies): Check {
   const leftMs = vo.expiresAtMs - Date.now()
   const detail = `good until ${new Date(vo.expiresAtMs).toISOString()}`
   if (leftMs > CERTIFICATE_LEFT_MS_WARN) return { name: 'certificate', state: 'ok', detail }
@@ -160,7 +160,7 @@ function checkCertificate({ vo }: Checked): Check {
 }
 
 /** That each runs, and what it says of itself. */
-function checkPlugins({ plugins }: Checked): Check[] {
+function checkPlugins({ plugins }: HealthDependencies): Check[] {
   const states = plugins
     .states()
     .map(({ name, state, error }): Check =>
@@ -177,7 +177,7 @@ function checkPlugins({ plugins }: Checked): Check[] {
   return [...states, ...settings, ...plugins.all().flatMap(({ running }) => running.checks?.() ?? [])]
 }
 
-function checkSensors({ sensors }: Checked): Check[] {
+function checkSensors({ sensors }: HealthDependencies): Check[] {
   return sensors.states.map(({ name, reading, error }) => ({
     name: `sensor ${name}`,
     state: error === undefined ? 'ok' : 'warning',

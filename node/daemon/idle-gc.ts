@@ -15,14 +15,14 @@ const BUSY_MS = 20_000
 /** The share of time that the event loop was busy since it was looked at last: above it, somebody is being served. */
 const BUSY_SHARE_MAX = 0.2
 
-export interface Tidying {
+export interface GarbageCollector {
   /** The share of time since it was asked last in which this process was busy. */
   busyShare(): number
   collect(): Promise<void>
 }
 
 /** Returns how to stop. */
-export function startTidying(log: Log, { busyShare, collect }: Tidying = ofThisProcess()): () => void {
+export function startIdleGc(log: Log, { busyShare, collect }: GarbageCollector = ofThisProcess()): () => void {
   let timer: NodeJS.Timeout
   const wait = (delayMs: number): void => {
     timer = setTimeout(() => {
@@ -35,7 +35,7 @@ export function startTidying(log: Log, { busyShare, collect }: Tidying = ofThisP
   return () => clearTimeout(timer)
 }
 
-function ofThisProcess(): Tidying {
+function ofThisProcess(): GarbageCollector {
   return { busyShare: busyShareMeter(), collect: collectGarbage }
 }
 

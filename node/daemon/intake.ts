@@ -3,7 +3,7 @@ import { RoostError } from '../../overlay/index.ts'
 import { httpStatus, type NodeListener } from '../surface/index.ts'
 
 /** What anybody may still ask of a daemon that is about to end, beside reading. */
-const LAST_PATHS: readonly string[] = ['/shutdown', '/leave']
+const SHUTDOWN_PATHS: readonly string[] = ['/shutdown', '/leave']
 
 /** Of a request that is refused so much is read, and thrown away. */
 const REFUSED_BYTES_MAX = 16_777_216
@@ -14,19 +14,19 @@ const REFUSED_BYTES_MAX = 16_777_216
  */
 export class Intake {
   readonly #idleListeners = new Set<() => void>()
-  #underWayCount = 0
+  #inFlightCount = 0
   #isClosed = false
 
   /** Requests under way, but for those that follow something: they end with the daemon, and go on elsewhere from where they were. */
-  get underWayCount(): number {
-    return this.#underWayCount
+  get inFlightCount(): number {
+    return this.#inFlightCount
   }
 
   guard(listener: NodeListener): NodeListener {
     return (request, response) => {
-      if (this.#isClosed && !mayStillCome(request)) return refuse(request, response)
+      if (this.#isClosed && !isAllowedDuringShutdown(request)) return refuse(request, response)
       if (!isFollowing(request)) {
-        this.#underWayCount++
+        this.#inFlightCount++
         response.once('close', () => this.#ended())
       }
       listener(request, response)
@@ -39,7 +39,7 @@ export class Intake {
 
   /** Resolves once nothing is under way, or after the time. */
   async idle(timeoutMs: number): Promise<void> {
-    if (this.#underWayCount === 0) return
+    if (this.#inFlightCount === 0) return
     const { promise, resolve } = Promise.withResolvers<void>()
     const timer = setTimeout(resolve, timeoutMs)
     this.#idleListeners.add(resolve)
@@ -49,13 +49,13 @@ export class Intake {
   }
 
   #ended(): void {
-    this.#underWayCount--
-    if (this.#underWayCount === 0) for (const tell of this.#idleListeners) tell()
+    this.#inFlightCount--
+    if (this.#inFlightCount === 0) for (const notify of this.#idleListeners) notify()
   }
 }
 
-function mayStillCome({ method, url = '' }: IncomingMessage): boolean {
-  return method === 'GET' || method === 'HEAD' || LAST_PATHS.includes(url)
+function isAllowedDuringShutdown({ method, url = '' }: IncomingMessage): boolean {
+  return method === 'GET' || method === 'HEAD' || SHUTDOWN_PATHS.includes(url)
 }
 
 function isFollowing({ url = '' }: IncomingMessage): boolean {

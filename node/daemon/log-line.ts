@@ -1,12 +1,12 @@
 /** What a line shows in its own place, or not at all. */
-const ELSEWHERE: ReadonlySet<string> = new Set(['level', 'time', 'name', 'msg'])
+const OMITTED_FIELDS: ReadonlySet<string> = new Set(['level', 'time', 'name', 'msg'])
 
 /**
  * An event of the log for people: what happened, then its fields as `name=value`, where JSON would bury them in quotes. The
  * stacks of errors follow on lines of their own.
  */
 export function logLine(event: Readonly<Record<string, unknown>>): string {
-  const fields = Object.entries(event).filter(([name]) => !ELSEWHERE.has(name))
+  const fields = Object.entries(event).filter(([name]) => !OMITTED_FIELDS.has(name))
   const shown = fields.map(([name, value]) => `${name}=${fieldText(value)}`)
   const stacks = fields.flatMap(([, value]) => (isError(value) ? [`\n${value.stack}`] : []))
   return [[String(event['msg'] ?? ''), ...shown].join('  '), ...stacks].join('')

@@ -1,25 +1,25 @@
 import { Mutex, RoostError, type Attributes, type Runtime } from '../../overlay/index.ts'
 import type { Maintenance, MaintenanceWindow } from '../../overlay/contract/index.ts'
 import type { MaintenanceRequest } from '../surface/index.ts'
-import type { Keepsakes } from './state-store.ts'
+import type { NodeStateStore } from './state-store.ts'
 
 /** All of them are looked at whenever it is asked whether the node takes work. */
 const WINDOWS_COUNT_MAX = 100
 
 /** When this node takes no work, as its owner said: on its disk, so that a restart takes nothing back. */
 export class MaintenancePlan implements Maintenance {
-  readonly #keepsakes: Pick<Keepsakes, 'maintenance' | 'keepMaintenance'>
+  readonly #stateStore: Pick<NodeStateStore, 'maintenance' | 'keepMaintenance'>
   readonly #runtime: Pick<Runtime, 'wallMs'>
   #windows: readonly MaintenanceWindow[] = []
   readonly #mutex = new Mutex()
 
-  constructor(keepsakes: Pick<Keepsakes, 'maintenance' | 'keepMaintenance'>, runtime: Pick<Runtime, 'wallMs'>) {
-    this.#keepsakes = keepsakes
+  constructor(stateStore: Pick<NodeStateStore, 'maintenance' | 'keepMaintenance'>, runtime: Pick<Runtime, 'wallMs'>) {
+    this.#stateStore = stateStore
     this.#runtime = runtime
   }
 
   async load(): Promise<void> {
-    this.#windows = await this.#keepsakes.maintenance()
+    this.#windows = await this.#stateStore.maintenance()
   }
 
   windows(): readonly MaintenanceWindow[] {
@@ -62,7 +62,7 @@ export class MaintenancePlan implements Maintenance {
   #change(changed: (windows: readonly MaintenanceWindow[]) => readonly MaintenanceWindow[]): Promise<void> {
     return this.#mutex.run(async () => {
       const windows = changed(this.windows())
-      await this.#keepsakes.keepMaintenance(windows)
+      await this.#stateStore.saveMaintenance(windows)
       this.#windows = windows
     })
   }

@@ -2,13 +2,13 @@ import type { Discovery, PeerId } from '../../overlay/index.ts'
 import type { Network, Reach } from '../net/index.ts'
 import type { DoctorReply, NetCheck } from '../surface/index.ts'
 
-export interface NetChecked {
+export interface NetCheckDependencies {
   readonly discovery: Discovery
   readonly network: Network
 }
 
 /** How others reach this node, in words, with what to do where it could be better. */
-export function describeReach(reach: Reach, { discovery, network }: NetChecked): NetCheck {
+export function describeReach(reach: Reach, { discovery, network }: NetCheckDependencies): NetCheck {
   const nameOf = (id: PeerId): string => discovery.get(id)?.name ?? id
   const othersCount = discovery.list().filter(({ id, state }) => id !== network.self && state !== 'left').length
   const { addresses, relays, witnesses, relayedPeersCount } = reach
@@ -17,7 +17,7 @@ export function describeReach(reach: Reach, { discovery, network }: NetChecked):
   const state = isLost ? 'cut-off' : reach.state
   return {
     state,
-    ...words({ ...reach, state }, isLost, relays.map(nameOf)),
+    ...describeState({ ...reach, state }, isLost, relays.map(nameOf)),
     addresses: [...addresses],
     relays: relays.map((id) => ({ id, name: nameOf(id) })),
     relayedPeersCount,
@@ -31,7 +31,7 @@ export function describeReach(reach: Reach, { discovery, network }: NetChecked):
 }
 
 /** The same as a line of `roost doctor`. */
-export function checkReach(parts: NetChecked): DoctorReply['checks'][number] {
+export function checkReach(parts: NetCheckDependencies): DoctorReply['checks'][number] {
   const { state, detail, hint } = describeReach(parts.network.reach(), parts)
   return {
     name: 'reach',
@@ -41,7 +41,7 @@ export function checkReach(parts: NetChecked): DoctorReply['checks'][number] {
   }
 }
 
-function words(
+function describeState(
   { state, witnesses }: Pick<Reach, 'state' | 'witnesses'>,
   isLost: boolean,
   relays: readonly string[],

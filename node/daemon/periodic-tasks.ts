@@ -11,7 +11,7 @@ const MEASURE_MS = 900_000
 /** How late others hear that planned maintenance begins or ends. */
 const MAINTENANCE_MS = 5_000
 
-export interface UpkeepParts {
+export interface PeriodicTaskParts {
   readonly discovery: Discovery
   readonly network: Network
   readonly vo: Vo
@@ -20,7 +20,7 @@ export interface UpkeepParts {
 }
 
 /** What a daemon does again and again for itself. Returns how to stop. */
-export function startUpkeep(parts: UpkeepParts): () => void {
+export function startPeriodicTasks(parts: PeriodicTaskParts): () => void {
   const { discovery, network, self, log } = parts
   const every = (delayMs: number, what: string, action: () => void | Promise<void>): NodeJS.Timeout =>
     setInterval(() => {
@@ -51,7 +51,7 @@ export function startUpkeep(parts: UpkeepParts): () => void {
 }
 
 /** The authority's node is asked where it is now, else where it was when this node joined. */
-async function renew({ vo, network, discovery, log }: UpkeepParts): Promise<void> {
+async function renew({ vo, network, discovery, log }: PeriodicTaskParts): Promise<void> {
   const addresses = [...(discovery.get(vo.authorityPeer)?.addresses ?? []), ...vo.authorityAddresses]
   const isRenewed = await vo.renew(async (_, request) => (await network.requestJoin(addresses, request)).reply)
   if (isRenewed) log.info({ untilMs: vo.expiresAtMs }, 'certificate renewed')

@@ -53,7 +53,7 @@ export async function leaseHost(
   const section = dependencies.metrics.section(plugin.name)
   const undo = new Set<() => void>([section.remove])
   /** Notes how to end something; ending it by hand strikes the note. */
-  const noted = (end: () => void): (() => void) => {
+  const track = (end: () => void): (() => void) => {
     const once = (): void => {
       if (undo.delete(once)) end()
     }
@@ -71,14 +71,14 @@ export async function leaseHost(
       list: () => nodes.list(),
       get: (id) => nodes.get(id),
       find: (query, options) => nodes.find(query, options),
-      watch: (listener) => noted(nodes.watch(listener)),
-      offer: (source, read) => noted(nodes.offer(source, read)),
+      watch: (listener) => track(nodes.watch(listener)),
+      offer: (source, read) => track(nodes.offer(source, read)),
     },
     directory: directoryOf(network, applications.of({ type: 'plugin', plugin: plugin.name })),
-    groups: groups.for(noted),
+    groups: groups.for(track),
     events: {
       publish: (key, event) => network.events.publish(key, event),
-      subscribe: (key, options, listener) => noted(network.events.subscribe(key, options, listener)),
+      subscribe: (key, options, listener) => track(network.events.subscribe(key, options, listener)),
     },
     trust: dependencies.trust,
     policy: {
@@ -88,16 +88,16 @@ export async function leaseHost(
     },
     maintenance: dependencies.maintenance,
     mount(wire, protocol, onEvent) {
-      noted(() => network.unmount(wire.id))
+      track(() => network.unmount(wire.id))
       return network.mount(wire, protocol, onEvent)
     },
     serve(wire, answering) {
-      noted(() => network.unmount(wire.id))
+      track(() => network.unmount(wire.id))
       return network.serve(wire, answering)
     },
     async serveJob(path, job) {
       const socket = await dependencies.serveJob(path, job)
-      const close = noted(() => void socket.close())
+      const close = track(() => void socket.close())
       return {
         async end() {
           close()

@@ -13,7 +13,7 @@ export type Owner =
   | { readonly type: 'plugin'; readonly plugin: string }
   | { readonly type: 'unit'; readonly unit: string; readonly job: string }
 
-export interface KeptPublication {
+export interface StoredPublication {
   readonly fields: PublicationFields
   readonly owner: Owner
   readonly statement?: MemberStatement
@@ -21,19 +21,19 @@ export interface KeptPublication {
 
 /** What this node is to publish, on disk: a daemon that comes back goes on with it. */
 export class PublicationStore {
-  readonly #place: string
+  readonly #path: string
   readonly #store: Store
   readonly #log: Log
 
   constructor(data: DataDirectory, log: Log) {
-    this.#place = data.path
+    this.#path = data.path
     this.#store = data.store('applications')
     this.#log = log
   }
 
   /** All that can be read; what is damaged is left aside. */
-  async list(): Promise<readonly KeptPublication[]> {
-    const kept: KeptPublication[] = []
+  async list(): Promise<readonly StoredPublication[]> {
+    const kept: StoredPublication[] = []
     for await (const [key, bytes] of this.#store.iterator()) {
       try {
         kept.push(parse(decode(bytes, { bytesMax: PUBLICATION_BYTES_MAX })))
@@ -45,7 +45,7 @@ export class PublicationStore {
   }
 
   /** Fails with `DISK_FULL` or `STORE_FAILED`. */
-  async put(kept: KeptPublication): Promise<void> {
+  async put(kept: StoredPublication): Promise<void> {
     await this.#guarded(() => this.#store.put(keyOf(kept.fields), encode(kept as unknown as Plain), DURABLE))
   }
 
@@ -57,7 +57,7 @@ export class PublicationStore {
     try {
       await write()
     } catch (cause) {
-      throw mapDiskError(cause, this.#place)
+      throw mapDiskError(cause, this.#path)
     }
   }
 }
@@ -66,8 +66,8 @@ function keyOf({ name, instance }: Pick<PublicationFields, 'name' | 'instance'>)
   return `${name} ${instance}`
 }
 
-function parse(value: unknown): KeptPublication {
-  const { fields, owner, statement } = value as Record<keyof KeptPublication, unknown>
+function parse(value: unknown): StoredPublication {
+  const { fields, owner, statement } = value as Record<keyof StoredPublication, unknown>
   return {
     fields: checkPublication(fields),
     owner: owner as Owner,

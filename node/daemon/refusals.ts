@@ -2,10 +2,10 @@ import type { DoctorReply } from '../surface/index.ts'
 import type { Network } from '../net/index.ts'
 
 /** Reasons that are told by name, those with the highest counts; `/metrics` has all. */
-const REASONS_TOLD_COUNT_MAX = 4
+const REASONS_SHOWN_COUNT_MAX = 4
 
 /** What else of peers is refused or given up, by its counter. */
-const OTHERS: Readonly<Record<string, string>> = {
+const COUNTER_LABELS: Readonly<Record<string, string>> = {
   gate_refused_streams: 'streams of who is no member',
   gate_excess_streams: 'streams beyond the bound',
   grid_stalled_streams: 'streams that nobody read',
@@ -19,12 +19,12 @@ export function checkRefusals({ network }: { readonly network: Network }): Docto
   const metrics = network.metrics()
   const refused = Object.entries(metrics)
     .flatMap(([name, count]) => {
-      const words = /^refused_(.+)_messages$/.exec(name)?.[1] ?? OTHERS[name]
-      return words === undefined || count === 0 ? [] : [{ words: words.replaceAll('_', ' '), count }]
+      const label = /^refused_(.+)_messages$/.exec(name)?.[1] ?? COUNTER_LABELS[name]
+      return label === undefined || count === 0 ? [] : [{ label: label.replaceAll('_', ' '), count }]
     })
     .toSorted((one, other) => other.count - one.count)
-  const told = refused.slice(0, REASONS_TOLD_COUNT_MAX).map(({ words, count }) => `${words} ${count}`)
-  const more = refused.length > told.length ? ` and ${refused.length - told.length} more` : ''
-  const detail = refused.length === 0 ? 'nothing that peers sent' : `${told.join(', ')}${more}`
+  const shown = refused.slice(0, REASONS_SHOWN_COUNT_MAX).map(({ label, count }) => `${label} ${count}`)
+  const more = refused.length > shown.length ? ` and ${refused.length - shown.length} more` : ''
+  const detail = refused.length === 0 ? 'nothing that peers sent' : `${shown.join(', ')}${more}`
   return { name: 'refused', state: 'ok', detail }
 }

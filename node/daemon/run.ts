@@ -2,10 +2,10 @@ import { flushCompileCache } from 'node:module'
 import { EXIT } from '../../overlay/index.ts'
 import type { BuiltInPlugins } from '../host/index.ts'
 import { startDaemon } from './daemon.ts'
-import { giveRoomWhileBusy } from './heap-growth.ts'
+import { relaxHeapWhileBusy } from './heap-growth.ts'
 import { createLog } from './log.ts'
 import type { DaemonOptions } from './options.ts'
-import { surviveUncaught } from './uncaught-errors.ts'
+import { handleUncaughtErrors } from './uncaught-errors.ts'
 
 /** A daemon that does not end by itself within this, once told to, is ended. */
 const STOP_MS_MAX = 25_000
@@ -35,7 +35,7 @@ export async function runDaemon(
   let stop: (how: 'shutdown' | 'leave') => void = () => {}
   const asked = new Promise<'shutdown' | 'leave'>((resolve) => (stop = resolve))
   const onSignal = (): void => stop('shutdown')
-  const survival = surviveUncaught(log, () => process.exit(EXIT.failed))
+  const errorHandler = handleUncaughtErrors(log, () => process.exit(EXIT.failed))
   process.on('SIGINT', onSignal).on('SIGTERM', onSignal).on('SIGHUP', onSignal)
   let abandoning: NodeJS.Timeout | undefined
   void asked.then(() => (abandoning = setTimeout(() => process.exit(EXIT.interrupted), ABANDON_START_MS)))
@@ -45,7 +45,7 @@ export async function runDaemon(
     log.info({ id, name, grid, addresses, api }, 'ready')
     // Node.js writes it when a process ends in order, which for a daemon is in weeks, or never.
     flushCompileCache()
-    giveRoomWhileBusy()
+    relaxHeapWhileBusy()
     const how = await asked
     clearTimeout(abandoning)
     log.info({ how }, 'stopping')
@@ -55,7 +55,7 @@ export async function runDaemon(
     return EXIT.ok
   } finally {
     clearTimeout(abandoning)
-    survival.release()
+    errorHandler.release()
     process.off('SIGINT', onSignal).off('SIGTERM', onSignal).off('SIGHUP', onSignal)
   }
 }

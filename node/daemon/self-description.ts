@@ -1,12 +1,12 @@
 import { Mutex, type Attributes, type AttributeValue } from '../../overlay/index.ts'
 import { measureStatic, withLabels } from '../measure/index.ts'
-import type { Keepsakes, LabelChanges } from './state-store.ts'
+import type { NodeStateStore, LabelChanges } from './state-store.ts'
 import type { MaintenancePlan } from './maintenance.ts'
 import type { DaemonOptions } from './options.ts'
 
 /** What this node says of itself: what was measured, under the labels of the configuration, under those set since, under what maintenance says. */
 export class SelfDescription {
-  readonly #keepsakes: Keepsakes
+  readonly #stateStore: NodeStateStore
   readonly #options: Pick<DaemonOptions, 'name' | 'dataDir' | 'software' | 'labels'>
   readonly #maintenance: Pick<MaintenancePlan, 'attributes'>
   #measured: Attributes = {}
@@ -14,17 +14,17 @@ export class SelfDescription {
   readonly #mutex = new Mutex()
 
   constructor(
-    keepsakes: Keepsakes,
+    stateStore: NodeStateStore,
     options: Pick<DaemonOptions, 'name' | 'dataDir' | 'software' | 'labels'>,
     maintenance: Pick<MaintenancePlan, 'attributes'>,
   ) {
-    this.#keepsakes = keepsakes
+    this.#stateStore = stateStore
     this.#options = options
     this.#maintenance = maintenance
   }
 
   async load(): Promise<void> {
-    this.#changes = await this.#keepsakes.labels()
+    this.#changes = await this.#stateStore.labels()
     await this.measure()
   }
 
@@ -45,12 +45,12 @@ export class SelfDescription {
 
   /** On the disk first; when that fails, nothing is changed. One after another: each adds to what is there by then. */
   change(changes: LabelChanges): Promise<void> {
-    return this.#mutex.run(() => this.#keep(changes))
+    return this.#mutex.run(() => this.#persist(changes))
   }
 
-  async #keep(changes: LabelChanges): Promise<void> {
+  async #persist(changes: LabelChanges): Promise<void> {
     const now = merged(this.#changes, changes)
-    await this.#keepsakes.keepLabels(now)
+    await this.#stateStore.saveLabels(now)
     this.#changes = now
   }
 }

@@ -4,16 +4,16 @@ import { decode, encode } from '../codec/index.ts'
 import { DURABLE, mapDiskError, type DataDirectory, type Store } from '../data/index.ts'
 
 /** What a node remembers of itself; each value is small, and a damaged one is as good as none. */
-const KEPT_BYTES_MAX = 4 * 1024 * 1024
+const VALUE_BYTES_MAX = 4 * 1024 * 1024
 
 /** The daemon's own part of the database: what discovery wants back, and what its owner said while it ran. */
-export class Keepsakes {
-  readonly #place: string
+export class NodeStateStore {
+  readonly #path: string
   readonly #store: Store
   readonly #log: Log
 
   constructor(data: DataDirectory, log: Log) {
-    this.#place = data.path
+    this.#path = data.path
     this.#store = data.store('node')
     this.#log = log
   }
@@ -23,7 +23,7 @@ export class Keepsakes {
   }
 
   /** What cannot be kept is known again from others after the next start; the log says so. */
-  async keepDiscovery(kept: Plain): Promise<void> {
+  async saveDiscovery(kept: Plain): Promise<void> {
     try {
       await this.#write('discovery', kept)
     } catch (cause) {
@@ -37,7 +37,7 @@ export class Keepsakes {
   }
 
   /** Fails with `DISK_FULL` or `STORE_FAILED`. */
-  keepLabels(labels: LabelChanges): Promise<void> {
+  saveLabels(labels: LabelChanges): Promise<void> {
     return this.#write('labels', { set: labels.set, removed: labels.removed })
   }
 
@@ -46,7 +46,7 @@ export class Keepsakes {
   }
 
   /** Fails as `keepLabels` does. */
-  keepMaintenance(windows: readonly MaintenanceWindow[]): Promise<void> {
+  saveMaintenance(windows: readonly MaintenanceWindow[]): Promise<void> {
     return this.#write(
       'maintenance',
       windows.map((window) => ({ ...window })),
@@ -58,15 +58,15 @@ export class Keepsakes {
   }
 
   /** Fails as `keepLabels` does. */
-  keepCharter(charter: SignedPolicy): Promise<void> {
-    return this.#write('charter', charter)
+  savePolicy(signedPolicy: SignedPolicy): Promise<void> {
+    return this.#write('charter', signedPolicy)
   }
 
   async #read(key: string): Promise<unknown> {
     const bytes = await this.#store.get(key)
     if (bytes === undefined) return undefined
     try {
-      return decode(bytes, { bytesMax: KEPT_BYTES_MAX })
+      return decode(bytes, { bytesMax: VALUE_BYTES_MAX })
     } catch (cause) {
       this.#log.warn({ key, cause }, 'what was kept is damaged, and left aside')
       return undefined
@@ -77,7 +77,7 @@ export class Keepsakes {
     try {
       await this.#store.put(key, encode(value), DURABLE)
     } catch (cause) {
-      throw mapDiskError(cause, this.#place)
+      throw mapDiskError(cause, this.#path)
     }
   }
 }

@@ -12,7 +12,7 @@ import {
 const CONNECT_MS = 5_000
 
 /** Who asks for a tunnel, as the connection has proved, and to what. */
-export interface TunnelAsked {
+export interface TunnelAccess {
   readonly peer: PeerId
   readonly record: SignedApplicationRecord['record']
   readonly vo: string
@@ -22,7 +22,7 @@ export interface TunnelAsked {
  * Who may connect: nodes that the VO has admitted, to what is published under it. The gate has let in nobody else; a finer policy has its
  * place here. Throws `DENIED`.
  */
-export function requireMayConnect({ record, vo }: TunnelAsked): void {
+export function requireMayConnect({ record, vo }: TunnelAccess): void {
   if (record.vo !== vo) throw new RoostError('DENIED', `${record.name} is published in another grid`)
 }
 
@@ -46,7 +46,7 @@ export async function connectToEndpoint(
   requireMayConnect({ peer, record: signed.record, vo })
   const { hostname, port } = new URL(address)
   const host = hostname.replace(/^\[|\]$/g, '')
-  if (!isHere(host))
+  if (!isLocalHost(host))
     throw new RoostError('DENIED', `${address} is not on the machine that publishes it`, {
       hint: 'a tunnel ends on the machine of its publisher; reach this address directly, or publish it there',
     })
@@ -62,7 +62,7 @@ const DEFAULT_PORTS: Readonly<Record<string, number>> = {
   'ftp:': 21,
 }
 
-function isHere(host: string): boolean {
+function isLocalHost(host: string): boolean {
   if (host === 'localhost' || host === '::1' || /^127\.\d+\.\d+\.\d+$/.test(host)) return true
   return Object.values(networkInterfaces()).some((addresses) => addresses?.some(({ address }) => address === host))
 }

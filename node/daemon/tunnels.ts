@@ -14,7 +14,7 @@ import {
   type TunnelTarget,
 } from '../../overlay/index.ts'
 import { joinStreams, type Network } from '../net/index.ts'
-import type { OpenTunnel, TunnelNews } from '../surface/index.ts'
+import type { OpenTunnel, TunnelEvent } from '../surface/index.ts'
 import { connectToEndpoint } from './tunnel-end.ts'
 
 /** Local ports that lead into tunnels, at once. */
@@ -89,7 +89,7 @@ class Listener {
   readonly #name: string
   /** Found when the port is opened, where it was not said: who publishes such a name later is not taken for the same. */
   #owner: string | undefined
-  readonly #onNews: (news: TunnelNews) => void
+  readonly #onEvent: (event: TunnelEvent) => void
   readonly #server: Server
   readonly #sockets = new Set<Socket>()
   readonly #ending = new AbortController()
@@ -97,11 +97,11 @@ class Listener {
   readonly #avoided = new Map<string, number>()
   #resolved: { readonly atMs: number; readonly records: Promise<readonly SignedApplicationRecord[]> } | undefined
 
-  constructor(parts: TunnelParts, name: string, { owner, onNews }: Parameters<OpenTunnel>[1]) {
+  constructor(parts: TunnelParts, name: string, { owner, onEvent }: Parameters<OpenTunnel>[1]) {
     this.#parts = parts
     this.#name = name
     this.#owner = owner
-    this.#onNews = onNews
+    this.#onEvent = onEvent
     this.#server = createServer({ allowHalfOpen: true, pauseOnConnect: true, noDelay: true }, (socket) =>
       this.#accept(socket),
     )
@@ -111,7 +111,7 @@ class Listener {
   async open(port: number): Promise<number> {
     // Somebody who mistyped a name is told now and not at the first connection.
     this.#owner ??= onlyOwner(this.#name, await this.#records())
-    if ((await this.#records()).length === 0) throw nobody(this.#name)
+    if ((await this.#records()).length === 0) throw notPublished(this.#name)
     await new Promise<void>((resolve, reject) => {
       this.#server.once('error', (cause: NodeJS.ErrnoException) => reject(listenError(cause, port)))
       this.#server.listen({ host: '127.0.0.1', port }, resolve)
@@ -132,25 +132,25 @@ class Listener {
     this.#connect(socket).catch((thrown: unknown) => {
       const { code, message } = asRoostError(thrown)
       this.#parts.log.info({ application: this.#name, code }, 'a connection found no endpoint')
-      this.#onNews({ type: 'failed', code, message })
+      this.#onEvent({ type: 'failed', code, message })
       socket.resetAndDestroy()
     })
   }
 
   async #connect(socket: Socket): Promise<void> {
-    const given = new AbortController()
-    socket.once('close', () => given.abort())
-    const signal = AbortSignal.any([given.signal, this.#ending.signal, AbortSignal.timeout(CONNECT_MS_MAX)])
+    const closed = new AbortController()
+    socket.once('close', () => closed.abort())
+    const signal = AbortSignal.any([closed.signal, this.#ending.signal, AbortSignal.timeout(CONNECT_MS_MAX)])
     const { target, stream } = await this.#reach(signal)
     if (socket.destroyed) return void stream.destroy()
-    this.#onNews({ type: 'connected', node: target.publisher, instance: target.request.instance })
+    this.#onEvent({ type: 'connected', node: target.publisher, instance: target.request.instance })
     joinStreams(socket, stream)
   }
 
   /** The first endpoint that answers. */
   async #reach(signal: AbortSignal): Promise<{ readonly target: TunnelTarget; readonly stream: Duplex }> {
     const targets = this.#inOrder(tunnelTargets(await this.#records()))
-    let failure: unknown = nobody(this.#name)
+    let failure: unknown = notPublished(this.#name)
     for (const target of targets) {
       if (signal.aborted) break
       try {
@@ -203,11 +203,11 @@ function keyOf({ publisher, request: { instance, endpoint } }: TunnelTarget): st
 function onlyOwner(name: string, records: readonly SignedApplicationRecord[]): string {
   const owners = [...new Set(records.map(({ record }) => ownerOf(record)))]
   if (owners.length > 1) throw ambiguousOwnerError(name, owners)
-  if (owners[0] === undefined) throw nobody(name)
+  if (owners[0] === undefined) throw notPublished(name)
   return owners[0]
 }
 
-function nobody(name: string): RoostError {
+function notPublished(name: string): RoostError {
   return new RoostError('APPLICATION_NOT_FOUND', `nobody who is alive publishes ${name}`)
 }
 

@@ -3,7 +3,7 @@ import type { Log } from '../../overlay/contract/index.ts'
 /** More uncaught errors than this within a minute and the daemon is not well: it ends, for its supervisor to start it anew. */
 export const UNCAUGHT_PER_MINUTE_MAX = 60
 
-export interface Survival {
+export interface UncaughtErrorHandler {
   readonly uncaughtCount: number
   release(): void
 }
@@ -12,7 +12,7 @@ export interface Survival {
  * Keeps the process alive through errors that nobody caught: a stream that times out in a library, a handler that throws
  * late. Each is logged and counted.
  */
-export function surviveUncaught(log: Log, giveUp: () => void): Survival {
+export function handleUncaughtErrors(log: Log, onFatal: () => void): UncaughtErrorHandler {
   let uncaughtCount = 0
   let recentMs: number[] = []
   const onUncaught = (error: unknown): void => {
@@ -22,7 +22,7 @@ export function surviveUncaught(log: Log, giveUp: () => void): Survival {
     log.error({ error, uncaughtCount }, 'uncaught error')
     if (recentMs.length > UNCAUGHT_PER_MINUTE_MAX) {
       log.error({ uncaughtCount }, 'too many uncaught errors')
-      giveUp()
+      onFatal()
     }
   }
   process.on('uncaughtException', onUncaught)

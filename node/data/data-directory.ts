@@ -5,7 +5,7 @@ import type { Level } from 'level'
 import { RoostError } from '../../overlay/index.ts'
 import { mapDiskError } from './disk-error.ts'
 import { openLevel, SMALL_MEMORY } from './open-database.ts'
-import type { SoundLevel } from './recovering-level.ts'
+import type { RecoveringLevel } from './recovering-level.ts'
 import { makePrivateDirectory, writeFileAtomic } from './write-file.ts'
 
 /** A part of the database that its holder has to itself: text keys in their order, bytes as values. */
@@ -56,7 +56,7 @@ export async function openDataDirectory(path: string): Promise<DataDirectory> {
   return dataDirectory(path, db)
 }
 
-function dataDirectory(path: string, db: SoundLevel): DataDirectory {
+function dataDirectory(path: string, db: RecoveringLevel): DataDirectory {
   const stores = new Map<string, Store>()
   // It is opened anew after a disk was full; its parts do not come back by themselves.
   db.on('open', () => stores.forEach((store) => void store.open().catch(() => undefined)))
@@ -82,7 +82,7 @@ function dataDirectory(path: string, db: SoundLevel): DataDirectory {
   }
 }
 
-async function openDatabase(path: string, pidFile: string): Promise<SoundLevel> {
+async function openDatabase(path: string, pidFile: string): Promise<RecoveringLevel> {
   const place = join(path, DATABASE)
   try {
     return await openLevel(place, SMALL_MEMORY)
@@ -92,7 +92,7 @@ async function openDatabase(path: string, pidFile: string): Promise<SoundLevel> 
   }
 }
 
-async function closeAll(path: string, db: SoundLevel): Promise<void> {
+async function closeAll(path: string, db: RecoveringLevel): Promise<void> {
   try {
     await rm(join(path, PID_FILE), { force: true })
     await db.end()
@@ -109,8 +109,8 @@ function isLocked(error: unknown): boolean {
 async function daemonRunning(path: string, pidFile: string): Promise<RoostError> {
   const written = Number.parseInt(await readFile(pidFile, 'utf8').catch(() => ''), 10)
   const pid = written > 0 && isAlive(written) ? written : undefined
-  const who = pid === undefined ? 'another daemon' : `another daemon (process ${pid})`
-  return new RoostError('DAEMON_RUNNING', `${who} has the data directory ${path}`, {
+  const lockOwner = pid === undefined ? 'another daemon' : `another daemon (process ${pid})`
+  return new RoostError('DAEMON_RUNNING', `${lockOwner} has the data directory ${path}`, {
     data: { path, ...(pid !== undefined && { pid }) },
     hint: '`roost status` shows it, `roost down` stops it; --data chooses another directory',
   })

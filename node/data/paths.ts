@@ -17,16 +17,16 @@ export const SYSTEM_CONFIG_DIRECTORY = '/etc/roost'
  * service runs without a home, and has `/var/lib/roost`. Relative paths in the XDG variables are ignored, as the
  * XDG Base Directory Specification asks.
  */
-export function dataDirectoryPath(asked?: string, from: PathEnvironment = ofProcess()): string {
-  return asked || from.env['ROOST_DATA'] || inHome(from, 'XDG_DATA_HOME', '.local/share') || SYSTEM_DATA_DIRECTORY
+export function dataDirectoryPath(explicit?: string, from: PathEnvironment = ofProcess()): string {
+  return explicit || from.env['ROOST_DATA'] || inHome(from, 'XDG_DATA_HOME', '.local/share') || SYSTEM_DATA_DIRECTORY
 }
 
 /**
  * The user's configuration directory, where the user's key lies: what was asked for, then `ROOST_CONFIG_DIR`, then
  * `$XDG_CONFIG_HOME/roost`, then `~/.config/roost`, and `/etc/roost` for a service without a home.
  */
-export function configDirectoryPath(asked?: string, from: PathEnvironment = ofProcess()): string {
-  return asked || from.env['ROOST_CONFIG_DIR'] || inHome(from, 'XDG_CONFIG_HOME', '.config') || SYSTEM_CONFIG_DIRECTORY
+export function configDirectoryPath(explicit?: string, from: PathEnvironment = ofProcess()): string {
+  return explicit || from.env['ROOST_CONFIG_DIR'] || inHome(from, 'XDG_CONFIG_HOME', '.config') || SYSTEM_CONFIG_DIRECTORY
 }
 
 function inHome({ env, uid }: PathEnvironment, variable: string, fallback: string): string | undefined {

@@ -30,7 +30,7 @@ const REOPEN_RETRY_MS = 1_000
  * a time, and after one that failed none until the database was closed and opened, which reads the log to the tear and begins
  * a new one. That takes space; until there is some, writes are refused and reads go on.
  */
-export class SoundLevel extends (Level as unknown as Base) {
+export class RecoveringLevel extends (Level as unknown as Base) {
   readonly #mutex = new Mutex()
   #isTorn = false
   #isEnded = false
@@ -75,7 +75,7 @@ export class SoundLevel extends (Level as unknown as Base) {
 
   async #reopen(): Promise<void> {
     if (this.#isEnded) throw new RoostError('STORE_FAILED', `the database ${this.location} is closed`)
-    await this.#requireRoom()
+    await this.#requireSpace()
     await this.close()
     await this.#openAgain()
   }
@@ -92,7 +92,7 @@ export class SoundLevel extends (Level as unknown as Base) {
   }
 
   /** A database that was closed and cannot be opened for want of space could not even be read. */
-  async #requireRoom(): Promise<void> {
+  async #requireSpace(): Promise<void> {
     let neededBytes = REOPEN_BYTES
     for (const name of await readdir(this.location))
       if (name.endsWith('.log')) neededBytes += (await stat(join(this.location, name))).size

@@ -55,13 +55,13 @@ export async function makePrivateDirectory(path: string): Promise<void> {
 
 /** Not `mkdir` with `recursive`: in Node 24 that never ends where a directory exists and still gives ENOENT, as `/proc` does. */
 async function makeWithParents(path: string): Promise<void> {
-  if (await isMade(path)) return
+  if (await tryMakeDirectory(path)) return
   await makeWithParents(dirname(path))
-  if (!(await isMade(path))) throw Object.assign(new Error(`nothing can be made at ${path}`), { code: 'ENOENT' })
+  if (!(await tryMakeDirectory(path))) throw Object.assign(new Error(`nothing can be made at ${path}`), { code: 'ENOENT' })
 }
 
 /** Whether there is a directory now; false where its parent is missing. */
-async function isMade(path: string): Promise<boolean> {
+async function tryMakeDirectory(path: string): Promise<boolean> {
   try {
     await mkdir(path, { mode: 0o700 })
     return true

@@ -14,12 +14,12 @@ export function orderByNeeds(plugins: readonly Plugin[]): PluginOrder {
   const provided = new Map<string, string>()
   let waiting: Plugin[] = []
   for (const plugin of plugins) {
-    const twice = plugin.provides.find((service) => provided.has(service))
+    const duplicate = plugin.provides.find((service) => provided.has(service))
     if (!PLUGIN_NAME.test(plugin.name))
       impossible.push({ plugin, reason: 'a name is lower-case letters, digits and hyphens' })
     else if (names.has(plugin.name)) impossible.push({ plugin, reason: 'another plugin has this name' })
-    else if (twice !== undefined)
-      impossible.push({ plugin, reason: `${provided.get(twice)} provides ${twice} already` })
+    else if (duplicate !== undefined)
+      impossible.push({ plugin, reason: `${provided.get(duplicate)} provides ${duplicate} already` })
     else {
       names.add(plugin.name)
       for (const service of plugin.provides) provided.set(service, plugin.name)
@@ -30,8 +30,8 @@ export function orderByNeeds(plugins: readonly Plugin[]): PluginOrder {
   const ready = new Set<string>()
   for (;;) {
     const possible = waiting.filter(({ needs }) => needs.every((need) => ready.has(need)))
-    const isToCome = (service: string): boolean => waiting.some(({ provides }) => provides.includes(service))
-    const next = possible.find(({ uses = [] }) => !uses.some(isToCome)) ?? possible[0]
+    const isPending = (service: string): boolean => waiting.some(({ provides }) => provides.includes(service))
+    const next = possible.find(({ uses = [] }) => !uses.some(isPending)) ?? possible[0]
     if (!next) break
     ordered.push(next)
     for (const service of next.provides) ready.add(service)

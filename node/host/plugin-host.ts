@@ -125,10 +125,10 @@ export class PluginHost {
       entry.warnings = describeUnknownSettings(plugin, entry.lease.host.config)
       for (const warning of entry.warnings) this.#log.warn({ plugin: plugin.name }, warning)
       const running = await startWithin(plugin, entry.lease.host)
-      const unkept = plugin.provides.find((name) => !Object.hasOwn(running.services ?? {}, name))
-      if (unkept !== undefined) {
+      const missingService = plugin.provides.find((name) => !Object.hasOwn(running.services ?? {}, name))
+      if (missingService !== undefined) {
         await this.#guard(entry, () => running.stop())
-        throw new RoostError('PLUGIN_FAILED', `${plugin.name} promises the service ${unkept} and does not provide it`)
+        throw new RoostError('PLUGIN_FAILED', `${plugin.name} promises the service ${missingService} and does not provide it`)
       }
       for (const name of plugin.provides) this.#services.set(name, running.services![name])
       entry.running = running

@@ -9,7 +9,7 @@ export const SOFTWARE_MS_MAX = 3_000
 const PROGRAM_MS_MAX = 1_500
 
 /** Asked at the same time: more would make a small machine slow to start. */
-const PROGRAMS_AT_ONCE = 2
+const CONCURRENCY = 2
 
 /** How to ask, where `--version` is not the way. Undefined: asking is expensive, so the name must do. */
 const VERSION_ARGUMENTS: Readonly<Record<string, readonly string[] | undefined>> = {
@@ -23,7 +23,7 @@ const VERSION_ARGUMENTS: Readonly<Record<string, readonly string[] | undefined>>
 }
 
 /** What a program is also called, so that a query need not know which file it is. */
-const ALSO_CALLED: Readonly<Record<string, string>> = { python3: 'python', rustc: 'rust', mpirun: 'mpi' }
+const ALIASES: Readonly<Record<string, string>> = { python3: 'python', rustc: 'rust', mpirun: 'mpi' }
 
 /**
  * The programs that are there, as the attribute `Software` has them: each as `name`, and as `name/version` where it tells
@@ -37,7 +37,7 @@ export async function measureSoftware(wanted: readonly string[], path: string): 
     for (let name = queue.shift(); name !== undefined; name = queue.shift())
       found.push(...(await describeProgram(name, path, deadlineMs)))
   }
-  await Promise.all(Array.from({ length: PROGRAMS_AT_ONCE }, work))
+  await Promise.all(Array.from({ length: CONCURRENCY }, work))
   return [...new Set(found)].toSorted()
 }
 
@@ -45,7 +45,7 @@ async function describeProgram(wanted: string, path: string, deadlineMs: number)
   const file = await findProgram(wanted, path)
   if (file === undefined) return []
   const program = basename(wanted)
-  const names = [program, ...(Object.hasOwn(ALSO_CALLED, program) ? [ALSO_CALLED[program]!] : [])]
+  const names = [program, ...(Object.hasOwn(ALIASES, program) ? [ALIASES[program]!] : [])]
   const timeoutMs = Math.min(PROGRAM_MS_MAX, Math.floor(deadlineMs - performance.now()))
   const args = Object.hasOwn(VERSION_ARGUMENTS, program) ? VERSION_ARGUMENTS[program] : ['--version']
   const output = args && timeoutMs > 0 ? await run(file, args, { timeoutMs }) : undefined

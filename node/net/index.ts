@@ -1,10 +1,10 @@
 export {
-  misfitHint,
+  mismatchHint,
   nameOf,
   versionsText,
   type Admission,
   type Admitted,
-  type Misfit,
+  type VersionMismatch,
   type Network,
   type NetworkDependencies,
   type NetworkOptions,

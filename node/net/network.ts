@@ -19,18 +19,18 @@ import type { Events, Fetch, JobDirectory } from '../../overlay/contract/index.t
 import { ClosestPeers, DhtDirectory, PeerPruner, prefersJobValue, validateJobValue } from './dht/index.ts'
 import {
   Counters,
-  cut,
+  abortConnection,
   Subnets,
   Versions,
-  type Misfit,
+  type VersionMismatch,
   type Network,
   type NetworkDependencies,
   type NetworkOptions,
   type Reach,
 } from './base/index.ts'
-import { Dialer, DOUBTED_MS, Pulse, SHAKEN_MS, WakeWatch } from './connections/index.ts'
+import { Dialer, SUSPECT_TIMEOUT_MS, Keepalive, MOVED_TIMEOUT_MS, SleepDetector } from './connections/index.ts'
 import { Driver, GRID_PROTOCOL } from './messaging/index.ts'
-import { askToJoin, Gate, guardStreams, JOIN_PROTOCOL, JoinDesk, Judge } from './admission/index.ts'
+import { askToJoin, Gate, guardStreams, JOIN_PROTOCOL, JoinServer, PeerScorer } from './admission/index.ts'
 import {
   HTTP_PROTOCOL,
   HttpClient,
@@ -63,7 +63,7 @@ const REFRESH_AT_PEERS_COUNTS: readonly number[] = [1, 64]
 export async function createNetwork(options: NetworkOptions, dependencies: NetworkDependencies): Promise<Network> {
   const counters = new Counters()
   const { runtime, log, admission } = dependencies
-  const judge: Judge = new Judge({
+  const scorer: PeerScorer = new PeerScorer({
     nowMs: () => runtime.nowMs,
     log,
     counters,
@@ -71,10 +71,10 @@ export async function createNetwork(options: NetworkOptions, dependencies: Netwo
   })
   const versions = new Versions({
     nowMs: () => runtime.nowMs,
-    onMisfit: ({ peer, ours, theirs }) =>
+    onMismatch: ({ peer, ours, theirs }) =>
       log.warn({ peer, ours, theirs }, 'a peer speaks other versions of a protocol'),
   })
-  const gate = new Gate({ log, counters, versions, admission: judge.before(admission) })
+  const gate = new Gate({ log, counters, versions, admission: scorer.before(admission) })
   const subnets = new Subnets(() => runtime.nowMs)
   const node = await makeNode(options, dependencies, {
     gate,
@@ -83,7 +83,7 @@ export async function createNetwork(options: NetworkOptions, dependencies: Netwo
     isReachable: () => network.isReachable,
     isNear: (host) => subnets.isNear(host),
   })
-  const network: Libp2pNetwork = new Libp2pNetwork(node, { gate, judge, counters, versions, subnets }, dependencies)
+  const network: Libp2pNetwork = new Libp2pNetwork(node, { gate, scorer, counters, versions, subnets }, dependencies)
   try {
     await network.start(options)
     return network
@@ -115,7 +115,7 @@ class Libp2pNetwork implements Network {
   readonly runtime: Runtime
   readonly #node: GridNode
   readonly #gate: Gate
-  readonly #judge: Judge
+  readonly #scorer: PeerScorer
   readonly #counters: Counters
   readonly #versions: Versions
   readonly #dialer: Dialer
@@ -126,11 +126,11 @@ class Libp2pNetwork implements Network {
   readonly #httpClient: HttpClient
   readonly #tunnels: TunnelServer
   readonly #closest: ClosestPeers
-  readonly #joinDesk: JoinDesk
+  readonly #joinServer: JoinServer
   readonly #reachability: Reachability
   readonly #pruner: PeerPruner
-  readonly #pulse: Pulse
-  readonly #wakeWatch: WakeWatch
+  readonly #keepalive: Keepalive
+  readonly #sleepDetector: SleepDetector
   #stopping: Promise<void> | undefined
   #isStopped = false
 
@@ -138,15 +138,15 @@ class Libp2pNetwork implements Network {
     node: GridNode,
     parts: {
       readonly gate: Gate
-      readonly judge: Judge
+      readonly scorer: PeerScorer
       readonly counters: Counters
       readonly versions: Versions
       readonly subnets: Subnets
     },
     { admission, runtime, vo, log }: NetworkDependencies,
   ) {
-    const { gate, judge, counters, versions, subnets } = parts
-    const blame = (peer: PeerId, protocol: string, reason: string): void => judge.blame(peer, protocol, reason)
+    const { gate, scorer, counters, versions, subnets } = parts
+    const blame = (peer: PeerId, protocol: string, reason: string): void => scorer.blame(peer, protocol, reason)
     const { libp2p, records } = node
     const { dht, pubsub } = libp2p.services
     const { self, crypto } = runtime
@@ -155,12 +155,12 @@ class Libp2pNetwork implements Network {
     this.runtime = runtime
     this.#node = node
     this.#gate = gate
-    this.#judge = judge
+    this.#scorer = scorer
     this.#counters = counters
     this.#versions = versions
     this.#dialer = new Dialer(libp2p, gate, {
       versions,
-      requireWelcome: (peer) => judge.requireWelcome(peer),
+      requireNotBanned: (peer) => scorer.requireNotBanned(peer),
       isNear: (host) => subnets.isNear(host),
       nowMs: () => runtime.nowMs,
     })
@@ -184,7 +184,7 @@ class Libp2pNetwork implements Network {
     })
     this.#tunnels = new TunnelServer(counters, blame)
     this.#closest = new ClosestPeers(dht, () => runtime.nowMs)
-    this.#joinDesk = new JoinDesk({ admission, counters, log })
+    this.#joinServer = new JoinServer({ admission, counters, log })
     this.#reachability = new Reachability({
       node,
       gate,
@@ -195,7 +195,7 @@ class Libp2pNetwork implements Network {
       counters,
       log,
       disconnect: (peer, reason) => this.disconnect(peer, reason),
-      onMoved: () => this.#shake(),
+      onMoved: () => this.#recheckConnections(),
     })
     this.#pruner = new PeerPruner({
       store: libp2p.peerStore,
@@ -204,13 +204,13 @@ class Libp2pNetwork implements Network {
         libp2p.getConnections(peer).length > 0 || (await dht.routingTable.find(peer)) !== undefined,
       currentAddresses: (peer) => this.#dialer.addressesOf(peer.toString()),
     })
-    this.#pulse = new Pulse(counters)
-    this.#wakeWatch = new WakeWatch({
+    this.#keepalive = new Keepalive(counters)
+    this.#sleepDetector = new SleepDetector({
       nowMs: () => runtime.nowMs,
       wallMs: () => runtime.wallMs,
       onWake: (sleptMs) => {
         log.info({ sleptMs }, 'this machine slept')
-        this.#shake()
+        this.#recheckConnections()
       },
     })
   }
@@ -224,7 +224,7 @@ class Libp2pNetwork implements Network {
       // A relayed connection is one like any other, and passes the same gate.
       runOnLimitedConnection: true,
     })
-    await libp2p.handle(JOIN_PROTOCOL, (stream, connection) => void this.#joinDesk.answer(stream, connection), {
+    await libp2p.handle(JOIN_PROTOCOL, (stream, connection) => void this.#joinServer.answer(stream, connection), {
       ...streams(JOIN_STREAMS_COUNT_MAX),
     })
     await libp2p.handle(
@@ -245,9 +245,9 @@ class Libp2pNetwork implements Network {
     await startGridNode(libp2p, listen)
     this.#directory.start()
     this.#reachability.start(announce)
-    this.#wakeWatch.start()
+    this.#sleepDetector.start()
     this.#pruner.start()
-    this.#pulse.start(() => libp2p.getConnections())
+    this.#keepalive.start(() => libp2p.getConnections())
     this.#refreshAsPeersCome()
   }
 
@@ -282,7 +282,7 @@ class Libp2pNetwork implements Network {
   know(peer: PeerId, addresses: readonly string[]): void {
     if (peer === this.self || !this.#dialer.know(peer, addresses)) return
     // Who has moved is not where the connection leads.
-    void this.#pulse.feel(this.#connectionsWith(peer), SHAKEN_MS)
+    void this.#keepalive.ping(this.#connectionsWith(peer), MOVED_TIMEOUT_MS)
   }
 
   async connect(peer: PeerId): Promise<void> {
@@ -290,23 +290,23 @@ class Libp2pNetwork implements Network {
   }
 
   disconnect(peer: PeerId, reason: string): void {
-    for (const connection of this.#connectionsWith(peer)) cut(connection, new Error(reason))
+    for (const connection of this.#connectionsWith(peer)) abortConnection(connection, new Error(reason))
   }
 
   doubt(peer: PeerId): void {
-    void this.#pulse.feel(this.#connectionsWith(peer), DOUBTED_MS)
+    void this.#keepalive.ping(this.#connectionsWith(peer), SUSPECT_TIMEOUT_MS)
   }
 
   blame(peer: PeerId, refusal: { readonly protocol: string; readonly reason: string }): void {
-    if (peer !== this.self) this.#judge.blame(peer, refusal.protocol, refusal.reason)
+    if (peer !== this.self) this.#scorer.blame(peer, refusal.protocol, refusal.reason)
   }
 
   cutOffs(): readonly Ban[] {
-    return this.#judge.cutOffs()
+    return this.#scorer.cutOffs()
   }
 
-  misfits(): readonly Misfit[] {
-    return this.#versions.misfits()
+  mismatches(): readonly VersionMismatch[] {
+    return this.#versions.mismatches()
   }
 
   connected(): readonly PeerId[] {
@@ -351,13 +351,13 @@ class Libp2pNetwork implements Network {
 
   async openTunnel(peer: PeerId, request: Plain, signal: AbortSignal): Promise<Duplex> {
     const { stream } = await this.#dialer.open(peer, TUNNEL_PROTOCOL, TUNNELS_PER_PEER_MAX)
-    const giveUp = (): void => stream.abort(new Error('given up'))
-    if (signal.aborted) giveUp()
-    signal.addEventListener('abort', giveUp, { once: true })
+    const abort = (): void => stream.abort(new Error('given up'))
+    if (signal.aborted) abort()
+    signal.addEventListener('abort', abort, { once: true })
     try {
       return await openTunnel(stream, peer, request)
     } finally {
-      signal.removeEventListener('abort', giveUp)
+      signal.removeEventListener('abort', abort)
     }
   }
 
@@ -378,7 +378,7 @@ class Libp2pNetwork implements Network {
   metrics(): Readonly<Record<string, number>> {
     return {
       ...Object.fromEntries(this.#counters.entries()),
-      ...this.#judge.metrics(),
+      ...this.#scorer.metrics(),
       ...this.#driver.protocolMetrics,
       connections_count: this.#node.libp2p.getConnections().length,
       streams_count: this.#node.libp2p.getConnections().reduce((sum, { streams }) => sum + streams.length, 0),
@@ -403,9 +403,9 @@ class Libp2pNetwork implements Network {
 
   async #stop(): Promise<void> {
     this.#isStopped = true
-    this.#wakeWatch.stop()
+    this.#sleepDetector.stop()
     this.#pruner.stop()
-    this.#pulse.stop()
+    this.#keepalive.stop()
     this.#reachability.stop()
     this.#driver.stop()
     this.#events.stop()
@@ -420,9 +420,9 @@ class Libp2pNetwork implements Network {
   }
 
   /** After sleep, or in another place: connections from before are most likely dead, and relays may be had again. */
-  #shake(): void {
+  #recheckConnections(): void {
     this.#reachability.retryRelays()
-    void this.#pulse.feel(this.#node.libp2p.getConnections(), SHAKEN_MS)
+    void this.#keepalive.ping(this.#node.libp2p.getConnections(), MOVED_TIMEOUT_MS)
   }
 
   #connectionsWith(peer: PeerId): Connection[] {

@@ -22,35 +22,35 @@ export class CedarPolicy {
     const rules: Record<string, string> = {}
     this.#guarded(() => {
       for (const [index, rule] of this.#rules().entries()) {
-        const { effect, annotations } = this.#sound(this.#engine.policyToJson(rule)).json
+        const { effect, annotations } = this.#unwrap(this.#engine.policyToJson(rule)).json
         if (effect === 'permit')
           throw new RoostError('POLICY_INVALID', 'all is permitted that no rule forbids: a policy has no `permit`', {
             hint: 'to allow something to some alone: forbid (...) unless { ... };',
-            ...this.#placeOf(text.indexOf(rule)),
+            ...this.#locationOf(text.indexOf(rule)),
           })
         rules[index] = rule
         this.#reasons.set(String(index), annotations?.['reason'] ?? undefined)
       }
-      this.#sound(this.#engine.preparsePolicySet(POLICY_SET, { staticPolicies: { ...rules, all: PERMIT_ALL } }))
+      this.#unwrap(this.#engine.preparsePolicySet(POLICY_SET, { staticPolicies: { ...rules, all: PERMIT_ALL } }))
     })
   }
 
   /** `POLICY_INVALID` where it names what the schema does not have, or compares what is not alike. */
   validate(schema: string): void {
     const { validationErrors } = this.#guarded(() =>
-      this.#sound(this.#engine.validate({ schema, policies: { staticPolicies: this.#text } })),
+      this.#unwrap(this.#engine.validate({ schema, policies: { staticPolicies: this.#text } })),
     )
     if (validationErrors[0]) throw this.#invalid(validationErrors[0].error)
   }
 
   /** Why it is forbidden, in words that may be empty; undefined where it is not. A rule that fails forbids: Cedar would pass it over. */
-  objection({ member, action, resource: { type, id, attributes } }: PolicyRequest): string | undefined {
+  denialReason({ member, action, resource: { type, id, attributes } }: PolicyRequest): string | undefined {
     const attrs = Object.entries(attributes).map(([name, value]) => [
       name,
       typeof value === 'object' ? { __entity: { type: 'Member', id: value.member } } : value,
     ])
     const { response } = this.#guarded(() =>
-      this.#sound(
+      this.#unwrap(
         this.#engine.statefulIsAuthorized({
           principal: { type: 'Member', id: member },
           action: { type: 'Action', id: action },
@@ -72,11 +72,11 @@ export class CedarPolicy {
 
   #rules(): readonly string[] {
     // It alone says where a fault is; and it refuses templates, which nothing here would fill in.
-    this.#sound(this.#engine.checkParsePolicySet({ staticPolicies: this.#text }))
-    return this.#sound(this.#engine.policySetTextToParts(this.#text)).policies
+    this.#unwrap(this.#engine.checkParsePolicySet({ staticPolicies: this.#text }))
+    return this.#unwrap(this.#engine.policySetTextToParts(this.#text)).policies
   }
 
-  #sound<Answer extends { type: 'success' } | { type: 'failure'; errors: Engine.DetailedError[] }>(
+  #unwrap<Answer extends { type: 'success' } | { type: 'failure'; errors: Engine.DetailedError[] }>(
     answer: Answer,
   ): Answer & { type: 'success' } {
     if (answer.type === 'failure') throw this.#invalid(answer.errors[0]!)
@@ -104,12 +104,12 @@ export class CedarPolicy {
       message.replace(/^(failed to parse policies from string:|for policy `\w+`,) /, ''),
       {
         ...(hint && { hint }),
-        ...(at && this.#placeOf(before.length)),
+        ...(at && this.#locationOf(before.length)),
       },
     )
   }
 
-  #placeOf(index: number): { readonly line: number; readonly column: number } {
+  #locationOf(index: number): { readonly line: number; readonly column: number } {
     const lines = this.#text.slice(0, Math.max(0, index)).split('\n')
     return { line: lines.length, column: lines.at(-1)!.length + 1 }
   }

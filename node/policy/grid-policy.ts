@@ -25,7 +25,7 @@ export interface GridPolicyDependencies {
   readonly vo: Pick<Vo, 'authorityId' | 'signPolicy'>
   readonly network: Pick<Network, 'mount' | 'runtime' | 'connected' | 'onAdmitted' | 'blame'>
   /** On disk when it resolves. */
-  readonly keep: (charter: SignedPolicy) => Promise<void>
+  readonly keep: (signedPolicy: SignedPolicy) => Promise<void>
   readonly log: Log
 }
 
@@ -35,24 +35,24 @@ export class GridPolicy implements Omit<Policy, 'demand'> {
   readonly #gossip: PolicyGossip
   readonly #env: PolicyGossipEnv
   readonly #schemas = new Set(['entity Member;'])
-  #charter: SignedPolicy | undefined
+  #signedPolicy: SignedPolicy | undefined
   /** Absent where nothing is forbidden. */
-  #objection: ((request: PolicyRequest) => string | undefined) | undefined
+  #denialReason: ((request: PolicyRequest) => string | undefined) | undefined
   readonly #mutex = new Mutex()
 
   /** `kept` is what an earlier life has kept; that of a grid which this node has left is passed over. */
-  constructor(dependencies: GridPolicyDependencies, kept: unknown) {
+  constructor(dependencies: GridPolicyDependencies, stored: unknown) {
     const { vo, network } = (this.#dependencies = dependencies)
-    const charter = kept === undefined ? undefined : signedPolicyShape(kept, 'charter')
-    if (charter && verifyPolicy(vo.authorityId, charter, network.runtime.crypto)) this.#obey(charter)
-    this.#gossip = new PolicyGossip({ authority: vo.authorityId, neighbours: () => network.connected() }, this.#charter)
-    this.#env = network.mount(charterWire, this.#gossip, (event) => this.#hear(event))
+    const signedPolicy = stored === undefined ? undefined : signedPolicyShape(stored, 'charter')
+    if (signedPolicy && verifyPolicy(vo.authorityId, signedPolicy, network.runtime.crypto)) this.#apply(signedPolicy)
+    this.#gossip = new PolicyGossip({ authority: vo.authorityId, neighbours: () => network.connected() }, this.#signedPolicy)
+    this.#env = network.mount(charterWire, this.#gossip, (event) => this.#onEvent(event))
     network.onAdmitted((peer) => this.#gossip.greet(peer, this.#env))
   }
 
   /** `edition` is 0 where none was ever set; `schema` says what a policy can speak of. */
   report(): { edition: number; text: string; schema: string } {
-    return { edition: this.#charter?.edition ?? 0, text: this.#charter?.policy ?? '', schema: this.#schema }
+    return { edition: this.#signedPolicy?.edition ?? 0, text: this.#signedPolicy?.policy ?? '', schema: this.#schema }
   }
 
   declare(schema: string): void {
@@ -60,11 +60,11 @@ export class GridPolicy implements Omit<Policy, 'demand'> {
   }
 
   authorize(request: PolicyRequest): void {
-    const objection = this.#objection?.(request)
-    if (objection === undefined) return
+    const denialReason = this.#denialReason?.(request)
+    if (denialReason === undefined) return
     const { action, resource } = request
     const what = `the policy of the grid forbids ${action} on ${resource.type.toLowerCase()} ${resource.id}`
-    throw new RoostError('DENIED', objection === '' ? what : `${what}: ${objection}`, {
+    throw new RoostError('DENIED', denialReason === '' ? what : `${what}: ${denialReason}`, {
       hint: '`roost vo policy show` says what is forbidden; it is set on the machine that made the grid',
     })
   }
@@ -75,11 +75,11 @@ export class GridPolicy implements Omit<Policy, 'demand'> {
       const { vo, network, keep } = this.#dependencies
       // By the clock too: an authority whose disk is from a backup has forgotten editions that others hold.
       const edition = Math.max(this.#gossip.edition + 1, Math.floor(network.runtime.wallMs))
-      const charter = vo.signPolicy({ edition, policy })
+      const signedPolicy = vo.signPolicy({ edition, policy })
       if (policy !== '') new CedarPolicy(policy).validate(this.#schema)
-      await keep(charter)
-      this.#obey(charter)
-      this.#gossip.spread(charter, this.#env)
+      await keep(signedPolicy)
+      this.#apply(signedPolicy)
+      this.#gossip.spread(signedPolicy, this.#env)
     })
   }
 
@@ -87,34 +87,34 @@ export class GridPolicy implements Omit<Policy, 'demand'> {
     return [...this.#schemas].join('\n\n')
   }
 
-  #hear(event: PolicyGossipEvent): void {
+  #onEvent(event: PolicyGossipEvent): void {
     const { network, keep, log } = this.#dependencies
     if (event.type === 'refused') return network.blame(event.peer, { protocol: 'charter', reason: event.reason })
-    this.#obey(event.charter)
+    this.#apply(event.charter)
     this.#mutex
       .run(() => keep(event.charter))
       .catch((error: unknown) => log.error({ error }, 'the policy of the grid could not be kept on disk'))
   }
 
-  #obey(charter: SignedPolicy): void {
-    this.#charter = charter
-    this.#objection = charter.policy === '' ? undefined : objectionsOf(charter.policy)
-    this.#dependencies.log.info({ edition: charter.edition }, 'going by a policy of the grid')
+  #apply(signedPolicy: SignedPolicy): void {
+    this.#signedPolicy = signedPolicy
+    this.#denialReason = signedPolicy.policy === '' ? undefined : createEvaluator(signedPolicy.policy)
+    this.#dependencies.log.info({ edition: signedPolicy.edition }, 'going by a policy of the grid')
   }
 }
 
 /** The engine is loaded with the first request: most nodes are never asked. What cannot be evaluated, as a policy of a later version, forbids. */
-function objectionsOf(text: string): (request: PolicyRequest) => string | undefined {
-  const decided = new BoundedCache<string, { readonly objection: string | undefined }>(DECIDED_COUNT_MAX)
+function createEvaluator(text: string): (request: PolicyRequest) => string | undefined {
+  const decided = new BoundedCache<string, { readonly denialReason: string | undefined }>(DECIDED_COUNT_MAX)
   let policy: CedarPolicy | undefined
   let fault: string | undefined
   return (request) => {
     if (fault !== undefined) return fault
     try {
       const key = JSON.stringify(request)
-      const decision = decided.get(key) ?? { objection: (policy ??= new CedarPolicy(text)).objection(request) }
+      const decision = decided.get(key) ?? { denialReason: (policy ??= new CedarPolicy(text)).denialReason(request) }
       decided.set(key, decision)
-      return decision.objection
+      return decision.denialReason
     } catch (thrown) {
       return (fault = `this node cannot evaluate it: ${asRoostError(thrown).message}`)
     }

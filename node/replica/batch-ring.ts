@@ -1,5 +1,5 @@
 import type { Operation } from './group-commit.ts'
-import { damaged, RING, ringKey, seal, unseal, type Range } from './records.ts'
+import { damaged, RING, ringKey, encodeChecked, decodeChecked, type Range } from './records.ts'
 
 /**
  * How many of the last batches are known by number. LevelDB's own log holds four mebibytes, which is fewer batches than this, if they
@@ -18,7 +18,7 @@ export class BatchRing {
   /** Reads the numbers; fails where one is missing. */
   async read(level: { iterator(range: Range): AsyncIterable<[string, Uint8Array]> }): Promise<void> {
     const numbers: number[] = []
-    for await (const [key, sealed] of level.iterator(RING)) numbers.push(unseal(key, sealed) as number)
+    for await (const [key, checked] of level.iterator(RING)) numbers.push(decodeChecked(key, checked) as number)
     const last = Math.max(0, ...numbers)
     const first = Math.min(...numbers)
     if (numbers.length > 0 && (last - first + 1 !== numbers.length || numbers.length !== Math.min(last, RING_COUNT)))
@@ -29,7 +29,7 @@ export class BatchRing {
   /** What the next batch takes along. One that fails leaves its number to the one after it. */
   operation(): Operation {
     const key = ringKey(this.#next % RING_COUNT)
-    return { type: 'put', key, value: seal(key, this.#next) }
+    return { type: 'put', key, value: encodeChecked(key, this.#next) }
   }
 
   landed(): void {

@@ -21,7 +21,7 @@ import {
   type Shape,
 } from '../../overlay/index.ts'
 import { GROUP_ATTRIBUTE, MEMBERS_ATTRIBUTE, NamedGroup } from './group-client.ts'
-import { applicationOf, checkWord, makeGroupId, parseGroupId, type GroupId } from './group-id.ts'
+import { applicationOf, checkName, makeGroupId, parseGroupId, type GroupId } from './group-id.ts'
 import type { GroupDatabase } from './group-database.ts'
 
 /** A replica whose disk failed is opened again after a second, then after twice as long, up to a minute. */
@@ -60,24 +60,24 @@ export class DaemonGroups {
 
   constructor(parts: DaemonGroupsParts) {
     this.#parts = parts
-    parts.network.mount(replicaWire, this.#replicas, (event) => this.#hear(event))
+    parts.network.mount(replicaWire, this.#replicas, (event) => this.#onEvent(event))
     this.#env = parts.network.serve(replicaCallWire, this.#replicas)
   }
 
   /** The groups as one plugin gets them; `noted` has what it registered end with it. */
-  for(noted: (end: () => void) => void): Groups {
+  for(onRelease: (end: () => void) => void): Groups {
     return {
       register: async (kind, make) => {
-        checkWord(kind)
+        checkName(kind)
         if (this.#kinds.has(kind)) throw new RoostError('CONFLICT', `groups of kind ${kind} are another plugin's`)
         this.#kinds.set(kind, make)
-        noted(() => this.#unregister(kind))
+        onRelease(() => this.#unregister(kind))
         for (const { group } of this.#parts.database.list().filter((stored) => stored.kind === kind))
           await this.#open(group, make)
       },
       create: (kind, name, options) => this.#create({ kind, name }, options?.members ?? []),
-      client: (kind, name, reply) => this.#client({ kind: checkWord(kind), name: checkWord(name) }, reply),
-      find: (kind, { timeoutMs }) => this.#find(checkWord(kind), timeoutMs),
+      client: (kind, name, reply) => this.#client({ kind: checkName(kind), name: checkName(name) }, reply),
+      find: (kind, { timeoutMs }) => this.#find(checkName(kind), timeoutMs),
       list: () => this.list(),
     }
   }
@@ -115,13 +115,13 @@ export class DaemonGroups {
   }
 
   #client<Command, Reply, Query>(name: GroupId, reply: Shape<Reply>): GroupAsker<Command, Reply, Query> {
-    const called = applicationOf(name)
+    const fullName = applicationOf(name)
     return new NamedGroup(name, {
       env: this.#env,
       applications: this.#parts.applications,
       local: this.#replicas,
       reply,
-      ownId: () => this.#replicas.groups.find((id) => applicationOf(parseGroupId(id)!) === called),
+      ownId: () => this.#replicas.groups.find((id) => applicationOf(parseGroupId(id)!) === fullName),
     })
   }
 
@@ -136,13 +136,13 @@ export class DaemonGroups {
 
   async #create(named: GroupId, members: readonly PeerId[]): Promise<string> {
     const { database, applications, network } = this.#parts
-    const name = { kind: checkWord(named.kind), name: checkWord(named.name) }
-    const called = applicationOf(name)
+    const name = { kind: checkName(named.kind), name: checkName(named.name) }
+    const fullName = applicationOf(name)
     const make = this.#kinds.get(name.kind)
     if (make === undefined) throw new RoostError('USAGE', `nobody has said what a ${name.kind} keeps`)
-    const isHere = database.list().some(({ group }) => applicationOf(parseGroupId(group)!) === called)
-    if (isHere || (await applications.resolve(called)).length > 0)
-      throw new RoostError('CONFLICT', `a group called ${called} is there already`)
+    const isHere = database.list().some(({ group }) => applicationOf(parseGroupId(group)!) === fullName)
+    if (isHere || (await applications.resolve(fullName)).length > 0)
+      throw new RoostError('CONFLICT', `a group called ${fullName} is there already`)
     const group = makeGroupId(name, network.runtime.rng)
     this.#opening.add(group)
     try {
@@ -156,7 +156,7 @@ export class DaemonGroups {
     const untilMs = this.#env.nowMs + CREATE_MS_MAX
     while (!this.#published.has(group)) {
       if (this.#env.nowMs > untilMs)
-        throw new RoostError('GROUP_UNREACHABLE', `group ${called} does not lead yet`, { certain: false })
+        throw new RoostError('GROUP_UNREACHABLE', `group ${fullName} does not lead yet`, { certain: false })
       await this.#env.sleep(CREATE_POLL_MS)
     }
     await this.#mutex.idle()
@@ -168,7 +168,7 @@ export class DaemonGroups {
     for (const group of this.#replicas.groups.filter((id) => parseGroupId(id)?.kind === kind)) this.#close(group)
   }
 
-  #hear(event: ReplicaEvent): void {
+  #onEvent(event: ReplicaEvent): void {
     const { log } = this.#parts
     const { group } = event
     switch (event.type) {
@@ -176,7 +176,7 @@ export class DaemonGroups {
         log.info({ group, term: event.term }, 'leading a replica group')
         return this.#publish(group)
       case 'following':
-        return this.#takeBack(group)
+        return this.#unpublish(group)
       case 'members':
         this.#reopenings.delete(group)
         if (this.#published.has(group)) this.#publish(group)
@@ -192,7 +192,7 @@ export class DaemonGroups {
         return
       case 'failed':
         log.error({ group, error: event.error }, 'the disk of a replica failed; it is opened again')
-        this.#takeBack(group)
+        this.#unpublish(group)
         return this.#reopenLater(group)
       case 'refused':
         log.warn({ group, peer: event.peer, reason: event.reason }, 'a replica refused what cannot be')
@@ -247,13 +247,13 @@ export class DaemonGroups {
   #close(group: string): void {
     clearTimeout(this.#reopenings.get(group)?.timer)
     this.#reopenings.delete(group)
-    this.#takeBack(group)
+    this.#unpublish(group)
     this.#replicas.close(group)
   }
 
   #publish(group: string): void {
     this.#published.add(group)
-    this.#inTurn(group, async () => {
+    this.#enqueueUpdate(group, async () => {
       const status = this.#replicas.status(group)
       if (status?.role !== 'leader' || !this.#published.has(group)) return
       const { self } = this.#parts.network
@@ -265,15 +265,15 @@ export class DaemonGroups {
     })
   }
 
-  #takeBack(group: string): void {
+  #unpublish(group: string): void {
     if (!this.#published.delete(group)) return
-    this.#inTurn(group, async () => {
+    this.#enqueueUpdate(group, async () => {
       if (!this.#published.has(group)) await this.#parts.applications.remove(applicationOf(parseGroupId(group)!))
     })
   }
 
   /** One after another: what is said last is what stands. */
-  #inTurn(group: string, act: () => Promise<void>): void {
+  #enqueueUpdate(group: string, act: () => Promise<void>): void {
     void this.#mutex.run(act).catch((thrown: unknown) => {
       const error = asRoostError(thrown)
       // Nobody took it yet, who will be told again; or there was nothing to take back.

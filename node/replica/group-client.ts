@@ -5,7 +5,7 @@ import { applicationOf, type GroupId } from './group-id.ts'
 /** What one look into the directory may take. */
 const RESOLVE_MS = 1_500
 /** How soon it is looked again for a name that nobody publishes yet. */
-const LOOK_AGAIN_MS = 200
+const RETRY_MS = 200
 
 export interface GroupAskerDependencies<Reply> {
   readonly env: GroupEnv
@@ -74,14 +74,14 @@ export class NamedGroup<Command, Reply, Query> implements GroupAsker<Command, Re
       const own = ownId()
       if (own !== undefined) return own
       const ids = new Set((await this.#published().catch(() => [])).map(({ id }) => id))
-      const called = applicationOf(this.#name)
+      const fullName = applicationOf(this.#name)
       if (ids.size > 1)
-        throw new RoostError('CONFLICT', `${ids.size} groups are called ${called}`, { data: { ids: [...ids] } })
+        throw new RoostError('CONFLICT', `${ids.size} groups are called ${fullName}`, { data: { ids: [...ids] } })
       for (const id of ids) return id
-      if (signal?.aborted) throw new RoostError('CANCELLED', `group ${called}: given up`, { certain: true })
-      if (env.nowMs + LOOK_AGAIN_MS >= untilMs)
-        throw new RoostError('GROUP_UNREACHABLE', `no group called ${called} was found`, { certain: true })
-      await env.sleep(LOOK_AGAIN_MS)
+      if (signal?.aborted) throw new RoostError('CANCELLED', `group ${fullName}: given up`, { certain: true })
+      if (env.nowMs + RETRY_MS >= untilMs)
+        throw new RoostError('GROUP_UNREACHABLE', `no group called ${fullName} was found`, { certain: true })
+      await env.sleep(RETRY_MS)
     }
   }
 

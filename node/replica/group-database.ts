@@ -8,13 +8,13 @@ import {
   type ReplicaStorage,
   type StoredReplica,
 } from '../../overlay/index.ts'
-import { mapDiskError, openLevel, SMALL_MEMORY, type SoundLevel } from '../data/index.ts'
+import { mapDiskError, openLevel, SMALL_MEMORY, type RecoveringLevel } from '../data/index.ts'
 import { BatchRing } from './batch-ring.ts'
 import { GroupCommit, type Operation } from './group-commit.ts'
-import { GroupPlace } from './group-storage.ts'
-import { groupKey, GROUPS, isDamage, placeKeys, placeOf, PLACES, seal, unseal } from './records.ts'
+import { GroupStorage } from './group-storage.ts'
+import { groupKey, GROUPS, isDamage, rangeKeys, rangeOf, RANGES, encodeChecked, decodeChecked } from './records.ts'
 import { recover } from './recovery.ts'
-import { asidePath, removeAside, SET_ASIDE_DEFAULTS, type SetAsideOptions } from './quarantine.ts'
+import { quarantinePath, purgeQuarantine, QUARANTINE_DEFAULTS, type QuarantineOptions } from './quarantine.ts'
 import { Sweeper } from './sweeper.ts'
 
 /** Where a group lies. Of what was damaged, the last is kept for whoever can make something of it. */
@@ -43,7 +43,7 @@ const readRecord = shape.record({
 }) as shape.Shape<GroupRecord>
 
 /** Between two looks for what was set aside long ago. */
-const REMOVE_ASIDE_MS = 86_400_000
+const PURGE_MS = 86_400_000
 
 /** Group ids stand in keys as they are. */
 const GROUP = /^[a-z0-9._~-]{1,64}$/
@@ -53,9 +53,9 @@ const GROUP = /^[a-z0-9._~-]{1,64}$/
  * A group whose log is damaged begins empty, in another place, and is somebody else to its group then; nothing is made up to fill a hole.
  */
 export class GroupDatabase {
-  readonly #level: SoundLevel
+  readonly #level: RecoveringLevel
   readonly #log: Log
-  readonly #setAside: SetAsideOptions
+  readonly #quarantine: QuarantineOptions
   readonly #ring = new BatchRing()
   readonly #commit: GroupCommit
   readonly #sweeper: Sweeper
@@ -64,14 +64,14 @@ export class GroupDatabase {
   readonly #damaged = new Map<string, RoostError>()
   /** Groups whose record is being changed for another reason: what they have set aside is for the next look. */
   readonly #changing = new Set<string>()
-  #nextPlace = 1
-  #looking: Promise<void> = Promise.resolve()
+  #nextRange = 1
+  #purging: Promise<void> = Promise.resolve()
   #timer: NodeJS.Timeout | undefined
 
-  private constructor(level: SoundLevel, log: Log, setAside: SetAsideOptions) {
+  private constructor(level: RecoveringLevel, log: Log, quarantine: QuarantineOptions) {
     this.#level = level
     this.#log = log
-    this.#setAside = setAside
+    this.#quarantine = quarantine
     this.#commit = new GroupCommit(level, this.#ring)
     this.#sweeper = new Sweeper(level)
   }
@@ -81,15 +81,15 @@ export class GroupDatabase {
    * empty. What was set aside goes after a time, and is looked for now and once a day. Fails with `DISK_FULL`, `DIRECTORY_UNWRITABLE` or
    * `STORE_FAILED`.
    */
-  static async open(path: string, log: Log, options: Partial<SetAsideOptions> = {}): Promise<GroupDatabase> {
-    const setAside = { ...SET_ASIDE_DEFAULTS, ...options }
+  static async open(path: string, log: Log, options: Partial<QuarantineOptions> = {}): Promise<GroupDatabase> {
+    const quarantine = { ...QUARANTINE_DEFAULTS, ...options }
     const opened = async (): Promise<GroupDatabase> => {
       const level = await openLevel(path, SMALL_MEMORY)
       try {
-        const database = new GroupDatabase(level, log, setAside)
+        const database = new GroupDatabase(level, log, quarantine)
         await database.#ring.read(level)
         await database.#readRecords()
-        database.#watchAside()
+        database.#startPurging()
         return database
       } catch (error) {
         await level.end()
@@ -100,7 +100,7 @@ export class GroupDatabase {
       return await opened()
     } catch (error) {
       if (!isDamage(error)) throw mapDiskError(error, path)
-      const aside = asidePath(path, Date.now())
+      const aside = quarantinePath(path, Date.now())
       log.error(
         { path, aside, error },
         'the database of replica groups is damaged and set aside; its groups bring this node up to date where most of their members are whole',
@@ -129,11 +129,11 @@ export class GroupDatabase {
     if (this.#records.has(group)) throw new RoostError('CONFLICT', `this node has group ${group} already`)
     if (this.#records.size >= GROUP_COUNT_MAX)
       throw new RoostError('BUSY', `this node keeps ${GROUP_COUNT_MAX} groups already`)
-    const record = { group, kind, place: this.#nextPlace++ }
+    const record = { group, kind, place: this.#nextRange++ }
     // It counts at once, so that nobody adds it twice; what is written to its place lands behind it.
     this.#records.set(group, record)
     try {
-      await this.#keep(record)
+      await this.#saveRecord(record)
     } catch (error) {
       this.#records.delete(group)
       throw error
@@ -145,7 +145,7 @@ export class GroupDatabase {
     const record = this.#records.get(group)
     if (record === undefined) throw new RoostError('INTERNAL', `nothing of group ${group} is here`)
     // A write that failed may have torn the log: with the next the database is opened anew, and only then is it read.
-    if (this.#commit.hasFailed) await this.#keep(record)
+    if (this.#commit.hasFailed) await this.#saveRecord(record)
     try {
       const known = this.#damaged.get(group)
       if (known) throw known
@@ -157,9 +157,9 @@ export class GroupDatabase {
         { group, place, path: this.#level.location, error },
         'the log of a replica group is damaged and set aside; the group brings this node up to date where most of its members are whole',
       )
-      if (record.damagedPlace !== undefined) this.#sweeper.sweep(placeKeys(record.damagedPlace).all)
-      const moved = { ...record, place: this.#nextPlace++, damagedPlace: place, damagedAtMs: Date.now() }
-      await this.#change(group, () => this.#keep(moved))
+      if (record.damagedPlace !== undefined) this.#sweeper.sweep(rangeKeys(record.damagedPlace).all)
+      const moved = { ...record, place: this.#nextRange++, damagedPlace: place, damagedAtMs: Date.now() }
+      await this.#change(group, () => this.#saveRecord(moved))
       this.#damaged.delete(group)
       return await this.#read(this.#records.get(group)!)
     }
@@ -174,26 +174,26 @@ export class GroupDatabase {
       this.#records.delete(group)
     })
     this.#damaged.delete(group)
-    this.#sweeper.sweep(placeKeys(record.place).all)
-    if (record.damagedPlace !== undefined) this.#sweeper.sweep(placeKeys(record.damagedPlace).all)
+    this.#sweeper.sweep(rangeKeys(record.place).all)
+    if (record.damagedPlace !== undefined) this.#sweeper.sweep(rangeKeys(record.damagedPlace).all)
   }
 
   async close(): Promise<void> {
     clearInterval(this.#timer)
-    await this.#looking
+    await this.#purging
     await this.#sweeper.end()
     await this.#level.end()
   }
 
   /** Removes what was set aside long ago. */
-  async removeAside(nowMs = Date.now()): Promise<void> {
-    await removeAside(this.#level.location, this.#setAside, { nowMs, log: this.#log })
+  async purgeQuarantine(nowMs = Date.now()): Promise<void> {
+    await purgeQuarantine(this.#level.location, this.#quarantine, { nowMs, log: this.#log })
     for (const record of [...this.#records.values()]) {
       const { damagedPlace, damagedAtMs = 0, ...rest } = record
       if (damagedPlace === undefined || this.#changing.has(record.group)) continue
-      if (nowMs - damagedAtMs < this.#setAside.keepMs) continue
-      await this.#keep(rest)
-      this.#sweeper.sweep(placeKeys(damagedPlace).all)
+      if (nowMs - damagedAtMs < this.#quarantine.keepMs) continue
+      await this.#saveRecord(rest)
+      this.#sweeper.sweep(rangeKeys(damagedPlace).all)
       this.#log.info({ group: record.group, atMs: damagedAtMs }, 'a damaged log that was set aside is removed')
     }
   }
@@ -207,21 +207,21 @@ export class GroupDatabase {
     }
   }
 
-  #watchAside(): void {
-    const look = (): void => {
-      this.#looking = this.removeAside().catch((error: unknown) => {
+  #startPurging(): void {
+    const purge = (): void => {
+      this.#purging = this.purgeQuarantine().catch((error: unknown) => {
         this.#log.warn({ error }, 'what was set aside of replica groups cannot be removed now')
       })
     }
-    look()
-    this.#timer = setInterval(look, REMOVE_ASIDE_MS).unref()
+    purge()
+    this.#timer = setInterval(purge, PURGE_MS).unref()
   }
 
   async #read({ group, place }: GroupRecord): Promise<LoadedGroup> {
-    const keys = placeKeys(place)
+    const keys = rangeKeys(place)
     const { head, lastIndex, stored, garbage } = await recover(this.#level, keys)
     this.#sweeper.sweep(...garbage)
-    const storage = new GroupPlace(
+    const storage = new GroupStorage(
       {
         keys,
         commit: this.#commit,
@@ -234,18 +234,18 @@ export class GroupDatabase {
     return { storage, stored }
   }
 
-  async #keep(record: GroupRecord): Promise<void> {
+  async #saveRecord(record: GroupRecord): Promise<void> {
     const key = groupKey(record.group)
-    const operation: Operation = { type: 'put', key, value: seal(key, record as unknown as Plain) }
+    const operation: Operation = { type: 'put', key, value: encodeChecked(key, record as unknown as Plain) }
     await this.#commit.written([operation])
     this.#records.set(record.group, record)
   }
 
   async #readRecords(): Promise<void> {
     let isIntact = true
-    for await (const [key, sealed] of this.#level.iterator(GROUPS)) {
+    for await (const [key, checked] of this.#level.iterator(GROUPS)) {
       try {
-        const record = readRecord(unseal(key, sealed), key)
+        const record = readRecord(decodeChecked(key, checked), key)
         this.#records.set(record.group, record)
       } catch (error) {
         if (!isDamage(error)) throw error
@@ -253,22 +253,22 @@ export class GroupDatabase {
         this.#log.error({ key, error }, 'where a replica group lies is damaged; what is left of it is not touched')
       }
     }
-    await this.#findPlaces(isIntact)
+    await this.#sweepOrphanedRanges(isIntact)
   }
 
   /** Places that no group has were left by a crash; they go, unless a group's record is damaged, whose they may be. */
-  async #findPlaces(isIntact: boolean): Promise<void> {
+  async #sweepOrphanedRanges(isIntact: boolean): Promise<void> {
     const used = new Set([...this.#records.values()].flatMap(({ place, damagedPlace }) => [place, damagedPlace]))
-    let from = PLACES.gte
+    let from = RANGES.gte
     for (;;) {
-      const [key] = await this.#level.keys({ gte: from, lt: PLACES.lt, limit: 1 }).all()
+      const [key] = await this.#level.keys({ gte: from, lt: RANGES.lt, limit: 1 }).all()
       if (key === undefined) break
-      const place = placeOf(key)
-      const { all } = placeKeys(place)
+      const place = rangeOf(key)
+      const { all } = rangeKeys(place)
       if (isIntact && !used.has(place)) this.#sweeper.sweep(all)
       used.add(place)
       from = all.lt
     }
-    this.#nextPlace = Math.max(0, ...[...used].map((place) => place ?? 0)) + 1
+    this.#nextRange = Math.max(0, ...[...used].map((place) => place ?? 0)) + 1
   }
 }

@@ -9,15 +9,15 @@ export interface GroupId {
   readonly name: string
 }
 
-const WORD_CHARS_MAX = 24
-const WORD = /^[a-z0-9]([a-z0-9-]*[a-z0-9])?$/
+const NAME_CHARS_MAX = 24
+const NAME = /^[a-z0-9]([a-z0-9-]*[a-z0-9])?$/
 const ID = /^([a-z0-9-]+)\.([a-z0-9-]+)\.([0-9a-f]{12})$/
 
 /** `USAGE` for what is neither a kind nor a name. */
-export function checkWord(word: string): string {
-  if (word.length <= WORD_CHARS_MAX && WORD.test(word)) return word
-  throw new RoostError('USAGE', `not a kind or name of a group: ${word.slice(0, 100)}`, {
-    hint: `1 to ${WORD_CHARS_MAX} of a-z, 0-9 and "-", with a letter or digit at both ends`,
+export function checkName(text: string): string {
+  if (text.length <= NAME_CHARS_MAX && NAME.test(text)) return text
+  throw new RoostError('USAGE', `not a kind or name of a group: ${text.slice(0, 100)}`, {
+    hint: `1 to ${NAME_CHARS_MAX} of a-z, 0-9 and "-", with a letter or digit at both ends`,
   })
 }
 
@@ -30,8 +30,8 @@ export function makeGroupId({ kind, name }: GroupId, rng: { next(): number }): s
 /** Undefined for what a peer only says is one. */
 export function parseGroupId(id: string): GroupId | undefined {
   const [, kind, name] = ID.exec(id) ?? []
-  const isOne = [kind, name].every((word) => word !== undefined && word.length <= WORD_CHARS_MAX && WORD.test(word))
-  return isOne ? { kind: kind!, name: name! } : undefined
+  const isValid = [kind, name].every((text) => text !== undefined && text.length <= NAME_CHARS_MAX && NAME.test(text))
+  return isValid ? { kind: kind!, name: name! } : undefined
 }
 
 /** Under what name a group stands in the directory of applications. */

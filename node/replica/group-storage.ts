@@ -12,7 +12,7 @@ import {
 } from '../../overlay/index.ts'
 import { mapDiskError } from '../data/index.ts'
 import type { GroupCommit, Operation } from './group-commit.ts'
-import { damaged, isDamage, seal, unseal, type PlaceKeys, type Range } from './records.ts'
+import { damaged, isDamage, encodeChecked, decodeChecked, type RangeKeys, type Range } from './records.ts'
 import type { Sweeper } from './sweeper.ts'
 
 /** What a place begins with: all that is small. It is written whenever something of it changes, in the batch that changes it. */
@@ -45,8 +45,8 @@ export const readHead = shape.record({
   firstIndex: number,
 }) as shape.Shape<Head>
 
-export interface GroupPlaceDependencies {
-  readonly keys: PlaceKeys
+export interface GroupStorageDependencies {
+  readonly keys: RangeKeys
   readonly commit: GroupCommit
   readonly sweeper: Sweeper
   readonly level: { get(key: string): Promise<Uint8Array | undefined>; readonly location: string }
@@ -55,13 +55,13 @@ export interface GroupPlaceDependencies {
 }
 
 /** One life of a replica on its disk. After a write that failed it takes no more: what lies there is read anew first. */
-export class GroupPlace implements ReplicaStorage {
-  readonly #dependencies: GroupPlaceDependencies
+export class GroupStorage implements ReplicaStorage {
+  readonly #dependencies: GroupStorageDependencies
   #head: Head
   #lastIndex: number
   #error: RoostError | undefined
 
-  constructor(dependencies: GroupPlaceDependencies, from: { readonly head: Head; readonly lastIndex: number }) {
+  constructor(dependencies: GroupStorageDependencies, from: { readonly head: Head; readonly lastIndex: number }) {
     this.#dependencies = dependencies
     this.#head = from.head
     this.#lastIndex = from.lastIndex
@@ -97,7 +97,7 @@ export class GroupPlace implements ReplicaStorage {
     // It may have been another's turn while the disk was read.
     if (bytes === undefined && this.#head.snapshot?.id === snapshotId) throw damaged(`${key} is gone`)
     if (bytes === undefined) throw new Error(`${snapshotId} is not the snapshot any more`)
-    return { chunk: unseal(key, bytes) as Exclude<Plain, undefined> }
+    return { chunk: decodeChecked(key, bytes) as Exclude<Plain, undefined> }
   }
 
   #operations(
@@ -107,7 +107,7 @@ export class GroupPlace implements ReplicaStorage {
     const { keys } = this.#dependencies
     const operations: Operation[] = []
     const put = (key: string, value: unknown): void => {
-      operations.push({ type: 'put', key, value: seal(key, value as Plain) })
+      operations.push({ type: 'put', key, value: encodeChecked(key, value as Plain) })
     }
     let head = this.#head
     if (hardState) head = { ...head, hardState }

@@ -3,25 +3,25 @@ import { basename, dirname, join } from 'node:path'
 import type { Log } from '../../overlay/contract/index.ts'
 
 /** What happens to what was damaged, and set aside for whoever can make something of it. */
-export interface SetAsideOptions {
+export interface QuarantineOptions {
   /** How long it is kept. Longer leaves more time to notice; a replica may be of gigabytes. */
   readonly keepMs: number
   /** Whole databases that are kept at most, the newest; of a single group it is always the last. */
   readonly databaseCountMax: number
 }
 
-export const SET_ASIDE_DEFAULTS: SetAsideOptions = { keepMs: 14 * 86_400_000, databaseCountMax: 2 }
+export const QUARANTINE_DEFAULTS: QuarantineOptions = { keepMs: 14 * 86_400_000, databaseCountMax: 2 }
 
 /** Under what name a database is set aside: its own, and when that was. */
-export function asidePath(path: string, nowMs: number): string {
+export function quarantinePath(path: string, nowMs: number): string {
   return `${path}${MARK}${nowMs}`
 }
 const MARK = '.damaged-'
 
 /** Removes databases that were set aside long ago, or that are too many. One that cannot be removed is tried again the next time. */
-export async function removeAside(
+export async function purgeQuarantine(
   path: string,
-  { keepMs, databaseCountMax }: SetAsideOptions,
+  { keepMs, databaseCountMax }: QuarantineOptions,
   { nowMs, log }: { readonly nowMs: number; readonly log: Log },
 ): Promise<void> {
   const prefix = basename(path) + MARK

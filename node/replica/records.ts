@@ -12,7 +12,7 @@ const VALUE_BYTES_MAX = 1_048_576
 const CHECKSUM_BYTES = 4
 
 export const GROUPS = { gte: 'g/', lt: 'g0' }
-export const PLACES = { gte: 'p/', lt: 'p0' }
+export const RANGES = { gte: 'p/', lt: 'p0' }
 
 /** The numbers of the last batches. */
 export const RING = { gte: 'b/', lt: 'b0' }
@@ -31,7 +31,7 @@ export function ringKey(number: number): string {
 }
 
 /** The keys of one place. Entries stand under an epoch, chunks under a slot: to begin a new one empties the old in one stroke. */
-export function placeKeys(place: number) {
+export function rangeKeys(place: number) {
   const prefix = `p/${digits(place)}`
   return {
     all: { gte: `${prefix}/`, lt: `${prefix}0` },
@@ -46,10 +46,10 @@ export function placeKeys(place: number) {
   }
 }
 
-export type PlaceKeys = ReturnType<typeof placeKeys>
+export type RangeKeys = ReturnType<typeof rangeKeys>
 
 /** The place that a key is of. */
-export function placeOf(key: string): number {
+export function rangeOf(key: string): number {
   return Number(key.slice(2, 2 + DIGITS))
 }
 
@@ -58,20 +58,20 @@ export function numberOf(key: string): number {
   return Number(key.slice(-DIGITS))
 }
 
-export function seal(key: string, value: Plain): Uint8Array {
+export function encodeChecked(key: string, value: Plain): Uint8Array {
   const bytes = encode(value)
-  const sealed = new Uint8Array(CHECKSUM_BYTES + bytes.length)
-  sealed.set(bytes, CHECKSUM_BYTES)
-  new DataView(sealed.buffer).setUint32(0, checksum(key, bytes))
-  return sealed
+  const checked = new Uint8Array(CHECKSUM_BYTES + bytes.length)
+  checked.set(bytes, CHECKSUM_BYTES)
+  new DataView(checked.buffer).setUint32(0, checksum(key, bytes))
+  return checked
 }
 
 /** What `seal` was given; `STORE_FAILED` with the key in words where the bytes are others than those that were written. */
-export function unseal(key: string, sealed: Uint8Array): unknown {
-  const bytes = sealed.subarray(CHECKSUM_BYTES)
+export function decodeChecked(key: string, checked: Uint8Array): unknown {
+  const bytes = checked.subarray(CHECKSUM_BYTES)
   const isIntact =
-    sealed.length > CHECKSUM_BYTES &&
-    new DataView(sealed.buffer, sealed.byteOffset).getUint32(0) === checksum(key, bytes)
+    checked.length > CHECKSUM_BYTES &&
+    new DataView(checked.buffer, checked.byteOffset).getUint32(0) === checksum(key, bytes)
   if (!isIntact) throw damaged(`what lies under ${key} is not what was written`)
   return decode(bytes, { bytesMax: VALUE_BYTES_MAX })
 }

@@ -1,6 +1,6 @@
 import { readEntry, type Entry, type StoredReplica } from '../../overlay/index.ts'
 import { EMPTY_HEAD, readHead, type Head } from './group-storage.ts'
-import { damaged, numberOf, unseal, type PlaceKeys, type Range } from './records.ts'
+import { damaged, numberOf, decodeChecked, type RangeKeys, type Range } from './records.ts'
 
 export interface Readable {
   get(key: string): Promise<Uint8Array | undefined>
@@ -22,13 +22,13 @@ export interface Recovered {
  * replica that went on with a part of its log would break what it has promised to others. What no reader can see is a log that
  * was cut at the end of a batch; it looks as if the rest had never been written.
  */
-export async function recover(level: Readable, keys: PlaceKeys): Promise<Recovered> {
-  const sealed = await level.get(keys.head)
-  if (sealed === undefined) {
+export async function recover(level: Readable, keys: RangeKeys): Promise<Recovered> {
+  const checked = await level.get(keys.head)
+  if (checked === undefined) {
     for await (const key of level.keys(keys.all)) throw damaged(`${keys.head} is gone, and ${key} is there`)
     return { head: EMPTY_HEAD, lastIndex: 0, stored: undefined, garbage: [] }
   }
-  const head = readHead(unseal(keys.head, sealed), 'head')
+  const head = readHead(decodeChecked(keys.head, checked), 'head')
   const { hardState, snapshot } = head
   if (hardState === undefined) throw damaged(`${keys.head} has no term`)
   const entries = await readEntries(level, keys, head)
@@ -44,11 +44,11 @@ export async function recover(level: Readable, keys: PlaceKeys): Promise<Recover
   }
 }
 
-async function readEntries(level: Readable, keys: PlaceKeys, { epoch, firstIndex, ...head }: Head): Promise<Entry[]> {
+async function readEntries(level: Readable, keys: RangeKeys, { epoch, firstIndex, ...head }: Head): Promise<Entry[]> {
   const entries: Entry[] = []
   const snapshotIndex = head.snapshot?.index ?? 0
-  for await (const [key, sealed] of level.iterator(keys.entries(epoch, firstIndex))) {
-    const entry = readEntry(unseal(key, sealed), 'entry')
+  for await (const [key, checked] of level.iterator(keys.entries(epoch, firstIndex))) {
+    const entry = readEntry(decodeChecked(key, checked), 'entry')
     const before = entries.at(-1)
     const follows = before === undefined ? entry.index <= snapshotIndex + 1 : entry.index === before.index + 1
     if (entry.index !== numberOf(key) || !follows) throw damaged(`entries before ${key} are gone`)
@@ -59,7 +59,7 @@ async function readEntries(level: Readable, keys: PlaceKeys, { epoch, firstIndex
   return entries
 }
 
-async function countChunks(level: Readable, keys: PlaceKeys, slot: number): Promise<number> {
+async function countChunks(level: Readable, keys: RangeKeys, slot: number): Promise<number> {
   let count = 0
   for await (const key of level.keys(keys.chunks(slot))) {
     if (numberOf(key) !== count) break
@@ -68,7 +68,7 @@ async function countChunks(level: Readable, keys: PlaceKeys, slot: number): Prom
   return count
 }
 
-function garbageOf(keys: PlaceKeys, { epoch, firstIndex, nextSlot, snapshotSlot, stagedSlot }: Head): Range[] {
+function garbageOf(keys: RangeKeys, { epoch, firstIndex, nextSlot, snapshotSlot, stagedSlot }: Head): Range[] {
   const [low, high] = [Math.min(snapshotSlot, stagedSlot), Math.max(snapshotSlot, stagedSlot)]
   return [
     { gte: keys.entry(0, 0), lt: keys.entry(epoch, firstIndex) },

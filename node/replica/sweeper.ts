@@ -4,7 +4,7 @@ import type { Range } from './records.ts'
 /** Keys that are deleted in one go: syncs wait for no more than that. */
 const SWEEP_COUNT = 1_024
 
-export interface Swept {
+export interface SweepTarget {
   keys(range: Range & { readonly limit: number }): { all(): Promise<string[]> }
   batch(operations: Operation[], options: { readonly sync: boolean }): Promise<void>
 }
@@ -14,12 +14,12 @@ export interface Swept {
  * read again, and a range that a crash leaves is named again at the next start.
  */
 export class Sweeper {
-  readonly #level: Swept
+  readonly #level: SweepTarget
   readonly #ranges: Range[] = []
   #sweeping: Promise<void> | undefined
   #isEnded = false
 
-  constructor(level: Swept) {
+  constructor(level: SweepTarget) {
     this.#level = level
   }
 

@@ -49,29 +49,29 @@ function commandOf({ run = [], module }: SensorOptions): readonly string[] {
   return [process.execPath, `--max-old-space-size=${MODULE_MIB_MAX}`, '--input-type=module', '-e', MODULE, module]
 }
 
-function outputOf([program, ...words]: readonly string[], timeoutMs: number, signal: AbortSignal): Promise<string> {
+function outputOf([program, ...args]: readonly string[], timeoutMs: number, signal: AbortSignal): Promise<string> {
   return new Promise((resolve, reject) => {
-    const child = spawn(program!, words, { cwd: '/', detached: true, stdio: ['ignore', 'pipe', 'pipe'] })
-    const said = { stdout: '', stderr: '' }
+    const child = spawn(program!, args, { cwd: '/', detached: true, stdio: ['ignore', 'pipe', 'pipe'] })
+    const output = { stdout: '', stderr: '' }
     const end = (): void => killGroup(child.pid)
-    const giveUp = (reason: string): void => {
+    const fail = (reason: string): void => {
       end()
       reject(failure(reason))
     }
-    const timer = setTimeout(() => giveUp(`it took longer than ${timeoutMs / 1_000} s`), timeoutMs)
+    const timer = setTimeout(() => fail(`it took longer than ${timeoutMs / 1_000} s`), timeoutMs)
     signal.addEventListener('abort', end, { once: true })
     for (const name of ['stdout', 'stderr'] as const)
       child[name].setEncoding('utf8').on('data', (text: string) => {
-        said[name] += text
-        if (said[name].length > OUTPUT_CHARS_MAX) giveUp(`it says more than ${OUTPUT_CHARS_MAX} characters`)
+        output[name] += text
+        if (output[name].length > OUTPUT_CHARS_MAX) fail(`it says more than ${OUTPUT_CHARS_MAX} characters`)
       })
-    child.once('spawn', () => lower(child.pid!))
+    child.once('spawn', () => lowerPriority(child.pid!))
     child.once('error', (cause) => reject(failure(`it cannot be run: ${cause.message}`)))
     child.once('close', (code, killed) => {
       clearTimeout(timer)
       signal.removeEventListener('abort', end)
-      const last = said.stderr.trim().split('\n').at(-1)
-      if (code === 0) resolve(said.stdout)
+      const last = output.stderr.trim().split('\n').at(-1)
+      if (code === 0) resolve(output.stdout)
       else reject(failure(`it ended with ${killed ?? code}${last ? `: ${last}` : ''}`))
     })
   })
@@ -90,7 +90,7 @@ function killGroup(pid: number | undefined): void {
   }
 }
 
-function lower(pid: number): void {
+function lowerPriority(pid: number): void {
   try {
     setPriority(pid, NICENESS)
   } catch {

@@ -32,7 +32,7 @@ export class Sensors {
     for (const [name, sensor] of Object.entries(options)) {
       this.#states.set(name, { name, reading: {} })
       dependencies.discovery.offer(`sensor ${name}`, () => this.#states.get(name)!.reading)
-      void this.#follow(name, sensor)
+      void this.#poll(name, sensor)
     }
   }
 
@@ -44,27 +44,27 @@ export class Sensors {
     this.#stopping.abort()
   }
 
-  async #follow(name: string, options: SensorOptions): Promise<void> {
+  async #poll(name: string, options: SensorOptions): Promise<void> {
     const { signal } = this.#stopping
     let failuresCount = 0
     while (!signal.aborted) {
       try {
         const reading = await readSensor(name, options, signal)
         failuresCount = 0
-        this.#note({ name, reading })
+        this.#record({ name, reading })
       } catch (thrown) {
         if (signal.aborted) return
         const { message: error } = asRoostError(thrown)
         if (++failuresCount === 1) this.#dependencies.log.warn({ sensor: name, error }, 'a sensor failed')
         const { reading } = this.#states.get(name)!
-        this.#note({ name, reading: failuresCount < FAILURES_COUNT_MAX ? reading : {}, error })
+        this.#record({ name, reading: failuresCount < FAILURES_COUNT_MAX ? reading : {}, error })
       }
       await sleep(options.everyMs, undefined, { signal, ref: false }).catch(() => undefined)
     }
   }
 
   /** Other nodes know what this one can be asked for: that is told them where it changes, the values are not. */
-  #note(state: SensorState): void {
+  #record(state: SensorState): void {
     const before = Object.keys(this.#states.get(state.name)!.reading)
     this.#states.set(state.name, state)
     if (before.join() !== Object.keys(state.reading).join()) this.#dependencies.discovery.update({})

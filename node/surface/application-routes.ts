@@ -128,8 +128,8 @@ export function applicationRoutes(applications: ApplicationSurface) {
       const { name } = context.req.valid('param')
       const { port, owner } = context.req.valid('json')
       const { signal } = context.req.raw
-      const whose = owner === undefined ? {} : { owner }
-      const lines = await tunnelLines(applications.openTunnel, name, { port, ...whose, signal })
+      const ownerFilter = owner === undefined ? {} : { owner }
+      const lines = await tunnelLines(applications.openTunnel, name, { port, ...ownerFilter, signal })
       return context.body(lines, 200, { 'content-type': JSON_LINES }) as never
     })
 }

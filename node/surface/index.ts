@@ -41,4 +41,4 @@ export {
   type Surface,
   type SurfaceDependencies,
 } from './surface.ts'
-export type { OpenTunnel, TunnelNews } from './tunnel-lines.ts'
+export type { OpenTunnel, TunnelEvent } from './tunnel-lines.ts'

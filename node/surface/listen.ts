@@ -34,14 +34,14 @@ export function nodeListener(surface: Surface, admit: (request: IncomingMessage)
 export async function listenOnSocket(
   path: string,
   listener: NodeListener,
-  { isPatient = false }: { readonly isPatient?: boolean } = {},
+  { allowSlowUploads = false }: { readonly allowSlowUploads?: boolean } = {},
 ): Promise<Server> {
   if (Buffer.byteLength(path) > SOCKET_PATH_BYTES_MAX)
     throw new RoostError('DIRECTORY_UNWRITABLE', `the path of the socket is too long for the system: ${path}`, {
       hint: `choose a data directory with a path of less than ${SOCKET_PATH_BYTES_MAX - 11} bytes`,
     })
   await clear(path)
-  const server = createServer({ ...SERVER_OPTIONS, ...(isPatient && { requestTimeout: 0 }) }, listener)
+  const server = createServer({ ...SERVER_OPTIONS, ...(allowSlowUploads && { requestTimeout: 0 }) }, listener)
   // Between bind and chmod the socket has the mode that the umask leaves; it is bound before `listening` first waits.
   const umask = process.umask(0o177)
   const bound = listening(server, { path })

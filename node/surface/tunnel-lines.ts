@@ -2,7 +2,7 @@ import type { ErrorCode } from '../../overlay/index.ts'
 import type { TunnelLine } from './application-schemas.ts'
 
 /** What became of a connection to a port that leads into a tunnel. */
-export type TunnelNews =
+export type TunnelEvent =
   | { readonly type: 'connected'; readonly node: string; readonly instance: string }
   | { readonly type: 'failed'; readonly code: ErrorCode; readonly message: string }
 
@@ -13,7 +13,7 @@ export type OpenTunnel = (
     readonly port: number
     readonly owner?: string
     readonly signal: AbortSignal
-    readonly onNews: (news: TunnelNews) => void
+    readonly onEvent: (event: TunnelEvent) => void
   },
 ) => Promise<{ readonly port: number }>
 
@@ -37,7 +37,7 @@ export async function tunnelLines(
     sink.enqueue(encoder.encode(`${JSON.stringify(line)}\n`))
   }
   const end = AbortSignal.any([gone.signal, signal])
-  const opened = await open(name, { port, ...(owner !== undefined && { owner }), signal: end, onNews: write })
+  const opened = await open(name, { port, ...(owner !== undefined && { owner }), signal: end, onEvent: write })
   return new ReadableStream<Uint8Array>({
     start(controller) {
       sink = controller

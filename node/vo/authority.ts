@@ -56,7 +56,7 @@ export class Authority {
 }
 
 /** The self-signed certificate of a new VO's authority. */
-export async function foundAuthority(key: Key, { name, wallMs }: { name: string; wallMs: number }): Promise<Authority> {
+export async function createAuthority(key: Key, { name, wallMs }: { name: string; wallMs: number }): Promise<Authority> {
   const x509 = await loadX509()
   const certificate = await x509.X509CertificateGenerator.createSelfSigned(
     {

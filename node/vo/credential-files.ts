@@ -81,7 +81,7 @@ export class CredentialFiles {
    * Puts everything aside under `left/`, the authority's key with it: without that key nobody can join or renew ever again.
    * Nothing to put aside is no error.
    */
-  async putAside(name: string): Promise<void> {
+  async archive(name: string): Promise<void> {
     await makePrivateDirectory(join(this.#root, 'left'))
     await this.#changing(async () => {
       if (await exists(this.#directory)) await rename(this.#directory, join(this.#root, 'left', name))

@@ -3,7 +3,7 @@ import type { JoinReply, JoinRequest, Plain, Ticket } from '../../overlay/index.
 import type { DataDirectory } from '../data/index.ts'
 import { loadMemberCertificate, sha256, storeMemberCertificate } from '../keys/index.ts'
 import type { User } from '../keys/index.ts'
-import { Authority, foundAuthority } from './authority.ts'
+import { Authority, createAuthority } from './authority.ts'
 import { CertificateChecker, readAuthority } from './check.ts'
 import type { Certified } from './check.ts'
 import { CredentialFiles } from './credential-files.ts'
@@ -42,7 +42,7 @@ export async function createVo(parts: VoDependencies, options: CreateVoOptions =
   const files = new CredentialFiles(parts.data)
   if ((await files.load()) !== undefined) throw alreadyJoined('this machine is in a grid already')
   const wallMs = wallOf(parts)
-  const authority = await foundAuthority(await files.createAuthorityKey(), { name, wallMs })
+  const authority = await createAuthority(await files.createAuthorityKey(), { name, wallMs })
   const { publicKey, id } = parts.nodeKey
   const { fingerprint, certificate } = authority.certificate
   if (parts.user !== undefined) await makeMember(authority, parts.user, { name: userName, wallMs })
@@ -52,7 +52,7 @@ export async function createVo(parts: VoDependencies, options: CreateVoOptions =
     authorityPeer: id,
     authorityAddresses: [],
   })
-  return found(await loadVo(parts), fingerprint)
+  return requireLoaded(await loadVo(parts), fingerprint)
 }
 
 /**
@@ -91,7 +91,7 @@ export async function joinWithTicket(parts: VoDependencies, options: JoinOptions
   if (wallMs >= ticket.expiresAtMs)
     throw new RoostError('TICKET_EXPIRED', `this ticket expired at ${new Date(ticket.expiresAtMs).toISOString()}`)
   const files = new CredentialFiles(parts.data)
-  await refuseWhereJoined(files, parts, ticket)
+  await requireNotJoined(files, parts, ticket)
   const request = redemption(parts, ticket, checkedUserName(options.userName))
   const reply = parseJoinReply(await options.request(ticket.addresses, request))
   const checker = checkReply(reply, ticket, parts)
@@ -104,7 +104,7 @@ export async function joinWithTicket(parts: VoDependencies, options: JoinOptions
     authorityPeer: ticketPeer(ticket),
     authorityAddresses: ticket.addresses,
   })
-  return found(await loadVo(parts), fingerprint)
+  return requireLoaded(await loadVo(parts), fingerprint)
 }
 
 /**
@@ -112,11 +112,11 @@ export async function joinWithTicket(parts: VoDependencies, options: JoinOptions
  * cannot make sense of. `Vo.leave` is the orderly way.
  */
 export async function abandonVo(data: DataDirectory, wallMs: number = Date.now()): Promise<void> {
-  await new CredentialFiles(data).putAside(`abandoned-${wallMs}`)
+  await new CredentialFiles(data).archive(`abandoned-${wallMs}`)
 }
 
 /** Whose certificate has expired may join again, the same grid or another. */
-async function refuseWhereJoined(files: CredentialFiles, parts: VoDependencies, ticket: Ticket): Promise<void> {
+async function requireNotJoined(files: CredentialFiles, parts: VoDependencies, ticket: Ticket): Promise<void> {
   const credentials = await files.load()
   if (credentials === undefined) return
   const checker = new CertificateChecker(readAuthority(credentials.authority, wallOf(parts)))
@@ -198,7 +198,7 @@ function alreadyJoined(message: string): RoostError {
   return new RoostError('ALREADY_JOINED', message)
 }
 
-function found(vo: Vo | undefined, fingerprint: string): Vo {
+function requireLoaded(vo: Vo | undefined, fingerprint: string): Vo {
   if (vo?.fingerprint !== fingerprint) throw new RoostError('INTERNAL', 'stored credentials are gone')
   return vo
 }

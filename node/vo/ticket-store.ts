@@ -37,7 +37,7 @@ export class TicketStore {
 
   /** Keeps a new ticket. Fails with `BUSY` where there are too many, and as `mapDiskError` says. */
   async add(secret: Uint8Array, { expiresAtMs, wallMs }: { expiresAtMs: number; wallMs: number }): Promise<void> {
-    await this.#oneAtATime(async () => {
+    await this.#serialize(async () => {
       const keptCount = await this.#prune(wallMs)
       if (keptCount >= TICKET_COUNT_MAX)
         throw new RoostError('BUSY', `${TICKET_COUNT_MAX} tickets are kept already`, {
@@ -52,7 +52,7 @@ export class TicketStore {
    * the first time may have been lost. Fails with `TICKET_UNKNOWN`, `TICKET_EXPIRED` or `TICKET_USED`.
    */
   async redeem(secret: Uint8Array, by: Redeemer, { wallMs }: { readonly wallMs: number }): Promise<void> {
-    await this.#oneAtATime(async () => {
+    await this.#serialize(async () => {
       const key = keyOf(secret)
       const bytes = await this.#store.get(key)
       if (bytes === undefined) throw new RoostError('TICKET_UNKNOWN', 'this grid has not issued this ticket')
@@ -69,7 +69,7 @@ export class TicketStore {
 
   /** Forgets them all. */
   async clear(): Promise<void> {
-    await this.#oneAtATime(() => this.#store.clear())
+    await this.#serialize(() => this.#store.clear())
   }
 
   /** Removes what expired long ago; how many are left. */
@@ -82,7 +82,7 @@ export class TicketStore {
     return keptCount
   }
 
-  async #oneAtATime<Result>(change: () => Promise<Result>): Promise<Result> {
+  async #serialize<Result>(change: () => Promise<Result>): Promise<Result> {
     if (this.#waitingCount >= WAITING_COUNT_MAX) throw new RoostError('BUSY', 'too many tickets are being redeemed')
     this.#waitingCount++
     try {

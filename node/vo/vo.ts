@@ -155,7 +155,7 @@ export class Vo {
    * Fails with `AUTHORITY_UNREACHABLE` where the authority is elsewhere, `USAGE` for a time out of bounds or no addresses, `BUSY`.
    */
   async issueTicket(of: { readonly addresses: readonly string[]; readonly ttlMs?: number }): Promise<Invitation> {
-    if (this.#authority === undefined) throw this.#authorityElsewhere('issues tickets')
+    if (this.#authority === undefined) throw this.#notAuthorityError('issues tickets')
     const ttlMs = of.ttlMs ?? TICKET_MS_DEFAULT
     if (!(ttlMs >= 1000 && ttlMs <= TICKET_MS_MAX))
       throw new RoostError('USAGE', 'a ticket is good for a second at least and 30 days at most')
@@ -188,7 +188,7 @@ export class Vo {
         ? await request(this.authorityPeer, asked)
         : await this.admission.join(this.#parts.nodeKey.id, asked),
     )
-    await this.#take(reply)
+    await this.#install(reply)
     return true
   }
 
@@ -198,7 +198,7 @@ export class Vo {
    */
   async leave(): Promise<void> {
     if (this.isAuthority) {
-      await this.#files.putAside(`${this.name}-${this.fingerprint.slice(0, 16)}-${this.#parts.wallMs()}`)
+      await this.#files.archive(`${this.name}-${this.fingerprint.slice(0, 16)}-${this.#parts.wallMs()}`)
       await this.#tickets.clear()
     } else await this.#files.remove()
     if (this.#parts.user !== undefined) await removeMemberCertificate(this.#parts.user, this.fingerprint)
@@ -234,7 +234,7 @@ export class Vo {
   #joinService(): Admission['join'] {
     if (this.#authority === undefined)
       return async () => {
-        throw this.#authorityElsewhere('takes in new nodes')
+        throw this.#notAuthorityError('takes in new nodes')
       }
     const service = new JoinService({
       authority: this.#authority,
@@ -261,7 +261,7 @@ export class Vo {
   }
 
   /** Takes new certificates into use, once they are found good and are on the disk. */
-  async #take({ node, member }: JoinReply): Promise<void> {
+  async #install({ node, member }: JoinReply): Promise<void> {
     const wallMs = this.#parts.wallMs()
     const { nodeKey, user } = this.#parts
     const certified = this.#checker.check(node, { role: 'node', id: nodeKey.id, wallMs })
@@ -275,10 +275,10 @@ export class Vo {
     this.#node = certified
   }
 
-  #authorityElsewhere(does: string): RoostError {
+  #notAuthorityError(action: string): RoostError {
     return new RoostError(
       'AUTHORITY_UNREACHABLE',
-      `only the node with the grid's authority ${does}: ${this.authorityPeer}`,
+      `only the node with the grid's authority ${action}: ${this.authorityPeer}`,
       {
         data: { authorityPeer: this.authorityPeer },
         hint: 'ask that node',

@@ -5,9 +5,9 @@ import { RoostError, asRoostError } from '../../../overlay/index.ts'
 import type { PeerId } from '../../../overlay/index.ts'
 import { ADMISSION_PROTOCOL, answerAdmission, askAdmission } from './handshake.ts'
 import {
-  cut,
+  abortConnection,
   openStream,
-  SLOW_STEP_MS,
+  SETUP_TIMEOUT_MS,
   type Admission,
   type Admitted,
   type Counters,
@@ -26,7 +26,7 @@ import {
  */
 
 /** How long a connection may stay that is not admitted: long enough to join by it, and for a busy machine to ask. */
-export const UNADMITTED_MS = SLOW_STEP_MS
+export const UNADMITTED_MS = SETUP_TIMEOUT_MS
 /** Connections from outside that are not admitted, at once; beyond it the newest is aborted. */
 export const UNADMITTED_COUNT_MAX = 64
 /** Streams of one connection that wait for its admission to end one way or the other; beyond it they are aborted. */
@@ -94,7 +94,7 @@ export class Gate {
       },
       { runOnLimitedConnection: true },
     )
-    this.#sweep = setInterval(() => this.#closeWhatIsOver(), SWEEP_MS)
+    this.#sweep = setInterval(() => this.#closeExpired(), SWEEP_MS)
     this.#sweep.unref()
   }
 
@@ -238,7 +238,7 @@ export class Gate {
   }
 
   #guardTopology(topology: Topology): Topology {
-    const told = new Set<string>()
+    const notified = new Set<string>()
     return {
       ...topology,
       onConnect: async (peer, connection) => {
@@ -248,11 +248,11 @@ export class Gate {
           return
         }
         if (!this.isAdmitted(connection)) return
-        told.add(peer.toString())
+        notified.add(peer.toString())
         await topology.onConnect?.(peer, connection)
       },
       onDisconnect: async (peer: Libp2pPeerId) => {
-        if (told.delete(peer.toString())) await topology.onDisconnect?.(peer)
+        if (notified.delete(peer.toString())) await topology.onDisconnect?.(peer)
       },
     }
   }
@@ -289,7 +289,7 @@ export class Gate {
       void this.#settleBy(entry, this.#ask(connection))
     } else if (this.unadmittedCount > UNADMITTED_COUNT_MAX) {
       this.#counters.add('gate_overflow_connections')
-      cut(connection, new RoostError('BUSY', 'too many connections that are not admitted'))
+      abortConnection(connection, new RoostError('BUSY', 'too many connections that are not admitted'))
     }
   }
 
@@ -297,7 +297,7 @@ export class Gate {
     if (this.#admission.present() === undefined)
       throw new RoostError('NOT_ADMITTED', 'this node has no credentials yet, and can only join')
     const stream = await openStream(connection, ADMISSION_PROTOCOL, {
-      timeoutMs: SLOW_STEP_MS,
+      timeoutMs: SETUP_TIMEOUT_MS,
       peerStore: this.#peerStore!,
       versions: this.#versions,
     })
@@ -310,12 +310,12 @@ export class Gate {
     try {
       const admitted = await admission
       if (entry.isSettled) return
-      const isNews = !this.peers().includes(peer)
+      const isNew = !this.peers().includes(peer)
       entry.admitted = admitted
       this.#settle(entry)
       this.#counters.add('gate_admitted_connections')
-      if (isNews) this.#tell(this.#admittedListeners, peer)
-      this.#tell(this.#connectionListeners, connection)
+      if (isNew) this.#notify(this.#admittedListeners, peer)
+      this.#notify(this.#connectionListeners, connection)
     } catch (thrown) {
       const error = asRoostError(thrown)
       if (entry.isSettled) return
@@ -335,13 +335,13 @@ export class Gate {
 
   /** Who dialed ends what was refused, unless it may be joining by it; then time ends it. */
   #abandon(connection: Connection, reason: RoostError): void {
-    if (this.#joinsOpenCount === 0) cut(connection, reason)
+    if (this.#joinsOpenCount === 0) abortConnection(connection, reason)
   }
 
-  #tell<News>(listeners: ReadonlySet<(news: News) => void>, news: News): void {
+  #notify<Event>(listeners: ReadonlySet<(event: Event) => void>, event: Event): void {
     for (const listener of listeners) {
       try {
-        listener(news)
+        listener(event)
       } catch (thrown) {
         this.#log.error({ err: thrown }, 'a listener of the gate failed')
       }
@@ -373,20 +373,20 @@ export class Gate {
     this.#entries.delete(connection)
     this.#settle(entry, lost())
     const peer = connection.remotePeer.toString()
-    if (entry.admitted !== undefined && !this.peers().includes(peer)) this.#tell(this.#lostListeners, peer)
+    if (entry.admitted !== undefined && !this.peers().includes(peer)) this.#notify(this.#lostListeners, peer)
   }
 
-  #closeWhatIsOver(): void {
+  #closeExpired(): void {
     for (const { connection, admitted, openedMs } of this.#entries.values()) {
       if (connection.status !== 'open') {
         this.#closed(connection)
       } else if (admitted === undefined) {
         if (performance.now() - openedMs > UNADMITTED_MS)
-          cut(connection, new RoostError('NOT_ADMITTED', 'not admitted in time'))
+          abortConnection(connection, new RoostError('NOT_ADMITTED', 'not admitted in time'))
       } else if (Date.now() >= admitted.untilMs) {
         this.#counters.add('gate_expired_connections')
         this.#log.info({ peer: connection.remotePeer.toString() }, 'credentials expired')
-        cut(connection, new RoostError('CREDENTIAL_EXPIRED', 'the credentials are past their time'))
+        abortConnection(connection, new RoostError('CREDENTIAL_EXPIRED', 'the credentials are past their time'))
       }
     }
   }

@@ -1,7 +1,7 @@
 import type { Stream } from '@libp2p/interface'
 import { RoostError, asRoostError } from '../../../overlay/index.ts'
 import type { PeerId, Plain } from '../../../overlay/index.ts'
-import { SLOW_STEP_MS, type Admission, type Admitted } from '../base/index.ts'
+import { SETUP_TIMEOUT_MS, type Admission, type Admitted } from '../base/index.ts'
 import { Exchange } from '../framing/index.ts'
 
 /**
@@ -17,7 +17,7 @@ export const CREDENTIALS_BYTES_MAX = 32_768
 
 type Presenting = Pick<Admission, 'present' | 'check'>
 
-const LIMITS = { messageBytesMax: CREDENTIALS_BYTES_MAX, timeoutMs: SLOW_STEP_MS }
+const LIMITS = { messageBytesMax: CREDENTIALS_BYTES_MAX, timeoutMs: SETUP_TIMEOUT_MS }
 
 /** The dialing side. Rejects with the error of the side that refused. */
 export async function askAdmission(stream: Stream, peer: PeerId, admission: Presenting): Promise<Admitted> {

@@ -1,5 +1,5 @@
 export { Gate } from './gate.ts'
-export { askToJoin, JOIN_PROTOCOL, JoinDesk } from './join.ts'
-export { Strangers } from './join-relay.ts'
-export { Judge, protocolName } from './peer-scorer.ts'
+export { askToJoin, JOIN_PROTOCOL, JoinServer } from './join.ts'
+export { JoinRelay } from './join-relay.ts'
+export { PeerScorer, protocolName } from './peer-scorer.ts'
 export { guardStreams } from './stream-guard.ts'

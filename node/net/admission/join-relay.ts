@@ -10,11 +10,11 @@ import type { Gate } from './gate.ts'
  */
 
 /** Strangers on their way at once; more are refused, and try another relay of their ticket. */
-export const STRANGERS_COUNT_MAX = 8
+export const RELAYED_JOINS_COUNT_MAX = 8
 /** What one may send: two handshakes, what libp2p tells by itself, and a request to join of 64 KiB. */
-const STRANGER_BYTES_MAX = 131_072
+const RELAYED_JOIN_BYTES_MAX = 131_072
 
-export class Strangers {
+export class JoinRelay {
   readonly #gate: Gate
   readonly #counters: Counters
   #count = 0
@@ -29,7 +29,7 @@ export class Strangers {
     const forMembers = this.#gate.handler(inner)
     return async (stream, connection) => {
       if (this.#gate.mayBeAdmitted(connection)) return await forMembers(stream, connection)
-      if (this.#count >= STRANGERS_COUNT_MAX) {
+      if (this.#count >= RELAYED_JOINS_COUNT_MAX) {
         this.#counters.add('gate_refused_streams')
         return stream.abort(new RoostError('BUSY', 'too many strangers are on their way'))
       }
@@ -43,7 +43,7 @@ export class Strangers {
 }
 
 function limit(stream: Stream): void {
-  let leftBytes = STRANGER_BYTES_MAX
+  let leftBytes = RELAYED_JOIN_BYTES_MAX
   stream.addEventListener('message', ({ data }) => {
     leftBytes -= data.byteLength
     if (leftBytes < 0) stream.abort(new RoostError('NOT_ADMITTED', 'joining takes less than this'))

@@ -2,7 +2,7 @@ import type { Connection, Libp2p, Stream } from '@libp2p/interface'
 import { multiaddr } from '@multiformats/multiaddr'
 import { RoostError, asRoostError } from '../../../overlay/index.ts'
 import type { PeerId, Plain } from '../../../overlay/index.ts'
-import { cut, SLOW_STEP_MS, type Admission, type Counters } from '../base/index.ts'
+import { abortConnection, SETUP_TIMEOUT_MS, type Admission, type Counters } from '../base/index.ts'
 import { Exchange } from '../framing/index.ts'
 import type { Log } from '../../../overlay/contract/index.ts'
 
@@ -17,9 +17,9 @@ export const JOIN_BYTES_MAX = 65_536
 /** Joins that are answered at once, from all outsiders together; more are `BUSY`. */
 export const JOINS_OPEN_MAX = 16
 
-const LIMITS = { messageBytesMax: JOIN_BYTES_MAX, timeoutMs: SLOW_STEP_MS }
+const LIMITS = { messageBytesMax: JOIN_BYTES_MAX, timeoutMs: SETUP_TIMEOUT_MS }
 
-export class JoinDesk {
+export class JoinServer {
   readonly #admission: Admission
   readonly #counters: Counters
   readonly #log: Log
@@ -67,7 +67,7 @@ export async function askToJoin(
     return { peer: connection.remotePeer.toString(), reply: await ask(connection, request) }
   } finally {
     // Opened for this alone and not admitted: the next one is a member's.
-    cut(connection, new Error('joining is done'))
+    abortConnection(connection, new Error('joining is done'))
   }
 }
 
@@ -75,7 +75,7 @@ async function ask(connection: Connection, request: Plain): Promise<unknown> {
   let stream: Stream
   try {
     stream = await connection.newStream(JOIN_PROTOCOL, {
-      signal: AbortSignal.timeout(SLOW_STEP_MS),
+      signal: AbortSignal.timeout(SETUP_TIMEOUT_MS),
       // A member renews its certificate by it, be the authority behind a relay.
       runOnLimitedConnection: true,
     })
@@ -97,7 +97,7 @@ async function dialFirst(libp2p: Libp2p, addresses: readonly string[]): Promise<
   const causes: unknown[] = []
   for (const address of addresses) {
     try {
-      return await libp2p.dial(multiaddr(address), { signal: AbortSignal.timeout(SLOW_STEP_MS), force: true })
+      return await libp2p.dial(multiaddr(address), { signal: AbortSignal.timeout(SETUP_TIMEOUT_MS), force: true })
     } catch (thrown) {
       causes.push(thrown)
     }

@@ -10,7 +10,7 @@ import type { Admission, Counters } from '../base/index.ts'
 /** Protocols and reasons that are counted by name: all of ours, many times over. What is beyond counts as `other`. */
 const NAMES_COUNT_MAX = 256
 
-export interface JudgeDependencies {
+export interface PeerScorerDependencies {
   readonly nowMs: () => number
   readonly log: Log
   readonly counters: Counters
@@ -18,12 +18,12 @@ export interface JudgeDependencies {
   readonly disconnect: (peer: PeerId, reason: string) => void
 }
 
-export class Judge {
-  readonly #dependencies: JudgeDependencies
+export class PeerScorer {
+  readonly #dependencies: PeerScorerDependencies
   readonly #scores = new PeerScores()
   readonly #refusedCounts = new Map<string, number>()
 
-  constructor(dependencies: JudgeDependencies) {
+  constructor(dependencies: PeerScorerDependencies) {
     this.#dependencies = dependencies
   }
 
@@ -40,7 +40,7 @@ export class Judge {
   }
 
   /** Throws `NOT_ADMITTED` for a peer that is cut off, and says for how long. */
-  requireWelcome(peer: PeerId): void {
+  requireNotBanned(peer: PeerId): void {
     const nowMs = this.#dependencies.nowMs()
     const cutOff = this.#scores.banOf(peer, nowMs)
     if (cutOff === undefined) return
@@ -56,7 +56,7 @@ export class Judge {
     return {
       present: () => admission.present(),
       check: (peer, presented) => {
-        this.requireWelcome(peer)
+        this.requireNotBanned(peer)
         return admission.check(peer, presented)
       },
     }
@@ -74,8 +74,8 @@ export class Judge {
     }
   }
 
-  #count(words: string): void {
-    const name = words.replaceAll(/[^a-z0-9]+/g, '_')
+  #count(rawName: string): void {
+    const name = rawName.replaceAll(/[^a-z0-9]+/g, '_')
     const isKnown = this.#refusedCounts.has(name) || this.#refusedCounts.size < NAMES_COUNT_MAX
     const counted = isKnown ? name : 'refused_other_messages'
     this.#refusedCounts.set(counted, (this.#refusedCounts.get(counted) ?? 0) + 1)

@@ -3,7 +3,7 @@ import type { Duplex } from 'node:stream'
 import type { Level } from 'level'
 import type { Events, Fetch, JobDirectory, Log } from '../../../overlay/contract/index.ts'
 import type { Ban, PeerId, Plain, ProtocolHost, Runtime } from '../../../overlay/index.ts'
-import type { Misfit } from './versions.ts'
+import type { VersionMismatch } from './versions.ts'
 
 /** What the daemon gets from the network and what it must bring: all that is known of libp2p outside this folder. */
 
@@ -58,13 +58,13 @@ export interface Reach {
   /** Nodes that relay for it. */
   readonly relays: readonly PeerId[]
   /** Who was asked last, and what they found. Empty where connections alone were proof. */
-  readonly witnesses: readonly Witness[]
+  readonly witnesses: readonly DialBackResult[]
   /** Nodes for which it is a relay itself. */
   readonly relayedPeersCount: number
 }
 
 /** A peer that was asked to dial back. */
-export interface Witness {
+export interface DialBackResult {
   readonly peer: PeerId
   /** The IP address under which it sees this node. */
   readonly host: string | undefined
@@ -113,7 +113,7 @@ export interface Network extends ProtocolHost {
   /** Peers that are cut off now; times are those of `runtime.nowMs`. */
   cutOffs(): readonly Ban[]
   /** Protocols that peers speak in other versions only, met lately. */
-  misfits(): readonly Misfit[]
+  mismatches(): readonly VersionMismatch[]
   /** Peers that are connected and admitted. */
   connected(): readonly PeerId[]
   /** Tells of every peer that is admitted on its first connection. Returns how to stop. */

@@ -1,4 +1,4 @@
-export { cut } from './abort-connection.ts'
+export { abortConnection } from './abort-connection.ts'
 export { dnsNameOf, hostOf, isRelayed, outwardAddresses } from './addresses.ts'
 export type {
   Admission,
@@ -8,11 +8,11 @@ export type {
   NetworkOptions,
   Reach,
   RelayLimits,
-  Witness,
+  DialBackResult,
 } from './contract.ts'
 export { Counters } from './counters.ts'
 export { compareAddresses } from './dial-order.ts'
 export { openStream } from './open-stream.ts'
 export { isPrivate, Subnets } from './subnets.ts'
-export { SLOW_STEP_MS } from './timeouts.ts'
-export { misfitHint, nameOf, Versions, versionsText, type Misfit } from './versions.ts'
+export { SETUP_TIMEOUT_MS } from './timeouts.ts'
+export { mismatchHint, nameOf, Versions, versionsText, type VersionMismatch } from './versions.ts'

@@ -1,5 +1,5 @@
 import type { Connection, PeerStore, Stream } from '@libp2p/interface'
-import { misfitError, nameOf } from './versions.ts'
+import { mismatchError, nameOf } from './versions.ts'
 import type { Versions } from './versions.ts'
 
 export interface OpenStreamOptions {
@@ -30,8 +30,8 @@ export async function openStream(
     const known = await peerStore.get(connection.remotePeer).catch(() => undefined)
     const theirs = (known?.protocols ?? []).filter((id) => nameOf(id) === nameOf(protocol)).slice(0, THEIRS_COUNT_MAX)
     const peer = connection.remotePeer.toString()
-    if (theirs.length > 0) versions.misfit(peer, [protocol], theirs)
-    throw misfitError(peer, [protocol], theirs)
+    if (theirs.length > 0) versions.mismatch(peer, [protocol], theirs)
+    throw mismatchError(peer, [protocol], theirs)
   }
 }
 

@@ -4,11 +4,11 @@ import { networkInterfaces } from 'node:os'
 /** Which hosts share a subnet with this machine, by what its interfaces say now. */
 
 /** Interfaces come and go with cables and sleep; asking the system costs a tenth of a millisecond. */
-const LOOK_MS = 1_000
+const CHECK_MS = 1_000
 
 export class Subnets {
   readonly #nowMs: () => number
-  #lookedMs = -Infinity
+  #checkedMs = -Infinity
   #near = new BlockList()
   #own = ''
 
@@ -18,20 +18,20 @@ export class Subnets {
 
   /** Whether an IP address is one of this machine's or of a subnet that it has an interface in. */
   isNear(host: string): boolean {
-    this.#look()
+    this.#refresh()
     const family = isIP(host)
     return family !== 0 && this.#near.check(host, family === 4 ? 'ipv4' : 'ipv6')
   }
 
   /** The machine's addresses as one text: another text is another place in the network. */
   own(): string {
-    this.#look()
+    this.#refresh()
     return this.#own
   }
 
-  #look(): void {
-    if (this.#nowMs() - this.#lookedMs < LOOK_MS) return
-    this.#lookedMs = this.#nowMs()
+  #refresh(): void {
+    if (this.#nowMs() - this.#checkedMs < CHECK_MS) return
+    this.#checkedMs = this.#nowMs()
     const subnets = Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? [])
     const near = new BlockList()
     for (const { cidr, family } of subnets) {

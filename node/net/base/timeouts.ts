@@ -3,4 +3,4 @@
  * machine with far more to do than it can, what takes milliseconds elsewhere takes seconds, and whoever gives up and begins anew adds to
  * it. Behind a cable that was cut meanwhile, this is how long a peer is out of reach for nothing.
  */
-export const SLOW_STEP_MS = 15_000
+export const SETUP_TIMEOUT_MS = 15_000

@@ -15,12 +15,12 @@ const PROTOCOLS_COUNT_MAX = 64
 const VERSIONS_COUNT_MAX = 16
 const ID_CHARS_MAX = 128
 /** A misfit is told of for so long after it was met last. */
-const MISFIT_MS = 600_000
+const MISMATCH_MS = 600_000
 /** Misfits that are told of; beyond it the one that was met first is left out. */
-const MISFITS_COUNT_MAX = 256
+const MISMATCHES_COUNT_MAX = 256
 
 /** A protocol that this node and a peer both speak, in no common version. */
-export interface Misfit {
+export interface VersionMismatch {
   readonly peer: PeerId
   /** Ids, the newest first. */
   readonly ours: readonly string[]
@@ -30,25 +30,25 @@ export interface Misfit {
 export interface VersionsDependencies {
   readonly nowMs: () => number
   /** Told of each misfit once, until it is forgotten. */
-  readonly onMisfit: (misfit: Misfit) => void
+  readonly onMismatch: (mismatch: VersionMismatch) => void
 }
 
 export class Versions {
   readonly #dependencies: VersionsDependencies
   readonly #ours = new Map<string, readonly string[]>()
   readonly #theirs = new Map<PeerId, Map<string, readonly string[]>>()
-  readonly #misfits = new Map<string, Misfit & { readonly lastMs: number }>()
+  readonly #mismatches = new Map<string, VersionMismatch & { readonly lastMs: number }>()
 
   constructor(dependencies: VersionsDependencies) {
     this.#dependencies = dependencies
   }
 
   /** From now on this node speaks a protocol in these versions, the newest first. */
-  speak(ids: readonly string[]): void {
+  register(ids: readonly string[]): void {
     this.#ours.set(nameOf(ids[0]!), ids)
   }
 
-  silence(ids: readonly string[]): void {
+  unregister(ids: readonly string[]): void {
     this.#ours.delete(nameOf(ids[0]!))
   }
 
@@ -58,8 +58,8 @@ export class Versions {
     if (theirs === undefined) return ours[0]!
     const common = ours.find((id) => theirs.includes(id))
     if (common !== undefined) return common
-    this.misfit(peer, ours, theirs)
-    throw misfitError(peer, ours, theirs)
+    this.mismatch(peer, ours, theirs)
+    throw mismatchError(peer, ours, theirs)
   }
 
   /** The refusal of a protocol that is not spoken here, with the versions that are. */
@@ -75,7 +75,7 @@ export class Versions {
    * not spoken at all may be a moment later, when the peer has started what speaks it; nothing is learned of that.
    */
   learn(peer: PeerId, id: string, refusal: RoostError): boolean {
-    const spoken = spokenIn(refusal, nameOf(id))
+    const spoken = supportedIn(refusal, nameOf(id))
     if (spoken === undefined || spoken.length === 0) return false
     const protocols = this.#theirs.get(peer) ?? new Map<string, readonly string[]>()
     if (protocols.size >= PROTOCOLS_COUNT_MAX && !protocols.has(nameOf(id))) return false
@@ -91,39 +91,39 @@ export class Versions {
   }
 
   /** Notes a protocol that a peer speaks in other versions only. */
-  misfit(peer: PeerId, ours: readonly string[], theirs: readonly string[]): void {
+  mismatch(peer: PeerId, ours: readonly string[], theirs: readonly string[]): void {
     const key = `${peer} ${nameOf(ours[0]!)}`
-    const misfit = { peer, ours, theirs, lastMs: this.#dependencies.nowMs() }
-    const isNews = this.#live(this.#misfits.get(key)) === undefined
-    this.#misfits.delete(key)
-    this.#misfits.set(key, misfit)
-    if (this.#misfits.size > MISFITS_COUNT_MAX) this.#misfits.delete(this.#misfits.keys().next().value!)
-    if (isNews) this.#dependencies.onMisfit({ peer, ours, theirs })
+    const mismatch = { peer, ours, theirs, lastMs: this.#dependencies.nowMs() }
+    const isNew = this.#live(this.#mismatches.get(key)) === undefined
+    this.#mismatches.delete(key)
+    this.#mismatches.set(key, mismatch)
+    if (this.#mismatches.size > MISMATCHES_COUNT_MAX) this.#mismatches.delete(this.#mismatches.keys().next().value!)
+    if (isNew) this.#dependencies.onMismatch({ peer, ours, theirs })
   }
 
   /** Those that were met lately. */
-  misfits(): readonly Misfit[] {
-    return [...this.#misfits.values()].filter((misfit) => this.#live(misfit) !== undefined)
+  mismatches(): readonly VersionMismatch[] {
+    return [...this.#mismatches.values()].filter((mismatch) => this.#live(mismatch) !== undefined)
   }
 
-  #live<Kept extends { readonly lastMs: number }>(misfit: Kept | undefined): Kept | undefined {
-    return misfit !== undefined && this.#dependencies.nowMs() - misfit.lastMs < MISFIT_MS ? misfit : undefined
+  #live<Kept extends { readonly lastMs: number }>(mismatch: Kept | undefined): Kept | undefined {
+    return mismatch !== undefined && this.#dependencies.nowMs() - mismatch.lastMs < MISMATCH_MS ? mismatch : undefined
   }
 }
 
 /** `PROTOCOL_UNKNOWN` of a peer that speaks none of our versions. */
-export function misfitError(peer: PeerId, ours: readonly string[], theirs: readonly string[]): RoostError {
+export function mismatchError(peer: PeerId, ours: readonly string[], theirs: readonly string[]): RoostError {
   const name = nameOf(ours[0]!)
-  const speaks =
+  const supports =
     theirs.length === 0 ? `does not speak ${name}` : `speaks ${name} in ${versionsText(theirs)} and not in ours`
-  return new RoostError('PROTOCOL_UNKNOWN', `${peer} ${speaks} (${versionsText(ours)})`, {
+  return new RoostError('PROTOCOL_UNKNOWN', `${peer} ${supports} (${versionsText(ours)})`, {
     data: { peer, ours, theirs },
-    ...(theirs.length > 0 && { hint: misfitHint(ours, theirs) }),
+    ...(theirs.length > 0 && { hint: mismatchHint(ours, theirs) }),
   })
 }
 
 /** Who of the two should be updated. */
-export function misfitHint(ours: readonly string[], theirs: readonly string[]): string {
+export function mismatchHint(ours: readonly string[], theirs: readonly string[]): string {
   const isOlder = versionOf(ours[0]!) < versionOf(theirs[0]!)
   return `update roost ${isOlder ? 'on this machine' : 'there'}: neighbouring versions understand each other`
 }
@@ -143,7 +143,7 @@ function versionOf(id: string): number {
 }
 
 /** From a peer, and so of any form. */
-function spokenIn({ code, data }: RoostError, name: string): readonly string[] | undefined {
+function supportedIn({ code, data }: RoostError, name: string): readonly string[] | undefined {
   const spoken = data?.['spoken']
   if (code !== 'PROTOCOL_UNKNOWN' || !Array.isArray(spoken) || spoken.length > VERSIONS_COUNT_MAX) return undefined
   const ids = spoken.filter((id): id is string => typeof id === 'string' && id.length <= ID_CHARS_MAX)

@@ -4,9 +4,9 @@ import { multiaddr } from '@multiformats/multiaddr'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { RoostError, asRoostError } from '../../../overlay/index.ts'
 import type { PeerId } from '../../../overlay/index.ts'
-import { cut, hostOf, isRelayed, openStream, SLOW_STEP_MS, type Versions } from '../base/index.ts'
+import { abortConnection, hostOf, isRelayed, openStream, SETUP_TIMEOUT_MS, type Versions } from '../base/index.ts'
 import type { Gate } from '../admission/index.ts'
-import { Rebuffs } from './remote-bans.ts'
+import { RemoteBans } from './remote-bans.ts'
 
 /** Finds peers: by the addresses that were made known, else by what libp2p remembers or its DHT can find. */
 
@@ -22,7 +22,7 @@ const NEAR_MS = 1_500
 export interface DialerDependencies {
   readonly versions: Versions
   /** Throws for peers that are not dialed. */
-  readonly requireWelcome: (peer: PeerId) => void
+  readonly requireNotBanned: (peer: PeerId) => void
   /** Knows the hosts of our subnets. */
   readonly isNear: (host: string) => boolean
   readonly nowMs: () => number
@@ -32,17 +32,17 @@ export class Dialer {
   readonly #libp2p: Libp2p
   readonly #gate: Gate
   readonly #versions: Versions
-  readonly #requireWelcome: (peer: PeerId) => void
+  readonly #requireNotBanned: (peer: PeerId) => void
   readonly #isNear: (host: string) => boolean
-  readonly #rebuffs: Rebuffs
+  readonly #remoteBans: RemoteBans
   readonly #known = new Map<PeerId, readonly Multiaddr[]>()
 
-  constructor(libp2p: Libp2p, gate: Gate, { versions, requireWelcome, isNear, nowMs }: DialerDependencies) {
-    this.#rebuffs = new Rebuffs(nowMs)
+  constructor(libp2p: Libp2p, gate: Gate, { versions, requireNotBanned, isNear, nowMs }: DialerDependencies) {
+    this.#remoteBans = new RemoteBans(nowMs)
     this.#versions = versions
     this.#libp2p = libp2p
     this.#gate = gate
-    this.#requireWelcome = requireWelcome
+    this.#requireNotBanned = requireNotBanned
     this.#isNear = isNear
   }
 
@@ -67,11 +67,11 @@ export class Dialer {
     const open = this.#gate.connectionTo(peer)
     if (open !== undefined) return open
     try {
-      this.#requireWelcome(peer)
+      this.#requireNotBanned(peer)
     } catch (cause) {
       throw unreachable(peer, cause)
     }
-    this.#rebuffs.requireNone(peer)
+    this.#remoteBans.requireNone(peer)
     let connection = await this.#dial(peer, false)
     // It may be left from before we, or they, had the right credentials.
     if (this.#gate.isRefused(connection)) connection = await this.#dial(peer, true)
@@ -80,7 +80,7 @@ export class Dialer {
       return connection
     } catch (thrown) {
       const error = asRoostError(thrown)
-      this.#rebuffs.note(peer, error)
+      this.#remoteBans.note(peer, error)
       throw error.code === 'CONNECTION_LOST' || error.code === 'CALL_TIMEOUT' ? unreachable(peer, error) : error
     }
   }
@@ -90,7 +90,7 @@ export class Dialer {
     const connection = await this.connect(peer)
     try {
       const stream = await openStream(connection, protocol, {
-        timeoutMs: SLOW_STEP_MS,
+        timeoutMs: SETUP_TIMEOUT_MS,
         maxOutboundStreams: streamsMax,
         peerStore: this.#libp2p.peerStore,
         versions: this.#versions,
@@ -105,11 +105,11 @@ export class Dialer {
    * Tries for a direct connection with a peer that came over a relay: who can only dial out reaches by this whoever others reach.
    * Resolves with whether there is one.
    */
-  async straighten(peer: PeerId): Promise<boolean> {
+  async upgradeToDirect(peer: PeerId): Promise<boolean> {
     const direct = (this.#known.get(peer) ?? []).filter((address) => !isRelayed(address.toString()))
     if (direct.length === 0 || this.#gate.connectionTo(peer)?.direct === true) return false
     try {
-      const connection = await this.#libp2p.dial(direct, { signal: AbortSignal.timeout(SLOW_STEP_MS), force: true })
+      const connection = await this.#libp2p.dial(direct, { signal: AbortSignal.timeout(SETUP_TIMEOUT_MS), force: true })
       await this.#gate.admitted(connection)
       return connection.direct
     } catch {
@@ -125,7 +125,7 @@ export class Dialer {
         const connection = await this.#libp2p.dial(target, { signal: AbortSignal.timeout(timeoutMs), force: true })
         // Where another dial of that peer was under way, this is its connection.
         if (!this.#gate.isProbe(connection)) return false
-        cut(connection, new Error('it answers'))
+        abortConnection(connection, new Error('it answers'))
         return true
       })
     } catch {
@@ -142,9 +142,9 @@ export class Dialer {
       const neighbour = await this.#dialBy(peer, near, { force, timeoutMs: NEAR_MS }).catch(() => undefined)
       if (neighbour !== undefined) return neighbour
       const others = addresses.filter((address) => !near.includes(address))
-      return await this.#dialBy(peer, others, { force, timeoutMs: SLOW_STEP_MS })
+      return await this.#dialBy(peer, others, { force, timeoutMs: SETUP_TIMEOUT_MS })
     }
-    return await this.#dialBy(peer, [...addresses], { force, timeoutMs: SLOW_STEP_MS })
+    return await this.#dialBy(peer, [...addresses], { force, timeoutMs: SETUP_TIMEOUT_MS })
   }
 
   async #dialBy(

@@ -1,3 +1,3 @@
 export { Dialer } from './dialer.ts'
-export { DOUBTED_MS, Pulse, SHAKEN_MS } from './keepalive.ts'
-export { WakeWatch } from './sleep-detector.ts'
+export { SUSPECT_TIMEOUT_MS, Keepalive, MOVED_TIMEOUT_MS } from './keepalive.ts'
+export { SleepDetector } from './sleep-detector.ts'

@@ -1,6 +1,6 @@
 import type { Connection } from '@libp2p/interface'
 import { RoostError } from '../../../overlay/index.ts'
-import { cut, type Counters } from '../base/index.ts'
+import { abortConnection, type Counters } from '../base/index.ts'
 
 /**
  * Finds connections that carry nothing any more: behind a cut cable, a router that forgot them, or a machine that sleeps, a TCP connection
@@ -20,18 +20,18 @@ const ROUND_ANSWER_MS = 30_000
  * How long a doubted connection may take. Longer keeps connections through short failures, which TCP mends by itself about as long
  * after them as they lasted; shorter is sooner at dialing anew.
  */
-export const DOUBTED_MS = 8_000
+export const SUSPECT_TIMEOUT_MS = 8_000
 /** The same after this machine slept or moved, where most connections are dead. */
-export const SHAKEN_MS = 2_000
+export const MOVED_TIMEOUT_MS = 2_000
 /** A timer that is later than this belongs to a machine that is busy, whose own silence this is. */
 const LATE_MS_MAX = 500
 /** Every libp2p node answers to it; that it agrees to speak it is the sign. */
 const PING_PROTOCOL = '/ipfs/ping/1.0.0'
 
-export class Pulse {
+export class Keepalive {
   readonly #counters: Counters
   /** Connections that are being asked, each with the time by which it must have answered. */
-  readonly #askedUntilMs = new Map<Connection, number>()
+  readonly #deadlinesMs = new Map<Connection, number>()
   #rounds: NodeJS.Timeout | undefined
 
   constructor(counters: Counters) {
@@ -40,7 +40,7 @@ export class Pulse {
 
   /** From now on asks all of them, round after round. */
   start(connections: () => readonly Connection[]): void {
-    this.#rounds = setInterval(() => void this.feel(connections(), ROUND_ANSWER_MS), ROUND_MS).unref()
+    this.#rounds = setInterval(() => void this.ping(connections(), ROUND_ANSWER_MS), ROUND_MS).unref()
   }
 
   stop(): void {
@@ -48,15 +48,15 @@ export class Pulse {
   }
 
   /** Asks each of these connections, unless it is being asked already and has to answer as soon. Never rejects. */
-  async feel(connections: readonly Connection[], timeoutMs: number): Promise<void> {
-    await Promise.all(connections.map((connection) => this.#feelOne(connection, timeoutMs)))
+  async ping(connections: readonly Connection[], timeoutMs: number): Promise<void> {
+    await Promise.all(connections.map((connection) => this.#pingOne(connection, timeoutMs)))
   }
 
-  async #feelOne(connection: Connection, timeoutMs: number): Promise<void> {
+  async #pingOne(connection: Connection, timeoutMs: number): Promise<void> {
     const untilMs = performance.now() + timeoutMs
     const signal = AbortSignal.timeout(timeoutMs)
-    if (untilMs >= (this.#askedUntilMs.get(connection) ?? Infinity)) return
-    this.#askedUntilMs.set(connection, untilMs)
+    if (untilMs >= (this.#deadlinesMs.get(connection) ?? Infinity)) return
+    this.#deadlinesMs.set(connection, untilMs)
     try {
       const stream = await connection.newStream(PING_PROTOCOL, { signal, runOnLimitedConnection: true })
       void stream.close({ signal }).catch(() => {})
@@ -66,9 +66,9 @@ export class Pulse {
       // Who could not even look at the clock in time did not hear an answer either.
       if (performance.now() - untilMs > LATE_MS_MAX) return
       this.#counters.add('gate_silent_connections')
-      cut(connection, new RoostError('CONNECTION_LOST', 'the connection carries nothing any more', { cause }))
+      abortConnection(connection, new RoostError('CONNECTION_LOST', 'the connection carries nothing any more', { cause }))
     } finally {
-      if (this.#askedUntilMs.get(connection) === untilMs) this.#askedUntilMs.delete(connection)
+      if (this.#deadlinesMs.get(connection) === untilMs) this.#deadlinesMs.delete(connection)
     }
   }
 }

@@ -4,29 +4,29 @@
  * the time of day shows it. A clock that is set forward by as much looks the same, and costs new connections.
  */
 
-const LOOK_MS = 1_000
+const CHECK_MS = 1_000
 /** Shorter pauses happen to busy machines; after longer ones others have buried this node. */
 export const SLEPT_MS_MIN = 15_000
 
-export interface WakeWatchDependencies {
+export interface SleepDetectorDependencies {
   readonly nowMs: () => number
   readonly wallMs: () => number
   readonly onWake: (sleptMs: number) => void
 }
 
-export class WakeWatch {
-  readonly #dependencies: WakeWatchDependencies
+export class SleepDetector {
+  readonly #dependencies: SleepDetectorDependencies
   #timer: NodeJS.Timeout | undefined
-  #lookedMs = 0
-  #lookedWallMs = 0
+  #checkedMs = 0
+  #checkedWallMs = 0
 
-  constructor(dependencies: WakeWatchDependencies) {
+  constructor(dependencies: SleepDetectorDependencies) {
     this.#dependencies = dependencies
   }
 
   start(): void {
     this.#note()
-    this.#timer = setInterval(() => this.look(), LOOK_MS).unref()
+    this.#timer = setInterval(() => this.check(), CHECK_MS).unref()
   }
 
   stop(): void {
@@ -34,15 +34,15 @@ export class WakeWatch {
   }
 
   /** Called about once a second. */
-  look(): void {
+  check(): void {
     const { nowMs, wallMs, onWake } = this.#dependencies
-    const passedMs = Math.max(nowMs() - this.#lookedMs, wallMs() - this.#lookedWallMs)
+    const passedMs = Math.max(nowMs() - this.#checkedMs, wallMs() - this.#checkedWallMs)
     this.#note()
-    if (passedMs - LOOK_MS >= SLEPT_MS_MIN) onWake(passedMs)
+    if (passedMs - CHECK_MS >= SLEPT_MS_MIN) onWake(passedMs)
   }
 
   #note(): void {
-    this.#lookedMs = this.#dependencies.nowMs()
-    this.#lookedWallMs = this.#dependencies.wallMs()
+    this.#checkedMs = this.#dependencies.nowMs()
+    this.#checkedWallMs = this.#dependencies.wallMs()
   }
 }

@@ -10,14 +10,14 @@ import type { Dht } from './kad.ts'
  */
 
 /** Who knows fewer nodes than this knows them all: a grid that is divided has cells of more. */
-const EVERYBODY_COUNT_MAX = 128
+const SMALL_GRID_COUNT_MAX = 128
 /** A lookup takes some twenty requests; the nodes near a key change with churn, and a put reaches eight of them. */
-const KEPT_MS = 60_000
+const CACHE_MS = 60_000
 const LOOKUP_MS = 2_000
 /** Keys whose answers are kept: more than there are shards of the directory. */
 const LOOKUPS_COUNT_MAX = 64
 /** Peers whose place is remembered; beyond it they are reckoned anew. */
-const PLACES_COUNT_MAX = 20_000
+const POSITIONS_COUNT_MAX = 20_000
 
 interface Lookup {
   readonly atMs: number
@@ -29,7 +29,7 @@ export class ClosestPeers {
   readonly #dht: Pick<Dht, 'getClosestPeers'>
   readonly #nowMs: () => number
   readonly #lookups = new Map<string, Lookup>()
-  readonly #places = new Map<PeerId, number>()
+  readonly #positions = new Map<PeerId, number>()
   readonly #ending = new AbortController()
 
   constructor(dht: Pick<Dht, 'getClosestPeers'>, nowMs: () => number) {
@@ -42,11 +42,11 @@ export class ClosestPeers {
     key: Uint8Array,
     { count, known, except }: { count: number; known: readonly PeerId[]; except: (peer: PeerId) => boolean },
   ): Promise<readonly PeerId[]> {
-    const found = known.length < EVERYBODY_COUNT_MAX ? [] : await this.#lookUp(key)
-    const place = placeOf(key)
+    const found = known.length < SMALL_GRID_COUNT_MAX ? [] : await this.#lookUp(key)
+    const position = positionOf(key)
     const candidates = [...new Set([...known, ...found.filter((peer) => !except(peer))])]
     return candidates
-      .map((peer) => ({ peer, distance: (this.#placeOf(peer) ^ place) >>> 0 }))
+      .map((peer) => ({ peer, distance: (this.#positionOf(peer) ^ position) >>> 0 }))
       .toSorted((left, right) => left.distance - right.distance || (left.peer < right.peer ? -1 : 1))
       .slice(0, count)
       .map(({ peer }) => peer)
@@ -60,7 +60,7 @@ export class ClosestPeers {
   async #lookUp(key: Uint8Array): Promise<readonly PeerId[]> {
     const name = Buffer.from(key).toString('hex')
     const kept = this.#lookups.get(name)
-    if (kept === undefined || this.#nowMs() - kept.atMs > KEPT_MS) this.#start(name, key, kept?.found ?? [])
+    if (kept === undefined || this.#nowMs() - kept.atMs > CACHE_MS) this.#start(name, key, kept?.found ?? [])
     const lookup = this.#lookups.get(name)!
     if (kept === undefined) await lookup.done
     return lookup.found
@@ -90,18 +90,18 @@ export class ClosestPeers {
     return peers
   }
 
-  #placeOf(peer: PeerId): number {
-    let place = this.#places.get(peer)
-    if (place === undefined) {
-      place = placeOf(peerIdFromString(peer).toMultihash().bytes)
-      if (this.#places.size >= PLACES_COUNT_MAX) this.#places.clear()
-      this.#places.set(peer, place)
+  #positionOf(peer: PeerId): number {
+    let position = this.#positions.get(peer)
+    if (position === undefined) {
+      position = positionOf(peerIdFromString(peer).toMultihash().bytes)
+      if (this.#positions.size >= POSITIONS_COUNT_MAX) this.#positions.clear()
+      this.#positions.set(peer, position)
     }
-    return place
+    return position
   }
 }
 
 /** The first 32 bits tell any two nodes apart that a grid has near one key. */
-function placeOf(bytes: Uint8Array): number {
+function positionOf(bytes: Uint8Array): number {
   return createHash('sha256').update(bytes).digest().readUInt32BE()
 }

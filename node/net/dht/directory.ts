@@ -32,7 +32,7 @@ const RENEW_MS = 4 * 3_600_000
 /** What could not be put is tried again after this long. */
 const RETRY_MS = 30_000
 /** Lookups of records that are renewed at once, and the least time between two of them: 10,000 take twenty minutes, and trouble nobody. */
-const RENEWALS_AT_ONCE = 4
+const RENEWAL_CONCURRENCY = 4
 const RENEWAL_PAUSE_MS = 500
 const PUT_MS = 20_000
 const FIND_MS = 10_000
@@ -223,7 +223,7 @@ export class DhtDirectory implements JobDirectory {
         if (!isLast) await pause(RENEWAL_PAUSE_MS, this.#ending.signal)
       }
     }
-    await Promise.all(Array.from({ length: RENEWALS_AT_ONCE }, worker))
+    await Promise.all(Array.from({ length: RENEWAL_CONCURRENCY }, worker))
     this.#isRenewing = false
   }
 

@@ -57,7 +57,7 @@ export class RecordStore {
     if (!key.toString().startsWith(RECORD_PREFIX)) return await this.#inner.put(key, value, options)
     return await this.#inTurn(key.toString(), async () => {
       const kept = await this.#read(key)
-      if (kept === undefined) await this.#makeRoom()
+      if (kept === undefined) await this.#reserveSlot()
       else if (!this.#isPreferred(kept, value)) {
         this.#counters.add('records_stale_puts')
         return key
@@ -66,7 +66,7 @@ export class RecordStore {
     })
   }
 
-  async #makeRoom(): Promise<void> {
+  async #reserveSlot(): Promise<void> {
     if (this.#recordsCount === undefined) await this.sweep(Date.now())
     if (this.#recordsCount! >= RECORDS_COUNT_MAX) {
       this.#counters.add('records_full_puts')

@@ -51,7 +51,7 @@ export class FrameStream {
     this.#reader = new FrameReader(limits.frameBytesMax)
     stream.addEventListener('message', (event) => this.#read(event.data.subarray()))
     stream.addEventListener('drain', () => {
-      this.#moves()
+      this.#clearStallTimer()
       this.#flushSoon()
     })
     stream.addEventListener('remoteCloseWrite', () => this.close())
@@ -137,7 +137,7 @@ export class FrameStream {
     ).unref()
   }
 
-  #moves(): void {
+  #clearStallTimer(): void {
     clearTimeout(this.#stallTimer)
     this.#stallTimer = undefined
   }
@@ -175,7 +175,7 @@ export class FrameStream {
   #end(reason: RoostError | undefined): void {
     if (this.#state === 'ended') return
     this.#state = 'ended'
-    this.#moves()
+    this.#clearStallTimer()
     this.#waiting = []
     this.#waitingBytes = 0
     this.#handlers.onEnd(reason)

@@ -29,8 +29,8 @@ import {
 import { RpcScope } from './rpc-scope.ts'
 import { protocolName } from '../admission/index.ts'
 import { Link, cancelled } from './link.ts'
-import { Seat } from './protocol-runner.ts'
-import { askByVersion, newestCallWire, wordsFor } from './translation.ts'
+import { ProtocolRunner } from './protocol-runner.ts'
+import { callWithNegotiation, newestCallWire, translateMessage } from './translation.ts'
 
 /**
  * Drives protocols and RPCs on the real network: what `Env` and `CallEnv` promise, over one framed stream a peer. A frame
@@ -63,7 +63,7 @@ interface Channel {
   receive?(from: PeerId, body: Uint8Array): void
   /** A request; resolves to the encoded reply. Rejects or throws with what the caller is told. */
   answer?(from: PeerId, body: Uint8Array): Promise<Uint8Array>
-  leave(): void
+  stop(): void
 }
 
 interface Peer {
@@ -77,7 +77,7 @@ export class Driver {
   readonly #dependencies: DriverDependencies
   readonly #channels = new Map<string, Channel>()
   /** All versions that are spoken, the newest first, by the id of the newest. */
-  readonly #spoken = new Map<string, readonly string[]>()
+  readonly #supported = new Map<string, readonly string[]>()
   readonly #peers = new Map<PeerId, Peer>()
   /** A message for several peers is encoded once. */
   readonly #sent = new LastEncoded()
@@ -119,23 +119,23 @@ export class Driver {
   ): Env<Message, Timer, Event> {
     const { runtime, log, counters } = this.#dependencies
     const send = (to: PeerId, message: Message): void => this.#send(to, wire, message)
-    const seat = new Seat<Message, Timer, Event>(wire.id, protocol, onEvent, { runtime, log, counters, send })
+    const runner = new ProtocolRunner<Message, Timer, Event>(wire.id, protocol, onEvent, { runtime, log, counters, send })
     const { messageBytesMax } = wire
     this.#addChannels(
       [wire, ...(wire.older ?? [])].map(({ id, parse }) => ({
         id,
         messageBytesMax,
-        receive: (from, body) => seat.receive(from, this.#read(from, body, { id, messageBytesMax }, parse)),
-        leave: () => seat.leave(),
+        receive: (from, body) => runner.receive(from, this.#read(from, body, { id, messageBytesMax }, parse)),
+        stop: () => runner.stop(),
       })),
     )
     try {
-      seat.start()
+      runner.start()
     } catch (thrown) {
       this.unmount(wire.id)
       throw thrown
     }
-    return seat.env
+    return runner.env
   }
 
   serve<Request, Reply>(wire: CallWire<Request, Reply>, service: Service<Request, Reply>): CallEnv<Request, Reply> {
@@ -157,14 +157,14 @@ export class Driver {
           const request = this.#read(from, body, { id, messageBytesMax }, parseRequest)
           return encodeReply(expressReply(await service.answer(from, request)))
         },
-        leave: () => scope.leave(),
+        stop: () => scope.stop(),
       })),
     )
     return scope.env<Request, Reply>(async (to, request, options) => {
-      const { id, reply: body } = await askByVersion(
+      const { id, reply: body } = await callWithNegotiation(
         { to, request, versions, ...options },
         { self: runtime.self, nowMs: () => runtime.nowMs, chosen: this.#dependencies.versions },
-        (version, words, limits) => this.#call(to, { id: version, messageBytesMax }, words, limits),
+        (version, rawName, limits) => this.#call(to, { id: version, messageBytesMax }, rawName, limits),
       )
       try {
         return this.#read(to, body, { id, messageBytesMax }, versions.find((version) => version.id === id)!.parseReply)
@@ -176,13 +176,13 @@ export class Driver {
   }
 
   unmount(wireId: string): void {
-    const ids = this.#spoken.get(wireId) ?? []
-    this.#spoken.delete(wireId)
-    if (ids.length > 0) this.#dependencies.versions.silence(ids)
+    const ids = this.#supported.get(wireId) ?? []
+    this.#supported.delete(wireId)
+    if (ids.length > 0) this.#dependencies.versions.unregister(ids)
     for (const id of ids) {
       const channel = this.#channels.get(id)
       this.#channels.delete(id)
-      channel?.leave()
+      channel?.stop()
     }
   }
 
@@ -194,7 +194,7 @@ export class Driver {
 
   stop(): void {
     this.#isStopped = true
-    for (const wireId of [...this.#spoken.keys()]) this.unmount(wireId)
+    for (const wireId of [...this.#supported.keys()]) this.unmount(wireId)
     const reason = new RoostError('CANCELLED', 'the node is stopping', { certain: false })
     for (const { link } of [...this.#peers.values()]) link.stop(reason)
     this.#peers.clear()
@@ -209,15 +209,15 @@ export class Driver {
     }
     for (const channel of channels) this.#channels.set(channel.id, channel)
     const ids = channels.map(({ id }) => id)
-    this.#spoken.set(ids[0]!, ids)
-    this.#dependencies.versions.speak(ids)
+    this.#supported.set(ids[0]!, ids)
+    this.#dependencies.versions.register(ids)
   }
 
   #send<Message>(to: PeerId, wire: Wire<Message>, message: Message): void {
     if (this.#isStopped) return
-    const chosen = wordsFor(this.#dependencies.versions, to, wire, message)
+    const chosen = translateMessage(this.#dependencies.versions, to, wire, message)
     if (chosen === undefined) return this.#dependencies.counters.add('grid_unspoken_messages')
-    const body = this.#sent.encode(chosen.words)
+    const body = this.#sent.encode(chosen.payload)
     addTo(this.#sentBytes, chosen.id, body.length)
     const isSmall = body.length <= wire.messageBytesMax
     const frame = { channel: chosen.id, kind: 'message', id: 0, body } as const

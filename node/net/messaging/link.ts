@@ -202,8 +202,8 @@ export class Link {
     this.#current = lane
     for (const call of this.#calls.values()) {
       // The peer switches too, and replies by the lane that it then writes to: those calls go on.
-      const goesOn = call.lane === 'between' || (call.lane === previous && previous && this.#isSameTry(previous, lane))
-      if (goesOn) call.lane = lane
+      const continues = call.lane === 'between' || (call.lane === previous && previous && this.#isSimultaneous(previous, lane))
+      if (continues) call.lane = lane
     }
     if (previous?.isOurs) previous.frames.close()
     const waiting = this.#waiting
@@ -218,10 +218,10 @@ export class Link {
 
   /** Whether a lane gives way to one that the peer opened: always to a replacement, and otherwise if the peer's id is smaller. */
   #yieldsTo(lane: Lane, theirs: Lane): boolean {
-    return !lane.isOurs || !this.#isSameTry(lane, theirs) || this.#peer < this.#dependencies.self
+    return !lane.isOurs || !this.#isSimultaneous(lane, theirs) || this.#peer < this.#dependencies.self
   }
 
-  #isSameTry(one: Lane, other: Lane): boolean {
+  #isSimultaneous(one: Lane, other: Lane): boolean {
     return one.connection === other.connection || Math.abs(one.openedMs - other.openedMs) < SIMULTANEOUS_MS
   }
 

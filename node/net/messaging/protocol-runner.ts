@@ -12,14 +12,14 @@ import { after } from './timers.ts'
 /** Timers that a protocol may have open. More is a leak of ours, not load: a protocol keeps a handful for each peer it knows. */
 const TIMERS_COUNT_MAX = 100_000
 
-export interface SeatDependencies<Message> {
+export interface ProtocolRunnerDependencies<Message> {
   readonly runtime: Runtime
   readonly log: Log
   readonly counters: Counters
   readonly send: (to: PeerId, message: Message) => void
 }
 
-export class Seat<Message, Timer, Event> {
+export class ProtocolRunner<Message, Timer, Event> {
   readonly env: Env<Message, Timer, Event>
   readonly #protocol: Protocol<Message, Timer, Event>
   readonly #onEvent: (event: Event) => void
@@ -28,23 +28,23 @@ export class Seat<Message, Timer, Event> {
   readonly #counters: Counters
   readonly #timers = new Set<() => void>()
   readonly #events: Event[] = []
-  #isLeft = false
+  #isStopped = false
   #isHandling = false
-  #isTelling = false
+  #isNotifying = false
 
   constructor(
     wireId: string,
     protocol: Protocol<Message, Timer, Event>,
     onEvent: (event: Event) => void,
-    { runtime, log, counters, send }: SeatDependencies<Message>,
+    { runtime, log, counters, send }: ProtocolRunnerDependencies<Message>,
   ) {
     this.#wireId = wireId
     this.#protocol = protocol
     this.#onEvent = onEvent
     this.#log = log
     this.#counters = counters
-    const ifSeated = (run: () => void): void => {
-      if (!this.#isLeft) run()
+    const ifRunning = (run: () => void): void => {
+      if (!this.#isStopped) run()
     }
     this.env = {
       self: runtime.self,
@@ -58,10 +58,10 @@ export class Seat<Message, Timer, Event> {
       },
       send(to, message) {
         assert(to !== runtime.self, 'a protocol sends nothing to itself')
-        ifSeated(() => send(to, message))
+        ifRunning(() => send(to, message))
       },
-      wakeAfter: (delayMs, timer) => ifSeated(() => this.#wakeAfter(delayMs, timer)),
-      emit: (event) => ifSeated(() => this.#emit(event)),
+      wakeAfter: (delayMs, timer) => ifRunning(() => this.#wakeAfter(delayMs, timer)),
+      emit: (event) => ifRunning(() => this.#emit(event)),
     }
   }
 
@@ -73,15 +73,15 @@ export class Seat<Message, Timer, Event> {
     } finally {
       this.#isHandling = false
     }
-    this.#tell()
+    this.#notify()
   }
 
   receive(from: PeerId, message: Message): void {
     this.#handle(() => this.#protocol.receive(from, message, this.env))
   }
 
-  leave(): void {
-    this.#isLeft = true
+  stop(): void {
+    this.#isStopped = true
     for (const cancel of this.#timers) cancel()
     this.#timers.clear()
     this.#events.length = 0
@@ -97,27 +97,27 @@ export class Seat<Message, Timer, Event> {
   }
 
   #handle(run: () => void): void {
-    if (this.#isLeft) return
+    if (this.#isStopped) return
     this.#isHandling = true
     this.#guard(run)
     this.#isHandling = false
-    this.#tell()
+    this.#notify()
   }
 
   #emit(event: Event): void {
     this.#events.push(event)
     // The host may call a protocol's own methods, outside of any handler: then the event follows once that has returned.
-    if (!this.#isHandling && !this.#isTelling && this.#events.length === 1) queueMicrotask(() => this.#tell())
+    if (!this.#isHandling && !this.#isNotifying && this.#events.length === 1) queueMicrotask(() => this.#notify())
   }
 
-  #tell(): void {
-    if (this.#isTelling) return
-    this.#isTelling = true
+  #notify(): void {
+    if (this.#isNotifying) return
+    this.#isNotifying = true
     while (this.#events.length > 0) {
       const event = this.#events.shift()!
       this.#guard(() => this.#onEvent(event))
     }
-    this.#isTelling = false
+    this.#isNotifying = false
   }
 
   #guard(run: () => void): void {

@@ -7,7 +7,7 @@ import { cancelled } from './link.ts'
 export class RpcScope {
   readonly #runtime: Runtime
   readonly #open = new Set<() => void>()
-  #isLeft = false
+  #isStopped = false
 
   constructor(runtime: Runtime) {
     this.#runtime = runtime
@@ -28,13 +28,13 @@ export class RpcScope {
         return runtime.wallMs
       },
       call: (to, request, options) =>
-        this.#isLeft ? Promise.reject(cancelled(to)) : this.#untilLeft(call(to, request, options), () => cancelled(to)),
+        this.#isStopped ? Promise.reject(cancelled(to)) : this.#untilStopped(call(to, request, options), () => cancelled(to)),
       sleep: (delayMs, woken) => this.#sleep(delayMs, woken),
     }
   }
 
-  leave(): void {
-    this.#isLeft = true
+  stop(): void {
+    this.#isStopped = true
     for (const cancel of [...this.#open]) cancel()
   }
 
@@ -42,12 +42,12 @@ export class RpcScope {
     const over = Promise.withResolvers<void>()
     const stopTimer = after(delayMs, over.resolve)
     void woken?.then(over.resolve)
-    const sleep = this.#untilLeft(over.promise, () => new RoostError('CANCELLED', 'the protocol was stopped'))
+    const sleep = this.#untilStopped(over.promise, () => new RoostError('CANCELLED', 'the protocol was stopped'))
     sleep.then(stopTimer, stopTimer)
     return sleep
   }
 
-  #untilLeft<Result>(promise: Promise<Result>, reason: () => RoostError): Promise<Result> {
+  #untilStopped<Result>(promise: Promise<Result>, reason: () => RoostError): Promise<Result> {
     return new Promise((resolve, reject) => {
       const cancel = (): void => {
         this.#open.delete(cancel)
@@ -64,7 +64,7 @@ export class RpcScope {
           reject(error)
         },
       )
-      if (this.#isLeft) cancel()
+      if (this.#isStopped) cancel()
     })
   }
 }

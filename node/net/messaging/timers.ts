@@ -17,8 +17,8 @@ export function timersBy(clock: SteadyClock): After {
   const listen = (): void => {
     if (isListening) return
     isListening = true
-    clock.onLeap(() => {
-      for (const [setAnew] of [...pending].toSorted(([, one], [, other]) => one - other)) setAnew()
+    clock.onJump(() => {
+      for (const [reschedule] of [...pending].toSorted(([, one], [, other]) => one - other)) reschedule()
     })
   }
   return (delayMs, run) => {
@@ -34,18 +34,18 @@ export function timersBy(clock: SteadyClock): After {
         timeout = wait()
         return
       }
-      pending.delete(setAnew)
+      pending.delete(reschedule)
       run()
     }
-    const setAnew = (): void => {
+    const reschedule = (): void => {
       clearTimeout(timeout)
       timeout = wait()
     }
     let timeout = wait()
-    pending.set(setAnew, dueMs)
+    pending.set(reschedule, dueMs)
     listen()
     return () => {
-      pending.delete(setAnew)
+      pending.delete(reschedule)
       clearTimeout(timeout)
     }
   }

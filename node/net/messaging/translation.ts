@@ -5,21 +5,21 @@ import type { Versions } from '../base/index.ts'
 /** What is said to a peer, in the version of the protocol that is spoken with it. */
 
 /** A message as the peer's version says it; undefined where that has no words for it, or none of ours is spoken there. */
-export function wordsFor<Message>(
+export function translateMessage<Message>(
   versions: Versions,
   to: PeerId,
   { id: newest, older = [] }: Wire<Message>,
   message: Message,
-): { readonly id: string; readonly words: Plain } | undefined {
+): { readonly id: string; readonly payload: Plain } | undefined {
   let id: string
   try {
     id = versions.choose(to, [newest, ...older.map((version) => version.id)])
   } catch {
     return undefined
   }
-  if (id === newest) return { id, words: message as Plain }
-  const words = older.find((version) => version.id === id)!.express(message)
-  return words === undefined ? undefined : { id, words }
+  if (id === newest) return { id, payload: message as Plain }
+  const rawName = older.find((version) => version.id === id)!.express(message)
+  return rawName === undefined ? undefined : { id, words: rawName }
 }
 
 /** The newest version of a conversation in the form of the older ones: it says everything as it is. */
@@ -33,14 +33,14 @@ export function newestCallWire<Request, Reply>(wire: CallWire<Request, Reply>): 
   }
 }
 
-interface Asked<Request, Reply> extends CallOptions {
+interface VersionedCall<Request, Reply> extends CallOptions {
   readonly to: PeerId
   readonly request: Request
   /** The newest first. */
   readonly versions: readonly OlderCallWire<Request, Reply>[]
 }
 
-interface Here {
+interface LocalNode {
   readonly self: PeerId
   readonly nowMs: () => number
   readonly chosen: Versions
@@ -50,21 +50,21 @@ interface Here {
  * Asks in the highest version that both speak. A refusal says which that is; it is certain, so that asking again is safe. Gives the
  * reply, and the id of the version that it is in. Rejects as `call` does, or with `PROTOCOL_UNKNOWN`.
  */
-export async function askByVersion<Request, Reply>(
-  { to, request, versions, timeoutMs, signal }: Asked<Request, Reply>,
-  { self, nowMs, chosen }: Here,
-  call: (id: string, words: Plain, limits: CallOptions) => Promise<Uint8Array>,
+export async function callWithNegotiation<Request, Reply>(
+  { to, request, versions, timeoutMs, signal }: VersionedCall<Request, Reply>,
+  { self, nowMs, chosen }: LocalNode,
+  call: (id: string, rawName: Plain, limits: CallOptions) => Promise<Uint8Array>,
 ): Promise<{ readonly id: string; readonly reply: Uint8Array }> {
   const ids = versions.map(({ id }) => id)
   const deadlineMs = nowMs() + timeoutMs
   const tried = new Set<string>()
   for (;;) {
     const id = chosen.choose(to, ids)
-    const words = versions.find((version) => version.id === id)!.expressRequest(request)
-    if (words === undefined) throw new RoostError('PROTOCOL_UNKNOWN', `${id} has no words for this`)
+    const rawName = versions.find((version) => version.id === id)!.expressRequest(request)
+    if (rawName === undefined) throw new RoostError('PROTOCOL_UNKNOWN', `${id} has no words for this`)
     const limits = { timeoutMs: Math.max(1, deadlineMs - nowMs()), ...(signal !== undefined && { signal }) }
     try {
-      return { id, reply: await call(id, words, limits) }
+      return { id, reply: await call(id, rawName, limits) }
     } catch (thrown) {
       // Choosing again gives another version, or fails; the same one twice is a peer that contradicts itself.
       if (to === self || tried.has(id) || !chosen.learn(to, id, asRoostError(thrown))) throw thrown

@@ -28,7 +28,7 @@ export const DIAL_BACK_PAUSE_MS = 2_000
 /** Dials for others under way at once; beyond it who asks is told `BUSY`, and asks another. */
 export const DIAL_BACKS_COUNT_MAX = 4
 /** Nodes whose last question is remembered; beyond it the oldest is forgotten. */
-const ASKERS_COUNT_MAX = 1_024
+const REQUESTERS_COUNT_MAX = 1_024
 const HOST_CHARS_MAX = 64
 
 const ports = shape.list(shape.integer(1, 65_535), DIAL_BACK_PORTS_COUNT_MAX)
@@ -81,6 +81,6 @@ export class DialBack implements Service<DialBackRequest, DialBackReply> {
     if (this.#openCount >= DIAL_BACKS_COUNT_MAX) throw new RoostError('BUSY', 'others are being dialed back')
     this.#askedMs.delete(peer)
     this.#askedMs.set(peer, now)
-    if (this.#askedMs.size > ASKERS_COUNT_MAX) this.#askedMs.delete(this.#askedMs.keys().next().value!)
+    if (this.#askedMs.size > REQUESTERS_COUNT_MAX) this.#askedMs.delete(this.#askedMs.keys().next().value!)
   }
 }

@@ -1,6 +1,6 @@
 import type { PeerId } from '../../../overlay/index.ts'
 import type { Log } from '../../../overlay/contract/index.ts'
-import { isPrivate, type Reach, type Witness } from '../base/index.ts'
+import { isPrivate, type Reach, type DialBackResult } from '../base/index.ts'
 import type { DialBackReply } from './dial-back.ts'
 
 /**
@@ -11,7 +11,7 @@ import type { DialBackReply } from './dial-back.ts'
  */
 
 /** How often what is known is looked at. Peers are asked far more seldom. */
-const LOOK_MS = 1_000
+const CHECK_MS = 1_000
 /** After the first peer: in a grid that works, somebody dials by then. */
 const GRACE_MS = 3_000
 /** An inbound connection says nothing of a firewall that was closed since; after this one asks. */
@@ -20,7 +20,7 @@ const PROOF_MS = 1_800_000
 const ASK_REACHABLE_MS = 1_800_000
 const ASK_UNREACHABLE_MS = 60_000
 /** Peers asked in one check; those beyond the second only while the answer is open. */
-export const WITNESSES_COUNT_MAX = 4
+export const CHECK_PEERS_COUNT_MAX = 4
 
 /** A peer over a direct, admitted connection. */
 export interface DirectPeer {
@@ -50,16 +50,16 @@ export interface ReachDependencies {
   /** Others reach this node, or do not any more. */
   readonly onVerdict: (isReachable: boolean) => void
   /** Called at every look, after it. */
-  readonly onLook: () => void
+  readonly onTick: () => void
 }
 
-export class ReachWatch {
+export class ReachMonitor {
   readonly #dependencies: ReachDependencies
   #timer: NodeJS.Timeout | undefined
   #isReachable: boolean | undefined
-  #witnesses: readonly Witness[] = []
+  #results: readonly DialBackResult[] = []
   /** Where this machine was when the witnesses were asked. */
-  #heardIn: string | undefined
+  #checkedIn: string | undefined
   #checking: Promise<void> | undefined
   #firstPeerMs: number | undefined
   #askedMs = -Infinity
@@ -71,7 +71,7 @@ export class ReachWatch {
   }
 
   start(): void {
-    this.#timer = setInterval(() => this.#look(), LOOK_MS).unref()
+    this.#timer = setInterval(() => this.#refresh(), CHECK_MS).unref()
   }
 
   stop(): void {
@@ -85,8 +85,8 @@ export class ReachWatch {
 
   /** Hosts and ports under which peers from elsewhere have reached this node, as they see it; nothing once it has moved. */
   seenAt(): readonly { readonly host: string; readonly port: number }[] {
-    if (this.#heardIn !== this.#dependencies.place()) return []
-    return this.#witnesses.flatMap(({ host, open }) => (host === undefined ? [] : open.map((port) => ({ host, port }))))
+    if (this.#checkedIn !== this.#dependencies.place()) return []
+    return this.#results.flatMap(({ host, open }) => (host === undefined ? [] : open.map((port) => ({ host, port }))))
   }
 
   state(): Reach['state'] {
@@ -97,8 +97,8 @@ export class ReachWatch {
     return relays.peers().length > 0 ? 'relayed' : 'cut-off'
   }
 
-  witnesses(): readonly Witness[] {
-    return this.#witnesses
+  witnesses(): readonly DialBackResult[] {
+    return this.#results
   }
 
   /** Asks now, whatever is believed. Resolves when it is decided. */
@@ -107,25 +107,25 @@ export class ReachWatch {
     return this.#checking
   }
 
-  #look(): void {
-    const { nowMs, relays, ports, onLook, isConnected } = this.#dependencies
-    const heard = this.#toHear()
-    if (heard.length > 0 || isConnected()) this.#firstPeerMs ??= nowMs()
-    if (heard.length > 0) {
+  #refresh(): void {
+    const { nowMs, relays, ports, onTick, isConnected } = this.#dependencies
+    const selected = this.#selectPeers()
+    if (selected.length > 0 || isConnected()) this.#firstPeerMs ??= nowMs()
+    if (selected.length > 0) {
       if (ports().length === 0) this.#decide(false)
-      else if (this.#isDue(heard)) void this.check()
+      else if (this.#isDue(selected)) void this.check()
     }
     relays.keep(this.#isReachable === false)
-    onLook()
+    onTick()
   }
 
   /** Whether to ask now. Takes a peer that has dialed this node as proof, unless others have said no. */
-  #isDue(heard: readonly DirectPeer[]): boolean {
+  #isDue(selected: readonly DirectPeer[]): boolean {
     const { nowMs } = this.#dependencies
-    const circumstances = this.#circumstances(heard)
+    const circumstances = this.#circumstances(selected)
     // A connection from before a move says nothing of the new place.
     if (this.#decidedIn !== undefined && this.#decidedIn !== circumstances) return true
-    const isProved = heard.some(({ isInbound, ageMs }) => isInbound && ageMs < PROOF_MS)
+    const isProved = selected.some(({ isInbound, ageMs }) => isInbound && ageMs < PROOF_MS)
     if (isProved && this.#isReachable !== false) {
       this.#decidedIn = circumstances
       this.#decide(true)
@@ -135,8 +135,8 @@ export class ReachWatch {
     return nowMs() - this.#askedMs >= (this.#isReachable === true ? ASK_REACHABLE_MS : ASK_UNREACHABLE_MS)
   }
 
-  #circumstances(heard: readonly DirectPeer[]): string {
-    return `${this.#distanceOf(heard[0]!)} ${this.#dependencies.place()}`
+  #circumstances(selected: readonly DirectPeer[]): string {
+    return `${this.#distanceOf(selected[0]!)} ${this.#dependencies.place()}`
   }
 
   #distanceOf({ host }: DirectPeer): number {
@@ -145,35 +145,35 @@ export class ReachWatch {
   }
 
   /** Whose word counts: the most distant, one of each network before the others. */
-  #toHear(): readonly DirectPeer[] {
+  #selectPeers(): readonly DirectPeer[] {
     const all = [...new Map(this.#dependencies.peers().map((peer) => [peer.peer, peer])).values()]
     const distance = Math.min(...all.map((peer) => this.#distanceOf(peer)))
-    const heard = all.filter((peer) => this.#distanceOf(peer) === distance)
-    const firsts = new Map(heard.toReversed().map((peer) => [networkOf(peer.host), peer]))
+    const selected = all.filter((peer) => this.#distanceOf(peer) === distance)
+    const firsts = new Map(selected.toReversed().map((peer) => [networkOf(peer.host), peer]))
     const rank = (peer: DirectPeer): number => (firsts.get(networkOf(peer.host)) === peer ? 0 : 1)
-    return heard.toSorted((left, right) => rank(left) - rank(right))
+    return selected.toSorted((left, right) => rank(left) - rank(right))
   }
 
   async #ask(): Promise<void> {
     const { nowMs, ports } = this.#dependencies
-    const heard = this.#toHear().slice(0, WITNESSES_COUNT_MAX)
-    if (heard.length === 0) return
+    const selected = this.#selectPeers().slice(0, CHECK_PEERS_COUNT_MAX)
+    if (selected.length === 0) return
     this.#askedMs = nowMs()
-    this.#decidedIn = this.#circumstances(heard)
+    this.#decidedIn = this.#circumstances(selected)
     const place = this.#dependencies.place()
-    const witnesses: Witness[] = []
-    for (const asked of [heard.slice(0, 2), heard.slice(2, 3), heard.slice(3, 4)]) {
+    const witnesses: DialBackResult[] = []
+    for (const asked of [selected.slice(0, 2), selected.slice(2, 3), selected.slice(3, 4)]) {
       if (Math.abs(balance(witnesses)) >= 2) break
-      witnesses.push(...(await Promise.all(asked.map(({ peer }) => this.#hear(peer, ports())))))
+      witnesses.push(...(await Promise.all(asked.map(({ peer }) => this.#requestDialBack(peer, ports())))))
     }
-    const said = witnesses.filter(({ answer }) => answer !== 'silent')
-    if (said.length === 0) return
-    this.#witnesses = witnesses
-    this.#heardIn = place
+    const answered = witnesses.filter(({ answer }) => answer !== 'silent')
+    if (answered.length === 0) return
+    this.#results = witnesses
+    this.#checkedIn = place
     this.#decide(balance(witnesses) > 0)
   }
 
-  async #hear(peer: PeerId, ports: readonly number[]): Promise<Witness> {
+  async #requestDialBack(peer: PeerId, ports: readonly number[]): Promise<DialBackResult> {
     try {
       const { host, open } = await this.#dependencies.ask(peer, ports)
       const ours = open.filter((port) => ports.includes(port))
@@ -187,7 +187,7 @@ export class ReachWatch {
     if (this.#isReachable === isReachable) return
     this.#isReachable = isReachable
     this.#dependencies.log.info(
-      { isReachable, witnesses: this.#witnesses },
+      { isReachable, witnesses: this.#results },
       isReachable ? 'others reach this node' : 'others do not reach this node',
     )
     this.#dependencies.onVerdict(isReachable)
@@ -195,7 +195,7 @@ export class ReachWatch {
 }
 
 /** How many more reached the node than did not. */
-function balance(witnesses: readonly Witness[]): number {
+function balance(witnesses: readonly DialBackResult[]): number {
   return witnesses.reduce((sum, { answer }) => sum + (answer === 'reached' ? 1 : answer === 'not-reached' ? -1 : 0), 0)
 }
 

@@ -20,7 +20,7 @@ import type { Driver } from '../messaging/index.ts'
 import type { Gate } from '../admission/index.ts'
 import { KAD_PROTOCOL } from '../dht/index.ts'
 import type { GridNode } from '../stack/index.ts'
-import { ReachWatch } from './reach-monitor.ts'
+import { ReachMonitor } from './reach-monitor.ts'
 import type { DirectPeer } from './reach-monitor.ts'
 import { Relays } from './relays.ts'
 
@@ -52,12 +52,12 @@ export interface ReachabilityDependencies {
 
 export class Reachability {
   readonly #parts: ReachabilityDependencies
-  readonly #watch: ReachWatch
+  readonly #monitor: ReachMonitor
   readonly #relays: Relays
   readonly #listeners = new Set<(addresses: readonly string[]) => void>()
   #calls: CallEnv<DialBackRequest, DialBackReply> | undefined
   #announced: readonly string[] = []
-  #toldAddresses = ''
+  #advertised = ''
   #place = ''
 
   constructor(parts: ReachabilityDependencies) {
@@ -72,9 +72,9 @@ export class Reachability {
       candidates: () => this.#candidates(),
       ping: (peer, signal) => node.libp2p.services.ping.ping(peerIdFromString(peer), { signal }),
       disconnect,
-      onChange: () => this.#tellAddresses(),
+      onChange: () => this.#advertiseAddresses(),
     })
-    this.#watch = new ReachWatch({
+    this.#monitor = new ReachMonitor({
       nowMs,
       log,
       peers: () => this.#directPeers(),
@@ -84,14 +84,14 @@ export class Reachability {
       ports: () => this.#ports(),
       ask: (peer, ports) => this.#calls!.call(peer, { ports }, { timeoutMs: ASK_MS }),
       relays: this.#relays,
-      onVerdict: (isReachable) => this.#follow(isReachable),
-      onLook: () => this.#look(),
+      onVerdict: (isReachable) => this.#setDhtMode(isReachable),
+      onTick: () => this.#refresh(),
     })
   }
 
   /** Whether others reach this node, as far as is known. */
   get isReachable(): boolean {
-    return this.#watch.isReachable === true
+    return this.#monitor.isReachable === true
   }
 
   /** Starts the checks. The `announce` multiaddrs are always advertised first, whatever the checks find. */
@@ -105,20 +105,20 @@ export class Reachability {
         dialer.answersAt(peer, `/${host.includes(':') ? 'ip6' : 'ip4'}/${host}/tcp/${port}`, DIAL_BACK_MS),
     })
     this.#calls = driver.serve(dialBackWire, service)
-    gate.onConnection((connection) => this.#straighten(connection))
+    gate.onConnection((connection) => this.#upgradeToDirect(connection))
     // kad-dht itself keeps who left the DHT until a question has failed.
     node.libp2p.addEventListener('peer:update', ({ detail: { peer, previous } }) => {
       if (previous?.protocols.includes(KAD_PROTOCOL) !== true || peer.protocols.includes(KAD_PROTOCOL)) return
       node.libp2p.services.dht.routingTable.remove(peer.id).catch(() => {})
     })
     gate.onLost((peer) => node.libp2p.services.relay.reservations.delete(peerIdFromString(peer)))
-    this.#toldAddresses = this.addresses().join()
+    this.#advertised = this.addresses().join()
     this.#place = this.#parts.subnets.own()
-    this.#watch.start()
+    this.#monitor.start()
   }
 
   stop(): void {
-    this.#watch.stop()
+    this.#monitor.stop()
     this.#relays.stop()
     this.#listeners.clear()
   }
@@ -129,11 +129,11 @@ export class Reachability {
     const direct = this.#direct()
     // In a subnet of ours nobody stands between us and who saw us: an address there that is not ours was, before a change.
     const isOutdated = (host: string): boolean => subnets.isNear(host) && !direct.some((own) => hostOf(own) === host)
-    const seen = this.#watch
+    const seen = this.#monitor
       .seenAt()
       .filter(({ host }) => !isOutdated(host))
       .map(({ host, port }) => `/${host.includes(':') ? 'ip6' : 'ip4'}/${host}/tcp/${port}/p2p/${self}`)
-    const elsewhere = this.#watch.isReachable === false ? this.#relays.addresses() : seen
+    const elsewhere = this.#monitor.isReachable === false ? this.#relays.addresses() : seen
     return [...new Set([...this.#announced, ...outwardAddresses([...elsewhere, ...direct])])].slice(
       0,
       ADDRESSES_COUNT_MAX,
@@ -151,49 +151,49 @@ export class Reachability {
   }
 
   async check(): Promise<Reach> {
-    await this.#watch.check()
+    await this.#monitor.check()
     return this.report()
   }
 
   report(): Reach {
     return {
-      state: this.#watch.state(),
+      state: this.#monitor.state(),
       addresses: this.addresses(),
       relays: this.#relays.peers(),
-      witnesses: this.#watch.witnesses(),
+      witnesses: this.#monitor.witnesses(),
       relayedPeersCount: this.#parts.node.libp2p.services.relay.reservations.size,
     }
   }
 
   /** Who is reachable answers others' questions to the DHT; who is not would only make them wait. */
-  #follow(isReachable: boolean): void {
+  #setDhtMode(isReachable: boolean): void {
     const { node, log } = this.#parts
     node.libp2p.services.dht.setMode(isReachable ? 'server' : 'client').catch((thrown: unknown) => {
       log.warn({ err: thrown }, 'the part in the DHT could not be changed')
     })
   }
 
-  #straighten(connection: Connection): void {
+  #upgradeToDirect(connection: Connection): void {
     if (connection.direct || connection.direction !== 'inbound') return
     const { dialer, counters } = this.#parts
-    void dialer.straighten(connection.remotePeer.toString()).then((isDirect) => {
+    void dialer.upgradeToDirect(connection.remotePeer.toString()).then((isDirect) => {
       if (isDirect) counters.add('reach_straightened_connections')
     })
   }
 
-  #look(): void {
+  #refresh(): void {
     const place = this.#parts.subnets.own()
     if (place !== this.#place) {
       this.#place = place
       this.#parts.onMoved()
     }
-    this.#tellAddresses()
+    this.#advertiseAddresses()
   }
 
-  #tellAddresses(): void {
+  #advertiseAddresses(): void {
     const addresses = this.addresses()
-    if (addresses.join() === this.#toldAddresses) return
-    this.#toldAddresses = addresses.join()
+    if (addresses.join() === this.#advertised) return
+    this.#advertised = addresses.join()
     for (const listener of this.#listeners) listener(addresses)
   }
 

@@ -15,10 +15,10 @@ import { yamux } from '@libp2p/yamux'
 import { LevelDatastore } from 'datastore-level'
 import { createLibp2p } from 'libp2p'
 import { RoostError } from '../../../overlay/index.ts'
-import { compareAddresses, SLOW_STEP_MS, type Counters, type NetworkOptions, type RelayLimits } from '../base/index.ts'
+import { compareAddresses, SETUP_TIMEOUT_MS, type Counters, type NetworkOptions, type RelayLimits } from '../base/index.ts'
 import { EVENT_BYTES_MAX, RPC_LIMITS, TOPICS } from '../pubsub/index.ts'
-import { Strangers, type Gate } from '../admission/index.ts'
-import { abortLateOpenings } from './late-streams.ts'
+import { JoinRelay, type Gate } from '../admission/index.ts'
+import { abortLateStreams } from './late-streams.ts'
 import {
   cachePeers,
   JOB_NAMESPACE,
@@ -29,10 +29,10 @@ import {
   type Prefer,
 } from '../dht/index.ts'
 import { lazyTls } from './lazy-tls.ts'
-import { mendingMuxers } from './muxer-patches.ts'
+import { patchMuxers } from './muxer-patches.ts'
 import { noiseCrypto } from './noise-crypto.ts'
 import type { ReservationStore } from './reservation-store.ts'
-import { gatherWindowUpdates, inOneWrite } from './write-coalescing.ts'
+import { batchWindowUpdates, coalesceWrites } from './write-coalescing.ts'
 
 /** Makes the libp2p node, with the settings that measuring it asked for. Why each is there stands beside it. */
 
@@ -103,7 +103,7 @@ export async function makeGridNode(
   { gate, counters, validate, prefer, isReachable, isNear }: GridNodeDependencies,
 ): Promise<GridNode> {
   const limits = { ...RELAY_LIMITS, ...relay }
-  const strangers = new Strangers(gate, counters)
+  const joinRelay = new JoinRelay(gate, counters)
   let reservations: ReservationStore | undefined
   const datastore = store === undefined ? undefined : new LevelDatastore(store)
   let records: RecordStore | undefined
@@ -130,9 +130,9 @@ export async function makeGridNode(
       denyInboundRelayReservation: (peer) => !isReachable() || !gate.peers().includes(peer.toString()),
     },
     // Noise first: 16 to 24 ms of CPU a handshake, both ends, where tls takes 39 to 47; in bulk they are alike.
-    connectionEncrypters: [inOneWrite(noise({ crypto: noiseCrypto })), inOneWrite(lazyTls())],
+    connectionEncrypters: [coalesceWrites(noise({ crypto: noiseCrypto })), coalesceWrites(lazyTls())],
     streamMuxers: [
-      mendingMuxers(
+      patchMuxers(
         yamux({
           maxInboundStreams: INBOUND_STREAMS_COUNT_MAX,
           streamOptions: {
@@ -141,16 +141,16 @@ export async function makeGridNode(
             maxWriteBufferLength: STREAM_WRITE_BYTES_MAX,
           },
         }),
-        [gatherWindowUpdates, abortLateOpenings],
+        [batchWindowUpdates, abortLateStreams],
       ),
     ],
     connectionManager: {
       maxConnections: CONNECTIONS_COUNT_MAX,
-      dialTimeout: SLOW_STEP_MS,
-      addressDialTimeout: SLOW_STEP_MS,
-      inboundUpgradeTimeout: SLOW_STEP_MS,
-      outboundStreamProtocolNegotiationTimeout: SLOW_STEP_MS,
-      inboundStreamProtocolNegotiationTimeout: SLOW_STEP_MS,
+      dialTimeout: SETUP_TIMEOUT_MS,
+      addressDialTimeout: SETUP_TIMEOUT_MS,
+      inboundUpgradeTimeout: SETUP_TIMEOUT_MS,
+      outboundStreamProtocolNegotiationTimeout: SETUP_TIMEOUT_MS,
+      inboundStreamProtocolNegotiationTimeout: SETUP_TIMEOUT_MS,
       inboundConnectionThreshold: INBOUND_THRESHOLD,
       maxIncomingPendingConnections: INBOUND_PENDING_COUNT_MAX,
       addressSorter: (left, right) => compareAddresses(String(left.multiaddr), String(right.multiaddr), isNear),
@@ -160,7 +160,7 @@ export async function makeGridNode(
     // It ends a connection whatever went wrong with a ping, be it that too many were under way: on a busy machine, all connections. `Pulse` looks.
     connectionMonitor: { enabled: false },
     services: {
-      identify: identify({ timeout: SLOW_STEP_MS }),
+      identify: identify({ timeout: SETUP_TIMEOUT_MS }),
       ping: ping({ maxInboundStreams: PINGS_COUNT_MAX, maxOutboundStreams: PINGS_COUNT_MAX }),
       relay: (components) =>
         circuitRelayServer({
@@ -173,7 +173,7 @@ export async function makeGridNode(
             defaultDataLimit: BigInt(limits.connectionBytesMax),
             defaultDurationLimit: limits.connectionMsMax,
           },
-        })(gate.guard(components, (inner) => strangers.handler(inner))),
+        })(gate.guard(components, (inner) => joinRelay.handler(inner))),
       dht: (components) => {
         records = new RecordStore(components.datastore, prefer, counters)
         const { datastore: guarded } = records

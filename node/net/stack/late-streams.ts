@@ -13,7 +13,7 @@ interface YamuxMuxer {
  * Yamux tells the other side of a new stream in a microtask of its own, and throws there, at nobody, where the connection has ended meanwhile. With this the
  * stream is aborted instead, which whoever has opened it hears.
  */
-export function abortLateOpenings(muxer: StreamMuxer): void {
+export function abortLateStreams(muxer: StreamMuxer): void {
   const yamux = muxer as YamuxMuxer
   const { onCreateStream } = yamux
   if (!onCreateStream) return

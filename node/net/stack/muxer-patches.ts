@@ -3,9 +3,9 @@ import type { StreamMuxer, StreamMuxerFactory } from '@libp2p/interface'
 type MakeFactory<Components> = (components: Components) => StreamMuxerFactory
 
 /** Has something done to the muxer of each connection, before that is used. */
-export function mendingMuxers<Components>(
+export function patchMuxers<Components>(
   make: MakeFactory<Components>,
-  mendings: readonly ((muxer: StreamMuxer) => void)[],
+  patches: readonly ((muxer: StreamMuxer) => void)[],
 ): MakeFactory<Components> {
   return (components) => {
     const factory = make(components)
@@ -13,7 +13,7 @@ export function mendingMuxers<Components>(
       protocol: factory.protocol,
       createStreamMuxer(connection) {
         const muxer = factory.createStreamMuxer(connection)
-        for (const mend of mendings) mend(muxer)
+        for (const patch of patches) patch(muxer)
         return muxer
       },
     }

@@ -15,10 +15,10 @@ export const noiseCrypto: ICryptoInterface = {
     plain.byteLength < NATIVE_BYTES_MIN
       ? asCrypto.chaCha20Poly1305Encrypt(plain, nonce, associated, key)
       : nodeCrypto.chaCha20Poly1305Encrypt(plain, nonce, associated, ready(key)),
-  chaCha20Poly1305Decrypt: (sealed, nonce, associated, key, into) =>
-    sealed.byteLength < NATIVE_BYTES_MIN
-      ? asCrypto.chaCha20Poly1305Decrypt(sealed, nonce, associated, key, into)
-      : nodeCrypto.chaCha20Poly1305Decrypt(sealed, nonce, associated, ready(key)),
+  chaCha20Poly1305Decrypt: (ciphertext, nonce, associated, key, into) =>
+    ciphertext.byteLength < NATIVE_BYTES_MIN
+      ? asCrypto.chaCha20Poly1305Decrypt(ciphertext, nonce, associated, key, into)
+      : nodeCrypto.chaCha20Poly1305Decrypt(ciphertext, nonce, associated, ready(key)),
 }
 
 /** Noise never writes into a key: each step of a handshake makes new ones, and the last two stay. */

@@ -16,7 +16,7 @@ interface TcpConnection {
 }
 
 /** Has all that is sent over a connection in one go leave in one write. The encrypter is the first who is given the connection. */
-export function inOneWrite<Components>(
+export function coalesceWrites<Components>(
   make: (components: Components) => ConnectionEncrypter,
 ): (components: Components) => ConnectionEncrypter {
   return (components) => {
@@ -24,15 +24,15 @@ export function inOneWrite<Components>(
     return {
       protocol: encrypter.protocol,
       secureInbound: (connection, options) =>
-        encrypter.secureInbound(gathered(connection), options).then(withoutErrors),
+        encrypter.secureInbound(corked(connection), options).then(withoutErrors),
       secureOutbound: (connection, options) =>
-        encrypter.secureOutbound(gathered(connection), options).then(withoutErrors),
+        encrypter.secureOutbound(corked(connection), options).then(withoutErrors),
     }
   }
 }
 
 /** Writes of one callback are held back until it has returned, and leave together. */
-function gathered<Connection extends object>(connection: Connection): Connection {
+function corked<Connection extends object>(connection: Connection): Connection {
   const tcp = connection as TcpConnection
   const { socket, sendData } = tcp
   if (!socket?.cork || !socket.uncork || !sendData) return connection
@@ -84,7 +84,7 @@ const WINDOW_UPDATE = 1
 const OWED_BYTES_MAX = 65_536
 
 /** Has windows given back some kilobytes at a time. */
-export function gatherWindowUpdates(muxer: StreamMuxer): void {
+export function batchWindowUpdates(muxer: StreamMuxer): void {
   const yamux = muxer as YamuxMuxer
   const { sendFrame } = yamux
   if (!sendFrame) return

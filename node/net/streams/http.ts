@@ -19,7 +19,7 @@ const POOLS_COUNT_MAX = 512
 /** What may wait on a stream for a peer that does not read, when it asks for more. */
 const UNREAD_BYTES_MAX = 1_048_576
 /** How long the head of a request, and the whole of it, may take to arrive, and how often that is looked at. */
-const LATE = { headersTimeout: 10_000, requestTimeout: 120_000, connectionsCheckingInterval: 2_000 } as const
+const REQUEST_TIMEOUTS = { headersTimeout: 10_000, requestTimeout: 120_000, connectionsCheckingInterval: 2_000 } as const
 /**
  * How long a peer may take nothing of an answer. It passes on what a person reads, who may have stopped the terminal for a while; until
  * then a stream holds some 2 MiB.
@@ -52,13 +52,13 @@ export class HttpServer {
   readonly #sweep: NodeJS.Timeout
   #listener: HttpListener | undefined
 
-  constructor(counters: Counters, blame: Blame, { stalledMs = STALLED_MS, sweepMs = SWEEP_MS, late = LATE } = {}) {
+  constructor(counters: Counters, blame: Blame, { stalledMs = STALLED_MS, sweepMs = SWEEP_MS, late = REQUEST_TIMEOUTS } = {}) {
     this.#counters = counters
     this.#blame = blame
     this.#server = createServer(late, (request, response) => this.#answer(request, response))
     this.#server.keepAliveTimeout = SERVER_IDLE_MS
     this.#server.on('clientError', (error: NodeJS.ErrnoException, socket) => {
-      if (isNonsense(error) && socket instanceof StreamSocket) this.#blame(socket.peer, 'http', 'unreadable')
+      if (isParseError(error) && socket instanceof StreamSocket) this.#blame(socket.peer, 'http', 'unreadable')
       if (error.code === 'ERR_HTTP_REQUEST_TIMEOUT') this.#counters.add('http_late_requests')
       socket.destroy(error)
     })
@@ -100,7 +100,7 @@ export class HttpServer {
   }
 
   /** Nobody of ours sends a request before it has the answer to the one before; node:http would answer all, and keep the answers. */
-  #isAhead(socket: Socket): boolean {
+  #isPipelined(socket: Socket): boolean {
     if (socket.writableLength > UNREAD_BYTES_MAX) return true
     return this.#responses.get(socket)?.writableEnded === false
   }
@@ -109,7 +109,7 @@ export class HttpServer {
     this.#counters.add('http_requests')
     // Who gave up while this node was busy is heard all the same, since what came before the end is still read. Nobody is to blame for it.
     if (request.socket.destroyed) return
-    if (this.#isAhead(request.socket)) {
+    if (this.#isPipelined(request.socket)) {
       this.#counters.add('http_cut_off_sockets')
       this.#blame(callerOf(request), 'http', 'ahead')
       request.socket.destroy(new Error('asked for more before it took what it had asked for'))
@@ -226,7 +226,7 @@ export class HttpClient {
 }
 
 /** What node:http's parser cannot read; a request that a broken connection cut short is not that. */
-function isNonsense({ code }: NodeJS.ErrnoException): boolean {
+function isParseError({ code }: NodeJS.ErrnoException): boolean {
   return code !== undefined && code.startsWith('HPE_') && code !== 'HPE_INVALID_EOF_STATE'
 }
 

@@ -11,7 +11,7 @@ import type { PeerId } from '../../../overlay/index.ts'
 /** How long a stream that we ended may wait for the other side to end it too. */
 const LINGER_MS = 5_000
 /** What is given to the stream at once; it may hold this much beyond its window. */
-const PIECE_BYTES_MAX = 262_144
+const SLICE_BYTES_MAX = 262_144
 
 export interface StreamSocketOptions {
   /** How long what was written before our end may take to leave; `Infinity`: as long as the other side takes to read. */
@@ -60,8 +60,8 @@ export class StreamSocket extends Duplex {
   }
 
   /** What gathered while the stream was full goes in one piece: the encryption under it costs by the message too. */
-  override _writev(gathered: readonly { readonly chunk: Uint8Array }[], done: (error?: Error | null) => void): void {
-    this._write(Buffer.concat(gathered.map(({ chunk }) => chunk)), '', done)
+  override _writev(corked: readonly { readonly chunk: Uint8Array }[], done: (error?: Error | null) => void): void {
+    this._write(Buffer.concat(corked.map(({ chunk }) => chunk)), '', done)
   }
 
   override _final(done: (error?: Error | null) => void): void {
@@ -123,9 +123,9 @@ export class StreamSocket extends Duplex {
   /** In pieces, each once the one before has left: what a stream is given at once it keeps at once. */
   #send(chunk: Uint8Array, from: number, done: (error?: Error | null) => void): void {
     try {
-      for (let offset = from; offset < chunk.length; offset += PIECE_BYTES_MAX) {
-        if (this.#stream.send(chunk.subarray(offset, offset + PIECE_BYTES_MAX))) continue
-        this.#afterDrain((error) => (error ? done(error) : this.#send(chunk, offset + PIECE_BYTES_MAX, done)))
+      for (let offset = from; offset < chunk.length; offset += SLICE_BYTES_MAX) {
+        if (this.#stream.send(chunk.subarray(offset, offset + SLICE_BYTES_MAX))) continue
+        this.#afterDrain((error) => (error ? done(error) : this.#send(chunk, offset + SLICE_BYTES_MAX, done)))
         return
       }
       done()
@@ -168,8 +168,8 @@ export class StreamSocket extends Duplex {
   async #linger(): Promise<void> {
     const stream = this.#stream
     if (stream.status !== 'open' && stream.status !== 'closing') return
-    const cut = setTimeout(() => stream.abort(new Error('the other side did not end the stream')), LINGER_MS).unref()
-    stream.addEventListener('close', () => clearTimeout(cut))
+    const abortConnection = setTimeout(() => stream.abort(new Error('the other side did not end the stream')), LINGER_MS).unref()
+    stream.addEventListener('close', () => clearTimeout(abortConnection))
     try {
       // Nobody reads any more: without this a paused stream would never reach its end.
       if (stream.readStatus === 'paused') stream.resume()

@@ -153,23 +153,23 @@ async function readHead(socket: Duplex): Promise<unknown> {
 function readExactly(socket: Duplex, bytesCount: number): Promise<Buffer> {
   return new Promise((resolve, reject) => {
     // At once, and not when the promise is looked at: the next bytes are not ours.
-    const leave = (): void => {
+    const detach = (): void => {
       for (const [event, listener] of Object.entries(listeners)) socket.off(event, listener)
     }
-    const lose = (cause?: Error): void => {
-      leave()
+    const fail = (cause?: Error): void => {
+      detach()
       reject(cause instanceof RoostError ? cause : new RoostError('CONNECTION_LOST', 'the tunnel broke off', { cause }))
     }
-    const look = (): void => {
+    const tryRead = (): void => {
       const bytes = socket.read(bytesCount) as Buffer | null
       if (bytes?.length === bytesCount) {
-        leave()
+        detach()
         resolve(bytes)
         // Fewer than were asked for are given only where no more come.
-      } else if (bytes !== null || socket.readableEnded || socket.destroyed) lose()
+      } else if (bytes !== null || socket.readableEnded || socket.destroyed) fail()
     }
-    const listeners = { readable: look, end: () => lose(), close: () => lose(), error: lose }
+    const listeners = { readable: tryRead, end: () => fail(), close: () => fail(), error: fail }
     for (const [event, listener] of Object.entries(listeners)) socket.on(event, listener)
-    look()
+    tryRead()
   })
 }

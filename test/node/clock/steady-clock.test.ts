@@ -33,7 +33,7 @@ test('never goes back, and takes what clocks differ by for no sleep', () => {
   const { clock, pass } = machine()
   let lastMs = clock.nowMs
   let leapsCount = 0
-  const stop = clock.onLeap(() => leapsCount++)
+  const stop = clock.onJump(() => leapsCount++)
   for (let step = 0; step < 1_000; step++) {
     pass(0.7 + (step % 300))
     expect(clock.nowMs).toBeGreaterThanOrEqual(lastMs)
@@ -46,8 +46,8 @@ test('never goes back, and takes what clocks differ by for no sleep', () => {
 test('tells of a leap once, and nobody who has stopped listening', () => {
   const { clock, pass, sleep } = machine()
   const told: string[] = []
-  const stopOne = clock.onLeap(() => told.push('one'))
-  const stopOther = clock.onLeap(() => told.push('other'))
+  const stopOne = clock.onJump(() => told.push('one'))
+  const stopOther = clock.onJump(() => told.push('other'))
   stopOther()
   sleep(60_000)
   for (let look = 0; look < 4; look++) {

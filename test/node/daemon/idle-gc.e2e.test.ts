@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
-import { collectGarbage, startTidying } from '../../../node/daemon/idle-gc.ts'
+import { collectGarbage, startIdleGc } from '../../../node/daemon/idle-gc.ts'
 import { MemoryLog } from '../net/grid.ts'
 
 beforeEach(() => void vi.useFakeTimers())
@@ -9,7 +9,7 @@ test('is done once the start is over, and again much later; a busy moment is wai
   let share = 0.9
   let collectedCount = 0
   const collect = async (): Promise<void> => void collectedCount++
-  const stop = startTidying(new MemoryLog(), { busyShare: () => share, collect })
+  const stop = startIdleGc(new MemoryLog(), { busyShare: () => share, collect })
   await vi.advanceTimersByTimeAsync(60_000)
   expect(collectedCount).toBe(0)
   share = 0.01

@@ -32,12 +32,12 @@ test('what was taken before is answered, and then nothing is under way', async (
   intake.close()
   let isIdle = false
   const idle = intake.idle(60_000).then(() => (isIdle = true))
-  expect(intake.underWayCount).toBe(1)
+  expect(intake.inFlightCount).toBe(1)
   expect(isIdle).toBe(false)
   answers[0]!()
   expect(await (await reply).text()).toBe('answered')
   await idle
-  expect(intake.underWayCount).toBe(0)
+  expect(intake.inFlightCount).toBe(0)
 })
 
 test('what is new is refused with certainty, but for reading and ending', async () => {
@@ -78,7 +78,7 @@ test('who follows something is not waited for, and a request that hangs only so 
   const hanging = fetch(`${url}/find`, { method: 'POST' })
   await asked(2)
   await intake.idle(10)
-  expect(intake.underWayCount).toBe(1)
+  expect(intake.inFlightCount).toBe(1)
   for (const answer of answers) answer()
   await Promise.all([following, hanging])
 })
@@ -90,5 +90,5 @@ test('a client that goes away is under way no more', async () => {
   gone.abort()
   await expect(reply).rejects.toThrow()
   await intake.idle(60_000)
-  expect(intake.underWayCount).toBe(0)
+  expect(intake.inFlightCount).toBe(0)
 })

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
-import { Keepsakes } from '../../../node/daemon/state-store.ts'
+import { NodeStateStore } from '../../../node/daemon/state-store.ts'
 import { MaintenancePlan } from '../../../node/daemon/maintenance.ts'
 import { openDataDirectory, type DataDirectory } from '../../../node/data/index.ts'
 import type { Log } from '../../../overlay/contract/index.ts'
@@ -24,7 +24,7 @@ describe('a plan', () => {
   })
 
   async function loaded(): Promise<MaintenancePlan> {
-    const plan = new MaintenancePlan(new Keepsakes(data, log), clock)
+    const plan = new MaintenancePlan(new NodeStateStore(data, log), clock)
     await plan.load()
     return plan
   }

@@ -7,7 +7,7 @@ import fc from 'fast-check'
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest'
 import { encode } from '../../../node/codec/index.ts'
 import { generateKey, loadKey, rawPrivateKey } from '../../../node/keys/index.ts'
-import { Authority, foundAuthority } from '../../../node/vo/authority.ts'
+import { Authority, createAuthority } from '../../../node/vo/authority.ts'
 import { readAuthority } from '../../../node/vo/check.ts'
 import { UNADMITTED_MS } from '../../../node/net/admission/gate.ts'
 import { Exchange } from '../../../node/net/framing/exchange.ts'
@@ -220,7 +220,7 @@ describe('a certificate', () => {
 
   test('by an authority that somebody made with the same name is CREDENTIAL_INVALID', async () => {
     const { grid } = await daemon.status()
-    const authority = await foundAuthority(generateKey(), { name: grid.name, wallMs: Date.now() })
+    const authority = await createAuthority(generateKey(), { name: grid.name, wallMs: Date.now() })
     const key = generateKey()
     const forged = await authority.issue({ role: 'node', publicKey: key.publicKey }, { wallMs: Date.now() })
     expect(await refusalOf(forged, rawPrivateKey(key))).toBe('CREDENTIAL_INVALID')

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { openDataDirectory, type DataDirectory } from '../../../node/data/index.ts'
-import { Keepsakes } from '../../../node/daemon/state-store.ts'
+import { NodeStateStore } from '../../../node/daemon/state-store.ts'
 import { SelfDescription } from '../../../node/daemon/self-description.ts'
 import type { Log } from '../../../overlay/contract/index.ts'
 
@@ -24,7 +24,7 @@ afterEach(async () => {
 
 async function describeSelf(labels: Record<string, string | number> = {}): Promise<SelfDescription> {
   const options = { name: 'attic-3', dataDir: path, software: [], labels }
-  const self = new SelfDescription(new Keepsakes(data, log), options, { attributes: () => ({}) })
+  const self = new SelfDescription(new NodeStateStore(data, log), options, { attributes: () => ({}) })
   await self.load()
   return self
 }

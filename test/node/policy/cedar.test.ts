@@ -17,24 +17,24 @@ const HOME: PolicyResource = {
 test('the example forbids what it says, in its words, and nothing else', () => {
   const policy = new CedarPolicy(readFileSync(join(import.meta.dirname, '../../../examples/policy.cedar'), 'utf8'))
   policy.validate(SCHEMA)
-  const objection = (member: string, action: FileAction, volume: Partial<PolicyResource> = {}): string | undefined =>
-    policy.objection(policyRequest(member, action, { ...HOME, ...volume }))
-  expect(objection('bob', 'fs.write')).toBeUndefined()
-  expect(objection('bob', 'fs.write', { quotaBytes: 2 ** 40 })).toContain('100 GiB at most')
-  expect(objection('bob', 'fs.configure', { quotaBytes: 0 })).toContain('100 GiB at most')
-  expect(objection('bob', 'fs.remove', { quotaBytes: 0 })).toBeUndefined()
+  const denialReason = (member: string, action: FileAction, volume: Partial<PolicyResource> = {}): string | undefined =>
+    policy.denialReason(policyRequest(member, action, { ...HOME, ...volume }))
+  expect(denialReason('bob', 'fs.write')).toBeUndefined()
+  expect(denialReason('bob', 'fs.write', { quotaBytes: 2 ** 40 })).toContain('100 GiB at most')
+  expect(denialReason('bob', 'fs.configure', { quotaBytes: 0 })).toContain('100 GiB at most')
+  expect(denialReason('bob', 'fs.remove', { quotaBytes: 0 })).toBeUndefined()
   const patients = { id: 'patients-1-000000000000' }
-  expect(objection('ada', 'fs.make', patients)).toContain('encrypted')
-  expect(objection('ada', 'fs.make', { ...patients, keyId: new Uint8Array(8) })).toBeUndefined()
-  expect(objection('ada', 'fs.remove', { id: 'archive-000000000000' })).toBeUndefined()
-  expect(objection('bob', 'fs.remove', { id: 'archive-000000000000' })).toContain('owner')
+  expect(denialReason('ada', 'fs.make', patients)).toContain('encrypted')
+  expect(denialReason('ada', 'fs.make', { ...patients, keyId: new Uint8Array(8) })).toBeUndefined()
+  expect(denialReason('ada', 'fs.remove', { id: 'archive-000000000000' })).toBeUndefined()
+  expect(denialReason('bob', 'fs.remove', { id: 'archive-000000000000' })).toContain('owner')
 })
 
 test('a rule that fails forbids', () => {
   const policy = new CedarPolicy(
     'forbid (principal, action, resource) when { resource.quotaBytes * 9000000000000 < 0 };',
   )
-  expect(policy.objection(policyRequest('ada', 'fs.read', HOME))).toContain('a rule fails')
+  expect(policy.denialReason(policyRequest('ada', 'fs.read', HOME))).toContain('a rule fails')
 })
 
 test.each([
@@ -57,6 +57,6 @@ test.each([
     expect.objectContaining({ code: 'POLICY_INVALID', ...where }),
   )
   expect(
-    new CedarPolicy('forbid (principal, action, resource);').objection(policyRequest('ada', 'fs.read', HOME)),
+    new CedarPolicy('forbid (principal, action, resource);').denialReason(policyRequest('ada', 'fs.read', HOME)),
   ).toBe('')
 })

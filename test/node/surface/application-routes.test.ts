@@ -209,13 +209,13 @@ describe('a tunnel over HTTP', () => {
     const line = async (): Promise<unknown> => JSON.parse(new TextDecoder().decode((await reader.read()).value))
     expect(await line()).toEqual({ type: 'listening', port: 4_242 })
     expect(news).toMatchObject({ port: 7, owner: 'me' })
-    news!.onNews({ type: 'connected', node: 'n', instance: 'main' })
+    news!.onEvent({ type: 'connected', node: 'n', instance: 'main' })
     expect(await line()).toEqual({ type: 'connected', node: 'n', instance: 'main' })
     expect(news!.signal.aborted).toBe(false)
     await reader.cancel()
     expect(news!.signal.aborted).toBe(true)
     // Connections go on for a moment; nobody is told.
-    news!.onNews({ type: 'failed', code: 'BUSY', message: 'x' })
+    news!.onEvent({ type: 'failed', code: 'BUSY', message: 'x' })
   })
 
   test('that cannot be opened is an answer of its own', async () => {

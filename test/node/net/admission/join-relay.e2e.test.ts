@@ -2,7 +2,7 @@ import type { Libp2p, Stream } from '@libp2p/interface'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Counters } from '../../../../node/net/base/counters.ts'
 import { Gate } from '../../../../node/net/admission/gate.ts'
-import { STRANGERS_COUNT_MAX, Strangers } from '../../../../node/net/admission/join-relay.ts'
+import { RELAYED_JOINS_COUNT_MAX, JoinRelay } from '../../../../node/net/admission/join-relay.ts'
 import { Versions } from '../../../../node/net/base/versions.ts'
 import { MemoryLog, until, wordAdmission } from '../grid.ts'
 import { makeOutsider } from '../outsider.ts'
@@ -22,34 +22,34 @@ beforeAll(async () => {
     log,
     counters,
     admission: wordAdmission('friend'),
-    versions: new Versions({ nowMs: () => 0, onMisfit: () => {} }),
+    versions: new Versions({ nowMs: () => 0, onMismatch: () => {} }),
   })
   await gate.attach(relay)
-  const strangers = new Strangers(gate, counters)
+  const strangers = new JoinRelay(gate, counters)
   await relay.handle(
     PROTOCOL,
     strangers.handler((stream) => void passed.push(stream)),
-    { maxInboundStreams: 2 * STRANGERS_COUNT_MAX },
+    { maxInboundStreams: 2 * RELAYED_JOINS_COUNT_MAX },
   )
 })
 afterAll(() => Promise.all([relay.stop(), stranger.stop()]))
 
 async function open(): Promise<Stream> {
-  return await stranger.dialProtocol(relay.getMultiaddrs(), PROTOCOL, { maxOutboundStreams: 2 * STRANGERS_COUNT_MAX })
+  return await stranger.dialProtocol(relay.getMultiaddrs(), PROTOCOL, { maxOutboundStreams: 2 * RELAYED_JOINS_COUNT_MAX })
 }
 
 test('so many pass at once, and others when they are gone', async () => {
-  const streams = await Promise.all(Array.from({ length: STRANGERS_COUNT_MAX }, open))
-  await until('they are in', () => passed.length === STRANGERS_COUNT_MAX)
+  const streams = await Promise.all(Array.from({ length: RELAYED_JOINS_COUNT_MAX }, open))
+  await until('they are in', () => passed.length === RELAYED_JOINS_COUNT_MAX)
   const refused = await open()
   await until('it is refused', () => refused.status !== 'open')
-  expect(passed.length).toBe(STRANGERS_COUNT_MAX)
+  expect(passed.length).toBe(RELAYED_JOINS_COUNT_MAX)
   expect(counters.get('gate_refused_streams')).toBe(1)
   for (const stream of streams) stream.abort(new Error('enough'))
   await until('they are gone', () => passed.every(({ status }) => status !== 'open'))
   await open()
-  await until('one more is in', () => passed.length === STRANGERS_COUNT_MAX + 1)
-  expect(counters.get('relay_strangers')).toBe(STRANGERS_COUNT_MAX + 1)
+  await until('one more is in', () => passed.length === RELAYED_JOINS_COUNT_MAX + 1)
+  expect(counters.get('relay_strangers')).toBe(RELAYED_JOINS_COUNT_MAX + 1)
 })
 
 test('who sends more than joining takes is ended', async () => {

@@ -4,8 +4,8 @@ import { encode } from '../../../../node/codec/index.ts'
 import { createRuntime, generateKey } from '../../../../node/keys/index.ts'
 import { Counters } from '../../../../node/net/base/counters.ts'
 import { encodeEnvelope, FRAME_BYTES_MAX } from '../../../../node/net/framing/envelope.ts'
-import { Judge, protocolName } from '../../../../node/net/admission/peer-scorer.ts'
-import { REBUFF_MS } from '../../../../node/net/connections/remote-bans.ts'
+import { PeerScorer, protocolName } from '../../../../node/net/admission/peer-scorer.ts'
+import { BAN_BACKOFF_MS } from '../../../../node/net/connections/remote-bans.ts'
 import { RoostError, SCORE_DEFAULTS, weightOf, type Runtime } from '../../../../overlay/index.ts'
 import { noteWire, Probe, questionWire } from '../../../suite/env-probe.ts'
 import { MemoryLog, TestGrid, until, type TestNode } from '../grid.ts'
@@ -161,7 +161,7 @@ describe('a peer that was cut off', () => {
         message: expect.stringContaining('sampling forged'),
       })
     expect(other.network.metrics()['gate_refused_connections']).toBe(1)
-    other.pass(REBUFF_MS)
+    other.pass(BAN_BACKOFF_MS)
     timed.pass(SCORE_DEFAULTS.banMsMin)
     expect(timed.network.cutOffs()).toEqual([])
     await other.network.connect(timed.network.self)
@@ -194,10 +194,10 @@ describe('a peer that was cut off', () => {
 })
 
 test('what is refused is counted under a bounded number of names', () => {
-  const judge = new Judge({ nowMs: () => 0, log: new MemoryLog(), counters: new Counters(), disconnect: () => {} })
-  for (let index = 0; index < 1_000; index++) judge.blame('a', `protocol${index}`, 'expired')
-  const names = Object.keys(judge.metrics()).filter((name) => name.startsWith('refused_'))
+  const scorer = new PeerScorer({ nowMs: () => 0, log: new MemoryLog(), counters: new Counters(), disconnect: () => {} })
+  for (let index = 0; index < 1_000; index++) scorer.blame('a', `protocol${index}`, 'expired')
+  const names = Object.keys(scorer.metrics()).filter((name) => name.startsWith('refused_'))
   expect(names.length).toBe(257)
-  expect(judge.metrics()['refused_other_messages']).toBe(744)
+  expect(scorer.metrics()['refused_other_messages']).toBe(744)
   expect(protocolName('/roost/sampling/1')).toBe('sampling')
 })

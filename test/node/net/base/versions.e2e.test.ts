@@ -96,7 +96,7 @@ describe('versions of a protocol', () => {
       message: expect.stringContaining('speaks /roost/test-asking in version 9 and not in ours (versions 2 and 1)'),
       hint: expect.stringContaining('update roost on this machine'),
     })
-    expect(ours!.network.misfits()).toMatchObject([
+    expect(ours!.network.mismatches()).toMatchObject([
       {
         peer: strange!.network.self,
         theirs: ['/roost/test-asking/9'],
@@ -130,7 +130,7 @@ describe('versions of a protocol', () => {
     await expect(env.call(late!.network.self, ADA, PATIENT)).rejects.toMatchObject({ code: 'PROTOCOL_UNKNOWN' })
     late!.network.serve(callWire(1), echo)
     expect(await env.call(late!.network.self, ADA, PATIENT)).toMatchObject({ name: 'Ada' })
-    expect(early!.network.misfits()).toEqual([])
+    expect(early!.network.mismatches()).toEqual([])
   })
 
   test('a node that lets peers in by another version is PROTOCOL_UNKNOWN to who dials it', async () => {
@@ -152,7 +152,7 @@ describe('versions of a protocol', () => {
 })
 
 test('a peer that refuses each version in the words of the other is asked once in each, and once more', async () => {
-  const versions = new Versions({ nowMs: () => 0, onMisfit: () => {} })
+  const versions = new Versions({ nowMs: () => 0, onMismatch: () => {} })
   const asked: string[] = []
   const { older, ...newest } = callWire(2, 1)
   const asking = askByVersion(
@@ -171,7 +171,7 @@ test('a peer that refuses each version in the words of the other is asked once i
 describe('what is remembered of versions', () => {
   const OURS = ['/roost/x/2', '/roost/x/1']
   const refusal = (spoken: unknown): RoostError => new RoostError('PROTOCOL_UNKNOWN', '', { data: { spoken } })
-  const make = (nowMs = () => 0): Versions => new Versions({ nowMs, onMisfit: () => {} })
+  const make = (nowMs = () => 0): Versions => new Versions({ nowMs, onMismatch: () => {} })
 
   test('a refusal of any form is survived, and believed only of the protocol that was refused', () => {
     const versions = make()
@@ -194,8 +194,8 @@ describe('what is remembered of versions', () => {
     const versions = make(() => nowMs)
     versions.learn('peer', '/roost/x/2', refusal(['/roost/x/9']))
     expect(() => versions.choose('peer', OURS)).toThrow('version 9')
-    expect(versions.misfits()).toHaveLength(1)
+    expect(versions.mismatches()).toHaveLength(1)
     nowMs = 3_600_000
-    expect(versions.misfits()).toEqual([])
+    expect(versions.mismatches()).toEqual([])
   })
 })

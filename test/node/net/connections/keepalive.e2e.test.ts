@@ -4,13 +4,13 @@ import type { Connection, Libp2p } from '@libp2p/interface'
 import { multiaddr } from '@multiformats/multiaddr'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Counters } from '../../../../node/net/base/counters.ts'
-import { Pulse } from '../../../../node/net/connections/keepalive.ts'
+import { Keepalive } from '../../../../node/net/connections/keepalive.ts'
 import { makeOutsider } from '../outsider.ts'
 
 /** Two nodes, and a cable between them that can be cut so that neither notices. */
 
 const counters = new Counters()
-const pulse = new Pulse(counters)
+const keepalive = new Keepalive(counters)
 const sockets: Socket[] = []
 let server: Server
 let [one, other]: readonly (Libp2p | undefined)[] = []
@@ -43,7 +43,7 @@ test('a connection stays with more pings under way than the other side allows', 
   const pings = Array.from({ length: 4 }, () => connection.newStream('/ipfs/ping/1.0.0', { maxOutboundStreams: 8 }))
   const open = (await Promise.allSettled(pings)).filter(({ status }) => status === 'fulfilled')
   expect(open.length).toBeGreaterThan(0)
-  await pulse.feel([connection], 600_000)
+  await keepalive.ping([connection], 600_000)
   expect(connection.status).toBe('open')
   expect(counters.get('gate_silent_connections')).toBe(0)
   await connection.close()
@@ -51,10 +51,10 @@ test('a connection stays with more pings under way than the other side allows', 
 
 test('a connection that answers stays, one that carries nothing any more is ended in time', async () => {
   const connection = await dial()
-  await pulse.feel([connection], 600_000)
+  await keepalive.ping([connection], 600_000)
   expect(connection.status).toBe('open')
   for (const socket of sockets) socket.unpipe().pause()
-  await Promise.all([pulse.feel([connection], 600_000), pulse.feel([connection], 200)])
+  await Promise.all([keepalive.ping([connection], 600_000), keepalive.ping([connection], 200)])
   expect(connection.status).not.toBe('open')
   expect(counters.get('gate_silent_connections')).toBe(1)
 })

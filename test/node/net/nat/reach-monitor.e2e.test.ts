@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import type { DialBackReply } from '../../../../node/net/nat/dial-back.ts'
-import { ReachWatch } from '../../../../node/net/nat/reach-monitor.ts'
+import { ReachMonitor } from '../../../../node/net/nat/reach-monitor.ts'
 import type { DirectPeer } from '../../../../node/net/nat/reach-monitor.ts'
 import { MemoryLog } from '../grid.ts'
 
@@ -16,7 +16,7 @@ function watch(answers: Readonly<Record<string, boolean | 'silent'>>) {
   const asked: string[] = []
   const verdicts: boolean[] = []
   const kept: boolean[] = []
-  const made = new ReachWatch({
+  const made = new ReachMonitor({
     nowMs: () => performance.now(),
     log: new MemoryLog(),
     peers: () => world.peers,
@@ -31,7 +31,7 @@ function watch(answers: Readonly<Record<string, boolean | 'silent'>>) {
     },
     relays: { keep: (isWanted) => void kept.push(isWanted), peers: () => [] },
     onVerdict: (isReachable) => void verdicts.push(isReachable),
-    onLook: () => {},
+    onTick: () => {},
   })
   made.start()
   return { made, world, asked, verdicts, kept, pass: (ms: number) => vi.advanceTimersByTimeAsync(ms) }

@@ -1,12 +1,12 @@
 import { multiaddrConnectionPair } from '@libp2p/utils'
 import { yamux } from '@libp2p/yamux'
 import { expect, test } from 'vitest'
-import { abortLateOpenings } from '../../../../node/net/stack/late-streams.ts'
+import { abortLateStreams } from '../../../../node/net/stack/late-streams.ts'
 
 test('a stream that is opened on a connection that takes nothing more is aborted, and nothing is thrown at nobody', async () => {
   const [connection] = multiaddrConnectionPair()
   const muxer = yamux({ enableKeepAlive: false })().createStreamMuxer(connection)
-  abortLateOpenings(muxer)
+  abortLateStreams(muxer)
   const opening = muxer.createStream()
   const closing = connection.close()
   expect((await opening).status).toBe('aborted')

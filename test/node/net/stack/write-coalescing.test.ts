@@ -5,8 +5,8 @@ import { yamux } from '@libp2p/yamux'
 import type { ConnectionEncrypter, Libp2p, Stream, StreamMuxerFactory } from '@libp2p/interface'
 import { createLibp2p } from 'libp2p'
 import { afterEach, expect, test, vi } from 'vitest'
-import { mendingMuxers } from '../../../../node/net/stack/muxer-patches.ts'
-import { gatherWindowUpdates, inOneWrite } from '../../../../node/net/stack/write-coalescing.ts'
+import { patchMuxers } from '../../../../node/net/stack/muxer-patches.ts'
+import { batchWindowUpdates, coalesceWrites } from '../../../../node/net/stack/write-coalescing.ts'
 
 const ECHO = '/echo'
 const nodes: Libp2p[] = []
@@ -92,9 +92,9 @@ async function start(counts: Counts): Promise<Libp2p> {
   const node = await createLibp2p({
     addresses: { listen: ['/ip4/127.0.0.1/tcp/0'] },
     transports: [tcp()],
-    connectionEncrypters: [inOneWrite<NoiseComponents>((components) => countingWrites(noise()(components), counts))],
+    connectionEncrypters: [coalesceWrites<NoiseComponents>((components) => countingWrites(noise()(components), counts))],
     streamMuxers: [
-      mendingMuxers(() => countingWindowUpdates(yamux()() as StreamMuxerFactory, counts), [gatherWindowUpdates]),
+      patchMuxers(() => countingWindowUpdates(yamux()() as StreamMuxerFactory, counts), [batchWindowUpdates]),
     ],
   })
   nodes.push(node)
