@@ -1,16 +1,17 @@
 import { uptime } from 'node:os'
 
 /**
- * Time that only grows, and passes while the machine sleeps. The monotonic clock of Linux stands still then, so that what ends thirty
- * seconds from now would end thirty seconds after an hour's sleep, while others counted the hour: two nodes could hold one lease. How
- * long the machine has been up counts sleep (CLOCK_BOOTTIME, behind /proc/uptime), in hundredths of a second and at the cost of reading
- * a file. So it is looked at now and then, and what it has gained on the monotonic clock is time slept. On other systems this is the
- * monotonic clock alone.
+ * A monotonic clock that keeps counting while the machine is suspended.
+ *
+ * Linux's monotonic clock stops during suspend. A 30 s lease would then outlast an hour of sleep that other nodes had
+ * counted, and two nodes could hold it at once. System uptime (CLOCK_BOOTTIME, through /proc/uptime) includes suspend,
+ * but it has a resolution of 10 ms and costs a file read. This clock therefore samples uptime periodically and adds
+ * whatever it has gained on the monotonic clock. On other systems it is the plain monotonic clock.
  */
 export class SteadyClock {
   readonly #clocks: SystemClocks
   readonly #listeners = new Set<() => void>()
-  /** What the machine had slept, or was up before the monotonic clock began, when this clock did. */
+  /** The offset between uptime and the monotonic clock when this clock was created. */
   readonly #offsetMs: number
   #sleptMs = 0
   #sampledMs: number
@@ -28,7 +29,7 @@ export class SteadyClock {
     return awakeMs + this.#sleptMs
   }
 
-  /** Tells when time has leapt because the machine slept. Returns how to stop. */
+  /** Calls `listener` when time jumps because the machine was suspended. Returns a function that unsubscribes. */
   onJump(listener: () => void): () => void {
     this.#listeners.add(listener)
     this.#timer ??= setInterval(() => this.nowMs, POLL_MS).unref()
@@ -52,20 +53,20 @@ export class SteadyClock {
 }
 
 export interface SystemClocks {
-  /** Monotonic; may stand still while the machine sleeps. */
+  /** Monotonic time that may stop during suspend. */
   readonly awakeMs: () => number
-  /** Monotonic, and counts sleep. Absent where there is none. */
+  /** Monotonic time that includes suspend. Absent if the system has no such clock. */
   readonly upMs?: () => number
 }
 
-/** Between two looks at most: for so long after it woke a machine may believe that it did not sleep. */
+/** The interval between uptime samples, and so the longest that a suspend goes unnoticed after waking. */
 const SAMPLE_MS = 250
-/** How often somebody looks who waits for nothing else. */
+/** How often the clock is polled on behalf of listeners if nothing else reads it. */
 const POLL_MS = 1_000
-/** Less is what the two clocks differ by in their reading. */
+/** Smaller differences between the two clocks are measurement noise. */
 const SLEPT_MS_MIN = 1_000
 
-/** The one of this process. */
+/** The process-wide clock. */
 export const steadyClock = new SteadyClock({
   awakeMs: () => performance.now(),
   ...(process.platform === 'linux' && { upMs: () => uptime() * 1_000 }),

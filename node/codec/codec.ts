@@ -4,20 +4,20 @@ import type { Plain } from '../../overlay/index.ts'
 import { BoundedTokenizer } from './tokenizer.ts'
 
 /**
- * Plain values as bytes: CBOR (RFC 8949), written in its core deterministic form (section 4.2.1: shortest lengths, map keys
- * in bytewise order), so that equal values give equal bytes and a signature over them holds. What comes from a peer is read
- * within bounds that are checked before anything is built; the one way to fail is a `RoostError`.
+ * Encodes plain values as deterministic CBOR (RFC 8949, section 4.2.1: shortest lengths, map keys in bytewise order).
+ * Equal values produce equal bytes, so they can be signed. Decoding enforces its limits before it allocates, and only
+ * ever throws `RoostError`.
  */
 
 export interface DecodeLimits {
-  /** The longest input that is looked at. */
+  /** The largest input accepted. */
   readonly bytesMax: number
 }
 
 /**
- * The canonical bytes of a value. A field that is `undefined` is left out, so `{ a: undefined }` and `{}` are one value;
- * -0 is written as 0, and text with lone surrogates as U+FFFD in their place. What is not plain (a function, a cycle) is a
- * mistake of ours and fails as `INTERNAL`.
+ * Returns the canonical encoding of a value. Fields that are `undefined` are omitted, so `{ a: undefined }` equals
+ * `{}`. -0 becomes 0, and lone surrogates become U+FFFD. A value that is not plain, such as a function or a cycle, is a
+ * bug and throws `INTERNAL`.
  */
 export function encode(value: Plain): Uint8Array {
   try {
@@ -27,7 +27,10 @@ export function encode(value: Plain): Uint8Array {
   }
 }
 
-/** Encodes a value once where it is given several times in a row: values are not changed, nor are the bytes that are given for one. */
+/**
+ * Caches the most recent encoding, for a value that is sent several times in a row. Callers must not mutate the value
+ * or the bytes.
+ */
 export class LastEncoded {
   #value: Plain
   #bytes: Uint8Array | undefined
@@ -42,30 +45,32 @@ export class LastEncoded {
 }
 
 /**
- * The value that the bytes stand for; it still has to be parsed, since it may be anything plain. Fails with
- * `MESSAGE_TOO_LARGE` beyond `bytesMax`, and with `MESSAGE_MALFORMED` for whatever is not one CBOR item of plain values: tags,
- * indefinite lengths, lengths that are longer than needed, whole numbers beyond 2^53, keys that are no text or stand twice,
- * too much depth or too many values. Byte strings are copies. `__proto__` is a key like any other: an own field.
+ * Decodes one CBOR item. The caller must still validate its shape. Byte strings are copied, and `__proto__` becomes an
+ * ordinary own property.
+ *
+ * Throws `MESSAGE_TOO_LARGE` above `bytesMax`. Throws `MESSAGE_MALFORMED` for tags, indefinite or non-minimal lengths,
+ * integers above 2^53, duplicate or non-string keys, excessive nesting and too many values.
  */
 export function decode(bytes: Uint8Array, { bytesMax }: DecodeLimits): unknown {
   if (bytes.length > bytesMax)
-    throw new RoostError('MESSAGE_TOO_LARGE', `${bytes.length} bytes where at most ${bytesMax} are read`, {
+    throw new RoostError('MESSAGE_TOO_LARGE', `message of ${bytes.length} bytes exceeds the limit of ${bytesMax}`, {
       data: { bytes: bytes.length, bytesMax },
     })
   try {
-    // A Buffer's own `slice` shares memory, so it is read as the Uint8Array that it is beneath.
+    // `Buffer.slice` shares memory, so decode through a plain Uint8Array, whose `slice` copies.
     const plainBytes = new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.byteLength)
     return decodeCbor(plainBytes, { ...DECODE_OPTIONS, tokenizer: new BoundedTokenizer(plainBytes, DECODE_OPTIONS) })
   } catch (cause) {
     if (cause instanceof RoostError) throw cause
     const reason = cause instanceof Error ? cause.message : String(cause)
-    throw new RoostError('MESSAGE_MALFORMED', `not a value: ${reason}`, { cause })
+    throw new RoostError('MESSAGE_MALFORMED', `invalid CBOR: ${reason}`, { cause })
   }
 }
 
 /**
- * cborg sorts shortest keys first unless told otherwise. Text begins with its length, so for our keys that is the bytewise order; and
- * cborg's own options for RFC 8949 encode every key anew to compare it, which takes twice the time.
+ * cborg sorts shorter keys first by default. For string keys, which start with their length, that equals bytewise
+ * order. cborg's RFC 8949 preset gives the same result but takes twice as long, because it re-encodes keys to compare
+ * them.
  */
 const ENCODE_OPTIONS = { ignoreUndefinedProperties: true }
 

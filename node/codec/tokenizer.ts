@@ -1,24 +1,24 @@
 import { Tokenizer, Type, type Token } from 'cborg'
 import { RoostError } from '../../overlay/index.ts'
 
-/** Lists and tables inside each other. The deepest message of ours has seven; the bound keeps the reader's stack flat. */
+/** The maximum nesting of arrays and maps, which bounds the decoder's stack. The deepest real message has 7 levels. */
 export const DEPTH_MAX = 32
 
 /**
- * Values in one message, counting each. A reply with 1,000 descriptors of 40 attributes has about 90,000; the bound
- * keeps a mebibyte of one-byte values from becoming a hundred of objects.
+ * The maximum number of values in a message. It stops 1 MiB of one-byte values from expanding into 100 MiB of objects.
+ * A reply with 1,000 descriptors of 40 attributes has about 90,000 values.
  */
 export const ITEMS_MAX = 200_000
 
-/** Counts values and depth while the reader pulls them, so that both bounds hold before anything is built from what is beyond. */
+/** Enforces the limits on depth and value count token by token, before the decoder builds anything beyond them. */
 export class BoundedTokenizer extends Tokenizer {
   #itemsLeft = ITEMS_MAX
-  /** How many values each open list or table still expects, the innermost last. */
+  /** The number of values still expected by each open array or map, innermost last. */
   readonly #expected: number[] = []
 
   override next(): Token {
     const token = super.next()
-    if (this.#itemsLeft-- === 0) throw new RoostError('MESSAGE_MALFORMED', `more than ${ITEMS_MAX} values`)
+    if (this.#itemsLeft-- === 0) throw new RoostError('MESSAGE_MALFORMED', `message has more than ${ITEMS_MAX} values`)
     const innermost = this.#expected.length - 1
     if (innermost >= 0) this.#expected[innermost]!--
     const isList = Type.equals(token.type, Type.array)
@@ -29,7 +29,7 @@ export class BoundedTokenizer extends Tokenizer {
 
   #open(valuesCount: number): void {
     if (this.#expected.length === DEPTH_MAX)
-      throw new RoostError('MESSAGE_MALFORMED', `lists and tables more than ${DEPTH_MAX} deep`)
+      throw new RoostError('MESSAGE_MALFORMED', `message is nested more than ${DEPTH_MAX} deep`)
     this.#expected.push(valuesCount)
   }
 }

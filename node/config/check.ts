@@ -3,14 +3,14 @@ import { nearest } from '../../overlay/index.ts'
 import { SETTING_KEYS } from './keys.ts'
 import { layerSchema, type Layer } from './schema.ts'
 
-/** What is wrong with a value, and where in it. */
+/** A validation error and the path of the offending setting. */
 export interface Fault {
   readonly path: readonly (string | number)[]
   readonly message: string
   readonly hint?: string
 }
 
-/** Either a layer that says only what it may, or the first fault in it. */
+/** Validates one source of settings. Returns the parsed layer or its first error. */
 export function checkLayer(value: unknown): { readonly layer: Layer } | { readonly fault: Fault } {
   const result = layerSchema.safeParse(value ?? {})
   return result.success ? { layer: result.data } : { fault: faultOf(result.error.issues[0]!) }
@@ -23,12 +23,12 @@ function faultOf(issue: z.core.$ZodIssue): Fault {
     const meant = nearest(key, Object.keys(SETTING_KEYS))
     return {
       path: [...path, key],
-      message: `there is no setting "${key}"`,
+      message: `unknown setting "${key}"`,
       ...(meant && { hint: `did you mean "${meant}"?` }),
     }
   }
   if (issue.code === 'invalid_union' && path[0] === 'plugins')
-    return { path, message: `${path.join('.')}: expected its settings, or false` }
+    return { path, message: `${path.join('.')}: expected a map of settings, or false` }
   const { message } = issue.code === 'invalid_key' ? issue.issues[0]! : issue
   return { path, message: `${path.join('.') || 'the file'}: ${message.replace(/^Invalid (input|option): /, '')}` }
 }

@@ -1,10 +1,10 @@
-/** Every address of the machine; one without IPv6 goes on without. */
+/** All interfaces. The IPv6 address is skipped on machines without IPv6. */
 export const DEFAULT_LISTEN: readonly string[] = ['0.0.0.0', '::']
 
-/** Unassigned in IANA's registry, and outside what Linux and macOS hand out for outgoing connections. */
+/** Unassigned by IANA, and outside the ephemeral port ranges of Linux and macOS. */
 export const DEFAULT_PORT = 7667
 
-/** Programs that people ask a machine for. Those that are there become `Software`, with versions where they tell. */
+/** Commonly requested programs. Those that are installed are listed in `Software`, with their versions if available. */
 export const DEFAULT_SOFTWARE: readonly string[] = [
   'bash',
   'python3',

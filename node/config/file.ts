@@ -5,12 +5,12 @@ import { checkLayer } from './check.ts'
 import { toSettingValues } from './literal-text.ts'
 import type { Layer } from './schema.ts'
 
-/** A longer configuration file is refused: it is not one. */
+/** The size limit for a configuration file. */
 const FILE_BYTES_MAX = 1_048_576
 
 /**
- * A configuration file; undefined where there is none and `optional` says that this is fine. `FILE_UNREADABLE`, or
- * `CONFIG_MALFORMED` with line and column.
+ * Reads and validates a configuration file. Returns undefined if it is missing and `optional`. Throws
+ * `FILE_UNREADABLE`, or `CONFIG_MALFORMED` with a line and column.
  */
 export async function readConfigFile(
   file: string,
@@ -22,14 +22,14 @@ export async function readConfigFile(
   } catch (cause) {
     const code = (cause as NodeJS.ErrnoException).code
     if (options.optional && (code === 'ENOENT' || code === 'ENOTDIR')) return undefined
-    throw new RoostError('FILE_UNREADABLE', `cannot read the configuration ${file}: ${code}`, { cause, file })
+    throw new RoostError('FILE_UNREADABLE', `cannot read configuration file ${file}: ${code}`, { cause, file })
   }
   if (text.length > FILE_BYTES_MAX)
     throw new RoostError('CONFIG_MALFORMED', `${file} is longer than ${FILE_BYTES_MAX} bytes`, { file })
   return parseConfig(text, file)
 }
 
-/** The text of a configuration file, checked. */
+/** Parses and validates the contents of a configuration file. */
 export function parseConfig(text: string, file: string): Layer {
   const lines = new LineCounter()
   const document = parseDocument(text, { lineCounter: lines, prettyErrors: false, stringKeys: true })
@@ -55,7 +55,7 @@ export function parseConfig(text: string, file: string): Layer {
   throw refuse(checked.fault.message, offsetOf(document, checked.fault.path), checked.fault.hint)
 }
 
-/** Where the thing at `path` begins in the text: its key where it has one, else its value, else what stands around it. */
+/** Returns the source offset of the setting at `path`: that of its key, else its value, else its nearest parent. */
 function offsetOf(document: Document, path: readonly (string | number)[]): number {
   for (let length = path.length; length > 0; length--) {
     const parent: unknown = document.getIn(path.slice(0, length - 1), true)

@@ -1,32 +1,32 @@
 /**
- * Every setting: what a configuration file calls it, the environment variable and the flag that come before the file,
- * and one line for people. docs/configuration.md lists them all; a test keeps it complete.
+ * Every setting, with the environment variable and flag that override it and its help text. A test checks that
+ * docs/reference/configuration.md lists them all.
  */
 export const SETTING_KEYS = {
-  data: { env: 'ROOST_DATA', flag: '--data', about: "the daemon's directory: keys, database, sockets" },
-  user: { env: undefined, flag: undefined, about: "the directory of the user's key and certificates" },
-  'user-name': { env: 'ROOST_USER_NAME', flag: undefined, about: "the user's name in a new certificate" },
-  name: { env: 'ROOST_NAME', flag: '--name', about: 'what people call this node' },
+  data: { env: 'ROOST_DATA', flag: '--data', about: "directory for the daemon's keys, database and sockets" },
+  user: { env: undefined, flag: undefined, about: "directory for the user's key and certificates" },
+  'user-name': { env: 'ROOST_USER_NAME', flag: undefined, about: 'user name to put in new certificates' },
+  name: { env: 'ROOST_NAME', flag: '--name', about: 'name of this node (default: the host name)' },
   listen: { env: 'ROOST_LISTEN', flag: '--listen', about: 'IP addresses to listen on' },
-  port: { env: 'ROOST_PORT', flag: '--port', about: 'TCP port for other nodes; 0 takes any free one' },
+  port: { env: 'ROOST_PORT', flag: '--port', about: 'TCP port for other nodes; 0 picks a free port' },
   announce: {
     env: 'ROOST_ANNOUNCE',
     flag: '--announce',
     about: 'HOST:PORT addresses at which other nodes reach this one, for example behind NAT',
   },
-  'api-port': { env: 'ROOST_API_PORT', flag: '--api-port', about: 'loopback port of the HTTP surface; 0 takes any' },
+  'api-port': { env: 'ROOST_API_PORT', flag: '--api-port', about: 'loopback port for the HTTP API; 0 picks a free port' },
   plugins: {
     env: undefined,
     flag: undefined,
-    about: 'plugins by name, each with its settings; `false` leaves one out',
+    about: 'settings for each plugin; `false` disables a plugin',
   },
-  labels: { env: 'ROOST_LABELS', flag: undefined, about: 'attributes of your own' },
-  sensors: { env: undefined, flag: undefined, about: 'what measures dynamic attributes of your own' },
-  software: { env: 'ROOST_SOFTWARE', flag: undefined, about: 'programs to offer as `Software`' },
+  labels: { env: 'ROOST_LABELS', flag: undefined, about: 'custom attributes of this node' },
+  sensors: { env: undefined, flag: undefined, about: 'commands or modules that measure custom dynamic attributes' },
+  software: { env: 'ROOST_SOFTWARE', flag: undefined, about: 'programs to advertise in `Software` if they are installed' },
   'log-level': { env: 'ROOST_LOG_LEVEL', flag: '--log-level', about: 'debug, info, warn or error' },
 } as const satisfies Record<string, { env: string | undefined; flag: string | undefined; about: string }>
 
 export type SettingKey = keyof typeof SETTING_KEYS
 
-/** Settings as text, as flags and environment variables give them. */
+/** Unparsed settings from flags or environment variables. */
 export type SettingTexts = Readonly<Partial<Record<SettingKey, string>>>

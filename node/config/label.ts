@@ -6,13 +6,13 @@ import {
   type AttributeValue,
 } from '../../overlay/index.ts'
 
-/** `gpu.driver=550` as a name and a value. `ATTRIBUTE_INVALID` where it is no label. */
+/** Parses a label such as `gpu.driver=550`. Throws `ATTRIBUTE_INVALID` if it is malformed. */
 export function parseLabel(label: string): { readonly name: string; readonly value: AttributeValue } {
   const equals = label.indexOf('=')
   const name = label.slice(0, Math.max(equals, 0))
   if (!isAttributeName(name))
-    throw new RoostError('ATTRIBUTE_INVALID', `"${label}" is not a label`, {
-      hint: 'write name=value; the name has letters, digits, `_` and `.`',
+    throw new RoostError('ATTRIBUTE_INVALID', `invalid label "${label}"`, {
+      hint: 'use name=value; the name may contain letters, digits, `_` and `.`',
     })
   const text = label.slice(equals + 1).trim()
   const value = attributeFromText(text)

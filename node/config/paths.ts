@@ -1,19 +1,19 @@
 import { join } from 'node:path'
 import { configDirectoryPath, dataDirectoryPath, SYSTEM_CONFIG_DIRECTORY } from '../data/index.ts'
 
-/** Environment variables, as `process.env` has them. */
+/** Environment variables, in the form of `process.env`. */
 export type Environment = Readonly<Record<string, string | undefined>>
 
 export interface DefaultPaths {
-  /** Where the daemon keeps what it must not lose. */
+  /** The directory for the daemon's persistent state. */
   readonly dataDir: string
-  /** Where the user's own key and certificates lie. */
+  /** The directory for the user's key and certificates. */
   readonly userDir: string
-  /** Configuration files, the one that counts more first. */
+  /** Configuration files, highest precedence first. */
   readonly configFiles: readonly string[]
 }
 
-/** Where roost looks when no setting says otherwise (`node/data/paths.ts` has the rules). */
+/** Returns the paths used when no setting overrides them. See `node/data/paths.ts` for the rules. */
 export function defaultPaths(env: Environment): DefaultPaths {
   const from = { env, uid: process.getuid?.() }
   const userDir = configDirectoryPath(undefined, from)

@@ -4,9 +4,9 @@ import { isAttributeName } from '../../overlay/index.ts'
 import { parseAnnounceAddress } from './announce.ts'
 import { durationMs } from './duration.ts'
 
-const port = z.int('expected a whole number').min(0, 'at least 0').max(65_535, 'at most 65535')
+const port = z.int('expected a whole number').min(0, 'must be at least 0').max(65_535, 'must be at most 65535')
 const path = z.string().startsWith('/', 'expected an absolute path')
-const labelName = z.string().refine(isAttributeName, 'a name has letters, digits, `_` and `.`')
+const labelName = z.string().refine(isAttributeName, 'a name may contain only letters, digits, `_` and `.`')
 
 const duration = (min: string): z.ZodType<number, string> =>
   z.string().transform((text, context) => {
@@ -39,10 +39,10 @@ const sensor = z
   })
   .refine(({ run, module }) => (run === undefined) !== (module === undefined), 'expected either `run` or `module`')
 
-/** Each is a process now and then, and a part of each answer to a query. */
+/** Each sensor runs a process periodically and enlarges every query response. */
 const SENSORS_COUNT_MAX = 32
 
-/** What one source of settings may say: a file, the environment or the flags. Every key may be absent. */
+/** The schema of one source of settings: a file, the environment or the flags. All keys are optional. */
 export const layerSchema = z.strictObject({
   data: path.optional(),
   user: path.optional(),
@@ -68,7 +68,7 @@ export const layerSchema = z.strictObject({
     .optional(),
   sensors: z
     .record(labelName, sensor)
-    .refine((sensors) => Object.keys(sensors).length <= SENSORS_COUNT_MAX, `at most ${SENSORS_COUNT_MAX}`)
+    .refine((sensors) => Object.keys(sensors).length <= SENSORS_COUNT_MAX, `at most ${SENSORS_COUNT_MAX} sensors are allowed`)
     .optional(),
   software: z.array(z.string().min(1).max(256)).max(1024).optional(),
   'log-level': z.enum(['debug', 'info', 'warn', 'error']).optional(),

@@ -9,23 +9,24 @@ import { defaultPaths, type Environment } from './paths.ts'
 import type { Layer } from './schema.ts'
 import { DEFAULT_LISTEN, DEFAULT_PORT, DEFAULT_SOFTWARE } from './defaults.ts'
 
-/** What flags, environment and files say together: what a daemon needs to know but for the grid that it shall join. */
+/** The daemon options that are merged from flags, environment variables and configuration files. */
 export type Settings = Omit<DaemonOptions, 'ticket' | 'gridName' | 'logFormat'>
 
 export interface SettingsSources {
   readonly flags: SettingTexts
   readonly env: Environment
-  /** Read instead of the user's and the machine's file. It must exist. */
+  /** A file to read instead of the user and system configuration files. It must exist. */
   readonly configFile?: string | undefined
-  /** What runs unless a file says otherwise. */
+  /** The plugins that run unless a configuration file disables them. */
   readonly pluginNames: readonly string[]
 }
 
 /**
- * Flag, then environment, then the user's file, then the machine's; the first that says something counts. `labels` and
- * `plugins` come together name by name. `CONFIG_MALFORMED` or `FILE_UNREADABLE` where one of them cannot be understood.
+ * Merges settings in order of precedence: flags, environment, user file, system file. `labels`, `sensors` and `plugins`
+ * are merged by name. Throws `CONFIG_MALFORMED` or `FILE_UNREADABLE`.
  *
- * A client that names only directories loads neither the YAML parser nor the schemas: they take longer than its request.
+ * If only directories are set, neither the YAML parser nor the schemas are loaded, because loading them takes longer
+ * than a typical client request.
  */
 export async function loadSettings(sources: SettingsSources): Promise<Settings> {
   const paths = defaultPaths(sources.env)
@@ -68,7 +69,7 @@ function textsFromEnvironment(env: Environment): SettingTexts {
   return texts
 }
 
-/** Paths are relative to where the command runs, as everywhere on a command line. */
+/** Parses flags and environment variables. Relative paths are resolved against the working directory. */
 async function layerFromTexts(texts: SettingTexts): Promise<Layer> {
   const paths: Layer = {}
   for (const key of ['data', 'user'] as const) if (texts[key] !== undefined) paths[key] = absolutePath(texts[key])
@@ -82,7 +83,7 @@ async function layerFromTexts(texts: SettingTexts): Promise<Layer> {
   if ('layer' in checked) return checked.layer
   const { env, flag } = SETTING_KEYS[checked.fault.path[0] as SettingKey]
   throw new RoostError('CONFIG_MALFORMED', `${[flag, env].filter(Boolean).join(' or ')}: ${checked.fault.message}`, {
-    hint: checked.fault.hint ?? 'docs/configuration.md says what each setting takes',
+    hint: checked.fault.hint ?? 'see docs/reference/configuration.md for valid values',
   })
 }
 
@@ -90,7 +91,7 @@ function absolutePath(path: string): string {
   return isAbsolute(path) ? path : resolve(path)
 }
 
-/** A text as the value that a file would have. What does not convert stays as it is, for the schema to refuse. */
+/** Converts text to the value that a file would hold. Invalid text is returned unchanged for the schema to reject. */
 function convert(key: SettingKey, text: string): unknown {
   switch (key) {
     case 'port':
@@ -126,12 +127,12 @@ function sensorsOf(layers: readonly Layer[]): DaemonOptions['sensors'] {
   )
 }
 
-/** The earlier table wins, name by name. */
+/** Merges maps by key. Earlier maps take precedence. */
 function mergeByName<Value>(tables: readonly (Readonly<Record<string, Value>> | undefined)[]): Record<string, Value> {
   return Object.assign({}, ...tables.toReversed())
 }
 
-/** A container may run under a number that has no name. */
+/** Returns the login name, or `uid-N` if the user id has none, which is common in containers. */
 function loginName(): string {
   try {
     return userInfo().username

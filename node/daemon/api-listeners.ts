@@ -15,12 +15,15 @@ import {
 import type { Intake } from './intake.ts'
 
 export interface ApiListeners {
-  /** URL of the loopback way. */
+  /** The URL of the loopback listener. */
   readonly api: string
   close(): Promise<void>
 }
 
-/** Opens the surface: to this user by the socket, to programs on loopback that know the token, to nodes by libp2p. */
+/**
+ * Serves the HTTP API on the Unix socket (for the daemon's user), on loopback (with a bearer token) and over libp2p
+ * (for peers).
+ */
 export async function openApiListeners(
   surface: Surface,
   parts: { data: DataDirectory; network: Network; intake: Intake; apiPort: number; log: Log },

@@ -26,9 +26,9 @@ import type { DataDirectory } from '../data/index.ts'
 import type { Network } from '../net/index.ts'
 import { PublicationStore, type StoredPublication, type Owner } from './publications.ts'
 
-/** Publications of one unit of a job; an array of a thousand units has enough. */
+/** The maximum number of publications per unit. Each unit of an array has its own allowance. */
 const PER_UNIT_COUNT_MAX = 16
-/** How long looking for a name may take; holders answer in milliseconds. */
+/** The timeout for resolving a name. Replicas normally answer within milliseconds. */
 const RESOLVE_MS = 5_000
 const KNOWN_MS = 250
 
@@ -41,9 +41,9 @@ export interface ApplicationParts {
 }
 
 /**
- * The directory of applications as this daemon has it: who asked for a publication owns it, and a daemon that comes back goes on
- * with what it published, which is on disk when publishing has been acknowledged. Units of jobs speak for themselves again once their
- * sockets are open; what those published that have ended meanwhile is taken back.
+ * The daemon's view of the application directory. A publication belongs to the caller that made it, and is written to
+ * disk before it is acknowledged, so that it survives a restart. After a restart, a unit's publications resume when its
+ * socket reopens. Those of units that ended in the meantime are withdrawn.
  */
 export class DaemonApplications {
   readonly #parts: ApplicationParts
@@ -51,7 +51,7 @@ export class DaemonApplications {
   readonly #store: PublicationStore
   readonly #publications = new Map<string, StoredPublication>()
   #known: { readonly atMs: number; readonly ids: readonly PeerId[] } = { atMs: -Infinity, ids: [] }
-  /** Of units that ran when the daemon ended, and have not been heard of since. */
+  /** Publications of units that were running at the last shutdown and have not been adopted yet. */
   #unadopted: StoredPublication[] = []
 
   private constructor(parts: ApplicationParts) {
@@ -76,7 +76,7 @@ export class DaemonApplications {
     this.#directory.start(network.serve(applicationsWire, this.#directory))
   }
 
-  /** Serves the directory, and goes on with what an earlier life of this daemon published. */
+  /** Starts serving the directory and resumes the publications of the previous run. */
   static async start(parts: ApplicationParts): Promise<DaemonApplications> {
     const applications = new DaemonApplications(parts)
     for (const stored of await applications.#store.list())
@@ -96,12 +96,12 @@ export class DaemonApplications {
     }
   }
 
-  /** What this node publishes now. */
+  /** Returns the records that this node currently publishes. */
   published(): readonly SignedApplicationRecord[] {
     return this.#directory.published()
   }
 
-  /** Records of living publishers, of one owner or of all. */
+  /** Returns the records of live publishers of `name`, optionally for one owner only. */
   resolve(
     name: string,
     { timeoutMs = RESOLVE_MS, owner }: { readonly timeoutMs?: number; readonly owner?: string } = {},
@@ -109,7 +109,10 @@ export class DaemonApplications {
     return this.#directory.resolve(name, { timeoutMs, ...(owner !== undefined && { owner }) })
   }
 
-  /** The directory as one owner may use it: everybody reads all, and removes or replaces only their own; the node's user everything. */
+  /**
+   * Returns the directory as seen by `owner`, who can read all records but change only its own. The node's user can
+   * change all of them.
+   */
   of(owner: Owner): ApplicationDirectory {
     return {
       publish: (publication) => this.#publish(publication, owner),
@@ -122,35 +125,40 @@ export class DaemonApplications {
     }
   }
 
-  /** The same for who sent a request: a unit has its own, everybody else acts for this node's user. */
+  /**
+   * Returns the directory as seen by an API caller. A unit acts for itself, and any other caller for the node's user.
+   */
   for(caller: Caller): ApplicationDirectory {
     return this.of(
       caller.job === undefined ? { type: 'node' } : { type: 'unit', unit: caller.job.unit, job: caller.job.id },
     )
   }
 
-  /** A unit that ran before this daemon started still runs: what it published is published again. */
+  /** Resumes the publications of a unit that survived a daemon restart. */
   adopt(unit: string): void {
     const isOfUnit = ({ owner }: StoredPublication): boolean => owner.type === 'unit' && owner.unit === unit
     for (const stored of this.#unadopted.filter(isOfUnit)) this.#resume(stored)
     this.#unadopted = this.#unadopted.filter((stored) => !isOfUnit(stored))
   }
 
-  /** Every unit that still runs has been adopted: the others have ended. */
+  /** Withdraws the publications of units that were not adopted. Call it after all surviving units have been adopted. */
   async withdrawOrphans(): Promise<void> {
     for (const stored of this.#unadopted.splice(0))
       await this.#withdraw(stored).catch((error: unknown) => {
-        this.#parts.log.warn({ application: stored.fields.name, error }, 'an old publication could not be taken back')
+        this.#parts.log.warn({ application: stored.fields.name, error }, 'failed to withdraw a stale publication')
       })
   }
 
-  /** Takes back all that an owner published. */
+  /** Withdraws all of an owner's publications. */
   async end(owner: Owner): Promise<void> {
     const own = [...this.#publications.values()].filter((stored) => isSame(stored.owner, owner))
     await Promise.all(own.map((stored) => this.#withdraw(stored)))
   }
 
-  /** Nodes that are not known to be gone. Looked up anew after a moment: sixteen shards may ask at once, each second. */
+  /**
+   * Returns the nodes that have not died or left. The list is cached briefly, because 16 shards may request it every
+   * second.
+   */
   #liveNodes(): readonly PeerId[] {
     const { discovery, network } = this.#parts
     const { nowMs } = network.runtime
@@ -174,7 +182,7 @@ export class DaemonApplications {
     try {
       return applicationOf(await this.#announce(stored))
     } catch (thrown) {
-      // Where only nobody has taken it yet, they will be told again; all else leaves what was.
+      // A record that no replica has accepted yet is retried. Any other error restores the previous publication.
       if (asRoostError(thrown).code !== 'RECORD_REFUSED') this.#rollBack(stored, replaced)
       throw thrown
     } finally {
@@ -188,23 +196,23 @@ export class DaemonApplications {
     )
     if (named.length === 0)
       throw new RoostError('APPLICATION_NOT_FOUND', `this node does not publish ${name}`, {
-        hint: '`roost app find` shows which node does; it is removed there',
+        hint: 'use `roost app find` to see which node publishes it, and remove it there',
       })
     const own = named.filter((stored) => owner.type === 'node' || isSame(stored.owner, owner))
-    if (own.length === 0) throw new RoostError('DENIED', `${name} was published by somebody else`)
+    if (own.length === 0) throw new RoostError('DENIED', `cannot remove ${name}: it belongs to another owner`)
     await Promise.all(own.map((stored) => this.#withdraw(stored)))
   }
 
   #requireOwn(fields: PublicationFields, owner: Owner): void {
     const known = this.#publications.get(keyOf(fields))
     if (known !== undefined && owner.type !== 'node' && !isSame(known.owner, owner))
-      throw new RoostError('CONFLICT', `${fields.name} is published here by somebody else`, {
-        hint: 'choose another name or another instance',
+      throw new RoostError('CONFLICT', `another owner already publishes ${fields.name} on this node`, {
+        hint: 'choose a different name or instance',
       })
     if (known !== undefined || owner.type !== 'unit') return
     const ofUnit = [...this.#publications.values()].filter((stored) => isSame(stored.owner, owner))
     if (ofUnit.length >= PER_UNIT_COUNT_MAX)
-      throw new RoostError('BUSY', `a unit publishes at most ${PER_UNIT_COUNT_MAX} applications`)
+      throw new RoostError('BUSY', `a unit can publish at most ${PER_UNIT_COUNT_MAX} applications`)
   }
 
   async #announce(stored: StoredPublication): Promise<SignedApplicationRecord> {
@@ -221,17 +229,17 @@ export class DaemonApplications {
     this.#announce(stored).catch((error: unknown) => {
       this.#parts.log.warn(
         { application: fields.name, error },
-        'a publication of an earlier life was not taken at once',
+        'failed to resume a publication on the first attempt',
       )
-      // One that no node took is told again and again.
+      // The directory keeps retrying a record that no replica has accepted.
       if (asRoostError(error).code === 'RECORD_REFUSED') return
       this.#publications.delete(keyOf(fields))
-      // The member's certificate may have ended meanwhile: the node alone goes on saying it.
+      // The member's certificate may have expired, so publish under the node's identity alone.
       if (statement !== undefined) this.#resume({ fields, owner })
     })
   }
 
-  /** A plugin publishes anew when it starts; what else is published now is to be published after a restart. */
+  /** Persists a publication that is still active. Plugins are skipped, because they publish again when they start. */
   async #persist(stored: StoredPublication): Promise<void> {
     const isPublished = this.#publications.get(keyOf(stored.fields)) === stored
     if (isPublished && stored.owner.type !== 'plugin') await this.#store.put(stored)

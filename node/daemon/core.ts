@@ -23,20 +23,20 @@ import type { MaintenancePlan } from './maintenance.ts'
 import { describeReach } from './net-check.ts'
 import type { SelfDescription } from './self-description.ts'
 
-/** The longest signed statement that asks for an invitation. */
+/** The size limit for a signed invitation request. */
 const INVITE_BYTES_MAX = 65_536
 
-/** How long the authority's node may take to answer for an invitation. */
+/** The timeout for requesting an invitation from the authority node. */
 const INVITE_MS_MAX = 10_000
 
-/** How long a node may take to say what it measures now. */
+/** The timeout for fetching a node's dynamic attributes. */
 const LIVE_MS_MAX = 2_000
 
 export interface CoreDependencies extends HealthDependencies {
   readonly self: SelfDescription
   readonly maintenance: MaintenancePlan
   readonly policy: GridPolicy
-  /** Ends the daemon; `leave` also leaves the grid. */
+  /** Stops the daemon. `leave` also removes it from the grid. */
   readonly stop: (how: 'shutdown' | 'leave') => void
   readonly about: {
     readonly version: string
@@ -46,7 +46,7 @@ export interface CoreDependencies extends HealthDependencies {
   }
 }
 
-/** What the core routes ask of the daemon. */
+/** Implements the operations behind the core API routes. */
 export class DaemonCore implements Core {
   readonly #parts: CoreDependencies
 
@@ -81,7 +81,7 @@ export class DaemonCore implements Core {
     }
   }
 
-  /** This node, then the others by name. */
+  /** Returns this node, followed by the others sorted by name. */
   nodes(): readonly NodeReport[] {
     const [own, ...others] = this.#parts.discovery.list()
     const byName = others.toSorted(
@@ -128,7 +128,7 @@ export class DaemonCore implements Core {
   async label({ set, remove }: LabelsRequest): Promise<NodeReport> {
     const { discovery, self } = this.#parts
     const changes = { set, removed: remove }
-    // Refused before anything is kept, where it is out of bounds.
+    // Validate the result before persisting anything.
     checkAttributes(self.preview(changes))
     await self.change(changes)
     discovery.update({ attributes: self.attributes() })
@@ -170,22 +170,27 @@ export class DaemonCore implements Core {
     this.#parts.stop('leave')
   }
 
-  /** Others too: jobs that wait come to a node that has changed. */
+  /**
+   * Publishes the maintenance state in this node's descriptor, which also wakes waiting jobs, and returns the windows.
+   */
   #publishMaintenance(): MaintenanceWindows {
     const { discovery, self, maintenance } = this.#parts
     discovery.update({ attributes: self.attributes() })
     return { windows: [...maintenance.windows()] }
   }
 
-  /** Those over relays come first where there are any: this node cannot be dialed then, but for those who share its network. */
+  /**
+   * Returns the addresses for a ticket. Relayed addresses precede interface addresses, because a relayed node can be
+   * dialed directly only from its own network.
+   */
   #ticketAddresses(): readonly string[] {
     const addresses = this.#parts.network.addresses()
     if (addresses.length > 0) return addresses
     throw new RoostError(
       'ADDRESS_UNAVAILABLE',
-      'nobody can join here: this node, which has the authority, has no address',
+      'cannot create a ticket: this node holds the authority but has no address',
       {
-        hint: '`roost net check` says what to do',
+        hint: 'set `listen` or `announce`, then run `roost net check`',
       },
     )
   }
@@ -205,7 +210,7 @@ export class DaemonCore implements Core {
       if (cause instanceof RoostError && cause.exitCode !== EXIT.unreachable) throw cause
       throw new RoostError(
         'AUTHORITY_UNREACHABLE',
-        `the node with the grid's authority does not answer: ${vo.authorityPeer}`,
+        `cannot reach ${this.#parts.discovery.get(vo.authorityPeer)?.name ?? vo.authorityPeer}, which holds the grid's authority`,
         {
           cause,
         },
@@ -213,18 +218,18 @@ export class DaemonCore implements Core {
     }
   }
 
-  /** A name counts before a prefix; of several with one name none is meant. */
+  /** Finds a node by name or id, or failing that by a prefix or suffix of its id. Throws unless exactly one matches. */
   #resolve(idOrName: string): NodeInfo {
     const nodes = this.#parts.discovery.list()
     const named = nodes.filter(({ name, id }) => name === idOrName || id === idOrName)
     const matching =
       named.length > 0 ? named : nodes.filter(({ id }) => id.startsWith(idOrName) || id.endsWith(idOrName))
     if (matching.length > 1)
-      throw new RoostError('ID_AMBIGUOUS', `${matching.length} nodes are called or begin with ${idOrName}`, {
+      throw new RoostError('ID_AMBIGUOUS', `"${idOrName}" matches ${matching.length} nodes`, {
         data: { ids: matching.map(({ id }) => id) },
       })
     if (matching[0] === undefined)
-      throw new RoostError('NODE_NOT_FOUND', `no node is called ${idOrName}, and no id begins or ends with it`)
+      throw new RoostError('NODE_NOT_FOUND', `no node has a name or id that matches "${idOrName}"`)
     return matching[0]
   }
 }
@@ -246,7 +251,7 @@ function found({ id, name, rank, attributes }: Candidate): FoundNode {
   return { id, name, rank, attributes: mutable(attributes) }
 }
 
-/** The surface's schemas know no read-only lists. */
+/** Casts attributes to the API schema's type, which has no read-only arrays. */
 function mutable(attributes: NodeInfo['attributes']): NodeReport['attributes'] {
   return { ...attributes } as NodeReport['attributes']
 }

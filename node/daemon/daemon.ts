@@ -28,19 +28,19 @@ import { Tunnels } from './tunnels.ts'
 import { startPeriodicTasks } from './periodic-tasks.ts'
 import { openApiListeners, type ApiListeners } from './api-listeners.ts'
 
-/** How long goodbyes may travel before the connections go. */
+/** How long leave messages have to reach peers before connections close. */
 const GOODBYE_MS = 300
-/** How long what is under way may go on once the daemon was told to end. Nearly all requests take less than a second. */
+/** How long in-flight requests may continue during shutdown. Nearly all requests take less than 1 s. */
 const DRAIN_MS_MAX = 8_000
 
-/** Publishes for replica groups; no plugin has such a name. */
+/** The owner of replica groups' publications. It is not a valid plugin name, so it cannot collide with one. */
 const GROUPS_OWNER = 'roost:groups'
 
 export interface DaemonDependencies {
   readonly log: Logger
   readonly builtInPlugins: BuiltInPlugins
   readonly version: string
-  /** Somebody asked the daemon to end, or to leave its grid and end. */
+  /** Called when an API client asks the daemon to shut down or to leave the grid. */
   readonly onStop: (how: 'shutdown' | 'leave') => void
 }
 
@@ -50,13 +50,13 @@ export interface Daemon {
   readonly grid: string
   readonly addresses: readonly string[]
   readonly api: string
-  /** Ends everything in the reverse order of its start, and leaves the grid where asked. Safe to call twice. */
+  /** Stops all components in reverse start order, and leaves the grid if requested. Idempotent. */
   stop(how: 'shutdown' | 'leave'): Promise<void>
 }
 
 /**
- * Starts a node: data, keys, grid, network, discovery, plugins, ways in. When a step fails, what was started before it is
- * ended again, and the failure is thrown as it is.
+ * Starts a node: data directory, keys, credentials, network, discovery, plugins and API listeners. If a step fails, the
+ * earlier steps are undone and its error is rethrown.
  */
 export async function startDaemon(options: DaemonOptions, dependencies: DaemonDependencies): Promise<Daemon> {
   const cleanups: (() => void | Promise<void>)[] = []
@@ -206,8 +206,8 @@ function runningDaemon(parts: RunningParts): Daemon {
 }
 
 /**
- * Takes nothing new, tells the others to choose it no more, hands on what it leads, and waits for what is under way. Only then do
- * doors close: what was taken is answered.
+ * Rejects new work, announces the departure, transfers leadership and waits for in-flight requests. The listeners close
+ * only afterwards, so accepted requests get their responses.
  */
 async function drain({
   discovery,
@@ -223,16 +223,16 @@ async function drain({
   const goodbye = network.connected().length > 0 ? sleep(GOODBYE_MS) : undefined
   await Promise.all([goodbye, groups.resign(), intake.idle(DRAIN_MS_MAX)])
   const { inFlightCount } = intake
-  if (inFlightCount > 0) log.warn({ underWayCount: inFlightCount }, 'requests took too long, and are cut off')
+  if (inFlightCount > 0) log.warn({ underWayCount: inFlightCount }, 'drain timed out; aborting in-flight requests')
 }
 
-/** The last that began ends first; what fails to end keeps nothing else from ending. */
+/** Runs cleanups in reverse order. A failure is logged and does not stop the rest. */
 async function runCleanups(cleanups: (() => void | Promise<void>)[], log: Logger): Promise<void> {
   for (const end of cleanups.splice(0).reverse()) {
     try {
       await end()
     } catch (error) {
-      log.error({ error }, 'a part of the daemon did not end well')
+      log.error({ error }, 'failed to stop a daemon component')
     }
   }
 }

@@ -6,8 +6,8 @@ import type { NodeStateStore } from './state-store.ts'
 import type { SelfDescription } from './self-description.ts'
 
 /**
- * Discovery on the real network: it learns where to dial from descriptors, and whom to doubt from broken connections; what it refuses
- * counts against who sent it.
+ * Connects discovery to the real network. Descriptors supply dial addresses, lost connections trigger probes, and
+ * rejected messages count against the sender's score.
  */
 export async function startDiscovery(parts: {
   readonly name: string
@@ -38,7 +38,7 @@ export async function startDiscovery(parts: {
       membership: DAEMON_PROBE_TIMEOUTS,
     },
   )
-  // A connection that breaks is the first sign of a daemon that was killed; a silent daemon, that its connection may be dead.
+  // A lost connection is the first sign of a killed daemon. Conversely, a silent peer may have a dead connection.
   network.onLost((peer) => discovery.doubt(peer))
   discovery.watch(({ id, state }) => {
     if (state === 'suspect' || state === 'dead') network.doubt(id)
@@ -47,14 +47,15 @@ export async function startDiscovery(parts: {
 }
 
 /**
- * Between two shuffles that a daemon starts. Descriptors of real machines have 600 bytes, and shuffles of eight of them are three quarters
- * of what an idle daemon says: 1.9 kB/s at 5 s, 1.3 at this. Who just started shuffles every second all the same.
+ * The interval between peer sampling shuffles. A shuffle carries 8 descriptors of about 600 bytes, and shuffles are 75%
+ * of an idle daemon's traffic: 1.9 kB/s at 5 s and 1.3 kB/s at 7 s. A node that has just started shuffles every second
+ * regardless.
  */
 const SHUFFLE_MS = 7_000
 
 function logEvent(log: Log, event: DiscoveryEvent): void {
   const { type, ...fields } = event
-  if (type === 'refused') log.debug(fields, 'refused what a peer sent')
+  if (type === 'refused') log.debug(fields, 'rejected a message from a peer')
   else
-    log.warn(fields, type === 'offer-failed' ? 'a source of attributes failed' : 'what was kept of the grid is damaged')
+    log.warn(fields, type === 'offer-failed' ? 'failed to read dynamic attributes' : 'saved discovery state is corrupt')
 }

@@ -7,18 +7,18 @@ import { createNetwork, type Admission, type Network } from '../net/index.ts'
 import { createVo, joinWithTicket, loadVo, type Vo, type VoDependencies } from '../vo/index.ts'
 import type { DaemonOptions } from './options.ts'
 
-/** A node that is in a grid and on the network. */
+/** The credentials and network of a node that is a grid member. */
 export interface JoinedGrid {
   readonly vo: Vo
   readonly network: Network
-  /** Who was told of by the ticket, or holds the authority: somebody to begin with. */
+  /** Seed nodes for discovery: the authority node, as named by the ticket. */
   readonly contacts: readonly { readonly peer: PeerId; readonly addresses: readonly string[] }[]
 }
 
 /**
- * Comes into the grid: the one that this data directory is in, else the one of the ticket, else a new one. A ticket is
- * redeemed over the network, so that the network starts before there is anything to show to a peer. Fails as `createVo`,
- * `loadVo`, `joinWithTicket` and `createNetwork` do, and then leaves nothing running.
+ * Redeems the ticket if there is one, and otherwise loads the data directory's grid or creates a new one. Redeeming
+ * needs the network, so the network may start before the node has credentials. Throws the errors of `createVo`,
+ * `loadVo`, `joinWithTicket` and `createNetwork`, and leaves nothing running in that case.
  */
 export async function enterGrid(
   options: DaemonOptions,
@@ -28,7 +28,7 @@ export async function enterGrid(
   const dependencies: VoDependencies = { data, nodeKey, user: await openUser(options.userDir) }
   let vo = options.ticket === undefined ? await loadOrCreate(dependencies, options) : undefined
   const entered = (): Vo => {
-    if (vo === undefined) throw new RoostError('NOT_ADMITTED', 'this node is not in a grid yet')
+    if (vo === undefined) throw new RoostError('NOT_ADMITTED', 'this node has not joined a grid yet')
     return vo
   }
   const admission: Admission = {
@@ -58,7 +58,7 @@ async function loadOrCreate(dependencies: VoDependencies, options: DaemonOptions
   const loaded = await loadVo(dependencies)
   if (loaded === undefined) return createVo(dependencies, { name: options.gridName, userName: options.userName })
   if (options.gridName !== undefined && options.gridName !== loaded.name)
-    throw new RoostError('ALREADY_JOINED', `this machine is in the grid ${loaded.name} already`)
+    throw new RoostError('ALREADY_JOINED', `this machine is already a member of grid ${loaded.name}`)
   return loaded
 }
 

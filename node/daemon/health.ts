@@ -10,7 +10,7 @@ import { checkRefusals } from './refusals.ts'
 
 type Check = DoctorReply['checks'][number]
 
-/** The parts of a daemon that a check looks at. */
+/** The daemon components that the health checks inspect. */
 export interface HealthDependencies {
   readonly discovery: Discovery
   readonly network: Network
@@ -20,20 +20,20 @@ export interface HealthDependencies {
   readonly about: { readonly dataDir: string }
 }
 
-/** Peers whose clocks are asked; the median of a few tells whose clock is wrong. */
+/** The number of peers to compare clocks with. The median of a few shows whether the local clock is the wrong one. */
 const CLOCK_PEERS_COUNT = 5
 const CLOCK_MS_MAX = 2_000
 
-/** Certificates and tickets tolerate two minutes; a clock that is off by less than this troubles nobody. */
+/** Clock skew below this is harmless. Certificates and tickets tolerate 2 minutes. */
 const CLOCK_OFF_MS_WARN = 30_000
 const CLOCK_OFF_MS_FAIL = 120_000
 
 const FREE_BYTES_WARN = 1024 ** 3
-/** Too little for the database to write on, and for a job to leave anything. */
+/** Below this, the database cannot write and jobs cannot store output. */
 const FREE_BYTES_FAIL = 16 * 1024 ** 2
 const CERTIFICATE_LEFT_MS_WARN = 3 * 24 * 3_600_000
 
-/** What the daemon can tell of itself: peers, clock, disk, certificate, plugins. Nothing is changed. */
+/** Runs the daemon's read-only health checks for `roost doctor`. */
 export async function checkHealth(parts: HealthDependencies): Promise<DoctorReply> {
   return {
     checks: [
@@ -58,7 +58,7 @@ function checkListening({ network }: HealthDependencies): Check {
   return {
     name: 'listening',
     state: 'failed',
-    detail: 'no address that others could dial',
+    detail: 'no address that other nodes can dial',
     hint: 'set `listen` to an address of this machine',
   }
 }
@@ -71,37 +71,40 @@ function checkPeers({ discovery, network }: HealthDependencies): Check {
     return {
       name: 'peers',
       state: 'ok',
-      detail: 'this node is alone in its grid',
-      hint: '`roost invite` prints a ticket for another machine',
+      detail: 'this is the only node in the grid',
+      hint: 'run `roost invite` to add another machine',
     }
   if (alive > 0) return { name: 'peers', state: 'ok', detail }
   return {
     name: 'peers',
     state: 'failed',
     detail,
-    hint: 'check the network of this machine, and that the port of the others is open',
+    hint: "check this machine's network, and that the other nodes' ports are open",
   }
 }
 
-/** Peers that this node has nothing to do with for a while, each with what it did. */
+/** Returns a warning, with the reason, for each temporarily banned peer. */
 function checkBans({ discovery, network }: HealthDependencies): Check[] {
   return network.cutOffs().map(({ peer, reason, untilMs }) => {
     const seconds = Math.max(1, Math.ceil((untilMs - network.runtime.nowMs) / 1_000))
     return {
       name: `peer ${discovery.get(peer)?.name ?? peer}`,
       state: 'warning',
-      detail: `cut off for ${seconds} more seconds: ${reason} (${peer})`,
-      hint: 'it is let in again by itself; if it stays, look at that machine: its version, its disk, who has its key',
+      detail: `banned for ${seconds} more seconds: ${reason} (${peer})`,
+      hint: "the ban expires automatically; if it recurs, check that machine's roost version, its disk and who has its key",
     }
   })
 }
 
-/** Protocols that peers speak in other versions only: what rests on one does not work with that peer. */
+/**
+ * Returns a warning for each protocol that has no version in common with a peer. Features that use it do not work with
+ * that peer.
+ */
 function checkVersions({ discovery, network }: HealthDependencies): Check[] {
   return network.mismatches().map(({ peer, ours, theirs }) => ({
     name: `versions ${discovery.get(peer)?.name ?? peer}`,
     state: 'warning',
-    detail: `it speaks ${nameOf(ours[0]!)} in ${versionsText(theirs)}, this node in ${versionsText(ours)} (${peer})`,
+    detail: `${nameOf(ours[0]!)}: the peer supports ${versionsText(theirs)}, this node supports ${versionsText(ours)} (${peer})`,
     hint: mismatchHint(ours, theirs),
   }))
 }
@@ -114,7 +117,7 @@ async function checkClock({ discovery, network }: HealthDependencies): Promise<C
   const offsets = (await Promise.all(peers.map(({ id }) => clockOffsetMs(network, id)))).filter(
     (offset) => offset !== undefined,
   )
-  if (offsets.length === 0) return { name: 'clock', state: 'ok', detail: 'nobody to compare it with' }
+  if (offsets.length === 0) return { name: 'clock', state: 'ok', detail: 'no peers to compare with' }
   const median = offsets.toSorted((a, b) => a - b)[Math.floor(offsets.length / 2)]!
   const detail = `${median >= 0 ? 'behind' : 'ahead of'} the median of ${offsets.length} peers by ${(Math.abs(median) / 1000).toFixed(1)} s`
   const off = Math.abs(median)
@@ -123,11 +126,14 @@ async function checkClock({ discovery, network }: HealthDependencies): Promise<C
     name: 'clock',
     state: off < CLOCK_OFF_MS_FAIL ? 'warning' : 'failed',
     detail,
-    hint: 'set the clock, for example with an NTP service: certificates and signed requests go by it',
+    hint: 'synchronise the clock, for example with NTP; certificates and signed requests depend on it',
   }
 }
 
-/** How far a peer's clock is ahead of ours, half a round trip allowed for; undefined where it does not answer. */
+/**
+ * Returns how far a peer's clock is ahead of ours, corrected by half the round trip, or undefined if it does not
+ * answer.
+ */
 async function clockOffsetMs(network: Network, peer: PeerId): Promise<number | undefined> {
   try {
     const sentMs = Date.now()
@@ -144,7 +150,7 @@ async function checkDisk({ about }: HealthDependencies): Promise<Check> {
   const detail = `${((bavail * bsize) / 1024 ** 3).toFixed(1)} GiB free in ${about.dataDir}`
   if (bavail * bsize >= FREE_BYTES_WARN) return { name: 'disk', state: 'ok', detail }
   const state = bavail * bsize < FREE_BYTES_FAIL ? 'failed' : 'warning'
-  return { name: 'disk', state, detail, hint: 'free some space: nothing new is taken on when the disk is full' }
+  return { name: 'disk', state, detail, hint: 'free some space; the node accepts no new work when its disk is full' }
 }
 
 function checkCertificate({ vo }: HealthDependencies): Check {
@@ -159,7 +165,7 @@ function checkCertificate({ vo }: HealthDependencies): Check {
   }
 }
 
-/** That each runs, and what it says of itself. */
+/** Reports each plugin's state, its unknown settings and its own health checks. */
 function checkPlugins({ plugins }: HealthDependencies): Check[] {
   const states = plugins
     .states()
@@ -186,6 +192,6 @@ function checkSensors({ sensors }: HealthDependencies): Check[] {
       Object.entries(reading)
         .map(([attribute, value]) => `${attribute}=${String(value)}`)
         .join(' '),
-    ...(error !== undefined && { hint: 'run its command by hand, as the user of the daemon' }),
+    ...(error !== undefined && { hint: "run the sensor's command manually as the daemon's user" }),
   }))
 }

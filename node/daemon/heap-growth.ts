@@ -2,28 +2,37 @@ import { getHeapStatistics, setFlagsFromString } from 'node:v8'
 import { busyShareMeter } from './idle-gc.ts'
 
 /**
- * How much garbage may gather. A daemon's memory is meant for jobs, so its heap grows little, and gives back what it has emptied. Under a rush that
- * has it mark all that lives every second or two, an eighth of its time: so while it is busy, a small heap is given room.
+ * Tunes V8's heap growth. A machine's memory is meant for jobs, so the heap normally grows slowly and releases free
+ * pages. Under load that causes a full marking pass every 1 to 2 s, about 12% of the daemon's time. A small heap is
+ * therefore allowed to grow faster while the daemon is busy.
  */
 
-/** What a heap may hold, garbage included, to have room: with it a daemon gets no larger than one that has much to keep is without. */
+/**
+ * The largest heap, including garbage, that may grow faster. It keeps a busy daemon no larger than an idle one with a
+ * lot of state.
+ */
 export const RELAXED_BYTES_MAX = 100 * 2 ** 20
-/** The share of time that its event loop works. Several daemons on few cores are all busy at this. */
+/**
+ * The event loop utilisation that counts as busy. It is low so that it also applies to several daemons on few cores.
+ */
 const BUSY_SHARE_MIN = 0.05
 export const CHECK_MS = 1_000
 
-/** V8 reads these anew whenever it has collected. Until the first look those hold that the daemon was started with (`DAEMON_NODE_FLAGS`). */
+/** V8 rereads these flags after each collection. `DAEMON_NODE_FLAGS` apply until the first check. */
 const TIGHT = '--heap-growing-percent=20 --memory-saver-mode'
 const RELAXED = '--heap-growing-percent=60 --no-memory-saver-mode'
 
 export interface Heap {
-  /** The share of time since it was asked last in which this process was busy. */
+  /** Returns the event loop utilisation since the previous call. */
   busyShare(): number
   usedBytes(): number
   setFlags(flags: string): void
 }
 
-/** For the rest of the process, once it has started: bytecode that was cached under other flags is not taken. */
+/**
+ * Adjusts heap growth for the rest of the process. Call it after start-up, because V8 rejects bytecode that was cached
+ * under different flags.
+ */
 export function relaxHeapWhileBusy({ busyShare, usedBytes, setFlags }: Heap = ofThisProcess()): void {
   let flags: string | undefined
   setInterval(() => {

@@ -1,34 +1,34 @@
 import type { Log } from '../../overlay/contract/index.ts'
 
 /**
- * Gives back what starting took. Loading fifteen hundred modules leaves pages that are half empty, a young generation at its largest, and
- * compiled code of functions that run once: 29 of 144 MiB of an idle daemon. V8 collects all of that only when memory is short, or when it is
- * told that it is (`LowMemoryNotification`, which the inspector's protocol offers as `HeapProfiler.collectGarbage`). It stops the daemon for a
- * quarter to half of a second, so it is done in quiet moments, seldom.
+ * Reclaims the memory left over from start-up. Loading 1,500 modules leaves half-empty pages, a young generation at its
+ * maximum size and compiled code that ran only once: 29 of an idle daemon's 144 MiB. V8 frees these only under memory
+ * pressure or on `LowMemoryNotification`, which the inspector exposes as `HeapProfiler.collectGarbage`. That pauses the
+ * daemon for 250 to 500 ms, so it runs rarely and only when the daemon is idle.
  */
 
-/** What starting and gathering left is garbage by then. */
+/** The delay before the first collection. Start-up and initial discovery are over by then. */
 const FIRST_MS = 20_000
 const AGAIN_MS = 1_800_000
-/** A moment that is not quiet is waited out, and looked at again after this. */
+/** How long a collection is postponed if the daemon is busy. */
 const BUSY_MS = 20_000
-/** The share of time that the event loop was busy since it was looked at last: above it, somebody is being served. */
+/** The event loop utilisation above which the daemon counts as busy. */
 const BUSY_SHARE_MAX = 0.2
 
 export interface GarbageCollector {
-  /** The share of time since it was asked last in which this process was busy. */
+  /** Returns the event loop utilisation since the previous call. */
   busyShare(): number
   collect(): Promise<void>
 }
 
-/** Returns how to stop. */
+/** Schedules garbage collections for idle periods. Returns a function that cancels them. */
 export function startIdleGc(log: Log, { busyShare, collect }: GarbageCollector = ofThisProcess()): () => void {
   let timer: NodeJS.Timeout
   const wait = (delayMs: number): void => {
     timer = setTimeout(() => {
       if (busyShare() > BUSY_SHARE_MAX) return wait(BUSY_MS)
       wait(AGAIN_MS)
-      collect().catch((error: unknown) => log.debug({ error }, 'memory could not be tidied'))
+      collect().catch((error: unknown) => log.debug({ error }, 'idle garbage collection failed'))
     }, delayMs).unref()
   }
   wait(FIRST_MS)
@@ -39,7 +39,7 @@ function ofThisProcess(): GarbageCollector {
   return { busyShare: busyShareMeter(), collect: collectGarbage }
 }
 
-/** Each call gives the share of time since the one before in which the event loop was busy. */
+/** Returns a function that reports the event loop utilisation since its previous call. */
 export function busyShareMeter(): () => number {
   let before = performance.eventLoopUtilization()
   return () => {
@@ -49,7 +49,7 @@ export function busyShareMeter(): () => number {
   }
 }
 
-/** Resolves when all is collected; nothing else runs meanwhile. */
+/** Runs a full garbage collection, which blocks the event loop. */
 export async function collectGarbage(): Promise<void> {
   const { Session } = await import('node:inspector')
   const session = new Session()

@@ -2,22 +2,24 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import { RoostError } from '../../overlay/index.ts'
 import { httpStatus, type NodeListener } from '../surface/index.ts'
 
-/** What anybody may still ask of a daemon that is about to end, beside reading. */
+/** The only routes other than reads that are accepted during shutdown. */
 const SHUTDOWN_PATHS: readonly string[] = ['/shutdown', '/leave']
 
-/** Of a request that is refused so much is read, and thrown away. */
+/** How much of a rejected request's body is read and discarded. */
 const REFUSED_BYTES_MAX = 16_777_216
 
 /**
- * What is asked of this daemon by all of its ways in: how much is under way, and whether anything new is taken. Once closed, reading is
- * still answered and all else refused with `NODE_LEAVING`, which is certain: who asked may ask another node.
+ * Tracks in-flight requests across all API listeners. Once closed, it still serves reads but rejects everything else
+ * with `NODE_LEAVING`. A rejected request has had no effect, so the client can retry it on another node.
  */
 export class Intake {
   readonly #idleListeners = new Set<() => void>()
   #inFlightCount = 0
   #isClosed = false
 
-  /** Requests under way, but for those that follow something: they end with the daemon, and go on elsewhere from where they were. */
+  /**
+   * The number of in-flight requests. Streams with `follow=true` are excluded, because clients resume them elsewhere.
+   */
   get inFlightCount(): number {
     return this.#inFlightCount
   }
@@ -37,7 +39,7 @@ export class Intake {
     this.#isClosed = true
   }
 
-  /** Resolves once nothing is under way, or after the time. */
+  /** Resolves when no request is in flight, or after the timeout. */
   async idle(timeoutMs: number): Promise<void> {
     if (this.#inFlightCount === 0) return
     const { promise, resolve } = Promise.withResolvers<void>()
@@ -62,9 +64,12 @@ function isFollowing({ url = '' }: IncomingMessage): boolean {
   return new URLSearchParams(url.split('?')[1]).get('follow') === 'true'
 }
 
-/** Who is still sending when the connection closes never reads the answer: it is given once all that is asked has come. */
+/**
+ * Rejects a request after consuming its body. A client that is still sending when the connection closes would never
+ * read the response.
+ */
 function refuse(request: IncomingMessage, response: ServerResponse): void {
-  const error = new RoostError('NODE_LEAVING', 'this node is going down')
+  const error = new RoostError('NODE_LEAVING', 'this node is shutting down')
   response.on('error', () => {})
   const answer = (): void => {
     if (response.headersSent) return

@@ -2,16 +2,18 @@ import type { JobCaller, JobSocket, Log } from '../../overlay/contract/index.ts'
 import { closeServer, listenOnSocket, nodeListener, type Surface } from '../surface/index.ts'
 import type { DaemonApplications } from './applications.ts'
 
-/** Connections to one unit's socket at once; the next is closed at once. */
+/** The maximum number of concurrent connections to a unit's socket. Further ones are closed immediately. */
 const CONNECTIONS_COUNT_MAX = 64
 
-/** Serves units of jobs, each on a socket of its own by which it is known; the surface decides what a job may ask for. */
+/**
+ * Serves the API to each unit on its own Unix socket, which identifies the unit. The API decides what a job may call.
+ */
 export class JobSockets {
   readonly #applications: DaemonApplications
   readonly #log: Log
   readonly #surface: Promise<Surface>
 
-  /** Units may run before there is a surface; until then they wait. */
+  /** Units may be running before the API is ready. Their requests wait until it is. */
   constructor(applications: DaemonApplications, surface: Promise<Surface>, log: Log) {
     this.#surface = surface
     this.#applications = applications

@@ -1,9 +1,9 @@
-/** What a line shows in its own place, or not at all. */
+/** Fields that are printed separately or omitted. */
 const OMITTED_FIELDS: ReadonlySet<string> = new Set(['level', 'time', 'name', 'msg'])
 
 /**
- * An event of the log for people: what happened, then its fields as `name=value`, where JSON would bury them in quotes. The
- * stacks of errors follow on lines of their own.
+ * Formats a log event for a terminal: the message, then its fields as `name=value`, then any stack traces on separate
+ * lines.
  */
 export function logLine(event: Readonly<Record<string, unknown>>): string {
   const fields = Object.entries(event).filter(([name]) => !OMITTED_FIELDS.has(name))
@@ -19,7 +19,7 @@ function fieldText(value: unknown): string {
   return JSON.stringify(value) ?? String(value)
 }
 
-/** As pino's serializer leaves it. */
+/** Recognises an error that pino has serialised. */
 function isError(value: unknown): value is { readonly message: string; readonly stack: string } {
   return typeof value === 'object' && value !== null && 'stack' in value && 'message' in value
 }

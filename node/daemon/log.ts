@@ -4,8 +4,8 @@ import type { DaemonOptions } from './options.ts'
 import { lossyStderr } from './stderr.ts'
 
 /**
- * The daemon's log, on stderr: one JSON object a line, or readable lines for a terminal. Written synchronously, so that the
- * last line before a crash is there to read.
+ * Creates the daemon's logger, which writes JSON lines or human-readable lines to stderr. Writes are synchronous, so
+ * the last line before a crash is not lost.
  */
 export async function createLog({
   logLevel,

@@ -3,10 +3,10 @@ import type { Maintenance, MaintenanceWindow } from '../../overlay/contract/inde
 import type { MaintenanceRequest } from '../surface/index.ts'
 import type { NodeStateStore } from './state-store.ts'
 
-/** All of them are looked at whenever it is asked whether the node takes work. */
+/** The maximum number of maintenance windows. All are scanned whenever the node checks whether it accepts work. */
 const WINDOWS_COUNT_MAX = 100
 
-/** When this node takes no work, as its owner said: on its disk, so that a restart takes nothing back. */
+/** The periods in which this node accepts no work, as set by its owner. They persist across restarts. */
 export class MaintenancePlan implements Maintenance {
   readonly #stateStore: Pick<NodeStateStore, 'maintenance' | 'keepMaintenance'>
   readonly #runtime: Pick<Runtime, 'wallMs'>
@@ -31,34 +31,37 @@ export class MaintenancePlan implements Maintenance {
     return this.#current !== undefined
   }
 
-  /** What everybody sees while it is on. */
+  /** Returns the attributes to advertise during maintenance. */
   attributes(): Attributes {
     return this.#current ? { Maintenance: this.#current.reason } : {}
   }
 
-  /** Where it says no time it begins now, in place of what is on. `USAGE` where the time is past, `CONFLICT` where too much is planned. */
+  /**
+   * Adds a window. Without `atMs` it starts now and replaces the active one. Throws `USAGE` for a time in the past, and
+   * `CONFLICT` if there are too many windows.
+   */
   add({ atMs, forMs, reason, movesOut }: MaintenanceRequest): Promise<void> {
     return this.#change((windows) => {
       const { wallMs } = this.#runtime
       if (atMs !== undefined && atMs < wallMs)
-        throw new RoostError('USAGE', 'maintenance cannot begin in the past', { hint: 'without a time it begins now' })
+        throw new RoostError('USAGE', 'maintenance cannot start in the past', { hint: 'omit the time to start it now' })
       const fromMs = atMs ?? Math.floor(wallMs)
       const others = windows.filter((window) => (atMs === undefined ? !this.#isOn(window) : window.fromMs !== atMs))
       if (others.length >= WINDOWS_COUNT_MAX)
-        throw new RoostError('CONFLICT', `maintenance is planned ${WINDOWS_COUNT_MAX} times already`, {
-          hint: '`roost node undrain` takes back what is planned',
+        throw new RoostError('CONFLICT', `${WINDOWS_COUNT_MAX} maintenance windows are already scheduled`, {
+          hint: 'run `roost node undrain` to cancel the scheduled windows',
         })
       const until = forMs === undefined ? {} : { untilMs: fromMs + forMs }
       return [...others, { fromMs, reason, ...until, ...(movesOut && { movesOut }) }]
     })
   }
 
-  /** Ends what is on; where nothing is, takes back what is planned. */
+  /** Ends the active window. If none is active, cancels all scheduled windows. */
   end(): Promise<void> {
     return this.#change((windows) => (this.isOn ? windows.filter((window) => !this.#isOn(window)) : []))
   }
 
-  /** On the disk first; when that fails, nothing is changed. */
+  /** Persists a change and then applies it. If the write fails, nothing changes. */
   #change(changed: (windows: readonly MaintenanceWindow[]) => readonly MaintenanceWindow[]): Promise<void> {
     return this.#mutex.run(async () => {
       const windows = changed(this.windows())

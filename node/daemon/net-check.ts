@@ -7,12 +7,12 @@ export interface NetCheckDependencies {
   readonly network: Network
 }
 
-/** How others reach this node, in words, with what to do where it could be better. */
+/** Describes how other nodes reach this one, with a hint if that could be improved. */
 export function describeReach(reach: Reach, { discovery, network }: NetCheckDependencies): NetCheck {
   const nameOf = (id: PeerId): string => discovery.get(id)?.name ?? id
   const othersCount = discovery.list().filter(({ id, state }) => id !== network.self && state !== 'left').length
   const { addresses, relays, witnesses, relayedPeersCount } = reach
-  // Who knows of others and is connected with none has lost them, be it before the first was ever reached.
+  // A node that knows of peers but has no connection is cut off, even if it has never reached any.
   const isLost = othersCount > 0 && network.connected().length === 0
   const state = isLost ? 'cut-off' : reach.state
   return {
@@ -30,7 +30,7 @@ export function describeReach(reach: Reach, { discovery, network }: NetCheckDepe
   }
 }
 
-/** The same as a line of `roost doctor`. */
+/** Reports reachability as a `roost doctor` check. */
 export function checkReach(parts: NetCheckDependencies): DoctorReply['checks'][number] {
   const { state, detail, hint } = describeReach(parts.network.reach(), parts)
   return {
@@ -48,29 +48,29 @@ function describeState(
 ): Pick<NetCheck, 'detail' | 'hint'> {
   const reached = witnesses.filter(({ answer }) => answer === 'reached').length
   const asked = witnesses.filter(({ answer }) => answer !== 'silent').length
-  const openPort = 'let the port of `listen` through the firewall, or forward it to this machine at the router'
+  const openPort = "open the daemon's port in the firewall, or forward it to this machine on the router"
   switch (state) {
     case 'reachable':
-      return { detail: asked === 0 ? 'others have connected to this node' : `${reached} of ${asked} nodes reached it` }
+      return { detail: asked === 0 ? 'other nodes have connected to this node' : `${reached} of ${asked} nodes reached this node` }
     case 'relayed':
       return {
-        detail: `others do not reach this node, and come over ${relays.join(' and ')}; it takes part in everything`,
-        hint: `for more speed, ${openPort}`,
+        detail: `other nodes connect through ${relays.join(' and ')} because they cannot dial this node; all features work`,
+        hint: `for better performance, ${openPort}`,
       }
     case 'cut-off':
       return isLost
         ? {
             detail: 'no other node is connected',
-            hint: 'check the network of this machine, and what it may reach outside',
+            hint: "check this machine's network and its outbound firewall rules",
           }
         : {
-            detail: 'this node reaches others, but nobody reaches it: no node that is reachable relays for it',
-            hint: `${openPort}; or do so at any other node, which then relays for this one`,
+            detail: 'other nodes cannot dial this node, and no relay is available',
+            hint: `${openPort}; or do that for any other node, which then acts as a relay`,
           }
     case 'unknown':
       return {
-        detail: 'no other node has been there yet to tell',
-        hint: '`roost invite` prints a ticket for another machine; a few seconds after the first peer it is known',
+        detail: 'no other node has tested the connection yet',
+        hint: 'run `roost invite` to add a machine; the result is known a few seconds after it connects',
       }
   }
 }

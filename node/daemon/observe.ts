@@ -4,7 +4,7 @@ import type { DaemonGroups } from '../replica/index.ts'
 import type { MetricsRegistry } from '../surface/index.ts'
 import type { DaemonApplications } from './applications.ts'
 
-/** Puts what the network and the directory count, and how many nodes are believed to be what, on `/metrics`. */
+/** Registers the network, directory, replica group and membership metrics for `/metrics`. */
 export function observe(
   metrics: MetricsRegistry,
   {

@@ -1,36 +1,36 @@
 import type { AttributeValue } from '../../overlay/index.ts'
 import type { SensorOptions } from '../sensors/index.ts'
 
-/** Everything that a daemon is told when it starts; flags, environment and configuration files are merged before. */
+/** The daemon's start-up options, after flags, environment and configuration files have been merged. */
 export interface DaemonOptions {
-  /** Keys, credentials, database, sockets. One daemon at a time. */
+  /** The directory for keys, credentials, the database and sockets. Only one daemon can use it at a time. */
   readonly dataDir: string
-  /** Where the user's key and certificates lie, for the first member of a new grid and for who joins. */
+  /** The directory for the key and certificates of the user who creates or joins the grid. */
   readonly userDir: string
-  /** What people call this node; the host's name unless said otherwise. */
+  /** The node's display name. Default: the host name. */
   readonly name: string
-  /** The user who starts it, as the member's certificate shall say. */
+  /** The user name to put in the member certificate. */
   readonly userName: string
-  /** IP addresses to listen on, and the TCP port; 0 takes any free one. */
+  /** The IP addresses to listen on, at `port`. Port 0 picks a free one. */
   readonly listen: readonly string[]
   readonly port: number
   /** Multiaddrs to advertise in tickets and descriptors, ahead of the addresses of this machine's interfaces. */
   readonly announce?: readonly string[]
-  /** The loopback port of the HTTP surface; 0 takes any free one. */
+  /** The loopback port of the HTTP API. 0 picks a free one. */
   readonly apiPort: number
-  /** Join this grid first. Without it, and without credentials on disk, a new grid is made. */
+  /** A ticket to redeem at start-up. Without a ticket or saved credentials, the daemon creates a new grid. */
   readonly ticket?: string
-  /** The name of a new grid; one is made up without it. */
+  /** The name of a new grid. Default: a generated name. */
   readonly gridName?: string
-  /** Which plugins run: built-in names and package names, each with its settings. */
+  /** The plugins to run, by built-in or package name, with their settings. */
   readonly plugins: Readonly<Record<string, Readonly<Record<string, unknown>>>>
-  /** Attributes that the operator adds. */
+  /** Custom attributes set by the operator. */
   readonly labels: Readonly<Record<string, AttributeValue>>
-  /** What measures dynamic attributes of the operator's own, by name. */
+  /** Sensors for custom dynamic attributes, by name. */
   readonly sensors: Readonly<Record<string, SensorOptions>>
-  /** Programs to look for on the PATH, offered as `Software`. */
+  /** Programs to look for on the PATH and advertise in `Software`. */
   readonly software: readonly string[]
   readonly logLevel: 'debug' | 'info' | 'warn' | 'error'
-  /** JSON lines, or readable ones for a terminal. */
+  /** JSON lines, or human-readable lines for a terminal. */
   readonly logFormat: 'json' | 'pretty'
 }

@@ -4,11 +4,11 @@ import type { Network } from '../net/index.ts'
 import type { Vo } from '../vo/index.ts'
 import type { SelfDescription } from './self-description.ts'
 
-/** Certificates have weeks, so that an hour more or less is nothing. */
+/** How often to check whether the certificate needs renewal. Certificates last for weeks. */
 const RENEWAL_MS = 3_600_000
-/** Software and disks: looking costs a process for each program that tells its version. */
+/** How often to measure static attributes again. Each measurement starts one process per program to get its version. */
 const MEASURE_MS = 900_000
-/** How late others hear that planned maintenance begins or ends. */
+/** The longest delay before the start or end of scheduled maintenance is advertised. */
 const MAINTENANCE_MS = 5_000
 
 export interface PeriodicTaskParts {
@@ -19,14 +19,14 @@ export interface PeriodicTaskParts {
   readonly log: Log
 }
 
-/** What a daemon does again and again for itself. Returns how to stop. */
+/** Starts certificate renewal and descriptor updates. Returns a function that stops them. */
 export function startPeriodicTasks(parts: PeriodicTaskParts): () => void {
   const { discovery, network, self, log } = parts
   const every = (delayMs: number, what: string, action: () => void | Promise<void>): NodeJS.Timeout =>
     setInterval(() => {
       Promise.resolve()
         .then(action)
-        .catch((error: unknown) => log.warn({ error, what }, 'upkeep failed; it is tried again'))
+        .catch((error: unknown) => log.warn({ error, what }, 'periodic task failed; will retry'))
     }, delayMs).unref()
   const timers = [
     every(RENEWAL_MS, 'renewal', () => renew(parts)),
@@ -39,18 +39,21 @@ export function startPeriodicTasks(parts: PeriodicTaskParts): () => void {
       if (attributes['Maintenance'] !== discovery.own().attributes['Maintenance']) discovery.update({ attributes })
     }),
   ]
-  // A laptop moves, a relay goes: others must learn of it before they need it.
+  // Advertise address changes immediately, for example when a laptop moves or a relay disappears.
   const stopAddresses = network.onAddresses((addresses) => discovery.update({ addresses }))
   const addresses = network.addresses()
   if (addresses.join() !== discovery.own().addresses.join()) discovery.update({ addresses })
-  void renew(parts).catch((error: unknown) => log.warn({ error }, 'the certificate could not be renewed yet'))
+  void renew(parts).catch((error: unknown) => log.warn({ error }, 'failed to renew the certificate; will retry'))
   return () => {
     stopAddresses()
     timers.forEach((timer) => clearInterval(timer))
   }
 }
 
-/** The authority's node is asked where it is now, else where it was when this node joined. */
+/**
+ * Renews the certificate if it is due. Tries the authority's current addresses, then those it had when this node
+ * joined.
+ */
 async function renew({ vo, network, discovery, log }: PeriodicTaskParts): Promise<void> {
   const addresses = [...(discovery.get(vo.authorityPeer)?.addresses ?? []), ...vo.authorityAddresses]
   const isRenewed = await vo.renew(async (_, request) => (await network.requestJoin(addresses, request)).reply)

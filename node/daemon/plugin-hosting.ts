@@ -27,15 +27,15 @@ export interface PluginHostingDependencies {
   readonly maintenance: Maintenance
   readonly applications: DaemonApplications
   readonly groups: DaemonGroups
-  /** Serves a unit of a job; `close` leaves what it published. */
+  /** Serves the API to a unit. `close` closes the socket but keeps the unit's publications. */
   readonly serveJob: (path: string, job: JobCaller) => Promise<JobSocket & { close(): Promise<void> }>
-  /** There once all plugins have started. */
+  /** Resolves once all plugins have started. */
   readonly surface: Promise<Surface>
   readonly metrics: MetricsRegistry
   readonly log: Logger
 }
 
-/** The daemon's services as one plugin gets them. What it takes through them is noted, and taken back on release. */
+/** Builds the `Host` for one plugin. Everything that the plugin registers through it is undone on release. */
 export async function leaseHost(
   plugin: Plugin,
   {
@@ -52,7 +52,7 @@ export async function leaseHost(
   await mkdir(dataDir, { recursive: true, mode: 0o700 })
   const section = dependencies.metrics.section(plugin.name)
   const undo = new Set<() => void>([section.remove])
-  /** Notes how to end something; ending it by hand strikes the note. */
+  /** Registers a cleanup for release. Returns a function that runs it early, at most once. */
   const track = (end: () => void): (() => void) => {
     const once = (): void => {
       if (undo.delete(once)) end()

@@ -4,8 +4,8 @@ import type { DaemonOptions } from './options.ts'
 import { leaseHost, type PluginHostingDependencies } from './plugin-hosting.ts'
 
 /**
- * Loads and starts the plugins that the configuration names, each with its settings. One that cannot be loaded keeps the
- * daemon from starting (`PLUGIN_FAILED`): it was asked for. One that fails to start is its own error.
+ * Loads and starts the configured plugins. A plugin that cannot be loaded aborts start-up with `PLUGIN_FAILED`. A
+ * plugin that fails to start is only marked as failed.
  */
 export async function startPlugins(
   configured: DaemonOptions['plugins'],

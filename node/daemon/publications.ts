@@ -4,10 +4,12 @@ import { checkPublication } from '../../overlay/index.ts'
 import { decode, encode } from '../codec/index.ts'
 import { DURABLE, mapDiskError, type DataDirectory, type Store } from '../data/index.ts'
 
-/** A publication with its fields and two statements is below 16 KB. */
+/** The size limit for a stored publication. Its fields and two signed requests take less than 16 KB. */
 const PUBLICATION_BYTES_MAX = 65_536
 
-/** For whom this node publishes: its user, a plugin, or a unit of a job. It ends with a plugin or a unit. */
+/**
+ * The owner of a publication: the node's user, a plugin or a unit. The last two lose their publications when they stop.
+ */
 export type Owner =
   | { readonly type: 'node' }
   | { readonly type: 'plugin'; readonly plugin: string }
@@ -19,7 +21,7 @@ export interface StoredPublication {
   readonly statement?: MemberStatement
 }
 
-/** What this node is to publish, on disk: a daemon that comes back goes on with it. */
+/** Persists this node's publications so that they resume after a restart. */
 export class PublicationStore {
   readonly #path: string
   readonly #store: Store
@@ -31,20 +33,20 @@ export class PublicationStore {
     this.#log = log
   }
 
-  /** All that can be read; what is damaged is left aside. */
+  /** Returns all stored publications. Corrupt entries are logged and skipped. */
   async list(): Promise<readonly StoredPublication[]> {
     const kept: StoredPublication[] = []
     for await (const [key, bytes] of this.#store.iterator()) {
       try {
         kept.push(parse(decode(bytes, { bytesMax: PUBLICATION_BYTES_MAX })))
       } catch (cause) {
-        this.#log.warn({ key, cause }, 'a publication on disk is damaged, and left aside')
+        this.#log.warn({ key, cause }, 'skipping a corrupt stored publication')
       }
     }
     return kept
   }
 
-  /** Fails with `DISK_FULL` or `STORE_FAILED`. */
+  /** Stores a publication durably. Throws `DISK_FULL` or `STORE_FAILED`. */
   async put(kept: StoredPublication): Promise<void> {
     await this.#guarded(() => this.#store.put(keyOf(kept.fields), encode(kept as unknown as Plain), DURABLE))
   }

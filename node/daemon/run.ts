@@ -7,24 +7,24 @@ import { createLog } from './log.ts'
 import type { DaemonOptions } from './options.ts'
 import { handleUncaughtErrors } from './uncaught-errors.ts'
 
-/** A daemon that does not end by itself within this, once told to, is ended. */
+/** The process is forced to exit if a graceful shutdown takes longer than this. */
 const STOP_MS_MAX = 25_000
 
 /**
- * A daemon that is told to end while it starts has this long to be ready and end in order. Longer it may wait for somebody to
- * answer whom it wants to join; nothing is promised to anybody yet, so that it can end as it stands.
+ * How long start-up may continue after a stop request, so that the daemon can shut down gracefully. A longer start-up
+ * is probably waiting to join. It has acknowledged nothing yet, so it is safe to exit.
  */
 const ABANDON_START_MS = 3_000
 
 /**
- * Small buffers are cut from common ones of this size, and each that is kept keeps all of its common one: with Node's 64 KiB, names of a
- * hundred peers in routing tables held 5 MiB.
+ * The size of the pools from which small buffers are sliced. One live slice retains its whole pool: with Node's default
+ * of 64 KiB, the ids of 100 peers in routing tables retained 5 MiB.
  */
 const BUFFER_POOL_BYTES = 4_096
 
 /**
- * Runs a daemon as this process until a signal or a request ends it, and gives the exit status. Failures to start are
- * thrown as `RoostError`s, with nothing left running.
+ * Runs a daemon in this process until a signal or request stops it, and returns the exit status. If start-up fails,
+ * throws a `RoostError` and leaves nothing running.
  */
 export async function runDaemon(
   options: DaemonOptions,
@@ -43,7 +43,7 @@ export async function runDaemon(
     const daemon = await startDaemon(options, { ...parts, log, onStop: (how) => setImmediate(() => stop(how)) })
     const { id, name, grid, addresses, api } = daemon
     log.info({ id, name, grid, addresses, api }, 'ready')
-    // Node.js writes it when a process ends in order, which for a daemon is in weeks, or never.
+    // Node.js writes the cache only on a clean exit, which for a daemon may be weeks away or never happen.
     flushCompileCache()
     relaxHeapWhileBusy()
     const how = await asked

@@ -4,7 +4,10 @@ import type { NodeStateStore, LabelChanges } from './state-store.ts'
 import type { MaintenancePlan } from './maintenance.ts'
 import type { DaemonOptions } from './options.ts'
 
-/** What this node says of itself: what was measured, under the labels of the configuration, under those set since, under what maintenance says. */
+/**
+ * This node's static attributes. In increasing precedence: measurements, configured labels, labels set at run time, and
+ * the maintenance state.
+ */
 export class SelfDescription {
   readonly #stateStore: NodeStateStore
   readonly #options: Pick<DaemonOptions, 'name' | 'dataDir' | 'software' | 'labels'>
@@ -28,7 +31,7 @@ export class SelfDescription {
     await this.measure()
   }
 
-  /** Looks again: programs get installed, disks grow. */
+  /** Measures the machine again, since software and disks can change. */
   async measure(): Promise<void> {
     const { name, dataDir, software } = this.#options
     this.#measured = { Name: name, ...(await measureStatic({ dataDir, software, labels: {} })) }
@@ -38,12 +41,12 @@ export class SelfDescription {
     return withLabels(described(this.#measured, this.#options.labels, this.#changes), this.#maintenance.attributes())
   }
 
-  /** How it would be with these changes; nothing is changed. */
+  /** Returns the attributes that would result from `changes`, without applying them. */
   preview(changes: LabelChanges): Attributes {
     return described(this.#measured, this.#options.labels, merged(this.#changes, changes))
   }
 
-  /** On the disk first; when that fails, nothing is changed. One after another: each adds to what is there by then. */
+  /** Persists and then applies label changes, one call at a time. If the write fails, nothing changes. */
   change(changes: LabelChanges): Promise<void> {
     return this.#mutex.run(() => this.#persist(changes))
   }
@@ -61,7 +64,7 @@ function described(measured: Attributes, configured: Attributes, { set, removed 
   return withLabels(withLabels(measured, Object.fromEntries(labels)), set)
 }
 
-/** Attribute names are the same whatever their case. */
+/** Combines two sets of label changes. Names are case-insensitive. */
 function merged(before: LabelChanges, change: LabelChanges): LabelChanges {
   const removed = new Set([...before.removed, ...change.removed.map((name) => name.toLowerCase())])
   const set: Record<string, AttributeValue> = {}

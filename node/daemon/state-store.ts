@@ -3,10 +3,13 @@ import type { Log, MaintenanceWindow } from '../../overlay/contract/index.ts'
 import { decode, encode } from '../codec/index.ts'
 import { DURABLE, mapDiskError, type DataDirectory, type Store } from '../data/index.ts'
 
-/** What a node remembers of itself; each value is small, and a damaged one is as good as none. */
+/** The size limit for one stored value. A larger or corrupt value is treated as missing. */
 const VALUE_BYTES_MAX = 4 * 1024 * 1024
 
-/** The daemon's own part of the database: what discovery wants back, and what its owner said while it ran. */
+/**
+ * The daemon's own persistent state: discovery state, the policy, and the labels and maintenance windows set at run
+ * time.
+ */
 export class NodeStateStore {
   readonly #path: string
   readonly #store: Store
@@ -22,12 +25,12 @@ export class NodeStateStore {
     return this.#read('discovery')
   }
 
-  /** What cannot be kept is known again from others after the next start; the log says so. */
+  /** Saves the discovery state. A failure is only logged, because the state can be learned again from peers. */
   async saveDiscovery(kept: Plain): Promise<void> {
     try {
       await this.#write('discovery', kept)
     } catch (cause) {
-      this.#log.error({ cause }, 'what is known of the grid could not be kept on disk')
+      this.#log.error({ cause }, 'failed to save discovery state')
     }
   }
 
@@ -36,7 +39,7 @@ export class NodeStateStore {
     return { set: read?.set ?? {}, removed: read?.removed ?? [] }
   }
 
-  /** Fails with `DISK_FULL` or `STORE_FAILED`. */
+  /** Saves label changes. Throws `DISK_FULL` or `STORE_FAILED`. */
   saveLabels(labels: LabelChanges): Promise<void> {
     return this.#write('labels', { set: labels.set, removed: labels.removed })
   }
@@ -45,7 +48,7 @@ export class NodeStateStore {
     return ((await this.#read('maintenance')) as readonly MaintenanceWindow[] | undefined) ?? []
   }
 
-  /** Fails as `keepLabels` does. */
+  /** Saves the maintenance windows. Throws `DISK_FULL` or `STORE_FAILED`. */
   saveMaintenance(windows: readonly MaintenanceWindow[]): Promise<void> {
     return this.#write(
       'maintenance',
@@ -57,7 +60,7 @@ export class NodeStateStore {
     return this.#read('charter')
   }
 
-  /** Fails as `keepLabels` does. */
+  /** Saves the signed policy, whose database key is `charter`. Throws `DISK_FULL` or `STORE_FAILED`. */
   savePolicy(signedPolicy: SignedPolicy): Promise<void> {
     return this.#write('charter', signedPolicy)
   }
@@ -68,7 +71,7 @@ export class NodeStateStore {
     try {
       return decode(bytes, { bytesMax: VALUE_BYTES_MAX })
     } catch (cause) {
-      this.#log.warn({ key, cause }, 'what was kept is damaged, and left aside')
+      this.#log.warn({ key, cause }, 'ignoring corrupt node state')
       return undefined
     }
   }
@@ -82,7 +85,7 @@ export class NodeStateStore {
   }
 }
 
-/** Labels as `roost node label` changed them, over those of the configuration. */
+/** Changes made with `roost node label`. They override the configured labels. */
 export interface LabelChanges {
   readonly set: Readonly<Record<string, AttributeValue>>
   readonly removed: readonly string[]

@@ -3,13 +3,13 @@ import { Writable } from 'node:stream'
 
 const STDERR = 2
 
-/** Who reads slower than we write, on a pipe that does not block, is waited for so long for each line; then the line is lost. */
+/** How often a write to a full non-blocking pipe is retried before the line is dropped. */
 const RETRIES_COUNT_MAX = 20
 const RETRY_MS = 5
 
 /**
- * Stderr, written synchronously, that never fails: a log on a full disk, or one whose reader has gone away, is no reason for
- * a daemon to end. Lines that cannot be written are lost, and the next one that can begins a line of its own.
+ * Returns a synchronous stderr stream that never fails, so that a full disk or a closed pipe does not stop the daemon.
+ * Lines that cannot be written are dropped. After a partial write, the next entry starts on a new line.
  */
 export function lossyStderr(write: (bytes: Uint8Array) => number = (bytes) => writeSync(STDERR, bytes)): Writable {
   let isMidLine = false
@@ -24,7 +24,7 @@ export function lossyStderr(write: (bytes: Uint8Array) => number = (bytes) => wr
   })
 }
 
-/** How many of the bytes were written before it failed. */
+/** Writes as much as possible and returns the number of bytes written. */
 function writeAll(bytes: Uint8Array, write: (bytes: Uint8Array) => number): number {
   let writtenCount = 0
   for (let retriesCount = 0; writtenCount < bytes.length;) {

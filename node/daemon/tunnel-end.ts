@@ -8,10 +8,10 @@ import {
   type SignedApplicationRecord,
 } from '../../overlay/index.ts'
 
-/** A program on this machine takes a connection at once or is not there. */
+/** The connect timeout. A local program accepts immediately if it is running. */
 const CONNECT_MS = 5_000
 
-/** Who asks for a tunnel, as the connection has proved, and to what. */
+/** The authenticated peer that requests a tunnel, and the record it wants to reach. */
 export interface TunnelAccess {
   readonly peer: PeerId
   readonly record: SignedApplicationRecord['record']
@@ -19,16 +19,16 @@ export interface TunnelAccess {
 }
 
 /**
- * Who may connect: nodes that the VO has admitted, to what is published under it. The gate has let in nobody else; a finer policy has its
- * place here. Throws `DENIED`.
+ * Throws `DENIED` unless the record is published in this grid. The connection gate has already checked that the peer is
+ * a member. A finer access policy would belong here.
  */
 export function requireMayConnect({ record, vo }: TunnelAccess): void {
   if (record.vo !== vo) throw new RoostError('DENIED', `${record.name} is published in another grid`)
 }
 
 /**
- * Where a tunnel ends at the publisher: at an endpoint that is published here at this moment, on this machine, and nowhere else. Rejects
- * with `APPLICATION_NOT_FOUND`, `DENIED`, or `ENDPOINT_UNREACHABLE` where nothing listens there.
+ * Connects the publisher's end of a tunnel. The endpoint must be currently published by this node and be on this
+ * machine. Rejects with `APPLICATION_NOT_FOUND`, `DENIED`, or `ENDPOINT_UNREACHABLE` if nothing is listening.
  */
 export async function connectToEndpoint(
   peer: PeerId,
@@ -48,12 +48,12 @@ export async function connectToEndpoint(
   const host = hostname.replace(/^\[|\]$/g, '')
   if (!isLocalHost(host))
     throw new RoostError('DENIED', `${address} is not on the machine that publishes it`, {
-      hint: 'a tunnel ends on the machine of its publisher; reach this address directly, or publish it there',
+      hint: "tunnels only reach the publisher's machine; connect to the address directly, or publish it from its own machine",
     })
   return await connected(host, Number(port === '' ? DEFAULT_PORTS[new URL(address).protocol] : port), address)
 }
 
-/** What `new URL` leaves out where it is the scheme's own. */
+/** The default ports, which `new URL` omits. */
 const DEFAULT_PORTS: Readonly<Record<string, number>> = {
   'http:': 80,
   'https:': 443,
@@ -72,9 +72,9 @@ function connected(host: string, port: number, address: string): Promise<Socket>
   const socket = connect({ host, port, allowHalfOpen: true, noDelay: true })
   const fail = (cause: Error): void => {
     socket.destroy()
-    reject(new RoostError('ENDPOINT_UNREACHABLE', `nothing answers at ${address}`, { cause }))
+    reject(new RoostError('ENDPOINT_UNREACHABLE', `cannot connect to ${address}`, { cause }))
   }
-  socket.setTimeout(CONNECT_MS, () => fail(new Error(`no connection within ${CONNECT_MS} ms`)))
+  socket.setTimeout(CONNECT_MS, () => fail(new Error(`connection timed out after ${CONNECT_MS} ms`)))
   socket.once('error', fail)
   socket.once('connect', () => {
     socket.setTimeout(0)

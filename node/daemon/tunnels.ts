@@ -17,30 +17,30 @@ import { joinStreams, type Network } from '../net/index.ts'
 import type { OpenTunnel, TunnelEvent } from '../surface/index.ts'
 import { connectToEndpoint } from './tunnel-end.ts'
 
-/** Local ports that lead into tunnels, at once. */
+/** The maximum number of forwarded local ports. */
 const LISTENERS_COUNT_MAX = 64
-/** Connections of one local port; the next is closed at once. */
+/** The maximum number of connections per local port. Further ones are closed immediately. */
 const CONNECTIONS_COUNT_MAX = 256
-/** How long a new connection may look for an endpoint that answers. */
+/** How long a new connection may search for a working endpoint. */
 const CONNECT_MS_MAX = 15_000
-/** How long a resolved name is taken as it is, so that a program that connects a hundred times does not ask a hundred times. */
+/** How long a resolved name is cached, so that a burst of connections needs one lookup. */
 const RESOLVED_MS = 1_000
-/** An endpoint that failed comes last for so long. */
+/** How long a failed endpoint is tried last. */
 const AVOIDED_MS = 10_000
 
 export interface TunnelParts {
   readonly network: Network
   readonly vo: string
   readonly log: Log
-  /** What this node publishes: what tunnels may end at. */
+  /** Returns this node's publications, which are the only valid targets of inbound tunnels. */
   published(): readonly SignedApplicationRecord[]
-  /** Records of living publishers under a name, of one owner or of all, in random order. */
+  /** Returns the records of live publishers of `name` in random order, optionally for one owner only. */
   resolve(name: string, options: { readonly owner?: string }): Promise<readonly SignedApplicationRecord[]>
 }
 
 /**
- * Both ends of tunnels. Here local ports are opened that lead to whichever endpoint of an application answers, each new connection
- * anew; and peers' tunnels end at what this node publishes, and at nothing else.
+ * Manages both ends of tunnels. It forwards local ports to applications, choosing a working endpoint for each
+ * connection, and connects peers' tunnels to the endpoints that this node publishes.
  */
 export class Tunnels {
   readonly #parts: TunnelParts
@@ -54,13 +54,12 @@ export class Tunnels {
   }
 
   /**
-   * Opens a port of this machine's loopback (0: any free one) that leads to `name` of its owner, the only one where none is said; it
-   * closes with `signal`. Rejects with `APPLICATION_NOT_FOUND` where nobody publishes it now, `ID_AMBIGUOUS` where several owners do,
-   * `PORT_TAKEN`, `BUSY`.
+   * Forwards a loopback port (0 picks a free one) to the application `name` until `signal` aborts. Rejects with
+   * `APPLICATION_NOT_FOUND`, `PORT_TAKEN`, `BUSY`, or `ID_AMBIGUOUS` if no owner is given and several publish the name.
    */
   async open(name: string, options: Parameters<OpenTunnel>[1]): Promise<{ readonly port: number }> {
     if (this.#listeners.size >= LISTENERS_COUNT_MAX)
-      throw new RoostError('BUSY', `${LISTENERS_COUNT_MAX} ports lead into tunnels already`)
+      throw new RoostError('BUSY', `the limit of ${LISTENERS_COUNT_MAX} forwarded ports has been reached`)
     const listener = new Listener(this.#parts, name, options)
     this.#listeners.add(listener)
     const close = (): void => {
@@ -87,13 +86,13 @@ export class Tunnels {
 class Listener {
   readonly #parts: TunnelParts
   readonly #name: string
-  /** Found when the port is opened, where it was not said: who publishes such a name later is not taken for the same. */
+  /** Fixed when the port opens, so that another owner who publishes the same name later receives no connections. */
   #owner: string | undefined
   readonly #onEvent: (event: TunnelEvent) => void
   readonly #server: Server
   readonly #sockets = new Set<Socket>()
   readonly #ending = new AbortController()
-  /** By publisher, instance and place: until when an endpoint that failed comes last. */
+  /** The time until which each failed endpoint is tried last, keyed by publisher, instance and endpoint index. */
   readonly #avoided = new Map<string, number>()
   #resolved: { readonly atMs: number; readonly records: Promise<readonly SignedApplicationRecord[]> } | undefined
 
@@ -109,7 +108,7 @@ class Listener {
   }
 
   async open(port: number): Promise<number> {
-    // Somebody who mistyped a name is told now and not at the first connection.
+    // Report a mistyped name now rather than on the first connection.
     this.#owner ??= onlyOwner(this.#name, await this.#records())
     if ((await this.#records()).length === 0) throw notPublished(this.#name)
     await new Promise<void>((resolve, reject) => {
@@ -131,7 +130,7 @@ class Listener {
     socket.once('close', () => this.#sockets.delete(socket))
     this.#connect(socket).catch((thrown: unknown) => {
       const { code, message } = asRoostError(thrown)
-      this.#parts.log.info({ application: this.#name, code }, 'a connection found no endpoint')
+      this.#parts.log.info({ application: this.#name, code }, 'no endpoint available for a tunnel connection')
       this.#onEvent({ type: 'failed', code, message })
       socket.resetAndDestroy()
     })
@@ -147,7 +146,7 @@ class Listener {
     joinStreams(socket, stream)
   }
 
-  /** The first endpoint that answers. */
+  /** Connects to the first endpoint that accepts. */
   async #reach(signal: AbortSignal): Promise<{ readonly target: TunnelTarget; readonly stream: Duplex }> {
     const targets = this.#inOrder(tunnelTargets(await this.#records()))
     let failure: unknown = notPublished(this.#name)
@@ -158,12 +157,12 @@ class Listener {
       } catch (thrown) {
         failure = thrown
         this.#avoided.set(keyOf(target), performance.now() + AVOIDED_MS)
-        // What is published may be another by now.
+        // The publication may have changed.
         this.#resolved = undefined
       }
     }
     if (targets.length === 0) throw failure
-    throw new RoostError('ENDPOINT_UNREACHABLE', `none of the ${targets.length} endpoints of ${this.#name} answers`, {
+    throw new RoostError('ENDPOINT_UNREACHABLE', `cannot connect to any of the ${targets.length} endpoints of ${this.#name}`, {
       cause: failure,
     })
   }
@@ -174,7 +173,7 @@ class Listener {
     return await network.openTunnel(publisher, request as unknown as Plain, signal)
   }
 
-  /** In an order of chance, so that connections spread; those that failed a moment ago come last. */
+  /** Shuffles the targets to spread the load, with recently failed ones last. */
   #inOrder(targets: TunnelTarget[]): TunnelTarget[] {
     const nowMs = performance.now()
     for (const [key, untilMs] of this.#avoided) if (untilMs <= nowMs) this.#avoided.delete(key)
@@ -208,14 +207,14 @@ function onlyOwner(name: string, records: readonly SignedApplicationRecord[]): s
 }
 
 function notPublished(name: string): RoostError {
-  return new RoostError('APPLICATION_NOT_FOUND', `nobody who is alive publishes ${name}`)
+  return new RoostError('APPLICATION_NOT_FOUND', `no live node publishes ${name}`)
 }
 
 function listenError(cause: NodeJS.ErrnoException, port: number): RoostError {
   if (cause.code === 'EADDRINUSE')
-    return new RoostError('PORT_TAKEN', `port ${port} of this machine is taken`, {
+    return new RoostError('PORT_TAKEN', `local port ${port} is already in use`, {
       cause,
-      hint: 'choose another, or leave it out for any free one',
+      hint: 'choose another port, or omit it to pick a free one',
     })
   return new RoostError('ADDRESS_UNAVAILABLE', `cannot listen on port ${port}: ${cause.message}`, { cause })
 }

@@ -1,6 +1,6 @@
 import type { Log } from '../../overlay/contract/index.ts'
 
-/** More uncaught errors than this within a minute and the daemon is not well: it ends, for its supervisor to start it anew. */
+/** Above this rate of uncaught errors the daemon exits, so that its supervisor can restart it. */
 export const UNCAUGHT_PER_MINUTE_MAX = 60
 
 export interface UncaughtErrorHandler {
@@ -9,8 +9,8 @@ export interface UncaughtErrorHandler {
 }
 
 /**
- * Keeps the process alive through errors that nobody caught: a stream that times out in a library, a handler that throws
- * late. Each is logged and counted.
+ * Logs and counts uncaught errors instead of letting them kill the process. Examples are a stream that times out inside
+ * a library and a handler that throws late.
  */
 export function handleUncaughtErrors(log: Log, onFatal: () => void): UncaughtErrorHandler {
   let uncaughtCount = 0

@@ -8,34 +8,35 @@ import { openLevel, SMALL_MEMORY } from './open-database.ts'
 import type { RecoveringLevel } from './recovering-level.ts'
 import { makePrivateDirectory, writeFileAtomic } from './write-file.ts'
 
-/** A part of the database that its holder has to itself: text keys in their order, bytes as values. */
+/** A private section of the database, with ordered string keys and binary values. */
 export type Store = AbstractSublevel<Level<string, Uint8Array>, string | Buffer | Uint8Array, string, Uint8Array>
 
-/** Where one daemon keeps everything. */
+/** The directory that holds all of one daemon's state. */
 export interface DataDirectory {
   readonly path: string
-  /** The whole database, for libraries that make their own parts. */
+  /** The whole database, for libraries that manage their own key prefixes. */
   readonly db: Level<string, Uint8Array>
-  /** The part of the database under this name: lower-case letters, digits and hyphens. The same name gives the same part. */
+  /** Returns the database section with this name, which may contain lower-case letters, digits and hyphens. */
   store(name: string): Store
-  /** The path of a file in the directory. */
+  /** Returns the path of a file in the data directory. */
   file(name: string): string
-  /** The path of a directory in it, which exists afterwards and is only the owner's. */
+  /** Creates a private subdirectory if necessary, and returns its path. */
   directory(name: string): Promise<string>
-  /** Closes the database; the directory is then free for another daemon. Safe to call twice. */
+  /** Closes the database and releases the directory's lock. Idempotent. */
   close(): Promise<void>
 }
 
-/** Passed to `put`, `del` and `batch` of a store: it is on the disk, not only with the system, when they resolve. */
+/** Options for `put`, `del` and `batch` that sync the write to disk before it resolves. */
 export const DURABLE: AbstractPutOptions<string, Uint8Array> & { readonly sync: true } = { sync: true }
 
 const DATABASE = 'db'
 const PID_FILE = 'daemon.pid'
 
 /**
- * Opens the directory, and makes it where it is missing: for its owner alone (0700), checked to be writable, for one daemon
- * at a time. The lock is LevelDB's, an fcntl lock that the kernel drops with the process, so that nothing stale is ever left.
- * Fails with `DIRECTORY_UNWRITABLE`, `DISK_FULL`, `STORE_FAILED`, or `DAEMON_RUNNING` with `data.pid` where that is known.
+ * Opens the data directory, creating it if necessary. Sets its mode to 0700, checks that it is writable and locks it.
+ * The lock is LevelDB's fcntl lock, which the kernel releases when the process exits, so it cannot go stale.
+ *
+ * Throws `DIRECTORY_UNWRITABLE`, `DISK_FULL`, `STORE_FAILED`, or `DAEMON_RUNNING` with `data.pid` if that is known.
  */
 export async function openDataDirectory(path: string): Promise<DataDirectory> {
   await makePrivateDirectory(path)
@@ -47,7 +48,7 @@ export async function openDataDirectory(path: string): Promise<DataDirectory> {
   const pidFile = join(path, PID_FILE)
   const db = await openDatabase(path, pidFile)
   try {
-    // Only a word for whoever finds the lock taken; it is also the check that the disk takes a file.
+    // The pid file is only informational. Writing it also checks that the disk is writable.
     await writeFileAtomic(pidFile, `${process.pid}\n`)
   } catch (error) {
     await db.close().catch(() => undefined)
@@ -58,7 +59,7 @@ export async function openDataDirectory(path: string): Promise<DataDirectory> {
 
 function dataDirectory(path: string, db: RecoveringLevel): DataDirectory {
   const stores = new Map<string, Store>()
-  // It is opened anew after a disk was full; its parts do not come back by themselves.
+  // The database is reopened after a full disk, but its sublevels do not reopen by themselves.
   db.on('open', () => stores.forEach((store) => void store.open().catch(() => undefined)))
   let closing: Promise<void> | undefined
   return {
@@ -110,13 +111,15 @@ async function daemonRunning(path: string, pidFile: string): Promise<RoostError>
   const written = Number.parseInt(await readFile(pidFile, 'utf8').catch(() => ''), 10)
   const pid = written > 0 && isAlive(written) ? written : undefined
   const lockOwner = pid === undefined ? 'another daemon' : `another daemon (process ${pid})`
-  return new RoostError('DAEMON_RUNNING', `${lockOwner} has the data directory ${path}`, {
+  return new RoostError('DAEMON_RUNNING', `${lockOwner} is using the data directory ${path}`, {
     data: { path, ...(pid !== undefined && { pid }) },
-    hint: '`roost status` shows it, `roost down` stops it; --data chooses another directory',
+    hint: 'inspect it with `roost status`, stop it with `roost down`, or choose another directory with --data',
   })
 }
 
-/** The file may be of a daemon that was killed before the one that has the lock has written its own. */
+/**
+ * Checks that a process exists. The pid file may still name a killed daemon if the new one has not overwritten it yet.
+ */
 function isAlive(pid: number): boolean {
   try {
     process.kill(pid, 0)
@@ -127,6 +130,6 @@ function isAlive(pid: number): boolean {
 }
 
 function checkedName(name: string): string {
-  if (!/^[a-z][a-z0-9-]{0,63}$/.test(name)) throw new RoostError('INTERNAL', `not a name for a store: ${name}`)
+  if (!/^[a-z][a-z0-9-]{0,63}$/.test(name)) throw new RoostError('INTERNAL', `invalid store name: ${name}`)
   return name
 }

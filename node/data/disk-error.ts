@@ -1,12 +1,12 @@
 import { diskFault, RoostError } from '../../overlay/index.ts'
 import type { ErrorCode } from '../../overlay/index.ts'
 
-/** Where a directory is to be, these say that something else is in the way, or nothing at all. */
+/** Errors that mean a path is missing or is not a usable directory. */
 const BAD_PATH_ERRORS: ReadonlySet<string> = new Set(['ENOTDIR', 'EISDIR', 'EEXIST', 'ENOENT', 'ELOOP', 'ENAMETOOLONG'])
 
 /**
- * A failure of a disk as one of ours: `DIRECTORY_UNWRITABLE`, `DISK_FULL` or `STORE_FAILED`, with `path` in the message and
- * the cause kept. A `RoostError` stays as it is.
+ * Converts a file system error to `DIRECTORY_UNWRITABLE`, `DISK_FULL` or `STORE_FAILED`, naming `path` and keeping the
+ * cause. A `RoostError` is returned unchanged.
  */
 export function mapDiskError(error: unknown, path: string): RoostError {
   if (error instanceof RoostError) return error
@@ -22,6 +22,6 @@ export function mapDiskError(error: unknown, path: string): RoostError {
 }
 
 const MESSAGES: Partial<Record<ErrorCode, (path: string) => string>> = {
-  DIRECTORY_UNWRITABLE: (path) => `${path} cannot be written`,
-  DISK_FULL: (path) => `no space left on the disk of ${path}`,
+  DIRECTORY_UNWRITABLE: (path) => `cannot write to ${path}`,
+  DISK_FULL: (path) => `no space left on the disk that holds ${path}`,
 }

@@ -1,8 +1,8 @@
-/** Files in the data directory that the daemon makes and its clients look for. */
+/** Names of the files in the data directory that the daemon creates for its clients. */
 
-/** The Unix socket of the HTTP surface; whoever can open it is the daemon's own user. */
+/** The Unix socket of the HTTP API. Any process that can open it acts as the daemon's user. */
 export const SOCKET_NAME = 'roost.sock'
-/** The bearer token of the loopback way, in one line. */
+/** The bearer token for the loopback listener, on one line. */
 export const TOKEN_NAME = 'api.token'
-/** The log of a daemon that runs detached. */
+/** The log of a detached daemon. */
 export const LOG_NAME = 'daemon.log'

@@ -4,21 +4,21 @@ import type { RecoveringLevel } from './recovering-level.ts'
 export type { RecoveringLevel } from './recovering-level.ts'
 
 /**
- * What a database keeps in memory: of what was written last, twice at most while it goes to a table, and of what was read. LevelDB
- * would take 4 and 8 MiB. More writes larger tables, which only who writes without pause notices.
+ * LevelDB's memory settings, which default to a 4 MiB write buffer and an 8 MiB read cache. Two write buffers can exist
+ * during a flush. A larger buffer produces larger tables, which only helps under sustained writes.
  */
 export interface DatabaseMemory {
   readonly writeBufferSize: number
   readonly cacheSize: number
 }
 
-/** For what is small and changes all day: a daemon's own memory is worth more. */
+/** Settings for small, frequently updated databases, where saving memory matters more than throughput. */
 export const SMALL_MEMORY: DatabaseMemory = { writeBufferSize: 1_048_576, cacheSize: 2_097_152 }
 
-/** Opens a database in a directory of its own, which it makes; fails as `level` does. */
+/** Opens a database, creating its directory if necessary. Passes on the errors of `level`. */
 export async function openLevel(path: string, memory?: DatabaseMemory): Promise<RecoveringLevel> {
   await makePrivateDirectory(path)
-  // Loaded here, since the command line comes in by the same door and never opens a database.
+  // Imported lazily, because the CLI loads this module but never opens a database.
   const { RecoveringLevel } = await import('./recovering-level.ts')
   const level = new RecoveringLevel(path, { valueEncoding: 'view', ...memory })
   await level.open()

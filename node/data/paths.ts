@@ -1,29 +1,29 @@
 import { join } from 'node:path'
 
-/** What the places depend on. */
+/** The inputs that determine the default paths. */
 export interface PathEnvironment {
   readonly env: Readonly<Record<string, string | undefined>>
-  /** The numeric user id; undefined where the system has none. */
+  /** The numeric user id, or undefined on systems without one. */
   readonly uid?: number | undefined
 }
 
-/** Where a daemon that serves the whole machine keeps its data. */
+/** The data directory of a system-wide daemon. */
 const SYSTEM_DATA_DIRECTORY = '/var/lib/roost'
-/** Where the machine's configuration lies; a user's own comes before it. */
+/** The system configuration directory. A user's configuration takes precedence. */
 export const SYSTEM_CONFIG_DIRECTORY = '/etc/roost'
 
 /**
- * The data directory: what was asked for, then `ROOST_DATA`, then `$XDG_DATA_HOME/roost`, then `~/.local/share/roost`. A
- * service runs without a home, and has `/var/lib/roost`. Relative paths in the XDG variables are ignored, as the
- * XDG Base Directory Specification asks.
+ * Returns the data directory. In order of precedence: the argument, `ROOST_DATA`, `$XDG_DATA_HOME/roost`,
+ * `~/.local/share/roost`, and `/var/lib/roost` for a service without a home directory. Relative XDG paths are ignored,
+ * as the XDG Base Directory Specification requires.
  */
 export function dataDirectoryPath(explicit?: string, from: PathEnvironment = ofProcess()): string {
   return explicit || from.env['ROOST_DATA'] || inHome(from, 'XDG_DATA_HOME', '.local/share') || SYSTEM_DATA_DIRECTORY
 }
 
 /**
- * The user's configuration directory, where the user's key lies: what was asked for, then `ROOST_CONFIG_DIR`, then
- * `$XDG_CONFIG_HOME/roost`, then `~/.config/roost`, and `/etc/roost` for a service without a home.
+ * Returns the directory for the user's configuration and key. In order of precedence: the argument, `ROOST_CONFIG_DIR`,
+ * `$XDG_CONFIG_HOME/roost`, `~/.config/roost`, and `/etc/roost` for a service without a home directory.
  */
 export function configDirectoryPath(explicit?: string, from: PathEnvironment = ofProcess()): string {
   return explicit || from.env['ROOST_CONFIG_DIR'] || inHome(from, 'XDG_CONFIG_HOME', '.config') || SYSTEM_CONFIG_DIRECTORY
@@ -32,7 +32,7 @@ export function configDirectoryPath(explicit?: string, from: PathEnvironment = o
 function inHome({ env, uid }: PathEnvironment, variable: string, fallback: string): string | undefined {
   const base = env[variable]
   if (base?.startsWith('/')) return join(base, 'roost')
-  // systemd and containers give root the home `/`, which is nobody's home.
+  // systemd and containers set root's HOME to `/`, which is not a real home directory.
   const home = env['HOME']
   if (!home?.startsWith('/') || (home === '/' && uid === 0)) return undefined
   return join(home, fallback, 'roost')

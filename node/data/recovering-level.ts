@@ -4,7 +4,7 @@ import { Level } from 'level'
 import { Mutex, RoostError } from '../../overlay/index.ts'
 import type { DatabaseMemory } from './open-database.ts'
 
-/** What a database does for its public methods: what implementations of `abstract-level` override. */
+/** The methods that implementations of `abstract-level` override. */
 interface Hooks {
   readonly location: string
   _put(key: string, value: Uint8Array, options: object): Promise<void>
@@ -18,17 +18,19 @@ type Base = new (
   options: { readonly valueEncoding: 'view' } & Partial<DatabaseMemory>,
 ) => Level<string, Uint8Array> & Hooks
 
-/** Opening writes the database's log once more, as a table; and some for its other files. */
+/** The space needed to reopen the database, in addition to rewriting its log as a table. */
 const REOPEN_BYTES = 256 * 1024
 
-/** How soon it is tried again where the disk was filled between closing and opening. */
+/** The retry delay if the disk fills up between closing and reopening. */
 const REOPEN_RETRY_MS = 1_000
 
 /**
- * LevelDB, with what it promises held on a disk that fills up too. A write that fails tears LevelDB's log, and what it accepts
- * behind the tear is not read any more when the log is: acknowledged, and gone at the next start. So there is one write at
- * a time, and after one that failed none until the database was closed and opened, which reads the log to the tear and begins
- * a new one. That takes space; until there is some, writes are refused and reads go on.
+ * A LevelDB that stays durable when the disk fills up.
+ *
+ * A failed write leaves a torn record in LevelDB's log. Later writes are acknowledged but lost at the next start,
+ * because recovery stops at that record. This class therefore serialises writes, and after a failure reopens the
+ * database, which starts a new log, before it accepts another. Reopening needs space. Until there is enough, writes
+ * fail and reads continue.
  */
 export class RecoveringLevel extends (Level as unknown as Base) {
   readonly #mutex = new Mutex()
@@ -36,7 +38,7 @@ export class RecoveringLevel extends (Level as unknown as Base) {
   #isEnded = false
   #timer: NodeJS.Timeout | undefined
 
-  /** Closes it for good. */
+  /** Closes the database permanently. */
   async end(): Promise<void> {
     this.#isEnded = true
     clearTimeout(this.#timer)
@@ -80,7 +82,9 @@ export class RecoveringLevel extends (Level as unknown as Base) {
     await this.#openAgain()
   }
 
-  /** Whoever uses it now is told that it is closed; nobody could ask for it to be opened, so that it is tried from here. */
+  /**
+   * Reopens the database and retries on a timer. While it is closed, operations fail before they could trigger a retry.
+   */
   async #openAgain(): Promise<void> {
     try {
       await this.open()
@@ -91,12 +95,12 @@ export class RecoveringLevel extends (Level as unknown as Base) {
     }
   }
 
-  /** A database that was closed and cannot be opened for want of space could not even be read. */
+  /** Throws unless there is enough space to reopen. A database that failed to reopen could not even serve reads. */
   async #requireSpace(): Promise<void> {
     let neededBytes = REOPEN_BYTES
     for (const name of await readdir(this.location))
       if (name.endsWith('.log')) neededBytes += (await stat(join(this.location, name))).size
     const { bavail, bsize } = await statfs(this.location)
-    if (bavail * bsize < neededBytes) throw new RoostError('DISK_FULL', `no space left on the disk of ${this.location}`)
+    if (bavail * bsize < neededBytes) throw new RoostError('DISK_FULL', `no space left on the disk that holds ${this.location}`)
   }
 }

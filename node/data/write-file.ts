@@ -4,13 +4,14 @@ import { dirname, join, resolve } from 'node:path'
 import { mapDiskError } from './disk-error.ts'
 
 export interface WriteFileOptions {
-  /** Permission bits of the file, whatever the umask. Only its owner reads it unless said otherwise. */
+  /** The file's permission bits, regardless of the umask. Default: 0600. */
   readonly mode?: number
 }
 
 /**
- * Writes a file so that after a crash at any moment it has either its old bytes or all of the new ones, and after this
- * resolves the new ones: temporary file, fsync, rename, fsync of the directory. Fails as `mapDiskError` says, and the old file stays.
+ * Replaces a file atomically and durably: writes a temporary file, syncs it, renames it and syncs the directory. After
+ * a crash the file has either its old or its new contents. Throws the errors of `mapDiskError`, and keeps the old file
+ * in that case.
  */
 export async function writeFileAtomic(
   path: string,
@@ -21,8 +22,8 @@ export async function writeFileAtomic(
 }
 
 /**
- * The same for a file that must not be there yet: false, and nothing changed, where something of this name exists. Of two
- * that create it at once one wins.
+ * Creates a file atomically and durably. Returns false, changing nothing, if the path exists. If two callers race,
+ * exactly one succeeds.
  */
 export async function createFileAtomic(
   path: string,
@@ -31,7 +32,7 @@ export async function createFileAtomic(
 ): Promise<boolean> {
   let isCreated = false
   await throughTemporary(path, bytes, options, async (temporary) => {
-    // A link, unlike a rename, fails where the name is taken.
+    // Unlike rename, link fails if the target exists.
     isCreated = await link(temporary, path).then(
       () => true,
       (error: NodeJS.ErrnoException) => {
@@ -44,7 +45,10 @@ export async function createFileAtomic(
   return isCreated
 }
 
-/** A directory that only its owner enters, with its parents; one that exists stays as it is. Fails as `mapDiskError` says. */
+/**
+ * Creates a directory and its parents with mode 0700, leaving existing ones unchanged. Throws the errors of
+ * `mapDiskError`.
+ */
 export async function makePrivateDirectory(path: string): Promise<void> {
   try {
     await makeWithParents(resolve(path))
@@ -53,14 +57,17 @@ export async function makePrivateDirectory(path: string): Promise<void> {
   }
 }
 
-/** Not `mkdir` with `recursive`: in Node 24 that never ends where a directory exists and still gives ENOENT, as `/proc` does. */
+/**
+ * Replaces recursive `mkdir`, which in Node 24 loops forever if an existing parent still yields ENOENT, as `/proc`
+ * does.
+ */
 async function makeWithParents(path: string): Promise<void> {
   if (await tryMakeDirectory(path)) return
   await makeWithParents(dirname(path))
-  if (!(await tryMakeDirectory(path))) throw Object.assign(new Error(`nothing can be made at ${path}`), { code: 'ENOENT' })
+  if (!(await tryMakeDirectory(path))) throw Object.assign(new Error(`cannot create ${path}`), { code: 'ENOENT' })
 }
 
-/** Whether there is a directory now; false where its parent is missing. */
+/** Creates one directory unless it exists. Returns false if its parent is missing. */
 async function tryMakeDirectory(path: string): Promise<boolean> {
   try {
     await mkdir(path, { mode: 0o700 })
@@ -68,13 +75,13 @@ async function tryMakeDirectory(path: string): Promise<boolean> {
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException
     if (code === 'ENOENT') return false
-    // Some systems say EROFS or EACCES of a directory that exists.
+    // Some systems report EROFS or EACCES for a directory that already exists.
     const isDirectory = await stat(path).then(
       (at) => at.isDirectory(),
       () => false,
     )
     if (isDirectory) return true
-    throw code === 'EEXIST' ? Object.assign(new Error(`${path} is no directory`), { code: 'ENOTDIR' }) : error
+    throw code === 'EEXIST' ? Object.assign(new Error(`${path} is not a directory`), { code: 'ENOTDIR' }) : error
   }
 }
 
@@ -102,7 +109,7 @@ async function throughTemporary(
   }
 }
 
-/** Makes names that were added or changed in a directory last. */
+/** Makes changes to a directory's entries durable. */
 async function syncDirectory(path: string): Promise<void> {
   const directory = await open(path, 'r')
   try {

@@ -5,12 +5,12 @@ import { pathToFileURL } from 'node:url'
 import type { Plugin } from '../../overlay/contract/index.ts'
 import { RoostError } from '../../overlay/index.ts'
 
-/** Doors of the plugins that come with roost, by name. */
+/** Loaders for the built-in plugins, by name. */
 export type BuiltInPlugins = Readonly<Record<string, () => Promise<Plugin>>>
 
 /**
- * A plugin by the name that the configuration gives: a built-in one, or a package, looked for where roost is installed and
- * then from `searchDirs`. Rejects with `PLUGIN_FAILED` where it is missing, does not load, or exports no plugin.
+ * Loads a built-in plugin or a plugin package. Packages are resolved from roost's installation, then from `searchDirs`.
+ * Rejects with `PLUGIN_FAILED` if the package is missing, fails to load or exports no plugin.
  */
 export async function loadPlugin(
   name: string,
@@ -25,14 +25,14 @@ export async function loadPlugin(
   } catch (cause) {
     throw new RoostError(
       'PLUGIN_FAILED',
-      `the package ${name} does not load: ${cause instanceof Error ? cause.message : String(cause)}`,
+      `failed to load package ${name}: ${cause instanceof Error ? cause.message : String(cause)}`,
       { cause },
     )
   }
   if (!isPlugin(loaded['plugin']))
     throw new RoostError(
       'PLUGIN_FAILED',
-      `the package ${name} exports no \`plugin\` with a name, a version, needs, provides and start()`,
+      `package ${name} must export a \`plugin\` with name, version, needs, provides and start()`,
     )
   return loaded['plugin']
 }
@@ -45,8 +45,8 @@ function resolvePackage(name: string, searchDirs: readonly string[]): string {
     const entry = importEntry(manifest.exports) ?? (typeof manifest.main === 'string' ? manifest.main : 'index.js')
     return join(dirname(manifestPath), entry)
   }
-  throw new RoostError('PLUGIN_FAILED', `no plugin and no package is called ${name}`, {
-    hint: `install it beside roost: npm install ${name}`,
+  throw new RoostError('PLUGIN_FAILED', `cannot find a plugin or package named ${name}`, {
+    hint: `install it next to roost: npm install ${name}`,
   })
 }
 
@@ -58,7 +58,10 @@ function packageManifest(name: string, base: string): string | undefined {
   }
 }
 
-/** What `import` of the bare package name gives, out of its `exports` (Node.js documentation, Packages, conditional exports). */
+/**
+ * Returns the entry point that `exports` defines for importing the package (Node.js documentation, "Conditional
+ * exports").
+ */
 function importEntry(exports: unknown): string | undefined {
   if (typeof exports === 'string') return exports
   if (typeof exports !== 'object' || exports === null) return undefined

@@ -1,13 +1,13 @@
 import type { Plugin } from '../../overlay/contract/index.ts'
 
 export interface PluginOrder {
-  /** Each after all that it needs, and after what it uses where that can be; otherwise in the order given. */
+  /** The start order. A plugin follows its `needs` and, if possible, its `uses`. Otherwise the input order is kept. */
   readonly ordered: readonly Plugin[]
-  /** Those that can never start, and why. */
+  /** The plugins that can never start, with the reasons. */
   readonly impossible: readonly { readonly plugin: Plugin; readonly reason: string }[]
 }
 
-/** Puts plugins in an order in which everyone finds what it needs (Kahn's algorithm, stable). */
+/** Sorts plugins by their dependencies, using a stable variant of Kahn's algorithm. */
 export function orderByNeeds(plugins: readonly Plugin[]): PluginOrder {
   const impossible: { plugin: Plugin; reason: string }[] = []
   const names = new Set<string>()
@@ -16,10 +16,10 @@ export function orderByNeeds(plugins: readonly Plugin[]): PluginOrder {
   for (const plugin of plugins) {
     const duplicate = plugin.provides.find((service) => provided.has(service))
     if (!PLUGIN_NAME.test(plugin.name))
-      impossible.push({ plugin, reason: 'a name is lower-case letters, digits and hyphens' })
-    else if (names.has(plugin.name)) impossible.push({ plugin, reason: 'another plugin has this name' })
+      impossible.push({ plugin, reason: 'a plugin name may contain only lower-case letters, digits and hyphens' })
+    else if (names.has(plugin.name)) impossible.push({ plugin, reason: 'another plugin has the same name' })
     else if (duplicate !== undefined)
-      impossible.push({ plugin, reason: `${provided.get(duplicate)} provides ${duplicate} already` })
+      impossible.push({ plugin, reason: `${provided.get(duplicate)} already provides ${duplicate}` })
     else {
       names.add(plugin.name)
       for (const service of plugin.provides) provided.set(service, plugin.name)
@@ -43,7 +43,7 @@ export function orderByNeeds(plugins: readonly Plugin[]): PluginOrder {
     impossible.push({
       plugin,
       reason: provider
-        ? `it needs ${need} of ${provider}, which cannot start before it`
+        ? `it needs ${need} from ${provider}, which cannot start before it`
         : `it needs ${need}, which no plugin provides`,
     })
   }

@@ -3,7 +3,7 @@ import { asRoostError, RoostError } from '../../overlay/index.ts'
 import { orderByNeeds } from './order.ts'
 import { describeUnknownSettings } from './unknown-settings.ts'
 
-/** How long a plugin may take to start or to stop before the daemon goes on without it. */
+/** How long a plugin may take to start before the daemon continues without it. */
 export const PLUGIN_START_MS_MAX = 30_000
 export const PLUGIN_STOP_MS_MAX = 10_000
 
@@ -16,13 +16,13 @@ export interface PluginState {
   readonly warnings?: string[]
 }
 
-/** A plugin's `Host`, and how to take back everything that was mounted through it. */
+/** A plugin's `Host`, with a function that undoes everything registered through it. */
 export interface HostLease {
   readonly host: Host
   release(): Promise<void>
 }
 
-/** Makes the host of one plugin; `service` looks up what plugins started before it provide. */
+/** Creates the host for one plugin. `service` looks up the services of plugins that started earlier. */
 export type MakeHost = (plugin: Plugin, service: (name: string) => unknown) => Promise<HostLease>
 
 interface Entry {
@@ -35,9 +35,8 @@ interface Entry {
 }
 
 /**
- * Runs plugins. They start in the order of their needs and stop in reverse, also those that started before another one
- * failed. A plugin that throws, or takes too long, or needs what nobody provides is `failed` with its error, and what it
- * had mounted is taken back; the others and the daemon go on.
+ * Starts plugins in dependency order and stops them in reverse. A plugin that throws, times out or lacks a dependency
+ * is marked `failed`, and its registrations are undone. The daemon and the other plugins keep running.
  */
 export class PluginHost {
   readonly #makeHost: MakeHost
@@ -50,7 +49,7 @@ export class PluginHost {
     this.#log = dependencies.log
   }
 
-  /** Starts them all. Never rejects: what failed is told by `states`. */
+  /** Starts all plugins. Never rejects; failures are reported by `states`. */
   async start(plugins: readonly Plugin[]): Promise<void> {
     const { ordered, impossible } = orderByNeeds(plugins)
     for (const { plugin, reason } of impossible) {
@@ -64,7 +63,7 @@ export class PluginHost {
     for (const plugin of ordered) await this.#startOne(plugin)
   }
 
-  /** Tells all that the daemon is about to end. */
+  /** Notifies all plugins that the daemon is about to stop. */
   drain(): void {
     for (const { name, running } of this.all()) {
       try {
@@ -75,7 +74,7 @@ export class PluginHost {
     }
   }
 
-  /** Stops what runs, last started first. A plugin that fails to stop is logged and left. */
+  /** Stops the running plugins in reverse start order. Failures are logged and skipped. */
   async stop(): Promise<void> {
     for (const entry of [...this.#entries].reverse()) {
       if (entry.state !== 'running') continue
@@ -97,17 +96,17 @@ export class PluginHost {
     }))
   }
 
-  /** The plugin as it runs; undefined where none of this name does. */
+  /** Returns the running plugin with this name, if any. */
   running(name: string): RunningPlugin | undefined {
     return this.#entries.find((entry) => entry.plugin.name === name && entry.state === 'running')?.running
   }
 
-  /** What keeps the plugin from running; undefined where it runs or is not known. */
+  /** Returns the error of a failed plugin, or undefined if it is running or unknown. */
   failure(name: string): RoostError | undefined {
     return this.#entries.find((entry) => entry.plugin.name === name && entry.state === 'failed')?.error
   }
 
-  /** Every plugin that runs. */
+  /** Returns all running plugins. */
   all(): readonly { readonly name: string; readonly running: RunningPlugin }[] {
     return this.#entries.flatMap(({ plugin, state, running }) =>
       state === 'running' ? [{ name: plugin.name, running: running! }] : [],
@@ -128,7 +127,7 @@ export class PluginHost {
       const missingService = plugin.provides.find((name) => !Object.hasOwn(running.services ?? {}, name))
       if (missingService !== undefined) {
         await this.#guard(entry, () => running.stop())
-        throw new RoostError('PLUGIN_FAILED', `${plugin.name} promises the service ${missingService} and does not provide it`)
+        throw new RoostError('PLUGIN_FAILED', `${plugin.name} declares the service ${missingService} but does not provide it`)
       }
       for (const name of plugin.provides) this.#services.set(name, running.services![name])
       entry.running = running
@@ -143,11 +142,11 @@ export class PluginHost {
 
   #service(plugin: Plugin, name: string): unknown {
     if (![...plugin.needs, ...(plugin.uses ?? [])].includes(name))
-      throw new RoostError('PLUGIN_FAILED', `${plugin.name} asks for the service ${name}, which is not among its needs`)
+      throw new RoostError('PLUGIN_FAILED', `${plugin.name} requested the service ${name} without declaring it in needs or uses`)
     return this.#services.get(name)
   }
 
-  /** What goes wrong while stopping is the plugin's error and keeps nobody else from stopping. */
+  /** Runs a shutdown step and records its error on the plugin, so that other plugins still stop. */
   async #guard(entry: Entry, action: () => Promise<void>): Promise<void> {
     try {
       await action()
@@ -158,7 +157,7 @@ export class PluginHost {
   }
 }
 
-/** A plugin that starts after its time has run out is stopped again. */
+/** Starts a plugin with a timeout. If it finishes starting after the timeout, it is stopped again. */
 async function startWithin(plugin: Plugin, host: Host): Promise<RunningPlugin> {
   const starting = Promise.resolve().then(() => plugin.start(host))
   try {

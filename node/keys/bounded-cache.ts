@@ -1,4 +1,4 @@
-/** A map that forgets what was asked for longest ago when it is full. */
+/** A fixed-size map that evicts the least recently used entry. */
 export class BoundedCache<Key, Value> {
   readonly #countMax: number
   readonly #entries = new Map<Key, Value>()

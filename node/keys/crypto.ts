@@ -7,17 +7,21 @@ import { importPublicKey } from './key.ts'
 import type { Key } from './key.ts'
 import { publicKeyOf } from './peer-id.ts'
 
-/** Imported public keys; a key imported anew costs as much as half a verification. */
+/** The size of the cache of imported public keys. An import costs half as much as a verification. */
 const PUBLIC_KEY_COUNT_MAX = 4_096
 
-/** Signatures that were found good: a request is checked at each step of its way, and that of an array for each element. */
+/**
+ * The size of the cache of valid signatures. A request may be verified repeatedly, for example once per array element.
+ */
 const VERIFIED_COUNT_MAX = 512
 const SIGNATURE_BYTES = 64
 
 /**
- * The daemon's hashes and signatures: SHA-256 and ed25519 over canonical CBOR. What is signed is the CBOR of
- * `['roost', context, value]`: one item, in which context and value cannot be taken apart differently. Its first byte, 0x83,
- * keeps it from passing for what else the same key signs: certificates begin with 0x30, libp2p's handshakes with letters.
+ * Implements hashing and signing with SHA-256 and ed25519 over canonical CBOR.
+ *
+ * A signature covers the CBOR of `['roost', context, value]`, so the boundary between context and value is unambiguous.
+ * Its first byte, 0x83, separates it from everything else that the key signs: certificates start with 0x30, and libp2p
+ * handshakes with letters.
  */
 export function createCrypto(key: Key): Crypto {
   const publicKeys = new BoundedCache<PeerId, KeyObject>(PUBLIC_KEY_COUNT_MAX)
@@ -39,13 +43,13 @@ export function createCrypto(key: Key): Crypto {
         const publicKey = imported(signer)
         if (publicKey === undefined || signature.length !== SIGNATURE_BYTES) return false
         const bytes = bytesToSign(context, value)
-        // With a signature of one length nothing else has these bytes.
+        // The concatenation is unambiguous because signatures have a fixed length.
         const name = signer + hash('sha256', Buffer.concat([signature, bytes]), 'base64')
         const isGood = verified.get(name) ?? verify(null, bytes, publicKey, signature)
         if (isGood) verified.set(name, true)
         return isGood
       } catch {
-        // A point that is none, a value that has no bytes.
+        // The key is not a valid curve point, or the value cannot be encoded.
         return false
       }
     },

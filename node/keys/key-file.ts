@@ -5,12 +5,13 @@ import { createFileAtomic, makePrivateDirectory, mapDiskError } from '../data/in
 import { generateKey, keyFromPem, pemOf } from './key.ts'
 import type { Key } from './key.ts'
 
-/** A key file of ours has about 120 bytes. */
+/** The size limit for a key file. A real one has about 120 bytes. */
 const KEY_FILE_BYTES_MAX = 4_096
 
 /**
- * The key in this file, made (0600) where there is no file; one that exists is never written to. Of two processes that make
- * it at once both get the same key. Fails with `KEY_INVALID` where the file is damaged or readable by others, and as `mapDiskError` says.
+ * Loads a key, creating the file with mode 0600 if it is missing. An existing file is never overwritten, and processes
+ * that race get the same key. Throws `KEY_INVALID` if the file is corrupt or accessible to other users, and the errors
+ * of `mapDiskError`.
  */
 export async function loadOrCreateKey(path: string): Promise<Key> {
   const existing = loadKey(path)
@@ -19,24 +20,27 @@ export async function loadOrCreateKey(path: string): Promise<Key> {
   const key = generateKey()
   if (await createFileAtomic(path, pemOf(key), { mode: 0o600 })) return key
   const other = loadKey(path)
-  if (other === undefined) throw new RoostError('KEY_INVALID', `the key file ${path} came and went`)
+  if (other === undefined) throw new RoostError('KEY_INVALID', `key file ${path} was removed while it was being created`)
   return other
 }
 
-/** The key in this file; undefined where there is no file. Fails like `loadOrCreateKey`. */
+/** Loads a key, or returns undefined if the file is missing. Throws the same errors as `loadOrCreateKey`. */
 export function loadKey(path: string): Key | undefined {
   const text = readPrivateFile(path, KEY_FILE_BYTES_MAX)
   if (text === undefined) return undefined
   const key = keyFromPem(text.toString('latin1'))
   if (key === undefined)
-    throw new RoostError('KEY_INVALID', `the key file ${path} is damaged: it holds no ed25519 key in PKCS #8`, {
+    throw new RoostError('KEY_INVALID', `key file ${path} is damaged: expected an ed25519 key in PKCS #8 format`, {
       data: { path },
-      hint: 'restore it from a backup; to begin anew with another identity, move it away',
+      hint: 'restore it from a backup, or move it away to start with a new identity',
     })
   return key
 }
 
-/** The bytes of a file that must be its owner's alone; undefined where there is none. By this thread: to start others takes a command longer. */
+/**
+ * Reads a file that only its owner may access, or returns undefined if it is missing. The read is synchronous, because
+ * starting the thread pool would slow down the CLI.
+ */
 export function readPrivateFile(path: string, bytesMax: number): Buffer | undefined {
   let file
   try {
@@ -46,19 +50,19 @@ export function readPrivateFile(path: string, bytesMax: number): Buffer | undefi
     throw unreadable(path, error)
   }
   try {
-    // Asked of the open file, not of the path, so that what is checked is what is read.
+    // Check the open file rather than the path, so that it cannot be swapped before the read.
     const { mode, size } = fstatSync(file)
     if ((mode & 0o077) !== 0)
       throw new RoostError(
         'KEY_INVALID',
-        `the key file ${path} can be read or changed by others (mode ${octal(mode)})`,
+        `key file ${path} is accessible to other users (mode ${octal(mode)})`,
         {
           data: { path },
-          hint: `\`chmod 600 ${path}\`; if others may have read it, move it away and join again`,
+          hint: `run \`chmod 600 ${path}\`; if another user may have read the key, move it away and join again`,
         },
       )
     if (size > bytesMax)
-      throw new RoostError('KEY_INVALID', `${path} is no key file: it has ${size} bytes`, { data: { path } })
+      throw new RoostError('KEY_INVALID', `${path} is too large to be a key file (${size} bytes)`, { data: { path } })
     return readFileSync(file)
   } catch (error) {
     throw error instanceof RoostError ? error : unreadable(path, error)
@@ -70,10 +74,10 @@ export function readPrivateFile(path: string, bytesMax: number): Buffer | undefi
 function unreadable(path: string, error: unknown): RoostError {
   const errno = (error as NodeJS.ErrnoException).code
   if (errno === 'EACCES' || errno === 'EPERM' || errno === 'EISDIR')
-    return new RoostError('KEY_INVALID', `the key file ${path} cannot be read (${errno})`, {
+    return new RoostError('KEY_INVALID', `cannot read key file ${path} (${errno})`, {
       cause: error,
       data: { path },
-      hint: 'check who owns it, and that it is a file',
+      hint: 'check that it is a regular file and that you own it',
     })
   return mapDiskError(error, path)
 }

@@ -5,12 +5,12 @@ import { peerIdOf } from './peer-id.ts'
 
 /** An ed25519 key (RFC 8032) of a node, a user or an authority. */
 export interface Key {
-  /** Its name: the peer id of its public half. */
+  /** The peer id derived from the public key. */
   readonly id: PeerId
-  /** 32 bytes. */
+  /** The raw 32-byte public key. */
   readonly publicKey: Uint8Array
   readonly privateKey: KeyObject
-  /** The signature over these very bytes, 64 bytes. */
+  /** Returns the 64-byte signature of exactly these bytes. */
   sign(bytes: Uint8Array): Uint8Array
 }
 
@@ -18,7 +18,7 @@ export function generateKey(): Key {
   return keyFrom(generateKeyPairSync('ed25519').privateKey)
 }
 
-/** The key in a PKCS #8 PEM text (RFC 8410), as `pemOf` writes it; undefined where it holds no ed25519 private key. */
+/** Parses a PKCS #8 PEM key (RFC 8410) as written by `pemOf`. Returns undefined unless it is an ed25519 private key. */
 export function keyFromPem(pem: string): Key | undefined {
   try {
     const privateKey = createPrivateKey({ key: pem, format: 'pem' })
@@ -32,24 +32,24 @@ export function pemOf(key: Key): string {
   return key.privateKey.export({ format: 'pem', type: 'pkcs8' }) as string
 }
 
-/** Seed and public key, 64 bytes: the raw form that libp2p takes. */
+/** Returns the 64-byte form that libp2p expects: the seed followed by the public key. */
 export function rawPrivateKey(key: Key): Uint8Array {
   const seed = Buffer.from(key.privateKey.export({ format: 'jwk' }).d!, 'base64url')
   return Uint8Array.from([...seed, ...key.publicKey])
 }
 
-/** The raw 32 bytes of an ed25519 public key; undefined for a key of another kind. */
+/** Returns the raw 32 bytes of an ed25519 public key, or undefined for other key types. */
 export function rawPublicKey(publicKey: KeyObject): Uint8Array | undefined {
   if (publicKey.asymmetricKeyType !== 'ed25519') return undefined
   return Uint8Array.from(Buffer.from(publicKey.export({ format: 'jwk' }).x!, 'base64url'))
 }
 
-/** An ed25519 public key from its raw 32 bytes. */
+/** Imports a raw 32-byte ed25519 public key. */
 export function importPublicKey(raw: Uint8Array): KeyObject {
   return createPublicKey({ key: spkiOf(raw), format: 'der', type: 'spki' })
 }
 
-/** DER of the SubjectPublicKeyInfo of a raw ed25519 public key (RFC 8410): what a fingerprint is taken of. */
+/** Returns the DER SubjectPublicKeyInfo (RFC 8410) of a raw ed25519 public key. Fingerprints are computed over it. */
 export function spkiOf(raw: Uint8Array): Buffer {
   return Buffer.concat([SPKI_PREFIX, raw])
 }

@@ -5,12 +5,12 @@ import { steadyClock } from '../clock/index.ts'
 import { createCrypto } from './crypto.ts'
 import type { Key } from './key.ts'
 
-/** Numbers drawn from the system at once; one call costs as much as some hundred numbers. */
+/** How many random numbers are fetched at once. The overhead of a call equals a few hundred numbers. */
 const POOL_COUNT = 1_024
 
 /**
- * Chance from the system's own generator. A seeded one of 32 bits would do for balance, but peers that watch what we draw could
- * find the seed and know whom we will gossip with next.
+ * Returns a random source backed by the system's secure generator. A 32-bit seeded generator would balance load just as
+ * well, but peers could recover its seed and predict our gossip partners.
  */
 export function systemRng(): Rng {
   const pool = new Uint32Array(POOL_COUNT)
@@ -24,7 +24,7 @@ export function systemRng(): Rng {
   })
 }
 
-/** The real world, for the holder of this key. */
+/** Creates the runtime with the real clock, random source and cryptography for a key. */
 export function createRuntime(key: Key): Runtime {
   return {
     self: key.id,

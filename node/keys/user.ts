@@ -11,11 +11,11 @@ import { loadOrCreateKey } from './key-file.ts'
 import type { Key } from './key.ts'
 
 /**
- * A user on this machine: `user.key` in the configuration directory, and beside it `certificates/<fingerprint>.crt`, which
- * says for each grid that the user is a member. It is all that the command line needs to sign.
+ * A local user's identity, which is all that the CLI needs to sign requests. It consists of `user.key` in the
+ * configuration directory and one `certificates/<fingerprint>.crt` for each grid.
  */
 export interface User {
-  /** The peer id form of the user's public key. */
+  /** The user's public key, encoded as a peer id. */
   readonly id: PeerId
   readonly directory: string
   readonly key: Key
@@ -25,15 +25,18 @@ export interface User {
 const KEY_FILE = 'user.key'
 const CERTIFICATES = 'certificates'
 
-/** The user of this configuration directory; the key is made on first use. Fails like `loadOrCreateKey`. */
+/**
+ * Opens the identity in a configuration directory, creating the key on first use. Throws the errors of
+ * `loadOrCreateKey`.
+ */
 export async function openUser(directory: string = configDirectoryPath()): Promise<User> {
   const key = await loadOrCreateKey(join(directory, KEY_FILE))
   return { id: key.id, directory, key, crypto: createCrypto(key) }
 }
 
 /**
- * Signs that the user wants `action` with `body`, for the grid of this fingerprint. Fails with `NOT_MEMBER` where the user
- * has no certificate of it. Whether that has expired is for the nodes to say.
+ * Signs a request for the grid with this fingerprint. Throws `NOT_MEMBER` if the user has no certificate for it. Expiry
+ * is checked by the receiving node.
  */
 export async function signStatement(
   user: User,
@@ -57,7 +60,7 @@ export async function signStatement(
   return signWith(statement, { fingerprint, signer: user.id, certificate }, user.crypto)
 }
 
-/** DER of the user's certificate for a grid; undefined where there is none. */
+/** Returns the user's DER certificate for a grid, or undefined if there is none. */
 export function loadMemberCertificate(user: User, fingerprint: string): Uint8Array | undefined {
   const path = certificatePath(user, fingerprint)
   try {
@@ -74,7 +77,7 @@ export async function storeMemberCertificate(user: User, fingerprint: string, ce
   await writeFileAtomic(certificatePath(user, fingerprint), certificate, { mode: 0o600 })
 }
 
-/** Forgets the membership; a certificate that is not there is no error. */
+/** Deletes the user's certificate for a grid, if it exists. */
 export async function removeMemberCertificate(user: User, fingerprint: string): Promise<void> {
   const path = certificatePath(user, fingerprint)
   await rm(path, { force: true }).catch((error: unknown) => {
@@ -82,7 +85,7 @@ export async function removeMemberCertificate(user: User, fingerprint: string): 
   })
 }
 
-/** Fingerprints of the grids that the user has a certificate for. */
+/** Returns the fingerprints of the grids for which the user has a certificate. */
 export async function membershipsOf(user: User): Promise<string[]> {
   const names = await readdir(join(user.directory, CERTIFICATES)).catch(() => [])
   return names.filter((name) => /^[0-9a-f]{64}\.crt$/.test(name)).map((name) => name.slice(0, 64))
@@ -90,6 +93,6 @@ export async function membershipsOf(user: User): Promise<string[]> {
 
 function certificatePath(user: User, fingerprint: string): string {
   if (!/^[0-9a-f]{64}$/.test(fingerprint))
-    throw new RoostError('USAGE', `not the fingerprint of a grid: ${fingerprint}`)
+    throw new RoostError('USAGE', `invalid grid fingerprint: ${fingerprint}`)
   return join(user.directory, CERTIFICATES, `${fingerprint}.crt`)
 }

@@ -4,13 +4,13 @@ import type { Attributes } from '../../overlay/index.ts'
 import { measureFreeMemory } from './free-memory.ts'
 
 export interface DynamicOptions {
-  /** Where sandboxes live; it exists. */
+  /** An existing directory on the disk that holds the sandboxes. */
   readonly dataDir: string
-  /** Whether the node takes work. */
+  /** Whether the node accepts work. */
   readonly production: boolean
 }
 
-/** What this machine has to give just now. A few system calls, so that it can be measured anew for each query. */
+/** Measures the machine's current load and free resources. It is cheap enough to run for every query. */
 export function measureDynamic({ dataDir, production }: DynamicOptions): Attributes {
   const disk = statfsSync(dataDir)
   return {

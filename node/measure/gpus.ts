@@ -4,16 +4,19 @@ import { run } from './run.ts'
 export interface Gpus {
   Gpus: number
   GpuModel?: string
-  /** Bytes of one. */
+  /** The memory of one GPU, in bytes. */
   GpuMemory?: number
 }
 
-/** How long the driver's own tool may think; on a busy machine it takes a second. */
+/** The timeout for nvidia-smi, which takes about 1 s on a busy machine. */
 const NVIDIA_MS_MAX = 3_000
 
 const AMD_VENDOR = '0x1002'
 
-/** Graphics processors by their drivers: NVIDIA's tool tells of memory, its directory in /proc of models; AMD's is in /sys. */
+/**
+ * Detects GPUs. NVIDIA cards are read with nvidia-smi, or from /proc without their memory size. AMD cards are read from
+ * /sys.
+ */
 export async function measureGpus(): Promise<Gpus> {
   const boards = await nvidiaBoards()
   if (boards.length > 0) return (await askNvidia()) ?? (await readNvidia(boards))

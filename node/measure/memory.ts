@@ -1,7 +1,7 @@
 import { totalmem } from 'node:os'
 import { readSystemFile } from './system-file.ts'
 
-/** Bytes of memory, and with swap, that this process may use: what its cgroup allows where that is less than the machine's. */
+/** Returns the bytes of memory available to this process, without and with swap, capped by its cgroup. */
 export function measureMemory(): { Memory: number; VirtualMemory: number } {
   const constrained = process.constrainedMemory()
   const memory = constrained > 0 ? Math.min(constrained, totalmem()) : totalmem()
@@ -13,7 +13,7 @@ function swapBytes(): number {
   return match ? Number(match[1]) * 1024 : 0
 }
 
-/** cgroup v2 as a container sees its own: `max`, or bytes. */
+/** Returns the cgroup v2 swap limit as seen from inside a container. */
 function cgroupSwapBytes(): number {
   const limit = readSystemFile('/sys/fs/cgroup/memory.swap.max').trim() || 'max'
   return limit === 'max' ? Infinity : Number(limit)

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { arch, availableParallelism, cpus } from 'node:os'
 
-/** JSDL 1.0 (GFD.136), section 5.2.1: ProcessorArchitectureEnumeration. It has one word for all of ARM. */
+/** JSDL 1.0 (GFD.136), section 5.2.1: ProcessorArchitectureEnumeration. It has a single value for all ARM variants. */
 const JSDL_ARCHITECTURES: Readonly<Partial<Record<NodeJS.Architecture, string>>> = {
   x64: 'x86_64',
   ia32: 'x86_32',
@@ -12,7 +12,7 @@ const JSDL_ARCHITECTURES: Readonly<Partial<Record<NodeJS.Architecture, string>>>
   mipsel: 'mips',
 }
 
-/** `Cores` counts what this process may run on: its affinity and its cgroup's share, not all that the machine has. */
+/** Describes the processors. `Cores` respects this process's CPU affinity and cgroup quota. */
 export function measureProcessors(): {
   Cores: number
   CpuSpeed?: number
@@ -30,7 +30,7 @@ export function measureProcessors(): {
   }
 }
 
-/** The speed that the processor can run at. What `os.cpus` tells is the speed of this moment. */
+/** Returns the maximum clock speed. `os.cpus` reports only the current one. */
 function fastestMhz(): number | undefined {
   try {
     return Number(readFileSync('/sys/devices/system/cpu/cpu0/cpufreq/cpuinfo_max_freq', 'utf8')) / 1000

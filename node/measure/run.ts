@@ -1,9 +1,9 @@
 import { execFile } from 'node:child_process'
 
-/** A program that tells more than this about itself is cut off. */
+/** A program that prints more than this is killed. */
 const OUTPUT_BYTES_MAX = 65_536
 
-/** What a program prints, on either stream; undefined where it is missing, fails or takes too long. */
+/** Runs a program and returns its stdout and stderr, or undefined if it is missing, fails or times out. */
 export function run(
   program: string,
   args: readonly string[],

@@ -2,16 +2,18 @@ import { access, constants, stat } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { run } from './run.ts'
 
-/** All programs together; one that has not told its version by then is offered without. */
+/** The time budget for all programs. Those that have not answered by then are listed without a version. */
 export const SOFTWARE_MS_MAX = 3_000
 
-/** One program. Most answer within 50 ms. */
+/** The timeout for one program. Most answer within 50 ms. */
 const PROGRAM_MS_MAX = 1_500
 
-/** Asked at the same time: more would make a small machine slow to start. */
+/** How many programs run concurrently. More would slow down start-up on a small machine. */
 const CONCURRENCY = 2
 
-/** How to ask, where `--version` is not the way. Undefined: asking is expensive, so the name must do. */
+/**
+ * Arguments for programs that do not use `--version`. Undefined skips the version because the program is slow to start.
+ */
 const VERSION_ARGUMENTS: Readonly<Record<string, readonly string[] | undefined>> = {
   java: ['-version'],
   go: ['version'],
@@ -22,12 +24,12 @@ const VERSION_ARGUMENTS: Readonly<Record<string, readonly string[] | undefined>>
   apptainer: undefined,
 }
 
-/** What a program is also called, so that a query need not know which file it is. */
+/** Aliases, so that a query does not need the executable's exact name. */
 const ALIASES: Readonly<Record<string, string>> = { python3: 'python', rustc: 'rust', mpirun: 'mpi' }
 
 /**
- * The programs that are there, as the attribute `Software` has them: each as `name`, and as `name/version` where it tells
- * one. `wanted` are names to look for on `path` (colon-separated), or paths of their own.
+ * Returns the `Software` attribute: each installed program as `name`, and as `name/version` if it reports a version.
+ * `wanted` holds paths, or names to find on the colon-separated `path`.
  */
 export async function measureSoftware(wanted: readonly string[], path: string): Promise<readonly string[]> {
   const deadlineMs = performance.now() + SOFTWARE_MS_MAX
@@ -53,7 +55,7 @@ async function describeProgram(wanted: string, path: string, deadlineMs: number)
   return version === undefined ? names : names.flatMap((name) => [name, `${name}/${version}`])
 }
 
-/** The first thing in the output that looks like a version: numbers with a dot between them. */
+/** Returns the first dotted version number in a program's output. */
 function versionIn(output: string): string | undefined {
   return /(?<![\w.])[vV]?(?:go)?(\d+(?:\.\d+)+)/.exec(output)?.[1]?.slice(0, 32)
 }

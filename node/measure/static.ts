@@ -7,18 +7,17 @@ import { measureProcessors } from './processors.ts'
 import { measureSoftware } from './software.ts'
 
 export interface StaticOptions {
-  /** Where sandboxes live; it exists. */
+  /** An existing directory on the disk that holds the sandboxes. */
   readonly dataDir: string
-  /** Programs to look for: a name on the PATH, or a path. */
+  /** Programs to look for, as paths or as names on the PATH. */
   readonly software: readonly string[]
-  /** What the operator says, `Site`, `Country` and `Zone` among it. It comes before what is measured. */
+  /** The operator's labels, such as `Site`, `Country` and `Zone`. They override measurements. */
   readonly labels: Attributes
 }
 
 /**
- * What this machine is: the static attributes of the design's table that can be told here. What cannot be told is left
- * out, so that a query finds it `undefined` and not wrong. Takes as long as the programs asked for their versions, at
- * most `SOFTWARE_MS_MAX`.
+ * Measures the machine's static attributes. Those that cannot be determined are omitted, so queries see `undefined`
+ * rather than a wrong value. The duration is dominated by the version checks, which take at most `SOFTWARE_MS_MAX`.
  */
 export async function measureStatic(options: StaticOptions): Promise<Attributes> {
   const [software, gpus, disk] = await Promise.all([
@@ -37,7 +36,7 @@ export async function measureStatic(options: StaticOptions): Promise<Attributes>
   return withLabels(measured, options.labels)
 }
 
-/** Attributes with the operator's labels over them. Names are the same whatever their case; the label's spelling stays. */
+/** Overrides attributes with labels. Names match case-insensitively, and the label's spelling is kept. */
 export function withLabels(attributes: Attributes, labels: Attributes): Attributes {
   const named = new Set(Object.keys(labels).map((name) => name.toLowerCase()))
   const kept: Record<string, AttributeValue> = {}

@@ -46,19 +46,19 @@ import { makeGridNode, startGridNode, type GridNode, type GridNodeDependencies }
 import { GossipEvents, guardPubsub } from './pubsub/index.ts'
 import { Reachability } from './nat/index.ts'
 
-/** Streams of the grid's protocol that one connection may have: one is used, and another while it is being replaced. */
+/** The maximum number of grid streams per connection. One is in use, and a second exists while it is being replaced. */
 const GRID_STREAMS_COUNT_MAX = 4
-/** One request, one reply, and perhaps another try. */
+/** A join needs one stream, and another for a retry. */
 const JOIN_STREAMS_COUNT_MAX = 2
 /**
- * When kad-dht's table is filled by asking around, by number of admitted peers: left to itself it stays near empty for minutes. Each
- * asking also starts a timer in kad-dht that never ends, so there are only these.
+ * The admitted peer counts at which kad-dht's routing table is refreshed. Without a refresh it stays almost empty for
+ * minutes. Each refresh leaks a repeating timer in kad-dht, so there are only two.
  */
 const REFRESH_AT_PEERS_COUNTS: readonly number[] = [1, 64]
 
 /**
- * Starts this node on the network. Rejects with `PORT_TAKEN`, `ADDRESS_UNAVAILABLE` or `STORE_FAILED`, and then nothing of it is left
- * running.
+ * Creates and starts the network. Rejects with `PORT_TAKEN`, `ADDRESS_UNAVAILABLE` or `STORE_FAILED`, and leaves
+ * nothing running in that case.
  */
 export async function createNetwork(options: NetworkOptions, dependencies: NetworkDependencies): Promise<Network> {
   const counters = new Counters()
@@ -72,14 +72,14 @@ export async function createNetwork(options: NetworkOptions, dependencies: Netwo
   const versions = new Versions({
     nowMs: () => runtime.nowMs,
     onMismatch: ({ peer, ours, theirs }) =>
-      log.warn({ peer, ours, theirs }, 'a peer speaks other versions of a protocol'),
+      log.warn({ peer, ours, theirs }, 'no protocol version in common with a peer'),
   })
   const gate = new Gate({ log, counters, versions, admission: scorer.before(admission) })
   const subnets = new Subnets(() => runtime.nowMs)
   const node = await makeNode(options, dependencies, {
     gate,
     counters,
-    // Nobody asks before the node has started.
+    // Only called after the node has started, when `network` is defined.
     isReachable: () => network.isReachable,
     isNear: (host) => subnets.isNear(host),
   })
@@ -106,7 +106,7 @@ async function makeNode(
     })
   } catch (cause) {
     if (typeof options.store !== 'string') throw cause
-    throw new RoostError('STORE_FAILED', `the database in ${options.store} cannot be opened`, { cause })
+    throw new RoostError('STORE_FAILED', `cannot open the database in ${options.store}`, { cause })
   }
 }
 
@@ -150,7 +150,7 @@ class Libp2pNetwork implements Network {
     const { libp2p, records } = node
     const { dht, pubsub } = libp2p.services
     const { self, crypto } = runtime
-    assert.equal(libp2p.peerId.toString(), self, 'the key is not the one of the runtime')
+    assert.equal(libp2p.peerId.toString(), self, 'the private key does not match runtime.self')
     this.self = self
     this.runtime = runtime
     this.#node = node
@@ -209,7 +209,7 @@ class Libp2pNetwork implements Network {
       nowMs: () => runtime.nowMs,
       wallMs: () => runtime.wallMs,
       onWake: (sleptMs) => {
-        log.info({ sleptMs }, 'this machine slept')
+        log.info({ sleptMs }, 'resumed after a suspend')
         this.#recheckConnections()
       },
     })
@@ -221,7 +221,7 @@ class Libp2pNetwork implements Network {
     const streams = (count: number) => ({
       maxInboundStreams: count,
       maxOutboundStreams: count,
-      // A relayed connection is one like any other, and passes the same gate.
+      // Relayed connections are treated like direct ones and pass the same gate.
       runOnLimitedConnection: true,
     })
     await libp2p.handle(JOIN_PROTOCOL, (stream, connection) => void this.#joinServer.answer(stream, connection), {
@@ -281,7 +281,7 @@ class Libp2pNetwork implements Network {
 
   know(peer: PeerId, addresses: readonly string[]): void {
     if (peer === this.self || !this.#dialer.know(peer, addresses)) return
-    // Who has moved is not where the connection leads.
+    // The peer has moved, so its existing connections may be dead.
     void this.#keepalive.ping(this.#connectionsWith(peer), MOVED_TIMEOUT_MS)
   }
 
@@ -351,7 +351,7 @@ class Libp2pNetwork implements Network {
 
   async openTunnel(peer: PeerId, request: Plain, signal: AbortSignal): Promise<Duplex> {
     const { stream } = await this.#dialer.open(peer, TUNNEL_PROTOCOL, TUNNELS_PER_PEER_MAX)
-    const abort = (): void => stream.abort(new Error('given up'))
+    const abort = (): void => stream.abort(new Error('cancelled'))
     if (signal.aborted) abort()
     signal.addEventListener('abort', abort, { once: true })
     try {
@@ -419,7 +419,7 @@ class Libp2pNetwork implements Network {
     await this.#node.closeStore()
   }
 
-  /** After sleep, or in another place: connections from before are most likely dead, and relays may be had again. */
+  /** Pings all connections and retries relays after a suspend or a network change, when most connections are dead. */
   #recheckConnections(): void {
     this.#reachability.retryRelays()
     void this.#keepalive.ping(this.#node.libp2p.getConnections(), MOVED_TIMEOUT_MS)

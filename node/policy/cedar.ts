@@ -2,21 +2,25 @@ import { createRequire } from 'node:module'
 import type * as Engine from '@cedar-policy/cedar-wasm/nodejs'
 import { RoostError, type PolicyRequest } from '../../overlay/index.ts'
 
-/** Cedar allows nothing that is not permitted. Here policies only forbid, so that actions which later versions bring are not shut by them. */
+/**
+ * Cedar denies by default. roost permits by default and policies only forbid, so that an old policy does not block
+ * actions added later.
+ */
 const PERMIT_ALL = 'permit (principal, action, resource);'
 const POLICY_SET = 'vo'
 
 /**
- * A policy as Cedar evaluates it (Cutler et al., "Cedar: A New Language for Expressive, Fast, Safe, and Analyzable Authorization", OOPSLA 2024). Each has an
- * engine of its own, of some 40 MB: one that has overrun its stack on what is nested too deeply is of no use afterwards.
+ * A compiled Cedar policy (Cutler et al., "Cedar: A New Language for Expressive, Fast, Safe, and Analyzable
+ * Authorization", OOPSLA 2024). Each policy has its own engine of about 40 MB, because a stack overflow on deeply
+ * nested input leaves an engine unusable.
  */
 export class CedarPolicy {
   readonly #engine = newEngine()
   readonly #text: string
-  /** What each rule says to those whom it stops, by its id. */
+  /** The `reason` annotation of each rule, by rule id. */
   readonly #reasons = new Map<string, string | undefined>()
 
-  /** `POLICY_INVALID`. */
+  /** Parses a policy. Throws `POLICY_INVALID`. */
   constructor(text: string) {
     this.#text = text
     const rules: Record<string, string> = {}
@@ -24,8 +28,8 @@ export class CedarPolicy {
       for (const [index, rule] of this.#rules().entries()) {
         const { effect, annotations } = this.#unwrap(this.#engine.policyToJson(rule)).json
         if (effect === 'permit')
-          throw new RoostError('POLICY_INVALID', 'all is permitted that no rule forbids: a policy has no `permit`', {
-            hint: 'to allow something to some alone: forbid (...) unless { ... };',
+          throw new RoostError('POLICY_INVALID', 'a policy cannot contain `permit`: everything is permitted unless a rule forbids it', {
+            hint: 'to restrict an action to some members, use: forbid (...) unless { ... };',
             ...this.#locationOf(text.indexOf(rule)),
           })
         rules[index] = rule
@@ -35,7 +39,7 @@ export class CedarPolicy {
     })
   }
 
-  /** `POLICY_INVALID` where it names what the schema does not have, or compares what is not alike. */
+  /** Checks names and types against a schema. Throws `POLICY_INVALID`. */
   validate(schema: string): void {
     const { validationErrors } = this.#guarded(() =>
       this.#unwrap(this.#engine.validate({ schema, policies: { staticPolicies: this.#text } })),
@@ -43,7 +47,10 @@ export class CedarPolicy {
     if (validationErrors[0]) throw this.#invalid(validationErrors[0].error)
   }
 
-  /** Why it is forbidden, in words that may be empty; undefined where it is not. A rule that fails forbids: Cedar would pass it over. */
+  /**
+   * Returns the reason, possibly empty, for denying a request, or undefined if it is allowed. A rule that fails to
+   * evaluate denies, although Cedar itself would skip it.
+   */
   denialReason({ member, action, resource: { type, id, attributes } }: PolicyRequest): string | undefined {
     const attrs = Object.entries(attributes).map(([name, value]) => [
       name,
@@ -62,7 +69,7 @@ export class CedarPolicy {
       ),
     )
     const { reason: stoppedBy, errors } = response.diagnostics
-    if (errors[0]) return `a rule fails: ${errors[0].error.message}`
+    if (errors[0]) return `a rule failed: ${errors[0].error.message}`
     if (response.decision === 'allow') return undefined
     return stoppedBy
       .flatMap((rule) => this.#reasons.get(rule) ?? [])
@@ -71,7 +78,7 @@ export class CedarPolicy {
   }
 
   #rules(): readonly string[] {
-    // It alone says where a fault is; and it refuses templates, which nothing here would fill in.
+    // Only this call reports error locations. It also rejects templates, which roost never instantiates.
     this.#unwrap(this.#engine.checkParsePolicySet({ staticPolicies: this.#text }))
     return this.#unwrap(this.#engine.policySetTextToParts(this.#text)).policies
   }
@@ -90,14 +97,14 @@ export class CedarPolicy {
       if (cause instanceof RoostError) throw cause
       throw new RoostError('POLICY_INVALID', 'the policy is nested too deeply', {
         cause,
-        hint: 'write several rules for one, and lists for long chains of ||',
+        hint: 'split it into several rules, and replace long chains of || with lists',
       })
     }
   }
 
   #invalid({ message, help, sourceLocations: [at] = [] }: Engine.DetailedError): RoostError {
     const hint = help ?? at?.label
-    // Cedar counts bytes.
+    // Cedar's offsets are in bytes.
     const before = Buffer.from(this.#text).subarray(0, at?.start).toString()
     return new RoostError(
       'POLICY_INVALID',
@@ -115,7 +122,7 @@ export class CedarPolicy {
   }
 }
 
-/** The module makes one instance as it is loaded: so it is loaded anew each time. */
+/** Creates an engine by reloading the module, which instantiates exactly one when it is loaded. */
 function newEngine(): typeof Engine {
   const require = createRequire(import.meta.url)
   const path = require.resolve('@cedar-policy/cedar-wasm/nodejs')

@@ -18,29 +18,31 @@ import type { Network } from '../net/index.ts'
 import type { Vo } from '../vo/index.ts'
 import { CedarPolicy } from './cedar.ts'
 
-/** Requests whose answer is remembered: one takes Cedar half a millisecond, and a member who writes many files asks the same for each. */
+/** The number of cached decisions. Cedar takes 0.5 ms per request, and writing many files repeats the same request. */
 const DECIDED_COUNT_MAX = 1_024
 
 export interface GridPolicyDependencies {
   readonly vo: Pick<Vo, 'authorityId' | 'signPolicy'>
   readonly network: Pick<Network, 'mount' | 'runtime' | 'connected' | 'onAdmitted' | 'blame'>
-  /** On disk when it resolves. */
+  /** Saves the signed policy durably. */
   readonly keep: (signedPolicy: SignedPolicy) => Promise<void>
   readonly log: Log
 }
 
-/** The VO's policy on this node: heard of from others or set here, kept for the next start, and asked by plugins. */
+/**
+ * This node's copy of the grid policy. It is set locally or received by gossip, persisted, and consulted by plugins.
+ */
 export class GridPolicy implements Omit<Policy, 'demand'> {
   readonly #dependencies: GridPolicyDependencies
   readonly #gossip: PolicyGossip
   readonly #env: PolicyGossipEnv
   readonly #schemas = new Set(['entity Member;'])
   #signedPolicy: SignedPolicy | undefined
-  /** Absent where nothing is forbidden. */
+  /** Returns the reason for denying a request. Undefined if the policy is empty. */
   #denialReason: ((request: PolicyRequest) => string | undefined) | undefined
   readonly #mutex = new Mutex()
 
-  /** `kept` is what an earlier life has kept; that of a grid which this node has left is passed over. */
+  /** Starts with the policy saved by the previous run, unless it belongs to a grid that this node has left. */
   constructor(dependencies: GridPolicyDependencies, stored: unknown) {
     const { vo, network } = (this.#dependencies = dependencies)
     const signedPolicy = stored === undefined ? undefined : signedPolicyShape(stored, 'charter')
@@ -50,7 +52,10 @@ export class GridPolicy implements Omit<Policy, 'demand'> {
     network.onAdmitted((peer) => this.#gossip.greet(peer, this.#env))
   }
 
-  /** `edition` is 0 where none was ever set; `schema` says what a policy can speak of. */
+  /**
+   * Returns the policy, its version (`edition`, 0 if none was ever set) and the schema that policies are validated
+   * against.
+   */
   report(): { edition: number; text: string; schema: string } {
     return { edition: this.#signedPolicy?.edition ?? 0, text: this.#signedPolicy?.policy ?? '', schema: this.#schema }
   }
@@ -63,17 +68,20 @@ export class GridPolicy implements Omit<Policy, 'demand'> {
     const denialReason = this.#denialReason?.(request)
     if (denialReason === undefined) return
     const { action, resource } = request
-    const what = `the policy of the grid forbids ${action} on ${resource.type.toLowerCase()} ${resource.id}`
+    const what = `the grid policy forbids ${action} on ${resource.type.toLowerCase()} ${resource.id}`
     throw new RoostError('DENIED', denialReason === '' ? what : `${what}: ${denialReason}`, {
-      hint: '`roost vo policy show` says what is forbidden; it is set on the machine that made the grid',
+      hint: 'see `roost vo policy show`; the policy is set on the machine that created the grid',
     })
   }
 
-  /** Has the whole grid go by this text: on this node's disk when it resolves. `POLICY_INVALID`; `DENIED` where the authority is elsewhere. */
+  /**
+   * Signs, saves and gossips a new policy. Throws `POLICY_INVALID`, or `DENIED` if this node does not hold the
+   * authority.
+   */
   set(policy: string): Promise<void> {
     return this.#mutex.run(async () => {
       const { vo, network, keep } = this.#dependencies
-      // By the clock too: an authority whose disk is from a backup has forgotten editions that others hold.
+      // Also use the clock, because an authority restored from a backup does not know the latest version.
       const edition = Math.max(this.#gossip.edition + 1, Math.floor(network.runtime.wallMs))
       const signedPolicy = vo.signPolicy({ edition, policy })
       if (policy !== '') new CedarPolicy(policy).validate(this.#schema)
@@ -93,17 +101,20 @@ export class GridPolicy implements Omit<Policy, 'demand'> {
     this.#apply(event.charter)
     this.#mutex
       .run(() => keep(event.charter))
-      .catch((error: unknown) => log.error({ error }, 'the policy of the grid could not be kept on disk'))
+      .catch((error: unknown) => log.error({ error }, 'failed to save the grid policy'))
   }
 
   #apply(signedPolicy: SignedPolicy): void {
     this.#signedPolicy = signedPolicy
     this.#denialReason = signedPolicy.policy === '' ? undefined : createEvaluator(signedPolicy.policy)
-    this.#dependencies.log.info({ edition: signedPolicy.edition }, 'going by a policy of the grid')
+    this.#dependencies.log.info({ edition: signedPolicy.edition }, 'grid policy applied')
   }
 }
 
-/** The engine is loaded with the first request: most nodes are never asked. What cannot be evaluated, as a policy of a later version, forbids. */
+/**
+ * Returns a caching evaluator. The engine loads on the first request, which most nodes never get. A policy that cannot
+ * be evaluated, such as one from a newer roost, denies everything.
+ */
 function createEvaluator(text: string): (request: PolicyRequest) => string | undefined {
   const decided = new BoundedCache<string, { readonly denialReason: string | undefined }>(DECIDED_COUNT_MAX)
   let policy: CedarPolicy | undefined

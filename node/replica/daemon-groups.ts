@@ -24,15 +24,15 @@ import { GROUP_ATTRIBUTE, MEMBERS_ATTRIBUTE, NamedGroup } from './group-client.t
 import { applicationOf, checkName, makeGroupId, parseGroupId, type GroupId } from './group-id.ts'
 import type { GroupDatabase } from './group-database.ts'
 
-/** A replica whose disk failed is opened again after a second, then after twice as long, up to a minute. */
+/** The initial delay before reopening a replica after a disk error. It doubles up to `REOPEN_MS_MAX`. */
 const REOPEN_MS_MIN = 1_000
 const REOPEN_MS_MAX = 60_000
-/** How long handing over may take before a daemon ends all the same. */
+/** How long shutdown waits for leadership transfers. */
 const RESIGN_MS_MAX = 2_000
-/** How long the first node of a group may take to lead it alone. */
+/** How long the creator of a group may take to become its leader. */
 const CREATE_MS_MAX = 5_000
 const CREATE_POLL_MS = 10
-/** Groups of one kind that are listed. */
+/** The maximum number of groups of one kind that a search returns. */
 const FOUND_COUNT_MAX = 1_000
 
 export interface DaemonGroupsParts {
@@ -43,15 +43,15 @@ export interface DaemonGroupsParts {
 }
 
 /**
- * The replica groups of this daemon: what lies on its disk begins when a plugin says what its kind keeps, a group that calls is
- * joined where its kind is known, and the one who leads a group publishes where it is to be found.
+ * Hosts this daemon's replica groups. Stored replicas start when a plugin registers their kind, invitations are
+ * accepted for registered kinds, and each leader publishes its group in the application directory.
  */
 export class DaemonGroups {
   readonly #parts: DaemonGroupsParts
   readonly #replicas = new Replicas()
   readonly #env: GroupEnv
   readonly #kinds = new Map<string, () => AnyService>()
-  /** Being read from the disk, or made. */
+  /** Groups that are being loaded or created. */
   readonly #opening = new Set<string>()
   readonly #published = new Set<string>()
   readonly #reopenings = new Map<string, { readonly timer: NodeJS.Timeout; readonly delayMs: number }>()
@@ -64,12 +64,12 @@ export class DaemonGroups {
     this.#env = parts.network.serve(replicaCallWire, this.#replicas)
   }
 
-  /** The groups as one plugin gets them; `noted` has what it registered end with it. */
+  /** Returns one plugin's view of the groups. The argument receives the cleanups to run when the plugin stops. */
   for(onRelease: (end: () => void) => void): Groups {
     return {
       register: async (kind, make) => {
         checkName(kind)
-        if (this.#kinds.has(kind)) throw new RoostError('CONFLICT', `groups of kind ${kind} are another plugin's`)
+        if (this.#kinds.has(kind)) throw new RoostError('CONFLICT', `another plugin has registered the group kind ${kind}`)
         this.#kinds.set(kind, make)
         onRelease(() => this.#unregister(kind))
         for (const { group } of this.#parts.database.list().filter((stored) => stored.kind === kind))
@@ -96,7 +96,7 @@ export class DaemonGroups {
     return { groups_count: this.#replicas.groups.length, syncs_total: batches, writes_total: writes }
   }
 
-  /** Hands on what this node leads, where somebody can take it: nobody has to wait for an election when this daemon ends. */
+  /** Transfers leadership wherever possible, so that groups need no election when this daemon stops. */
   async resign(): Promise<void> {
     let timer: NodeJS.Timeout | undefined
     await Promise.race([
@@ -106,7 +106,7 @@ export class DaemonGroups {
     clearTimeout(timer)
   }
 
-  /** Closes everything; what was acknowledged is on the disk. */
+  /** Closes all replicas and the database. Acknowledged writes are already durable. */
   async stop(): Promise<void> {
     this.#isStopped = true
     for (const { timer } of this.#reopenings.values()) clearTimeout(timer)
@@ -139,10 +139,10 @@ export class DaemonGroups {
     const name = { kind: checkName(named.kind), name: checkName(named.name) }
     const fullName = applicationOf(name)
     const make = this.#kinds.get(name.kind)
-    if (make === undefined) throw new RoostError('USAGE', `nobody has said what a ${name.kind} keeps`)
+    if (make === undefined) throw new RoostError('USAGE', `no plugin has registered the group kind ${name.kind}`)
     const isHere = database.list().some(({ group }) => applicationOf(parseGroupId(group)!) === fullName)
     if (isHere || (await applications.resolve(fullName)).length > 0)
-      throw new RoostError('CONFLICT', `a group called ${fullName} is there already`)
+      throw new RoostError('CONFLICT', `group ${fullName} already exists`)
     const group = makeGroupId(name, network.runtime.rng)
     this.#opening.add(group)
     try {
@@ -156,7 +156,7 @@ export class DaemonGroups {
     const untilMs = this.#env.nowMs + CREATE_MS_MAX
     while (!this.#published.has(group)) {
       if (this.#env.nowMs > untilMs)
-        throw new RoostError('GROUP_UNREACHABLE', `group ${fullName} does not lead yet`, { certain: false })
+        throw new RoostError('GROUP_UNREACHABLE', `group ${fullName} has no leader yet`, { certain: false })
       await this.#env.sleep(CREATE_POLL_MS)
     }
     await this.#mutex.idle()
@@ -173,7 +173,7 @@ export class DaemonGroups {
     const { group } = event
     switch (event.type) {
       case 'leading':
-        log.info({ group, term: event.term }, 'leading a replica group')
+        log.info({ group, term: event.term }, 'became leader of a replica group')
         return this.#publish(group)
       case 'following':
         return this.#unpublish(group)
@@ -184,22 +184,22 @@ export class DaemonGroups {
       case 'invited':
         return this.#join(group, event.from)
       case 'removed':
-        log.info({ group }, 'no member of a replica group any more')
+        log.info({ group }, 'removed from a replica group')
         this.#close(group)
         void this.#parts.database.forget(group).catch((error: unknown) => {
-          log.warn({ group, error }, 'what was left of a replica group stays on the disk')
+          log.warn({ group, error }, 'failed to delete the data of a removed replica')
         })
         return
       case 'failed':
-        log.error({ group, error: event.error }, 'the disk of a replica failed; it is opened again')
+        log.error({ group, error: event.error }, 'replica storage failed; will reopen')
         this.#unpublish(group)
         return this.#reopenLater(group)
       case 'refused':
-        log.warn({ group, peer: event.peer, reason: event.reason }, 'a replica refused what cannot be')
+        log.warn({ group, peer: event.peer, reason: event.reason }, 'replica rejected an invalid message')
     }
   }
 
-  /** Somebody leads a group that this node is in: one whose kind no plugin knows is left alone, and calls again. */
+  /** Accepts a leader's invitation. It is ignored if no plugin has registered the kind, and the leader then retries. */
   #join(group: string, from: PeerId): void {
     const { database, log } = this.#parts
     const id = parseGroupId(group)
@@ -211,21 +211,21 @@ export class DaemonGroups {
         await database.add(group, id!.kind)
       }
       await this.#open(group, make)
-    })().catch((error: unknown) => log.warn({ group, from, error }, 'a replica group could not be joined'))
+    })().catch((error: unknown) => log.warn({ group, from, error }, 'failed to join a replica group'))
   }
 
-  /** Begins a replica with what the disk has of it; a disk that fails is tried again. */
+  /** Starts a replica from its stored state, and schedules a retry if the disk fails. */
   async #open(group: string, make: () => AnyService): Promise<void> {
     if (this.#opening.has(group) || this.#replicas.groups.includes(group) || this.#isStopped) return
     this.#opening.add(group)
     try {
       const { storage, stored } = await this.#parts.database.load(group)
       const id = parseGroupId(group)
-      // The plugin may have ended meanwhile.
+      // The plugin may have stopped in the meantime.
       if (id && this.#kinds.get(id.kind) === make && !this.#isStopped)
         this.#replicas.open(group, { service: make(), storage }, stored)
     } catch (thrown) {
-      this.#parts.log.error({ group, error: asRoostError(thrown) }, 'a replica could not be opened; it is tried again')
+      this.#parts.log.error({ group, error: asRoostError(thrown) }, 'failed to open a replica; will retry')
       this.#reopenLater(group)
     } finally {
       this.#opening.delete(group)
@@ -272,14 +272,14 @@ export class DaemonGroups {
     })
   }
 
-  /** One after another: what is said last is what stands. */
+  /** Runs directory updates in order, so that the last one wins. */
   #enqueueUpdate(group: string, act: () => Promise<void>): void {
     void this.#mutex.run(act).catch((thrown: unknown) => {
       const error = asRoostError(thrown)
-      // Nobody took it yet, who will be told again; or there was nothing to take back.
+      // The directory retries a record that no node has accepted yet, and withdrawing a missing record is harmless.
       const isExpected = error.code === 'RECORD_REFUSED' || error.code === 'APPLICATION_NOT_FOUND'
       if (!isExpected && !this.#isStopped)
-        this.#parts.log.warn({ group, error }, 'a replica group could not be published')
+        this.#parts.log.warn({ group, error }, 'failed to publish a replica group')
     })
   }
 }

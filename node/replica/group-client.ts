@@ -2,9 +2,9 @@ import type { ApplicationDirectory, AskOptions, ChangeOptions, GroupAsker } from
 import { GroupClient, RoostError, type GroupEnv, type PeerId, type Replicas, type Shape } from '../../overlay/index.ts'
 import { applicationOf, type GroupId } from './group-id.ts'
 
-/** What one look into the directory may take. */
+/** The timeout for one directory lookup. */
 const RESOLVE_MS = 1_500
-/** How soon it is looked again for a name that nobody publishes yet. */
+/** The retry interval for a name that is not published yet. */
 const RETRY_MS = 200
 
 export interface GroupAskerDependencies<Reply> {
@@ -12,15 +12,15 @@ export interface GroupAskerDependencies<Reply> {
   readonly applications: Pick<ApplicationDirectory, 'resolve'>
   readonly local: Replicas
   readonly reply: Shape<Reply>
-  /** The id, where this node has a replica of it. */
+  /** Returns the group's id if this node has a replica of it. */
   readonly ownId: () => string | undefined
 }
 
-/** Attributes under which a leader publishes its group. */
+/** The attribute in which a leader publishes its group's id. */
 export const GROUP_ATTRIBUTE = 'GroupId'
 export const MEMBERS_ATTRIBUTE = 'GroupMembers'
 
-/** Finds a group by its name once, and its members whenever those known do not lead. */
+/** A group client that resolves the group's name once, and its members again whenever no known member is the leader. */
 export class NamedGroup<Command, Reply, Query> implements GroupAsker<Command, Reply, Query> {
   readonly #dependencies: GroupAskerDependencies<Reply>
   readonly #name: GroupId
@@ -76,16 +76,16 @@ export class NamedGroup<Command, Reply, Query> implements GroupAsker<Command, Re
       const ids = new Set((await this.#published().catch(() => [])).map(({ id }) => id))
       const fullName = applicationOf(this.#name)
       if (ids.size > 1)
-        throw new RoostError('CONFLICT', `${ids.size} groups are called ${fullName}`, { data: { ids: [...ids] } })
+        throw new RoostError('CONFLICT', `${ids.size} groups are named ${fullName}`, { data: { ids: [...ids] } })
       for (const id of ids) return id
-      if (signal?.aborted) throw new RoostError('CANCELLED', `group ${fullName}: given up`, { certain: true })
+      if (signal?.aborted) throw new RoostError('CANCELLED', `the request to group ${fullName} was cancelled`, { certain: true })
       if (env.nowMs + RETRY_MS >= untilMs)
-        throw new RoostError('GROUP_UNREACHABLE', `no group called ${fullName} was found`, { certain: true })
+        throw new RoostError('GROUP_UNREACHABLE', `group ${fullName} was not found`, { certain: true })
       await env.sleep(RETRY_MS)
     }
   }
 
-  /** Groups of this name as their leaders publish them, each with its publisher before the other members. */
+  /** Returns the published groups with this name. Each member list starts with the leader that published it. */
   async #published(): Promise<{ readonly id: string; readonly members: readonly PeerId[] }[]> {
     const found = await this.#dependencies.applications.resolve(applicationOf(this.#name), { timeoutMs: RESOLVE_MS })
     return found.flatMap(({ publisher, attributes }) => {

@@ -6,7 +6,7 @@ export type Operation =
   | { readonly type: 'put'; readonly key: string; readonly value: Uint8Array }
   | { readonly type: 'del'; readonly key: string }
 
-/** What of a database is written through. */
+/** The part of a database that group commit writes to. */
 export interface BatchTarget {
   readonly location: string
   batch(operations: Operation[], options: { readonly sync: boolean }): Promise<void>
@@ -17,15 +17,17 @@ interface Waiting {
   readonly settled: (error?: RoostError) => void
 }
 
-/** What goes to the disk in one batch, beyond the first write: a disk that stood still is not given all at once. */
+/**
+ * The size limit for a batch of several writes, so that a disk that has stalled does not get the whole backlog at once.
+ */
 const BATCH_BYTES_MAX = 8_388_608
 
 /**
- * Group commit: while one batch is being synced, what comes waits, and goes with the next; a sync costs the same for one write and
- * for a thousand. The order of writes is kept. Where a batch fails, what waits behind it fails with it: nothing lands after
- * something that may not have.
+ * Batches the writes that arrive during a sync into the next one, since a sync costs the same for 1 write or 1,000.
+ * Order is preserved. If a batch fails, all queued writes fail too, so that none is stored after one that may have been
+ * lost.
  *
- * What may wait is bounded by who writes: a replica has at most `WRITES_PENDING_MAX` writes under way.
+ * Callers bound the queue: each replica has at most `WRITES_PENDING_MAX` writes in flight.
  */
 export class GroupCommit {
   readonly #target: BatchTarget
@@ -41,23 +43,23 @@ export class GroupCommit {
     this.#ring = ring
   }
 
-  /** Whether the last batch failed. The target mends itself with the next one. */
+  /** Whether the last batch failed. The database recovers on the next write. */
   get hasFailed(): boolean {
     return this.#hasFailed
   }
 
-  /** Syncs, and the writes that they were for. */
+  /** The number of synced batches and of the writes in them. */
   get counts(): { readonly batches: number; readonly writes: number } {
     return { batches: this.#batchCount, writes: this.#writeCount }
   }
 
-  /** All of them or none. `settled` is called in the order of writes, never from within this call. */
+  /** Queues an atomic write. `settled` is called asynchronously and in write order. */
   write(operations: readonly Operation[], settled: (error?: RoostError) => void): void {
     this.#waiting.push({ operations, settled })
     if (!this.#isWriting) void this.#writeAll()
   }
 
-  /** The same, to wait for. */
+  /** Queues an atomic write and resolves once it is durable. */
   async written(operations: readonly Operation[]): Promise<void> {
     const { promise, resolve, reject } = Promise.withResolvers<void>()
     this.write(operations, (error) => (error ? reject(error) : resolve()))
@@ -66,7 +68,7 @@ export class GroupCommit {
 
   async #writeAll(): Promise<void> {
     this.#isWriting = true
-    // Whoever writes several things in one turn has them in one batch.
+    // Yield once so that writes made in the same turn share a batch.
     await Promise.resolve()
     while (this.#waiting.length > 0) {
       let group = this.#nextGroup()

@@ -17,20 +17,23 @@ import { recover } from './recovery.ts'
 import { quarantinePath, purgeQuarantine, QUARANTINE_DEFAULTS, type QuarantineOptions } from './quarantine.ts'
 import { Sweeper } from './sweeper.ts'
 
-/** Where a group lies. Of what was damaged, the last is kept for whoever can make something of it. */
+/**
+ * Where a group is stored. `place` is the number of its key range. `damagedPlace` is its most recent corrupt range,
+ * which is quarantined for manual recovery.
+ */
 interface GroupRecord {
   readonly group: string
-  /** Which service keeps it. */
+  /** The kind of service that the group replicates. */
   readonly kind: string
   readonly place: number
   readonly damagedPlace?: number
-  /** When that was set aside, by the wall clock. */
+  /** The wall clock time at which `damagedPlace` was quarantined. */
   readonly damagedAtMs?: number
 }
 
 export interface LoadedGroup {
   readonly storage: ReplicaStorage
-  /** Undefined for a replica that begins empty. */
+  /** Undefined if the replica starts empty. */
   readonly stored: StoredReplica | undefined
 }
 
@@ -42,15 +45,15 @@ const readRecord = shape.record({
   damagedAtMs: shape.optional(shape.integer()),
 }) as shape.Shape<GroupRecord>
 
-/** Between two looks for what was set aside long ago. */
+/** The interval between purges of expired quarantined data. */
 const PURGE_MS = 86_400_000
 
-/** Group ids stand in keys as they are. */
+/** Group ids appear unescaped in database keys. */
 const GROUP = /^[a-z0-9._~-]{1,64}$/
 
 /**
- * The replicas of a node on its disk: one database, one sync, for all groups. What was told to be settled outlives any crash.
- * A group whose log is damaged begins empty, in another place, and is somebody else to its group then; nothing is made up to fill a hole.
+ * Stores all of a node's replicas in one database, so that they share syncs. Acknowledged writes survive any crash. A
+ * corrupt log is never patched: the replica restarts empty in a new key range, and its group treats it as a new member.
  */
 export class GroupDatabase {
   readonly #level: RecoveringLevel
@@ -60,9 +63,9 @@ export class GroupDatabase {
   readonly #commit: GroupCommit
   readonly #sweeper: Sweeper
   readonly #records = new Map<string, GroupRecord>()
-  /** Groups whose snapshot could not be read: they begin empty when they are loaded again. */
+  /** Groups with an unreadable snapshot. They start empty when they are next loaded. */
   readonly #damaged = new Map<string, RoostError>()
-  /** Groups whose record is being changed for another reason: what they have set aside is for the next look. */
+  /** Groups whose record is being updated. The purge skips them until its next run. */
   readonly #changing = new Set<string>()
   #nextRange = 1
   #purging: Promise<void> = Promise.resolve()
@@ -77,9 +80,9 @@ export class GroupDatabase {
   }
 
   /**
-   * Opens the database in a directory, which it makes. One that cannot be read at all is set aside under another name, and all groups begin
-   * empty. What was set aside goes after a time, and is looked for now and once a day. Fails with `DISK_FULL`, `DIRECTORY_UNWRITABLE` or
-   * `STORE_FAILED`.
+   * Opens the database, creating its directory if necessary. A corrupt database is quarantined under another name, and
+   * all groups start empty. Expired quarantined data is purged now and then daily. Throws `DISK_FULL`,
+   * `DIRECTORY_UNWRITABLE` or `STORE_FAILED`.
    */
   static async open(path: string, log: Log, options: Partial<QuarantineOptions> = {}): Promise<GroupDatabase> {
     const quarantine = { ...QUARANTINE_DEFAULTS, ...options }
@@ -103,7 +106,7 @@ export class GroupDatabase {
       const aside = quarantinePath(path, Date.now())
       log.error(
         { path, aside, error },
-        'the database of replica groups is damaged and set aside; its groups bring this node up to date where most of their members are whole',
+        'replica database is damaged and was quarantined; each group restores this node if a majority of its members is intact',
       )
       await rename(path, aside)
       return opened()
@@ -118,19 +121,19 @@ export class GroupDatabase {
     return this.#records.has(group)
   }
 
-  /** Syncs so far, and the writes that they were for. */
+  /** The number of synced batches and of the writes in them. */
   get counts(): { readonly batches: number; readonly writes: number } {
     return this.#commit.counts
   }
 
-  /** Makes room for a group that this node has nothing of: `CONFLICT` where it has, `BUSY` beyond `GROUP_COUNT_MAX` groups. */
+  /** Allocates storage for a new group. Throws `CONFLICT` if it exists, and `BUSY` at `GROUP_COUNT_MAX` groups. */
   async add(group: string, kind: string): Promise<void> {
-    if (!GROUP.test(group)) throw new RoostError('INTERNAL', `not an id of a group: ${group}`)
-    if (this.#records.has(group)) throw new RoostError('CONFLICT', `this node has group ${group} already`)
+    if (!GROUP.test(group)) throw new RoostError('INTERNAL', `invalid group id: ${group}`)
+    if (this.#records.has(group)) throw new RoostError('CONFLICT', `this node already has a replica of group ${group}`)
     if (this.#records.size >= GROUP_COUNT_MAX)
-      throw new RoostError('BUSY', `this node keeps ${GROUP_COUNT_MAX} groups already`)
+      throw new RoostError('BUSY', `this node has reached its limit of ${GROUP_COUNT_MAX} replica groups`)
     const record = { group, kind, place: this.#nextRange++ }
-    // It counts at once, so that nobody adds it twice; what is written to its place lands behind it.
+    // Register the group before the write, to prevent duplicates. Its own writes are ordered after this record.
     this.#records.set(group, record)
     try {
       await this.#saveRecord(record)
@@ -140,11 +143,13 @@ export class GroupDatabase {
     }
   }
 
-  /** What the disk has of a group. At most one replica of it may be open; after a failed write it is loaded anew. */
+  /**
+   * Loads a group's stored state. Only one replica per group may be open, and it must be reloaded after a failed write.
+   */
   async load(group: string): Promise<LoadedGroup> {
     const record = this.#records.get(group)
-    if (record === undefined) throw new RoostError('INTERNAL', `nothing of group ${group} is here`)
-    // A write that failed may have torn the log: with the next the database is opened anew, and only then is it read.
+    if (record === undefined) throw new RoostError('INTERNAL', `this node has no replica of group ${group}`)
+    // A failed write may have torn the log. Another write forces the database to reopen before it is read.
     if (this.#commit.hasFailed) await this.#saveRecord(record)
     try {
       const known = this.#damaged.get(group)
@@ -155,7 +160,7 @@ export class GroupDatabase {
       const { place } = record
       this.#log.error(
         { group, place, path: this.#level.location, error },
-        'the log of a replica group is damaged and set aside; the group brings this node up to date where most of its members are whole',
+        'replica log is damaged and was quarantined; the group restores this node if a majority of its members is intact',
       )
       if (record.damagedPlace !== undefined) this.#sweeper.sweep(rangeKeys(record.damagedPlace).all)
       const moved = { ...record, place: this.#nextRange++, damagedPlace: place, damagedAtMs: Date.now() }
@@ -165,7 +170,7 @@ export class GroupDatabase {
     }
   }
 
-  /** What lies here of a group goes, for good. */
+  /** Permanently deletes a group's local data. */
   async forget(group: string): Promise<void> {
     const record = this.#records.get(group)
     if (record === undefined) return
@@ -185,7 +190,7 @@ export class GroupDatabase {
     await this.#level.end()
   }
 
-  /** Removes what was set aside long ago. */
+  /** Deletes quarantined data that has expired. */
   async purgeQuarantine(nowMs = Date.now()): Promise<void> {
     await purgeQuarantine(this.#level.location, this.#quarantine, { nowMs, log: this.#log })
     for (const record of [...this.#records.values()]) {
@@ -194,7 +199,7 @@ export class GroupDatabase {
       if (nowMs - damagedAtMs < this.#quarantine.keepMs) continue
       await this.#saveRecord(rest)
       this.#sweeper.sweep(rangeKeys(damagedPlace).all)
-      this.#log.info({ group: record.group, atMs: damagedAtMs }, 'a damaged log that was set aside is removed')
+      this.#log.info({ group: record.group, atMs: damagedAtMs }, 'deleted a quarantined replica log')
     }
   }
 
@@ -210,7 +215,7 @@ export class GroupDatabase {
   #startPurging(): void {
     const purge = (): void => {
       this.#purging = this.purgeQuarantine().catch((error: unknown) => {
-        this.#log.warn({ error }, 'what was set aside of replica groups cannot be removed now')
+        this.#log.warn({ error }, 'failed to purge quarantined replica data')
       })
     }
     purge()
@@ -250,13 +255,13 @@ export class GroupDatabase {
       } catch (error) {
         if (!isDamage(error)) throw error
         isIntact = false
-        this.#log.error({ key, error }, 'where a replica group lies is damaged; what is left of it is not touched')
+        this.#log.error({ key, error }, 'replica group record is damaged; leaving its data untouched')
       }
     }
     await this.#sweepOrphanedRanges(isIntact)
   }
 
-  /** Places that no group has were left by a crash; they go, unless a group's record is damaged, whose they may be. */
+  /** Deletes key ranges that a crash left without a group, unless a group record is corrupt and might own one. */
   async #sweepOrphanedRanges(isIntact: boolean): Promise<void> {
     const used = new Set([...this.#records.values()].flatMap(({ place, damagedPlace }) => [place, damagedPlace]))
     let from = RANGES.gte

@@ -15,18 +15,18 @@ import type { GroupCommit, Operation } from './group-commit.ts'
 import { damaged, isDamage, encodeChecked, decodeChecked, type RangeKeys, type Range } from './records.ts'
 import type { Sweeper } from './sweeper.ts'
 
-/** What a place begins with: all that is small. It is written whenever something of it changes, in the batch that changes it. */
+/** A replica's metadata record. It is rewritten in the same batch as any change that affects it. */
 export interface Head {
   readonly hardState?: HardState
-  /** The snapshot to start from, and where its chunks are. */
+  /** The current snapshot, whose chunks are in `snapshotSlot`. */
   readonly snapshot?: SnapshotMeta
   readonly snapshotSlot: number
-  /** The one that is being taken or received. */
+  /** The snapshot that is being created or received. */
   readonly stagedId?: string
   readonly stagedSlot: number
-  /** Never used before. */
+  /** The next unused slot. */
   readonly nextSlot: number
-  /** Where the log's entries are; those before `firstIndex` count no more. */
+  /** The key prefix of the log entries. Entries before `firstIndex` are garbage. */
   readonly epoch: number
   readonly firstIndex: number
 }
@@ -50,11 +50,14 @@ export interface GroupStorageDependencies {
   readonly commit: GroupCommit
   readonly sweeper: Sweeper
   readonly level: { get(key: string): Promise<Uint8Array | undefined>; readonly location: string }
-  /** A chunk is not what was written, or gone. */
+  /** Called when a snapshot chunk is corrupt or missing. */
   readonly onDamage: (error: RoostError) => void
 }
 
-/** One life of a replica on its disk. After a write that failed it takes no more: what lies there is read anew first. */
+/**
+ * The storage of one open replica. After a failed write it rejects all further writes, and the replica must be
+ * reloaded.
+ */
 export class GroupStorage implements ReplicaStorage {
   readonly #dependencies: GroupStorageDependencies
   #head: Head
@@ -94,9 +97,9 @@ export class GroupStorage implements ReplicaStorage {
     const { snapshot, snapshotSlot } = this.#head
     const key = keys.chunk(snapshotSlot, chunkNumber)
     const bytes = snapshot?.id === snapshotId ? await level.get(key) : undefined
-    // It may have been another's turn while the disk was read.
-    if (bytes === undefined && this.#head.snapshot?.id === snapshotId) throw damaged(`${key} is gone`)
-    if (bytes === undefined) throw new Error(`${snapshotId} is not the snapshot any more`)
+    // The snapshot may have been replaced during the read.
+    if (bytes === undefined && this.#head.snapshot?.id === snapshotId) throw damaged(`${key} is missing`)
+    if (bytes === undefined) throw new Error(`snapshot ${snapshotId} has been replaced`)
     return { chunk: decodeChecked(key, bytes) as Exclude<Plain, undefined> }
   }
 

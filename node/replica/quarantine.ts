@@ -2,23 +2,23 @@ import { readdir, rm } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import type { Log } from '../../overlay/contract/index.ts'
 
-/** What happens to what was damaged, and set aside for whoever can make something of it. */
+/** The retention of corrupt data that was quarantined for manual recovery. */
 export interface QuarantineOptions {
-  /** How long it is kept. Longer leaves more time to notice; a replica may be of gigabytes. */
+  /** How long to keep it. A longer time gives the operator more chance to notice, but a replica can take gigabytes. */
   readonly keepMs: number
-  /** Whole databases that are kept at most, the newest; of a single group it is always the last. */
+  /** How many of the newest whole databases to keep. For a single group, only the latest corrupt log is kept. */
   readonly databaseCountMax: number
 }
 
 export const QUARANTINE_DEFAULTS: QuarantineOptions = { keepMs: 14 * 86_400_000, databaseCountMax: 2 }
 
-/** Under what name a database is set aside: its own, and when that was. */
+/** Returns the path for a quarantined database: the original path plus a timestamp. */
 export function quarantinePath(path: string, nowMs: number): string {
   return `${path}${MARK}${nowMs}`
 }
 const MARK = '.damaged-'
 
-/** Removes databases that were set aside long ago, or that are too many. One that cannot be removed is tried again the next time. */
+/** Deletes quarantined databases that exceed the age or count limit. Failures are retried on the next call. */
 export async function purgeQuarantine(
   path: string,
   { keepMs, databaseCountMax }: QuarantineOptions,
@@ -33,9 +33,9 @@ export async function purgeQuarantine(
     if (place < databaseCountMax && nowMs - atMs < keepMs) continue
     try {
       await rm(aside, { recursive: true, force: true })
-      log.info({ path: aside, atMs }, 'a damaged database of replica groups that was set aside is removed')
+      log.info({ path: aside, atMs }, 'deleted a quarantined replica database')
     } catch (error) {
-      log.warn({ path: aside, error }, 'a damaged database that was set aside cannot be removed')
+      log.warn({ path: aside, error }, 'failed to delete a quarantined replica database')
     }
   }
 }

@@ -3,18 +3,19 @@ import { RoostError, type Plain } from '../../overlay/index.ts'
 import { decode, encode } from '../codec/index.ts'
 
 /**
- * How groups lie in their database. `g/<group>` says where: in which place. A place has a head, entries and chunks, and every value
- * begins with a checksum over its key and itself, so that what a disk has changed is not taken for what was written.
+ * The layout of the replica database. `g/<group>` maps a group to a numbered key range, which the stored format calls a
+ * `place`. Each range holds a head record, log entries and snapshot chunks. Every value starts with a checksum of its
+ * key and contents, to detect corruption.
  */
 
-/** A chunk weighs at most a quarter of this. */
+/** The size limit for a value. A snapshot chunk is at most 25% of it. */
 const VALUE_BYTES_MAX = 1_048_576
 const CHECKSUM_BYTES = 4
 
 export const GROUPS = { gte: 'g/', lt: 'g0' }
 export const RANGES = { gte: 'p/', lt: 'p0' }
 
-/** The numbers of the last batches. */
+/** The key range for recent batch numbers. */
 export const RING = { gte: 'b/', lt: 'b0' }
 
 export interface Range {
@@ -30,7 +31,10 @@ export function ringKey(number: number): string {
   return `b/${digits(number)}`
 }
 
-/** The keys of one place. Entries stand under an epoch, chunks under a slot: to begin a new one empties the old in one stroke. */
+/**
+ * Returns the keys of one range. Entries are grouped by epoch and chunks by slot, so switching to a new one discards
+ * the old one atomically.
+ */
 export function rangeKeys(place: number) {
   const prefix = `p/${digits(place)}`
   return {
@@ -48,12 +52,12 @@ export function rangeKeys(place: number) {
 
 export type RangeKeys = ReturnType<typeof rangeKeys>
 
-/** The place that a key is of. */
+/** Returns the number of the range that contains a key. */
 export function rangeOf(key: string): number {
   return Number(key.slice(2, 2 + DIGITS))
 }
 
-/** The number that a key ends with. */
+/** Returns the number at the end of a key. */
 export function numberOf(key: string): number {
   return Number(key.slice(-DIGITS))
 }
@@ -66,13 +70,13 @@ export function encodeChecked(key: string, value: Plain): Uint8Array {
   return checked
 }
 
-/** What `seal` was given; `STORE_FAILED` with the key in words where the bytes are others than those that were written. */
+/** Verifies a stored value's checksum and decodes it. Throws `STORE_FAILED`, naming the key, on a mismatch. */
 export function decodeChecked(key: string, checked: Uint8Array): unknown {
   const bytes = checked.subarray(CHECKSUM_BYTES)
   const isIntact =
     checked.length > CHECKSUM_BYTES &&
     new DataView(checked.buffer, checked.byteOffset).getUint32(0) === checksum(key, bytes)
-  if (!isIntact) throw damaged(`what lies under ${key} is not what was written`)
+  if (!isIntact) throw damaged(`checksum mismatch at ${key}`)
   return decode(bytes, { bytesMax: VALUE_BYTES_MAX })
 }
 
@@ -80,7 +84,7 @@ export function damaged(what: string, cause?: unknown): RoostError {
   return new RoostError('STORE_FAILED', what, { cause, data: { isDamaged: true } })
 }
 
-/** Whether a failure says that the disk has lost or changed something, rather than that it cannot be read or written now. */
+/** Returns whether an error means corruption rather than a temporary I/O failure. */
 export function isDamage(error: unknown): boolean {
   if (error instanceof RoostError && (error.data?.['isDamaged'] === true || error.code === 'MESSAGE_MALFORMED'))
     return true
@@ -91,7 +95,7 @@ export function isDamage(error: unknown): boolean {
 
 const DIGITS = 16
 
-/** As many digits as the largest safe number has, so that keys sort as numbers do. */
+/** Pads a number to the width of the largest safe integer, so that keys sort numerically. */
 function digits(number: number): string {
   return String(number).padStart(DIGITS, '0')
 }

@@ -11,21 +11,21 @@ export interface Readable {
 export interface Recovered {
   readonly head: Head
   readonly lastIndex: number
-  /** Undefined where nothing was ever written. */
+  /** Undefined if nothing was ever written. */
   readonly stored: StoredReplica | undefined
-  /** What lies there and counts no more. */
+  /** Obsolete key ranges that can be deleted. */
   readonly garbage: readonly Range[]
 }
 
 /**
- * What a replica left in its place, after any crash. Whatever cannot be the outcome of whole batches is damage, and fails as such: a
- * replica that went on with a part of its log would break what it has promised to others. What no reader can see is a log that
- * was cut at the end of a batch; it looks as if the rest had never been written.
+ * Loads a replica's state, including after a crash. Any state that complete batches could not have produced is reported
+ * as corruption, because a replica with a partial log would break its guarantees to the group. A log that was truncated
+ * at a batch boundary cannot be detected: it looks as if the rest was never written.
  */
 export async function recover(level: Readable, keys: RangeKeys): Promise<Recovered> {
   const checked = await level.get(keys.head)
   if (checked === undefined) {
-    for await (const key of level.keys(keys.all)) throw damaged(`${keys.head} is gone, and ${key} is there`)
+    for await (const key of level.keys(keys.all)) throw damaged(`${keys.head} is missing, but ${key} exists`)
     return { head: EMPTY_HEAD, lastIndex: 0, stored: undefined, garbage: [] }
   }
   const head = readHead(decodeChecked(keys.head, checked), 'head')
@@ -51,9 +51,9 @@ async function readEntries(level: Readable, keys: RangeKeys, { epoch, firstIndex
     const entry = readEntry(decodeChecked(key, checked), 'entry')
     const before = entries.at(-1)
     const follows = before === undefined ? entry.index <= snapshotIndex + 1 : entry.index === before.index + 1
-    if (entry.index !== numberOf(key) || !follows) throw damaged(`entries before ${key} are gone`)
+    if (entry.index !== numberOf(key) || !follows) throw damaged(`log entries before ${key} are missing`)
     if (entry.term < (before?.term ?? 0) || entry.term > head.hardState!.term)
-      throw damaged(`${key} is of a term that was never written`)
+      throw damaged(`${key} has an inconsistent term`)
     entries.push(entry)
   }
   return entries

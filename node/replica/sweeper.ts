@@ -1,7 +1,7 @@
 import type { Operation } from './group-commit.ts'
 import type { Range } from './records.ts'
 
-/** Keys that are deleted in one go: syncs wait for no more than that. */
+/** The number of keys deleted per batch, which bounds how long a sync has to wait. */
 const SWEEP_COUNT = 1_024
 
 export interface SweepTarget {
@@ -10,8 +10,8 @@ export interface SweepTarget {
 }
 
 /**
- * Deletes what counts no more, in the background and without a sync: whoever names a range has made sure on the disk that nothing in it is
- * read again, and a range that a crash leaves is named again at the next start.
+ * Deletes obsolete key ranges in the background, without syncing. Callers must first have durably removed all
+ * references to a range. Recovery finds any range that a crash left behind.
  */
 export class Sweeper {
   readonly #level: SweepTarget
@@ -46,7 +46,7 @@ export class Sweeper {
         if (keys.length < SWEEP_COUNT) this.#ranges.shift()
         else this.#ranges[0] = { gte: keys.at(-1)!, lt: range.lt }
       } catch {
-        // A disk that fails now is swept with the next range, or at the next start.
+        // Retry when the next range is added, or at the next start.
         return
       }
     }

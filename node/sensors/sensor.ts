@@ -3,37 +3,37 @@ import { setPriority } from 'node:os'
 import { checkAttributes, RoostError, type Attributes } from '../../overlay/index.ts'
 import { parseLabel } from '../config/index.ts'
 
-/** What measures something of this machine that roost does not know of. */
+/** The configuration of a sensor, which measures custom attributes of this machine. */
 export interface SensorOptions {
-  /** A text for `/bin/sh -c`, or a program with its arguments. */
+  /** A command for `/bin/sh -c`, or a program and its arguments. */
   readonly run?: string | readonly string[] | undefined
-  /** Or a module whose default export is a function, which gives what is measured. */
+  /** Instead of `run`, a module whose default export is a function that returns the reading. */
   readonly module?: string | undefined
   readonly everyMs: number
   readonly timeoutMs: number
 }
 
-/** All that a node may say of itself has fewer characters. */
+/** The output limit. It exceeds the size limit for all of a node's attributes together. */
 const OUTPUT_CHARS_MAX = 16_384
-/** Below jobs and the daemon. */
+/** Sensors run at a lower priority than jobs and the daemon. */
 const NICENESS = 10
-/** A module runs in a process of its own, as a program does: one that hangs or grows takes nothing with it. */
+/** The heap limit for a sensor module. It runs in its own process, so a hang or a leak cannot affect the daemon. */
 const MODULE_MIB_MAX = 128
 const MODULE = `
 const { default: sense } = await import(process.argv[1])
 process.stdout.write(JSON.stringify(await sense()), () => process.exit())`
 
-/** Asks a sensor once. `SENSOR_FAILED` where it does not exit with 0 in its time, or says what no attribute is. */
+/** Runs a sensor once. Throws `SENSOR_FAILED` if it times out, exits with an error or prints invalid attributes. */
 export async function readSensor(name: string, options: SensorOptions, signal: AbortSignal): Promise<Attributes> {
   const output = await outputOf(commandOf(options), options.timeoutMs, signal)
   try {
     return parseReading(name, output)
   } catch (cause) {
-    throw failure(`it says what no attribute is: ${(cause as Error).message}`)
+    throw failure(`invalid output: ${(cause as Error).message}`)
   }
 }
 
-/** One value, which has the sensor's name; or names and values, as lines `name=value` or as a table of JSON. */
+/** Parses a sensor's output: a single value, which takes the sensor's name, `name=value` lines, or a JSON object. */
 export function parseReading(name: string, output: string): Attributes {
   const text = output.trim()
   if (text === '') return {}
@@ -58,21 +58,21 @@ function outputOf([program, ...args]: readonly string[], timeoutMs: number, sign
       end()
       reject(failure(reason))
     }
-    const timer = setTimeout(() => fail(`it took longer than ${timeoutMs / 1_000} s`), timeoutMs)
+    const timer = setTimeout(() => fail(`timed out after ${timeoutMs / 1_000} s`), timeoutMs)
     signal.addEventListener('abort', end, { once: true })
     for (const name of ['stdout', 'stderr'] as const)
       child[name].setEncoding('utf8').on('data', (text: string) => {
         output[name] += text
-        if (output[name].length > OUTPUT_CHARS_MAX) fail(`it says more than ${OUTPUT_CHARS_MAX} characters`)
+        if (output[name].length > OUTPUT_CHARS_MAX) fail(`printed more than ${OUTPUT_CHARS_MAX} characters`)
       })
     child.once('spawn', () => lowerPriority(child.pid!))
-    child.once('error', (cause) => reject(failure(`it cannot be run: ${cause.message}`)))
+    child.once('error', (cause) => reject(failure(`failed to start: ${cause.message}`)))
     child.once('close', (code, killed) => {
       clearTimeout(timer)
       signal.removeEventListener('abort', end)
       const last = output.stderr.trim().split('\n').at(-1)
       if (code === 0) resolve(output.stdout)
-      else reject(failure(`it ended with ${killed ?? code}${last ? `: ${last}` : ''}`))
+      else reject(failure(`exited with ${killed ?? code}${last ? `: ${last}` : ''}`))
     })
   })
 }
@@ -81,12 +81,12 @@ function failure(message: string): RoostError {
   return new RoostError('SENSOR_FAILED', message)
 }
 
-/** What it has started, too. */
+/** Kills a sensor and its child processes. */
 function killGroup(pid: number | undefined): void {
   try {
     if (pid !== undefined) process.kill(-pid, 'SIGKILL')
   } catch {
-    // It has ended by itself.
+    // The process has already exited.
   }
 }
 
@@ -94,6 +94,6 @@ function lowerPriority(pid: number): void {
   try {
     setPriority(pid, NICENESS)
   } catch {
-    // It has ended already.
+    // The process has already exited.
   }
 }

@@ -3,13 +3,13 @@ import { asRoostError, type Attributes, type Discovery } from '../../overlay/ind
 import type { Log } from '../../overlay/contract/index.ts'
 import { readSensor, type SensorOptions } from './sensor.ts'
 
-/** How often a sensor may fail in a row until what it has said last is not believed any more. */
+/** The number of consecutive failures after which a sensor's last reading is discarded. */
 const FAILURES_COUNT_MAX = 3
 
 export interface SensorState {
   readonly name: string
   readonly reading: Attributes
-  /** Why it failed the last time that it was asked. */
+  /** The error of the latest run, if it failed. */
   readonly error?: string
 }
 
@@ -19,8 +19,8 @@ export interface SensorsDependencies {
 }
 
 /**
- * The sensors that the operator plugged in. Each is asked again and again, one question at a time, and what it said last is part of this node's dynamic attributes: a query
- * waits for no sensor.
+ * Runs each configured sensor periodically, one run at a time, and adds its latest reading to the node's dynamic
+ * attributes. Queries never wait for a sensor.
  */
 export class Sensors {
   readonly #dependencies: SensorsDependencies
@@ -55,7 +55,7 @@ export class Sensors {
       } catch (thrown) {
         if (signal.aborted) return
         const { message: error } = asRoostError(thrown)
-        if (++failuresCount === 1) this.#dependencies.log.warn({ sensor: name, error }, 'a sensor failed')
+        if (++failuresCount === 1) this.#dependencies.log.warn({ sensor: name, error }, 'sensor failed')
         const { reading } = this.#states.get(name)!
         this.#record({ name, reading: failuresCount < FAILURES_COUNT_MAX ? reading : {}, error })
       }
@@ -63,7 +63,7 @@ export class Sensors {
     }
   }
 
-  /** Other nodes know what this one can be asked for: that is told them where it changes, the values are not. */
+  /** Stores a reading. The descriptor lists only attribute names, so it is updated only if those change. */
   #record(state: SensorState): void {
     const before = Object.keys(this.#states.get(state.name)!.reading)
     this.#states.set(state.name, state)

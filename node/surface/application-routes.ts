@@ -26,9 +26,9 @@ import { tunnelLines, type OpenTunnel } from './tunnel-lines.ts'
 
 const STATEMENT_BYTES_MAX = 65_536
 
-/** What the daemon does for the routes of applications. Failures are `RoostError`s. */
+/** The daemon operations behind the application routes. They throw `RoostError`s. */
 export interface ApplicationSurface {
-  /** The directory as this caller may use it. */
+  /** Returns the directory with this caller's permissions. */
   directoryFor(caller: Caller): ApplicationDirectory
   readonly openTunnel: OpenTunnel
 }
@@ -39,51 +39,51 @@ const routes = {
   publish: createRoute({
     method: 'post',
     path: '/applications',
-    summary: 'Publishes an application from this node, or replaces one',
+    summary: 'Publish or replace an application on this node',
     description:
-      'It stays published while this node lives, until it is removed; what a job publishes, until its unit ends.',
+      "It stays published while this node is alive, until it is removed. A job's publication ends with its unit.",
     request: { body: { required: true, content: { 'application/json': { schema: publishRequestSchema } } } },
     responses: json(applicationSchema, 'Published'),
   }),
   resolve: createRoute({
     method: 'get',
     path: '/applications/{name}',
-    summary: 'All that living nodes publish under a name, in random order',
-    description: `Anybody may publish any name: \`owner\` says whose is meant, \`${ANY_OWNER}\` all. Without it a job asks for its own, and everybody else for all.`,
+    summary: 'List the live publications of a name, in random order',
+    description: `Names are not exclusive. \`owner\` selects one owner, and \`${ANY_OWNER}\` selects all. By default, a job sees its own publications and other callers see all.`,
     request: { params: nameParameter, query: z.object({ owner: ownerSchema.optional() }) },
-    responses: json(resolveReplySchema, 'One or more'),
+    responses: json(resolveReplySchema, 'One or more publications'),
   }),
   find: createRoute({
     method: 'post',
     path: '/applications/find',
-    summary: 'Applications for which an expression is true',
-    description: 'A ClassAd expression over their attributes, and `Name`, `Owner`, `Node`, `Job` and `Member`.',
+    summary: 'Find applications that match an expression',
+    description: 'The ClassAd expression can use their attributes and `Name`, `Owner`, `Node`, `Job` and `Member`.',
     request: { body: { required: true, content: { 'application/json': { schema: findApplicationsRequestSchema } } } },
-    responses: json(findApplicationsReplySchema, 'In random order'),
+    responses: json(findApplicationsReplySchema, 'The matches, in random order'),
   }),
   remove: createRoute({
     method: 'delete',
     path: '/applications/{name}',
-    summary: 'Takes back what this node publishes under a name',
+    summary: "Remove this node's publications of a name",
     request: { params: nameParameter, query: z.object({ instance: z.string().min(1).max(64).optional() }) },
-    responses: json(z.object({ removed: z.literal(true) }), 'Taken back'),
+    responses: json(z.object({ removed: z.literal(true) }), 'Removed'),
   }),
   tunnel: createRoute({
     method: 'post',
     path: '/applications/{name}/tunnel',
-    summary: 'Opens a port of this machine that leads to an application',
-    description: 'Lines of JSON: the port, then each connection. It closes when the reader goes away.',
+    summary: 'Forward a local port to an application',
+    description: 'Streams JSON lines: the port, then one line per connection. The port closes when the client disconnects.',
     request: {
       params: nameParameter,
       body: { required: true, content: { 'application/json': { schema: tunnelRequestSchema } } },
     },
     responses: {
-      200: { description: 'The port, then news', content: { [JSON_LINES]: { schema: tunnelLineSchema } } },
+      200: { description: 'The port, followed by connection events', content: { [JSON_LINES]: { schema: tunnelLineSchema } } },
     },
   }),
 }
 
-/** Publishing, finding and reaching applications. */
+/** Creates the routes for publishing, finding and connecting to applications. */
 export function applicationRoutes(applications: ApplicationSurface) {
   return new OpenAPIHono<RouteBindings>({ defaultHook: refuseInvalid })
     .openapi(routes.publish, async (context) => {
@@ -110,7 +110,7 @@ export function applicationRoutes(applications: ApplicationSurface) {
       const { owner = caller.job?.id ?? ANY_OWNER } = context.req.valid('query')
       const found = await applications.directoryFor(caller).resolve(name, owner === ANY_OWNER ? {} : { owner })
       if (found.length === 0)
-        throw new RoostError('APPLICATION_NOT_FOUND', `nobody who is alive publishes ${name}`, {
+        throw new RoostError('APPLICATION_NOT_FOUND', `no live node publishes ${name}`, {
           ...(owner !== ANY_OWNER && { data: { owner } }),
         })
       return context.json({ applications: found.map(report) }, 200)
@@ -138,7 +138,7 @@ function statementOf(text: string): SignedStatement {
   return parseSignedStatement(decode(Buffer.from(text, 'base64'), { bytesMax: STATEMENT_BYTES_MAX }))
 }
 
-/** The surface's schemas know no read-only lists. */
+/** Converts an application to the API schema's type, which has no read-only arrays. */
 function report(application: Application): ApplicationReport {
   return {
     ...application,

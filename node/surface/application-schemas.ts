@@ -14,31 +14,31 @@ import {
 import { GROUP_ATTRIBUTE } from '../replica/index.ts'
 import { attributesSchema, errorSchema } from './core-schemas.ts'
 
-/** What the routes of applications carry. */
+/** Request and response schemas of the application routes. */
 
 export const applicationNameSchema = z
   .string()
   .max(APPLICATION_NAME_CHARS_MAX)
-  .regex(APPLICATION_NAME_PATTERN, 'a name of a-z, 0-9, ".", "_" and "-", a letter or digit at both ends')
+  .regex(APPLICATION_NAME_PATTERN, 'a name may contain a-z, 0-9, ".", "_" and "-", and must start and end with a letter or digit')
 
 export const ownerSchema = z
   .string()
   .min(1)
   .max(OWNER_CHARS_MAX)
-  .openapi({ description: 'The id of a member, of a job or of a node: whose name it is.' })
+  .openapi({ description: 'The id of the member, job or node that owns the name.' })
 
 export const applicationSchema = z
   .object({
     name: z.string(),
-    owner: ownerSchema.openapi({ description: '`member` where there is one, else `job`, else `publisher`.' }),
-    publisher: z.string().openapi({ description: 'The node that publishes it.' }),
-    instance: z.string().openapi({ description: "Which of that node's publications of this name it is." }),
+    owner: ownerSchema.openapi({ description: '`member` if set, otherwise `job`, otherwise `publisher`.' }),
+    publisher: z.string().openapi({ description: 'The id of the publishing node.' }),
+    instance: z.string().openapi({ description: "Distinguishes one node's publications of the same name." }),
     endpoints: z.array(z.string()),
     attributes: attributesSchema,
     ttlMs: z.number(),
-    atMs: z.number().openapi({ description: "Unix time of the publisher's last word, by its own clock." }),
+    atMs: z.number().openapi({ description: "Unix time of the last refresh, by the publisher's clock." }),
     job: z.string().optional(),
-    member: z.string().optional().openapi({ description: 'The member who signed for it.' }),
+    member: z.string().optional().openapi({ description: 'The member who signed the publication.' }),
   })
   .openapi('Application')
 
@@ -51,29 +51,29 @@ export const publishRequestSchema = z
       .max(INSTANCE_CHARS_MAX)
       .optional()
       .openapi({
-        description: `\`${INSTANCE_DEFAULT}\` where left out; the unit's id where a job publishes.`,
+        description: `Default: \`${INSTANCE_DEFAULT}\`, or the unit's id if a job publishes.`,
       }),
     endpoints: z.array(z.string().max(ENDPOINT_CHARS_MAX)).min(1).max(ENDPOINTS_COUNT_MAX).openapi({
-      description: '`scheme://host:port`, and perhaps a path.',
+      description: '`scheme://host:port`, with an optional path.',
     }),
     attributes: attributesSchema.default({}),
     ttlMs: z.int().min(APPLICATION_TTL_MS_MIN).max(APPLICATION_TTL_MS_MAX).default(APPLICATION_TTL_MS_DEFAULT),
     statement: z.base64().max(65_536).optional().openapi({
       description:
-        'A SignedStatement `app.publish` of a member with the body `{ publisher, name, instance, endpoints, attributes, ttlMs }`, as CBOR in base64.',
+        "A member's SignedStatement, as base64 CBOR, with the action `app.publish` and the body `{ publisher, name, instance, endpoints, attributes, ttlMs }`.",
     }),
   })
   .openapi('PublishRequest')
 
 export const resolveReplySchema = z.object({ applications: z.array(applicationSchema) }).openapi('ResolveReply')
 
-/** Each node that was given a job leads a replica group; without this they would hide what people publish. */
+/** Hides replica groups by default. Every submit node publishes one, which would crowd out users' applications. */
 const WHERE_DEFAULT = `${GROUP_ATTRIBUTE} =?= undefined`
 
 export const findApplicationsRequestSchema = z
   .object({
     where: z.string().max(16_384).default(WHERE_DEFAULT).openapi({
-      description: 'Left out: all but the replica groups, which the grid publishes for itself.',
+      description: "Default: everything except the grid's internal replica groups.",
     }),
     count: z.int().min(1).max(10_000).default(100),
     timeoutMs: z.int().min(1).max(60_000).default(5_000),
@@ -83,16 +83,16 @@ export const findApplicationsRequestSchema = z
 export const findApplicationsReplySchema = z
   .object({
     applications: z.array(applicationSchema),
-    isComplete: z.boolean().openapi({ description: 'Whether there are no more, as far as could be seen.' }),
+    isComplete: z.boolean().openapi({ description: 'Whether the search returned all matches.' }),
   })
   .openapi('FindApplicationsReply')
 
 export const tunnelRequestSchema = z
   .object({
-    port: z.int().min(0).max(65_535).default(0).openapi({ description: '0: any free one.' }),
+    port: z.int().min(0).max(65_535).default(0).openapi({ description: '0 picks a free port.' }),
     owner: ownerSchema.optional().openapi({
       description:
-        '`any`: whoever publishes such a name. Left out: the only one who does when the port is opened, and later too.',
+        '`any` accepts every owner. By default, the name must have exactly one owner when the port opens, and the tunnel stays with that owner.',
     }),
   })
   .openapi('TunnelRequest')

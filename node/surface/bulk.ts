@@ -1,16 +1,19 @@
 import { ServerResponse, type IncomingMessage } from 'node:http'
 import { disposerOf, free, RoostError } from '../../overlay/index.ts'
 
-/** Bodies of gigabytes, in and out, that leave nothing to the garbage collector. */
+/** Streams large request and response bodies, freeing each chunk instead of leaving it to the garbage collector. */
 
-/** Chunks of up to 64 KiB that wait for their reader; then the sender waits. */
+/** The number of unread chunks, of up to 64 KiB each, at which the sender is paused. */
 const WAITING_COUNT_MAX = 16
 
-/** A request's body as it comes; each chunk is gone when the next is asked for. `CONNECTION_LOST` where it breaks off. */
+/**
+ * Yields a request's body. Each chunk is freed when the next is requested. Throws `CONNECTION_LOST` if the body is
+ * truncated.
+ */
 export async function* chunksOf(incoming: IncomingMessage): AsyncGenerator<Uint8Array, void, void> {
   // A body that was already consumed would otherwise look like a complete, empty one.
   if (incoming.readableDidRead) throw new RoostError('INTERNAL', 'the request body has already been read')
-  // The stream's own iterator joins chunks, and leaves the parts as garbage.
+  // The stream's own iterator concatenates chunks and leaves the originals as garbage.
   const waiting: Buffer[] = []
   let woken = Promise.withResolvers<void>()
   const wake = (): void => woken.resolve()
@@ -26,7 +29,7 @@ export async function* chunksOf(incoming: IncomingMessage): AsyncGenerator<Uint8
         free(chunk)
       }
       if (incoming.readableEnded) return
-      if (incoming.destroyed) throw new RoostError('CONNECTION_LOST', 'the request broke off')
+      if (incoming.destroyed) throw new RoostError('CONNECTION_LOST', 'the connection closed before the request was complete')
       woken = Promise.withResolvers()
       incoming.resume()
       await woken.promise
@@ -36,7 +39,10 @@ export async function* chunksOf(incoming: IncomingMessage): AsyncGenerator<Uint8
   }
 }
 
-/** Disposes of chunks that are `Disposable` once they are written. For sockets of the system alone: other streams say so while they still hold them. */
+/**
+ * Disposes of `Disposable` chunks once they are written. Use it only on real sockets, because other streams report a
+ * write as done while they still hold the chunk.
+ */
 export class DisposingResponse<Request extends IncomingMessage = IncomingMessage> extends ServerResponse<Request> {
   override write(chunk: object, ...rest: any[]): boolean {
     return rest.length > 0 ? super.write(chunk, ...rest) : super.write(chunk, disposerOf(chunk))

@@ -31,48 +31,48 @@ import {
 } from './core-schemas.ts'
 import { findLines, JSON_LINES } from './find-lines.ts'
 
-/** What the daemon does for the core routes. Failures are `RoostError`s. */
+/** The daemon operations behind the core routes. They throw `RoostError`s. */
 export interface Core {
   status(): Status
   nodes(): readonly NodeReport[]
-  /** By id, unique prefix of one, or name; with live attributes where the node answers. */
+  /** Returns a node by name, id or unique id prefix, with its dynamic attributes if it responds. */
   node(id: string): Promise<NodeReport>
-  /** `onNode` is told of each node of the reply: the moment it has answered, or best first at the end where there is a rank. */
+  /** Finds nodes. `onNode` receives each as soon as it responds or, for a ranked query, at the end in rank order. */
   find(request: FindRequest, signal: AbortSignal, onNode?: (node: FoundNode) => void): Promise<FindReply>
-  /** `signed`: the encoded statement `vo.invite` of a member. Goes on to the authority's node where this is not it. */
+  /** Issues a ticket for a member's encoded `vo.invite` request, forwarding it to the authority node if necessary. */
   invite(signed: Uint8Array): Promise<Invite>
   label(request: LabelsRequest): Promise<NodeReport>
-  /** Has this node take no work for a time. */
+  /** Schedules a maintenance window, during which this node accepts no work. */
   drain(request: MaintenanceRequest): Promise<MaintenanceWindows>
-  /** Ends that; where the node takes work, takes back what is planned. */
+  /** Ends the active maintenance window or, if there is none, cancels the scheduled ones. */
   undrain(): Promise<MaintenanceWindows>
-  /** The VO's, as this node holds it. */
+  /** Returns this node's copy of the grid policy. */
   policy(): PolicyReport
-  /** Where the authority is. */
+  /** Sets the grid policy. Works only on the authority node. */
   setPolicy(text: string): Promise<PolicyReport>
   doctor(): Promise<DoctorReply>
-  /** Asks peers whether they reach this node. */
+  /** Asks peers whether they can reach this node. */
   netCheck(): Promise<NetCheck>
-  /** Ends the daemon once the answer is out. */
+  /** Stops the daemon after the response has been sent. */
   shutdown(): void
-  /** The same, and forgets the grid: credentials and what was known of others. */
+  /** Stops the daemon and removes its grid membership, after the response has been sent. */
   leave(): void
 }
 
 /**
- * A JSON answer, and in the description the error that may come instead. The typed client is told of the answer alone: its
- * `fetch` throws what went wrong.
+ * Declares a JSON response and the standard error response. The type omits the error, because the typed client's
+ * `fetch` throws it.
  */
 export const json = <Schema extends z.ZodType>(schema: Schema, description: string) => {
   const responses = {
     200: { description, content: { 'application/json': { schema } } },
-    default: { description: 'What went wrong', content: { 'application/json': { schema: errorSchema } } },
+    default: { description: 'Error', content: { 'application/json': { schema: errorSchema } } },
   } as const
   return responses as Pick<typeof responses, 200>
 }
 
-const findReply = json(findReplySchema, 'Best rank first')
-/** The typed client is told of the one document: lines are read with `find` of the client. */
+const findReply = json(findReplySchema, 'The matching nodes, best rank first')
+/** The type shows only the JSON document. Clients read the streaming form with their own `find` function. */
 const findResponses = {
   ...findReply,
   200: { ...findReply[200], content: { ...findReply[200].content, [JSON_LINES]: { schema: findLineSchema } } },
@@ -82,98 +82,98 @@ const routes = {
   status: createRoute({
     method: 'get',
     path: '/status',
-    summary: 'This node and its grid in brief',
+    summary: 'Get the status of this node and its grid',
     responses: json(statusSchema, 'Status'),
   }),
   nodes: createRoute({
     method: 'get',
     path: '/nodes',
-    summary: 'Every node that this one knows',
+    summary: 'List the nodes that this node knows',
     responses: json(z.object({ nodes: z.array(nodeSchema) }), 'Nodes'),
   }),
   node: createRoute({
     method: 'get',
     path: '/nodes/{id}',
-    summary: 'One node, with what it measures now',
+    summary: 'Get a node and its current attributes',
     request: { params: z.object({ id: z.string().min(1).max(256) }) },
     responses: json(nodeSchema, 'The node'),
   }),
   find: createRoute({
     method: 'post',
     path: '/find',
-    summary: 'Live nodes for which an expression is true',
+    summary: 'Find live nodes that match an expression',
     description:
-      'With `Accept: application/x-ndjson` each node comes as a line the moment it has answered, and the rest as the last line. Going away ends the search.',
+      'With `Accept: application/x-ndjson`, each node is streamed as soon as it responds, followed by a summary line. Disconnecting cancels the search.',
     request: { body: { required: true, content: { 'application/json': { schema: findRequestSchema } } } },
     responses: findResponses,
   }),
   invite: createRoute({
     method: 'post',
     path: '/invites',
-    summary: 'A ticket, for a member',
+    summary: 'Create a join ticket',
     description: 'The body is a SignedStatement with the action `vo.invite` and the body `{ ttlMs }`, as CBOR.',
     responses: json(inviteReplySchema, 'The ticket'),
   }),
   label: createRoute({
     method: 'put',
     path: '/labels',
-    summary: 'Sets and removes attributes of this node',
+    summary: "Set or remove this node's labels",
     request: { body: { required: true, content: { 'application/json': { schema: labelsRequestSchema } } } },
-    responses: json(nodeSchema, 'The node as it is now'),
+    responses: json(nodeSchema, 'The updated node'),
   }),
   drain: createRoute({
     method: 'post',
     path: '/maintenance',
-    summary: 'Has this node take no work from a time on, and for a time; what runs goes on',
+    summary: 'Schedule a period in which this node accepts no new work; running jobs continue',
     request: { body: { required: true, content: { 'application/json': { schema: maintenanceRequestSchema } } } },
-    responses: json(maintenanceSchema, 'On disk: all that is on and planned'),
+    responses: json(maintenanceSchema, 'All active and scheduled windows, as saved'),
   }),
   undrain: createRoute({
     method: 'delete',
     path: '/maintenance',
-    summary: 'Ends the maintenance of this node; where none is on, takes back what is planned',
-    responses: json(maintenanceSchema, 'On disk: what is still planned'),
+    summary: 'End the active maintenance window or, if there is none, cancel the scheduled ones',
+    responses: json(maintenanceSchema, 'The remaining windows, as saved'),
   }),
   policy: createRoute({
     method: 'get',
     path: '/vo/policy',
-    summary: 'What the grid forbids its members, as this node has heard',
+    summary: "Get this node's copy of the grid policy",
     responses: json(policySchema, 'The policy'),
   }),
   setPolicy: createRoute({
     method: 'put',
     path: '/vo/policy',
-    summary: 'Sets the policy of the grid, on the machine that holds its authority',
+    summary: 'Set the grid policy (authority node only)',
     request: { body: { required: true, content: { 'application/json': { schema: policyRequestSchema } } } },
-    responses: json(policySchema, 'On disk here, and on its way to all nodes'),
+    responses: json(policySchema, 'The policy, saved here and being distributed to all nodes'),
   }),
   doctor: createRoute({
     method: 'get',
     path: '/doctor',
-    summary: 'What is wrong here, and what to do',
+    summary: 'Run health checks',
     responses: json(doctorReplySchema, 'Checks'),
   }),
   netCheck: createRoute({
     method: 'post',
     path: '/net/check',
-    summary: 'How others reach this node, after asking some of them',
+    summary: 'Ask peers to test whether this node is reachable',
     responses: json(netCheckSchema, 'Reach'),
   }),
   shutdown: createRoute({
     method: 'post',
     path: '/shutdown',
-    summary: 'Ends this daemon',
-    responses: json(z.object({ stopping: z.literal(true) }), 'It ends'),
+    summary: 'Stop this daemon',
+    responses: json(z.object({ stopping: z.literal(true) }), 'The daemon is stopping'),
   }),
   leave: createRoute({
     method: 'post',
     path: '/leave',
-    summary: 'Leaves the grid and ends this daemon',
-    responses: json(z.object({ leaving: z.literal(true) }), 'It leaves'),
+    summary: 'Leave the grid and stop this daemon',
+    responses: json(z.object({ leaving: z.literal(true) }), 'The daemon is leaving'),
   }),
 }
 
-/** The routes that every node has, plugins or none. */
+/** Creates the routes that every node serves, regardless of plugins. */
 export function coreRoutes(core: Core) {
   return new OpenAPIHono<RouteBindings>({ defaultHook: refuseInvalid })
     .openapi(routes.status, (context) => context.json(core.status(), 200))
@@ -226,20 +226,20 @@ export function coreRoutes(core: Core) {
     })
 }
 
-/** What changes this machine is asked for on this machine. */
+/** Throws `DENIED` if the caller is another node. Only local callers may change this machine. */
 export function localOnly(caller: Caller): void {
   if (caller.via === 'peer')
-    throw new RoostError('DENIED', 'other nodes may not ask this of a node', {
+    throw new RoostError('DENIED', 'this operation is not available to other nodes', {
       hint: 'run the command on that machine',
     })
 }
 
-/** A body, path or query that does not fit its schema becomes `USAGE`, naming the field. */
+/** Throws `USAGE`, naming the field, if a body, path or query fails validation. */
 export function refuseInvalid(result: { success: true } | { success: false; error: z.ZodError; target: string }): void {
   if (result.success) return
   const [issue] = result.error.issues
   const where = [result.target, ...(issue?.path ?? []).map(String)].join('.')
   throw new RoostError('USAGE', `${where}: ${issue?.message ?? 'not valid'}`, {
-    hint: 'GET /openapi.json says what each route takes',
+    hint: 'see GET /openapi.json for the parameters of each route',
   })
 }

@@ -1,7 +1,10 @@
 import { z } from '@hono/zod-openapi'
 import { POLICY_CHARS_MAX } from '../../overlay/index.ts'
 
-/** What the core routes carry. Names and units as in DESIGN's attribute table; times end in Ms. */
+/**
+ * Request and response schemas of the core routes. Attribute names and units follow `KNOWN_ATTRIBUTES`, and times end
+ * in `Ms`.
+ */
 
 export const attributeValueSchema = z.union([z.number(), z.string(), z.boolean(), z.array(z.string())])
 export const attributesSchema = z.record(z.string(), attributeValueSchema).openapi('Attributes')
@@ -23,44 +26,44 @@ export const errorSchema = z
 
 const reachStateSchema = z.enum(['reachable', 'relayed', 'cut-off', 'unknown']).openapi({
   description:
-    'How others reach this node: they dial it; over a relay, since it can only dial out; not at all; nobody was there yet to tell.',
+    '`reachable`: peers can dial this node. `relayed`: they connect through a relay. `cut-off`: they cannot connect. `unknown`: no peer has tested it yet.',
 })
 
 const maintenanceWindowSchema = z
   .object({
     fromMs: z.number(),
-    untilMs: z.number().optional().openapi({ description: 'Until it is ended without it.' }),
+    untilMs: z.number().optional().openapi({ description: 'If absent, the window lasts until it is ended.' }),
     reason: z.string(),
-    movesOut: z.boolean().optional().openapi({ description: 'Jobs that can be checkpointed go on elsewhere.' }),
+    movesOut: z.boolean().optional().openapi({ description: 'Whether jobs that support checkpoints migrate to other nodes.' }),
   })
   .openapi('MaintenanceWindow')
 
 export const maintenanceSchema = z.object({ windows: z.array(maintenanceWindowSchema) }).openapi('Maintenance')
 
 export const policyRequestSchema = z
-  .object({ text: z.string().max(POLICY_CHARS_MAX).openapi({ description: 'Rules in Cedar; empty for none.' }) })
+  .object({ text: z.string().max(POLICY_CHARS_MAX).openapi({ description: 'Cedar rules. An empty string removes the policy.' }) })
   .openapi('PolicyRequest')
 
 export const policySchema = z
   .object({
-    edition: z.int().openapi({ description: 'Grows with each change; 0 where there never was one.' }),
+    edition: z.int().openapi({ description: 'The policy version, which increases with each change. 0 if no policy was ever set.' }),
     text: z.string(),
-    schema: z.string().openapi({ description: 'What rules can speak of, as a Cedar schema.' }),
+    schema: z.string().openapi({ description: 'The Cedar schema of the entities and actions that rules can use.' }),
   })
   .openapi('Policy')
 
-/** Two of them together are still a date. */
+/** Ensures that a start time plus a duration is still a valid date. */
 const TIME_MS_MAX = 4e15
 
 export const maintenanceRequestSchema = z
   .object({
-    atMs: z.int().min(0).max(TIME_MS_MAX).optional().openapi({ description: 'Unix time; now without it.' }),
-    forMs: z.int().min(1).max(TIME_MS_MAX).optional().openapi({ description: 'Until it is ended without it.' }),
+    atMs: z.int().min(0).max(TIME_MS_MAX).optional().openapi({ description: 'The start as Unix time. Default: now.' }),
+    forMs: z.int().min(1).max(TIME_MS_MAX).optional().openapi({ description: 'The duration. Default: until it is ended.' }),
     reason: z
       .string()
-      .regex(/^[^\n\r]{1,200}$/, 'one line of at most 200 characters')
+      .regex(/^[^\n\r]{1,200}$/, 'expected one line of at most 200 characters')
       .default('maintenance'),
-    movesOut: z.boolean().optional().openapi({ description: 'Jobs that can be checkpointed go on elsewhere.' }),
+    movesOut: z.boolean().optional().openapi({ description: 'Whether jobs that support checkpoints migrate to other nodes.' }),
   })
   .openapi('MaintenanceRequest')
 
@@ -71,11 +74,11 @@ export const statusSchema = z
     version: z.string(),
     pid: z.number(),
     startedAtMs: z.number(),
-    wallMs: z.number().openapi({ description: 'Unix time as this machine believes it, in milliseconds.' }),
+    wallMs: z.number().openapi({ description: "Unix time by this machine's clock, in milliseconds." }),
     dataDir: z.string(),
     addresses: z.array(z.string()),
     reach: reachStateSchema,
-    api: z.string().openapi({ description: 'The loopback URL; its bearer token lies in the data directory.' }),
+    api: z.string().openapi({ description: 'The loopback URL. Its bearer token is in the data directory.' }),
     grid: z.object({
       name: z.string(),
       fingerprint: z.string(),
@@ -83,7 +86,7 @@ export const statusSchema = z
       certificateNotAfterMs: z.number(),
     }),
     nodes: z.object({ alive: z.number(), suspect: z.number(), dead: z.number(), left: z.number() }),
-    maintenance: z.array(maintenanceWindowSchema).openapi({ description: 'When the node takes no work.' }),
+    maintenance: z.array(maintenanceWindowSchema).openapi({ description: 'The periods in which the node accepts no work.' }),
     plugins: z.array(
       z.object({
         name: z.string(),
@@ -101,7 +104,7 @@ export const nodeSchema = z
     id: z.string(),
     name: z.string(),
     state: z.enum(['alive', 'suspect', 'dead', 'left']),
-    sinceMs: z.number().openapi({ description: 'How long ago this node came to think so, in milliseconds.' }),
+    sinceMs: z.number().openapi({ description: 'Milliseconds since the node was first seen in this state.' }),
     sequence: z.number(),
     addresses: z.array(z.string()),
     attributes: attributesSchema,
@@ -125,24 +128,24 @@ export const explanationSchema = z
   .object({
     boxes: z
       .array(z.string())
-      .openapi({ description: 'What the query says of static attributes; a node that matches is in one of these.' }),
+      .openapi({ description: 'The ranges of static attributes that the query allows. Every match lies in one of them.' }),
     grouping: z
       .array(z.string())
-      .openapi({ description: 'Attributes; none where nodes are grouped by their ids alone.' }),
+      .openapi({ description: 'The attributes that nodes are grouped by. Empty if they are grouped by id only.' }),
     cellCount: z.number(),
     contactCount: z.number().openapi({ description: 'Nodes that were asked for descriptors.' }),
     roundTripCount: z.number(),
-    heldCount: z.number().openapi({ description: 'Descriptors looked at that the node which searched held itself.' }),
-    failedCount: z.number().openapi({ description: 'Parts of the grid for which nobody answered.' }),
+    heldCount: z.number().openapi({ description: 'Descriptors examined that the searching node already had.' }),
+    failedCount: z.number().openapi({ description: 'Regions of the grid for which no node responded.' }),
     estimatedCells: z.number().optional(),
-    consideredCount: z.number().openapi({ description: 'Nodes looked at: ruled out, or candidates.' }),
+    consideredCount: z.number().openapi({ description: 'Nodes examined, whether ruled out or candidates.' }),
     ruledOutCount: z.number(),
     askedCount: z.number(),
     confirmedCount: z.number(),
     unfitCount: z.number(),
     silentCount: z.number(),
     elapsedMs: z.number(),
-    complete: z.boolean().openapi({ description: 'Whether every node that may match was looked at, and asked.' }),
+    complete: z.boolean().openapi({ description: 'Whether every possible match was examined and queried.' }),
     reason: z.enum(['enough', 'nobody-left', 'deadline', 'cancelled']),
   })
   .openapi('Explanation')
@@ -154,7 +157,7 @@ const findEnd = {
 
 export const findReplySchema = z.object({ nodes: z.array(foundNodeSchema), ...findEnd }).openapi('FindReply')
 
-/** The same in lines: each node when it has answered, then the rest. A failure in between is the last line. */
+/** One line of a streamed search: a node, the final summary, or an error that ends the stream. */
 export const findLineSchema = z
   .discriminatedUnion('type', [
     foundNodeSchema.extend({ type: z.literal('node') }),
@@ -187,15 +190,15 @@ export const netCheckSchema = z
     state: reachStateSchema,
     detail: z.string(),
     hint: z.string().optional(),
-    addresses: z.array(z.string()).openapi({ description: 'Multiaddrs that this node tells others.' }),
+    addresses: z.array(z.string()).openapi({ description: 'The multiaddrs that this node advertises.' }),
     relays: z.array(z.object({ id: z.string(), name: z.string() })),
-    relayedPeersCount: z.number().openapi({ description: 'Nodes that this one relays for.' }),
+    relayedPeersCount: z.number().openapi({ description: 'The number of nodes that use this one as a relay.' }),
     witnesses: z.array(
       z.object({
         id: z.string(),
         name: z.string(),
         answer: z.enum(['reached', 'not-reached', 'silent']),
-        host: z.string().optional().openapi({ description: 'The IP address under which it sees this node.' }),
+        host: z.string().optional().openapi({ description: "This node's IP address as seen by the peer." }),
       }),
     ),
   })

@@ -3,22 +3,25 @@ import type { Log } from '../../overlay/contract/index.ts'
 import { asRoostError, RoostError } from '../../overlay/index.ts'
 import { httpStatus } from './http-status.ts'
 
-/** Every failed request is answered with `RoostError.toJSON()` and a fitting status. Mistakes of ours are logged with their stack. */
+/**
+ * Converts an error to a response with `RoostError.toJSON()` and a matching status. Internal errors are logged with
+ * their stack.
+ */
 export function errorResponse(thrown: unknown, log: Log): Response {
   const error = asRoostError(refusalOf(thrown) ?? thrown)
   if (error.code === 'INTERNAL') log.error({ error: thrown }, 'request failed')
   return Response.json({ error: error.toJSON() }, { status: httpStatus(error.code) })
 }
 
-/** What the library refuses before a route is reached, JSON that is none or a wrong content type, is the sender's mistake. */
+/** Converts Hono's client errors, such as invalid JSON or a wrong content type, to `USAGE`. */
 function refusalOf(thrown: unknown): RoostError | undefined {
   if (!(thrown instanceof HTTPException) || thrown.status >= 500) return undefined
-  return new RoostError('USAGE', `the request cannot be understood: ${thrown.message}`, {
+  return new RoostError('USAGE', `invalid request: ${thrown.message}`, {
     cause: thrown,
-    hint: 'GET /openapi.json says what each route takes',
+    hint: 'see GET /openapi.json for the parameters of each route',
   })
 }
 
 export function routeNotFound(method: string, path: string): RoostError {
-  return new RoostError('ROUTE_NOT_FOUND', `there is no ${method} ${path}`)
+  return new RoostError('ROUTE_NOT_FOUND', `no such route: ${method} ${path}`)
 }

@@ -2,13 +2,13 @@ import { asRoostError } from '../../overlay/index.ts'
 import type { Core } from './core-routes.ts'
 import type { FindLine, FindRequest } from './core-schemas.ts'
 
-/** Lines of JSON, each a value (NDJSON). */
+/** The media type of newline-delimited JSON. */
 export const JSON_LINES = 'application/x-ndjson'
 
 /**
- * A search as lines of JSON: each node the moment it has answered. Resolves with the first, so that what is wrong with the query is an
- * answer of its own; what goes wrong later is the last line. A reader that goes away, or `signal`, ends the search. What a slow reader
- * has not read yet waits here: no more than the search itself keeps.
+ * Streams a search as JSON lines, one per node as it responds. Resolves with the first line, so that an invalid query
+ * still gets an error response; a later error becomes the last line. Cancelling the stream or aborting `signal` stops
+ * the search. Unread lines are buffered, bounded by the size of the result.
  */
 export async function findLines(
   core: Core,

@@ -24,7 +24,7 @@ const BY_EXIT: Record<number, number> = {
   [EXIT.interrupted]: 499,
 }
 
-/** The HTTP status (RFC 9110) under which an error leaves the surface; the code in its body says more. */
+/** Returns the HTTP status (RFC 9110) for an error code. The code in the response body is more specific. */
 export function httpStatus(code: ErrorCode): number {
   return BY_CODE[code] ?? BY_EXIT[ERROR_CODES[code].exit] ?? 500
 }

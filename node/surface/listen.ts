@@ -11,7 +11,7 @@ import type { Surface } from './surface.ts'
 
 export type NodeListener = (request: IncomingMessage, response: ServerResponse) => void
 
-/** The surface as a `node:http` listener. `admit` says who sends a request, or throws. */
+/** Adapts the API to a `node:http` listener. `admit` authenticates the caller or throws. */
 export function nodeListener(surface: Surface, admit: (request: IncomingMessage) => Caller, log: Log): NodeListener {
   const listener = getRequestListener(async (request, { incoming }) => {
     try {
@@ -21,15 +21,15 @@ export function nodeListener(surface: Surface, admit: (request: IncomingMessage)
     }
   })
   return (request, response) => {
-    // A client that goes away in the middle is its own affair.
+    // A client that disconnects mid-response is not an error for the daemon.
     response.on('error', () => {})
-    listener(request, response).catch((error: unknown) => log.error({ error }, 'request ended badly'))
+    listener(request, response).catch((error: unknown) => log.error({ error }, 'failed to complete a response'))
   }
 }
 
 /**
- * Serves on a Unix socket that only this user can open. A socket left by a daemon that died is replaced. `isPatient` waits for a request for as
- * long as its body takes, which may be a large file.
+ * Listens on a Unix socket that only this user can open, replacing a stale socket. `allowSlowUploads` disables the
+ * request timeout, for bodies such as large files.
  */
 export async function listenOnSocket(
   path: string,
@@ -37,12 +37,13 @@ export async function listenOnSocket(
   { allowSlowUploads = false }: { readonly allowSlowUploads?: boolean } = {},
 ): Promise<Server> {
   if (Buffer.byteLength(path) > SOCKET_PATH_BYTES_MAX)
-    throw new RoostError('DIRECTORY_UNWRITABLE', `the path of the socket is too long for the system: ${path}`, {
-      hint: `choose a data directory with a path of less than ${SOCKET_PATH_BYTES_MAX - 11} bytes`,
+    throw new RoostError('DIRECTORY_UNWRITABLE', `socket path is too long: ${path}`, {
+      hint: `choose a data directory whose path is shorter than ${SOCKET_PATH_BYTES_MAX - 11} bytes`,
     })
   await clear(path)
   const server = createServer({ ...SERVER_OPTIONS, ...(allowSlowUploads && { requestTimeout: 0 }) }, listener)
-  // Between bind and chmod the socket has the mode that the umask leaves; it is bound before `listening` first waits.
+  // The umask protects the socket between bind and chmod. `listening` binds synchronously, so it can be restored
+  // immediately.
   const umask = process.umask(0o177)
   const bound = listening(server, { path })
   process.umask(umask)
@@ -51,7 +52,7 @@ export async function listenOnSocket(
   return server
 }
 
-/** Removes what lies where a socket is to be, unless somebody answers there. */
+/** Removes whatever is at the socket's path, unless a process is listening on it. */
 async function clear(path: string): Promise<void> {
   try {
     if (lstatSync(path, { throwIfNoEntry: false }) === undefined) return
@@ -59,10 +60,10 @@ async function clear(path: string): Promise<void> {
   } catch (cause) {
     throw listenError(cause as NodeJS.ErrnoException, { path })
   }
-  throw new RoostError('DAEMON_RUNNING', `another daemon answers on ${path}`)
+  throw new RoostError('DAEMON_RUNNING', `another daemon is listening on ${path}`)
 }
 
-/** Serves on loopback. Returns the server and its URL. */
+/** Listens on loopback. Returns the server and its URL. */
 export async function listenOnLoopback(port: number, listener: NodeListener): Promise<{ server: Server; url: string }> {
   const server = createServer(SERVER_OPTIONS, listener)
   server.maxConnections = LOOPBACK_CONNECTIONS_COUNT_MAX
@@ -70,9 +71,9 @@ export async function listenOnLoopback(port: number, listener: NodeListener): Pr
   return { server, url: `http://127.0.0.1:${(server.address() as AddressInfo).port}` }
 }
 
-/** Stops listening, and ends what is open after a moment for what is under way. */
+/** Stops listening, and closes open connections after a short grace period. */
 export async function closeServer(server: Server): Promise<void> {
-  // Nobody new finds a socket whose name is gone; who found it before is taken, and answered, before it closes.
+  // Unlink the socket first to stop new clients, then serve those that have already connected.
   const address = server.address()
   if (typeof address === 'string') {
     rmSync(address, { force: true })
@@ -85,14 +86,14 @@ export async function closeServer(server: Server): Promise<void> {
   clearTimeout(timer)
 }
 
-/** Lets in who shows the token (RFC 6750), compared in constant time. */
+/** Returns an authenticator that checks the bearer token (RFC 6750) in constant time. */
 export function bearerCaller(token: string): (request: IncomingMessage) => Caller {
   const expected = Buffer.from(`Bearer ${token}`)
   return (request) => {
     const given = Buffer.from(request.headers.authorization ?? '')
     if (given.length !== expected.length || !timingSafeEqual(given, expected))
       throw new RoostError('DENIED', 'the bearer token is missing or wrong', {
-        hint: 'send `Authorization: Bearer TOKEN` with the token in `api.token` of the data directory',
+        hint: 'send `Authorization: Bearer TOKEN`, using `api.token` from the data directory',
       })
     return { via: 'loopback' }
   }
@@ -110,12 +111,12 @@ function listenError(
   where: { path: string } | { host: string; port: number },
 ): RoostError {
   if ('port' in where && cause.code === 'EADDRINUSE')
-    return new RoostError('PORT_TAKEN', `port ${where.port} on ${where.host} is taken`, {
+    return new RoostError('PORT_TAKEN', `port ${where.port} on ${where.host} is already in use`, {
       cause,
-      hint: 'choose another port for the HTTP surface: `api-port` in the configuration; 0 takes any free one',
+      hint: 'set `api-port` to another port, or to 0 to pick a free one',
     })
   if ('path' in where)
-    return new RoostError('DIRECTORY_UNWRITABLE', `the socket ${where.path} cannot be made: ${cause.message}`, {
+    return new RoostError('DIRECTORY_UNWRITABLE', `cannot create socket ${where.path}: ${cause.message}`, {
       cause,
     })
   return new RoostError('ADDRESS_UNAVAILABLE', `cannot listen on ${where.host}: ${cause.message}`, { cause })
@@ -132,24 +133,26 @@ function answers(path: string): Promise<boolean> {
   })
 }
 
-/** The size of `sun_path` on Linux is 108, on macOS 104, with the closing zero. */
+/** `sun_path` holds 108 bytes on Linux and 104 on macOS, including the terminating NUL. */
 export const SOCKET_PATH_BYTES_MAX = 103
 
 /**
- * Connections to the loopback port at once, which every user of this machine can open; the next one is closed at once. The
- * socket is its owner's alone and has no bound but the process's own.
+ * The maximum number of connections to the loopback port, which any local user can open. Further ones are closed
+ * immediately. The Unix socket is private and has no such limit.
  */
 export const LOOPBACK_CONNECTIONS_COUNT_MAX = 1_024
 
-/** How long the head of a request, and the whole of it, may take: who says nothing, or a letter at a time, is cut off. */
+/**
+ * The timeouts for receiving a request's headers and the whole request. They disconnect silent and very slow clients.
+ */
 const TIMEOUTS = { headersTimeout: 10_000, requestTimeout: 60_000, connectionsCheckingInterval: 2_000 } as const
 const SERVER_OPTIONS = { ...TIMEOUTS, ServerResponse: DisposingResponse } as const
 
 /**
- * Within this a process that is not stopped takes the connections that the system has already made for it, and who made them has said what
- * it wants, on a busy machine too: a connection that nothing came over yet is closed as an idle one.
+ * The time for backlogged connections to be accepted and to send their requests, even on a busy machine. A connection
+ * that has sent nothing by then is closed as idle.
  */
 const BACKLOG_MS = 400
 
-/** How long requests under way may go on when the daemon ends. */
+/** How long in-flight requests may continue after the server closes. */
 const DRAIN_MS = 1_000

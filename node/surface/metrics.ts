@@ -1,10 +1,13 @@
 import { collectDefaultMetrics, Counter, Gauge, Registry } from 'prom-client'
 import type { Metrics } from '../../overlay/contract/index.ts'
 
-/** How often the delay of the event loop is sampled: the default of 10 ms wakes an idle process a hundred times a second. */
+/** The sampling interval for event loop delay. The default of 10 ms would wake an idle process 100 times per second. */
 const LAG_SAMPLE_MS = 100
 
-/** The node's metrics in Prometheus text (exposition format 0.0.4). Names begin with `roost_`, those of a plugin with its name. */
+/**
+ * Renders the node's metrics in the Prometheus text format 0.0.4. Names start with `roost_`, followed by the plugin's
+ * name for plugin metrics.
+ */
 export class MetricsRegistry {
   readonly #registry = new Registry()
   readonly #sources: { readonly prefix: string; readonly read: () => Readonly<Record<string, number>> }[] = []
@@ -19,12 +22,12 @@ export class MetricsRegistry {
     return { contentType: this.#registry.contentType, text: await this.#registry.metrics() }
   }
 
-  /** Numbers by name, read whenever somebody looks; names may come as they are first counted. */
+  /** Adds a source of gauges that is read on every scrape. It may return new names over time. */
   addSource(prefix: string, read: () => Readonly<Record<string, number>>): void {
     this.#sources.push({ prefix, read })
   }
 
-  /** Metrics under a prefix, and how to take them away again. */
+  /** Returns a factory for metrics under a prefix, and a function that unregisters them. */
   section(prefix: string): { metrics: Metrics; remove(): void } {
     const names: string[] = []
     const full = (name: string): string => {

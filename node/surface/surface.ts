@@ -8,10 +8,10 @@ import { coreRoutes, type Core } from './core-routes.ts'
 import { errorResponse, routeNotFound } from './error-response.ts'
 import { requireJobAccess } from './job-access.ts'
 
-/** The longest body of a request, but for those that a plugin reads as they come (`Routes.isStream`). */
+/** The size limit for a request body, except on a plugin's streaming routes (`Routes.isStream`). */
 export const REQUEST_BYTES_MAX = 8 * 1024 * 1024
 
-/** The plugins as the surface sees them; which run may change while it serves. */
+/** The plugins as seen by the HTTP API. The set of running plugins can change while it is serving. */
 export interface PluginRoutes {
   running(name: string): RunningPlugin | undefined
   failure(name: string): RoostError | undefined
@@ -27,10 +27,13 @@ export interface SurfaceDependencies {
   readonly log: Log
 }
 
-/** One set of routes for all three ways in: the answer to a request, given who sent it. Never rejects. */
+/** The HTTP API, shared by all listeners. It maps a request and its caller to a response, and never rejects. */
 export type Surface = (request: Request, caller: Caller, chunks?: AsyncIterable<Uint8Array>) => Promise<Response>
 
-/** Core routes at the root, each plugin's under its name, with one description and one way to fail. */
+/**
+ * Creates the HTTP API: core routes at the root and each plugin's routes under its name, with one OpenAPI document and
+ * one error format.
+ */
 export function createSurface({ core, applications, plugins, metrics, version, log }: SurfaceDependencies): Surface {
   const described = withOwnRoutes(ownRoutes(core, applications))
   const app = new Hono<RouteBindings>()
@@ -39,7 +42,7 @@ export function createSurface({ core, applications, plugins, metrics, version, l
   const limited = bodyLimit({
     maxSize: REQUEST_BYTES_MAX,
     onError: () =>
-      errorResponse(new RoostError('MESSAGE_TOO_LARGE', `a request holds at most ${REQUEST_BYTES_MAX} bytes`), log),
+      errorResponse(new RoostError('MESSAGE_TOO_LARGE', `the request body exceeds the limit of ${REQUEST_BYTES_MAX} bytes`), log),
   })
   app.use((context, next) =>
     isShort(context.req.raw) || isStream(context.req, plugins) ? next() : limited(context, next),
@@ -58,7 +61,7 @@ export function createSurface({ core, applications, plugins, metrics, version, l
     try {
       requireJobAccess(request, caller)
       const bindings = { caller, chunks }
-      // Most requests are of this kind, and have no need to be routed twice.
+      // Fast path: most requests are small plugin requests, which need not be routed twice.
       const [, , name = ''] = HEAD.exec(request.url) ?? []
       if (isShort(request) && !ownNames.has(name) && plugins.running(name))
         return await toPlugin(request, name, bindings, { plugins, log })
@@ -69,16 +72,19 @@ export function createSurface({ core, applications, plugins, metrics, version, l
   }
 }
 
-/** Of a URL: its origin, and the first segment of its path. */
+/** Captures a URL's origin and first path segment. */
 const HEAD = /^(\w+:\/\/[^/]*)\/([^/?#]*)\/?/
 
-/** Whether its head says that its body is within bounds. To look at the body would make a stream of it, which takes longer than most answers. */
+/**
+ * Returns whether the headers show that the body is within the limit. Checking the body itself would create a stream,
+ * which costs more than most responses.
+ */
 function isShort({ method, headers }: Request): boolean {
   if (method === 'GET') return true
   return !headers.has('transfer-encoding') && Number(headers.get('content-length') ?? Infinity) <= REQUEST_BYTES_MAX
 }
 
-/** Whether a request is to a route of a plugin that bounds its body itself. */
+/** Returns whether a request is for a plugin route that limits its own body. */
 function isStream(
   { method, path }: Pick<Request, 'method'> & { readonly path: string },
   plugins: PluginRoutes,
@@ -88,14 +94,14 @@ function isStream(
   return name !== undefined && plugins.running(name)?.routes?.isStream?.(method, rest!) === true
 }
 
-/** Everything that is not a plugin's. */
+/** Returns all routes that do not belong to a plugin. */
 function ownRoutes(core: Core, applications: ApplicationSurface) {
   return coreRoutes(core).route('/', applicationRoutes(applications))
 }
 
 export type CoreRoutes = ReturnType<typeof ownRoutes>
 
-/** Plugins come and go, so that their routes are looked up at each request; their failures are answered as everybody's. */
+/** Dispatches a request to a plugin. It is looked up each time, because plugins can stop. */
 async function toPlugin(
   request: Request,
   name: string,
@@ -105,35 +111,35 @@ async function toPlugin(
   const failure = plugins.failure(name)
   if (failure)
     return errorResponse(
-      new RoostError('PLUGIN_FAILED', `the plugin ${name} does not run: ${failure.message}`, { cause: failure }),
+      new RoostError('PLUGIN_FAILED', `plugin ${name} is not running: ${failure.message}`, { cause: failure }),
       log,
     )
   const app = plugins.running(name)?.routes?.app
   if (!app) return errorResponse(routeNotFound(request.method, new URL(request.url).pathname), log)
-  // A plugin's own app would answer failures in words of its own.
+  // Replace the plugin's error handlers so that all errors have the same format.
   app.onError((error) => errorResponse(error, log))
   app.notFound((context) => errorResponse(routeNotFound(context.req.method, `/${name}${context.req.path}`), log))
   const url = request.url.replace(HEAD, '$1/')
-  // The same request under another address: a new one would have the body piped through it.
+  // Override the URL in place. A new Request would pipe the body through another stream.
   return app.fetch(Object.defineProperty(request, 'url', { value: url }), bindings)
 }
 
-/** Routes that know how to describe themselves, whichever they are. */
+/** Any set of routes that can generate an OpenAPI document. */
 type Described = Pick<OpenAPIHono<RouteBindings>, 'openAPIRegistry' | 'getOpenAPI31Document'>
 
-/** The two routes of the surface itself stand in its description too. */
+/** Adds `/openapi.json` and `/metrics` to the OpenAPI document. */
 function withOwnRoutes<Routes extends Described>(core: Routes): Routes {
   const { openAPIRegistry } = core
   openAPIRegistry.registerPath({
     method: 'get',
     path: '/openapi.json',
-    summary: 'This description',
+    summary: 'Get this OpenAPI document',
     responses: { 200: { description: 'OpenAPI 3.1', content: { 'application/json': { schema: z.looseObject({}) } } } },
   })
   openAPIRegistry.registerPath({
     method: 'get',
     path: '/metrics',
-    summary: 'What this node counts and measures',
+    summary: "Get this node's metrics",
     responses: {
       200: { description: 'Prometheus text, format 0.0.4', content: { 'text/plain': { schema: z.string() } } },
     },
@@ -141,11 +147,11 @@ function withOwnRoutes<Routes extends Described>(core: Routes): Routes {
   return core
 }
 
-/** OpenAPI 3.1, made from the code of the core and of the plugins that run now. */
+/** Generates the OpenAPI 3.1 document for the core routes and the running plugins. */
 function describe(core: Described, plugins: PluginRoutes, version: string): unknown {
   const document = core.getOpenAPI31Document({
     openapi: '3.1.0',
-    info: { title: 'roost', version, description: 'One node of a roost grid.' },
+    info: { title: 'roost', version, description: 'The HTTP API of a roost node.' },
   })
   const paths: Record<string, unknown> = { ...document.paths }
   const schemas: Record<string, unknown> = { ...document.components?.schemas }

@@ -1,12 +1,12 @@
 import type { ErrorCode } from '../../overlay/index.ts'
 import type { TunnelLine } from './application-schemas.ts'
 
-/** What became of a connection to a port that leads into a tunnel. */
+/** The outcome of a connection to a forwarded port. */
 export type TunnelEvent =
   | { readonly type: 'connected'; readonly node: string; readonly instance: string }
   | { readonly type: 'failed'; readonly code: ErrorCode; readonly message: string }
 
-/** Opens a port that leads to an application until `signal` says otherwise; rejects with a `RoostError`. */
+/** Forwards a local port to an application until `signal` aborts. Rejects with a `RoostError`. */
 export type OpenTunnel = (
   name: string,
   options: {
@@ -17,12 +17,12 @@ export type OpenTunnel = (
   },
 ) => Promise<{ readonly port: number }>
 
-/** Lines that wait for a slow reader; beyond it connections go on without being told of. */
+/** The maximum number of lines buffered for a slow reader. Further connections work but are not reported. */
 const UNREAD_LINES_COUNT_MAX = 1_000
 
 /**
- * A tunnel as lines of JSON: first the port, then each connection. The tunnel lives as long as somebody reads, or until `signal`, so
- * that none is left behind by a command that was killed.
+ * Opens a tunnel and streams its port and connection events as JSON lines. It closes when the reader disconnects or
+ * `signal` aborts, so a killed command leaves no tunnel behind.
  */
 export async function tunnelLines(
   open: OpenTunnel,

@@ -5,16 +5,16 @@ import type { Key } from '../keys/index.ts'
 import { fingerprintOf, readAuthority } from './check.ts'
 import type { AuthorityCertificate } from './check.ts'
 
-/** For whom a certificate is made out. */
+/** The subject of a certificate. */
 export interface Holder {
   readonly role: 'node' | 'member'
   /** The raw ed25519 public key, 32 bytes. */
   readonly publicKey: Uint8Array
-  /** A member's name; nodes are named by their id. */
+  /** The member's name. Node certificates use the node's id. */
   readonly name?: string
 }
 
-/** The key that a VO hangs on, and its own certificate. */
+/** A grid's certificate authority: its private key and self-signed certificate. */
 export class Authority {
   readonly #key: Key
   readonly certificate: AuthorityCertificate
@@ -24,12 +24,12 @@ export class Authority {
     this.certificate = certificate
   }
 
-  /** For what it signs beside certificates. */
+  /** Signs documents other than certificates, such as the policy. */
   get crypto(): Pick<Crypto, 'sign'> {
     return createCrypto(this.#key)
   }
 
-  /** DER of a certificate of `CERTIFICATE_MS` from now, or as long as the authority itself has left. */
+  /** Issues a DER certificate that is valid for `CERTIFICATE_MS`, or until the authority expires if that is sooner. */
   async issue({ role, publicKey, name }: Holder, { wallMs }: { readonly wallMs: number }): Promise<Uint8Array> {
     const id = peerIdOf(publicKey)
     const x509 = await loadX509()
@@ -55,7 +55,7 @@ export class Authority {
   }
 }
 
-/** The self-signed certificate of a new VO's authority. */
+/** Creates a new grid's authority with a self-signed certificate. */
 export async function createAuthority(key: Key, { name, wallMs }: { name: string; wallMs: number }): Promise<Authority> {
   const x509 = await loadX509()
   const certificate = await x509.X509CertificateGenerator.createSelfSigned(
@@ -82,20 +82,23 @@ export async function createAuthority(key: Key, { name, wallMs }: { name: string
   return new Authority(key, readAuthority(new Uint8Array(certificate.rawData), wallMs))
 }
 
-/** Room for delegates one below the authority. Nobody checks a longer chain than `authority -> holder` yet. */
+/**
+ * Leaves room for one level of intermediate authorities. Nodes currently accept only certificates issued directly by
+ * the root.
+ */
 const DELEGATION_DEPTH_MAX = 1
 
 /**
- * Loaded by who issues, and by nobody else: checking needs node:crypto alone. The library's container of parts wants a
- * polyfill loaded before it. It is told which WebCrypto to use at each call, since other users of it in this process
- * (TLS of libp2p) set one of their own for everybody.
+ * Loads the X.509 library, which is needed only for issuing; verification uses node:crypto. Its dependency injection
+ * needs a polyfill first. Callers pass WebCrypto explicitly, because libp2p's TLS replaces the library's global
+ * provider.
  */
 async function loadX509(): Promise<typeof import('@peculiar/x509')> {
   await import('reflect-metadata')
   return await import('@peculiar/x509')
 }
 
-/** A positive number of 16 random bytes (RFC 5280, section 4.1.2.2, allows 20). */
+/** Returns a positive, random 16-byte serial number. RFC 5280, section 4.1.2.2, allows up to 20 bytes. */
 function serialNumber(): string {
   const bytes = randomBytes(16)
   bytes[0] = (bytes[0]! & 0x7f) | 0x40

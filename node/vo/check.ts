@@ -4,23 +4,23 @@ import { CERTIFICATE_BYTES_MAX, CLOCK_TOLERANCE_MS, RoostError, isVoName, roleUr
 import type { PeerId, Role } from '../../overlay/index.ts'
 import { BoundedCache, peerIdOf, rawPublicKey, sha256, spkiOf } from '../keys/index.ts'
 
-/** What a certificate says of its holder. */
+/** The verified contents of a certificate. */
 export interface Certified {
-  /** The peer id form of the holder's public key. */
+  /** The subject's public key, encoded as a peer id. */
   readonly id: PeerId
-  /** The member's name; for a node its id. */
+  /** The member's name, or a node's id. */
   readonly name: string
   readonly role: Role
   readonly fromMs: number
   readonly untilMs: number
 }
 
-/** A VO's authority as its own certificate, self-signed, shows it. */
+/** The contents of an authority's self-signed certificate. */
 export interface AuthorityCertificate {
-  /** The peer id form of its public key. */
+  /** The authority's public key, encoded as a peer id. */
   readonly id: PeerId
   readonly fingerprint: string
-  /** The name of the VO. */
+  /** The grid's name. */
   readonly name: string
   readonly certificate: Uint8Array
   readonly publicKey: KeyObject
@@ -28,13 +28,13 @@ export interface AuthorityCertificate {
   readonly untilMs: number
 }
 
-/** Certificates whose signature was found good, so that a member's hundredth request costs a hash and no more. */
+/** The size of the cache of verified certificates. Checking a cached certificate costs one hash. */
 const CHECKED_COUNT_MAX = 4_096
 
 /**
- * Checks certificates against one authority: `authority -> holder`, nothing between. All of it is synchronous and rests on
- * OpenSSL's reader in node:crypto; what that does not look at (the alternative name's meaning, whether all bytes were read) is
- * compared byte by byte with what we would have written, so that no odd form needs to be understood to be refused.
+ * Verifies, synchronously, that certificates were issued directly by one authority. Parsing uses OpenSSL through
+ * node:crypto. The parts that OpenSSL does not validate, namely the subject alternative name and trailing bytes, must
+ * match exactly what roost would write, so unusual encodings are rejected without being interpreted.
  */
 export class CertificateChecker {
   readonly authority: AuthorityCertificate
@@ -45,8 +45,8 @@ export class CertificateChecker {
   }
 
   /**
-   * The holder, where the certificate is the authority's, of this role, for this key, and valid now. Fails with `CREDENTIAL_INVALID`
-   * or, where only its time is wrong, `CREDENTIAL_EXPIRED`; never otherwise, whatever the bytes.
+   * Verifies a certificate's issuer, role, key and validity period, and returns its contents. For any input, it throws
+   * only `CREDENTIAL_INVALID` or, if expiry is the only problem, `CREDENTIAL_EXPIRED`.
    */
   check(certificate: Uint8Array, of: { readonly role: Role; readonly id: PeerId; readonly wallMs: number }): Certified {
     const certified = this.checkHolder(certificate, of)
@@ -54,18 +54,21 @@ export class CertificateChecker {
     return certified
   }
 
-  /** The same at whatever time: for one's own certificates, which expire while the daemon is down. */
+  /**
+   * Verifies issuer, role and key, but not the validity period. It is for this node's own certificates, which may
+   * expire while it is down.
+   */
   checkHolder(certificate: Uint8Array, of: { readonly role: Role; readonly id: PeerId }): Certified {
     const certified = this.#signed(certificate)
-    if (certified.role !== of.role) throw invalid(`this is the certificate of a ${certified.role}, not of a ${of.role}`)
+    if (certified.role !== of.role) throw invalid(`expected a ${of.role} certificate, got a ${certified.role} certificate`)
     if (certified.id !== of.id) throw invalid(`this certificate belongs to ${certified.id}, not to ${of.id}`)
     return certified
   }
 
-  /** The holder as the authority's signature vouches for it, at whatever time. */
+  /** Verifies the authority's signature and returns the contents, ignoring the validity period. */
   #signed(certificate: Uint8Array): Certified {
     if (certificate.length > CERTIFICATE_BYTES_MAX)
-      throw invalid(`a certificate has at most ${CERTIFICATE_BYTES_MAX} bytes`)
+      throw invalid(`the certificate exceeds the limit of ${CERTIFICATE_BYTES_MAX} bytes`)
     const hash = Buffer.from(sha256(certificate)).toString('latin1')
     const known = this.#checked.get(hash)
     if (known !== undefined) return known
@@ -76,74 +79,77 @@ export class CertificateChecker {
 
   #read(x509: X509Certificate): Certified {
     if (!x509.verify(this.authority.publicKey))
-      throw invalid(`this certificate is not of the grid ${this.authority.name}`)
-    if (x509.ca) throw invalid('nobody but the authority itself may issue certificates')
+      throw invalid(`the certificate was not issued by grid ${this.authority.name}`)
+    if (x509.ca) throw invalid('only the authority may have a CA certificate')
     const id = peerIdOf(ed25519KeyOf(x509))
     const role = (['node', 'member'] as const).find((one) => x509.subjectAltName === `URI:${roleUri(one, id)}`)
-    if (role === undefined) throw invalid('this certificate does not name its own key')
+    if (role === undefined) throw invalid("the certificate's subject alternative name does not match its key")
     const { fromMs, untilMs } = validityOf(x509)
     return { id, role, name: commonName(x509), fromMs, untilMs: Math.min(untilMs, this.authority.untilMs) }
   }
 }
 
-/** Reads the certificate of an authority; it must be valid now and signed by its own key. Fails like `CertificateChecker.check`. */
+/**
+ * Parses an authority's certificate, which must be self-signed and currently valid. Throws the same errors as
+ * `CertificateChecker.check`.
+ */
 export function readAuthority(certificate: Uint8Array, wallMs: number): AuthorityCertificate {
   const authority = readable(certificate, (x509) => {
     const raw = ed25519KeyOf(x509)
     const fingerprint = fingerprintOf(raw)
     const publicKey = x509.publicKey
-    if (!x509.verify(publicKey)) throw invalid("an authority's certificate is signed by itself")
+    if (!x509.verify(publicKey)) throw invalid("the authority's certificate is not self-signed")
     if (!x509.ca || x509.subjectAltName !== `URI:${roleUri('authority', fingerprint)}`)
-      throw invalid('this is no certificate of an authority')
+      throw invalid('not an authority certificate')
     const name = commonName(x509)
-    if (!isVoName(name)) throw invalid('the authority has no valid grid name')
+    if (!isVoName(name)) throw invalid("the authority's certificate has an invalid grid name")
     return { id: peerIdOf(raw), fingerprint, name, certificate, publicKey, ...validityOf(x509) }
   })
   checkTime(authority, wallMs)
   return authority
 }
 
-/** SHA-256 of an ed25519 public key (DER of its SubjectPublicKeyInfo), as 64 hexadecimal digits. */
+/** Returns the SHA-256 of an ed25519 key's DER SubjectPublicKeyInfo, as 64 hexadecimal digits. */
 export function fingerprintOf(rawPublicKey: Uint8Array): string {
   return Buffer.from(sha256(spkiOf(rawPublicKey))).toString('hex')
 }
 
-/** Whatever goes wrong inside OpenSSL's reader is the certificate's fault. */
+/** Parses a certificate and passes it to `read`. Any OpenSSL error becomes `CREDENTIAL_INVALID`. */
 function readable<Result>(certificate: Uint8Array, read: (x509: X509Certificate) => Result): Result {
   try {
     const x509 = new X509Certificate(certificate)
-    // PEM, and bytes behind the end, are read too: one certificate has one form here.
-    if (!x509.raw.equals(certificate)) throw invalid('this is not the DER of one certificate')
+    // OpenSSL also accepts PEM and trailing bytes, but each certificate must have exactly one encoding.
+    if (!x509.raw.equals(certificate)) throw invalid('expected exactly one DER-encoded certificate')
     return read(x509)
   } catch (error) {
-    throw error instanceof RoostError ? error : invalid('this is no certificate', error)
+    throw error instanceof RoostError ? error : invalid('cannot parse the certificate', error)
   }
 }
 
 function ed25519KeyOf(x509: X509Certificate): Uint8Array {
   const raw = rawPublicKey(x509.publicKey)
-  if (raw === undefined) throw invalid('the key of a certificate is an ed25519 key')
+  if (raw === undefined) throw invalid("the certificate's key is not an ed25519 key")
   return raw
 }
 
 function validityOf(x509: X509Certificate): { fromMs: number; untilMs: number } {
   const validity = { fromMs: x509.validFromDate.getTime(), untilMs: x509.validToDate.getTime() }
-  if (!(validity.fromMs < validity.untilMs)) throw invalid('this certificate is never valid')
+  if (!(validity.fromMs < validity.untilMs)) throw invalid("the certificate's validity period is empty")
   return validity
 }
 
 function checkTime({ fromMs, untilMs }: { readonly fromMs: number; readonly untilMs: number }, wallMs: number): void {
   if (wallMs > untilMs + CLOCK_TOLERANCE_MS)
-    throw new RoostError('CREDENTIAL_EXPIRED', `this certificate was good until ${new Date(untilMs).toISOString()}`)
+    throw new RoostError('CREDENTIAL_EXPIRED', `the certificate expired at ${new Date(untilMs).toISOString()}`)
   if (wallMs < fromMs - CLOCK_TOLERANCE_MS)
-    throw new RoostError('CREDENTIAL_INVALID', `this certificate is good from ${new Date(fromMs).toISOString()} on`, {
-      hint: 'check the clock of this machine',
+    throw new RoostError('CREDENTIAL_INVALID', `the certificate is not valid before ${new Date(fromMs).toISOString()}`, {
+      hint: "check this machine's clock",
     })
 }
 
 function commonName(x509: X509Certificate): string {
   const name: unknown = x509.toLegacyObject().subject?.CN
-  if (typeof name !== 'string') throw invalid('a certificate has one common name')
+  if (typeof name !== 'string') throw invalid('the certificate must have exactly one common name')
   return name
 }
 

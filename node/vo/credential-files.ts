@@ -7,11 +7,11 @@ import type { DataDirectory } from '../data/index.ts'
 import { loadKey, loadOrCreateKey } from '../keys/index.ts'
 import type { Key } from '../keys/index.ts'
 
-/** What a node keeps of its VO. */
+/** A node's stored grid credentials. */
 export interface Credentials {
   readonly authority: Uint8Array
   readonly node: Uint8Array
-  /** The node that holds the authority, and where it was when we joined. */
+  /** The node that holds the authority. `authorityAddresses` are its addresses at the time this node joined. */
   readonly authorityPeer: PeerId
   readonly authorityAddresses: readonly string[]
 }
@@ -24,8 +24,8 @@ const GRID = 'grid.json'
 const GRID_BYTES_MAX = 16_384
 
 /**
- * The credentials in `vo/` of a data directory: `authority.crt` and `node.crt` in DER, `grid.json`, and at the authority
- * `authority.key`. The node's certificate is written last and removed first: where it is missing, nobody has joined.
+ * The files under `vo/` in the data directory: `authority.crt` and `node.crt` (DER), `grid.json` and, on the authority
+ * node, `authority.key`. `node.crt` is written last and removed first, so its presence marks a completed join.
  */
 export class CredentialFiles {
   readonly #root: string
@@ -36,7 +36,10 @@ export class CredentialFiles {
     this.#directory = data.file(DIRECTORY)
   }
 
-  /** Undefined where this node is in no VO. Fails with `CREDENTIAL_INVALID` where files are missing or damaged. */
+  /**
+   * Returns the credentials, or undefined if this node has not joined. Throws `CREDENTIAL_INVALID` if files are missing
+   * or corrupt.
+   */
   async load(): Promise<Credentials | undefined> {
     const node = await this.#read(NODE_CERTIFICATE, CERTIFICATE_BYTES_MAX)
     if (node === undefined) return undefined
@@ -59,7 +62,7 @@ export class CredentialFiles {
     await this.#write(NODE_CERTIFICATE, certificate)
   }
 
-  /** The authority's key, where this node has it. */
+  /** Returns the authority's key if this node has it. */
   async authorityKey(): Promise<Key | undefined> {
     return loadKey(join(this.#directory, AUTHORITY_KEY))
   }
@@ -69,7 +72,7 @@ export class CredentialFiles {
     return await loadOrCreateKey(join(this.#directory, AUTHORITY_KEY))
   }
 
-  /** Removes what this node needs to take part. */
+  /** Deletes this node's credentials. */
   async remove(): Promise<void> {
     await this.#changing(async () => {
       await rm(join(this.#directory, NODE_CERTIFICATE), { force: true })
@@ -78,8 +81,8 @@ export class CredentialFiles {
   }
 
   /**
-   * Puts everything aside under `left/`, the authority's key with it: without that key nobody can join or renew ever again.
-   * Nothing to put aside is no error.
+   * Moves the credentials, if any, to `left/`. This preserves the authority's key, without which no node could ever
+   * join or renew again.
    */
   async archive(name: string): Promise<void> {
     await makePrivateDirectory(join(this.#root, 'left'))
@@ -99,7 +102,7 @@ export class CredentialFiles {
       throw mapDiskError(error, path)
     })
     if (bytes !== undefined && bytes.length > bytesMax)
-      throw new RoostError('CREDENTIAL_INVALID', `${path} is larger than it can be`)
+      throw new RoostError('CREDENTIAL_INVALID', `${path} exceeds the limit of ${bytesMax} bytes`)
     return bytes && Uint8Array.from(bytes)
   }
 

@@ -15,7 +15,10 @@ export interface JoinServiceDependencies {
   readonly nowMs: () => number
 }
 
-/** The authority's side of `/roost/join/1`: certificates for a ticket's secret, or for older certificates. Any peer may ask. */
+/**
+ * The authority's side of `/roost/join/1`, which is open to any peer. It issues certificates in exchange for a ticket
+ * secret or an unexpired certificate.
+ */
 export class JoinService {
   readonly #parts: JoinServiceDependencies
   readonly #limit = new AttemptLimit()
@@ -25,8 +28,9 @@ export class JoinService {
   }
 
   /**
-   * Answers one request of a peer, whose key the connection has proven. Fails with `MESSAGE_MALFORMED`, `BUSY`, `SIGNATURE_INVALID`
-   * (the user's proof), `USAGE` (the user's name), those of `TicketStore.redeem`, and for renewals those of `CertificateChecker.check`.
+   * Handles a request from an authenticated peer. Throws `MESSAGE_MALFORMED`, `BUSY`, `SIGNATURE_INVALID` for a bad
+   * proof of the user's key, `USAGE` for a bad user name, and the errors of `TicketStore.redeem` or, for renewals,
+   * `CertificateChecker.check`.
    */
   async answer(peer: PeerId, value: unknown): Promise<JoinReply> {
     this.#limit.take(peer, this.#parts.nowMs())
@@ -34,28 +38,28 @@ export class JoinService {
     const { fingerprint, name } = this.#parts.authority.certificate
     if (request.fingerprint !== fingerprint)
       throw request.type === 'redeem'
-        ? new RoostError('TICKET_UNKNOWN', `this ticket is of another grid; here is ${name}`)
-        : new RoostError('CREDENTIAL_INVALID', `this certificate is of another grid; here is ${name}`)
+        ? new RoostError('TICKET_UNKNOWN', `this ticket is for another grid, not for ${name}`)
+        : new RoostError('CREDENTIAL_INVALID', `this certificate is for another grid, not for ${name}`)
     return request.type === 'redeem' ? await this.#redeem(peer, request) : await this.#renew(peer, request)
   }
 
   async #redeem(peer: PeerId, { secret, user }: Extract<JoinRequest, { type: 'redeem' }>): Promise<JoinReply> {
     if (user !== undefined) {
       if (!isMemberName(user.name))
-        throw new RoostError('USAGE', `a member cannot be called ${JSON.stringify(user.name)}`)
+        throw new RoostError('USAGE', `invalid member name ${JSON.stringify(user.name)}`)
       this.#checkPossession(peer, user, sha256(secret))
     }
     await this.#parts.tickets.redeem(secret, { node: peer, user: user?.id }, { wallMs: this.#parts.wallMs() })
     return await this.#issue(peer, user)
   }
 
-  /** Who holds what is still good gets what is good for longer, under the name that it has. */
+  /** Exchanges unexpired certificates for new ones with the same names. */
   async #renew(peer: PeerId, { certificate, user }: Extract<JoinRequest, { type: 'renew' }>): Promise<JoinReply> {
     const wallMs = this.#parts.wallMs()
     this.#parts.checker.check(certificate, { role: 'node', id: peer, wallMs })
     if (user === undefined) return await this.#issue(peer, undefined)
     if (user.certificate === undefined)
-      throw new RoostError('CREDENTIAL_INVALID', 'a membership is renewed by showing its certificate')
+      throw new RoostError('CREDENTIAL_INVALID', 'renewing a membership requires the current member certificate')
     const member = this.#parts.checker.check(user.certificate, { role: 'member', id: user.id, wallMs })
     this.#checkPossession(peer, user, undefined)
     return await this.#issue(peer, { id: user.id, name: member.name })
@@ -65,7 +69,7 @@ export class JoinService {
     const { fingerprint } = this.#parts.authority.certificate
     const stated = possession({ fingerprint, node: peer, name: user.name, ...(ticket && { ticket }) })
     if (!this.#parts.crypto.verify(user.id, POSSESSION_CONTEXT, stated, user.proof))
-      throw new RoostError('SIGNATURE_INVALID', 'the request does not prove that it holds the key of its user')
+      throw new RoostError('SIGNATURE_INVALID', "the request does not prove possession of the user's key")
   }
 
   async #issue(peer: PeerId, user: { readonly id: PeerId; readonly name: string } | undefined): Promise<JoinReply> {

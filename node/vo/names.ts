@@ -7,12 +7,12 @@ const ADJECTIVES =
 const BIRDS =
   'avocet bunting curlew dipper finch heron jay kestrel lark martin osprey plover robin starling swift wren'.split(' ')
 
-/** A name for a grid that nobody named; a grid's identity is its fingerprint, so two of one name do no harm. */
+/** Generates a default grid name. Duplicates are harmless, because a grid is identified by its fingerprint. */
 export function friendlyVoName(): string {
   return `${ADJECTIVES[randomInt(ADJECTIVES.length)]}-${BIRDS[randomInt(BIRDS.length)]}`
 }
 
-/** What the system calls who runs this; `user` where that is no name for a member, or where it has none. */
+/** Returns the login name, or `user` if there is none or it is not a valid member name. */
 export function systemUserName(): string {
   try {
     const { username } = userInfo()

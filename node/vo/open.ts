@@ -11,36 +11,38 @@ import { friendlyVoName, systemUserName } from './names.ts'
 import { Vo, provenUser } from './vo.ts'
 import type { VoDependencies } from './vo.ts'
 
-/** Three ways to a `Vo`: make one, be in one already, join one. */
+/** Obtains a `Vo` by creating a grid, loading saved credentials or redeeming a ticket. */
 
 export interface CreateVoOptions {
-  /** Of the VO; a friendly one is made up where none is given. */
+  /** The grid's name. Default: a generated name. */
   readonly name?: string | undefined
-  /** Of the first member; what the system calls the user where none is given. */
+  /** The first member's name. Default: the login name. */
   readonly userName?: string | undefined
 }
 
 export interface JoinOptions {
   readonly ticket: string
-  /** What the new member is to be called; what the system calls the user where none is given. */
+  /** The new member's name. Default: the login name. */
   readonly userName?: string | undefined
-  /** Carries one request over `JOIN_PROTOCOL` to the node at these multiaddrs, proving our node key and checking its peer id. */
+  /**
+   * Sends one `JOIN_PROTOCOL` request to the node at these multiaddrs, authenticating both sides by their node keys.
+   */
   readonly request: (addresses: readonly string[], request: Plain) => Promise<unknown>
 }
 
 /**
- * Makes a VO: an authority whose key lies in this data directory, this node as its first, the user as its first member.
- * Fails with `USAGE` for a bad name, `ALREADY_JOINED`, and as disks and key files do.
+ * Creates a grid, with the authority's key in this data directory, this node as its first node and the user as its
+ * first member. Throws `USAGE` for an invalid name, `ALREADY_JOINED`, and disk and key file errors.
  */
 export async function createVo(parts: VoDependencies, options: CreateVoOptions = {}): Promise<Vo> {
   const name = options.name ?? friendlyVoName()
   if (!isVoName(name))
-    throw new RoostError('USAGE', `a grid cannot be called ${JSON.stringify(name)}`, {
-      hint: 'letters, digits, `.`, `_` and `-`, at most 40',
+    throw new RoostError('USAGE', `invalid grid name ${JSON.stringify(name)}`, {
+      hint: 'use up to 40 letters, digits, `.`, `_` and `-`',
     })
   const userName = checkedUserName(options.userName)
   const files = new CredentialFiles(parts.data)
-  if ((await files.load()) !== undefined) throw alreadyJoined('this machine is in a grid already')
+  if ((await files.load()) !== undefined) throw alreadyJoined('this machine is already a member of a grid')
   const wallMs = wallOf(parts)
   const authority = await createAuthority(await files.createAuthorityKey(), { name, wallMs })
   const { publicKey, id } = parts.nodeKey
@@ -56,9 +58,9 @@ export async function createVo(parts: VoDependencies, options: CreateVoOptions =
 }
 
 /**
- * The VO that this node is in; undefined where it is in none. A certificate that has expired is no failure here, but peers
- * will refuse it (`expiresAtMs`); the authority's node mends its own. Fails with `CREDENTIAL_INVALID` where files are damaged or
- * belong to another node key, and as disks and key files do.
+ * Loads this node's grid, or returns undefined if it has not joined one. An expired certificate still loads, although
+ * peers will reject it (see `expiresAtMs`); the authority node reissues its own. Throws `CREDENTIAL_INVALID` if the
+ * files are corrupt or belong to another node key, and disk and key file errors.
  */
 export async function loadVo(parts: VoDependencies): Promise<Vo | undefined> {
   const files = new CredentialFiles(parts.data)
@@ -80,10 +82,11 @@ export async function loadVo(parts: VoDependencies): Promise<Vo | undefined> {
 }
 
 /**
- * Joins the VO that the ticket is for. The ticket's form and expiry and our own state are looked at before anything is sent:
- * `TICKET_MALFORMED`, `TICKET_EXPIRED`, `ALREADY_JOINED`. Then the authority's node is asked, and may refuse (`TICKET_USED`, `TICKET_UNKNOWN`...). Nothing
- * is stored unless who answered shows the authority that the ticket names (`FINGERPRINT_MISMATCH`) and certifies our own keys
- * (`CREDENTIAL_INVALID`). Safe to repeat with the same keys.
+ * Joins a grid with a ticket. It is safe to retry with the same keys.
+ *
+ * Local checks come first: `TICKET_MALFORMED`, `TICKET_EXPIRED`, `ALREADY_JOINED`. The authority may then reject the
+ * ticket, for example with `TICKET_USED` or `TICKET_UNKNOWN`. Nothing is stored unless the reply comes from the
+ * authority that the ticket names (`FINGERPRINT_MISMATCH`) and certifies our own keys (`CREDENTIAL_INVALID`).
  */
 export async function joinWithTicket(parts: VoDependencies, options: JoinOptions): Promise<Vo> {
   const wallMs = wallOf(parts)
@@ -108,14 +111,14 @@ export async function joinWithTicket(parts: VoDependencies, options: JoinOptions
 }
 
 /**
- * Puts whatever credentials a data directory has aside, under `left/` in it, without reading them: for those that `loadVo`
- * cannot make sense of. `Vo.leave` is the orderly way.
+ * Moves a data directory's credentials to `left/` without reading them. Use it if `loadVo` fails, and `Vo.leave`
+ * otherwise.
  */
 export async function abandonVo(data: DataDirectory, wallMs: number = Date.now()): Promise<void> {
   await new CredentialFiles(data).archive(`abandoned-${wallMs}`)
 }
 
-/** Whose certificate has expired may join again, the same grid or another. */
+/** Throws `ALREADY_JOINED` if this node is in a grid. A node whose certificate has expired may join any grid again. */
 async function requireNotJoined(files: CredentialFiles, parts: VoDependencies, ticket: Ticket): Promise<void> {
   const credentials = await files.load()
   if (credentials === undefined) return
@@ -124,8 +127,8 @@ async function requireNotJoined(files: CredentialFiles, parts: VoDependencies, t
   if (node.untilMs < wallOf(parts) && (await loadAuthority(files, checker)) === undefined) return
   const { name, fingerprint } = checker.authority
   throw fingerprint === ticket.fingerprint
-    ? alreadyJoined(`this machine is in the grid ${name} of this ticket already`)
-    : alreadyJoined(`this machine is in the grid ${name}, and the ticket is for the grid ${ticket.name}`)
+    ? alreadyJoined(`this machine is already a member of this ticket's grid, ${name}`)
+    : alreadyJoined(`this machine is a member of grid ${name}, but the ticket is for grid ${ticket.name}`)
 }
 
 function redemption(parts: VoDependencies, { fingerprint, secret }: Ticket, name: string): JoinRequest {
@@ -141,13 +144,13 @@ function checkReply(reply: JoinReply, ticket: Ticket, parts: VoDependencies): Ce
   const wallMs = wallOf(parts)
   const authority = readAuthority(reply.authority, wallMs)
   if (authority.fingerprint !== ticket.fingerprint)
-    throw new RoostError('FINGERPRINT_MISMATCH', 'who answered is not the authority that the ticket names', {
+    throw new RoostError('FINGERPRINT_MISMATCH', 'the reply did not come from the authority that the ticket names', {
       data: { ticket: ticket.fingerprint, answered: authority.fingerprint },
     })
   const checker = new CertificateChecker(authority)
   checker.check(reply.node, { role: 'node', id: parts.nodeKey.id, wallMs })
   if (parts.user === undefined) return checker
-  if (reply.member === undefined) throw new RoostError('CREDENTIAL_INVALID', 'the authority did not certify the user')
+  if (reply.member === undefined) throw new RoostError('CREDENTIAL_INVALID', 'the authority did not issue a certificate for the user')
   checker.check(reply.member, { role: 'member', id: parts.user.id, wallMs })
   return checker
 }
@@ -155,11 +158,14 @@ function checkReply(reply: JoinReply, ticket: Ticket, parts: VoDependencies): Ce
 async function loadAuthority(files: CredentialFiles, checker: CertificateChecker): Promise<Authority | undefined> {
   const key = await files.authorityKey()
   if (key === undefined) return undefined
-  // A key that was left behind by a creation that never finished, before the node joined another grid.
+  // Ignore a key left by an unfinished grid creation, from before this node joined another grid.
   return key.id === checker.authority.id ? new Authority(key, checker.authority) : undefined
 }
 
-/** The user's membership. At the authority whoever may start the daemon is a member: they hold the key that makes members. */
+/**
+ * Loads the user's membership. On the authority node it is issued on demand, since the daemon's user holds the
+ * authority's key anyway.
+ */
 async function loadMember(
   checker: CertificateChecker,
   authority: Authority | undefined,
@@ -173,7 +179,7 @@ async function loadMember(
   return asMember(checker, loadMemberCertificate(user, checker.authority.fingerprint)!, user)
 }
 
-/** A damaged certificate of the user's does not keep the daemon from starting: the user is then no member. */
+/** Returns undefined for an invalid member certificate, so that the daemon still starts, without a member. */
 function asMember(checker: CertificateChecker, certificate: Uint8Array, user: User): Certified | undefined {
   try {
     return checker.checkHolder(certificate, { role: 'member', id: user.id })
@@ -190,7 +196,7 @@ async function makeMember(authority: Authority, user: User, of: { name: string; 
 
 function checkedUserName(asked: string | undefined): string {
   const name = asked ?? systemUserName()
-  if (!isMemberName(name)) throw new RoostError('USAGE', `a member cannot be called ${JSON.stringify(name)}`)
+  if (!isMemberName(name)) throw new RoostError('USAGE', `invalid member name ${JSON.stringify(name)}`)
   return name
 }
 
@@ -199,7 +205,7 @@ function alreadyJoined(message: string): RoostError {
 }
 
 function requireLoaded(vo: Vo | undefined, fingerprint: string): Vo {
-  if (vo?.fingerprint !== fingerprint) throw new RoostError('INTERNAL', 'stored credentials are gone')
+  if (vo?.fingerprint !== fingerprint) throw new RoostError('INTERNAL', 'the credentials that were just saved are missing')
   return vo
 }
 

@@ -5,26 +5,26 @@ import { DURABLE, mapDiskError } from '../data/index.ts'
 import type { Store } from '../data/index.ts'
 import { sha256 } from '../keys/index.ts'
 
-/** Who redeemed a ticket: a node, and the user that came with it. */
+/** The node and user that redeemed a ticket. */
 export interface Redeemer {
   readonly node: PeerId
   readonly user?: PeerId | undefined
 }
 
-/** Tickets that are kept, open, used or lately expired. A further one is refused with `BUSY` until some have expired. */
+/** The maximum number of stored tickets, including used and recently expired ones. Issuing more fails with `BUSY`. */
 export const TICKET_COUNT_MAX = 1_000
 
-/** How long an expired ticket is remembered, so that who comes late hears that and not `TICKET_UNKNOWN`. */
+/** How long an expired ticket is kept, so that using it gives `TICKET_EXPIRED` rather than `TICKET_UNKNOWN`. */
 export const EXPIRED_TICKET_KEPT_MS = 7 * 24 * 60 * 60 * 1000
 
-/** Redemptions that wait for the one before; they take a millisecond each. */
+/** The maximum number of queued redemptions. Each takes about 1 ms. */
 const WAITING_COUNT_MAX = 256
 
 const TICKET_BYTES_MAX = 1_024
 
 /**
- * The tickets that this authority has issued, on disk, under the hash of their secret: who reads the disk or a backup of it
- * cannot join with what stands there. One change at a time, each durable before it is told.
+ * Stores issued tickets under the hash of their secret, so that the stored data cannot be used to join. Changes are
+ * serialised, and are durable before they are acknowledged.
  */
 export class TicketStore {
   readonly #store: Store
@@ -35,30 +35,30 @@ export class TicketStore {
     this.#store = store
   }
 
-  /** Keeps a new ticket. Fails with `BUSY` where there are too many, and as `mapDiskError` says. */
+  /** Stores a new ticket. Throws `BUSY` if there are too many, and the errors of `mapDiskError`. */
   async add(secret: Uint8Array, { expiresAtMs, wallMs }: { expiresAtMs: number; wallMs: number }): Promise<void> {
     await this.#serialize(async () => {
       const keptCount = await this.#prune(wallMs)
       if (keptCount >= TICKET_COUNT_MAX)
-        throw new RoostError('BUSY', `${TICKET_COUNT_MAX} tickets are kept already`, {
-          hint: 'wait until some of them have expired',
+        throw new RoostError('BUSY', `the limit of ${TICKET_COUNT_MAX} tickets has been reached`, {
+          hint: 'try again later; a ticket is deleted 7 days after it expires',
         })
       await this.#store.put(keyOf(secret), encode({ expiresAtMs }), DURABLE)
     })
   }
 
   /**
-   * Marks the ticket as used by this redeemer. The same redeemer may come again until it expires, since the answer to
-   * the first time may have been lost. Fails with `TICKET_UNKNOWN`, `TICKET_EXPIRED` or `TICKET_USED`.
+   * Marks a ticket as used. The same redeemer may repeat this until it expires, in case the reply was lost. Throws
+   * `TICKET_UNKNOWN`, `TICKET_EXPIRED` or `TICKET_USED`.
    */
   async redeem(secret: Uint8Array, by: Redeemer, { wallMs }: { readonly wallMs: number }): Promise<void> {
     await this.#serialize(async () => {
       const key = keyOf(secret)
       const bytes = await this.#store.get(key)
-      if (bytes === undefined) throw new RoostError('TICKET_UNKNOWN', 'this grid has not issued this ticket')
+      if (bytes === undefined) throw new RoostError('TICKET_UNKNOWN', 'this ticket was not issued by this grid')
       const ticket = parseTicket(bytes)
       if (ticket.usedBy !== undefined && (ticket.usedBy.node !== by.node || ticket.usedBy.user !== by.user))
-        throw new RoostError('TICKET_USED', 'this ticket was used before, by another machine or user')
+        throw new RoostError('TICKET_USED', 'this ticket has already been used by another machine or user')
       if (wallMs >= ticket.expiresAtMs)
         throw new RoostError('TICKET_EXPIRED', `this ticket expired at ${new Date(ticket.expiresAtMs).toISOString()}`)
       if (ticket.usedBy !== undefined) return
@@ -67,12 +67,12 @@ export class TicketStore {
     })
   }
 
-  /** Forgets them all. */
+  /** Deletes all tickets. */
   async clear(): Promise<void> {
     await this.#serialize(() => this.#store.clear())
   }
 
-  /** Removes what expired long ago; how many are left. */
+  /** Deletes long-expired tickets and returns the number that remain. */
   async #prune(wallMs: number): Promise<number> {
     let keptCount = 0
     for await (const [key, bytes] of this.#store.iterator()) {
@@ -88,7 +88,7 @@ export class TicketStore {
     try {
       return await this.#mutex.run(change)
     } catch (error) {
-      throw mapDiskError(error, 'the store of tickets')
+      throw mapDiskError(error, 'the ticket store')
     } finally {
       this.#waitingCount--
     }

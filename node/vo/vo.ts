@@ -30,27 +30,30 @@ import type { Credentials } from './credential-files.ts'
 import { JoinService } from './join-service.ts'
 import { TicketStore } from './ticket-store.ts'
 
-/** What a VO needs of the daemon. */
+/** The daemon's resources that a `Vo` uses. */
 export interface VoDependencies {
   readonly data: DataDirectory
   readonly nodeKey: Key
-  /** The user who runs the daemon, where that is somebody: a service may have none. */
+  /** The user who runs the daemon. A system service may have none. */
   readonly user?: User
-  /** Unix time in milliseconds, and monotonic time; the system's unless a test steps them. */
+  /** The wall clock in Unix milliseconds. Like `nowMs`, it defaults to the system's and is replaced in tests. */
   readonly wallMs?: () => number
   readonly nowMs?: () => number
 }
 
-/** What the gate asks. Everything that crosses it is plain, and its own business. */
+/** The credential checks behind the connection gate, which treats their values as opaque. */
 export interface Admission {
-  /** What this node shows to a peer. */
+  /** Returns the credentials to present to a peer. */
   present(): Plain
   /**
-   * Whether `peer`, whose key the connection has proven, may speak: until when. Fails with `MESSAGE_MALFORMED`, `CREDENTIAL_INVALID`
-   * or `CREDENTIAL_EXPIRED`, whatever was presented.
+   * Checks an authenticated peer's credentials and returns their expiry. For any input, it throws only
+   * `MESSAGE_MALFORMED`, `CREDENTIAL_INVALID` or `CREDENTIAL_EXPIRED`.
    */
   check(peer: PeerId, presented: unknown): { readonly untilMs: number }
-  /** Answers a request over `JOIN_PROTOCOL`, which any peer may make. Fails like `JoinService.answer`, and with `AUTHORITY_UNREACHABLE` where the authority is elsewhere. */
+  /**
+   * Handles a `JOIN_PROTOCOL` request from any peer. Throws the errors of `JoinService.answer`, or
+   * `AUTHORITY_UNREACHABLE` if this node is not the authority.
+   */
   join(peer: PeerId, request: unknown): Promise<Plain>
 }
 
@@ -62,13 +65,13 @@ export interface Invitation {
 const TICKETS = 'tickets'
 
 /**
- * A virtual organisation, as one of its nodes holds it: whose certificates count, what this node shows for itself, and at the
- * one node with the authority's key the tickets and certificates that it issues.
+ * One node's membership in a virtual organisation. It verifies certificates and presents the node's own. On the
+ * authority node it also issues tickets and certificates.
  */
 export class Vo {
   readonly admission: Admission
   readonly trust: Trust
-  /** The node that holds the authority, and where it was when we joined. */
+  /** The node that holds the authority. `authorityAddresses` are its addresses at the time this node joined. */
   readonly authorityPeer: PeerId
   readonly authorityAddresses: readonly string[]
 
@@ -79,13 +82,13 @@ export class Vo {
   readonly #nonces: NonceCache
   readonly #authority: Authority | undefined
   readonly #tickets: TicketStore
-  /** Statements whose signatures are good: a request is checked several times on its way, and nobody writes into one. */
+  /** Signed requests that have been verified. They are immutable and may be checked more than once. */
   readonly #verified = new WeakSet<SignedStatement>()
   #nodeCertificate: Uint8Array
   #node: Certified
   #member: Certified | undefined
 
-  /** Made by `createVo`, `loadVo` and `joinWithTicket`. */
+  /** Use `createVo`, `loadVo` or `joinWithTicket` instead. */
   constructor(parts: VoDependencies, state: VoState) {
     const wallMs = parts.wallMs ?? Date.now
     const nowMs = parts.nowMs ?? (() => performance.now())
@@ -125,40 +128,41 @@ export class Vo {
     return this.#authority !== undefined
   }
 
-  /** The peer id form of the authority's key. */
+  /** The authority's public key, encoded as a peer id. */
   get authorityId(): PeerId {
     return this.#checker.authority.id
   }
 
-  /** DER. */
+  /** The authority's certificate in DER. */
   get authorityCertificate(): Uint8Array {
     return this.#checker.authority.certificate
   }
 
-  /** Unix time in milliseconds at which this node's certificate ends. */
+  /** When this node's certificate expires, in Unix milliseconds. */
   get expiresAtMs(): number {
     return this.#node.untilMs
   }
 
-  /** When `renew` has something to do: the earlier of this node's certificate and the membership of the user who runs it. */
+  /** When the node's certificate or its user's is next due for renewal. */
   get renewAtMs(): number {
     return Math.min(renewAtMs(this.#node), this.#member ? renewAtMs(this.#member) : Number.POSITIVE_INFINITY)
   }
 
-  /** The user who runs this node, where that is a member. */
+  /** The user who runs this node, if that user is a member. */
   get member(): Member | undefined {
     return this.#member && { id: this.#member.id, name: this.#member.name }
   }
 
   /**
-   * A new ticket for one machine, which finds the authority at `addresses` (multiaddrs that end in this node's peer id).
-   * Fails with `AUTHORITY_UNREACHABLE` where the authority is elsewhere, `USAGE` for a time out of bounds or no addresses, `BUSY`.
+   * Issues a single-use ticket with the authority's `addresses`, which must end in this node's peer id. Throws
+   * `AUTHORITY_UNREACHABLE` if this node is not the authority, `USAGE` for an invalid lifetime or no addresses, or
+   * `BUSY`.
    */
   async issueTicket(of: { readonly addresses: readonly string[]; readonly ttlMs?: number }): Promise<Invitation> {
-    if (this.#authority === undefined) throw this.#notAuthorityError('issues tickets')
+    if (this.#authority === undefined) throw this.#notAuthorityError('issue tickets')
     const ttlMs = of.ttlMs ?? TICKET_MS_DEFAULT
     if (!(ttlMs >= 1000 && ttlMs <= TICKET_MS_MAX))
-      throw new RoostError('USAGE', 'a ticket is good for a second at least and 30 days at most')
+      throw new RoostError('USAGE', "a ticket's lifetime must be between 1 second and 30 days")
     const wallMs = this.#parts.wallMs()
     const expiresAtMs = Math.floor((wallMs + ttlMs) / 1000) * 1000
     const secret = Uint8Array.from(randomBytes(TICKET_SECRET_BYTES))
@@ -168,17 +172,18 @@ export class Vo {
     return { ticket, expiresAtMs }
   }
 
-  /** `DENIED` where the authority is elsewhere. */
+  /** Signs a policy. Throws `DENIED` if this node is not the authority. */
   signPolicy(charter: Omit<SignedPolicy, 'signature'>): SignedPolicy {
     if (this.#authority !== undefined) return signPolicy(charter, this.#authority.crypto)
-    throw new RoostError('DENIED', `the policy of ${this.name} is set where its authority is`, {
-      hint: `run the command on the machine that made the grid: \`roost node show ${this.authorityPeer}\``,
+    throw new RoostError('DENIED', `the policy of ${this.name} can be set only on the authority node`, {
+      hint: `run the command on the machine that created the grid; see \`roost node show ${this.authorityPeer}\``,
     })
   }
 
   /**
-   * New certificates, from `renewAtMs` on; before it, false and nothing done. `request` carries one request over `JOIN_PROTOCOL` to a peer;
-   * the authority needs nobody. Fails as `request` and the authority do; what one has stays good until it expires.
+   * Renews the certificates if `renewAtMs` has passed, and returns whether it did. `request` sends a `JOIN_PROTOCOL`
+   * request; the authority node renews locally. If renewal fails, its error is thrown and the current certificates stay
+   * in use.
    */
   async renew(request: (peer: PeerId, request: Plain) => Promise<unknown>): Promise<boolean> {
     if (this.#parts.wallMs() < this.renewAtMs) return false
@@ -193,8 +198,8 @@ export class Vo {
   }
 
   /**
-   * Leaves the VO: certificates of this node and of its user in this VO are removed. The authority's key is put aside under
-   * `left/` in the data directory instead. Afterwards this object only says no.
+   * Leaves the grid by deleting the node's and the user's certificates. The authority's files are moved to `left/` in
+   * the data directory instead. Do not use this object afterwards.
    */
   async leave(): Promise<void> {
     if (this.isAuthority) {
@@ -207,7 +212,7 @@ export class Vo {
   #checkPeer(peer: PeerId, presented: unknown): { untilMs: number } {
     const { certificates } = parsePresented(presented)
     if (certificates.length !== 1)
-      throw new RoostError('CREDENTIAL_INVALID', 'a peer presents one certificate, issued by the authority itself')
+      throw new RoostError('CREDENTIAL_INVALID', 'expected exactly one certificate, issued directly by the authority')
     const { untilMs } = this.#checker.check(certificates[0]!, { role: 'node', id: peer, wallMs: this.#parts.wallMs() })
     return { untilMs: untilMs + CLOCK_TOLERANCE_MS }
   }
@@ -219,13 +224,13 @@ export class Vo {
     const { id, name } = this.#checker.check(certificate, { role: 'member', id: signer, wallMs })
     if (!this.#verified.has(value)) {
       if (!this.#crypto.verify(signer, STATEMENT_CONTEXT, statementToSign(this.fingerprint, statement), signature))
-        throw new RoostError('SIGNATURE_INVALID', `${name} did not sign this request, or not for this grid`)
+        throw new RoostError('SIGNATURE_INVALID', `the request was not signed by ${name} for this grid`)
       this.#verified.add(value)
     }
     if (statement.action !== action)
       throw new RoostError(
         'DENIED',
-        `what was signed is ${JSON.stringify(statement.action)}, not ${JSON.stringify(action)}`,
+        `the request was signed for ${JSON.stringify(statement.action)}, not for ${JSON.stringify(action)}`,
       )
     if (isFresh) this.#nonces.take(signer, statement, wallMs)
     return { id, name }
@@ -234,7 +239,7 @@ export class Vo {
   #joinService(): Admission['join'] {
     if (this.#authority === undefined)
       return async () => {
-        throw this.#notAuthorityError('takes in new nodes')
+        throw this.#notAuthorityError('admit new nodes')
       }
     const service = new JoinService({
       authority: this.#authority,
@@ -260,7 +265,7 @@ export class Vo {
     }
   }
 
-  /** Takes new certificates into use, once they are found good and are on the disk. */
+  /** Verifies and saves new certificates, then starts using them. */
   async #install({ node, member }: JoinReply): Promise<void> {
     const wallMs = this.#parts.wallMs()
     const { nodeKey, user } = this.#parts
@@ -278,16 +283,16 @@ export class Vo {
   #notAuthorityError(action: string): RoostError {
     return new RoostError(
       'AUTHORITY_UNREACHABLE',
-      `only the node with the grid's authority ${action}: ${this.authorityPeer}`,
+      `only the authority node, ${this.authorityPeer}, can ${action}`,
       {
         data: { authorityPeer: this.authorityPeer },
-        hint: 'ask that node',
+        hint: 'send the request to that node',
       },
     )
   }
 }
 
-/** What a `Vo` begins with; its makers have checked it. */
+/** The initial state of a `Vo`, already verified by its creator. */
 export interface VoState {
   readonly credentials: Credentials
   readonly checker: CertificateChecker
@@ -296,7 +301,7 @@ export interface VoState {
   readonly member: Certified | undefined
 }
 
-/** A user with the proof of holding its key, as join requests carry it. */
+/** Returns the user's part of a join request, with a proof of possession of the user's key. */
 export function provenUser(
   user: User,
   of: { readonly fingerprint: string; readonly node: PeerId; readonly name: string; readonly ticket?: Uint8Array },

@@ -13,7 +13,7 @@ const INPUT_BYTES_MAX = 640
 const ACCEPTED_BYTES_MAX = 2_048
 const LINES_COUNT_MAX = 48
 /** Identifies codec errors. They are the same for every target, so they are saved only for `CODEC_TARGET`. */
-const CODEC_MESSAGE = 'not a value'
+const CODEC_MESSAGE = 'invalid CBOR'
 const CODEC_TARGET = 'envelope'
 
 export function readCorpus(name: string): Map<string, Uint8Array> {

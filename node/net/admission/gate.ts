@@ -15,25 +15,29 @@ import {
 } from '../base/index.ts'
 
 /**
- * The gate stands before every protocol but four: identify and ping, which tell nothing that a connection does not, admission,
- * and join; and a relay takes strangers to where they may join (`Strangers`). It holds in both directions. A stream that comes in over a connection that is not admitted is aborted before
- * its handler sees it; and the services that libp2p brings (kad-dht, gossipsub) get a registrar that speaks of a peer only once it
- * is admitted, and a connection manager that opens streams only then. libp2p's own middleware is no place for this: in 3.3.11 a
- * connection adds the handler to the list that all connections share.
+ * The connection gate restricts protocols to grid members. The exceptions are admission, join, identify and ping (the
+ * last two reveal nothing that a connection does not), and relaying for peers that want to join (`JoinRelay`).
  *
- * Admission belongs to a connection, not to a peer: a node that restarted has forgotten us, and a new connection costs two round
- * trips. It ends with the credentials, by this machine's clock, and takes the connection along.
+ * It applies in both directions. An inbound stream on an unadmitted connection is aborted before its handler sees it.
+ * libp2p's services (kad-dht, gossipsub) get a registrar that reports only admitted peers, and a connection manager
+ * that opens streams only after admission. libp2p's middleware cannot be used for this: in 3.3.11, each connection
+ * appends its handler to a list that all connections share.
+ *
+ * Admission is per connection rather than per peer, because a restarted peer has forgotten us. It costs two round
+ * trips. The connection is closed when the peer's credentials expire by the local clock.
  */
 
-/** How long a connection may stay that is not admitted: long enough to join by it, and for a busy machine to ask. */
+/**
+ * How long an unadmitted connection may stay open: enough to join over it, or for a busy machine to request admission.
+ */
 export const UNADMITTED_MS = SETUP_TIMEOUT_MS
-/** Connections from outside that are not admitted, at once; beyond it the newest is aborted. */
+/** The maximum number of unadmitted connections. Above it, new inbound ones are aborted. */
 export const UNADMITTED_COUNT_MAX = 64
-/** Streams of one connection that wait for its admission to end one way or the other; beyond it they are aborted. */
+/** The maximum number of streams per connection that wait for admission. Further ones are aborted. */
 const WAITING_STREAMS_COUNT_MAX = 32
-/** How long a refused connection stays so that each side's reason reaches the other; an abort would overtake it. */
+/** How long a rejected connection stays open, so that the abort does not overtake the error message. */
 const REFUSED_MS = 250
-/** How often time is looked at. Credentials last for days; a second more does not matter. */
+/** The interval between expiry checks. Credentials last for days, so 1 s is precise enough. */
 const SWEEP_MS = 1_000
 
 type Registrar = KadDHTComponents['registrar']
@@ -43,10 +47,10 @@ interface Entry {
   readonly connection: Connection
   readonly openedMs: number
   admitted: Admitted | undefined
-  /** Resolves when the connection is admitted, rejects when it never will be. */
+  /** Resolves when the connection is admitted, and rejects once it cannot be. */
   readonly outcome: PromiseWithResolvers<void>
   isSettled: boolean
-  /** Whether admission is under way: we ask for it, or the other side has. */
+  /** Whether either side has started the admission handshake. */
   isAsked: boolean
   waitingStreamsCount: number
 }
@@ -79,7 +83,7 @@ export class Gate {
     this.#counters = counters
   }
 
-  /** Watches a node that has not been started yet. */
+  /** Attaches the gate to a libp2p node. Call it before the node starts. */
   async attach(node: Libp2p): Promise<void> {
     this.#peerStore = node.peerStore
     node.addEventListener('connection:open', (event) => this.#opened(event.detail))
@@ -89,7 +93,7 @@ export class Gate {
       (stream, connection) => {
         const entry = this.#entry(connection)
         entry.isAsked = true
-        if (entry.isSettled || connection.direction === 'outbound') stream.abort(new Error('admission was settled'))
+        if (entry.isSettled || connection.direction === 'outbound') stream.abort(new Error('admission has already been decided'))
         else void this.#settleBy(entry, answerAdmission(stream, connection.remotePeer.toString(), this.#admission))
       },
       { runOnLimitedConnection: true },
@@ -111,13 +115,13 @@ export class Gate {
     return until !== undefined && connection.status === 'open' && Date.now() < until.untilMs
   }
 
-  /** The newest connection with a peer that is admitted, a direct one where there is one. */
+  /** Returns the newest admitted connection to a peer, preferring direct ones. */
   connectionTo(peer: PeerId): Connection | undefined {
     const connections = this.connections().filter((connection) => connection.remotePeer.toString() === peer)
     return connections.findLast((connection) => connection.direct) ?? connections.at(-1)
   }
 
-  /** All connections that are admitted, the oldest first. */
+  /** Returns all admitted connections, oldest first. */
   connections(): readonly Connection[] {
     return [...this.#entries.keys()].filter((connection) => this.isAdmitted(connection))
   }
@@ -132,25 +136,25 @@ export class Gate {
     return count
   }
 
-  /** Tells of every peer that is admitted while it had no admitted connection. Returns how to stop. */
+  /** Calls `listener` when a peer gains its first admitted connection. Returns a function that unsubscribes. */
   onAdmitted(listener: (peer: PeerId) => void): () => void {
     this.#admittedListeners.add(listener)
     return () => this.#admittedListeners.delete(listener)
   }
 
-  /** Tells of every peer whose last admitted connection has closed. Returns how to stop. */
+  /** Calls `listener` when a peer's last admitted connection closes. Returns a function that unsubscribes. */
   onLost(listener: (peer: PeerId) => void): () => void {
     this.#lostListeners.add(listener)
     return () => this.#lostListeners.delete(listener)
   }
 
-  /** Tells of every connection that is admitted. Returns how to stop. */
+  /** Calls `listener` for every admitted connection. Returns a function that unsubscribes. */
   onConnection(listener: (connection: Connection) => void): () => void {
     this.#connectionListeners.add(listener)
     return () => this.#connectionListeners.delete(listener)
   }
 
-  /** Runs a dial that is only to see who answers: a connection to that address is closed by who dials it, and never admitted. */
+  /** Runs a reachability probe. Meanwhile, connections to `address` skip admission, and the caller must close them. */
   async whileProbing<Result>(address: string, probe: () => Promise<Result>): Promise<Result> {
     this.#probed.add(address)
     try {
@@ -164,26 +168,28 @@ export class Gate {
     return connection.direction === 'outbound' && this.#probed.has(connection.remoteAddr.toString().split('/p2p/')[0]!)
   }
 
-  /** Whether a connection will never be admitted. */
+  /** Returns whether admission has failed for a connection. */
   isRefused(connection: Connection): boolean {
     const entry = this.#entry(connection)
     return entry.isSettled && entry.admitted === undefined
   }
 
-  /** Whether a connection is admitted, or may be in a moment: who wants that asks for it before anything else. */
+  /**
+   * Returns whether a connection is admitted or its handshake has started. Members start it before any other stream.
+   */
   mayBeAdmitted(connection: Connection): boolean {
     const { isAsked, isSettled, admitted } = this.#entry(connection)
     return isSettled ? admitted !== undefined : isAsked
   }
 
-  /** Waits until a connection is admitted. Rejects with the error of the side that refused it. */
+  /** Waits until a connection is admitted. Rejects with the error of the side that rejected it. */
   admitted(connection: Connection): Promise<void> {
     return this.#entry(connection).outcome.promise
   }
 
   /**
-   * Runs a join: meanwhile a connection that was refused is left open, since joining is what refused peers do, be it by way of a relay.
-   * Then it is ended: by the next one this node is a member.
+   * Runs a join. Meanwhile, rejected connections stay open, because the join needs them, possibly to reach a relay.
+   * They are closed afterwards, so that the node reconnects as a member.
    */
   async whileJoining<Result>(join: () => Promise<Result>): Promise<Result> {
     this.#joinsOpenCount++
@@ -193,11 +199,14 @@ export class Gate {
       this.#joinsOpenCount--
       for (const { connection } of [...this.#entries.values()])
         if (connection.direction === 'outbound' && this.isRefused(connection))
-          this.#abandon(connection, new RoostError('NOT_ADMITTED', 'joining is done'))
+          this.#abandon(connection, new RoostError('NOT_ADMITTED', 'join finished'))
     }
   }
 
-  /** A handler that sees only admitted peers. A stream that comes while admission is under way waits for it, unread. */
+  /**
+   * Wraps a handler so that it sees only admitted peers. A stream that arrives during the handshake is paused until it
+   * ends.
+   */
   handler(inner: StreamHandler): StreamHandler {
     return async (stream, connection) => {
       if (!this.isAdmitted(connection)) {
@@ -214,7 +223,10 @@ export class Gate {
     }
   }
 
-  /** What a libp2p service is built from, so that it too knows only admitted peers, unless `handler` lets others to its streams. */
+  /**
+   * Wraps a libp2p service's components so that it sees only admitted peers. A custom `handler` can accept other peers'
+   * streams.
+   */
   guard<Components extends { registrar: Registrar; connectionManager: ConnectionManager }>(
     components: Components,
     handler = (inner: StreamHandler): StreamHandler => this.handler(inner),
@@ -284,18 +296,18 @@ export class Gate {
   #opened(connection: Connection): void {
     const entry = this.#entry(connection)
     if (this.isProbe(connection)) {
-      this.#settle(entry, new RoostError('NOT_ADMITTED', 'this connection only shows who answers'))
+      this.#settle(entry, new RoostError('NOT_ADMITTED', 'the connection is only a reachability probe'))
     } else if (connection.direction === 'outbound') {
       void this.#settleBy(entry, this.#ask(connection))
     } else if (this.unadmittedCount > UNADMITTED_COUNT_MAX) {
       this.#counters.add('gate_overflow_connections')
-      abortConnection(connection, new RoostError('BUSY', 'too many connections that are not admitted'))
+      abortConnection(connection, new RoostError('BUSY', 'too many connections are awaiting admission'))
     }
   }
 
   async #ask(connection: Connection): Promise<Admitted> {
     if (this.#admission.present() === undefined)
-      throw new RoostError('NOT_ADMITTED', 'this node has no credentials yet, and can only join')
+      throw new RoostError('NOT_ADMITTED', 'this node has no credentials and must join first')
     const stream = await openStream(connection, ADMISSION_PROTOCOL, {
       timeoutMs: SETUP_TIMEOUT_MS,
       peerStore: this.#peerStore!,
@@ -333,7 +345,7 @@ export class Gate {
     else entry.outcome.reject(error)
   }
 
-  /** Who dialed ends what was refused, unless it may be joining by it; then time ends it. */
+  /** Closes a rejected outbound connection, unless a join may be using it. In that case it is closed later. */
   #abandon(connection: Connection, reason: RoostError): void {
     if (this.#joinsOpenCount === 0) abortConnection(connection, reason)
   }
@@ -343,7 +355,7 @@ export class Gate {
       try {
         listener(event)
       } catch (thrown) {
-        this.#log.error({ err: thrown }, 'a listener of the gate failed')
+        this.#log.error({ err: thrown }, 'connection gate listener failed')
       }
     }
   }
@@ -360,7 +372,7 @@ export class Gate {
       isAsked: connection.direction === 'outbound',
       waitingStreamsCount: 0,
     }
-    // Nobody may be waiting when it rejects.
+    // Avoid an unhandled rejection if nothing awaits the outcome.
     entry.outcome.promise.catch(() => {})
     if (connection.status === 'open') this.#entries.set(connection, entry)
     else this.#settle(entry, lost())
@@ -382,21 +394,23 @@ export class Gate {
         this.#closed(connection)
       } else if (admitted === undefined) {
         if (performance.now() - openedMs > UNADMITTED_MS)
-          abortConnection(connection, new RoostError('NOT_ADMITTED', 'not admitted in time'))
+          abortConnection(connection, new RoostError('NOT_ADMITTED', 'admission timed out'))
       } else if (Date.now() >= admitted.untilMs) {
         this.#counters.add('gate_expired_connections')
         this.#log.info({ peer: connection.remotePeer.toString() }, 'credentials expired')
-        abortConnection(connection, new RoostError('CREDENTIAL_EXPIRED', 'the credentials are past their time'))
+        abortConnection(connection, new RoostError('CREDENTIAL_EXPIRED', "the peer's credentials have expired"))
       }
     }
   }
 }
 
 function lost(): RoostError {
-  return new RoostError('CONNECTION_LOST', 'the connection ended before it was admitted')
+  return new RoostError('CONNECTION_LOST', 'the connection closed before it was admitted')
 }
 
-/** The same object, but for a few methods; all else runs on the object itself, private fields included. */
+/**
+ * Returns a proxy that replaces some methods. The others stay bound to `target`, so its private fields keep working.
+ */
 function override<Target extends object>(target: Target, methods: Partial<Target>): Target {
   return new Proxy(target, {
     get: (inner, name) => {

@@ -5,21 +5,20 @@ import { SETUP_TIMEOUT_MS, type Admission, type Admitted } from '../base/index.t
 import { Exchange } from '../framing/index.ts'
 
 /**
- * How two nodes let each other in, on the first stream of a connection. Who dialed presents; who was dialed checks that, and
- * presents in turn; who dialed checks, and says so. Either side may answer with the error instead. Each is admitted at the other
- * only after its credentials were checked there, and who was dialed counts the peer as admitted only once it knows that it
- * is admitted itself, so that neither opens streams that the other would still refuse.
+ * Mutual admission, on the first stream of a connection. The dialer presents its credentials. The listener checks them
+ * and presents its own. The dialer checks those and confirms. Either side may reply with an error instead. The listener
+ * admits the dialer only after the confirmation, so that neither side opens streams that the other would still reject.
  */
 export const ADMISSION_PROTOCOL = '/roost/admission/1'
 
-/** Credentials are two certificates and a signature at most: a few kilobytes. */
+/** The size limit for credentials. At most two certificates and a signature take a few kilobytes. */
 export const CREDENTIALS_BYTES_MAX = 32_768
 
 type Presenting = Pick<Admission, 'present' | 'check'>
 
 const LIMITS = { messageBytesMax: CREDENTIALS_BYTES_MAX, timeoutMs: SETUP_TIMEOUT_MS }
 
-/** The dialing side. Rejects with the error of the side that refused. */
+/** Runs the dialer's side of the handshake. Rejects with the error of the side that denied admission. */
 export async function askAdmission(stream: Stream, peer: PeerId, admission: Presenting): Promise<Admitted> {
   const exchange = new Exchange(stream, LIMITS)
   try {
@@ -35,7 +34,7 @@ export async function askAdmission(stream: Stream, peer: PeerId, admission: Pres
   }
 }
 
-/** The side that was dialed. Rejects with the error of the side that refused. */
+/** Runs the listener's side of the handshake. Rejects with the error of the side that denied admission. */
 export async function answerAdmission(stream: Stream, peer: PeerId, admission: Presenting): Promise<Admitted> {
   const exchange = new Exchange(stream, LIMITS)
   try {
@@ -55,10 +54,10 @@ async function checked(exchange: Exchange, peer: PeerId, presented: unknown, adm
   try {
     const admitted = await admission.check(peer, presented)
     if (admitted.untilMs > Date.now()) return admitted
-    throw new RoostError('CREDENTIAL_EXPIRED', `the credentials of ${peer} are past their time`)
+    throw new RoostError('CREDENTIAL_EXPIRED', `the credentials of ${peer} have expired`)
   } catch (thrown) {
     exchange.refuse(
-      thrown instanceof RoostError ? thrown : new RoostError('INTERNAL', 'credentials could not be checked'),
+      thrown instanceof RoostError ? thrown : new RoostError('INTERNAL', 'failed to check the credentials'),
     )
     throw thrown
   }

@@ -4,14 +4,14 @@ import type { Counters } from '../base/index.ts'
 import type { Gate } from './gate.ts'
 
 /**
- * What a relay does for somebody who is no member: it takes them to a member that has a place here, where they may join. A ticket of a
- * node that only dials out names such ways; the relay sees nothing of what passes, which is encrypted between the two. It is open for
- * as long as a connection may be without admission, and there is no place here for a stranger itself.
+ * Lets a non-member use this relay to join through a member that has a reservation here. The tickets of a node that
+ * cannot be dialed contain such relayed addresses. The traffic is encrypted end to end. The circuit lasts only as long
+ * as an unadmitted connection may, and non-members cannot make reservations themselves.
  */
 
-/** Strangers on their way at once; more are refused, and try another relay of their ticket. */
+/** The maximum number of non-members relayed at once. Others are rejected and try the next relay in their ticket. */
 export const RELAYED_JOINS_COUNT_MAX = 8
-/** What one may send: two handshakes, what libp2p tells by itself, and a request to join of 64 KiB. */
+/** How much a non-member may send: two handshakes, libp2p's own messages and a join request of 64 KiB. */
 const RELAYED_JOIN_BYTES_MAX = 131_072
 
 export class JoinRelay {
@@ -24,14 +24,17 @@ export class JoinRelay {
     this.#counters = counters
   }
 
-  /** The handler of streams that ask to be relayed: a member's wait for its admission, those of others pass as strangers'. */
+  /**
+   * Wraps the relay's stream handler. Members' streams wait for admission, and other streams pass within the limits
+   * above.
+   */
   handler(inner: StreamHandler): StreamHandler {
     const forMembers = this.#gate.handler(inner)
     return async (stream, connection) => {
       if (this.#gate.mayBeAdmitted(connection)) return await forMembers(stream, connection)
       if (this.#count >= RELAYED_JOINS_COUNT_MAX) {
         this.#counters.add('gate_refused_streams')
-        return stream.abort(new RoostError('BUSY', 'too many strangers are on their way'))
+        return stream.abort(new RoostError('BUSY', 'too many joins are being relayed'))
       }
       this.#counters.add('relay_strangers')
       this.#count++
@@ -46,6 +49,6 @@ function limit(stream: Stream): void {
   let leftBytes = RELAYED_JOIN_BYTES_MAX
   stream.addEventListener('message', ({ data }) => {
     leftBytes -= data.byteLength
-    if (leftBytes < 0) stream.abort(new RoostError('NOT_ADMITTED', 'joining takes less than this'))
+    if (leftBytes < 0) stream.abort(new RoostError('NOT_ADMITTED', 'relayed join exceeded its size limit'))
   })
 }

@@ -7,14 +7,14 @@ import { Exchange } from '../framing/index.ts'
 import type { Log } from '../../../overlay/contract/index.ts'
 
 /**
- * The only thing that an outsider can reach: one request, one reply, and the connection is done. What is asked and answered is
- * `Admission.join`'s; here it is kept small, short and few.
+ * The join protocol, which is open to non-members: one request and one reply per connection. `Admission.join` defines
+ * the content. This file limits size, duration and concurrency.
  */
 export const JOIN_PROTOCOL = '/roost/join/1'
 
-/** A ticket's secret and a key out, a few certificates back. */
+/** The size limit for the request (a ticket secret and a key) and the reply (a few certificates). */
 export const JOIN_BYTES_MAX = 65_536
-/** Joins that are answered at once, from all outsiders together; more are `BUSY`. */
+/** The maximum number of concurrent joins. Further ones get `BUSY`. */
 export const JOINS_OPEN_MAX = 16
 
 const LIMITS = { messageBytesMax: JOIN_BYTES_MAX, timeoutMs: SETUP_TIMEOUT_MS }
@@ -31,7 +31,7 @@ export class JoinServer {
     this.#log = log
   }
 
-  /** Answers a stream from anybody. Never rejects. */
+  /** Handles a join stream from any peer. Never rejects. */
   async answer(stream: Stream, connection: Connection): Promise<void> {
     const peer = connection.remotePeer.toString()
     const exchange = new Exchange(stream, LIMITS)
@@ -39,16 +39,16 @@ export class JoinServer {
     this.#openCount++
     try {
       if (this.#openCount > JOINS_OPEN_MAX) throw new RoostError('BUSY', 'too many nodes are joining at once')
-      if (this.#admission.join === undefined) throw new RoostError('NOT_ADMITTED', 'this node lets nobody join')
+      if (this.#admission.join === undefined) throw new RoostError('NOT_ADMITTED', 'this node does not accept join requests')
       const request = await exchange.read()
       exchange.write(await this.#admission.join(peer, request))
       exchange.close()
     } catch (thrown) {
       this.#counters.add('join_refused_requests')
-      if (!(thrown instanceof RoostError)) this.#log.error({ err: thrown, peer }, 'a request to join failed')
-      else this.#log.info({ peer, code: thrown.code, err: thrown }, 'a request to join was refused')
+      if (!(thrown instanceof RoostError)) this.#log.error({ err: thrown, peer }, 'join request failed')
+      else this.#log.info({ peer, code: thrown.code, err: thrown }, 'join request rejected')
       exchange.refuse(
-        thrown instanceof RoostError ? thrown : new RoostError('INTERNAL', 'the request could not be answered'),
+        thrown instanceof RoostError ? thrown : new RoostError('INTERNAL', 'failed to process the join request'),
       )
     } finally {
       this.#openCount--
@@ -56,7 +56,7 @@ export class JoinServer {
   }
 }
 
-/** Asks by the first address that can be reached. Rejects as `Network.requestJoin` says. */
+/** Sends a join request to the first reachable address. See `Network.requestJoin` for the errors. */
 export async function askToJoin(
   libp2p: Libp2p,
   addresses: readonly string[],
@@ -66,8 +66,8 @@ export async function askToJoin(
   try {
     return { peer: connection.remotePeer.toString(), reply: await ask(connection, request) }
   } finally {
-    // Opened for this alone and not admitted: the next one is a member's.
-    abortConnection(connection, new Error('joining is done'))
+    // This connection is not admitted. Close it so that the node reconnects as a member.
+    abortConnection(connection, new Error('join finished'))
   }
 }
 
@@ -76,11 +76,11 @@ async function ask(connection: Connection, request: Plain): Promise<unknown> {
   try {
     stream = await connection.newStream(JOIN_PROTOCOL, {
       signal: AbortSignal.timeout(SETUP_TIMEOUT_MS),
-      // A member renews its certificate by it, be the authority behind a relay.
+      // Members also use this protocol to renew their certificates, and the authority may be behind a relay.
       runOnLimitedConnection: true,
     })
   } catch (cause) {
-    throw new RoostError('PROTOCOL_UNKNOWN', 'who answered lets nobody join', { cause })
+    throw new RoostError('PROTOCOL_UNKNOWN', 'the peer does not support the join protocol', { cause })
   }
   const exchange = new Exchange(stream, LIMITS)
   try {
@@ -102,8 +102,8 @@ async function dialFirst(libp2p: Libp2p, addresses: readonly string[]): Promise<
       causes.push(thrown)
     }
   }
-  throw new RoostError('PEER_UNREACHABLE', `nobody answered at ${addresses.join(', ') || 'no address'}`, {
+  throw new RoostError('PEER_UNREACHABLE', `cannot connect to ${addresses.join(', ') || 'a node without addresses'}`, {
     cause: causes.length === 1 ? causes[0] : new AggregateError(causes),
-    hint: 'check that the machine that invited you is up, and that no firewall stands between',
+    hint: 'check that the inviting machine is up and that no firewall blocks it; behind NAT it needs the `announce` setting',
   })
 }

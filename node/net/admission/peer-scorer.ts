@@ -3,18 +3,21 @@ import type { Log } from '../../../overlay/contract/index.ts'
 import type { Admission, Counters } from '../base/index.ts'
 
 /**
- * Counts what is refused, by protocol and reason, and against whom; carries out what the scores decide. A peer that is cut off loses its
- * connections, is let in nowhere but to join, and is not dialed, until its time is over.
+ * Counts rejected messages by protocol and reason, scores their senders and enforces bans. Until its ban expires, a
+ * peer is disconnected, is not dialed and can use only the join protocol.
  */
 
-/** Protocols and reasons that are counted by name: all of ours, many times over. What is beyond counts as `other`. */
+/**
+ * The maximum number of protocol and reason pairs with their own counter, far more than exist. The rest count as
+ * `other`.
+ */
 const NAMES_COUNT_MAX = 256
 
 export interface PeerScorerDependencies {
   readonly nowMs: () => number
   readonly log: Log
   readonly counters: Counters
-  /** Ends all connections with a peer. */
+  /** Closes all connections to a peer. */
   readonly disconnect: (peer: PeerId, reason: string) => void
 }
 
@@ -27,7 +30,9 @@ export class PeerScorer {
     this.#dependencies = dependencies
   }
 
-  /** Something that a peer sent was refused. `protocol` and `reason` are words of ours, never of the peer's. */
+  /**
+   * Records a rejected message and bans the peer if necessary. `protocol` and `reason` must never come from the peer.
+   */
   blame(peer: PeerId, protocol: string, reason: string): void {
     const { nowMs, log, counters, disconnect } = this.#dependencies
     this.#count(`refused_${protocol}_${reason}_messages`)
@@ -35,23 +40,23 @@ export class PeerScorer {
     if (cutOff === undefined) return
     counters.add('grid_disconnected_peers')
     const forMs = cutOff.untilMs - cutOff.sinceMs
-    log.warn({ peer, reason: cutOff.reason, forMs, strikeCount: cutOff.strikeCount }, 'a peer was cut off')
-    disconnect(peer, `cut off: ${cutOff.reason}`)
+    log.warn({ peer, reason: cutOff.reason, forMs, strikeCount: cutOff.strikeCount }, 'peer banned')
+    disconnect(peer, `banned: ${cutOff.reason}`)
   }
 
-  /** Throws `NOT_ADMITTED` for a peer that is cut off, and says for how long. */
+  /** Throws `NOT_ADMITTED`, with the remaining time, if a peer is banned. On the wire, `isCutOff` marks a ban. */
   requireNotBanned(peer: PeerId): void {
     const nowMs = this.#dependencies.nowMs()
     const cutOff = this.#scores.banOf(peer, nowMs)
     if (cutOff === undefined) return
     const seconds = Math.ceil((cutOff.untilMs - nowMs) / 1_000)
-    throw new RoostError('NOT_ADMITTED', `${peer} is cut off for ${seconds} more seconds: ${cutOff.reason}`, {
-      hint: 'it is let in again by itself; both nodes should run neighbouring versions of roost',
+    throw new RoostError('NOT_ADMITTED', `${peer} is banned for ${seconds} more seconds: ${cutOff.reason}`, {
+      hint: 'the ban expires automatically; check that the two nodes are at most one roost version apart',
       data: { isCutOff: true },
     })
   }
 
-  /** Credentials count only for who is not cut off. */
+  /** Wraps `admission` so that banned peers are rejected before their credentials are checked. */
   before(admission: Admission): Pick<Admission, 'present' | 'check'> {
     return {
       present: () => admission.present(),
@@ -82,7 +87,7 @@ export class PeerScorer {
   }
 }
 
-/** How a protocol is called in counts and reasons: `/roost/sampling/1` is `sampling`. */
+/** Returns a protocol's short name for metrics and ban reasons: `sampling` for `/roost/sampling/1`. */
 export function protocolName(wireId: string): string {
   return wireId.split('/').at(-2) || wireId
 }

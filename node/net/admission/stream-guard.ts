@@ -4,18 +4,19 @@ import type { PeerId } from '../../../overlay/index.ts'
 import type { Counters } from '../base/index.ts'
 
 /**
- * Counts the streams that the other side of a connection opens, whatever they are for and before anything is said on them. libp2p turns
- * away what is beyond each protocol's bound, a stream at a time and for ever; here a peer that goes on opening is noticed, and dropped.
+ * Limits the streams that a peer opens on a connection, before their protocol is negotiated. libp2p rejects streams
+ * above each protocol's limit one by one, indefinitely. This guard also counts them against the peer, so that a
+ * persistent one is banned.
  */
 
 /**
- * Streams that the other side has open at once. Our own nodes never come near it: tunnels, the most, are 128; the muxer's own bound, at
- * which nobody is told, is a little above.
+ * The maximum number of open inbound streams. Honest nodes stay well below it: tunnels, the largest user, take 128. The
+ * muxer's own limit is slightly higher, but exceeding it is not reported.
  */
 export const STREAMS_OPEN_MAX = 240
 /**
- * Streams that the other side opens: so many at once, then so many a second. Each connection through a tunnel is one, and a program may
- * well make hundreds a second; a thousand take half a core, and are more than anybody was seen to ask for.
+ * The token bucket for new inbound streams. Each tunnelled connection is a stream, and a program may open hundreds per
+ * second. 1,000 per second cost half a core and exceed any load seen so far.
  */
 export const STREAMS_BURST_COUNT = 4_096
 export const STREAMS_PER_SECOND = 1_000
@@ -23,11 +24,11 @@ export const STREAMS_PER_SECOND = 1_000
 export interface StreamGuardDependencies {
   readonly counters: Counters
   readonly nowMs: () => number
-  /** Something that a peer did was refused. */
+  /** Counts a violation against a peer. */
   readonly blame: (peer: PeerId, protocol: string, reason: string) => void
 }
 
-/** Watches a connection that has just been opened, to its end. */
+/** Enforces the stream limits for the lifetime of a new connection. */
 export function guardStreams(connection: Connection, { counters, nowMs, blame }: StreamGuardDependencies): void {
   let leftCount = STREAMS_BURST_COUNT
   let atMs = nowMs()
@@ -49,7 +50,7 @@ export function guardStreams(connection: Connection, { counters, nowMs, blame }:
       refuse()
       return
     }
-    // One beyond the bound of its protocol is ended by libp2p, which tells nobody else.
+    // libp2p closes a stream that exceeds its protocol's limit, and reports that only through this event.
     stream.addEventListener('close', ({ error }) => {
       if (error?.name === 'TooManyInboundProtocolStreamsError') refuse()
     })
@@ -62,7 +63,7 @@ function openedByOther({ streams }: Connection): number {
   return count
 }
 
-/** A connection keeps its muxer to itself; it is an event target like all else. */
+/** Returns a connection's muxer, which libp2p's types do not expose. */
 function muxerOf(connection: Connection): StreamSource | undefined {
   return (connection as unknown as { readonly muxer?: StreamSource }).muxer
 }

@@ -1,10 +1,13 @@
 import type { Connection } from '@libp2p/interface'
 
-/** Ends a connection at once. libp2p's `abort` throws where the muxer was closing already; then it ends all the same. */
+/**
+ * Aborts a connection without throwing. libp2p's `abort` throws if the muxer is already closing, but the connection
+ * still ends.
+ */
 export function abortConnection(connection: Connection, reason: Error): void {
   try {
     connection.abort(reason)
   } catch {
-    // The goodbye could not be written.
+    // The muxer could not send its final frame.
   }
 }

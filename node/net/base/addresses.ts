@@ -1,7 +1,6 @@
 /**
- * The addresses under which another machine may find this one: without loopback, which would lead it to itself, and without
- * link-local ones of IPv6, which mean nothing without the name of an interface. A node that listens on loopback alone, as those of a
- * dev grid, keeps it. Multiaddrs, in their order.
+ * Returns the multiaddrs that another machine could dial, in their original order. Link-local addresses are dropped
+ * because they need an interface name. Loopback addresses are dropped unless there are no others, as in a dev grid.
  */
 export function outwardAddresses(addresses: readonly string[]): readonly string[] {
   const dialable = addresses.filter((address) => !LINK_LOCAL.test(address))
@@ -12,12 +11,12 @@ export function outwardAddresses(addresses: readonly string[]): readonly string[
 const LOOPBACK = /^\/(ip4\/127\.|ip6\/::1\/|dns[46]?\/localhost\/)/
 const LINK_LOCAL = /^\/(ip4\/169\.254\.|ip6\/fe[89ab][0-9a-f]:)/i
 
-/** Whether an address leads over a relay. */
+/** Returns whether a multiaddr goes through a relay. */
 export function isRelayed(address: string): boolean {
   return address.includes('/p2p-circuit')
 }
 
-/** The IP address that one connects to by a multiaddr: of a relayed one, that of the relay. Undefined for a name. */
+/** Returns the IP address that a multiaddr connects to (the relay's, if it is relayed), or undefined for a DNS name. */
 export function hostOf(address: string): string | undefined {
   return /^\/ip[46]\/([^/]+)/.exec(address)?.[1]
 }

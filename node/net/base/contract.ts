@@ -5,18 +5,18 @@ import type { Events, Fetch, JobDirectory, Log } from '../../../overlay/contract
 import type { Ban, PeerId, Plain, ProtocolHost, Runtime } from '../../../overlay/index.ts'
 import type { VersionMismatch } from './versions.ts'
 
-/** What the daemon gets from the network and what it must bring: all that is known of libp2p outside this folder. */
+/** The interface between the daemon and the network. Code outside `node/net` does not depend on libp2p. */
 
-/** Who may come in. Credentials are opaque to the network: made, read and checked by whoever implements this. */
+/** Decides which peers are admitted. The network treats credentials as opaque values. */
 export interface Admission {
-  /** What this node shows of itself; undefined while it has nothing to show, that is, before it has joined. */
+  /** Returns this node's credentials, or undefined if it has not joined yet. */
   present(): Plain | undefined
   /**
-   * Checks what `peer` presented; the connection has proved that it is `peer`. Gives the Unix time at which admission ends, or
-   * rejects with a `RoostError` (`CREDENTIAL_INVALID`, `CREDENTIAL_EXPIRED`, ...), which the other side is told.
+   * Checks the credentials of an authenticated peer and returns the Unix time at which they expire. A `RoostError` such
+   * as `CREDENTIAL_INVALID` or `CREDENTIAL_EXPIRED` is sent to the peer.
    */
   check(peer: PeerId, presented: unknown): Admitted | Promise<Admitted>
-  /** Answers a request to join, from a peer that may be anybody. Without it, joining here is refused with `NOT_ADMITTED`. */
+  /** Handles a join request from an untrusted peer. If absent, join requests fail with `NOT_ADMITTED`. */
   join?(peer: PeerId, request: unknown): Plain | Promise<Plain>
 }
 
@@ -25,124 +25,136 @@ export interface Admitted {
 }
 
 export interface NetworkOptions {
-  /** The node's ed25519 key: seed and public key, 64 bytes, as `rawPrivateKey` gives it. It must be that of `runtime.self`. */
+  /** The ed25519 key of `runtime.self`, in the 64-byte form that `rawPrivateKey` returns. */
   readonly privateKey: Uint8Array
-  /** Multiaddrs to listen on, for example `/ip4/0.0.0.0/tcp/4510`; port 0 takes any free one. Empty: dials only. */
+  /**
+   * Multiaddrs to listen on, such as `/ip4/0.0.0.0/tcp/4510`. Port 0 picks a free one. If empty, the node only dials
+   * out.
+   */
   readonly listen: readonly string[]
   /** Multiaddrs to advertise ahead of the listen addresses, for example a forwarded port or a DNS name. */
   readonly announce?: readonly string[]
-  /** Where directory records and peers are kept: a directory for a database of its own, or one that is open. Without it, in memory. */
+  /** Storage for DHT records and peers: a directory for a separate database, or an open database. Default: memory. */
   readonly store?: string | Level<string, Uint8Array>
-  /** What this node does for others that can only dial out, while it is reachable itself; see `RELAY_LIMITS`. */
+  /** Overrides for `RELAY_LIMITS`. They apply while this node is reachable and relays for nodes that are not. */
   readonly relay?: Partial<RelayLimits>
 }
 
-/** Bounds of what a relay does for members. What strangers get is less (`Strangers`). */
+/** Limits on relaying for members. `JoinRelay` has stricter ones for non-members. */
 export interface RelayLimits {
-  /** Nodes that have a place here; more are refused, and find another relay. */
+  /** The maximum number of reservations. Further nodes must use another relay. */
   readonly reservationsMax: number
-  /** Bytes of one relayed connection, both ways together, and how long it may last; then it ends, and may be opened anew. */
+  /** The bytes, in both directions together, after which a relayed connection is closed. The peers may reconnect. */
   readonly connectionBytesMax: number
   readonly connectionMsMax: number
 }
 
-/** How others reach this node. */
+/** This node's reachability. */
 export interface Reach {
   /**
-   * `reachable`: others dial it. `relayed`: it only dials out, and others reach it over a relay. `cut-off`: nobody reaches it, or it
-   * has lost everybody. `unknown`: there was nobody yet to tell.
+   * `reachable`: peers can dial it. `relayed`: peers connect through a relay. `cut-off`: peers cannot connect at all,
+   * or it has lost all of them. `unknown`: no peer has tested it yet.
    */
   readonly state: 'reachable' | 'relayed' | 'cut-off' | 'unknown'
-  /** Multiaddrs that it tells others. */
+  /** The multiaddrs that this node advertises. */
   readonly addresses: readonly string[]
-  /** Nodes that relay for it. */
+  /** The nodes that relay for this one. */
   readonly relays: readonly PeerId[]
-  /** Who was asked last, and what they found. Empty where connections alone were proof. */
+  /** The results of the last dial-back check. Empty if inbound connections made a check unnecessary. */
   readonly witnesses: readonly DialBackResult[]
-  /** Nodes for which it is a relay itself. */
+  /** The number of nodes for which this one is a relay. */
   readonly relayedPeersCount: number
 }
 
-/** A peer that was asked to dial back. */
+/** The result of asking one peer to dial back. The API calls these `witnesses`. */
 export interface DialBackResult {
   readonly peer: PeerId
-  /** The IP address under which it sees this node. */
+  /** This node's IP address as seen by the peer. */
   readonly host: string | undefined
-  /** The ports at which it reached this node. */
+  /** The ports on which the peer reached this node. */
   readonly open: readonly number[]
   readonly answer: 'reached' | 'not-reached' | 'silent'
 }
 
 export interface NetworkDependencies {
   readonly admission: Admission
-  /** The node's name, clocks, chance and signatures: what protocols get in their `Env`. */
+  /** The node's identity, clocks, random source and cryptography, which protocols receive in their `Env`. */
   readonly runtime: Runtime
-  /** Fingerprint of the VO's authority, which stands in directory records. Read when it is needed, since a joining node has none yet. */
+  /**
+   * Returns the authority's fingerprint, for directory records. It is a function because a joining node does not have
+   * one yet.
+   */
   readonly vo: () => string
   readonly log: Log
 }
 
-/** This node on the network. Nothing that a peer sends makes any of these throw or ends the process. */
+/** This node's network. No input from a peer can make these methods throw unexpectedly or crash the process. */
 export interface Network extends ProtocolHost {
   readonly directory: JobDirectory
   readonly events: Events
-  /** Multiaddrs, each ending in `/p2p/<self>`, that others can dial. */
+  /** Returns the multiaddrs that peers can dial, each ending in `/p2p/<self>`. */
   addresses(): readonly string[]
-  /** Tells when `addresses` has become another. Returns how to stop. */
+  /** Calls `listener` when `addresses()` changes. Returns a function that unsubscribes. */
   onAddresses(listener: (addresses: readonly string[]) => void): () => void
-  /** How others reach this node, as it is believed now. */
+  /** Returns the last known reachability. */
   reach(): Reach
-  /** The same, after asking peers. Takes some seconds where the answer is no. */
+  /** Asks peers to dial back and returns the reachability. Takes several seconds if the node is unreachable. */
   checkReach(): Promise<Reach>
-  /** Makes addresses known; the newest word on a peer replaces the one before. Ones that are no multiaddrs are skipped. */
+  /** Replaces the known addresses of a peer. Invalid multiaddrs are skipped. */
   know(peer: PeerId, addresses: readonly string[]): void
-  /** Connects and gets admitted, where that has not happened. Rejects with `PEER_UNREACHABLE`, `NOT_ADMITTED`, `CREDENTIAL_...`. */
+  /** Ensures an admitted connection to a peer. Rejects with `PEER_UNREACHABLE`, `NOT_ADMITTED` or `CREDENTIAL_...`. */
   connect(peer: PeerId): Promise<void>
-  /** Ends all connections with a peer. It may come back, if `Admission.check` lets it. */
+  /** Closes all connections to a peer. It may reconnect if `Admission.check` accepts it. */
   disconnect(peer: PeerId, reason: string): void
   /**
-   * Somebody hears nothing from this peer: of the connections with it, those that give no sign of life within seconds are ended, and
-   * what is sent next dials anew.
+   * Probes the connections to a silent peer and closes those that do not respond within seconds, so that the next
+   * message redials.
    */
   doubt(peer: PeerId): void
   /**
-   * Counts something of a peer's that a protocol refused, by words of ours. A peer with too much against it is cut off: disconnected,
-   * refused and not dialed for a while.
+   * Counts a rejected message against a peer. The strings must not come from the peer. After too many, the peer is
+   * banned temporarily: disconnected, denied admission and not dialed.
    */
   blame(peer: PeerId, refusal: { readonly protocol: string; readonly reason: string }): void
-  /** Peers that are cut off now; times are those of `runtime.nowMs`. */
+  /** Returns the currently banned peers. Times are on the `runtime.nowMs` clock. */
   cutOffs(): readonly Ban[]
-  /** Protocols that peers speak in other versions only, met lately. */
+  /** Returns the recently seen protocols that have no version in common with a peer. */
   mismatches(): readonly VersionMismatch[]
-  /** Peers that are connected and admitted. */
+  /** Returns the peers with an admitted connection. */
   connected(): readonly PeerId[]
-  /** Tells of every peer that is admitted on its first connection. Returns how to stop. */
+  /** Calls `listener` when a peer gains its first admitted connection. Returns a function that unsubscribes. */
   onAdmitted(listener: (peer: PeerId) => void): () => void
-  /** Tells of every peer whose last connection has closed, for whatever reason. Returns how to stop. */
+  /** Calls `listener` when a peer's last connection closes for any reason. Returns a function that unsubscribes. */
   onLost(listener: (peer: PeerId) => void): () => void
 
-  /** Ends what was mounted or served under a wire's id: no handler, timer or event of it runs again, open calls are `CANCELLED`. */
+  /**
+   * Stops a mounted protocol or service. Its handlers, timers and events no longer run, and pending calls fail with
+   * `CANCELLED`.
+   */
   unmount(wireId: string): void
 
-  /** Hands requests of admitted peers to an HTTP listener; `callerOf(request)` says who sent one. */
+  /** Passes admitted peers' HTTP requests to `listener`. `callerOf(request)` identifies the sender. */
   serveHttp(listener: (request: IncomingMessage, response: ServerResponse) => void): void
-  /** HTTP to a peer's listener; the host in the URL means nothing. Fails with a `RoostError`, as `call` does. */
+  /**
+   * Returns a `fetch` that sends requests to a peer and ignores the URL's host. It fails with the same errors as an
+   * RPC.
+   */
   peerFetch(peer: PeerId): Fetch
 
   /**
-   * Answers peers that open tunnels: `connect` gives the byte stream that one goes to, or rejects with what the peer is told. The peer is
-   * admitted, its request may be anything.
+   * Accepts tunnels from admitted peers. `connect` must validate the request and return the target stream. If it
+   * rejects, the error is sent to the peer.
    */
   serveTunnels(connect: (peer: PeerId, request: unknown) => Promise<Duplex>): void
   /**
-   * A tunnel to where the peer's `connect` leads. Rejects with the error that the peer gave, or as `call` does; an aborted signal gives
-   * up while it is being opened.
+   * Opens a tunnel to a peer's `connect` handler. Rejects with the peer's error or an RPC error. `signal` cancels only
+   * the opening.
    */
   openTunnel(peer: PeerId, request: Plain, signal: AbortSignal): Promise<Duplex>
 
   /**
-   * The nodes nearest to a key in the DHT, nearest first, at most `count`: among `known`, and in a large grid among those that the DHT
-   * finds but for `except`.
+   * Returns the `count` nodes closest to a DHT key, closest first. The candidates are `known` and, in a large grid, the
+   * results of a DHT lookup other than those matching `except`.
    */
   closest(
     key: Uint8Array,
@@ -154,13 +166,13 @@ export interface Network extends ProtocolHost {
   ): Promise<readonly PeerId[]>
 
   /**
-   * Asks to join by way of the first of `addresses` that answers; an address that ends in `/p2p/<id>` only counts if that id
-   * answers. Rejects with the error that the other side gave, or `PEER_UNREACHABLE`, `CALL_TIMEOUT`, `CONNECTION_LOST`.
+   * Sends a join request to the first address that answers. If an address ends in `/p2p/<id>`, the peer must have that
+   * id. Rejects with the peer's error, `PEER_UNREACHABLE`, `CALL_TIMEOUT` or `CONNECTION_LOST`.
    */
   requestJoin(addresses: readonly string[], request: Plain): Promise<{ readonly peer: PeerId; readonly reply: unknown }>
 
-  /** Counters and gauges by name, for `/metrics`; names end in their unit. */
+  /** Returns counters and gauges for `/metrics`. Each name ends in its unit. */
   metrics(): Readonly<Record<string, number>>
-  /** Ends everything; when it resolves, nothing of the network holds the process. Safe to call twice. */
+  /** Stops the network, after which it no longer keeps the process alive. Idempotent. */
   stop(): Promise<void>
 }

@@ -1,4 +1,8 @@
-/** Counts by name, as `/metrics` shows them. The names are ours, so there are only so many; each ends in its unit. */
+/**
+ * Named counters for `/metrics`. The set of names is fixed, and each ends in its unit. In these public names,
+ * "unspoken" means unsupported by the peer's version, "straightened" means upgraded from relayed to direct, and
+ * "strangers" are non-members.
+ */
 export class Counters {
   readonly #counts = new Map<string, number>()
 

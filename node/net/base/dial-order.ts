@@ -2,10 +2,11 @@ import { hostOf, isLoopback, isRelayed } from './addresses.ts'
 import { isPrivate } from './subnets.ts'
 
 /**
- * Which of two addresses of one peer is tried first: what is in a subnet of ours, then public ones, relayed ones, and private ones
- * elsewhere. Only a peer that is not reached from everywhere tells relayed ones, and its private ones are then most likely those of
- * another network that is numbered like many. Loopback comes last: it is right only where all are on one machine. Of two alike
- * neither is first, so that the peer's own order says whether IPv4 or IPv6 is.
+ * Orders a peer's addresses for dialing: local subnets, public, relayed, other private addresses, and finally loopback.
+ *
+ * A peer advertises relayed addresses only if it is not generally reachable, so its private addresses probably belong
+ * to another network. Loopback works only if both nodes share a machine. Ties keep the peer's own order, which decides
+ * between IPv4 and IPv6.
  */
 export function compareAddresses(left: string, right: string, isNear: (host: string) => boolean): -1 | 0 | 1 {
   return Math.sign(rankOf(left, isNear) - rankOf(right, isNear)) as -1 | 0 | 1

@@ -5,14 +5,14 @@ import type { Versions } from './versions.ts'
 export interface OpenStreamOptions {
   readonly timeoutMs: number
   readonly maxOutboundStreams?: number
-  /** Knows what the peer speaks, by libp2p's identify. */
+  /** Supplies the protocols that the peer reported through identify. */
   readonly peerStore: PeerStore
   readonly versions: Versions
 }
 
 /**
- * A stream for a protocol of ours. Where the peer does not speak it, the refusal of libp2p becomes `PROTOCOL_UNKNOWN` with the versions that it
- * does speak, as far as they are known; other failures are thrown as they are.
+ * Opens a stream for a protocol. If the peer does not support it, throws `PROTOCOL_UNKNOWN` with the versions that it
+ * is known to support. Other errors are passed on.
  */
 export async function openStream(
   connection: Connection,
@@ -35,5 +35,5 @@ export async function openStream(
   }
 }
 
-/** Versions of one protocol that are told of. */
+/** The maximum number of a peer's protocol versions to report. */
 const THEIRS_COUNT_MAX = 16

@@ -1,9 +1,9 @@
 import { BlockList, isIP } from 'node:net'
 import { networkInterfaces } from 'node:os'
 
-/** Which hosts share a subnet with this machine, by what its interfaces say now. */
+/** Tracks the subnets of this machine's network interfaces. */
 
-/** Interfaces come and go with cables and sleep; asking the system costs a tenth of a millisecond. */
+/** How long the interface list is cached. It changes with cables and suspend, and reading it takes 0.1 ms. */
 const CHECK_MS = 1_000
 
 export class Subnets {
@@ -16,14 +16,14 @@ export class Subnets {
     this.#nowMs = nowMs
   }
 
-  /** Whether an IP address is one of this machine's or of a subnet that it has an interface in. */
+  /** Returns whether an IP address is in the subnet of one of this machine's interfaces. */
   isNear(host: string): boolean {
     this.#refresh()
     const family = isIP(host)
     return family !== 0 && this.#near.check(host, family === 4 ? 'ipv4' : 'ipv6')
   }
 
-  /** The machine's addresses as one text: another text is another place in the network. */
+  /** Returns the machine's addresses as one string, which changes when the machine moves to another network. */
   own(): string {
     this.#refresh()
     return this.#own
@@ -64,7 +64,7 @@ for (const [network, prefix] of [
 ] as const)
   PRIVATE.addSubnet(network, prefix, 'ipv6')
 
-/** Whether an IP address is one that many networks use for themselves (RFC 1918, 6598, 4193). */
+/** Returns whether an IP address is private (RFC 1918, 6598, 4193), link-local or loopback. */
 export function isPrivate(host: string): boolean {
   const family = isIP(host)
   return family !== 0 && PRIVATE.check(host, family === 4 ? 'ipv4' : 'ipv6')

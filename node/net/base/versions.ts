@@ -2,34 +2,35 @@ import { RoostError } from '../../../overlay/index.ts'
 import type { PeerId } from '../../../overlay/index.ts'
 
 /**
- * Which version of each protocol is spoken with whom. The version is the last part of a protocol's id, and a node may speak several. Nobody
- * announces anything: the newest is tried, and who does not speak it refuses with the versions that it speaks (`spoken` in the data of
- * `PROTOCOL_UNKNOWN`), so that peers of one version, nearly all peers nearly always, spend no byte on it. What was learned counts
- * until the last stream with the peer has ended: it may come back as another version.
+ * Negotiates protocol versions. The version is the last part of a protocol id, and a node may support several.
+ *
+ * There is no upfront exchange. The sender tries its newest version, and a peer that lacks it replies with
+ * `PROTOCOL_UNKNOWN`, listing its supported versions in the field `spoken`. Peers that run the same version therefore
+ * pay nothing. The result is cached until the last stream to the peer closes, because the peer may come back upgraded.
  */
 
-/** Peers of other versions that are remembered; beyond it the one that was learned of first is learned of anew. */
+/** The maximum number of peers whose differing versions are cached. The oldest entry is evicted. */
 const PEERS_COUNT_MAX = 4_096
-/** Protocols of one peer, and versions of one protocol, that are believed from a refusal. */
+/** Limits on the protocols per peer, and versions per protocol, that are accepted from a peer's errors. */
 const PROTOCOLS_COUNT_MAX = 64
 const VERSIONS_COUNT_MAX = 16
 const ID_CHARS_MAX = 128
-/** A misfit is told of for so long after it was met last. */
+/** How long a mismatch is reported after it last occurred. */
 const MISMATCH_MS = 600_000
-/** Misfits that are told of; beyond it the one that was met first is left out. */
+/** The maximum number of reported mismatches. The oldest is evicted. */
 const MISMATCHES_COUNT_MAX = 256
 
-/** A protocol that this node and a peer both speak, in no common version. */
+/** A protocol that this node and a peer both support, but with no version in common. */
 export interface VersionMismatch {
   readonly peer: PeerId
-  /** Ids, the newest first. */
+  /** This node's protocol ids, newest first. */
   readonly ours: readonly string[]
   readonly theirs: readonly string[]
 }
 
 export interface VersionsDependencies {
   readonly nowMs: () => number
-  /** Told of each misfit once, until it is forgotten. */
+  /** Called once for each mismatch, and again if it recurs after expiring. */
   readonly onMismatch: (mismatch: VersionMismatch) => void
 }
 
@@ -43,7 +44,7 @@ export class Versions {
     this.#dependencies = dependencies
   }
 
-  /** From now on this node speaks a protocol in these versions, the newest first. */
+  /** Registers the versions of a protocol that this node supports, newest first. */
   register(ids: readonly string[]): void {
     this.#ours.set(nameOf(ids[0]!), ids)
   }
@@ -52,7 +53,7 @@ export class Versions {
     this.#ours.delete(nameOf(ids[0]!))
   }
 
-  /** The one of our versions, the newest first, to use with a peer. Throws `PROTOCOL_UNKNOWN` where the peer speaks none of them. */
+  /** Returns the first id in `ours` that the peer is not known to lack. Throws `PROTOCOL_UNKNOWN` if there is none. */
   choose(peer: PeerId, ours: readonly string[]): string {
     const theirs = this.#theirs.get(peer)?.get(nameOf(ours[0]!))
     if (theirs === undefined) return ours[0]!
@@ -62,17 +63,17 @@ export class Versions {
     throw mismatchError(peer, ours, theirs)
   }
 
-  /** The refusal of a protocol that is not spoken here, with the versions that are. */
+  /** Returns the error for an unsupported protocol id, listing the supported versions. */
   refusal(id: string): RoostError {
     const short = id.slice(0, ID_CHARS_MAX)
     const spoken = this.#ours.get(nameOf(short)) ?? []
-    const beside = spoken.length === 0 ? '' : `; what is spoken of it: ${spoken.join(', ')}`
-    return new RoostError('PROTOCOL_UNKNOWN', `${short} is not spoken here${beside}`, { data: { spoken } })
+    const beside = spoken.length === 0 ? '' : `; supported versions: ${spoken.join(', ')}`
+    return new RoostError('PROTOCOL_UNKNOWN', `unsupported protocol ${short}${beside}`, { data: { spoken } })
   }
 
   /**
-   * Takes a peer's refusal of a protocol. Whether it says in what versions that is spoken there: then choosing again may help. One that is
-   * not spoken at all may be a moment later, when the peer has started what speaks it; nothing is learned of that.
+   * Records the versions listed in a peer's error, and returns whether a retry with another version may help. An empty
+   * list is not cached, because the peer may be about to start the protocol.
    */
   learn(peer: PeerId, id: string, refusal: RoostError): boolean {
     const spoken = supportedIn(refusal, nameOf(id))
@@ -85,12 +86,12 @@ export class Versions {
     return true
   }
 
-  /** The peer may have become another version. */
+  /** Drops a peer's cached versions, since it may be upgraded before it reconnects. */
   forget(peer: PeerId): void {
     this.#theirs.delete(peer)
   }
 
-  /** Notes a protocol that a peer speaks in other versions only. */
+  /** Records a version mismatch with a peer. */
   mismatch(peer: PeerId, ours: readonly string[], theirs: readonly string[]): void {
     const key = `${peer} ${nameOf(ours[0]!)}`
     const mismatch = { peer, ours, theirs, lastMs: this.#dependencies.nowMs() }
@@ -101,7 +102,7 @@ export class Versions {
     if (isNew) this.#dependencies.onMismatch({ peer, ours, theirs })
   }
 
-  /** Those that were met lately. */
+  /** Returns the recent version mismatches. */
   mismatches(): readonly VersionMismatch[] {
     return [...this.#mismatches.values()].filter((mismatch) => this.#live(mismatch) !== undefined)
   }
@@ -111,24 +112,24 @@ export class Versions {
   }
 }
 
-/** `PROTOCOL_UNKNOWN` of a peer that speaks none of our versions. */
+/** Creates the `PROTOCOL_UNKNOWN` error for a peer that supports none of our versions. */
 export function mismatchError(peer: PeerId, ours: readonly string[], theirs: readonly string[]): RoostError {
   const name = nameOf(ours[0]!)
   const supports =
-    theirs.length === 0 ? `does not speak ${name}` : `speaks ${name} in ${versionsText(theirs)} and not in ours`
+    theirs.length === 0 ? `does not support ${name}` : `supports ${versionsText(theirs)} of ${name}, but not ours`
   return new RoostError('PROTOCOL_UNKNOWN', `${peer} ${supports} (${versionsText(ours)})`, {
     data: { peer, ours, theirs },
     ...(theirs.length > 0 && { hint: mismatchHint(ours, theirs) }),
   })
 }
 
-/** Who of the two should be updated. */
+/** Returns a hint that says which of the two nodes to upgrade. */
 export function mismatchHint(ours: readonly string[], theirs: readonly string[]): string {
   const isOlder = versionOf(ours[0]!) < versionOf(theirs[0]!)
-  return `update roost ${isOlder ? 'on this machine' : 'there'}: neighbouring versions understand each other`
+  return `upgrade roost ${isOlder ? 'on this machine' : 'on the peer'}; consecutive versions are compatible`
 }
 
-/** `/roost/sampling/1` is version 1 of `/roost/sampling`. */
+/** Strips the version from a protocol id: `/roost/sampling/1` becomes `/roost/sampling`. */
 export function nameOf(id: string): string {
   return id.slice(0, Math.max(0, id.lastIndexOf('/')))
 }
@@ -142,7 +143,7 @@ function versionOf(id: string): number {
   return Number(id.slice(id.lastIndexOf('/') + 1))
 }
 
-/** From a peer, and so of any form. */
+/** Extracts and validates the list of supported versions in a peer's error. */
 function supportedIn({ code, data }: RoostError, name: string): readonly string[] | undefined {
   const spoken = data?.['spoken']
   if (code !== 'PROTOCOL_UNKNOWN' || !Array.isArray(spoken) || spoken.length > VERSIONS_COUNT_MAX) return undefined

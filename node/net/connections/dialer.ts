@@ -8,22 +8,31 @@ import { abortConnection, hostOf, isRelayed, openStream, SETUP_TIMEOUT_MS, type 
 import type { Gate } from '../admission/index.ts'
 import { RemoteBans } from './remote-bans.ts'
 
-/** Finds peers: by the addresses that were made known, else by what libp2p remembers or its DHT can find. */
+/** Dials peers at their advertised addresses, falling back to libp2p's peer store and the DHT. */
 
-/** Peers whose addresses are kept; beyond it the one that was told longest ago is forgotten, and libp2p has to find it. */
+/**
+ * The maximum number of peers with known addresses. The least recently updated is evicted and must then be found by
+ * libp2p.
+ */
 export const KNOWN_PEERS_COUNT_MAX = 20_000
-/** Addresses of one peer; a machine with more announces its best ones first. */
+/** The maximum number of addresses per peer. Peers advertise their best addresses first. */
 export const ADDRESSES_COUNT_MAX = 16
-/** A peer without known addresses has to be looked up first; who is not found quickly is mostly not there. */
+/**
+ * The timeout for looking up and dialing a peer without known addresses. A peer that is not found quickly is usually
+ * gone.
+ */
 const LOOKUP_MS = 3_000
-/** A neighbour answers at once; a home network's address in another home never does, and leaves the rest to the relay. */
+/**
+ * The timeout for local-subnet addresses before relays are tried. A real neighbour answers immediately, but the address
+ * may belong to another network with the same numbering.
+ */
 const NEAR_MS = 1_500
 
 export interface DialerDependencies {
   readonly versions: Versions
-  /** Throws for peers that are not dialed. */
+  /** Throws if the peer is banned. */
   readonly requireNotBanned: (peer: PeerId) => void
-  /** Knows the hosts of our subnets. */
+  /** Returns whether a host is in a local subnet. */
   readonly isNear: (host: string) => boolean
   readonly nowMs: () => number
 }
@@ -46,7 +55,7 @@ export class Dialer {
     this.#isNear = isNear
   }
 
-  /** Takes in where a peer is now. Says whether it was known to be somewhere else. */
+  /** Records a peer's addresses. Returns true if they replace different ones. */
   know(peer: PeerId, addresses: readonly string[]): boolean {
     const parsed = addresses.slice(0, ADDRESSES_COUNT_MAX).flatMap((address) => parseAddress(peer, address))
     const before = this.#known.get(peer)
@@ -62,7 +71,7 @@ export class Dialer {
     return this.#known.get(peer)
   }
 
-  /** An admitted connection. Rejects with `PEER_UNREACHABLE`, or with why the peer or we refused. */
+  /** Returns an admitted connection. Rejects with `PEER_UNREACHABLE` or with either side's admission error. */
   async connect(peer: PeerId): Promise<Connection> {
     const open = this.#gate.connectionTo(peer)
     if (open !== undefined) return open
@@ -73,7 +82,7 @@ export class Dialer {
     }
     this.#remoteBans.requireNone(peer)
     let connection = await this.#dial(peer, false)
-    // It may be left from before we, or they, had the right credentials.
+    // libp2p may have reused a connection that was rejected before one side had valid credentials.
     if (this.#gate.isRefused(connection)) connection = await this.#dial(peer, true)
     try {
       await this.#gate.admitted(connection)
@@ -85,7 +94,7 @@ export class Dialer {
     }
   }
 
-  /** A stream over an admitted connection. Rejects as `connect` does, or with `PROTOCOL_UNKNOWN`. */
+  /** Opens a stream on an admitted connection. Rejects with the errors of `connect`, or `PROTOCOL_UNKNOWN`. */
   async open(peer: PeerId, protocol: string, streamsMax: number): Promise<{ stream: Stream; connection: Connection }> {
     const connection = await this.connect(peer)
     try {
@@ -102,8 +111,8 @@ export class Dialer {
   }
 
   /**
-   * Tries for a direct connection with a peer that came over a relay: who can only dial out reaches by this whoever others reach.
-   * Resolves with whether there is one.
+   * Dials a peer directly after it has connected through a relay, which works if that peer is reachable. Returns
+   * whether a new direct connection was established.
    */
   async upgradeToDirect(peer: PeerId): Promise<boolean> {
     const direct = (this.#known.get(peer) ?? []).filter((address) => !isRelayed(address.toString()))
@@ -117,15 +126,15 @@ export class Dialer {
     }
   }
 
-  /** Whether the peer itself answers at an address. The connection that shows it is closed at once. */
+  /** Returns whether the peer answers at an address. The probe connection is closed immediately. */
   async answersAt(peer: PeerId, address: string, timeoutMs: number): Promise<boolean> {
     try {
       return await this.#gate.whileProbing(address, async () => {
         const target = multiaddr(`${address}/p2p/${peer}`)
         const connection = await this.#libp2p.dial(target, { signal: AbortSignal.timeout(timeoutMs), force: true })
-        // Where another dial of that peer was under way, this is its connection.
+        // libp2p may return the connection of a concurrent dial to the same peer.
         if (!this.#gate.isProbe(connection)) return false
-        abortConnection(connection, new Error('it answers'))
+        abortConnection(connection, new Error('probe succeeded'))
         return true
       })
     } catch {
@@ -177,5 +186,5 @@ function parseAddress(peer: PeerId, address: string): Multiaddr[] {
 }
 
 function unreachable(peer: PeerId, cause: unknown): RoostError {
-  return new RoostError('PEER_UNREACHABLE', `${peer} could not be reached`, { cause })
+  return new RoostError('PEER_UNREACHABLE', `cannot reach ${peer}`, { cause })
 }

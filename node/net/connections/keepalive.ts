@@ -3,34 +3,34 @@ import { RoostError } from '../../../overlay/index.ts'
 import { abortConnection, type Counters } from '../base/index.ts'
 
 /**
- * Finds connections that carry nothing any more: behind a cut cable, a router that forgot them, or a machine that sleeps, a TCP connection
- * looks as it did for a quarter of an hour, whatever is written to it is lost, and nobody is dialed since there is a connection. So
- * each is asked for a sign of life now and then, at once where there is a reason to doubt it, and ended if it gives none.
+ * Detects dead connections. After a cut cable, an expired NAT mapping or a suspend, a TCP connection can look open for
+ * 15 minutes. Everything written to it is lost, and its existence prevents a redial. Connections are therefore pinged
+ * periodically, and immediately when they are suspect, and closed if they do not answer.
  */
 
 /**
- * Every connection is asked so often, and may take so long: those of a machine that vanished without a word end by it, whose death membership has
- * told long before. Each time costs a stream at both ends and an entry in the peer store: every 15 s, that was a third of what a daemon
- * among ten used while idle, and more with every node.
+ * The interval between routine pings, which only clean up after peers that membership has long since declared dead.
+ * Each ping costs a stream at both ends and a peer store write. At 15 s, that was 33% of an idle daemon's work in a
+ * grid of 10, and it grows with the grid.
  */
 const ROUND_MS = 60_000
 const ROUND_ANSWER_MS = 30_000
 
 /**
- * How long a doubted connection may take. Longer keeps connections through short failures, which TCP mends by itself about as long
- * after them as they lasted; shorter is sooner at dialing anew.
+ * The ping timeout for a suspect connection. A shorter one redials sooner. A longer one survives brief outages, from
+ * which TCP takes about as long to recover as they lasted.
  */
 export const SUSPECT_TIMEOUT_MS = 8_000
-/** The same after this machine slept or moved, where most connections are dead. */
+/** The ping timeout after a suspend or an address change, when most connections are dead. */
 export const MOVED_TIMEOUT_MS = 2_000
-/** A timer that is later than this belongs to a machine that is busy, whose own silence this is. */
+/** A timeout that fires later than this means that the local machine is overloaded, not that the peer is silent. */
 const LATE_MS_MAX = 500
-/** Every libp2p node answers to it; that it agrees to speak it is the sign. */
+/** Every libp2p node supports this protocol. Negotiating it is proof enough of liveness. */
 const PING_PROTOCOL = '/ipfs/ping/1.0.0'
 
 export class Keepalive {
   readonly #counters: Counters
-  /** Connections that are being asked, each with the time by which it must have answered. */
+  /** The deadline of the pending ping on each connection. */
   readonly #deadlinesMs = new Map<Connection, number>()
   #rounds: NodeJS.Timeout | undefined
 
@@ -38,7 +38,7 @@ export class Keepalive {
     this.#counters = counters
   }
 
-  /** From now on asks all of them, round after round. */
+  /** Starts pinging all connections periodically. */
   start(connections: () => readonly Connection[]): void {
     this.#rounds = setInterval(() => void this.ping(connections(), ROUND_ANSWER_MS), ROUND_MS).unref()
   }
@@ -47,7 +47,7 @@ export class Keepalive {
     clearInterval(this.#rounds)
   }
 
-  /** Asks each of these connections, unless it is being asked already and has to answer as soon. Never rejects. */
+  /** Pings each connection, unless it has a pending ping with an earlier deadline. Never rejects. */
   async ping(connections: readonly Connection[], timeoutMs: number): Promise<void> {
     await Promise.all(connections.map((connection) => this.#pingOne(connection, timeoutMs)))
   }
@@ -61,12 +61,13 @@ export class Keepalive {
       const stream = await connection.newStream(PING_PROTOCOL, { signal, runOnLimitedConnection: true })
       void stream.close({ signal }).catch(() => {})
     } catch (cause) {
-      // Other failures are answers of a kind, or bounds of ours: pings under way already are all that libp2p allows.
+      // Any failure but a timeout either came from the peer or is a local limit, such as libp2p's cap on concurrent
+      // pings.
       if (connection.status !== 'open' || !signal.aborted) return
-      // Who could not even look at the clock in time did not hear an answer either.
+      // The event loop was blocked, so the reply may be waiting unread.
       if (performance.now() - untilMs > LATE_MS_MAX) return
       this.#counters.add('gate_silent_connections')
-      abortConnection(connection, new RoostError('CONNECTION_LOST', 'the connection carries nothing any more', { cause }))
+      abortConnection(connection, new RoostError('CONNECTION_LOST', 'keepalive timed out', { cause }))
     } finally {
       if (this.#deadlinesMs.get(connection) === untilMs) this.#deadlinesMs.delete(connection)
     }

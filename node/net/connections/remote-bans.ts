@@ -1,12 +1,17 @@
 import type { PeerId, RoostError } from '../../../overlay/index.ts'
 import { BoundedCache } from '../../keys/index.ts'
 
-/** How long a peer that has cut this node off is left alone: short beside the minute that it takes at least, long beside a handshake. */
+/**
+ * How long to avoid a peer that has banned this node. It is short compared with the minimum ban of 1 minute, and long
+ * compared with a handshake.
+ */
 export const BAN_BACKOFF_MS = 10_000
-/** Beyond it the one that was thought of longest ago is dialed again. */
+/** The maximum number of bans remembered. The least recently used is evicted. */
 const BANS_COUNT_MAX = 1_024
 
-/** Who has said that it has cut this node off. Every message for it would cost both a handshake, to hear the same again. */
+/**
+ * Remembers the peers that have banned this node, so that each message to them does not cost another failed handshake.
+ */
 export class RemoteBans {
   readonly #nowMs: () => number
   readonly #bans = new BoundedCache<PeerId, { readonly error: RoostError; readonly atMs: number }>(BANS_COUNT_MAX)
@@ -15,12 +20,12 @@ export class RemoteBans {
     this.#nowMs = nowMs
   }
 
-  /** Why a connection was not admitted. Other reasons, such as credentials, may be mended at any moment. */
+  /** Records an admission error if it is a ban. Other errors, such as invalid credentials, may be fixed at any time. */
   note(peer: PeerId, error: RoostError): void {
     if (error.data?.['isCutOff'] === true) this.#bans.set(peer, { error, atMs: this.#nowMs() })
   }
 
-  /** Throws what the peer said, where that was a moment ago. */
+  /** Throws the peer's ban error if it was received recently. */
   requireNone(peer: PeerId): void {
     const ban = this.#bans.get(peer)
     if (ban !== undefined && this.#nowMs() - ban.atMs < BAN_BACKOFF_MS) throw ban.error

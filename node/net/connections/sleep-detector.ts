@@ -1,11 +1,14 @@
 /**
- * Notices that this machine slept, or this process stood still: connections from before are most likely dead, since others took
- * this node for dead and ended them. Monotonic time shows a process that was stopped, and sleep where it counts that; elsewhere
- * the time of day shows it. A clock that is set forward by as much looks the same, and costs new connections.
+ * Detects that the machine was suspended or the process was stopped, after which peers have probably closed their
+ * connections. The monotonic clock reveals a stopped process and, on some systems, a suspend. The wall clock reveals a
+ * suspend on the others. Setting the clock forward looks the same, and costs at most some reconnections.
  */
 
 const CHECK_MS = 1_000
-/** Shorter pauses happen to busy machines; after longer ones others have buried this node. */
+/**
+ * The shortest pause that is reported. Shorter ones happen on busy machines; after longer ones, peers have marked this
+ * node dead.
+ */
 export const SLEPT_MS_MIN = 15_000
 
 export interface SleepDetectorDependencies {
@@ -33,7 +36,7 @@ export class SleepDetector {
     clearInterval(this.#timer)
   }
 
-  /** Called about once a second. */
+  /** Checks for a gap since the previous call. Runs about once per second. */
   check(): void {
     const { nowMs, wallMs, onWake } = this.#dependencies
     const passedMs = Math.max(nowMs() - this.#checkedMs, wallMs() - this.#checkedWallMs)

@@ -4,19 +4,22 @@ import type { PeerId } from '../../../overlay/index.ts'
 import type { Dht } from './kad.ts'
 
 /**
- * Which nodes are nearest to a key, by the DHT's own measure: the distance of SHA-256 of the key and of the peer id, by XOR (Maymounkov and
- * Mazieres, Kademlia, 2002, section 2). A node of a small grid knows everybody, and reckons it. Of a larger one it knows some
- * hundreds; there the DHT is asked too, and its answer kept for a while.
+ * Finds the nodes closest to a key by the DHT's metric: the XOR of the SHA-256 hashes of the key and the peer id
+ * (Maymounkov and Mazières, Kademlia, 2002, section 2). In a small grid a node knows every member and computes this
+ * locally. In a large grid it knows only a few hundred, so it also runs a DHT lookup and caches the result.
  */
 
-/** Who knows fewer nodes than this knows them all: a grid that is divided has cells of more. */
+/** A node that knows fewer nodes than this knows the whole grid, because the cells of a partitioned grid are larger. */
 const SMALL_GRID_COUNT_MAX = 128
-/** A lookup takes some twenty requests; the nodes near a key change with churn, and a put reaches eight of them. */
+/**
+ * How long a lookup, which takes about 20 requests, is cached. Churn changes the closest nodes, but a put reaches 8 of
+ * them.
+ */
 const CACHE_MS = 60_000
 const LOOKUP_MS = 2_000
-/** Keys whose answers are kept: more than there are shards of the directory. */
+/** The number of cached lookups, which exceeds the number of directory shards. */
 const LOOKUPS_COUNT_MAX = 64
-/** Peers whose place is remembered; beyond it they are reckoned anew. */
+/** The size at which the cache of peer positions is cleared. */
 const POSITIONS_COUNT_MAX = 20_000
 
 interface Lookup {
@@ -37,7 +40,9 @@ export class ClosestPeers {
     this.#nowMs = nowMs
   }
 
-  /** The nearest first, at most `count`, among those that are known and those that the DHT finds but for `except`. */
+  /**
+   * Returns the `count` closest nodes, closest first, among `known` and the lookup results that do not match `except`.
+   */
   async find(
     key: Uint8Array,
     { count, known, except }: { count: number; known: readonly PeerId[]; except: (peer: PeerId) => boolean },
@@ -56,7 +61,7 @@ export class ClosestPeers {
     this.#ending.abort()
   }
 
-  /** What is known of an earlier lookup is given at once, and renewed behind it when it is old. */
+  /** Returns a cached lookup immediately, and refreshes it in the background if it is stale. */
   async #lookUp(key: Uint8Array): Promise<readonly PeerId[]> {
     const name = Buffer.from(key).toString('hex')
     const kept = this.#lookups.get(name)
@@ -85,7 +90,7 @@ export class ClosestPeers {
       for await (const event of this.#dht.getClosestPeers(key, { signal }))
         if (event.name === 'FINAL_PEER') peers.push(event.peer.id.toString())
     } catch {
-      // The deadline, or nobody to ask: what was found stands.
+      // The lookup timed out or had no peers to ask. Return the partial result.
     }
     return peers
   }
@@ -101,7 +106,7 @@ export class ClosestPeers {
   }
 }
 
-/** The first 32 bits tell any two nodes apart that a grid has near one key. */
+/** Returns a position in the key space. The first 32 bits are enough to order the nodes near a key. */
 function positionOf(bytes: Uint8Array): number {
   return createHash('sha256').update(bytes).digest().readUInt32BE()
 }

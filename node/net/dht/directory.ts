@@ -18,25 +18,32 @@ import type { Dht } from './kad.ts'
 import type { RecordStore } from './record-store.ts'
 
 /**
- * The directory of jobs in the DHT: for each job one signed record, for each user the set of nodes that control jobs of theirs (as
- * providers of a key made from the user). What this node published it remembers, answers itself, and puts again: values in
- * kad-dht end 48 hours after they were received, and nodes that held them go. A grid of one node has nobody to put to; then the put
- * happens when the first peer is there.
+ * The job directory in the DHT. It holds one signed record per job and, as provider records, the nodes that control
+ * each user's jobs.
+ *
+ * A node answers lookups of its own records from memory and republishes them periodically, because kad-dht expires
+ * values after 48 hours and their replicas may leave. In a grid of one node, publishing is deferred until the first
+ * peer appears.
  */
 
-/** Jobs whose records this node keeps fresh; beyond it the oldest is left to expire. */
+/** The maximum number of job records to republish. Older ones are left to expire. */
 const OWN_JOBS_COUNT_MAX = 10_000
 const OWN_USERS_COUNT_MAX = 10_000
-/** Some twenty requests a record, so 10,000 jobs cost 14 a second; twelve chances before a record ends. */
+/**
+ * The republish interval, which gives a record 12 attempts before it expires. At about 20 requests each, 10,000 records
+ * cost 14 requests per second.
+ */
 const RENEW_MS = 4 * 3_600_000
-/** What could not be put is tried again after this long. */
+/** The retry interval for failed puts. */
 const RETRY_MS = 30_000
-/** Lookups of records that are renewed at once, and the least time between two of them: 10,000 take twenty minutes, and trouble nobody. */
+/** The concurrency of republishing. With the pause below, 10,000 records take about 20 minutes at negligible load. */
 const RENEWAL_CONCURRENCY = 4
 const RENEWAL_PAUSE_MS = 500
 const PUT_MS = 20_000
 const FIND_MS = 10_000
-/** Records that are compared before a search ends early. A put reaches up to twenty nodes; a few of those may be stale. */
+/**
+ * A lookup stops after comparing this many records. A put reaches up to 20 nodes, a few of which may hold stale copies.
+ */
 const FIND_ANSWERS_COUNT = 4
 const SWEEP_MS = 3_600_000
 
@@ -57,7 +64,7 @@ export class DhtDirectory implements JobDirectory {
   readonly #dependencies: DirectoryDependencies
   readonly #ownJobs = new Map<string, SignedJobRecord>()
   readonly #ownUsers = new Set<string>()
-  /** What still has to be put: job ids and users, each with a prefix. */
+  /** Pending puts, keyed by `job ID` or `user ID`. */
   readonly #due = new Map<string, () => Promise<void>>()
   readonly #timers: NodeJS.Timeout[] = []
   readonly #ending = new AbortController()
@@ -75,7 +82,7 @@ export class DhtDirectory implements JobDirectory {
     every(RENEW_MS, () => this.#renewAll())
     every(RETRY_MS, () => this.#renewDue())
     every(SWEEP_MS, () =>
-      records.sweep(Date.now()).catch((thrown: unknown) => log.warn({ err: thrown }, 'old records were not swept')),
+      records.sweep(Date.now()).catch((thrown: unknown) => log.warn({ err: thrown }, 'failed to delete expired DHT records')),
     )
   }
 
@@ -88,9 +95,9 @@ export class DhtDirectory implements JobDirectory {
   async publishJob(record: Omit<JobRecord, 'sequence' | 'vo'>): Promise<void> {
     const { crypto, vo, self } = this.#dependencies
     if (record.controllers[0] !== self)
-      throw new RoostError('RECORD_REFUSED', `the record of job ${record.jobId} is its first controller's to publish`)
+      throw new RoostError('RECORD_REFUSED', `only the first controller of job ${record.jobId} can publish its record`)
     const last = this.#ownJobs.get(record.jobId)?.record
-    // After a restart the last number is not known here any more; the clock is beyond it unless it was set back.
+    // The last sequence number is lost on restart, but the clock exceeds it unless it was set back.
     const sequence = Math.max((last?.sequence ?? 0) + 1, Date.now())
     const signed = signJobRecord({ ...record, sequence, vo: vo() }, crypto)
     this.#ownJobs.delete(record.jobId)
@@ -122,7 +129,7 @@ export class DhtDirectory implements JobDirectory {
       for await (const event of this.#dependencies.dht.findProviders(this.#userKey(user), options))
         if (event.name === 'PROVIDER') for (const { id } of event.providers) found.add(id.toString())
     } catch {
-      // The deadline, or no peer to ask: what was found stands.
+      // The lookup timed out or had no peers to ask. Return the partial result.
     }
     return [...found]
   }
@@ -138,7 +145,10 @@ export class DhtDirectory implements JobDirectory {
     if (this.#due.get(name) === put) this.#due.delete(name)
   }
 
-  /** Resolves with the first node that took it, and goes on putting it to the others; rejects where none did. */
+  /**
+   * Resolves when the first node accepts the record, and continues with the rest in the background. Rejects if none
+   * accepts it.
+   */
   async #putJob(jobId: string): Promise<void> {
     const signed = this.#ownJobs.get(jobId)
     if (signed === undefined) return
@@ -146,7 +156,7 @@ export class DhtDirectory implements JobDirectory {
     const taken = Promise.withResolvers<void>()
     const all = this.#putEverywhere(jobId, value, taken.resolve)
     all.then(
-      (cause) => taken.reject(new RoostError('RECORD_REFUSED', `no node took the record of job ${jobId}`, { cause })),
+      (cause) => taken.reject(new RoostError('RECORD_REFUSED', `no node accepted the record of job ${jobId}`, { cause })),
       taken.reject,
     )
     try {
@@ -157,7 +167,7 @@ export class DhtDirectory implements JobDirectory {
     }
   }
 
-  /** Never rejects; gives what ended it early, if something did. */
+  /** Stores a record on the closest nodes. Never rejects; returns the error that interrupted it, if any. */
   async #putEverywhere(jobId: string, value: Uint8Array, onTaken: () => void): Promise<unknown> {
     try {
       for await (const event of this.#dependencies.dht.put(jobKey(jobId), value, { signal: this.#limit(PUT_MS) }))
@@ -183,14 +193,15 @@ export class DhtDirectory implements JobDirectory {
       if (newest === undefined || compareJobRecords(newest, record) < 0) newest = record
     }
     try {
-      // kad-dht's own choice comes last, after it corrected every stale node, and not at all when one of those is gone.
+      // Compare records here. kad-dht reports its own choice only after updating every stale node, and not at all if
+      // one is down.
       for await (const event of this.#dependencies.dht.get(jobKey(jobId), { signal: this.#limit(FIND_MS) })) {
         if (event.name === 'VALUE') take(event.value)
         else if (event.name === 'PEER_RESPONSE' && event.record !== undefined) take(event.record.value)
         if (answersCount >= FIND_ANSWERS_COUNT) break
       }
     } catch {
-      // The deadline, or nobody answered: what was found stands.
+      // The lookup timed out or no peer answered. Return the best record so far.
     }
     return newest
   }
@@ -200,7 +211,7 @@ export class DhtDirectory implements JobDirectory {
     try {
       for await (const event of this.#dependencies.dht.provide(this.#userKey(user), options)) void event
     } catch (cause) {
-      throw new RoostError('RECORD_REFUSED', `no node took the record that jobs of ${user} are controlled here`, {
+      throw new RoostError('RECORD_REFUSED', `no node accepted the provider record for the jobs of ${user}`, {
         cause,
       })
     }
@@ -232,7 +243,7 @@ export class DhtDirectory implements JobDirectory {
       await put()
       if (this.#due.get(name) === put) this.#due.delete(name)
     } catch (thrown) {
-      if (!this.#ending.signal.aborted) this.#dependencies.log.info({ record: name, err: thrown }, 'record not renewed')
+      if (!this.#ending.signal.aborted) this.#dependencies.log.info({ record: name, err: thrown }, 'failed to republish a DHT record')
     }
   }
 
@@ -246,19 +257,19 @@ export class DhtDirectory implements JobDirectory {
   }
 }
 
-/** Throws where `value` is no record of this VO for `key`, so that kad-dht neither keeps nor believes it. */
+/** Throws unless `value` is this grid's job record for `key`, so that kad-dht neither stores nor returns it. */
 export function validateJobValue(
   key: Uint8Array,
   value: Uint8Array,
   { crypto, vo }: { readonly crypto: Crypto; readonly vo: string },
 ): void {
-  if (value.length > JOB_RECORD_BYTES_MAX) throw new RoostError('MESSAGE_TOO_LARGE', 'a record beyond its bound')
+  if (value.length > JOB_RECORD_BYTES_MAX) throw new RoostError('MESSAGE_TOO_LARGE', 'the job record exceeds the size limit')
   const { record } = parseJobRecord(decode(value, { bytesMax: JOB_RECORD_BYTES_MAX }), crypto)
-  if (!sameBytes(jobKey(record.jobId), key)) throw new RoostError('MESSAGE_MALFORMED', 'a record under another key')
-  if (record.vo !== vo) throw new RoostError('DENIED', 'a record of another grid')
+  if (!sameBytes(jobKey(record.jobId), key)) throw new RoostError('MESSAGE_MALFORMED', 'the job record does not match its key')
+  if (record.vo !== vo) throw new RoostError('DENIED', 'the job record belongs to another grid')
 }
 
-/** Whether a new value replaces the one that is kept. Both were validated; equal ones do, since that renews their time. */
+/** Returns whether a validated record replaces the stored one. An equal record does, because that renews its expiry. */
 export function prefersJobValue(kept: Uint8Array, fresh: Uint8Array, crypto: Crypto): boolean {
   const keptRecord = readJobValue(kept, crypto)
   const freshRecord = readJobValue(fresh, crypto)
@@ -278,7 +289,7 @@ function jobKey(jobId: string): Uint8Array {
   return new TextEncoder().encode(`/${JOB_NAMESPACE}/${jobId}`)
 }
 
-/** Ends early, and in order, with `signal`. */
+/** Sleeps, resolving early if `signal` aborts. */
 async function pause(ms: number, signal: AbortSignal): Promise<void> {
   await sleep(ms, undefined, { signal, ref: false }).catch(() => {})
 }

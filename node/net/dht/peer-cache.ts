@@ -1,13 +1,15 @@
 import type { Peer, PeerData, PeerId, PeerStore } from '@libp2p/interface'
 
-/** Peers at hand; beyond it the one that was read or written longest ago comes from the disk again. */
+/** The number of peers cached in memory. The oldest entry is evicted. */
 export const CACHED_COUNT_MAX = 128
-/** Addresses and tags expire in the store, which is seen so much later at most. */
+/** How long an entry is cached, and so the longest that a tag's expiry in the store goes unnoticed. */
 export const CACHED_MS = 60_000
 
 /**
- * Has libp2p's peer store keep in memory whom it is asked about, and write only what is news. Each answer of the DHT names twenty peers: who gives it reads and
- * decodes each from the disk, and who gets it reads, merges and writes each; so do both ends of every new stream. That was most of what a look-up cost.
+ * Adds an in-memory cache to libp2p's peer store and skips writes that change nothing.
+ *
+ * Each DHT response names 20 peers. Without the cache, the sender reads and decodes each from disk, and the receiver
+ * reads, merges and writes each, which dominates the cost of a lookup. Both ends of every new stream do the same.
  */
 export function cachePeers(store: PeerStore, nowMs: () => number = () => performance.now()): void {
   const cached = new Map<string, { readonly peer: Promise<Peer | undefined>; readonly atMs: number }>()
@@ -15,7 +17,7 @@ export function cachePeers(store: PeerStore, nowMs: () => number = () => perform
     const entry = cached.get(id.toString())
     return entry && nowMs() - entry.atMs < CACHED_MS ? entry.peer : undefined
   }
-  // The store takes what it is asked about one peer in turn: so what was asked last gives that peer as it is.
+  // The store serialises operations on a peer, so the latest operation's result is the peer's current state.
   const keep = (id: PeerId, peer: Promise<Peer>): Promise<Peer> => {
     cached.delete(id.toString())
     cached.set(id.toString(), { peer: peer.catch(() => undefined), atMs: nowMs() })

@@ -6,19 +6,22 @@ type Datastore = KadDHTComponents['datastore']
 type Key = Parameters<Datastore['put']>[0]
 
 /**
- * What kad-dht gets for a datastore. In 16.4.5 a node takes whatever record is put to it, so that a stale one replaces a newer and
- * readers find the stale one. Here a put under `/dht/record/` keeps the record that `prefer` prefers; all else passes
- * through. kad-dht never deletes what nobody asks for again, so old records are swept, and there may only be so many.
+ * Wraps the datastore given to kad-dht. In 16.4.5 a put always overwrites, so a stale record can replace a newer one.
+ * This wrapper lets `prefer` decide for puts under `/dht/record/` and passes everything else through. It also caps the
+ * number of records and deletes expired ones, which kad-dht does only when they are read.
  */
 
-/** Records kept for others, some 2 KB each on disk. Beyond it new ones are refused; those that are known are still renewed. */
+/**
+ * The maximum number of stored records, about 2 KB each. At the limit, new keys are rejected but existing ones can be
+ * updated.
+ */
 export const RECORDS_COUNT_MAX = 100_000
-/** As long as kad-dht itself lets a record count (its VALUE_MAX_AGE): owners put theirs again within that time. */
+/** The record lifetime, equal to kad-dht's VALUE_MAX_AGE. Publishers republish within it. */
 export const RECORD_AGE_MS_MAX = 48 * 3_600_000
 
 export const RECORD_PREFIX = '/dht/record/'
 
-/** Which of two valid values of one key stays: true for the new one. Throws where either cannot be read. */
+/** Returns true if the new value should replace the stored one. Throws if either is unreadable. */
 export type Prefer = (keptValue: Uint8Array, newValue: Uint8Array) => boolean
 
 export class RecordStore {
@@ -26,7 +29,7 @@ export class RecordStore {
   readonly #inner: Datastore
   readonly #prefer: Prefer
   readonly #counters: Counters
-  /** The last put of each key that is under way: puts of one key take turns, or both would see the same kept record. */
+  /** Serialises puts to one key, which would otherwise both compare against the same stored record. */
   readonly #turns = new Map<string, Promise<unknown>>()
   #recordsCount: number | undefined
 
@@ -43,7 +46,7 @@ export class RecordStore {
     })
   }
 
-  /** Deletes records past their age. */
+  /** Deletes expired records. */
   async sweep(nowMs: number): Promise<void> {
     let keptCount = 0
     for await (const { key, value } of this.#inner.query({ prefix: RECORD_PREFIX })) {
@@ -70,7 +73,7 @@ export class RecordStore {
     if (this.#recordsCount === undefined) await this.sweep(Date.now())
     if (this.#recordsCount! >= RECORDS_COUNT_MAX) {
       this.#counters.add('records_full_puts')
-      throw new Error(`more than ${RECORDS_COUNT_MAX} records`)
+      throw new Error(`the limit of ${RECORDS_COUNT_MAX} DHT records has been reached`)
     }
     this.#recordsCount!++
   }
@@ -79,7 +82,7 @@ export class RecordStore {
     try {
       return this.#prefer(KadRecord.deserialize(kept).value, KadRecord.deserialize(value).value)
     } catch {
-      // What is kept cannot be read (an older version wrote it, or the disk lost it); the new one was validated before it came here.
+      // The stored record is corrupt or in an old format. The new one has already been validated.
       return true
     }
   }

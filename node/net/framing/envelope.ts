@@ -3,27 +3,27 @@ import { RoostError, errorFromRecord } from '../../../overlay/index.ts'
 import type { Plain } from '../../../overlay/index.ts'
 
 /**
- * What a frame on the grid's stream holds: a CBOR list of four, [channel, kind, id, body]. The channel is a wire's id; the body
- * stays encoded inside (as bytes), so that the wire's own bound holds before anything of it is decoded, and a body that is
- * malformed still has a known channel and id to answer to.
+ * A frame on the grid stream: the CBOR array [channel, kind, id, body], where the channel is a protocol id. The body
+ * stays encoded, so that the protocol's size limit applies before decoding, and so that a malformed request can still
+ * be answered.
  */
 export interface Envelope {
   readonly channel: string
   readonly kind: Kind
-  /** Pairs a reply with its request, within one peer and direction; 0 for messages. */
+  /** Matches a reply to its request, per peer and direction. 0 for one-way messages. */
   readonly id: number
   readonly body: Uint8Array
 }
 
 export type Kind = 'message' | 'request' | 'reply' | 'error'
 
-/** The longest body that any wire may ask for: a mebibyte. */
+/** The largest message size that a protocol may declare: 1 MiB. */
 export const BODY_BYTES_MAX = 1_048_576
 const CHANNEL_CHARS_MAX = 128
-/** The list's head, a channel, a kind, an id and the body's length. */
+/** The allowance for the array header, channel, kind, id and body length. */
 const ENVELOPE_BYTES_MAX = 1_024
 export const FRAME_BYTES_MAX = BODY_BYTES_MAX + ENVELOPE_BYTES_MAX
-/** An error on its way to a peer; the data of one that is longer is left out. */
+/** The size limit for an error sent to a peer. A larger error is sent without its `data`. */
 export const ERROR_BYTES_MAX = 16_384
 
 const KINDS: readonly Kind[] = ['message', 'request', 'reply', 'error']
@@ -32,23 +32,26 @@ export function encodeEnvelope({ channel, kind, id, body }: Envelope): Uint8Arra
   return encode([channel, KINDS.indexOf(kind), id, body])
 }
 
-/** Throws `MESSAGE_MALFORMED`, whatever the bytes. */
+/** Decodes a frame. Throws `MESSAGE_MALFORMED` for any invalid input. */
 export function decodeEnvelope(frame: Uint8Array): Envelope {
   const value = decode(frame, { bytesMax: FRAME_BYTES_MAX })
   if (!Array.isArray(value) || value.length !== 4)
-    throw new RoostError('MESSAGE_MALFORMED', 'a frame is a list of four')
+    throw new RoostError('MESSAGE_MALFORMED', 'invalid frame: expected an array of 4 items')
   const [channel, kindIndex, id, body] = value as unknown[]
   const kind = typeof kindIndex === 'number' ? KINDS[kindIndex] : undefined
   if (typeof channel !== 'string' || channel.length > CHANNEL_CHARS_MAX)
-    throw new RoostError('MESSAGE_MALFORMED', 'a frame names no channel')
-  if (kind === undefined) throw new RoostError('MESSAGE_MALFORMED', 'a frame is of no known kind')
+    throw new RoostError('MESSAGE_MALFORMED', 'invalid frame channel')
+  if (kind === undefined) throw new RoostError('MESSAGE_MALFORMED', 'unknown frame kind')
   if (typeof id !== 'number' || !Number.isSafeInteger(id) || id < 0)
-    throw new RoostError('MESSAGE_MALFORMED', 'a frame has no id')
-  if (!(body instanceof Uint8Array)) throw new RoostError('MESSAGE_MALFORMED', 'a frame has no body')
+    throw new RoostError('MESSAGE_MALFORMED', 'invalid frame id')
+  if (!(body instanceof Uint8Array)) throw new RoostError('MESSAGE_MALFORMED', 'invalid frame body')
   return { channel, kind, id, body }
 }
 
-/** The body of an error for a peer, always within `ERROR_BYTES_MAX`: what does not fit or is not plain stays here. */
+/**
+ * Encodes an error for a peer within `ERROR_BYTES_MAX`. Text is truncated, and `data` is dropped if it is too large or
+ * not plain.
+ */
 export function encodeError(error: RoostError): Uint8Array {
   const { data, ...rest } = error.toJSON()
   const short = {
@@ -61,18 +64,18 @@ export function encodeError(error: RoostError): Uint8Array {
       const whole = encode({ ...short, data: data as Plain })
       if (whole.length <= ERROR_BYTES_MAX) return whole
     } catch {
-      // Data that cannot be sent is for the log on this side.
+      // Data that cannot be encoded is only for the local log.
     }
   }
   return encode({ ...short })
 }
 
-/** The error that a peer sent, or `MESSAGE_MALFORMED` (uncertain) where what it sent is none. */
+/** Decodes a peer's error. If it is invalid, returns `MESSAGE_MALFORMED` with an uncertain outcome. */
 export function decodeError(body: Uint8Array): RoostError {
   try {
     return errorFromRecord(decode(body, { bytesMax: ERROR_BYTES_MAX }))
   } catch (cause) {
-    return new RoostError('MESSAGE_MALFORMED', 'the other side sent an error that cannot be read', {
+    return new RoostError('MESSAGE_MALFORMED', 'the peer sent a malformed error', {
       cause,
       certain: false,
     })

@@ -6,17 +6,17 @@ import { encodeError } from './envelope.ts'
 import { FrameStream } from './frame.ts'
 
 /**
- * A short exchange of values on a stream of its own, with somebody who may be anybody: few messages, small ones, and one time
- * limit over all of it. Each message is `[true, value]`, or `[false, error]` where a side refuses.
+ * Limits for a short exchange with an untrusted peer on a dedicated stream. One timeout covers the whole exchange. Each
+ * message is `[true, value]` or `[false, error]`.
  */
 export interface ExchangeLimits {
   readonly messageBytesMax: number
   readonly timeoutMs: number
 }
 
-/** Messages that may wait to be read. An exchange takes turns, so more than a few is somebody who does not. */
+/** The maximum number of unread messages. The sides alternate, so more than a few is a protocol violation. */
 const WAITING_COUNT_MAX = 4
-/** `[true, ...]` around a message. */
+/** The allowance for the `[true, ...]` wrapper. */
 const HEAD_BYTES_MAX = 16
 
 export class Exchange {
@@ -36,20 +36,20 @@ export class Exchange {
       { frameBytesMax, writeBufferBytesMax: WAITING_COUNT_MAX * frameBytesMax },
     )
     this.#timeout = setTimeout(
-      () => this.abort(new RoostError('CALL_TIMEOUT', `no answer within ${limits.timeoutMs} ms`, { certain: false })),
+      () => this.abort(new RoostError('CALL_TIMEOUT', `no response within ${limits.timeoutMs} ms`, { certain: false })),
       limits.timeoutMs,
     )
   }
 
   /**
-   * The next value. Rejects with the error that the other side sent instead, or `CALL_TIMEOUT`, `CONNECTION_LOST`,
-   * `MESSAGE_MALFORMED`, `MESSAGE_TOO_LARGE`.
+   * Reads the next value. Rejects with the peer's error, `CALL_TIMEOUT`, `CONNECTION_LOST`, `MESSAGE_MALFORMED` or
+   * `MESSAGE_TOO_LARGE`.
    */
   async read(): Promise<unknown> {
     const frame = this.#waiting.shift() ?? (await this.#next())
     const message = decode(frame, { bytesMax: this.#limits.messageBytesMax + HEAD_BYTES_MAX })
     if (!Array.isArray(message) || message.length !== 2 || typeof message[0] !== 'boolean')
-      throw new RoostError('MESSAGE_MALFORMED', 'not a message of an exchange')
+      throw new RoostError('MESSAGE_MALFORMED', 'invalid message: expected [ok, value]')
     if (message[0] === false) throw errorFromRecord(message[1])
     return message[1]
   }
@@ -59,19 +59,19 @@ export class Exchange {
     if (frame.length > this.#limits.messageBytesMax + HEAD_BYTES_MAX)
       throw new RoostError(
         'MESSAGE_TOO_LARGE',
-        `${frame.length} bytes where at most ${this.#limits.messageBytesMax} are sent`,
+        `message of ${frame.length} bytes exceeds the limit of ${this.#limits.messageBytesMax}`,
       )
     this.#frames.write(frame)
   }
 
-  /** Tells the other side why not, and ends the exchange once that has left. */
+  /** Sends an error to the peer and then closes the exchange. */
   refuse(thrown: unknown): void {
     const record = decode(encodeError(asRoostError(thrown)), { bytesMax: this.#limits.messageBytesMax })
     this.#frames.write(encode([false, record as Plain]))
     this.close()
   }
 
-  /** Ends the exchange, once what was written has left. */
+  /** Closes the exchange after flushing pending writes. */
   close(): void {
     clearTimeout(this.#timeout)
     this.#frames.close()
@@ -94,10 +94,10 @@ export class Exchange {
     this.#reader = undefined
     if (reader !== undefined) reader.resolve(frame)
     else if (this.#waiting.length < WAITING_COUNT_MAX) this.#waiting.push(frame)
-    else this.abort(new RoostError('BUSY', 'messages out of turn'))
+    else this.abort(new RoostError('BUSY', 'the peer sent too many messages without waiting for a reply'))
   }
 
-  #end(reason = new RoostError('CONNECTION_LOST', 'the other side said nothing more', { certain: false })): void {
+  #end(reason = new RoostError('CONNECTION_LOST', 'the peer closed the stream before replying', { certain: false })): void {
     clearTimeout(this.#timeout)
     this.#ended = reason
     this.#reader?.reject(reason)

@@ -2,34 +2,35 @@ import type { Stream } from '@libp2p/interface'
 import { RoostError } from '../../../overlay/index.ts'
 
 /**
- * Frames over a libp2p stream: four bytes of length, most significant first, then that many bytes. Frames that are written in
- * one turn of the event loop leave as one piece, which is what makes one long-lived stream a peer some forty times faster
- * than a stream a request. Both directions hold only what their bounds allow.
+ * Length-prefixed frames on a libp2p stream: a 4-byte big-endian length, then the payload. Frames written in the same
+ * event loop turn are sent together, which makes one long-lived stream per peer about 40 times faster than one stream
+ * per request. Buffers are bounded in both directions.
  */
 
 export interface FrameLimits {
-  /** The longest frame. A longer one ends the stream, since its length is the only way to what follows it. */
+  /** The maximum frame size. A larger frame aborts the stream, because the next frame boundary cannot be trusted. */
   readonly frameBytesMax: number
-  /** What waits here for a peer that reads slowly. Beyond it `write` refuses. */
+  /** The maximum number of bytes buffered for a slow reader. Above it, `write` returns false. */
   readonly writeBufferBytesMax: number
-  /** How long a peer may take nothing of what waits for it; then the stream ends with `CALL_TIMEOUT`. */
+  /** How long the peer may leave buffered data unread before the stream is aborted with `CALL_TIMEOUT`. */
   readonly stalledMs?: number
 }
 
 export interface FrameHandlers {
-  /** A frame, in the order of arrival. The bytes are only good until it returns. */
+  /** Receives each frame in order. The bytes are valid only during the call. */
   onFrame(frame: Uint8Array): void
-  /** The stream has ended, for this reason, or undefined where both sides ended it in order. Called once, and nothing follows it. */
+  /** Called once, last, when the stream ends. `reason` is undefined after a graceful close. */
   onEnd(reason: RoostError | undefined): void
 }
 
-/** What goes into libp2p's own buffers at once; beyond it waits here, where it is counted. */
+/** The batch size for writes to libp2p. The rest stays in this class's buffer, where it counts towards the limit. */
 const CHUNK_BYTES_MAX = 65_536
 /**
- * Half a minute outlasts a machine that is busy with something else; what waits for one that sleeps is of no use to it when it wakes.
+ * The default stall timeout. It outlasts a busy peer, and data queued for a suspended peer is useless by the time it
+ * wakes.
  */
 export const STALLED_MS = 30_000
-/** How long a stream that was closed may take to hand over what was written before. */
+/** How long a closing stream may take to flush. */
 const CLOSE_MS = 5_000
 const HEADER_BYTES = 4
 
@@ -68,7 +69,7 @@ export class FrameStream {
     return this.#waitingBytes
   }
 
-  /** Takes a frame to be sent; false where the buffer is full or the stream is over, and then it is not sent. */
+  /** Queues a frame. Returns false, dropping it, if it is too large, the buffer is full or the stream is closed. */
   write(frame: Uint8Array): boolean {
     if (this.#state !== 'open') return false
     const bytes = frame.length + HEADER_BYTES
@@ -80,14 +81,14 @@ export class FrameStream {
     return true
   }
 
-  /** Sends what was written, then ends. Frames are still read until the other side has ended too. */
+  /** Flushes and closes the write side. Reading continues until the peer closes too. */
   close(): void {
     if (this.#state !== 'open') return
     this.#state = 'closing'
     this.#flushSoon()
   }
 
-  /** Ends at once, in both directions. */
+  /** Aborts the stream in both directions. */
   abort(reason: RoostError): void {
     if (this.#state === 'ended') return
     this.#end(reason)
@@ -102,12 +103,12 @@ export class FrameStream {
       })
     } catch (thrown) {
       this.abort(
-        thrown instanceof RoostError ? thrown : new RoostError('INTERNAL', 'a frame handler failed', { cause: thrown }),
+        thrown instanceof RoostError ? thrown : new RoostError('INTERNAL', 'frame handler failed', { cause: thrown }),
       )
     }
   }
 
-  /** Late in this turn of the loop, so that what is written in it leaves together. */
+  /** Schedules a flush for the end of this event loop turn, so that its writes are sent together. */
   #flushSoon(): void {
     if (this.#flushIsDue || this.#state === 'ended') return
     this.#flushIsDue = true
@@ -132,7 +133,7 @@ export class FrameStream {
   #expectDrain(): void {
     const { stalledMs = STALLED_MS } = this.#limits
     this.#stallTimer ??= setTimeout(
-      () => this.abort(new RoostError('CALL_TIMEOUT', `the other side took nothing for ${stalledMs} ms`)),
+      () => this.abort(new RoostError('CALL_TIMEOUT', `the peer read nothing for ${stalledMs} ms`)),
       stalledMs,
     ).unref()
   }
@@ -182,7 +183,7 @@ export class FrameStream {
   }
 }
 
-/** Cuts bytes into frames, however they were split on the way. Memory grows with what arrived, not with what was announced. */
+/** Reassembles frames from arbitrary chunks. Memory grows with the bytes received, not with the declared length. */
 export class FrameReader {
   readonly #frameBytesMax: number
   readonly #header = new Uint8Array(HEADER_BYTES)
@@ -194,7 +195,10 @@ export class FrameReader {
     this.#frameBytesMax = frameBytesMax
   }
 
-  /** Gives every frame that is complete now. Throws `MESSAGE_TOO_LARGE` for one beyond the bound; nothing can follow that. */
+  /**
+   * Consumes a chunk and emits each completed frame. Throws `MESSAGE_TOO_LARGE` for an oversized frame, after which the
+   * reader is unusable.
+   */
   push(chunk: Uint8Array, onFrame: (frame: Uint8Array) => void): void {
     let offset = 0
     while (offset < chunk.length) {
@@ -228,9 +232,9 @@ export class FrameReader {
     if (length > this.#frameBytesMax)
       throw new RoostError(
         'MESSAGE_TOO_LARGE',
-        `a frame of ${length} bytes where at most ${this.#frameBytesMax} are read`,
+        `frame of ${length} bytes exceeds the limit of ${this.#frameBytesMax}`,
       )
-    if (length === 0) throw new RoostError('MESSAGE_MALFORMED', 'an empty frame')
+    if (length === 0) throw new RoostError('MESSAGE_MALFORMED', 'empty frame')
   }
 
   #keep(part: Uint8Array): void {
@@ -259,7 +263,7 @@ function writeLength(target: Uint8Array, offset: number, length: number): void {
 }
 
 function lost(cause: unknown): RoostError {
-  return new RoostError('CONNECTION_LOST', 'the stream broke', {
+  return new RoostError('CONNECTION_LOST', 'the stream closed unexpectedly', {
     certain: false,
     ...(cause !== undefined && { cause }),
   })

@@ -33,16 +33,15 @@ import { ProtocolRunner } from './protocol-runner.ts'
 import { callWithNegotiation, newestCallWire, translateMessage } from './translation.ts'
 
 /**
- * Drives protocols and RPCs on the real network: what `Env` and `CallEnv` promise, over one framed stream a peer. A frame
- * is decoded in two steps, its envelope first, so that the bound of the wire that it is for holds before its body is looked
- * at. Whatever a peer sends ends in a parsed message, an answer, or a count against the peer, which is cut off when there are too
- * many (`Judge`).
+ * Implements `Env` and `CallEnv` on the real network, over one framed stream per peer. A frame's envelope is decoded
+ * first, so that the protocol's size limit applies before the body is parsed. Every frame results in a parsed message,
+ * a reply, or a violation that counts towards banning the peer (`PeerScorer`).
  */
 export const GRID_PROTOCOL = '/roost/grid/1'
 
-/** Requests of one peer that are being answered; more are answered with `BUSY`. */
+/** The maximum number of concurrent requests from one peer. Further ones get `BUSY`. */
 export const ANSWERS_OPEN_MAX = 256
-/** Unknown protocols of whose messages one peer is told; of those of more it is not, and of each once in so long. */
+/** The maximum number of unsupported protocols that are reported to one peer, each at most once per `REFUSAL_MS`. */
 const REFUSALS_COUNT_MAX = 64
 const REFUSAL_MS = 10_000
 
@@ -51,24 +50,24 @@ export interface DriverDependencies {
   readonly log: Log
   readonly counters: Counters
   readonly versions: Versions
-  /** A stream for the grid's protocol to an admitted peer; rejects with a `RoostError`. */
+  /** Opens a grid stream to an admitted peer. Rejects with a `RoostError`. */
   readonly open: (peer: PeerId) => Promise<{ stream: Stream; connection: Connection }>
-  /** Something that a peer sent was refused. */
+  /** Counts a rejected message against a peer. */
   readonly blame: (peer: PeerId, protocol: string, reason: string) => void
 }
 
 interface Channel {
   readonly messageBytesMax: number
-  /** A message for a state machine; throws where it cannot be read. */
+  /** Delivers a message to a protocol. Throws if it cannot be parsed. */
   receive?(from: PeerId, body: Uint8Array): void
-  /** A request; resolves to the encoded reply. Rejects or throws with what the caller is told. */
+  /** Handles a request and returns the encoded reply. Any error is sent to the caller. */
   answer?(from: PeerId, body: Uint8Array): Promise<Uint8Array>
   stop(): void
 }
 
 interface Peer {
   readonly link: Link
-  /** When the peer was told last that a protocol of its messages is not spoken here, by protocol. */
+  /** When each unsupported protocol was last reported to the peer. */
   readonly refusedMs: Map<string, number>
   answersOpenCount: number
 }
@@ -76,12 +75,12 @@ interface Peer {
 export class Driver {
   readonly #dependencies: DriverDependencies
   readonly #channels = new Map<string, Channel>()
-  /** All versions that are spoken, the newest first, by the id of the newest. */
+  /** The supported ids of each protocol, newest first, keyed by the newest. */
   readonly #supported = new Map<string, readonly string[]>()
   readonly #peers = new Map<PeerId, Peer>()
-  /** A message for several peers is encoded once. */
+  /** Avoids re-encoding a message that is sent to several peers. */
   readonly #sent = new LastEncoded()
-  /** By the id of a protocol's version. */
+  /** Bytes sent, by versioned protocol id. */
   readonly #sentBytes = new Map<string, number>()
   readonly #openCallCounts = new Map<string, number>()
   readonly #cancelledCallCounts = new Map<string, number>()
@@ -103,7 +102,9 @@ export class Driver {
     return [...this.#peers.values()].reduce((sum, { link }) => sum + link.waitingBytes, 0)
   }
 
-  /** By protocol, under names for `/metrics`: calls that are open, and bytes of messages. Bytes of calls are in the sum of all alone. */
+  /**
+   * Per-protocol metrics: pending and cancelled calls, and message bytes. RPC bytes appear only in the overall total.
+   */
   get protocolMetrics(): Readonly<Record<string, number>> {
     return {
       ...sumByProtocol(this.#openCallCounts, (protocol) => `grid_open_${protocol}_calls_count`),
@@ -145,7 +146,7 @@ export class Driver {
     const encodeReply = (reply: Plain | undefined): Uint8Array => {
       const body = encode(reply)
       if (body.length > messageBytesMax)
-        throw new RoostError('MESSAGE_TOO_LARGE', `a reply of ${body.length} bytes`, { certain: false })
+        throw new RoostError('MESSAGE_TOO_LARGE', `reply of ${body.length} bytes exceeds the limit of ${messageBytesMax}`, { certain: false })
       return body
     }
     const versions = [newestCallWire(wire), ...(wire.older ?? [])]
@@ -170,7 +171,7 @@ export class Driver {
         return this.#read(to, body, { id, messageBytesMax }, versions.find((version) => version.id === id)!.parseReply)
       } catch (cause) {
         const error = asRoostError(cause)
-        throw new RoostError(error.code, `the reply of ${to}: ${error.message}`, { cause, certain: false })
+        throw new RoostError(error.code, `invalid reply from ${to}: ${error.message}`, { cause, certain: false })
       }
     })
   }
@@ -186,7 +187,7 @@ export class Driver {
     }
   }
 
-  /** Takes a stream of the grid's protocol that an admitted peer opened. */
+  /** Accepts a grid stream from an admitted peer. */
   accept(stream: Stream, connection: Connection): void {
     if (this.#isStopped) stream.abort(new Error('stopped'))
     else this.#peer(connection.remotePeer.toString()).link.accept(stream, connection)
@@ -200,12 +201,12 @@ export class Driver {
     this.#peers.clear()
   }
 
-  /** Of the versions of one protocol, the newest first. */
+  /** Registers the channels for all versions of one protocol, newest first. */
   #addChannels(channels: readonly (Channel & { readonly id: string })[]): void {
     assert(!this.#isStopped, 'the network is stopped')
     for (const { id, messageBytesMax } of channels) {
-      assert(!this.#channels.has(id), `${id} is mounted already`)
-      assert(messageBytesMax <= BODY_BYTES_MAX, `${id} asks for messages beyond ${BODY_BYTES_MAX} bytes`)
+      assert(!this.#channels.has(id), `${id} is already mounted`)
+      assert(messageBytesMax <= BODY_BYTES_MAX, `${id} declares a message limit above ${BODY_BYTES_MAX} bytes`)
     }
     for (const channel of channels) this.#channels.set(channel.id, channel)
     const ids = channels.map(({ id }) => id)
@@ -226,7 +227,7 @@ export class Driver {
     if (!isSmall)
       this.#dependencies.log.warn(
         { peer: to, protocol: wire.id, bytes: body.length },
-        'a message beyond its bound was not sent',
+        'dropped an oversized outgoing message',
       )
   }
 
@@ -241,7 +242,7 @@ export class Driver {
     if (body.length > wire.messageBytesMax)
       throw new RoostError(
         'MESSAGE_TOO_LARGE',
-        `a request of ${body.length} bytes where ${wire.messageBytesMax} are the bound`,
+        `request of ${body.length} bytes exceeds the limit of ${wire.messageBytesMax}`,
       )
     if (to === this.#dependencies.runtime.self) return await this.#answerSelf(wire.id, body, options)
     const frameOf = (id: number): Uint8Array => encodeEnvelope({ channel: wire.id, kind: 'request', id, body })
@@ -258,14 +259,14 @@ export class Driver {
     const { self } = this.#dependencies.runtime
     const limit = Promise.withResolvers<never>()
     const late = (): RoostError =>
-      new RoostError('CALL_TIMEOUT', `no answer within ${timeoutMs} ms`, { certain: false })
+      new RoostError('CALL_TIMEOUT', `no response within ${timeoutMs} ms`, { certain: false })
     const stopTimer = after(timeoutMs, () => limit.reject(late()))
     const onAbort = (): void => limit.reject(cancelled(self))
     signal?.addEventListener('abort', onAbort)
     try {
       return await Promise.race([this.#answered(self, wireId, body), limit.promise])
     } catch (thrown) {
-      // As if it had crossed the network: nothing but the record arrives.
+      // Serialise the error so that local and remote calls fail in the same way.
       throw decodeError(encodeError(asRoostError(thrown)))
     } finally {
       stopTimer()
@@ -318,11 +319,14 @@ export class Driver {
     try {
       mounted.receive(from, body)
     } catch (thrown) {
-      this.#dependencies.log.debug({ peer: from, protocol: channel, err: thrown }, 'a message was refused')
+      this.#dependencies.log.debug({ peer: from, protocol: channel, err: thrown }, 'rejected a message')
     }
   }
 
-  /** Says what is spoken instead: a message waits for no answer, and who sent it would go on for ever. */
+  /**
+   * Reports the supported versions to the sender of an unsupported message. Messages have no reply, so it would
+   * otherwise never find out.
+   */
   #refuseMessage({ link, refusedMs }: Peer, channel: string): void {
     const { counters, versions, runtime } = this.#dependencies
     counters.add('grid_unknown_protocol_frames')
@@ -339,7 +343,7 @@ export class Driver {
     if (peer.answersOpenCount >= ANSWERS_OPEN_MAX) {
       counters.add('grid_busy_answers')
       this.#blame(from, 'grid', 'busy')
-      const busy = new RoostError('BUSY', `more than ${ANSWERS_OPEN_MAX} requests at once`)
+      const busy = new RoostError('BUSY', `more than ${ANSWERS_OPEN_MAX} concurrent requests`)
       peer.link.answer(encodeEnvelope({ channel, kind: 'error', id, body: encodeError(busy) }))
       return
     }
@@ -350,7 +354,7 @@ export class Driver {
     } catch (thrown) {
       if (!(thrown instanceof RoostError)) {
         counters.add('grid_handler_errors')
-        log.error({ err: thrown, protocol: channel, peer: from }, 'a service failed')
+        log.error({ err: thrown, protocol: channel, peer: from }, 'RPC handler failed')
       } else {
         const reason = REFUSED_BY_SERVICE[thrown.code]
         if (reason !== undefined) this.#blame(from, protocolName(channel), reason)
@@ -379,7 +383,7 @@ export class Driver {
     throw this.#dependencies.versions.refusal(wireId)
   }
 
-  /** What a body says. Throws a `RoostError` where it says nothing, which counts against who sent it. */
+  /** Decodes and parses a body. If it is invalid, counts that against the sender and throws a `RoostError`. */
   #read<Message>(
     from: PeerId,
     body: Uint8Array,
@@ -408,10 +412,10 @@ export class Driver {
   }
 }
 
-/** No request has this id: an error under it is about a message. */
+/** No request uses this id, so an error that carries it refers to a one-way message. */
 const MESSAGE_REFUSED_ID = 0
 
-/** What a service refuses that an honest node does not ask, or not as often. */
+/** Service errors that count against the caller, because honest nodes rarely or never cause them. */
 const REFUSED_BY_SERVICE: Readonly<Partial<Record<ErrorCode, string>>> = {
   SIGNATURE_INVALID: 'forged',
   DENIED: 'denied',
@@ -426,7 +430,7 @@ function addTo(counts: Map<string, number>, key: string, count: number): void {
   counts.set(key, (counts.get(key) ?? 0) + count)
 }
 
-/** Counts by the id of a version, with all versions of a protocol under one name. */
+/** Sums counts over all versions of each protocol. */
 function sumByProtocol(
   counts: ReadonlyMap<string, number>,
   nameOf: (protocol: string) => string,

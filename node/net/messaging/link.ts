@@ -6,22 +6,27 @@ import type { Counters } from '../base/index.ts'
 import { FRAME_BYTES_MAX, FrameStream } from '../framing/index.ts'
 
 /**
- * All that this node says to one peer on the grid's protocol: one long-lived stream, opened when there is something to say, used in
- * both directions, and replaced when it breaks. When both sides open one at once, both are read; the one that the smaller
- * peer id opened is written to, and who opened the other ends it once it is empty.
+ * Carries all grid protocol traffic to one peer over a single long-lived, bidirectional stream. The stream is opened on
+ * demand and replaced if it fails. If both sides open one simultaneously, both are read, but only the one opened by the
+ * smaller peer id is written to. The other is closed by its opener once it has drained. A `Lane` is one such stream.
  */
 
-/** What may wait for a peer: for its connection, or because it reads slowly. Beyond it messages are dropped and calls are `BUSY`. */
+/**
+ * The maximum number of bytes queued for a peer that is connecting or reads slowly. Above it, messages are dropped and
+ * calls get `BUSY`.
+ */
 export const WAITING_BYTES_MAX = 4_194_304
 const WAITING_COUNT_MAX = 4_096
-/** Calls to one peer that wait for their reply; more are `BUSY`. */
+/** The maximum number of pending calls to one peer. Further ones get `BUSY`. */
 export const CALLS_OPEN_MAX = 1_024
-/** Streams with one peer that are read. Two are usual while both sides open one at once; beyond the bound the oldest is aborted. */
+/**
+ * The maximum number of streams per peer; the oldest is aborted above it. Two are normal during a simultaneous open.
+ */
 const STREAMS_COUNT_MAX = 4
-/** Two streams that were opened within this time of each other are two tries at the same, not an old one and its replacement. */
+/** Streams opened this close together count as a simultaneous open rather than as a replacement. */
 const SIMULTANEOUS_MS = 5_000
 
-/** With these ends a stream whose bytes are no frames. */
+/** The errors that end a stream with invalid framing. */
 const UNREADABLE_CODES: readonly string[] = ['MESSAGE_TOO_LARGE', 'MESSAGE_MALFORMED']
 
 const FRAME_LIMITS = { frameBytesMax: FRAME_BYTES_MAX, writeBufferBytesMax: WAITING_BYTES_MAX }
@@ -29,15 +34,15 @@ const FRAME_LIMITS = { frameBytesMax: FRAME_BYTES_MAX, writeBufferBytesMax: WAIT
 export interface LinkDependencies {
   readonly self: PeerId
   readonly counters: Counters
-  /** A stream to the peer over an admitted connection; rejects with a `RoostError`. */
+  /** Opens a stream to the peer on an admitted connection. Rejects with a `RoostError`. */
   readonly open: () => Promise<{ stream: Stream; connection: Connection }>
-  /** A frame from the peer; the bytes are only good until it returns. */
+  /** Receives a frame from the peer. The bytes are valid only during the call. */
   readonly onFrame: (frame: Uint8Array) => void
-  /** What the peer sent is cut into no frames any more; its stream is over. */
+  /** Called when a stream was aborted because of invalid framing. */
   readonly onUnreadable: (error: RoostError) => void
-  /** The peer has not read for so long that its stream is over. */
+  /** Called when a stream was aborted because the peer stopped reading. */
   readonly onStalled: () => void
-  /** The link has become idle, and may be forgotten. */
+  /** Called when the link is idle and can be discarded. */
   readonly onIdle: () => void
 }
 
@@ -50,11 +55,11 @@ interface Lane {
 
 interface OpenCall {
   /**
-   * The lane that the request left by; undefined while it waits here. `between` when that one was ended in order while ours is
-   * still being opened: the peer has it already and replies by it.
+   * The lane that carried the request, or undefined while it is queued. `between` means that this lane closed
+   * gracefully while ours is still opening. The peer already has our new lane and will reply on it.
    */
   lane: Lane | 'between' | undefined
-  /** Ends the call, in one way or the other. */
+  /** Resolves or rejects the call. */
   settle(outcome: { readonly body: Uint8Array } | { readonly error: RoostError }): void
 }
 
@@ -82,22 +87,24 @@ export class Link {
     return this.#waitingBytes + (this.#current?.frames.waitingBytes ?? 0)
   }
 
-  /** Nothing is open and nothing waits. */
+  /** Whether the link has no streams, calls or queued frames. */
   get isIdle(): boolean {
     return this.#lanes.size === 0 && this.#calls.size === 0 && this.#waiting.length === 0 && !this.#isOpening
   }
 
-  /** Sends, best effort. False where a bound was reached; the newest is what is dropped. */
+  /** Sends a frame on a best-effort basis. Returns false, dropping it, if the queue is full. */
   send(frame: Uint8Array): boolean {
     return this.#put(frame, undefined)
   }
 
-  /** Sends, unless the peer would have to be connected to anew: by then nobody waits for the answer. */
+  /** Sends a reply unless that would need a new connection, in which case the caller has already failed. */
   answer(frame: Uint8Array): boolean {
     return (this.#writable() !== undefined || this.#isOpening) && this.#put(frame, undefined)
   }
 
-  /** One request; `makeFrame` gets the id under which the reply comes. Rejects as `CallEnv.call` says. */
+  /**
+   * Sends the request that `makeFrame` builds for a new id, and returns the reply. See `CallEnv.call` for the errors.
+   */
   call(makeFrame: (id: number) => Uint8Array, { timeoutMs, signal }: CallOptions): Promise<Uint8Array> {
     if (this.#calls.size >= CALLS_OPEN_MAX) return Promise.reject(this.#busy())
     const id = this.#nextId++
@@ -121,19 +128,19 @@ export class Link {
     })
   }
 
-  /** A reply or an error under an id; one that nobody waits for is ignored. */
+  /** Completes the call with this id. Unknown ids are ignored. */
   settle(id: number, outcome: { readonly body: Uint8Array } | { readonly error: RoostError }): void {
     this.#calls.get(id)?.settle(outcome)
   }
 
-  /** Takes a stream that the peer opened. */
+  /** Accepts a stream that the peer opened. */
   accept(stream: Stream, connection: Connection): void {
     const lane = this.#addLane(stream, connection, false)
     const current = this.#writable()
     if (current === undefined || this.#yieldsTo(current, lane)) this.#use(lane)
   }
 
-  /** Ends it: open calls fail with `reason`. */
+  /** Closes the link and fails its pending calls with `reason`. */
   stop(reason: RoostError): void {
     this.#waiting = []
     this.#waitingBytes = 0
@@ -166,7 +173,7 @@ export class Link {
       const { stream, connection } = await this.#dependencies.open()
       const lane = this.#addLane(stream, connection, true)
       const current = this.#writable()
-      // The peer opened one meanwhile, and decides by the same rule.
+      // The peer may have opened a stream meanwhile. Both sides break the tie by the same rule.
       if (current === undefined || !this.#yieldsTo(lane, current)) this.#use(lane)
       else lane.frames.close()
     } catch (thrown) {
@@ -196,12 +203,12 @@ export class Link {
     return this.#current?.frames.isOpen ? this.#current : undefined
   }
 
-  /** Writes to this lane from now on. The one before is still read, and ended in order if it was ours. */
+  /** Switches writes to `lane`. The previous lane is still read, and is closed gracefully if we opened it. */
   #use(lane: Lane): void {
     const previous = this.#writable()
     this.#current = lane
     for (const call of this.#calls.values()) {
-      // The peer switches too, and replies by the lane that it then writes to: those calls go on.
+      // The peer switches too and replies on the new lane, so these calls stay pending.
       const continues = call.lane === 'between' || (call.lane === previous && previous && this.#isSimultaneous(previous, lane))
       if (continues) call.lane = lane
     }
@@ -216,7 +223,10 @@ export class Link {
     }
   }
 
-  /** Whether a lane gives way to one that the peer opened: always to a replacement, and otherwise if the peer's id is smaller. */
+  /**
+   * Returns whether the peer's lane takes over: always if it is a replacement, and otherwise if the peer's id is
+   * smaller.
+   */
   #yieldsTo(lane: Lane, theirs: Lane): boolean {
     return !lane.isOurs || !this.#isSimultaneous(lane, theirs) || this.#peer < this.#dependencies.self
   }
@@ -263,7 +273,7 @@ export class Link {
   }
 
   #lost(cause: RoostError | undefined): RoostError {
-    return new RoostError('CONNECTION_LOST', `the connection with ${this.#peer} broke before the answer`, {
+    return new RoostError('CONNECTION_LOST', `lost the connection to ${this.#peer} before it replied`, {
       certain: false,
       ...(cause !== undefined && { cause }),
     })
@@ -271,16 +281,16 @@ export class Link {
 
   #busy(): RoostError {
     this.#dependencies.counters.add('grid_busy_calls')
-    return new RoostError('BUSY', `too much is under way with ${this.#peer}`)
+    return new RoostError('BUSY', `too many pending requests to ${this.#peer}`)
   }
 
   #late(timeoutMs: number, wasSent: boolean): RoostError {
     return wasSent
       ? new RoostError('CALL_TIMEOUT', `${this.#peer} did not answer within ${timeoutMs} ms`, { certain: false })
-      : new RoostError('PEER_UNREACHABLE', `${this.#peer} could not be reached within ${timeoutMs} ms`)
+      : new RoostError('PEER_UNREACHABLE', `cannot reach ${this.#peer} within ${timeoutMs} ms`)
   }
 }
 
 export function cancelled(peer: PeerId): RoostError {
-  return new RoostError('CANCELLED', `the call to ${peer} was given up`, { certain: false })
+  return new RoostError('CANCELLED', `the call to ${peer} was cancelled`, { certain: false })
 }

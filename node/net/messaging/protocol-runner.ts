@@ -5,11 +5,11 @@ import type { Counters } from '../base/index.ts'
 import { after } from './timers.ts'
 
 /**
- * Where a protocol sits in the daemon: its handlers run one at a time, what they emit is told to the host after each has
- * returned, and one that throws is logged and counted. Once it has been left, nothing of the protocol runs again.
+ * Runs one protocol instance in the daemon. Handlers run one at a time, and their events are delivered after they
+ * return. Exceptions are logged and counted. No protocol code runs after the runner has stopped.
  */
 
-/** Timers that a protocol may have open. More is a leak of ours, not load: a protocol keeps a handful for each peer it knows. */
+/** The maximum number of pending timers. A protocol needs a few per known peer, so exceeding it indicates a leak. */
 const TIMERS_COUNT_MAX = 100_000
 
 export interface ProtocolRunnerDependencies<Message> {
@@ -57,7 +57,7 @@ export class ProtocolRunner<Message, Timer, Event> {
         return runtime.wallMs
       },
       send(to, message) {
-        assert(to !== runtime.self, 'a protocol sends nothing to itself')
+        assert(to !== runtime.self, 'a protocol must not send messages to its own node')
         ifRunning(() => send(to, message))
       },
       wakeAfter: (delayMs, timer) => ifRunning(() => this.#wakeAfter(delayMs, timer)),
@@ -65,7 +65,7 @@ export class ProtocolRunner<Message, Timer, Event> {
     }
   }
 
-  /** Throws what the protocol's `start` throws. */
+  /** Starts the protocol and passes on any exception. */
   start(): void {
     this.#isHandling = true
     try {
@@ -88,7 +88,7 @@ export class ProtocolRunner<Message, Timer, Event> {
   }
 
   #wakeAfter(delayMs: number, timer: Timer): void {
-    assert(this.#timers.size < TIMERS_COUNT_MAX, `${this.#wireId} has too many timers open`)
+    assert(this.#timers.size < TIMERS_COUNT_MAX, `${this.#wireId} has too many pending timers`)
     const cancel = after(delayMs, () => {
       this.#timers.delete(cancel)
       this.#handle(() => this.#protocol.wake(timer, this.env))
@@ -106,7 +106,7 @@ export class ProtocolRunner<Message, Timer, Event> {
 
   #emit(event: Event): void {
     this.#events.push(event)
-    // The host may call a protocol's own methods, outside of any handler: then the event follows once that has returned.
+    // The host may call protocol methods outside any handler. In that case, deliver the event after that call returns.
     if (!this.#isHandling && !this.#isNotifying && this.#events.length === 1) queueMicrotask(() => this.#notify())
   }
 
@@ -125,7 +125,7 @@ export class ProtocolRunner<Message, Timer, Event> {
       run()
     } catch (thrown) {
       this.#counters.add('grid_handler_errors')
-      this.#log.error({ err: thrown, protocol: this.#wireId }, 'a handler failed')
+      this.#log.error({ err: thrown, protocol: this.#wireId }, 'protocol handler failed')
     }
   }
 }

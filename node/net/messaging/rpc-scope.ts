@@ -3,7 +3,7 @@ import type { CallEnv, CallOptions, PeerId, Runtime } from '../../../overlay/ind
 import { after } from './timers.ts'
 import { cancelled } from './link.ts'
 
-/** The asking side of one wire: ends its sleeps and calls with it. */
+/** The client side of one RPC protocol. Stopping it cancels all pending calls and sleeps. */
 export class RpcScope {
   readonly #runtime: Runtime
   readonly #open = new Set<() => void>()

@@ -1,17 +1,21 @@
 import { steadyClock, type SteadyClock } from '../../clock/index.ts'
 
-/** Longer delays overflow Node's timers, which then fire at once. */
+/** Longer delays overflow Node's timers, which then fire immediately. */
 const TIMEOUT_MS_MAX = 2_147_483_647
 
 /**
- * Runs once `delayMs` of monotonic time have passed, sleep included, never before: Node's timers count whole milliseconds and may be
- * a part of one early. Without a delay it runs late in this turn of the event loop, behind what waits in it. Returns how to cancel.
+ * Calls `run` after at least `delayMs` of monotonic time, including suspend. Node's own timers can fire a fraction of a
+ * millisecond early. A delay of 0 runs at the end of the current event loop turn. Returns a function that cancels the
+ * timer.
  */
 export type After = (delayMs: number, run: () => void) => () => void
 
-/** Timers by a clock. Node's stand still while the machine sleeps: what fell due meanwhile runs right after it, in its order. */
+/**
+ * Creates timers that follow `clock`. Node's timers pause during suspend; these fire right after waking, in deadline
+ * order.
+ */
 export function timersBy(clock: SteadyClock): After {
-  /** How to set each anew, and when it is due. */
+  /** The deadline of each pending timer, keyed by the function that reschedules it. */
   const pending = new Map<() => void, number>()
   let isListening = false
   const listen = (): void => {

@@ -2,9 +2,11 @@ import { RoostError, asRoostError } from '../../../overlay/index.ts'
 import type { CallOptions, CallWire, OlderCallWire, PeerId, Plain, Wire } from '../../../overlay/index.ts'
 import type { Versions } from '../base/index.ts'
 
-/** What is said to a peer, in the version of the protocol that is spoken with it. */
+/** Translates messages and requests to the protocol version negotiated with a peer. */
 
-/** A message as the peer's version says it; undefined where that has no words for it, or none of ours is spoken there. */
+/**
+ * Translates a message for a peer. Returns undefined if there is no common version or that version cannot express it.
+ */
 export function translateMessage<Message>(
   versions: Versions,
   to: PeerId,
@@ -22,7 +24,7 @@ export function translateMessage<Message>(
   return rawName === undefined ? undefined : { id, words: rawName }
 }
 
-/** The newest version of a conversation in the form of the older ones: it says everything as it is. */
+/** Wraps the newest version of an RPC in the interface of the older ones, with identity translations. */
 export function newestCallWire<Request, Reply>(wire: CallWire<Request, Reply>): OlderCallWire<Request, Reply> {
   return {
     id: wire.id,
@@ -36,7 +38,7 @@ export function newestCallWire<Request, Reply>(wire: CallWire<Request, Reply>): 
 interface VersionedCall<Request, Reply> extends CallOptions {
   readonly to: PeerId
   readonly request: Request
-  /** The newest first. */
+  /** The supported versions, newest first. */
   readonly versions: readonly OlderCallWire<Request, Reply>[]
 }
 
@@ -47,8 +49,9 @@ interface LocalNode {
 }
 
 /**
- * Asks in the highest version that both speak. A refusal says which that is; it is certain, so that asking again is safe. Gives the
- * reply, and the id of the version that it is in. Rejects as `call` does, or with `PROTOCOL_UNKNOWN`.
+ * Calls a peer in the highest common version, and returns the reply with that version's id. A version error lists the
+ * peer's versions and guarantees that the request had no effect, so retrying is safe. Rejects with the errors of
+ * `call`, or `PROTOCOL_UNKNOWN`.
  */
 export async function callWithNegotiation<Request, Reply>(
   { to, request, versions, timeoutMs, signal }: VersionedCall<Request, Reply>,
@@ -61,12 +64,13 @@ export async function callWithNegotiation<Request, Reply>(
   for (;;) {
     const id = chosen.choose(to, ids)
     const rawName = versions.find((version) => version.id === id)!.expressRequest(request)
-    if (rawName === undefined) throw new RoostError('PROTOCOL_UNKNOWN', `${id} has no words for this`)
+    if (rawName === undefined) throw new RoostError('PROTOCOL_UNKNOWN', `${id} does not support this request`)
     const limits = { timeoutMs: Math.max(1, deadlineMs - nowMs()), ...(signal !== undefined && { signal }) }
     try {
       return { id, reply: await call(id, rawName, limits) }
     } catch (thrown) {
-      // Choosing again gives another version, or fails; the same one twice is a peer that contradicts itself.
+      // The next attempt picks another version or fails. Picking the same one twice means that the peer is
+      // inconsistent.
       if (to === self || tried.has(id) || !chosen.learn(to, id, asRoostError(thrown))) throw thrown
       tried.add(id)
     }

@@ -2,32 +2,33 @@ import { RoostError, shape } from '../../../overlay/index.ts'
 import type { CallWire, PeerId, Service } from '../../../overlay/index.ts'
 
 /**
- * Dial-back: a node asks another to connect to it anew, and so learns whether others reach it, and under which host the other sees
- * it. libp2p's AutoNAT does the same, but leaves private addresses out, on which most grids live. The host is never the asker's word:
- * only the one that its connection comes from is dialed, and what answers there must prove that it is the asker, so that nobody can
- * have a third party dialed by it.
+ * The dial-back protocol. A node asks a peer to open a new connection to it, and learns whether it is reachable and
+ * what its external address is. libp2p's AutoNAT does the same but ignores private addresses, which most grids use.
+ *
+ * The requester cannot choose the host. The peer dials only the source address of the request and checks the identity
+ * of the node that answers, so the protocol cannot be used to dial third parties.
  */
 
 export interface DialBackRequest {
-  /** TCP ports on which the asker listens. */
+  /** The TCP ports to try. */
   readonly ports: readonly number[]
 }
 
 export interface DialBackReply {
-  /** The IP address that the asker's connection comes from. */
+  /** The source IP address of the requester's connection. */
   readonly host: string
-  /** The ports at which the asker answered. */
+  /** The ports on which the requester answered. */
   readonly open: readonly number[]
 }
 
 export const DIAL_BACK_PORTS_COUNT_MAX = 2
-/** For one port: a handshake, or a packet that nobody answers. */
+/** The timeout for dialing one port, including the handshake. */
 export const DIAL_BACK_MS = 3_000
-/** The same node is answered again after this; a person who runs a check twice is not kept waiting. */
+/** The minimum interval between one node's requests. It is short enough for a user to repeat a check. */
 export const DIAL_BACK_PAUSE_MS = 2_000
-/** Dials for others under way at once; beyond it who asks is told `BUSY`, and asks another. */
+/** The maximum number of concurrent dial-backs. Further requesters get `BUSY` and ask another peer. */
 export const DIAL_BACKS_COUNT_MAX = 4
-/** Nodes whose last question is remembered; beyond it the oldest is forgotten. */
+/** The number of requesters tracked for rate limiting. The oldest is evicted. */
 const REQUESTERS_COUNT_MAX = 1_024
 const HOST_CHARS_MAX = 64
 
@@ -44,9 +45,9 @@ export const dialBackWire: CallWire<DialBackRequest, DialBackReply> = {
 
 export interface DialBackDependencies {
   readonly nowMs: () => number
-  /** The IP address of a peer's direct connection, if it has one. */
+  /** Returns the IP address of a peer's direct connection, if it has one. */
   readonly hostOf: (peer: PeerId) => string | undefined
-  /** Whether the peer itself answers at a port of a host. Never rejects. */
+  /** Returns whether the peer answers at this host and port. Never rejects. */
   readonly answersAt: (peer: PeerId, host: string, port: number) => Promise<boolean>
 }
 
@@ -61,7 +62,7 @@ export class DialBack implements Service<DialBackRequest, DialBackReply> {
 
   async answer(from: PeerId, { ports: asked }: DialBackRequest): Promise<DialBackReply> {
     const host = this.#dependencies.hostOf(from)
-    if (host === undefined) throw new RoostError('BUSY', 'only who is connected directly is dialed back')
+    if (host === undefined) throw new RoostError('BUSY', 'dial-back requires a direct connection')
     this.#admit(from)
     this.#openCount++
     try {
@@ -77,8 +78,8 @@ export class DialBack implements Service<DialBackRequest, DialBackReply> {
     const now = this.#dependencies.nowMs()
     const lastMs = this.#askedMs.get(peer)
     if (lastMs !== undefined && now - lastMs < DIAL_BACK_PAUSE_MS)
-      throw new RoostError('BUSY', 'this node was dialed back a moment ago')
-    if (this.#openCount >= DIAL_BACKS_COUNT_MAX) throw new RoostError('BUSY', 'others are being dialed back')
+      throw new RoostError('BUSY', 'dial-back requested too soon after the previous one')
+    if (this.#openCount >= DIAL_BACKS_COUNT_MAX) throw new RoostError('BUSY', 'too many dial-backs in progress')
     this.#askedMs.delete(peer)
     this.#askedMs.set(peer, now)
     if (this.#askedMs.size > REQUESTERS_COUNT_MAX) this.#askedMs.delete(this.#askedMs.keys().next().value!)

@@ -4,25 +4,27 @@ import { isPrivate, type Reach, type DialBackResult } from '../base/index.ts'
 import type { DialBackReply } from './dial-back.ts'
 
 /**
- * Whether others reach this node. A peer that has dialed it is proof, and costs nothing; otherwise two peers are asked to dial back, and
- * a third where they disagree. Who is asked matters: a neighbour behind the same NAT reaches what nobody else does. So the most distant
- * alone are heard: those at public addresses, else those outside of this machine's subnets, else the neighbours; and of different
- * networks first.
+ * Determines whether this node is reachable. An inbound connection proves it at no cost. Otherwise two peers are asked
+ * to dial back, and more if they disagree.
+ *
+ * A neighbour behind the same NAT can reach a node that no other peer can, so only the most distant peers count: those
+ * with public addresses, else those outside the local subnets, else neighbours. Peers in different networks are asked
+ * first.
  */
 
-/** How often what is known is looked at. Peers are asked far more seldom. */
+/** How often the local evidence is evaluated. Dial-backs are much rarer. */
 const CHECK_MS = 1_000
-/** After the first peer: in a grid that works, somebody dials by then. */
+/** How long to wait for an inbound connection after the first peer appears, before requesting a dial-back. */
 const GRACE_MS = 3_000
-/** An inbound connection says nothing of a firewall that was closed since; after this one asks. */
+/** How long an inbound connection counts as proof. A firewall may have closed since it was opened. */
 const PROOF_MS = 1_800_000
-/** Between two questions, while the answer is yes, and while it is no. */
+/** The interval between dial-back checks while the node is reachable. */
 const ASK_REACHABLE_MS = 1_800_000
 const ASK_UNREACHABLE_MS = 60_000
-/** Peers asked in one check; those beyond the second only while the answer is open. */
+/** The maximum number of peers per check. The third and fourth are asked only while the result is undecided. */
 export const CHECK_PEERS_COUNT_MAX = 4
 
-/** A peer over a direct, admitted connection. */
+/** A peer with a direct, admitted connection. `host` is an IP address, or the DNS name that was dialed. */
 export interface DirectPeer {
   readonly peer: PeerId
   readonly host: string
@@ -34,22 +36,22 @@ export interface ReachDependencies {
   readonly nowMs: () => number
   readonly log: Log
   readonly peers: () => readonly DirectPeer[]
-  /** Whether anybody is connected, be it over a relay. */
+  /** Returns whether any peer is connected, including through a relay. */
   readonly isConnected: () => boolean
   readonly isNear: (host: string) => boolean
-  /** Where this machine is in the network; another text is another place. */
+  /** Returns a string that changes when this machine moves to another network. */
   readonly place: () => string
-  /** TCP ports that this node listens on. */
+  /** Returns the TCP ports on which this node should be reachable. */
   readonly ports: () => readonly number[]
   readonly ask: (peer: PeerId, ports: readonly number[]) => Promise<DialBackReply>
-  /** Addresses of this node over relays, and which those are. */
+  /** This node's relay reservations. */
   readonly relays: {
     keep(isWanted: boolean): void
     peers(): readonly PeerId[]
   }
-  /** Others reach this node, or do not any more. */
+  /** Called when reachability changes. */
   readonly onVerdict: (isReachable: boolean) => void
-  /** Called at every look, after it. */
+  /** Called after each periodic evaluation. */
   readonly onTick: () => void
 }
 
@@ -58,12 +60,12 @@ export class ReachMonitor {
   #timer: NodeJS.Timeout | undefined
   #isReachable: boolean | undefined
   #results: readonly DialBackResult[] = []
-  /** Where this machine was when the witnesses were asked. */
+  /** This machine's network location at the last dial-back check. */
   #checkedIn: string | undefined
   #checking: Promise<void> | undefined
   #firstPeerMs: number | undefined
   #askedMs = -Infinity
-  /** Where this machine was, and how far those who told: elsewhere, or with others to tell, one asks anew. */
+  /** The network location and peer distance behind the current verdict. A change in either triggers a new check. */
   #decidedIn: string | undefined
 
   constructor(dependencies: ReachDependencies) {
@@ -78,12 +80,12 @@ export class ReachMonitor {
     clearInterval(this.#timer)
   }
 
-  /** Undefined until somebody has been heard. */
+  /** Whether this node is reachable, or undefined until there is evidence. */
   get isReachable(): boolean | undefined {
     return this.#isReachable
   }
 
-  /** Hosts and ports under which peers from elsewhere have reached this node, as they see it; nothing once it has moved. */
+  /** Returns the external hosts and ports at which peers have reached this node. Empty once the machine has moved. */
   seenAt(): readonly { readonly host: string; readonly port: number }[] {
     if (this.#checkedIn !== this.#dependencies.place()) return []
     return this.#results.flatMap(({ host, open }) => (host === undefined ? [] : open.map((port) => ({ host, port }))))
@@ -101,7 +103,7 @@ export class ReachMonitor {
     return this.#results
   }
 
-  /** Asks now, whatever is believed. Resolves when it is decided. */
+  /** Runs a dial-back check now and resolves when it completes. */
   check(): Promise<void> {
     this.#checking ??= this.#ask().finally(() => (this.#checking = undefined))
     return this.#checking
@@ -119,11 +121,11 @@ export class ReachMonitor {
     onTick()
   }
 
-  /** Whether to ask now. Takes a peer that has dialed this node as proof, unless others have said no. */
+  /** Returns whether a check is due. Accepts an inbound connection as proof, unless the last check failed. */
   #isDue(selected: readonly DirectPeer[]): boolean {
     const { nowMs } = this.#dependencies
     const circumstances = this.#circumstances(selected)
-    // A connection from before a move says nothing of the new place.
+    // A connection from before a move proves nothing about the new network.
     if (this.#decidedIn !== undefined && this.#decidedIn !== circumstances) return true
     const isProved = selected.some(({ isInbound, ageMs }) => isInbound && ageMs < PROOF_MS)
     if (isProved && this.#isReachable !== false) {
@@ -144,7 +146,7 @@ export class ReachMonitor {
     return isPrivate(host) ? 1 : 0
   }
 
-  /** Whose word counts: the most distant, one of each network before the others. */
+  /** Returns the most distant peers, starting with one from each network. */
   #selectPeers(): readonly DirectPeer[] {
     const all = [...new Map(this.#dependencies.peers().map((peer) => [peer.peer, peer])).values()]
     const distance = Math.min(...all.map((peer) => this.#distanceOf(peer)))
@@ -188,18 +190,18 @@ export class ReachMonitor {
     this.#isReachable = isReachable
     this.#dependencies.log.info(
       { isReachable, witnesses: this.#results },
-      isReachable ? 'others reach this node' : 'others do not reach this node',
+      isReachable ? 'this node is reachable' : 'this node is not directly reachable',
     )
     this.#dependencies.onVerdict(isReachable)
   }
 }
 
-/** How many more reached the node than did not. */
+/** Returns the number of successful dial-backs minus the number of failed ones. */
 function balance(witnesses: readonly DialBackResult[]): number {
   return witnesses.reduce((sum, { answer }) => sum + (answer === 'reached' ? 1 : answer === 'not-reached' ? -1 : 0), 0)
 }
 
-/** /24 of IPv4, /48 of IPv6: who shares it mostly shares the way to us. */
+/** Returns the IPv4 /24 or IPv6 /48 prefix. Hosts that share it usually share their route to us. */
 function networkOf(host: string): string {
   return host.includes(':') ? host.split(':').slice(0, 3).join(':') : host.split('.').slice(0, 3).join('.')
 }

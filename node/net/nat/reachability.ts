@@ -25,15 +25,16 @@ import type { DirectPeer } from './reach-monitor.ts'
 import { Relays } from './relays.ts'
 
 /**
- * How others reach this node, and what follows: who is reachable serves the DHT and is a relay for others; who is not has places at
- * relays, tells their addresses, and goes over to a direct connection with whoever comes over one. That last is the part of hole
- * punching that works over TCP here: libp2p's dcutr has both sides dial at once from the port they listen on, which Node.js cannot
- * do, and leaves private addresses out.
+ * Adapts the node to its reachability. A reachable node is a DHT server and a relay. An unreachable node makes
+ * reservations at relays, advertises their addresses, and tries to dial back directly when a peer connects through one.
+ *
+ * This connection reversal is the only NAT traversal in use. libp2p's dcutr ignores private addresses, and needs both
+ * sides to dial from their listening ports, which the TCP transport does not do.
  */
 
-/** A dial for each port, one after another, and the way there and back. */
+/** The timeout for a dial-back request: one dial per port in sequence, plus the round trip. */
 const ASK_MS = DIAL_BACK_PORTS_COUNT_MAX * DIAL_BACK_MS + 2_000
-/** Addresses told: as many as a descriptor has room for. */
+/** The maximum number of advertised addresses, which is a descriptor's limit. */
 const ADDRESSES_COUNT_MAX = 8
 
 export interface ReachabilityDependencies {
@@ -46,7 +47,7 @@ export interface ReachabilityDependencies {
   readonly counters: Counters
   readonly log: Log
   readonly disconnect: (peer: PeerId, reason: string) => void
-  /** This machine has other addresses than before. */
+  /** Called when this machine's interface addresses change. */
   readonly onMoved: () => void
 }
 
@@ -89,7 +90,7 @@ export class Reachability {
     })
   }
 
-  /** Whether others reach this node, as far as is known. */
+  /** Whether this node is known to be reachable. */
   get isReachable(): boolean {
     return this.#monitor.isReachable === true
   }
@@ -106,7 +107,7 @@ export class Reachability {
     })
     this.#calls = driver.serve(dialBackWire, service)
     gate.onConnection((connection) => this.#upgradeToDirect(connection))
-    // kad-dht itself keeps who left the DHT until a question has failed.
+    // kad-dht would keep a peer that has switched to client mode until a query to it fails.
     node.libp2p.addEventListener('peer:update', ({ detail: { peer, previous } }) => {
       if (previous?.protocols.includes(KAD_PROTOCOL) !== true || peer.protocols.includes(KAD_PROTOCOL)) return
       node.libp2p.services.dht.routingTable.remove(peer.id).catch(() => {})
@@ -127,7 +128,7 @@ export class Reachability {
     const { subnets, runtime } = this.#parts
     const { self } = runtime
     const direct = this.#direct()
-    // In a subnet of ours nobody stands between us and who saw us: an address there that is not ours was, before a change.
+    // There is no NAT within a local subnet, so an observed address there that we do not have is a former one.
     const isOutdated = (host: string): boolean => subnets.isNear(host) && !direct.some((own) => hostOf(own) === host)
     const seen = this.#monitor
       .seenAt()
@@ -145,7 +146,7 @@ export class Reachability {
     return () => this.#listeners.delete(listener)
   }
 
-  /** Nodes that are gone as relays are asked again at once. */
+  /** Allows lost or unwilling relays to be tried again immediately. */
   retryRelays(): void {
     this.#relays.retry()
   }
@@ -165,11 +166,11 @@ export class Reachability {
     }
   }
 
-  /** Who is reachable answers others' questions to the DHT; who is not would only make them wait. */
+  /** Serves DHT queries only while reachable. An unreachable server would only delay other nodes' lookups. */
   #setDhtMode(isReachable: boolean): void {
     const { node, log } = this.#parts
     node.libp2p.services.dht.setMode(isReachable ? 'server' : 'client').catch((thrown: unknown) => {
-      log.warn({ err: thrown }, 'the part in the DHT could not be changed')
+      log.warn({ err: thrown }, 'failed to switch the DHT mode')
     })
   }
 
@@ -197,7 +198,7 @@ export class Reachability {
     for (const listener of this.#listeners) listener(addresses)
   }
 
-  /** Where this node listens itself, by what libp2p knows of its sockets. */
+  /** Returns libp2p's non-relayed addresses for this node. */
   #direct(): string[] {
     return this.#parts.node.libp2p
       .getMultiaddrs()
@@ -223,13 +224,16 @@ export class Reachability {
       })
   }
 
-  /** As a peer's own connection shows it; one that we dialed shows where it listens. */
+  /** Returns a peer's IP address, preferring the source of an inbound connection to an address that we dialed. */
   #hostOf(peer: PeerId): string | undefined {
     const connections = this.#directPeers().filter((direct) => direct.peer === peer && isIP(direct.host) !== 0)
     return (connections.findLast(({ isInbound }) => isInbound) ?? connections.at(-1))?.host
   }
 
-  /** In random order, so that relays share the load; those outside of our subnets first, whom others reach more likely. */
+  /**
+   * Returns relay candidates in random order, to spread the load. Peers outside the local subnets come first, as they
+   * are more likely to be reachable.
+   */
   #candidates(): PeerId[] {
     const { subnets, runtime } = this.#parts
     const dialed = this.#directPeers().filter(({ isInbound }) => !isInbound)

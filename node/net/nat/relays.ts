@@ -7,21 +7,21 @@ import { isRelayed, outwardAddresses } from '../base/index.ts'
 import type { ReservationStore, ReservedDetail } from '../stack/index.ts'
 
 /**
- * The relays by which others reach a node that they cannot dial (circuit relay v2): it keeps a place at each, tells their addresses
- * as its own, and takes another the moment one is gone.
+ * Maintains the relays (circuit relay v2) of a node that cannot be dialed. It holds a reservation at each, advertises
+ * their addresses and replaces a lost relay immediately.
  */
 
-/** Places kept at once. One more than is needed, so that the loss of a relay is not the loss of the node. */
+/** The number of reservations to hold. The second keeps the node reachable if one relay fails. */
 export const RELAYS_COUNT = 2
-/** A node that would not be our relay is not asked again before this. */
+/** How long to wait before retrying a node that declined to relay. */
 const RETRY_MS = 15_000
-/** How often a relay is asked for a sign of life: one that vanished without a word leaves the node out of reach. */
+/** How often relays are pinged. A relay that disappears silently would leave this node unreachable. */
 const PING_EVERY_MS = 10_000
 const PING_MS = 5_000
-/** Addresses of one relay that are told: its first ones. A descriptor has room for eight. */
+/** How many of each relay's addresses are advertised. A descriptor holds 8 in total. */
 const ADDRESSES_PER_RELAY_MAX = 2
 
-/** What a node does as a relay for others. */
+/** The relay service that this node offers to others. */
 export type RelayServer = Pick<CircuitRelayService, 'reservations'>
 
 export interface RelaysDependencies {
@@ -29,11 +29,11 @@ export interface RelaysDependencies {
   readonly store: ReservationStore
   readonly nowMs: () => number
   readonly log: Log
-  /** Peers that may be relays, best first: those that this node has dialed. */
+  /** Returns possible relays, best first. These are peers that this node has dialed. */
   readonly candidates: () => readonly PeerId[]
   readonly ping: (peer: PeerId, signal: AbortSignal) => Promise<unknown>
   readonly disconnect: (peer: PeerId, reason: string) => void
-  /** The relays, or their addresses, are others than before. */
+  /** Called when the relays or their addresses change. */
   readonly onChange: () => void
 }
 
@@ -56,7 +56,7 @@ export class Relays {
     return [...this.#held.keys()]
   }
 
-  /** Multiaddrs of this node over its relays: one of each relay, then the second ones. */
+  /** Returns this node's relayed multiaddrs: the first address of every relay, then the second of each. */
   addresses(): readonly string[] {
     const lists = [...this.#held.values()]
     return Array.from({ length: ADDRESSES_PER_RELAY_MAX }, (_, index) =>
@@ -64,7 +64,7 @@ export class Relays {
     ).flat()
   }
 
-  /** Called again and again: keeps `RELAYS_COUNT` places while they are wanted, and none otherwise. */
+  /** Holds `RELAYS_COUNT` reservations if `isWanted`, and otherwise none. Call it periodically. */
   keep(isWanted: boolean): void {
     this.#isWanted = isWanted
     if (isWanted) {
@@ -77,7 +77,7 @@ export class Relays {
     }
   }
 
-  /** Forgets who would not be a relay, or was lost as one: much has changed since. */
+  /** Clears the backoff for lost and unwilling relays, for example after a network change. */
   retry(): void {
     this.#refusedMs.clear()
   }
@@ -104,10 +104,10 @@ export class Relays {
     const { store, nowMs, log } = this.#dependencies
     try {
       await store.addRelay(peerIdFromString(peer), 'configured')
-      log.info({ peer }, 'others reach this node over a relay')
+      log.info({ peer }, 'relay reservation created')
     } catch (thrown) {
       this.#refusedMs.set(peer, nowMs())
-      log.debug({ peer, err: thrown }, 'a node is no relay for this one')
+      log.debug({ peer, err: thrown }, 'relay reservation failed')
     }
   }
 
@@ -129,7 +129,7 @@ export class Relays {
 
   #lost(peer: PeerId): void {
     if (!this.#held.delete(peer)) return
-    this.#dependencies.log.info({ peer }, 'a relay is gone')
+    this.#dependencies.log.info({ peer }, 'relay lost')
     this.#refusedMs.set(peer, this.#dependencies.nowMs())
     this.#dependencies.onChange()
     if (this.#isWanted) void this.#fill()
@@ -140,7 +140,7 @@ export class Relays {
     if (nowMs() - this.#pingedMs < PING_EVERY_MS) return
     this.#pingedMs = nowMs()
     for (const peer of this.#held.keys())
-      ping(peer, AbortSignal.timeout(PING_MS)).catch(() => disconnect(peer, 'the relay does not answer'))
+      ping(peer, AbortSignal.timeout(PING_MS)).catch(() => disconnect(peer, 'relay ping failed'))
   }
 }
 

@@ -7,11 +7,12 @@ import type { Counters } from '../base/index.ts'
 import { EVENT_BYTES_MAX, topicOf } from './topics.ts'
 
 /**
- * Events over gossipsub. Keys share a fixed number of topics, so an event says which key it is for, and a node hears some that it
- * did not ask for and drops them. gossipsub resolves `publish` also when nobody was sent anything; who was is counted.
+ * Publishes events over gossipsub. Keys share a fixed set of topics, so each event carries its key, and a node drops
+ * events for keys that it has not subscribed to. gossipsub's `publish` succeeds even without recipients, so that case
+ * is counted.
  */
 
-/** Subscriptions of this node. Each watcher of a job is one; more is a leak, and refused with `BUSY`. */
+/** The maximum number of local subscriptions, one per job watcher. More indicates a leak and fails with `BUSY`. */
 export const SUBSCRIPTIONS_COUNT_MAX = 10_000
 
 type Listener = (from: PeerId, event: unknown) => void
@@ -21,9 +22,9 @@ export interface PubsubDependencies {
   readonly pubsub: GossipSub
   readonly counters: Counters
   readonly log: Log
-  /** Connects to a publisher; what comes of it is not waited for. */
+  /** Connects to a publisher. Subscribing does not wait for it. */
   readonly connect: (peer: PeerId) => Promise<void>
-  /** Something that a peer published was refused. */
+  /** Counts a rejected event against its publisher. */
   readonly blame: (peer: PeerId, protocol: string, reason: string) => void
 }
 
@@ -41,7 +42,7 @@ export class GossipEvents implements Events {
     })
   }
 
-  /** Subscriptions of this node, the topics that they share, and the peers that it passes events to, each once a topic. */
+  /** Returns the numbers of subscriptions, subscribed topics and mesh peers. A peer counts once per topic. */
   metrics(): Readonly<Record<string, number>> {
     const { pubsub } = this.#dependencies
     const topics = [...this.#topicCounts.keys()]
@@ -58,28 +59,28 @@ export class GossipEvents implements Events {
     if (bytes.length > EVENT_BYTES_MAX)
       throw new RoostError(
         'MESSAGE_TOO_LARGE',
-        `an event of ${bytes.length} bytes where at most ${EVENT_BYTES_MAX} are sent`,
+        `event of ${bytes.length} bytes exceeds the limit of ${EVENT_BYTES_MAX}`,
       )
     if (this.#isStopped) return
     counters.add('events_published')
     const topic = topicOf(key)
-    // gossipsub tells others only; a subscriber on this node hears the same thing, as it would be after the network.
+    // gossipsub delivers only to other nodes. Local subscribers get the same decoded copy as remote ones.
     queueMicrotask(() => this.#take(self, topic, bytes))
-    // It would be signed for nobody.
+    // Skip signing if there are no remote subscribers.
     if (pubsub.getSubscribers(topic).length === 0) return
     try {
       const { recipients } = await pubsub.publish(topic, bytes)
       if (recipients.length === 0) counters.add('events_unheard')
     } catch (thrown) {
       counters.add('events_unheard')
-      log.debug({ key, err: thrown }, 'an event was not sent')
+      log.debug({ key, err: thrown }, 'failed to publish an event')
     }
   }
 
   subscribe(key: string, { near }: { readonly near?: PeerId }, listener: Listener): () => void {
     if (this.#subscriptionsCount >= SUBSCRIPTIONS_COUNT_MAX)
       throw new RoostError('BUSY', `more than ${SUBSCRIPTIONS_COUNT_MAX} subscriptions`)
-    // Two subscriptions with one function are two subscriptions.
+    // Wrap the listener so that subscribing the same function twice creates two subscriptions.
     const own: Listener = (from, event) => listener(from, event)
     this.#add(key, own)
     if (near !== undefined && near !== this.#dependencies.self) void this.#connect(near)
@@ -129,7 +130,7 @@ export class GossipEvents implements Events {
     try {
       await this.#dependencies.connect(near)
     } catch (thrown) {
-      this.#dependencies.log.debug({ peer: near, err: thrown }, 'no connection to a publisher')
+      this.#dependencies.log.debug({ peer: near, err: thrown }, 'failed to connect to a publisher')
     }
   }
 
@@ -150,18 +151,18 @@ export class GossipEvents implements Events {
       try {
         listener(from, event)
       } catch (thrown) {
-        log.error({ err: thrown, key }, 'a listener of events failed')
+        log.error({ err: thrown, key }, 'event listener failed')
       }
     }
   }
-  /** `from` signed it: whoever passed it on is not to blame. */
+  /** Counts an invalid event against its signer, not against the peer that forwarded it. */
   #refuse(from: PeerId, reason: string): void {
     this.#dependencies.counters.add('events_malformed')
     this.#dependencies.blame(from, 'events', reason)
   }
 }
 
-/** Peers of a topic's mesh. gossipsub has the method, and its type leaves it out. */
+/** Returns the size of a topic's mesh, using a method that gossipsub's types omit. */
 function meshOf(pubsub: GossipSub, topic: string): number {
   return (pubsub as GossipSub & { getMeshPeers(topic: string): readonly string[] }).getMeshPeers(topic).length
 }

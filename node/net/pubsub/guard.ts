@@ -7,12 +7,15 @@ import type { Counters } from '../base/index.ts'
 import { TOPICS, TOPICS_COUNT } from './topics.ts'
 
 /**
- * Stands between the streams of pub/sub and gossipsub, which drops what it does not want without a word and without end: topics that
- * are not ours, messages that it cannot read, as many of either as a peer cares to send. Here they are counted, and count against
- * the peer. gossipsub 17.1.1 has no hook for this; its loop over a stream is replaced by one that does the same and says so.
+ * Counts invalid pub/sub traffic against its sender. gossipsub silently drops unknown topics and unreadable messages,
+ * however many a peer sends. Version 17.1.1 has no hook for this, so its stream read loop is replaced by an equivalent
+ * that reports them.
  */
 
-/** What one message of gossipsub's may carry; more is not read. We have 64 topics, and each of a peer's lists can name them all. */
+/**
+ * Limits on the contents of one gossipsub RPC; the excess is not decoded. Each of a peer's lists may name all 64
+ * topics.
+ */
 export const RPC_LIMITS = {
   maxSubscriptions: 4 * TOPICS_COUNT,
   maxMessages: 1_024,
@@ -24,13 +27,13 @@ export const RPC_LIMITS = {
 } as const
 
 /**
- * Messages of gossipsub's from one peer: so many at once, then one each so many milliseconds; what is beyond is dropped unread. An event
- * costs a node 1 to 2 ms, so that more than this is more than it could take in.
+ * The burst size of the per-peer rate limit on gossipsub RPCs. The excess is dropped unread. An event takes 1 to 2 ms
+ * to process, so a node could not sustain a higher rate anyway.
  */
 export const RPC_BURST_COUNT = 4_096
 export const RPC_MS = 1
 
-/** What gossipsub has and its types leave out. */
+/** The gossipsub methods that its types omit. */
 interface GossipSubInside {
   pipePeerReadStream(peer: Libp2pPeerId, source: AsyncIterable<{ subarray(): Uint8Array }>): Promise<void>
   decodeRpc(bytes: Uint8Array): Rpc
@@ -46,15 +49,15 @@ interface Rpc {
 export interface PubsubGuardDependencies {
   readonly counters: Counters
   readonly nowMs: () => number
-  /** Something that a peer sent was refused. */
+  /** Counts a rejected message against a peer. */
   readonly blame: (peer: PeerId, protocol: string, reason: string) => void
 }
 
-/** Takes effect for every stream that is opened from now on. */
+/** Installs the guard for all streams opened from now on. */
 export function guardPubsub(pubsub: GossipSub, { counters, nowMs, blame }: PubsubGuardDependencies): void {
   const inside = pubsub as unknown as GossipSubInside
   for (const name of ['pipePeerReadStream', 'decodeRpc', 'handleReceivedRpc', 'handlePeerReadStreamError'] as const)
-    assert.equal(typeof inside[name], 'function', `gossipsub has no ${name} any more`)
+    assert.equal(typeof inside[name], 'function', `gossipsub no longer has ${name}`)
   const limit = new RateLimit({ intervalMs: RPC_MS, burstCount: RPC_BURST_COUNT })
   const refuse = (peer: PeerId, reason: string): void => {
     counters.add('events_refused_rpcs')
@@ -73,7 +76,7 @@ export function guardPubsub(pubsub: GossipSub, { counters, nowMs, blame }: Pubsu
       return refuse(peer, 'unreadable')
     }
     for (let count = foreignCount(rpc); count > 0; count--) refuse(peer, 'foreign')
-    // It looks at each part by itself, and has nobody to tell what went wrong.
+    // gossipsub validates each part separately, and there is no caller to report a failure to.
     inside.handleReceivedRpc(from, rpc).catch(() => {})
   }
 
@@ -87,14 +90,14 @@ export function guardPubsub(pubsub: GossipSub, { counters, nowMs, blame }: Pubsu
   }
 }
 
-/** Subscriptions and messages of topics that no version of ours has; a newer neighbour may have some, once. */
+/** Counts subscriptions and messages for unknown topics. A peer with a newer version may legitimately send a few. */
 function foreignCount({ subscriptions = [], messages = [] }: Rpc): number {
   return [...subscriptions, ...messages].filter(({ topic }) => topic === undefined || !OURS.has(topic)).length
 }
 
 const OURS: ReadonlySet<string> = new Set(TOPICS)
 
-/** A length that `it-length-prefixed` refuses to wait for. */
+/** Recognises the errors that `it-length-prefixed` throws for an excessive length. */
 function isOversized(thrown: unknown): boolean {
   return thrown instanceof Error && /^InvalidDataLength(Length)?Error$/.test(thrown.name)
 }

@@ -1,13 +1,13 @@
 import { hash } from 'node:crypto'
 
 /**
- * Topics are few and fixed, since a peer is kept for about a thousand of them and then drops more without a word: the keys of
- * events share them by hash.
+ * The number of topics that event keys are hashed onto. It is small and fixed because gossipsub silently drops a peer's
+ * subscriptions beyond about 1,000.
  */
 export const TOPICS_COUNT = 64
 export const TOPICS: readonly string[] = Array.from({ length: TOPICS_COUNT }, (_, shard) => `/roost/events/1/${shard}`)
 
-/** The longest event, encoded and with its key. Events are hints; what is long is read from where it is kept. */
+/** The size limit for an encoded event, including its key. Events are hints; large data is fetched from its source. */
 export const EVENT_BYTES_MAX = 65_536
 
 export function topicOf(key: string): string {

@@ -34,39 +34,48 @@ import { noiseCrypto } from './noise-crypto.ts'
 import type { ReservationStore } from './reservation-store.ts'
 import { batchWindowUpdates, coalesceWrites } from './write-coalescing.ts'
 
-/** Makes the libp2p node, with the settings that measuring it asked for. Why each is there stands beside it. */
+/** Configures the libp2p node. The settings are based on measurements. */
 
-/** Connections at once; beyond it libp2p closes those that are worth least to it. About 100 KB each. */
+/** The maximum number of connections, about 100 KB each. Above it, libp2p closes the least valuable ones. */
 export const CONNECTIONS_COUNT_MAX = 1_000
-/** Inbound connections a second from one host. libp2p's 5 turns away most of a grid that starts on one machine. */
+/**
+ * Inbound connections per second from one host. libp2p's default of 5 rejects most of a grid that starts on one
+ * machine.
+ */
 const INBOUND_THRESHOLD = 200
-/** Handshakes from outside that are under way at once. */
+/** The maximum number of concurrent inbound handshakes. */
 const INBOUND_PENDING_COUNT_MAX = 64
-/** Streams of one connection that the other side opened. HTTP takes most. */
+/** The maximum number of inbound streams per connection. */
 const INBOUND_STREAMS_COUNT_MAX = 256
-/** What a stream may have on the way unread. Without round-trip time more brings nothing; a paused reader holds this much. */
+/**
+ * The maximum flow control window, which is also what a paused reader buffers. A larger one does not help on
+ * low-latency links.
+ */
 const STREAM_WINDOW_BYTES_MAX = 1_048_576
-/** Beyond this a stream is reset: our own writers stop far below it, at the first sign that a stream is full. */
+/** The write buffer size at which a stream is reset. Our writers respect backpressure and stay far below it. */
 const STREAM_WRITE_BYTES_MAX = 4_194_304
-/** Signs of life that are asked for at once over one connection: a busy machine is asked again before it has answered. */
+/** The maximum number of concurrent pings per connection. A busy peer may be pinged again before it has answered. */
 const PINGS_COUNT_MAX = 8
-/** How long a machine may take to answer at all. `net.connect` takes it; the transport's own types leave it out. */
+/** TCP dial options. `net.connect` honours the timeout, although the transport's types omit it. */
 const TCP_DIAL = { noDelay: true, timeout: 5_000 }
 
 /**
- * Relaying costs the relay the bytes twice. Links between members live for days and carry little; who moves much over a relay
- * is cut after a gibibyte, and goes on over a new connection.
+ * The default relay limits. A relay carries each byte twice. Connections between members are long-lived but carry
+ * little; a bulk transfer is cut after 1 GiB and continues on a new connection.
  */
 export const RELAY_LIMITS: RelayLimits = {
   reservationsMax: 64,
   connectionBytesMax: 1_073_741_824,
   connectionMsMax: 21_600_000,
 }
-/** Relayed connections under way at one peer, by way of one relay. */
+/** The maximum number of connections to one peer through one relay. */
 const RELAYED_STREAMS_COUNT_MAX = 256
-/** A place at a relay lasts so long and is renewed five minutes before; that of a node that is gone is free by then. */
+/**
+ * The lifetime of a relay reservation, and so the longest that a dead node holds one. It is renewed 5 minutes before
+ * expiry.
+ */
 const RESERVATION_MS = 900_000
-/** From a node's wish to be relayed to another, until it is. */
+/** The timeout for establishing a relayed connection. */
 const HOP_MS = 5_000
 
 export interface GridServices extends Record<string, unknown> {
@@ -80,24 +89,24 @@ export interface GridServices extends Record<string, unknown> {
 export interface GridNode {
   readonly libp2p: Libp2p<GridServices>
   readonly records: RecordStore
-  /** The places that this node has at relays. */
+  /** This node's relay reservations. */
   readonly reservations: ReservationStore
-  /** Closes the database, if it was opened here. */
+  /** Closes the database if this node opened it. */
   closeStore(): Promise<void>
 }
 
 export interface GridNodeDependencies {
   readonly gate: Gate
   readonly counters: Counters
-  /** Throws where a value under a job's key is not a record that may stand there. */
+  /** Throws unless the value is a valid job record for the key. */
   readonly validate: (key: Uint8Array, value: Uint8Array) => void
   readonly prefer: Prefer
-  /** Whether this node is one that others reach, and so can be a relay. */
+  /** Returns whether this node is reachable and can therefore act as a relay. */
   readonly isReachable: () => boolean
   readonly isNear: (host: string) => boolean
 }
 
-/** A node that is not started yet: it has neither sockets nor timers. */
+/** Creates the libp2p node without starting it, so it has no sockets or timers yet. */
 export async function makeGridNode(
   { privateKey, listen, announce = [], store, relay }: NetworkOptions,
   { gate, counters, validate, prefer, isReachable, isNear }: GridNodeDependencies,
@@ -125,11 +134,12 @@ export async function makeGridNode(
         return transport
       },
     ],
-    // Strangers are taken to members, and have no places themselves.
+    // Non-members can be relayed to members, but cannot make reservations.
     connectionGater: {
       denyInboundRelayReservation: (peer) => !isReachable() || !gate.peers().includes(peer.toString()),
     },
-    // Noise first: 16 to 24 ms of CPU a handshake, both ends, where tls takes 39 to 47; in bulk they are alike.
+    // Prefer Noise. Its handshake takes 16 to 24 ms of CPU across both ends, against 39 to 47 ms for TLS. Throughput is
+    // similar.
     connectionEncrypters: [coalesceWrites(noise({ crypto: noiseCrypto })), coalesceWrites(lazyTls())],
     streamMuxers: [
       patchMuxers(
@@ -154,10 +164,11 @@ export async function makeGridNode(
       inboundConnectionThreshold: INBOUND_THRESHOLD,
       maxIncomingPendingConnections: INBOUND_PENDING_COUNT_MAX,
       addressSorter: (left, right) => compareAddresses(String(left.multiaddr), String(right.multiaddr), isNear),
-      // Grids on one machine: everybody comes from one address.
+      // In a single-machine grid, all peers connect from the same address.
       allow: ['/ip4/127.0.0.0/ipcidr/8'],
     },
-    // It ends a connection whatever went wrong with a ping, be it that too many were under way: on a busy machine, all connections. `Pulse` looks.
+    // libp2p's monitor closes a connection on any ping error, even too many concurrent pings, so a busy machine loses
+    // all its connections. `Keepalive` replaces it.
     connectionMonitor: { enabled: false },
     services: {
       identify: identify({ timeout: SETUP_TIMEOUT_MS }),
@@ -180,7 +191,7 @@ export async function makeGridNode(
         const components_ = override(gate.guard(components), 'datastore', guarded)
         return kadDHT({
           protocol: KAD_PROTOCOL,
-          // A grid lives on private addresses as well as on public ones; the default mapper drops the private.
+          // The default mapper drops private addresses, which many grids use.
           peerInfoMapper: passthroughMapper,
           clientMode: false,
           validators: { [JOB_NAMESPACE]: (key, value) => validate(key, value) },
@@ -189,7 +200,7 @@ export async function makeGridNode(
       },
       pubsub: (components) =>
         gossipsub({
-          // So that `from` is true: every event is signed by the node that published it.
+          // Publishers sign every event, so `from` can be trusted.
           globalSignaturePolicy: 'StrictSign',
           allowedTopics: [...TOPICS],
           decodeRpcLimits: RPC_LIMITS,
@@ -197,7 +208,7 @@ export async function makeGridNode(
           allowPublishToZeroTopicPeers: true,
           emitSelf: false,
           runOnLimitedConnection: true,
-          // With it, a mesh with more than ten peers on one address empties itself.
+          // The colocation penalty would empty any mesh with more than 10 peers on one IP address.
           scoreParams: { IPColocationFactorWeight: 0 },
           maxInboundDataLength: 16 * EVENT_BYTES_MAX,
           maxOutboundBufferSize: 64 * EVENT_BYTES_MAX,
@@ -215,14 +226,14 @@ export async function makeGridNode(
   }
 }
 
-/** Starts listening. Rejects with `PORT_TAKEN` or `ADDRESS_UNAVAILABLE` where that is why it cannot. */
+/** Starts the node. Rejects with `PORT_TAKEN` or `ADDRESS_UNAVAILABLE` if it cannot listen. */
 export async function startGridNode(libp2p: Libp2p, listen: readonly string[]): Promise<void> {
   try {
     await libp2p.start()
   } catch (cause) {
     const text = `${String(cause)} ${cause instanceof AggregateError ? cause.errors.map(String).join(' ') : ''}`
     if (text.includes('EADDRINUSE'))
-      throw new RoostError('PORT_TAKEN', `another program listens on ${listen.join(', ')}`, { cause })
+      throw new RoostError('PORT_TAKEN', `another program is listening on ${listen.join(', ')}`, { cause })
     throw new RoostError('ADDRESS_UNAVAILABLE', `cannot listen on ${listen.join(', ')}`, { cause })
   }
 }

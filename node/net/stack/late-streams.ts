@@ -1,6 +1,6 @@
 import type { StreamMuxer } from '@libp2p/interface'
 
-/** What is used of a stream of `@libp2p/yamux`, and of who makes it. */
+/** The parts of an `@libp2p/yamux` stream that this patch uses. */
 interface YamuxStream {
   sendWindowUpdate?(): void
   abort(error: Error): void
@@ -10,8 +10,8 @@ interface YamuxMuxer {
 }
 
 /**
- * Yamux tells the other side of a new stream in a microtask of its own, and throws there, at nobody, where the connection has ended meanwhile. With this the
- * stream is aborted instead, which whoever has opened it hears.
+ * Aborts a new stream if its connection has just closed, so that the opener sees the error. Yamux announces a stream in
+ * a separate microtask, where the error would otherwise be uncaught.
  */
 export function abortLateStreams(muxer: StreamMuxer): void {
   const yamux = muxer as YamuxMuxer
@@ -24,7 +24,7 @@ export function abortLateStreams(muxer: StreamMuxer): void {
       try {
         sendWindowUpdate?.call(stream)
       } catch (cause) {
-        stream.abort(new Error('the connection has ended', { cause }))
+        stream.abort(new Error('the connection is closed', { cause }))
       }
     }
     return stream

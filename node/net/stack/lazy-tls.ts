@@ -2,8 +2,8 @@ import type { ConnectionEncrypter } from '@libp2p/interface'
 import type { TLSComponents } from '@libp2p/tls'
 
 /**
- * TLS for connections, loaded when a peer first asks for it. Every roost has noise and prefers it, so that is seldom; and the
- * certificates of TLS bring some 250 modules along, which take a fifth of a second and 15 MiB.
+ * Loads TLS when a peer first requests it, which is rare because every roost node prefers Noise. TLS certificate
+ * handling pulls in about 250 modules, which cost 200 ms and 15 MiB.
  */
 export function lazyTls(): (components: TLSComponents) => ConnectionEncrypter {
   return (components) => {

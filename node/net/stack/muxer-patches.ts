@@ -2,7 +2,7 @@ import type { StreamMuxer, StreamMuxerFactory } from '@libp2p/interface'
 
 type MakeFactory<Components> = (components: Components) => StreamMuxerFactory
 
-/** Has something done to the muxer of each connection, before that is used. */
+/** Wraps a muxer factory so that each connection's muxer is patched before use. */
 export function patchMuxers<Components>(
   make: MakeFactory<Components>,
   patches: readonly ((muxer: StreamMuxer) => void)[],

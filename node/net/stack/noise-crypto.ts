@@ -2,12 +2,12 @@ import { createSecretKey, type KeyObject } from 'node:crypto'
 import type { ICryptoInterface } from '@libp2p/noise'
 import { asCrypto, defaultCrypto, nodeCrypto } from '@libp2p/noise/crypto'
 
-/** From here on OpenSSL is quicker than WebAssembly, for all that it takes to begin. */
+/** The message size from which OpenSSL beats WebAssembly despite its setup cost. */
 const NATIVE_BYTES_MIN = 1_200
 
 /**
- * The ciphers of noise, with each key made ready once. Given bytes for a key, Node.js finds out by two errors that they are no `KeyObject`:
- * that takes twice as long as to encrypt a message of a few kilobytes.
+ * Noise's ciphers with cached `KeyObject`s. Given raw key bytes, Node.js throws and catches two errors to detect their
+ * type, which takes twice as long as encrypting a few kilobytes.
  */
 export const noiseCrypto: ICryptoInterface = {
   ...defaultCrypto,
@@ -21,10 +21,10 @@ export const noiseCrypto: ICryptoInterface = {
       : nodeCrypto.chaCha20Poly1305Decrypt(ciphertext, nonce, associated, ready(key)),
 }
 
-/** Noise never writes into a key: each step of a handshake makes new ones, and the last two stay. */
+/** Caching by identity is safe because Noise never mutates a key. Each handshake step derives new ones. */
 const readyKeys = new WeakMap<Uint8Array, KeyObject>()
 
-/** Noise hands it to `node:crypto` unseen, whatever its types say. */
+/** Returns the cached `KeyObject` for a key. Despite its types, Noise passes it to `node:crypto` untouched. */
 function ready(key: Uint8Array): Uint8Array {
   if (!readyKeys.has(key)) readyKeys.set(key, createSecretKey(key))
   return readyKeys.get(key) as unknown as Uint8Array

@@ -5,7 +5,7 @@ export interface ReservedDetail {
   readonly details: { readonly reservation: { readonly addrs: readonly Uint8Array[] } }
 }
 
-/** What is used of the store of reservations in libp2p's transport. */
+/** The parts of the circuit relay transport's reservation store that roost uses. */
 export interface ReservationStore extends EventTarget {
   addRelay(relay: Libp2pPeerId, type: 'configured'): Promise<ReservedDetail>
   cancelReservations(): void

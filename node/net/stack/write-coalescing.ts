@@ -2,20 +2,23 @@ import type { Socket } from 'node:net'
 import type { ConnectionEncrypter, StreamMuxer } from '@libp2p/interface'
 
 /**
- * Fewer system calls for what libp2p sends. A small message costs it two or three writes, one for each piece that encryption leaves,
- * and its receiver two more, which give the sender back the few bytes of window that the message took. On loopback a write is most of
- * what a message costs at all, and it wakes the other side each time.
+ * Reduces the system calls that libp2p makes. A small message costs the sender two or three writes, one per encrypted
+ * fragment, and the receiver two more for the window update. On loopback, writes dominate the cost of a message, and
+ * each one wakes the other side.
  *
- * These mendings reach into what libp2p calls its own; where that has changed they do nothing, and messages cost what they did.
+ * These patches rely on libp2p internals. If those change, the patches have no effect and only performance suffers.
  */
 
-/** What is used of a connection over TCP: `@libp2p/tcp`, socket-to-conn. */
+/** The parts of a TCP connection (`@libp2p/tcp`, socket-to-conn) that are patched. */
 interface TcpConnection {
   readonly socket?: Partial<Pick<Socket, 'cork' | 'uncork'>>
   sendData?(data: unknown): unknown
 }
 
-/** Has all that is sent over a connection in one go leave in one write. The encrypter is the first who is given the connection. */
+/**
+ * Coalesces each burst of sends into one write. It wraps the encrypter because that is the first component to see a
+ * connection.
+ */
 export function coalesceWrites<Components>(
   make: (components: Components) => ConnectionEncrypter,
 ): (components: Components) => ConnectionEncrypter {
@@ -31,7 +34,7 @@ export function coalesceWrites<Components>(
   }
 }
 
-/** Writes of one callback are held back until it has returned, and leave together. */
+/** Corks the socket until the current callback returns, so that its writes are sent together. */
 function corked<Connection extends object>(connection: Connection): Connection {
   const tcp = connection as TcpConnection
   const { socket, sendData } = tcp
@@ -52,12 +55,15 @@ function corked<Connection extends object>(connection: Connection): Connection {
   return connection
 }
 
-/** What is used of a connection by noise: `@libp2p/noise`, utils. */
+/** The parts of a Noise connection (`@libp2p/noise`, utils) that are patched. */
 interface NoiseConnection {
   readonly decoder?: { lengthDecoder?(buffer: { readonly byteLength: number }): number }
 }
 
-/** Noise learns that it has read all by an error, which took a twentieth of a busy daemon's time. A length that is yet to come has it wait as well. */
+/**
+ * Stops Noise from detecting an empty buffer by throwing, which cost 5% of a busy daemon's time. Reporting a length of
+ * 1 also makes it wait for more data.
+ */
 function withoutErrors<Secured extends { readonly connection: object }>(secured: Secured): Secured {
   const { decoder } = secured.connection as NoiseConnection
   const readLength = decoder?.lengthDecoder
@@ -65,7 +71,7 @@ function withoutErrors<Secured extends { readonly connection: object }>(secured:
   return secured
 }
 
-/** What is used of yamux: `@libp2p/yamux`, muxer, and the specification's number for the frame. */
+/** The part of the `@libp2p/yamux` muxer that is patched. */
 interface YamuxMuxer {
   sendFrame?(header: YamuxHeader, data?: unknown): boolean
 }
@@ -78,17 +84,17 @@ interface YamuxHeader {
 const WINDOW_UPDATE = 1
 
 /**
- * What a receiver may owe a stream's sender of its window. It counts as given here and is not yet there, so that much of the window
- * cannot be used: a quarter of the smallest.
+ * How much window credit a receiver may withhold. The sender cannot use it meanwhile, so it is limited to 25% of the
+ * smallest window.
  */
 const OWED_BYTES_MAX = 65_536
 
-/** Has windows given back some kilobytes at a time. */
+/** Batches yamux window updates until they reach `OWED_BYTES_MAX`. */
 export function batchWindowUpdates(muxer: StreamMuxer): void {
   const yamux = muxer as YamuxMuxer
   const { sendFrame } = yamux
   if (!sendFrame) return
-  /** By stream; those that have ended are dropped when another is owed for the first time. */
+  /** The withheld credit by stream id. Entries of closed streams are pruned when a new one is added. */
   const owedBytes = new Map<number, number>()
   yamux.sendFrame = (header, data) => {
     const { type, flag, streamID, length } = header

@@ -9,33 +9,33 @@ import type { Fetch } from '../../../overlay/contract/index.ts'
 import type { Counters } from '../base/index.ts'
 import { StreamSocket } from './stream-socket.ts'
 
-/** HTTP between nodes: node:http and undici over libp2p streams. The listener knows from the connection who calls. */
+/** HTTP between nodes, using node:http and undici over libp2p streams. The connection authenticates the caller. */
 export const HTTP_PROTOCOL = '/roost/http/1'
 
-/** Streams of one peer that are served at once, and that one peer is asked on; more requests wait at the asking side. */
+/** The maximum number of HTTP streams per peer in each direction. Further requests queue at the client. */
 export const SOCKETS_PER_PEER_MAX = 64
-/** Peers with a pool of streams; beyond it the one that was asked longest ago loses its pool once its requests are done. */
+/** The maximum number of per-peer connection pools. The least recently used is closed once its requests finish. */
 const POOLS_COUNT_MAX = 512
-/** What may wait on a stream for a peer that does not read, when it asks for more. */
+/** How much response data a peer may leave unread when it sends its next request. */
 const UNREAD_BYTES_MAX = 1_048_576
-/** How long the head of a request, and the whole of it, may take to arrive, and how often that is looked at. */
+/** The timeouts for receiving a request's headers and the whole request, and how often they are checked. */
 const REQUEST_TIMEOUTS = { headersTimeout: 10_000, requestTimeout: 120_000, connectionsCheckingInterval: 2_000 } as const
 /**
- * How long a peer may take nothing of an answer. It passes on what a person reads, who may have stopped the terminal for a while; until
- * then a stream holds some 2 MiB.
+ * How long a peer may stop reading a response. It may be forwarding to a user who has paused their terminal. A stalled
+ * stream holds about 2 MiB.
  */
 const STALLED_MS = 600_000
 const SWEEP_MS = 5_000
-/** How long a stream without a request stays open, at the asking side and, a little later, at the other. */
+/** How long the client keeps an idle stream open. The server waits longer. */
 const IDLE_MS = 5_000
 const SERVER_IDLE_MS = 2 * IDLE_MS
 
-/** Something that a peer sent was refused. */
+/** Counts a rejected request against a peer. */
 type Blame = (peer: PeerId, protocol: string, reason: string) => void
 
 export type HttpListener = (request: IncomingMessage, response: ServerResponse) => void
 
-/** The node that sent a request that came in over libp2p. */
+/** Returns the peer that sent a request over libp2p. */
 export function callerOf(request: IncomingMessage): PeerId {
   const socket = request.socket as unknown
   if (socket instanceof StreamSocket) return socket.peer
@@ -62,7 +62,7 @@ export class HttpServer {
       if (error.code === 'ERR_HTTP_REQUEST_TIMEOUT') this.#counters.add('http_late_requests')
       socket.destroy(error)
     })
-    // node:http begins to look for requests that are late when it listens, and this one never does.
+    // node:http starts enforcing request timeouts on 'listening', and this server never listens on a port.
     this.#server.emit('listening')
     this.#sweep = setInterval(() => this.#endStalled(stalledMs), sweepMs).unref()
   }
@@ -75,7 +75,7 @@ export class HttpServer {
     this.#listener = listener
   }
 
-  /** Serves a stream of an admitted peer. */
+  /** Serves HTTP on an admitted peer's stream. */
   accept(stream: Stream, connection: Connection): void {
     const socket = new StreamSocket(stream, connection.remotePeer.toString())
     this.#sockets.add(socket)
@@ -95,11 +95,14 @@ export class HttpServer {
     for (const socket of this.#sockets) {
       if (socket.stalledMs < stalledMs) continue
       this.#counters.add('http_stalled_sockets')
-      socket.destroy(new Error(`the other side took nothing for ${stalledMs} ms`))
+      socket.destroy(new Error(`the peer read nothing for ${stalledMs} ms`))
     }
   }
 
-  /** Nobody of ours sends a request before it has the answer to the one before; node:http would answer all, and keep the answers. */
+  /**
+   * Detects pipelining, which roost's client never uses. node:http would handle every request and buffer all the
+   * responses.
+   */
   #isPipelined(socket: Socket): boolean {
     if (socket.writableLength > UNREAD_BYTES_MAX) return true
     return this.#responses.get(socket)?.writableEnded === false
@@ -107,12 +110,13 @@ export class HttpServer {
 
   #answer(request: IncomingMessage, response: ServerResponse): void {
     this.#counters.add('http_requests')
-    // Who gave up while this node was busy is heard all the same, since what came before the end is still read. Nobody is to blame for it.
+    // A request can still be parsed after its client has disconnected, for example while this node was busy. That is
+    // not the peer's fault.
     if (request.socket.destroyed) return
     if (this.#isPipelined(request.socket)) {
       this.#counters.add('http_cut_off_sockets')
       this.#blame(callerOf(request), 'http', 'ahead')
-      request.socket.destroy(new Error('asked for more before it took what it had asked for'))
+      request.socket.destroy(new Error('HTTP pipelining is not allowed'))
       return
     }
     this.#responses.set(request.socket, response)
@@ -128,7 +132,7 @@ export class HttpServer {
 
 export interface HttpClientDependencies {
   readonly counters: Counters
-  /** A stream for HTTP to an admitted peer; rejects with a `RoostError`. */
+  /** Opens an HTTP stream to an admitted peer. Rejects with a `RoostError`. */
   readonly open: (peer: PeerId) => Promise<{ stream: Stream; connection: Connection }>
 }
 
@@ -141,18 +145,18 @@ export class HttpClient {
     this.#dependencies = dependencies
   }
 
-  /** The web's fetch, to one peer. */
+  /** Returns a standard `fetch` that sends its requests to one peer. */
   fetchFrom(peer: PeerId): Fetch {
     return async (input, init) => {
       const request = new Request(input, init)
       const url = new URL(request.url)
       try {
-        // Loaded with the first request to a peer, which many nodes never make.
+        // Imported lazily, because many nodes never send HTTP requests to peers.
         const undici = await import('undici')
         const response = await undici.fetch(`${ORIGIN}${url.pathname}${url.search}`, {
           method: request.method,
           headers: [...request.headers],
-          // A stream of this process's own Request is one of undici's too: both are Node's ReadableStream.
+          // The types differ, but the global Request and undici both use Node's ReadableStream.
           body: request.body as never,
           ...(request.body !== null && { duplex: 'half' }),
           redirect: 'manual',
@@ -211,7 +215,8 @@ export class HttpClient {
       pipelining: 1,
       keepAliveTimeout: IDLE_MS,
       keepAliveMaxTimeout: IDLE_MS,
-      // Following a job's output may say nothing for hours; a peer that is gone shows on its connection, and callers bring signals.
+      // A followed job may be silent for hours. A dead peer is detected by its connection, and callers pass their own
+      // signals.
       headersTimeout: 0,
       bodyTimeout: 0,
     })
@@ -219,16 +224,16 @@ export class HttpClient {
 
   #failure(peer: PeerId, thrown: unknown, signal: AbortSignal): RoostError {
     if (signal.aborted)
-      return new RoostError('CANCELLED', `the request to ${peer} was given up`, { cause: thrown, certain: false })
+      return new RoostError('CANCELLED', `the request to ${peer} was cancelled`, { cause: thrown, certain: false })
     for (let cause = thrown; cause instanceof Error; cause = cause.cause) if (cause instanceof RoostError) return cause
-    return new RoostError('CONNECTION_LOST', `the request to ${peer} got no answer`, { cause: thrown, certain: false })
+    return new RoostError('CONNECTION_LOST', `no response from ${peer}`, { cause: thrown, certain: false })
   }
 }
 
-/** What node:http's parser cannot read; a request that a broken connection cut short is not that. */
+/** Recognises HTTP parse errors, other than a request that was truncated by a lost connection. */
 function isParseError({ code }: NodeJS.ErrnoException): boolean {
   return code !== undefined && code.startsWith('HPE_') && code !== 'HPE_INVALID_EOF_STATE'
 }
 
-/** The host means nothing: the pool is the peer. */
+/** A placeholder origin. The pool determines which peer receives a request. */
 const ORIGIN = 'http://peer'

@@ -3,25 +3,25 @@ import type { Stream } from '@libp2p/interface'
 import type { PeerId } from '../../../overlay/index.ts'
 
 /**
- * A libp2p stream as the socket that node:http and undici expect. It pauses the stream while nobody reads, and waits for
- * `drain` while the peer does not; `Libp2pSocket` of @libp2p/http-utils awaits `onDrain`, which in @libp2p/utils 7.4.1 never
- * resets, so that everything written piles up in memory.
+ * Adapts a libp2p stream to the socket interface of node:http and undici, with backpressure in both directions.
+ * `Libp2pSocket` from @libp2p/http-utils is unsuitable: it awaits `onDrain`, which never resets in @libp2p/utils 7.4.1,
+ * so writes accumulate in memory.
  */
 
-/** How long a stream that we ended may wait for the other side to end it too. */
+/** How long to wait for the peer to close its side after we close ours. */
 const LINGER_MS = 5_000
-/** What is given to the stream at once; it may hold this much beyond its window. */
+/** The largest single write to the stream, which may buffer this much beyond its window. */
 const SLICE_BYTES_MAX = 262_144
 
 export interface StreamSocketOptions {
-  /** How long what was written before our end may take to leave; `Infinity`: as long as the other side takes to read. */
+  /** The timeout for flushing writes after `end()`. `Infinity` waits for as long as the peer takes to read them. */
   readonly endMs?: number
-  /** What may wait here each way, for a reader or for the stream; Node's own bound where left out. */
+  /** The high-water mark in each direction. Default: Node's. */
   readonly bufferBytes?: number
 }
 
 export class StreamSocket extends Duplex {
-  /** Who is on the other side, as the connection has proved. */
+  /** The authenticated remote peer. */
   readonly peer: PeerId
   readonly remoteAddress: string
   readonly #stream: Stream
@@ -43,7 +43,7 @@ export class StreamSocket extends Duplex {
       this.#touch()
       if (!this.push(event.data.subarray()) && stream.readStatus === 'readable') stream.pause()
     })
-    // A connection that is gone also ends the stream; only what the other side has ended is whole.
+    // A lost connection also emits 'end'. The data is complete only if the peer closed its side.
     stream.addEventListener('remoteCloseWrite', () => (this.#hasRemoteEnded = true))
     stream.addEventListener('end', () => void (this.#hasRemoteEnded && this.push(null)))
     stream.addEventListener('close', (event) => this.#closed(event.error))
@@ -59,7 +59,7 @@ export class StreamSocket extends Duplex {
     this.#send(chunk, 0, done)
   }
 
-  /** What gathered while the stream was full goes in one piece: the encryption under it costs by the message too. */
+  /** Sends buffered chunks as one message, because encryption has a per-message cost. */
   override _writev(corked: readonly { readonly chunk: Uint8Array }[], done: (error?: Error | null) => void): void {
     this._write(Buffer.concat(corked.map(({ chunk }) => chunk)), '', done)
   }
@@ -76,12 +76,12 @@ export class StreamSocket extends Duplex {
     done(error)
   }
 
-  /** How long the other side has taken nothing of what waits for it; 0 where nothing waits. */
+  /** How long writes have been blocked on the peer, or 0 if they are not. */
   get stalledMs(): number {
     return this.#fullSinceMs === undefined ? 0 : performance.now() - this.#fullSinceMs
   }
 
-  // What follows is what node:net's sockets have beyond a Duplex, as far as node:http and undici use it.
+  // The remaining public methods are the parts of net.Socket, beyond Duplex, that node:http and undici use.
 
   setTimeout(timeoutMs: number, listener?: () => void): this {
     if (listener !== undefined) this.once('timeout', listener)
@@ -120,7 +120,7 @@ export class StreamSocket extends Duplex {
     return {}
   }
 
-  /** In pieces, each once the one before has left: what a stream is given at once it keeps at once. */
+  /** Sends data in slices and waits for drain between them, because the stream buffers whatever it is given. */
   #send(chunk: Uint8Array, from: number, done: (error?: Error | null) => void): void {
     try {
       for (let offset = from; offset < chunk.length; offset += SLICE_BYTES_MAX) {
@@ -134,13 +134,13 @@ export class StreamSocket extends Duplex {
     }
   }
 
-  /** Once the stream has handed over all that it was given, or has ended. */
+  /** Calls `done` when the stream has drained or closed. */
   #afterDrain(done: (error?: Error) => void): void {
     const { promise, resolve } = Promise.withResolvers<Error | undefined>()
     this.#fullSinceMs = performance.now()
-    // After a drain the stream sends what it holds, in a microtask of its own, and may be full again.
+    // After 'drain' the stream flushes its buffer in a microtask, and may fill up again.
     const onDrain = (): void => void setImmediate(() => this.#stream.writableNeedsDrain || resolve(undefined))
-    const onClose = (): void => resolve(new Error('the stream ended before everything was sent'))
+    const onClose = (): void => resolve(new Error('the stream closed before all data was sent'))
     this.#stream.addEventListener('drain', onDrain)
     this.#stream.addEventListener('close', onClose)
     void promise.then((error) => {
@@ -154,7 +154,7 @@ export class StreamSocket extends Duplex {
   #closed(error: Error | undefined): void {
     if (error !== undefined) this.destroy(error)
     else if (!this.#hasRemoteEnded) this.destroy(new Error('the connection was lost'))
-    // What was received before may still wait here for a reader; its end follows it.
+    // Received data may still be buffered for the reader. EOF is delivered after it.
     else if (this.#stream.readBufferLength === 0 && !this.readableEnded && !this.destroyed) this.push(null)
   }
 
@@ -164,14 +164,16 @@ export class StreamSocket extends Duplex {
       this.#idleTimer = setTimeout(() => this.emit('timeout'), this.#idleMs).unref()
   }
 
-  /** Ends our side in order, so that what we wrote arrives; a peer that does not end its own is cut off. */
+  /**
+   * Closes our side gracefully so that pending writes arrive, and aborts if the peer does not close its side in time.
+   */
   async #linger(): Promise<void> {
     const stream = this.#stream
     if (stream.status !== 'open' && stream.status !== 'closing') return
-    const abortConnection = setTimeout(() => stream.abort(new Error('the other side did not end the stream')), LINGER_MS).unref()
+    const abortConnection = setTimeout(() => stream.abort(new Error('the peer did not close the stream')), LINGER_MS).unref()
     stream.addEventListener('close', () => clearTimeout(abortConnection))
     try {
-      // Nobody reads any more: without this a paused stream would never reach its end.
+      // There is no reader any more, so a paused stream would never reach its end.
       if (stream.readStatus === 'paused') stream.resume()
       await stream.close({ signal: AbortSignal.timeout(LINGER_MS) })
     } catch (thrown) {

@@ -9,26 +9,31 @@ import { decodeError, encodeError } from '../framing/index.ts'
 import { StreamSocket } from './stream-socket.ts'
 
 /**
- * Tunnels: a libp2p stream whose two ends are other byte streams. It begins with one frame each way, a request and `[true]` or
- * `[false, error]`; from then on all bytes are the two parties' own. Each side's end of writing reaches the other as just that, a slow
- * reader slows the writer at the far end and nothing piles up between, and what breaks off on one side breaks off on the
- * other, so that nobody takes half a file for a whole one.
+ * A tunnel connects two byte streams through a libp2p stream. It starts with a request frame and a reply of `[true]` or
+ * `[false, error]`, followed by raw bytes. Half-close and backpressure propagate end to end. So does an abort, so that
+ * a truncated transfer cannot be mistaken for a complete one.
  */
 export const TUNNEL_PROTOCOL = '/roost/tunnel/1'
 
-/** Streams for tunnels of one connection, either way. */
+/** The maximum number of tunnel streams per connection in each direction. */
 export const TUNNELS_PER_PEER_MAX = 128
-/** Tunnels that end here, at once, over all peers; one whose reader is slow holds 2 MiB. Beyond it new ones are refused with `BUSY`. */
+/**
+ * The maximum number of inbound tunnels from all peers; further ones get `BUSY`. A tunnel with a slow reader holds 2
+ * MiB.
+ */
 export const TUNNELS_COUNT_MAX = 256
-/** What waits each way beside the stream's own window. With Node's 64 KiB every read is a pause, which takes a fifth more CPU. */
+/**
+ * The buffer in each direction, in addition to the stream's window. With Node's 64 KiB, every read pauses the stream,
+ * which costs 20% more CPU.
+ */
 const BUFFER_BYTES = 524_288
-/** A request is a name and a number or two; the answer may be an error. */
+/** The size limit for the opening frames. The request is small, but the reply may hold an error. */
 export const TUNNEL_HEAD_BYTES_MAX = 16_384
 const LENGTH_BYTES = 4
-/** From opening the stream to the answer: the far side connects in between. */
+/** The timeout for opening a tunnel, including the remote side's connection to its target. */
 const OPEN_MS = 10_000
 
-/** Where a tunnel goes: connects, or rejects with what the other side is told. */
+/** Connects to a tunnel's target. If it rejects, the error is sent to the peer. */
 export type ConnectTunnel = (peer: PeerId, request: unknown) => Promise<Duplex>
 
 export class TunnelServer {
@@ -50,7 +55,7 @@ export class TunnelServer {
     this.#connect = connect
   }
 
-  /** Takes a stream of an admitted peer. */
+  /** Accepts a tunnel stream from an admitted peer. */
   accept(stream: Stream, connection: Connection): void {
     const socket = tunnelSocket(stream, connection.remotePeer.toString())
     this.#sockets.add(socket)
@@ -67,10 +72,10 @@ export class TunnelServer {
     let target: Duplex | undefined
     try {
       const request = await readHead(socket)
-      if (this.#sockets.size > TUNNELS_COUNT_MAX) throw new RoostError('BUSY', 'too many tunnels end at this node')
+      if (this.#sockets.size > TUNNELS_COUNT_MAX) throw new RoostError('BUSY', 'too many tunnels to this node')
       if (this.#connect === undefined) throw new RoostError('BUSY', 'this node is still starting')
       target = await this.#connect(socket.peer, request)
-      if (socket.destroyed) throw new RoostError('CONNECTION_LOST', 'the tunnel was given up')
+      if (socket.destroyed) throw new RoostError('CONNECTION_LOST', 'the tunnel was closed while connecting')
       socket.write(frame([true]))
       this.#counters.add('tunnels_opened')
       joinStreams(socket, target)
@@ -80,13 +85,15 @@ export class TunnelServer {
       if (error.code.startsWith('MESSAGE_')) this.#blame(socket.peer, 'tunnel', 'malformed')
       this.#counters.add('tunnels_refused')
       if (!socket.destroyed) socket.end(frame([false, encodeError(error)]))
-      // What more the other side sends is nobody's.
+      // Discard anything else that the peer sends.
       socket.resume()
     }
   }
 }
 
-/** A tunnel over a stream to a peer, once the peer has agreed. Rejects with the error that the peer gave, or why there was none. */
+/**
+ * Requests a tunnel on a stream and resolves when the peer accepts. Rejects with the peer's error or a transport error.
+ */
 export async function openTunnel(stream: Stream, peer: PeerId, request: Plain): Promise<Duplex> {
   const socket = tunnelSocket(stream, peer)
   try {
@@ -94,14 +101,14 @@ export async function openTunnel(stream: Stream, peer: PeerId, request: Plain): 
     const answer = await readHead(socket)
     if (Array.isArray(answer) && answer[0] === true) return socket
     if (Array.isArray(answer) && answer[0] === false && answer[1] instanceof Uint8Array) throw decodeError(answer[1])
-    throw new RoostError('MESSAGE_MALFORMED', `${peer} did not answer as a tunnel does`)
+    throw new RoostError('MESSAGE_MALFORMED', `invalid tunnel reply from ${peer}`)
   } catch (thrown) {
     socket.destroy(thrown instanceof Error ? thrown : new Error(String(thrown)))
     throw asRoostError(thrown)
   }
 }
 
-/** Each one's bytes to the other, until both have ended, or one has broken off. */
+/** Pipes two streams into each other until both end or one is aborted. */
 export function joinStreams(left: Duplex, right: Duplex): void {
   forward(left, right)
   forward(right, left)
@@ -111,7 +118,7 @@ function forward(from: Duplex, to: Duplex): void {
   const closed = (): void => {
     if (from.readableEnded && from.writableFinished) return
     if (to instanceof Socket) to.resetAndDestroy()
-    else to.destroy(new Error('the other end of the tunnel broke off'))
+    else to.destroy(new Error('the other end of the tunnel was aborted'))
   }
   from.on('error', () => {})
   if (from.closed) return closed()
@@ -120,7 +127,7 @@ function forward(from: Duplex, to: Duplex): void {
 }
 
 function tunnelSocket(stream: Stream, peer: PeerId): StreamSocket {
-  // A reader at the far end may take as long as it likes for what was written before the end.
+  // The remote reader may take any amount of time to consume the remaining data.
   const socket = new StreamSocket(stream, peer, { endMs: Infinity, bufferBytes: BUFFER_BYTES })
   socket.on('error', () => {})
   return socket
@@ -134,16 +141,16 @@ function frame(value: Plain): Uint8Array {
   return bytes
 }
 
-/** The first frame of a stream, and not a byte more: what follows, be it the end, is for whom the tunnel is for. */
+/** Reads exactly the opening frame. Everything after it, including EOF, is left for the tunnel's user. */
 async function readHead(socket: Duplex): Promise<unknown> {
   const timeout = setTimeout(
-    () => socket.destroy(new RoostError('CALL_TIMEOUT', `a tunnel was not opened within ${OPEN_MS} ms`)),
+    () => socket.destroy(new RoostError('CALL_TIMEOUT', `opening the tunnel timed out after ${OPEN_MS} ms`)),
     OPEN_MS,
   )
   try {
     const length = (await readExactly(socket, LENGTH_BYTES)).readUInt32BE()
     if (length === 0 || length > TUNNEL_HEAD_BYTES_MAX)
-      throw new RoostError('MESSAGE_TOO_LARGE', 'a head of a length that none has')
+      throw new RoostError('MESSAGE_TOO_LARGE', 'invalid tunnel header length')
     return decode(await readExactly(socket, length), { bytesMax: TUNNEL_HEAD_BYTES_MAX })
   } finally {
     clearTimeout(timeout)
@@ -152,20 +159,20 @@ async function readHead(socket: Duplex): Promise<unknown> {
 
 function readExactly(socket: Duplex, bytesCount: number): Promise<Buffer> {
   return new Promise((resolve, reject) => {
-    // At once, and not when the promise is looked at: the next bytes are not ours.
+    // Detach synchronously rather than after the promise settles, because the next bytes belong to another reader.
     const detach = (): void => {
       for (const [event, listener] of Object.entries(listeners)) socket.off(event, listener)
     }
     const fail = (cause?: Error): void => {
       detach()
-      reject(cause instanceof RoostError ? cause : new RoostError('CONNECTION_LOST', 'the tunnel broke off', { cause }))
+      reject(cause instanceof RoostError ? cause : new RoostError('CONNECTION_LOST', 'the tunnel closed unexpectedly', { cause }))
     }
     const tryRead = (): void => {
       const bytes = socket.read(bytesCount) as Buffer | null
       if (bytes?.length === bytesCount) {
         detach()
         resolve(bytes)
-        // Fewer than were asked for are given only where no more come.
+        // A short read happens only at the end of the stream.
       } else if (bytes !== null || socket.readableEnded || socket.destroyed) fail()
     }
     const listeners = { readable: tryRead, end: () => fail(), close: () => fail(), error: fail }

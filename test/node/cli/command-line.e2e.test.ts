@@ -102,7 +102,7 @@ describe('invalid input', () => {
     writeFileSync(file, 'name: a\nprot: 1\n')
     const { status, stderr } = await run(['nodes', '--config', file])
     expect(status).toBe(2)
-    expect(stderr).toBe(`roost: ${file}:2:1: there is no setting "prot" (CONFIG_MALFORMED)\ndid you mean "port"?\n`)
+    expect(stderr).toBe(`roost: ${file}:2:1: unknown setting "prot" (CONFIG_MALFORMED)\ndid you mean "port"?\n`)
   })
 
   test('a malformed ticket does not start a daemon', async () => {

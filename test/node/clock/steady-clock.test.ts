@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { steadyClock, SteadyClock } from '../../../node/clock/index.ts'
 
-/** A machine that is up and awake as the test says. */
+/** A machine whose uptime and awake time are controlled by the test. */
 function machine() {
   let [awakeMs, upMs] = [5_000, 90_000]
   const clock = new SteadyClock({ awakeMs: () => awakeMs, upMs: () => Math.floor(upMs / 10) * 10 })
@@ -17,7 +17,7 @@ function machine() {
 
 const HOUR_MS = 3_600_000
 
-test('counts the time that the machine slept as soon as it looks, each sleep once', () => {
+test("counts each suspend once, at the next sample", () => {
   const { clock, pass, sleep } = machine()
   const startMs = clock.nowMs
   pass(10_000)
@@ -29,7 +29,7 @@ test('counts the time that the machine slept as soon as it looks, each sleep onc
   }
 })
 
-test('never goes back, and takes what clocks differ by for no sleep', () => {
+test("never goes backwards and ignores noise between the clocks", () => {
   const { clock, pass } = machine()
   let lastMs = clock.nowMs
   let leapsCount = 0
@@ -43,7 +43,7 @@ test('never goes back, and takes what clocks differ by for no sleep', () => {
   expect(leapsCount).toBe(0)
 })
 
-test('tells of a leap once, and nobody who has stopped listening', () => {
+test("reports a jump once, and only to current listeners", () => {
   const { clock, pass, sleep } = machine()
   const told: string[] = []
   const stopOne = clock.onJump(() => told.push('one'))
@@ -58,7 +58,7 @@ test('tells of a leap once, and nobody who has stopped listening', () => {
   expect(told).toEqual(['one'])
 })
 
-test('is the monotonic clock on a machine that did not sleep, or does not say', () => {
+test("equals the monotonic clock without a suspend or an uptime source", () => {
   expect(Math.abs(steadyClock.nowMs - performance.now())).toBeLessThan(1_000)
   let nowMs = 0
   const clock = new SteadyClock({ awakeMs: () => nowMs })

@@ -35,11 +35,11 @@ function hex(text: string): Uint8Array {
 }
 
 describe('round trip', () => {
-  test('every plain value comes back equal', () => {
+  test("preserves every plain value", () => {
     fc.assert(fc.property(plain, (value) => void expect(decode(encode(value), LIMITS)).toEqual(value)))
   })
 
-  test('the order in which fields were written does not show in the bytes', () => {
+  test("the encoding does not depend on field order", () => {
     fc.assert(
       fc.property(fc.dictionary(fc.string(), plain), (value) => {
         const reversed = Object.fromEntries(Object.entries(value).toReversed())
@@ -48,7 +48,7 @@ describe('round trip', () => {
     )
   })
 
-  test('what was decoded encodes to the same bytes', () => {
+  test("a decoded value re-encodes to the same bytes", () => {
     fc.assert(
       fc.property(plain, (value) => {
         const bytes = encode(value)
@@ -57,14 +57,14 @@ describe('round trip', () => {
     )
   })
 
-  test('keys stand in the bytewise order of RFC 8949', () => {
+  test("sorts keys in the bytewise order of RFC 8949", () => {
     expect(encode({ b: 1, aa: 2, a: 3 })).toEqual(hex('a3 6161 03 6162 01 626161 02'))
   })
 
-  test('the bytes are those of cborg with its options for RFC 8949', () => {
+  test("matches the output of cborg's RFC 8949 preset", () => {
     const options = { ...rfc8949EncodeOptions, ignoreUndefinedProperties: true }
     fc.assert(fc.property(plain, (value) => void expect(encode(value)).toEqual(encodeCbor(value, options))))
-    // Keys of every length that a head of another size announces, and of every number of bytes that a character takes.
+    // Covers every size of length header and every UTF-8 character width.
     const keys = [
       '',
       'z',
@@ -85,17 +85,17 @@ describe('round trip', () => {
     )
   })
 
-  test('a field that is undefined is left out; undefined in a list stays', () => {
+  test("omits undefined fields but keeps undefined in arrays", () => {
     expect(encode({ a: undefined, b: 1 })).toEqual(encode({ b: 1 }))
     expect(decode(encode([undefined, 1]), LIMITS)).toEqual([undefined, 1])
   })
 
-  test('a text that begins with a byte order mark keeps it', () => {
+  test("keeps a leading byte order mark", () => {
     const names = ['\ufeffa', `\ufeff${'a'.repeat(100)}`]
     expect(decode(encode(names), LIMITS)).toEqual(names)
   })
 
-  test('short texts come back as they are, though there are more than are remembered, and many have one hash', () => {
+  test("preserves many distinct short strings", () => {
     const texts = [
       '',
       'Aa',
@@ -110,19 +110,19 @@ describe('round trip', () => {
     expect(decode(encode(twice), LIMITS)).toEqual(twice)
   })
 
-  test('a short text that was read before is malformed where it ends early', () => {
+  test("rejects a truncated string after decoding the complete one", () => {
     expect(decode(hex('62 6100'), LIMITS)).toBe('a\0')
     expect(codeOf(() => decode(hex('62 61'), LIMITS))).toBe('MESSAGE_MALFORMED')
   })
 
-  test('Buffers are bytes, and bytes come back as a copy', () => {
+  test("encodes Buffers as bytes and decodes bytes as a copy", () => {
     const bytes = encode({ data: Buffer.from('abc') })
     const { data } = decode(bytes, LIMITS) as { data: Uint8Array }
     bytes.fill(0)
     expect([...data]).toEqual([97, 98, 99])
   })
 
-  test('what is not plain fails as our own mistake', () => {
+  test("treats a value that is not plain as an internal error", () => {
     const cycle: Plain[] = []
     cycle.push(cycle)
     expect(codeOf(() => encode(cycle))).toBe('INTERNAL')
@@ -130,7 +130,7 @@ describe('round trip', () => {
   })
 })
 
-describe('bytes from a peer', () => {
+describe("untrusted input", () => {
   test('random bytes give a value or a typed error, never anything else', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
@@ -164,29 +164,29 @@ describe('bytes from a peer', () => {
     ['a number longer than needed', '18 01'],
     ['a whole number beyond 2^53', '1b 0020000000000001'],
     ['a key that is a number', 'a1 01 02'],
-    ['a key twice', 'a2 6161 01 6161 02'],
+    ['a duplicate key', 'a2 6161 01 6161 02'],
     ['__proto__ twice', 'a2 69 5f5f70726f746f5f5f 01 69 5f5f70726f746f5f5f 02'],
   ])('%s is malformed', (_what, bytes) => {
     expect(codeOf(() => decode(hex(bytes), LIMITS))).toBe('MESSAGE_MALFORMED')
   })
 
-  test('a message beyond its bound is refused before it is looked at', () => {
+  test("rejects an oversized message before parsing it", () => {
     expect(codeOf(() => decode(new Uint8Array(11), { bytesMax: 10 }))).toBe('MESSAGE_TOO_LARGE')
   })
 
-  test(`lists may lie ${DEPTH_MAX} deep and no deeper, whatever the length of the message`, () => {
+  test(`accepts nesting up to ${DEPTH_MAX} levels, regardless of message size`, () => {
     const nested = (depth: number): Uint8Array => new Uint8Array([...Array(depth - 1).fill(0x81), 0x80])
     expect(codeOf(() => decode(nested(DEPTH_MAX), LIMITS))).toBe('none')
     expect(codeOf(() => decode(nested(DEPTH_MAX + 1), LIMITS))).toBe('MESSAGE_MALFORMED')
     expect(codeOf(() => decode(new Uint8Array(900_000).fill(0x81), LIMITS))).toBe('MESSAGE_MALFORMED')
   })
 
-  test(`a message may hold ${ITEMS_MAX} values and no more`, () => {
+  test(`accepts at most ${ITEMS_MAX} values`, () => {
     expect(codeOf(() => decode(encode(Array(ITEMS_MAX - 1).fill(0)), LIMITS))).toBe('none')
     expect(codeOf(() => decode(encode(Array(ITEMS_MAX).fill(0)), LIMITS))).toBe('MESSAGE_MALFORMED')
   })
 
-  test('__proto__ is a field like any other and reaches no prototype', () => {
+  test("decodes __proto__ as an ordinary field", () => {
     const value = decode(hex('a1 69 5f5f70726f746f5f5f a1 65 61646d696e f5'), LIMITS) as Record<string, unknown>
     expect(Object.getPrototypeOf(value)).toBe(Object.prototype)
     expect(Object.hasOwn(value, '__proto__')).toBe(true)
@@ -195,7 +195,7 @@ describe('bytes from a peer', () => {
   })
 })
 
-test('a value that is given again is encoded once, and another value anew', () => {
+test("LastEncoded reuses the bytes of a repeated value only", () => {
   const encoder = new LastEncoded()
   const value = { a: [1, 2] }
   const bytes = encoder.encode(value)

@@ -26,8 +26,8 @@ function write(text: string): string {
   return file
 }
 
-describe('where a setting comes from', () => {
-  test('without any source there is a default for each', async () => {
+describe("setting precedence", () => {
+  test("every setting has a default", async () => {
     const found = await settings()
     expect(found).toMatchObject({
       port: 7667,
@@ -40,13 +40,13 @@ describe('where a setting comes from', () => {
     expect(found.userDir).toBe(home)
   })
 
-  test('a flag comes before the environment, and that before the file', async () => {
+  test("flags override the environment, which overrides the file", async () => {
     write('port: 1\nname: file\nlog-level: warn\n')
     const found = await settings({ flags: { port: '3' }, env: { ROOST_PORT: '2', ROOST_NAME: 'environment' } })
     expect(found).toMatchObject({ port: 3, name: 'environment', logLevel: 'warn' })
   })
 
-  test('a file that is named is read instead of the usual ones', async () => {
+  test("an explicit file replaces the default files", async () => {
     write('port: 1\nname: usual\n')
     const file = join(home, 'other.yaml')
     writeFileSync(file, 'port: 5\n')
@@ -55,42 +55,42 @@ describe('where a setting comes from', () => {
     expect(found.name).not.toBe('usual')
   })
 
-  test('labels come together name by name', async () => {
+  test("merges labels by name", async () => {
     write('labels: { site: lyon, rack: 3 }\n')
     const found = await settings({ env: { ROOST_LABELS: 'rack=4,gpu.driver=550' } })
     expect(found.labels).toEqual({ site: 'lyon', rack: 4, 'gpu.driver': 550 })
   })
 
-  test('a plugin gets what the file says, runs without settings, or is left out', async () => {
+  test("a plugin can be configured, enabled without settings or disabled", async () => {
     write('plugins:\n  aem: false\n  some-package: { slots: 4 }\n  other:\n')
     expect((await settings()).plugins).toEqual({ 'some-package': { slots: 4 }, other: {} })
   })
 
-  test('an empty file says nothing', async () => {
+  test("accepts an empty file", async () => {
     write('# nothing yet\n')
     expect((await settings()).port).toBe(7667)
   })
 
-  test('a relative data directory is one below where the command runs', async () => {
+  test("resolves a relative data directory against the working directory", async () => {
     expect((await settings({ flags: { data: 'here' } })).dataDir).toBe(join(process.cwd(), 'here'))
   })
 })
 
-describe('what cannot be understood', () => {
+describe("invalid settings", () => {
   const malformed = [
     ['a misspelt key', 'name: a\nprot: 3\n', 2, 1, /no setting "prot"/],
-    ['a port beyond all ports', 'port: 70000\n', 1, 1, /port: .*65535/],
+    ['an out-of-range port', 'port: 70000\n', 1, 1, /port: .*65535/],
     ['text for a number', 'name: a\nport: "8"\n', 2, 1, /port: expected a whole number/],
-    ['no address', 'listen: [127.0.0.1, foo]\n', 1, 21, /expected an IP address/],
+    ['an invalid address', 'listen: [127.0.0.1, foo]\n', 1, 21, /expected an IP address/],
     ['a label with a space', 'labels:\n  a b: 3\n', 2, 3, /letters, digits/],
     ['a plugin that is a number', 'plugins:\n  aem: 3\n', 2, 3, /plugins\.aem: expected its settings/],
     ['a list that is not closed', 'listen: [\n', 2, 1, /./],
-    ['a key twice', 'name: a\nname: b\n', 2, 1, /unique/],
-    ['a list for the whole', '- 1\n', 1, 1, /the file: expected/],
+    ['a duplicate key', 'name: a\nname: b\n', 2, 1, /unique/],
+    ['a list at the top level', '- 1\n', 1, 1, /the file: expected/],
     ['an unknown level', 'log-level: loud\n', 1, 1, /log-level: .*"debug"/],
   ] as const
 
-  test.each(malformed)('%s is refused with line and column', async (_, text, line, column, message) => {
+  test.each(malformed)("rejects %s with a line and column", async (_, text, line, column, message) => {
     const file = write(text)
     await expect(settings()).rejects.toMatchObject({
       code: 'CONFIG_MALFORMED',
@@ -101,30 +101,30 @@ describe('what cannot be understood', () => {
     })
   })
 
-  test('a misspelt key comes with the one that was meant', async () => {
+  test("suggests a correction for a misspelt key", async () => {
     write('prot: 3\n')
     await expect(settings()).rejects.toMatchObject({ hint: 'did you mean "port"?' })
   })
 
-  test('a bomb of aliases is refused', async () => {
+  test("rejects an alias bomb", async () => {
     const levels = Array.from({ length: 12 }, (_, level) => `l${level}: &a${level} [${`*a${level - 1},`.repeat(9)}]`)
     write(`l: &a-1 [x]\n${levels.join('\n')}\n`)
     await expect(settings()).rejects.toMatchObject({ code: 'CONFIG_MALFORMED' })
   })
 
-  test('a bad variable is told by its name, and by the flag that it stands for', async () => {
+  test("names an invalid variable and its flag", async () => {
     await expect(settings({ env: { ROOST_PORT: 'http' } })).rejects.toMatchObject({
       code: 'CONFIG_MALFORMED',
       message: expect.stringContaining('--port or ROOST_PORT'),
     })
   })
 
-  test('a named file that is not there', async () => {
+  test("fails if an explicit file is missing", async () => {
     await expect(settings({ configFile: join(home, 'none.yaml') })).rejects.toMatchObject({ code: 'FILE_UNREADABLE' })
   })
 })
 
-test('a directory of its own stands for each key that has a flag', () => {
+test('each flag is named after its setting', () => {
   for (const [key, { flag }] of Object.entries(SETTING_KEYS)) if (flag) expect(flag).toBe(`--${key}`)
 })
 

@@ -15,9 +15,9 @@ describe.skipIf(whyNot !== undefined)('a machine whose addresses change', () => 
   })
   afterAll(() => grid?.end())
 
-  test('says the new ones, which all others learn, and is reached by them', { timeout: 180_000 }, async () => {
+  test("advertises its new addresses and is reached at them", { timeout: 180_000 }, async () => {
     const { internet, members } = grid
-    // Two at once: neither knows where the other is now.
+    // Move two at once, so that neither knows the other's new address.
     const movers = members.slice(1, 3)
     const before = await Promise.all(movers.map(addressesOf))
     for (const { host } of movers) internet.readdress(host)
@@ -35,7 +35,7 @@ describe.skipIf(whyNot !== undefined)('a machine whose addresses change', () => 
     }
     const isOver = async (): Promise<boolean> =>
       (await isLearned()) && (await grid.isConverged()) && (await grid.queriesFindAll())
-    await until('all have learned them, and reach all', isOver, LEARNED_MS_MAX)
+    await until('all nodes know and reach the new addresses', isOver, LEARNED_MS_MAX)
     for (const { machine, host } of movers) {
       const { state, addresses } = await machine.ask('/net/check', {})
       expect(state).toBe('reachable')
@@ -46,7 +46,7 @@ describe.skipIf(whyNot !== undefined)('a machine whose addresses change', () => 
     }
 
     await grid.join('n5', internet.publicHost(), members[0]!)
-    await until('who comes later finds them too', () => grid.isConverged(), LEARNED_MS_MAX)
+    await until('a new node finds them too', () => grid.isConverged(), LEARNED_MS_MAX)
     expect(await grid.queriesFindAll()).toBe(true)
   })
 })

@@ -15,7 +15,7 @@ import { askRaw, socketOf, type Answer } from '../../support/raw-http.ts'
 import { gridOf, networkIn, type Member } from '../../support/machines.ts'
 import { Machine, until } from '../../support/machine.ts'
 
-/** Applications between real daemons: what one publishes the others find, as long as it is there. */
+/** Tests the application directory on real daemons. */
 
 const machines: Machine[] = []
 let grid: Member[]
@@ -41,7 +41,7 @@ async function publish(member: Member, name: string, more: object = {}): Promise
   return post(member, '/applications', { name, endpoints: ['tcp://127.0.0.1:1'], ...more })
 }
 
-/** The publishers of a name, as one node finds them. */
+/** Returns the publishers of a name as seen by one node. */
 async function publishers(asking: Member, name: string): Promise<string[]> {
   const { status, body } = await askRaw(socketOf(asking.machine.dataDir), `/applications/${name}`)
   return status === 404 ? [] : body.applications.map(({ publisher }: { publisher: string }) => publisher).sort()
@@ -52,7 +52,7 @@ async function names(asking: Member, where: string): Promise<string[]> {
   return body.applications.map(({ name }: { name: string }) => name).sort()
 }
 
-/** Where `roost app connect` says that it leads. */
+/** Returns the target that `roost app connect` reports. */
 async function leadsTo(from: Member, name: string): Promise<string | undefined> {
   let kill = (): void => {}
   const running = from.machine.runWith(
@@ -70,7 +70,7 @@ async function leadsTo(from: Member, name: string): Promise<string | undefined> 
 }
 
 describe('an application', () => {
-  test('published by the command line is found from another machine, signed by its member, and removed', async () => {
+  test("can be published from the CLI with a member's signature, found from another machine and removed", async () => {
     const [first, second] = grid as [Member, Member]
     const published = await first.machine.json(
       'app', 'publish', 'shop.web', '--port', '8080', '--endpoint', 'https://shop.example:443/',
@@ -105,7 +105,7 @@ describe('an application', () => {
     expect(await names(second, 'true')).toEqual([])
   })
 
-  test('belongs to who published it: another’s of the same name is another, and a bare name is one’s own', async () => {
+  test("is scoped to its owner, and a bare name means the caller's own", async () => {
     const [first, second, third] = grid as [Member, Member, Member]
     const mine = await first.machine.json('app', 'publish', 'till', '--port', '1')
     const theirs = await second.machine.json('app', 'publish', 'till', '--port', '2')
@@ -126,12 +126,12 @@ describe('an application', () => {
     expect(await third.machine.run('app', 'connect', 'me/till')).toMatchObject({ status: 3 })
 
     await first.machine.json('app', 'rm', 'till')
-    // One is left, and is meant.
+    // Only one owner remains, so the name is unambiguous.
     expect(await leadsTo(third, 'till')).toBe(`${theirs.owner}/till`)
     await second.machine.json('app', 'rm', 'till')
   })
 
-  test('is published side by side by several, and one that publishes again replaces its own alone', async () => {
+  test("can have several publishers, each replacing only its own record", async () => {
     const [first, second, third] = grid as [Member, Member, Member]
     await publish(first, 'twins')
     await publish(second, 'twins')
@@ -145,7 +145,7 @@ describe('an application', () => {
     await remove(second, '/applications/twins')
   })
 
-  test('outlives the restart of its daemon, and not the removal before one', async () => {
+  test("survives a daemon restart unless it was removed", async () => {
     const [, second, third] = grid as [Member, Member, Member]
     await publish(third, 'kept', { ttlMs: 10_000 })
     await publish(third, 'dropped', { ttlMs: 10_000 })
@@ -156,7 +156,7 @@ describe('an application', () => {
     expect(await publishers(second, 'dropped')).toEqual([])
   })
 
-  test('is gone when its publisher was killed, before its time to live where the grid has noticed', async () => {
+  test("disappears before its TTL once its publisher is known to be dead", async () => {
     const [first, , , last] = grid as [Member, Member, Member, Member]
     await publish(last, 'mortal', { ttlMs: 10_000 })
     await publish(last, 'patient', { ttlMs: 3_600_000 })
@@ -165,14 +165,14 @@ describe('an application', () => {
     // Wait out the time to live.
     await sleep(12_000)
     expect(await publishers(first, 'mortal')).toEqual([])
-    await until('so is what would live for an hour', async () => (await publishers(first, 'patient')).length === 0)
+    await until('the record with a TTL of one hour is gone too', async () => (await publishers(first, 'patient')).length === 0)
     last.daemon = await last.machine.up()
     await until('and both are back with it', async () => (await names(first, 'true')).join() === 'kept,mortal,patient')
   })
 })
 
-describe('what is refused', () => {
-  test('names, endpoints, attributes and times that may not be, with what is wrong', async () => {
+describe("the directory rejects", () => {
+  test("invalid names, endpoints, attributes and TTLs, with the reason", async () => {
     const [first] = grid as [Member]
     expect(await first.machine.run('app', 'publish', 'Web', '--port', '80')).toMatchObject({ status: 2 })
     expect(await first.machine.run('app', 'publish', 'web')).toMatchObject({
@@ -188,7 +188,7 @@ describe('what is refused', () => {
     )
   })
 
-  test("a member's words that do not say what is published", async () => {
+  test("a signed request that does not match the publication", async () => {
     const [first] = grid as [Member]
     const other = {
       publisher: first.id,
@@ -204,7 +204,7 @@ describe('what is refused', () => {
     expect(await publishers(first, 'web')).toEqual([])
   })
 
-  test('records that a member puts and that are not its own, or not true', async () => {
+  test("forged records and records of other publishers", async () => {
     const [first, second] = grid as [Member, Member]
     const { fingerprint } = (await first.machine.ask('/status')).grid
     const liar = await networkIn(first)
@@ -244,7 +244,7 @@ describe('what is refused', () => {
         'SIGNATURE_INVALID',
         '',
       ])
-      // Its own true word stands: it is a member.
+      // As a member, it can still publish a valid record of its own.
       expect(await publishers(first, 'planted')).toEqual([liar.self])
     } finally {
       await liar.stop()
@@ -252,7 +252,7 @@ describe('what is refused', () => {
   })
 })
 
-test('a grid of its own has applications of its own', async () => {
+test("separate grids have separate applications", async () => {
   const [first] = grid as [Member]
   const elsewhere = (await gridOf(1, machines))[0]!
   await publish(elsewhere, 'foreign')
@@ -271,7 +271,7 @@ async function statementOf(member: Member, body: object): Promise<string> {
   return Buffer.from(encoded(signed)).toString('base64')
 }
 
-/** Puts records to a member's daemon, and gives what became of each. */
+/** Sends records to a daemon and returns the result for each. */
 async function putter(
   network: Network,
   to: Member,

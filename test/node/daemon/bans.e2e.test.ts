@@ -6,7 +6,7 @@ import { makeInsider } from '../../support/insider.ts'
 import { Machine, until } from '../../support/machine.ts'
 import { frame } from '../net/outsider.ts'
 
-/** A grid of two daemons, and a member beside them that sends garbage to one. */
+/** Two daemons and a third member that sends garbage to one of them. */
 
 const machines = [new Machine(), new Machine()] as const
 const [first, second] = machines.map((machine) => new DaemonClient(machine)) as [DaemonClient, DaemonClient]
@@ -24,14 +24,14 @@ afterAll(async () => {
   await Promise.all(machines.map((machine) => machine.end()))
 })
 
-test('it is cut off by the one, said so by doctor, and the grid goes on', async () => {
+test("a peer that sends garbage is banned and reported by doctor, and the grid keeps working", async () => {
   await until('they know each other', async () => (await first.names('alive')).length === 2)
   const connection = await connect()
   const stream = await connection.newStream('/roost/grid/1')
   for (let count = 0; count < 100 && stream.status === 'open'; count++)
     stream.send(frame(encode(['/roost/membership/1', 0, 0, Uint8Array.of(0xff, count)])))
-  await until('it is cut off', () => Promise.resolve(connection.status !== 'open'))
-  await expect(connect()).rejects.toThrow('is cut off for')
+  await until('the peer is banned', () => Promise.resolve(connection.status !== 'open'))
+  await expect(connect()).rejects.toThrow('is banned for')
 
   expect(await first.metric('roost_net_cut_off_peers_count')).toBe(1)
   expect(await first.metric('roost_net_refused_membership_unreadable_messages')).toBeGreaterThan(10)
@@ -47,14 +47,14 @@ test('it is cut off by the one, said so by doctor, and the grid goes on', async 
   expect(machines.flatMap(({ uncaught }) => uncaught)).toEqual([])
 })
 
-test('what is well formed and refused by its protocol counts too: one that replays an answer without end is cut off', async () => {
+test("a peer that keeps replaying a well-formed reply is banned", async () => {
   const made = await makeInsider(machines[0], (await first.status()).addresses[0])
   onTestFinished(async () => made.insider.stop())
   const connection = await made.connect()
   const stream = await connection.newStream('/roost/grid/1')
   const reply = encode({ type: 'shuffle-reply', round: 1, descriptors: [], marks: [] })
   const replayed = frame(encode(['/roost/sampling/1', 0, 0, reply]))
-  await until('it is cut off', async () => {
+  await until('the peer is banned', async () => {
     for (let count = 0; count < 200 && stream.status === 'open'; count++) stream.send(replayed)
     return connection.status !== 'open'
   })

@@ -7,11 +7,11 @@ import { gridOf } from '../../support/machines.ts'
 const machines: Machine[] = []
 afterEach(() => Promise.all(machines.map((machine) => machine.end())))
 
-test('a program that saves itself is moved over three nodes, by a drain and by its owner, and ends with the right result', async () => {
+test("a self-checkpointing job migrates across three nodes, by drain and on request, with the correct result", async () => {
   const members = await gridOf(3, machines)
   const { machine: home } = members[0]!
   const gate = join(home.home, 'gate')
-  // Each step is a line, and the next one follows from those that are there. The signal ends `wc`, too, if it runs just then.
+  // Each step appends a line derived from the existing ones. The signal also kills `wc` if it happens to be running.
   const run = `
     trap 'exit 85' USR1
     touch steps

@@ -6,7 +6,7 @@ import { DaemonClient } from '../../support/daemon.ts'
 import { Machine, until } from '../../support/machine.ts'
 import { NO_MOUNT, SmallDisk } from '../../support/small-disk.ts'
 
-/** Real daemons on disks that are full, cannot be written, or have been damaged. */
+/** Tests real daemons on full, unwritable and corrupt disks. */
 
 function machineOn(settings: Readonly<Record<string, string>> = {}): Machine {
   const machine = new Machine(settings)
@@ -20,13 +20,13 @@ function smallDisk(kib: number): SmallDisk | undefined {
   return disk
 }
 
-/** One line that says what happened with its code, one that says what to do, and no stack. */
+/** Expects an error line with its code and a hint line, without a stack trace. */
 function clearly(code: string): unknown {
   return expect.stringMatching(new RegExp(`^roost: [^\\n]+\\(${code}[^\\n]*\\)\\n[^\\n]+\\n$`))
 }
 
 describe('a full disk', () => {
-  test('at start is told, and what was made before does not stand in the way once there is space', async (context) => {
+  test("is reported at start-up, and the daemon starts once space is freed", async (context) => {
     const disk = smallDisk(1_024)
     if (disk === undefined) return context.skip(NO_MOUNT)
     const machine = machineOn({ ROOST_DATA: join(disk.path, 'data') })
@@ -41,14 +41,14 @@ describe('a full disk', () => {
     await machine.up()
   })
 
-  test('refuses new jobs, keeps those that were acknowledged, also over kill -9, and is over when there is space', async (context) => {
+  test("rejects new jobs, keeps acknowledged ones across kill -9, and recovers once space is freed", async (context) => {
     const disk = smallDisk(4_096)
     if (disk === undefined) return context.skip(NO_MOUNT)
     const machine = machineOn({ ROOST_DATA: join(disk.path, 'data') })
     const daemon = new DaemonClient(machine)
     const file = join(machine.home, 'job.yaml')
     writeFileSync(file, 'run: echo hi\n')
-    // Detached: then its log is on the full disk too.
+    // A detached daemon also writes its log to the full disk.
     await machine.json('up', '--detach')
     onTestFinished(async () => void (await machine.run('down')))
     const { pid } = await daemon.status()
@@ -62,17 +62,17 @@ describe('a full disk', () => {
     await submit()
     await until('the first is done', async () => (await daemon.job(acknowledged[0]!)).state === 'done')
     disk.fill()
-    // One or the other may still find room in a file that has begun.
+    // A few submissions may still fit into an already allocated block.
     await until('jobs are refused', async () => !(await submit()))
     for (const command of [['ps', '--all'], ['nodes'], ['find', 'true'], ['doctor'], ['show', acknowledged[0]!]])
       expect([command, (await machine.run(...command)).status]).toEqual([command, command[0] === 'doctor' ? 1 : 0])
     expect(await submit()).toBe(false)
 
     disk.free()
-    await until('jobs are taken again', submit)
+    await until('jobs are accepted again', submit)
     for (let count = 0; count < 3; count++) expect(await submit()).toBe(true)
     expect((await daemon.status()).pid).toBe(pid)
-    // What was acknowledged ends: well, or, where its unit found no room, with that said.
+    // Every acknowledged job either succeeds or reports that its unit ran out of space.
     const ended: { readonly id: string; readonly state: string; readonly reason?: string }[] = []
     for (const id of acknowledged) {
       await until(`${id} has ended`, async () => ['done', 'failed'].includes((await daemon.job(id)).state))
@@ -86,7 +86,7 @@ describe('a full disk', () => {
     for (const { id, state } of ended) expect(await daemon.job(id)).toMatchObject({ id, state })
   })
 
-  test('that units fill is their failure, and not their daemon’s', async (context) => {
+  test("fails the unit that filled it, but not the daemon", async (context) => {
     const disk = smallDisk(4_096)
     if (disk === undefined) return context.skip(NO_MOUNT)
     const machine = machineOn({ ROOST_DATA: join(disk.path, 'data') })
@@ -99,8 +99,8 @@ describe('a full disk', () => {
   })
 })
 
-describe('a directory that cannot be written', () => {
-  test('since its disk is read-only is told, and nothing is changed in it', async (context) => {
+describe("an unwritable data directory", () => {
+  test("on a read-only disk is reported and left unchanged", async (context) => {
     const disk = smallDisk(2_048)
     if (disk === undefined) return context.skip(NO_MOUNT)
     const machine = machineOn({ ROOST_DATA: join(disk.path, 'data') })
@@ -113,12 +113,12 @@ describe('a directory that cannot be written', () => {
   })
 
   test.each(['db', 'vo', 'node.key', 'roost.sock', 'api.token'])(
-    'since something stands in the place of %s is told',
+    "is reported if %s has the wrong file type",
     async (name) => {
       const machine = machineOn()
       const path = join(machine.dataDir, name)
       mkdirSync(machine.dataDir, { mode: 0o700 })
-      // A file where a directory belongs, and the other way round.
+      // Put a file where a directory belongs, or the reverse.
       if (name.includes('.')) mkdirSync(join(path, 'in-the-way'), { recursive: true })
       else writeFileSync(path, 'in the way')
       const { status, stderr } = await machine.run('up')
@@ -135,7 +135,7 @@ describe('a directory that cannot be written', () => {
 })
 
 describe('damage', () => {
-  /** The data of a daemon that has made a grid, kept a label and run a job. */
+  /** The data of a daemon that has created a grid, set a label and run a job. */
   let pristine: Machine
   beforeAll(async () => {
     pristine = new Machine()
@@ -146,7 +146,7 @@ describe('damage', () => {
   })
   afterAll(() => pristine.end())
 
-  /** Another machine with the same data, to be damaged. */
+  /** Returns a machine with a copy of the data for a test to corrupt. */
   function startedOnce(): Machine {
     const machine = machineOn()
     cpSync(pristine.home, machine.home, { recursive: true })
@@ -161,7 +161,7 @@ describe('damage', () => {
     closeSync(file)
   }
 
-  /** Starts it in the foreground; it either runs, or says in one line and a hint why not. */
+  /** Starts the daemon in the foreground. It must either run or print an error and a hint. */
   async function startsOrSays(machine: Machine): Promise<'runs' | string> {
     try {
       const daemon = await machine.up()
@@ -184,7 +184,7 @@ describe('damage', () => {
     ['vo/authority.crt', /^CREDENTIAL_INVALID$/],
     ['vo/grid.json', /^CREDENTIAL_INVALID$/],
     ['vo/authority.key', /^KEY_|^CREDENTIAL_INVALID$/],
-  ])('of %s is told, and the file is left as it is', async (name, codes) => {
+  ])("to %s is reported, and the file is left unchanged", async (name, codes) => {
     const machine = startedOnce()
     const path = join(machine.dataDir, name)
     flip(path)
@@ -194,7 +194,7 @@ describe('damage', () => {
   })
 
   test.each(['db', 'plugins/aem/database'])(
-    'of the files in %s is told, or does not matter; nothing is removed',
+    "to the files in %s is reported or harmless, and nothing is deleted",
     async (name) => {
       for (const kind of [/^CURRENT$/, /^MANIFEST/, /\.log$|\.ldb$/]) {
         const machine = startedOnce()
@@ -207,7 +207,7 @@ describe('damage', () => {
     },
   )
 
-  test('of what a node remembers of the grid costs what it remembers and no more', async () => {
+  test("to the saved discovery state loses only that state", async () => {
     const machine = startedOnce()
     const db = new Level<string, Uint8Array>(join(machine.dataDir, 'db'), { valueEncoding: 'view' })
     await db.open()

@@ -7,7 +7,7 @@ import { resizeTerminal } from '../../../aem/execution/exec/terminal.ts'
 import { gridOf, type Member } from '../../support/machines.ts'
 import { until, type Machine } from '../../support/machine.ts'
 
-/** What people run beside the programs of a job, on another machine than theirs. */
+/** Tests `roost exec` on a job that runs on another machine. */
 
 const machines: Machine[] = []
 let grid: [Member, Member]
@@ -20,7 +20,7 @@ afterAll(async () => {
   await Promise.all(machines.map((machine) => machine.end()))
 })
 
-/** A job that runs on the red machine until it is cancelled, with a file in its sandbox. */
+/** Starts a job on the red machine that writes a file to its sandbox and runs until it is cancelled. */
 async function started(...flags: string[]): Promise<{ id: string; end: () => Promise<void> }> {
   const { machine } = grid[0]
   const file = join(machine.home, 'job.yaml')
@@ -33,7 +33,7 @@ async function started(...flags: string[]): Promise<{ id: string; end: () => Pro
 }
 
 describe('exec', () => {
-  test('runs a command in the sandbox of a unit elsewhere: its input, its output, its exit code', async () => {
+  test("runs a command in a remote sandbox and forwards its input, output and exit code", async () => {
     const { machine } = grid[0]
     const job = await started()
     const told = await machine.runWith(
@@ -50,7 +50,7 @@ describe('exec', () => {
     expect([late.status, late.stderr]).toEqual([7, expect.stringContaining('does not run')])
   })
 
-  test('sees what an isolated unit sees, and no more', async () => {
+  test("has the same isolation as the unit", async () => {
     const { machine } = grid[0]
     const job = await started('--isolate')
     const script =
@@ -64,7 +64,7 @@ describe('exec', () => {
     await job.end()
   })
 
-  test('is its owner’s alone', async () => {
+  test("is restricted to the job's owner", async () => {
     const job = await started()
     const [{ machine: owner }, { machine: other }] = grid
     const { status, stderr } = await other.run('exec', job.id, 'true')
@@ -73,7 +73,7 @@ describe('exec', () => {
     await job.end()
   })
 
-  test('ends with the unit, and with who began it', async () => {
+  test("ends when the unit or the client ends", async () => {
     const { machine } = grid[0]
     const job = await started()
     const marks = ['one', 'two'].map((name) => join(machine.home, name))
@@ -84,7 +84,7 @@ describe('exec', () => {
       ...['exec', job.id, lasting(marks[0]!)],
     )
     expect((await left).status).toBe(130)
-    await until('it was told', () => existsSync(`${marks[0]}.gone`))
+    await until('it received SIGHUP', () => existsSync(`${marks[0]}.gone`))
     const cut = machine.run('exec', job.id, lasting(marks[1]!))
     await until('it runs', () => existsSync(marks[1]!))
     await job.end()
@@ -105,7 +105,7 @@ describe('exec', () => {
     expect(isThere()).toBe(false)
   })
 
-  test('has a terminal where there is one: a size, which changes, and ctrl-c', async () => {
+  test("forwards the terminal size, resizes and ctrl-c", async () => {
     const { machine } = grid[0]
     const job = await started()
     const roost = join(import.meta.dirname, '../../../roost')
@@ -119,7 +119,7 @@ describe('exec', () => {
     await until('it is ready', () => shown.includes('ready'))
     expect(shown).toContain('30 100')
     resizeTerminal(child.pid!, { rows: 20, columns: 77 })
-    await until('it has heard', () => shown.includes('20 77'))
+    await until('it reports the new size', () => shown.includes('20 77'))
     child.stdin.write('\u0003')
     expect(await ended).toBe(3)
     expect(shown).toContain('stopped')

@@ -14,11 +14,11 @@ import type { Fetch } from '../../../overlay/contract/index.ts'
 import { ENTRY } from '../../support/entry.ts'
 import { until } from '../../support/machine.ts'
 
-/** Searches as users meet them, over twenty daemons on loopback. Who is to be silent is stopped with SIGSTOP for a while. */
+/** Tests searches end to end on loopback daemons. Unresponsive nodes are paused with SIGSTOP. */
 
 const DAEMON_COUNT = 20
 
-/** Twenty daemons take half a minute of two cores to start, and more where these do something else. */
+/** Starting 20 daemons takes 30 s on two idle cores, and longer under load. */
 const START_MS_MAX = 400_000
 
 let home: string
@@ -52,7 +52,7 @@ async function ask(asked: DevDaemon, path: string): Promise<any> {
   return (await fetchOf(asked)(path)).json()
 }
 
-/** Every daemon takes every other for alive. */
+/** Waits until every daemon sees all others as alive. */
 async function settled(): Promise<void> {
   for (const asked of grid.daemons)
     await until(
@@ -62,7 +62,7 @@ async function settled(): Promise<void> {
     )
 }
 
-/** Stops these daemons in the middle of what they do, as a machine would that hangs. */
+/** Pauses these daemons, as if their machines had hung. */
 function hang(numbers: readonly number[]): void {
   for (const number of numbers) process.kill(daemon(number).process.pid, 'SIGSTOP')
 }
@@ -77,7 +77,7 @@ const namesOf = (numbers: readonly number[]): string[] => numbers.map((number) =
 const nodeNames = (news: readonly FindEvent[]): string[] =>
   news.flatMap((line) => (line.type === 'node' ? [line.name] : [])).sort()
 
-/** A search over the socket, with when each thing came, in milliseconds from the beginning. */
+/** Runs a search over the socket and records when each line arrived, in milliseconds from the start. */
 async function searched(
   query: Parameters<typeof findStream>[1],
 ): Promise<{ news: FindEvent[]; atMs: number[]; end: Extract<FindEvent, { type: 'end' }> }> {
@@ -91,13 +91,13 @@ async function searched(
   return { news, atMs, end: news.at(-1) as Extract<FindEvent, { type: 'end' }> }
 }
 
-/** The command line at daemon 1, while it runs. */
+/** A running CLI process that talks to daemon 1. */
 class Running {
   readonly child: ChildProcess
   readonly ended: Promise<number | null>
   stdout = ''
   stderr = ''
-  /** When the first of stdout came, and the end, in milliseconds. */
+  /** The times of the first output and of the exit, in milliseconds. */
   firstMs: number | undefined
   endMs = 0
 
@@ -117,13 +117,15 @@ class Running {
     )
   }
 
-  /** Rows of the table by name. */
+  /** Returns the node names in the table's rows. */
   get names(): string[] {
     return [...this.stdout.matchAll(/^\S+ +(dev-\d+) /gm)].map(([, name]) => name!).sort()
   }
 }
 
-/** Of searches alone: a daemon has calls of its own, as when it reads the directory a minute after its start. */
+/**
+ * Counts search calls only. A daemon also makes other calls, such as reading the directory a minute after it starts.
+ */
 const openCallCount = (): Promise<number> => metric('open_live_calls_count')
 
 async function metric(name: string): Promise<number> {
@@ -153,7 +155,7 @@ async function hangOnConnect(numbers: readonly number[]): Promise<string> {
 }
 
 describe('a search over the socket', () => {
-  test('gives each node as it answers, and at last how it went', async () => {
+  test("streams each node as it responds, followed by a summary", async () => {
     hang(from(13, 20))
     const { news, atMs, end } = await searched({ where: 'Cores >= 1', count: 20, timeoutMs: 1_500 })
     expect(nodeNames(news)).toEqual(namesOf(from(1, 12)))
@@ -162,7 +164,7 @@ describe('a search over the socket', () => {
     expect(end.explanation).toMatchObject({ reason: 'deadline', complete: false, confirmedCount: 12, silentCount: 8 })
   })
 
-  test('keeps its deadline, though whoever is silent would be waited for longer', async () => {
+  test("meets its deadline despite unresponsive nodes", async () => {
     hang(from(2, 20))
     const { end, atMs } = await searched({ where: 'true', count: 20, timeoutMs: 700 })
     expect(end.explanation).toMatchObject({ reason: 'deadline', confirmedCount: 1 })
@@ -175,7 +177,7 @@ describe('a search over the socket', () => {
     expect(nodeNames(news)).toEqual(['dev-7'])
   })
 
-  test('replaces the silent by others where there are enough', async () => {
+  test("replaces unresponsive nodes if there are enough others", async () => {
     hang(from(11, 20))
     const { news, end } = await searched({ where: 'true', count: 10, timeoutMs: 20_000 })
     expect(nodeNames(news)).toEqual(namesOf(from(1, 10)))
@@ -185,7 +187,7 @@ describe('a search over the socket', () => {
   test.each([
     ['lines', 'application/x-ndjson'],
     ['one document', 'application/json'],
-  ])('for %s is given up at the daemon when its client goes away: nobody is asked any more', async (_, accept) => {
+  ])("for %s is cancelled in the daemon when the client disconnects", async (_, accept) => {
     hang(from(4, 20))
     const gone = new AbortController()
     const search = fetchOf(daemon(1))('/find', {
@@ -194,7 +196,7 @@ describe('a search over the socket', () => {
       body: JSON.stringify({ where: 'true', count: 4, timeoutMs: 60_000 }),
       signal: gone.signal,
     }).then((response) => response.text())
-    await until('somebody is asked', async () => (await openCallCount()) > 0)
+    await until('a query is pending', async () => (await openCallCount()) > 0)
     gone.abort()
     await expect(search).rejects.toMatchObject({ code: 'CANCELLED' })
     await expectCallsCancelled()
@@ -204,14 +206,14 @@ describe('a search over the socket', () => {
     }
   })
 
-  test('is given up too when its reader stops reading', async () => {
+  test("is cancelled when the reader stops reading", async () => {
     hang(from(4, 20))
     for await (const line of findStream(fetchOf(daemon(1)), { where: 'true', count: 20, timeoutMs: 60_000 }))
       if (line.type === 'node') break
     await expectCallsCancelled()
   })
 
-  test('ranked, gives the best first when all have been asked', async () => {
+  test("returns ranked results best first, after querying all nodes", async () => {
     const { news, end } = await searched({ where: 'true', rank: 'size(Name)', count: 5, timeoutMs: 20_000 })
     const ranks = news.flatMap((line) => (line.type === 'node' ? [line.rank] : []))
     expect(ranks.length).toBe(5)
@@ -219,14 +221,14 @@ describe('a search over the socket', () => {
     expect(end.explanation).toMatchObject({ askedCount: DAEMON_COUNT, confirmedCount: DAEMON_COUNT })
   })
 
-  test('is refused before the first line where the query is wrong', async () => {
+  test("rejects an invalid query before the first line", async () => {
     await expect(searched({ where: 'Cores >=' })).rejects.toMatchObject({ code: 'EXPRESSION_MALFORMED' })
     await expect(searched({ where: 'true', count: 0 })).rejects.toMatchObject({ code: 'USAGE' })
   })
 })
 
 describe('a label', () => {
-  test('set a moment ago on another node is found, and no longer once it is removed', async () => {
+  test("is found soon after it is set on another node, and not after it is removed", async () => {
     const put = async (set: object, remove: readonly string[]): Promise<void> => {
       const headers = { 'content-type': 'application/json' }
       await fetchOf(daemon(17))('/labels', { method: 'PUT', headers, body: JSON.stringify({ set, remove }) })
@@ -251,7 +253,7 @@ describe('the command', () => {
     expect(find.stderr).toContain('8 did not answer')
   })
 
-  test('with --json --stream gives a line for each node, then the rest; with --json alone one document', async () => {
+  test("prints one line per node with --json --stream, and one document with --json", async () => {
     const lines = new Running('find', 'true', '-n', '30', '--json', '--stream')
     const whole = new Running('find', 'true', '-n', '30', '--json')
     expect([await lines.ended, await whole.ended]).toEqual([0, 0])
@@ -266,7 +268,7 @@ describe('the command', () => {
     expect(document.nodes.length).toBe(DAEMON_COUNT)
   })
 
-  test('says with --explain what it searched, whom it asked and why it ended', async () => {
+  test("shows the scope, queried nodes and stop reason with --explain", async () => {
     const find = new Running('find', 'Cores >= 1 && Os == "LINUX"', '-n', '30', '--explain')
     expect(await find.ended).toBe(0)
     const said = Object.fromEntries(find.stdout.split('\n').map((line) => [line.slice(0, 10).trim(), line.slice(10)]))
@@ -279,7 +281,7 @@ describe('the command', () => {
     expect(said['ended']).toContain('every node that may match was asked')
   })
 
-  test('ends at once with ctrl-c, keeps what it has shown, and so does the search', async () => {
+  test("cancels the search on ctrl-c and keeps its output", async () => {
     const data = await hangOnConnect(from(13, 20))
     const find = new Running('--data', data, 'find', 'true', '-n', '20', '--timeout', '60s')
     await until('nodes are shown', () => find.names.length === 12)

@@ -12,10 +12,10 @@ const DAEMONS_COUNT = 5
 const FLAPS_COUNT = 10
 const DOWN_MS = 5_000
 const UP_MS = 5_000
-/** What one daemon's memory varies by itself while it collects. */
+/** The normal variation in a daemon's memory due to garbage collection. */
 const GROWTH_BYTES_MAX = 40 * 1024 ** 2
 
-describe.skipIf(whyNot !== undefined)('a link that comes and goes', () => {
+describe.skipIf(whyNot !== undefined)("a flapping link", () => {
   let grid: InternetGrid
   beforeAll(async () => {
     grid = await InternetGrid.of(DAEMONS_COUNT)
@@ -41,7 +41,7 @@ describe.skipIf(whyNot !== undefined)('a link that comes and goes', () => {
 
     const connections = (): Promise<number[]> =>
       Promise.all(members.map(({ client }) => client.metric('roost_net_connections_count')))
-    // Both ends may have dialed at once; more than these two would be left over from times before.
+    // Both ends may have dialed at once. More than two connections would be a leak.
     await until('no connection is left over', async () =>
       (await connections()).every((count) => count <= 2 * (DAEMONS_COUNT - 1)),
     )

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { afterEach, describe, expect, test } from 'vitest'
 import { Machine, until } from '../../support/machine.ts'
 
-/** The whole path with real daemons on loopback, each a process of its own with its own key and data directory. */
+/** End-to-end tests with real daemons on loopback, each with its own process, key and data directory. */
 
 let machines: Machine[] = []
 afterEach(async () => {
@@ -16,7 +16,7 @@ function machine(settings: Readonly<Record<string, string>> = {}): Machine {
   return made
 }
 
-/** A grid of daemons that all know each other. */
+/** Starts a grid and waits until all its daemons know each other. */
 async function grid(
   count: number,
   firstConfig = '',
@@ -47,14 +47,14 @@ async function foundNames(here: Machine, where: string): Promise<string[]> {
   return nodes.map((node: any) => node.name).sort()
 }
 
-/** Labels a node, so that a job can be sent to it, and waits until the one that will ask finds it. */
+/** Labels a node so that a job can target it, and waits until the submitting node can find it. */
 async function paintRed(painted: { machine: Machine }, asking: { machine: Machine }): Promise<void> {
   await painted.machine.run('node', 'label', 'colour=red')
   await until('the label spread', async () => (await foundNames(asking.machine, 'colour == "red"')).length === 1)
 }
 
 describe('a grid', () => {
-  test('is joined with a ticket, searched by what machines are, and runs a job where the query says', async () => {
+  test("can be joined with a ticket and searched by attributes, and runs a job on a matching node", async () => {
     const [first, second, third] = await grid(3)
     expect(await foundNames(second!.machine, 'Cores >= 1 && Memory > 1MiB')).toEqual(['n1', 'n2', 'n3'])
     expect(await foundNames(second!.machine, 'Cores > 100000')).toEqual([])
@@ -81,7 +81,7 @@ describe('a grid', () => {
     expect(JSON.stringify(shown)).toContain(third!.id)
   })
 
-  test('notices a machine that dies, and runs what it ran on another one', async () => {
+  test("detects a dead machine and restarts its job on another", async () => {
     const [first, second, third] = await grid(3, 'plugins:\n  aem: { users: false, lease: 5s }\n')
     await paintRed(third!, first!)
     const file = join(first!.machine.home, 'job.yaml')
@@ -90,7 +90,7 @@ describe('a grid', () => {
     await until('it runs', async () => (await first!.machine.ask(`/aem/jobs/${id}`)).state === 'running')
 
     await third!.machine.kill(third!.daemon)
-    await until('the others call it dead', async () => (await aliveNames(first!.machine)).join() === 'n1,n2')
+    await until('the others mark it dead', async () => (await aliveNames(first!.machine)).join() === 'n1,n2')
     expect(await foundNames(first!.machine, 'true')).toEqual(['n1', 'n2'])
     const job = async (): Promise<any> => first!.machine.ask(`/aem/jobs/${id}`)
     await until('the job waits for another', async () => (await job()).state === 'queued', 60_000)
@@ -100,7 +100,7 @@ describe('a grid', () => {
     expect((await job()).units[0]).toMatchObject({ node: second!.id, attempt: 2 })
   })
 
-  test('a unit and its exit code outlive kill -9 of its daemon', async () => {
+  test("a unit and its exit code survive kill -9 of its daemon", async () => {
     const [first, second] = await grid(2)
     await paintRed(second!, first!)
     const gate = join(first!.machine.home, 'gate')
@@ -121,7 +121,7 @@ describe('a grid', () => {
     expect(await run).toMatchObject({ status: 5, stdout: 'begun\nended\n' })
   })
 
-  test('a unit that ends while its daemon is down has its exit code told afterwards', async () => {
+  test("reports the exit code of a unit that ended while its daemon was down", async () => {
     const [first, second] = await grid(2)
     await paintRed(second!, first!)
     const gate = join(first!.machine.home, 'gate')
@@ -143,7 +143,7 @@ describe('a grid', () => {
     expect((await run).status).toBe(9)
   })
 
-  test('the submitter’s daemon restarts and the job ends as if nothing had been', async () => {
+  test("a job is unaffected by a restart of its submit node", async () => {
     const [first, second] = await grid(2)
     await paintRed(second!, first!)
     const file = join(first!.machine.home, 'job.yaml')
@@ -160,7 +160,7 @@ describe('a grid', () => {
     expect((await first!.machine.run('wait', id)).status).toBe(3)
   })
 
-  test('a node comes back with no help from the node that it first joined', async () => {
+  test("a node reconnects without the node that invited it", async () => {
     const [first, second, third] = await grid(3)
     await first!.machine.kill(first!.daemon)
     await second!.machine.kill(second!.daemon)
@@ -173,7 +173,7 @@ describe('a grid', () => {
     expect(await foundNames(second!.machine, 'true')).toEqual(['n2', 'n3'])
   })
 
-  test('who leaves is gone at once, and is no member any more', async () => {
+  test("a node that leaves disappears immediately and loses its membership", async () => {
     const [first, second] = await grid(2)
     expect((await second!.machine.run('leave')).status).toBe(0)
     await until('it left', async () =>
@@ -185,7 +185,7 @@ describe('a grid', () => {
 })
 
 describe('tickets', () => {
-  test('one that was used, expired, is of another grid or was mistyped says which, and changes nothing', async () => {
+  test("a used, expired, foreign or mistyped ticket gives a specific error and changes nothing", async () => {
     const first = machine()
     await first.up()
     const { ticket } = await first.json('invite')
@@ -217,14 +217,14 @@ describe('tickets', () => {
   })
 })
 
-describe('bad circumstances are one clear line and a hint', () => {
+describe("start-up failures print one error line and a hint", () => {
   test('a second daemon on one data directory', async () => {
     const here = machine()
     await here.up()
     expect(await here.run('up')).toMatchObject({ status: 7, stderr: expect.stringContaining('DAEMON_RUNNING') })
   })
 
-  test('a taken port', async () => {
+  test("a port that is in use", async () => {
     const here = machine()
     await here.up()
     const address = (await here.json('status')).addresses[0] as string
@@ -233,7 +233,7 @@ describe('bad circumstances are one clear line and a hint', () => {
     expect(await other.run('up')).toMatchObject({ status: 7, stderr: expect.stringContaining('PORT_TAKEN') })
   })
 
-  test('a data directory that cannot be made', async () => {
+  test("a data directory that cannot be created", async () => {
     const here = machine()
     writeFileSync(join(here.home, 'file'), '')
     expect(await here.run('up', '--data', join(here.home, 'file', 'data'))).toMatchObject({

@@ -7,7 +7,7 @@ import { Intake } from '../../../node/daemon/intake.ts'
 let intake: Intake
 let server: Server
 let url: string
-/** Answers what waits. */
+/** Completes the pending requests. */
 let answers: (() => void)[]
 
 beforeEach(async () => {
@@ -26,7 +26,7 @@ async function asked(count: number): Promise<void> {
   await expect.poll(() => answers.length).toBe(count)
 }
 
-test('what was taken before is answered, and then nothing is under way', async () => {
+test("completes accepted requests and then becomes idle", async () => {
   const reply = fetch(`${url}/aem/jobs`, { method: 'POST' })
   await asked(1)
   intake.close()
@@ -40,7 +40,7 @@ test('what was taken before is answered, and then nothing is under way', async (
   expect(intake.inFlightCount).toBe(0)
 })
 
-test('what is new is refused with certainty, but for reading and ending', async () => {
+test("rejects new requests with a definite error, except reads and shutdown", async () => {
   intake.close()
   const refused = await fetch(`${url}/aem/jobs`, { method: 'POST' })
   expect(refused.status).toBe(503)
@@ -51,7 +51,7 @@ test('what is new is refused with certainty, but for reading and ending', async 
   for (const reply of replies) expect((await reply).status).toBe(200)
 })
 
-test('who is refused hears so once all that it says has come: before, it may be writing to a closed connection', async () => {
+test("consumes a rejected request's body before responding", async () => {
   intake.close()
   const request = httpRequest(`${url}/aem/jobs`, { method: 'POST' })
   let response: IncomingMessage | undefined
@@ -71,7 +71,7 @@ test('who is refused hears so once all that it says has come: before, it may be 
   expect(JSON.parse(await text(response!))).toMatchObject({ error: { code: 'NODE_LEAVING' } })
 })
 
-test('who follows something is not waited for, and a request that hangs only so long', async () => {
+test("does not wait for follow streams, and times out on a hung request", async () => {
   const following = fetch(`${url}/aem/jobs/1/events?from=1&follow=true`)
   await asked(1)
   await intake.idle(60_000)
@@ -83,7 +83,7 @@ test('who follows something is not waited for, and a request that hangs only so 
   await Promise.all([following, hanging])
 })
 
-test('a client that goes away is under way no more', async () => {
+test("stops counting a request when its client disconnects", async () => {
   const gone = new AbortController()
   const reply = fetch(`${url}/find`, { method: 'POST', signal: gone.signal })
   await asked(1)

@@ -6,7 +6,7 @@ import { connect } from '../../../client.ts'
 import { Machine, until } from '../../support/machine.ts'
 import { gridOf, type Member } from '../../support/machines.ts'
 
-/** Jobs that three real daemons keep, and what becomes of them when the one that they were submitted at dies. */
+/** Tests the failover of jobs that are replicated on three real daemons when their submit node dies. */
 
 let machines: Machine[]
 let members: Member[]
@@ -25,14 +25,14 @@ afterEach(async () => {
 
 const kill = ({ machine, daemon }: Member): Promise<void> => machine.kill(daemon, 'SIGKILL')
 
-/** A job file of the first machine, submitted there. */
+/** Submits a job file on the first machine. */
 async function submit(text: string, files: Readonly<Record<string, string>> = {}): Promise<string> {
   const { machine } = members[0]!
   for (const [name, content] of Object.entries(files)) writeFileSync(join(machine.home, name), content)
   return (await machine.json('submit', fileOf(text))).id
 }
 
-test('a job runs on to its end, and is watched all the way, also at who takes it over, when the node that it was submitted at is killed', async () => {
+test("a job completes and can be watched from every node after its submit node is killed", async () => {
   const [first, , , watching] = members as [Member, Member, Member, Member]
   const id = await submit('run: sleep 6; exit 3\nwhere: worker == "n2"\n')
   const watched = Promise.all(members.slice(1).map(({ machine }) => machine.run('wait', id)))
@@ -43,7 +43,7 @@ test('a job runs on to its end, and is watched all the way, also at who takes it
   expect(job).toMatchObject({ state: 'failed', exitCode: 3, units: [{ attempt: 1, state: 'exited' }] })
 })
 
-test('a job that waits is started by who takes over, with the files that it came with; the home then takes new ones when it is back', async () => {
+test("the new controller starts a queued job with its input files, and the submit node accepts jobs again after a restart", async () => {
   const [first, second, , fourth] = members as [Member, Member, Member, Member]
   await kill(fourth)
   await until('it is gone', async () => (await first.machine.ask('/status')).nodes.alive === 3)
@@ -54,11 +54,11 @@ test('a job that waits is started by who takes over, with the files that it came
   fourth.daemon = await fourth.machine.up()
   await until('it is done', async () => (await stateOf(second, id)) === 'done', 60_000)
   first.daemon = await first.machine.up()
-  await until('the home knows how it ended', async () => (await stateOf(first, id)) === 'done')
+  await until('the submit node knows the result', async () => (await stateOf(first, id)) === 'done')
   expect((await first.machine.run('run', '--', 'true')).status).toBe(0)
 })
 
-test('a grid that loses its power has its jobs when most of it is back', async () => {
+test("jobs survive a power failure once a majority is back", async () => {
   for (const { machine } of members)
     machine.env['ROOST_PORT'] = /\/tcp\/(\d+)/.exec((await machine.ask('/status')).addresses[0])![1]
   const id = await submit('run: exit 4\nwhere: worker == "nobody"\n')
@@ -68,7 +68,7 @@ test('a grid that loses its power has its jobs when most of it is back', async (
   await until('it is there', async () => (await stateOf(others[0]!, id)) === 'queued', 60_000)
 })
 
-test('a node that kept its jobs alone takes them onto a board when it is told to keep copies', async () => {
+test("a node replicates its existing jobs when copies is increased", async () => {
   const [first, , , watching] = members as [Member, Member, Member, Member]
   first.machine.configure('plugins:\n  aem: { users: false, copies: 1 }\n')
   await first.machine.kill(first.daemon, 'SIGTERM')
@@ -77,12 +77,12 @@ test('a node that kept its jobs alone takes them onto a board when it is told to
   first.machine.configure('plugins:\n  aem: { users: false, copies: 3 }\n')
   await first.machine.kill(first.daemon, 'SIGTERM')
   first.daemon = await first.machine.up()
-  await until('three have it', async () => (await first.machine.ask(`/aem/jobs/${id}`)).copies === 3)
+  await until('the job has three replicas', async () => (await first.machine.ask(`/aem/jobs/${id}`)).copies === 3)
   await kill(first)
   await until('others have it', async () => (await stateOf(watching, id)) === 'queued')
 })
 
-test('a job of a small grid is kept by three when there are three, with its files, and goes on without the node it was submitted at', async () => {
+test("a job and its files are replicated once the grid grows to three nodes, and survive the submit node", async () => {
   const [first, second, third, fourth] = members as [Member, Member, Member, Member]
   for (const member of [third, fourth]) await kill(member)
   await until('two are left', async () => (await first.machine.ask('/status')).nodes.alive === 2)
@@ -97,13 +97,13 @@ test('a job of a small grid is kept by three when there are three, with its file
   const id = submitted.stdout.trim()
   expect((await first.machine.ask(`/aem/jobs/${id}`)).copies).toBe(1)
   third.daemon = await third.machine.up()
-  await until('three keep it', async () => (await second.machine.ask(`/aem/jobs/${id}`)).copies === 3)
+  await until('the job has three replicas', async () => (await second.machine.ask(`/aem/jobs/${id}`)).copies === 3)
   await kill(first)
   fourth.daemon = await fourth.machine.up()
   await until('it is done', async () => (await stateOf(second, id)) === 'done', 60_000)
 })
 
-test('a job after which a thousand have ended is read and waited for as before, also without the node it was submitted at', async () => {
+test("an archived job can still be read and waited for, even without its submit node", async () => {
   const [first, second, , fourth] = members as [Member, Member, Member, Member]
   const array = await submit('run: echo element $ROOST_ARRAY_INDEX\narray: 3-4\nwhere: worker == "n2"\n')
   const keyed = (script: string) =>
@@ -144,7 +144,7 @@ function fileOf(text: string): string {
   return file
 }
 
-/** Undefined while nobody who controls it answers. */
+/** Returns a job's state, or undefined while no controller answers. */
 async function stateOf({ machine }: Member, id: string): Promise<string | undefined> {
   return (await machine.ask(`/aem/jobs/${id}`).catch(() => undefined))?.state
 }

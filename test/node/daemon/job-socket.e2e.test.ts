@@ -5,7 +5,7 @@ import { gridOf, type Member } from '../../support/machines.ts'
 import { Machine, until } from '../../support/machine.ts'
 import { askRaw, socketOf, type Answer } from '../../support/raw-http.ts'
 
-/** What jobs say to their daemon through the socket of their unit. */
+/** Tests the API that jobs reach through their unit's socket. */
 
 const machines: Machine[] = []
 let grid: Member[]
@@ -23,7 +23,7 @@ async function publishers(asking: Member, name: string): Promise<any[]> {
   return status === 404 ? [] : body.applications
 }
 
-/** A job on the red machine that says where its socket is, and runs until it is told to end. */
+/** Starts a job on the red machine that reports its socket path and runs until the test releases it. */
 async function startJob(script: string): Promise<{ id: string; socketPath: string; end: () => Promise<void> }> {
   const [first] = grid as [Member]
   const dir = join(first.machine.home, `job-${Math.floor(performance.now())}`)
@@ -51,7 +51,7 @@ function ask(socketPath: string, method: string, path: string, body?: unknown): 
 }
 
 describe('a job', () => {
-  test('publishes with a command of its own, is found from elsewhere, and with its end that ends', async () => {
+  test("publishes an application that other nodes find until the job ends", async () => {
     const [first, second] = grid as [Member, Member]
     const roost = join(import.meta.dirname, '../../../roost')
     const job = await startJob(
@@ -73,13 +73,13 @@ describe('a job', () => {
     await until('it is gone', async () => (await publishers(first, 'talk')).length === 0)
   })
 
-  test('removes what is its own and nothing else, and is denied every other route', async () => {
+  test("can remove only its own publications, and is denied all other routes", async () => {
     const [first, second] = grid as [Member, Member]
     await second.machine.run('app', 'publish', 'service', '--port', '80')
     const { socketPath, end } = await startJob('true')
     const mine = { name: 'mine', endpoints: ['tcp://127.0.0.1:1'] }
     expect(await ask(socketPath, 'POST', '/applications', mine)).toMatchObject({ status: 200 })
-    // Its own are meant where it does not say whose.
+    // Without an owner, a job resolves its own publications.
     expect((await ask(socketPath, 'GET', '/applications/service')).status).toBe(404)
     expect((await ask(socketPath, 'GET', '/applications/service?owner=any')).body.applications).toHaveLength(1)
     expect(await ask(socketPath, 'DELETE', '/applications/service')).toMatchObject({
@@ -109,7 +109,7 @@ describe('a job', () => {
     await second.machine.run('app', 'rm', 'service')
   })
 
-  test('waits for an event that its owner sends from elsewhere, and answers with one', async () => {
+  test("waits for an event from its owner on another node, and replies with one", async () => {
     const [first] = grid as [Member]
     const { id, socketPath, end } = await startJob('true')
     const waiting = ask(socketPath, 'GET', '/aem/events?name=go,stop&count=1')
@@ -125,7 +125,7 @@ describe('a job', () => {
     expect(stdout).toMatch(/sent +gone by unit 0: far/)
   })
 
-  test('publishes no more than its share', async () => {
+  test("cannot exceed its publication limit", async () => {
     const { socketPath, end } = await startJob('true')
     const statuses: number[] = []
     for (let index = 0; index < 17; index++)
@@ -136,7 +136,7 @@ describe('a job', () => {
     await end()
   })
 
-  test('keeps its socket and what it published when its daemon is killed and comes back', async () => {
+  test("keeps its socket and publications when its daemon is killed and restarted", async () => {
     const [first, second] = grid as [Member, Member]
     const { socketPath, end } = await startJob('true')
     const record = { name: 'steady', endpoints: ['tcp://127.0.0.1:1'], ttlMs: 3_600_000 }
@@ -149,7 +149,7 @@ describe('a job', () => {
     await until('it is gone', async () => (await publishers(first, 'steady')).length === 0)
   })
 
-  test('that ended while its daemon was down has what it published taken back', async () => {
+  test("loses its publications if it ended while its daemon was down", async () => {
     const [first, second] = grid as [Member, Member]
     const { socketPath, end } = await startJob('true')
     const long = { name: 'forgotten', endpoints: ['tcp://127.0.0.1:1'], ttlMs: 3_600_000 }
@@ -164,7 +164,7 @@ describe('a job', () => {
   })
 })
 
-test('a socket has a path that fits, however long that of the data directory is', async () => {
+test("the socket path fits the system limit even with a long data directory path", async () => {
   const machine = new Machine()
   machines.push(machine)
   const long = join(machine.home, 'd'.repeat(60))

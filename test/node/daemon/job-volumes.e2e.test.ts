@@ -9,7 +9,7 @@ import { where } from '../../../xfs/commands/list.ts'
 import { LiveGrid } from '../../support/live-grid.ts'
 import { until } from '../../support/machine.ts'
 
-/** Jobs and files are two plugins that do not know each other: here they meet, on real daemons. */
+/** Tests the job and file plugins together on real daemons. */
 
 const home = mkdtempSync(join(tmpdir(), 'roost-jobs-files-'))
 let grid: LiveGrid
@@ -24,7 +24,7 @@ afterAll(async () => {
   await grid.end()
 })
 
-test('units read files of a volume on whichever node, and what they make appears there whole, or the job says why not', async () => {
+test("units read volume files on any node, and their output is published completely or the job reports why", async () => {
   const stage = { from: { data: 'home:/' }, out: ['*.txt', 'more/*'], to: 'home:/results/{unit}' }
   const raw = {
     run: 'wc -w <data/words.txt >count.txt && mkdir more && cp data/words.txt more/copy.txt',
@@ -50,7 +50,7 @@ test('units read files of a volume on whichever node, and what they make appears
   expect(again.reason).toContain('home:/results/0: /results/0: file exists')
 })
 
-test('input is copied to the node at which its job waits, where the volume allows a spare copy', async () => {
+test("input is prefetched to the node where the job is queued if the volume allows a spare copy", async () => {
   await grid.command(1, (context) => makeVolume(context, 'spare', { copies: 1, spare: 1 }))
   await grid.command(1, (context) => put(context, [join(home, 'words.txt')], 'spare:/', {}))
   const stores = async (): Promise<string[]> =>

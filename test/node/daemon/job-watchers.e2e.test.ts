@@ -5,7 +5,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { gridOf, type Member } from '../../support/machines.ts'
 import { Machine, until, type Outcome } from '../../support/machine.ts'
 
-/** Who follows a job from another machine sees exactly its log, whatever becomes of the daemons meanwhile. */
+/** A watcher on another machine must see exactly the job's log, whatever happens to the daemons. */
 
 const machines: Machine[] = []
 let grid: Member[]
@@ -22,7 +22,7 @@ interface Watching {
   readonly outcome: Promise<Outcome>
 }
 
-/** `roost events -f` on a machine, as it goes. */
+/** Runs `roost events -f` on a machine and collects its output. */
 function watch({ machine }: Member, id: string): Watching {
   const numbers: number[] = []
   let rest = ''
@@ -36,7 +36,7 @@ function watch({ machine }: Member, id: string): Watching {
   return { numbers, outcome: machine.runWith({ onSpawn }, '--json', 'events', '-f', id) }
 }
 
-/** A job on the first machine that ends when a file is there, watched from the second. */
+/** Starts a job on the first machine that runs until a file exists, and watches it from the second. */
 async function begin(): Promise<{ id: string; watching: Watching; end(): void; log(): Promise<unknown[]> }> {
   const [first, second] = grid as [Member, Member]
   const gate = join(first.machine.home, `gate-${Math.random()}`)
@@ -66,7 +66,7 @@ async function expectWhole(watching: Watching, log: () => Promise<unknown[]>): P
   expect(seen.at(-1)).toMatchObject({ type: 'ended', state: 'done' })
 }
 
-test('a controller that stands still and goes on, or is killed and comes back, is followed to the end', async () => {
+test("a watcher follows a job to its end while the controller is paused or restarted", async () => {
   const [first] = grid as [Member]
   const { watching, end, log } = await begin()
   first.daemon.kill('SIGSTOP')
@@ -83,7 +83,7 @@ test('a controller that stands still and goes on, or is killed and comes back, i
   await expectWhole(other.watching, other.log)
 })
 
-test('a watcher whose own daemon is killed and comes back goes on where it was', async () => {
+test("a watcher resumes where it left off after its own daemon is killed and restarted", async () => {
   const [, second] = grid as [Member, Member]
   const { watching, end, log } = await begin()
   await second.machine.kill(second.daemon)

@@ -8,7 +8,7 @@ import { openDataDirectory, type DataDirectory } from '../../../node/data/index.
 import type { Log } from '../../../overlay/contract/index.ts'
 import { Machine, until } from '../../support/machine.ts'
 
-describe('a plan', () => {
+describe("a maintenance plan", () => {
   const log: Log = { debug() {}, info() {}, warn() {}, error() {} }
   const clock = { wallMs: 0 }
   let path: string
@@ -29,7 +29,7 @@ describe('a plan', () => {
     return plan
   }
 
-  test('is on from its time until its end, and tells everybody why', async () => {
+  test("is active during its window and advertises the reason", async () => {
     const plan = await loaded()
     await plan.add({ atMs: 2_000, forMs: 500, reason: 'new disks' })
     expect([plan.isOn, plan.attributes()]).toEqual([false, {}])
@@ -39,15 +39,15 @@ describe('a plan', () => {
     expect([plan.isOn, plan.windows()]).toEqual([false, []])
   })
 
-  test('is the same after a restart', async () => {
+  test("survives a restart", async () => {
     await (await loaded()).add({ reason: 'new disks' })
     expect((await loaded()).windows()).toEqual([{ fromMs: 1_000, reason: 'new disks' }])
   })
 
-  test('a drain takes the place of the one that is on; its end leaves what is planned, and a second end takes that back', async () => {
+  test("a drain replaces the active window, ending it keeps the schedule, and ending again clears it", async () => {
     const plan = await loaded()
     const planned = { fromMs: 9_000, untilMs: 9_100, reason: 'power cut' }
-    // Asked for at the same time, none is lost.
+    // Concurrent requests must all be applied.
     await Promise.all([plan.add({ reason: 'dust' }), plan.add({ atMs: 9_000, forMs: 100, reason: 'power cut' })])
     clock.wallMs = 1_500
     await plan.add({ forMs: 10, reason: 'new disks' })
@@ -58,7 +58,7 @@ describe('a plan', () => {
     expect(plan.windows()).toEqual([])
   })
 
-  test('what is past, and what is too much, is refused and changes nothing', async () => {
+  test("rejects past times and too many windows without changing anything", async () => {
     const plan = await loaded()
     await expect(plan.add({ atMs: 999, reason: 'x' })).rejects.toMatchObject({ code: 'USAGE' })
     for (let count = 0; count < 100; count++) await plan.add({ atMs: 2_000 + count, reason: 'x' })
@@ -67,13 +67,13 @@ describe('a plan', () => {
   })
 })
 
-describe('a node of a grid', () => {
+describe("a drained node", () => {
   const machines: Machine[] = []
   afterEach(async () => {
     await Promise.all(machines.splice(0).map((machine) => machine.end()))
   })
 
-  test('that drains has jobs go elsewhere, also after a restart, until it is undrained', async () => {
+  test("gets no jobs, even after a restart, until it is undrained", async () => {
     const first = new Machine({ ROOST_NAME: 'first' })
     const second = new Machine({ ROOST_NAME: 'second' })
     machines.push(first, second)

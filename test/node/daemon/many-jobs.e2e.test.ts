@@ -3,13 +3,13 @@ import { TOPICS_COUNT } from '../../../node/net/pubsub/topics.ts'
 import { runWatchedJobs } from '../../support/watched-jobs.ts'
 import { SEED } from '../../support/seed.ts'
 
-/** On two free cores 100 jobs, each with three watchers, take about a minute; `scripts/jobs-thousand.ts` runs more of them. */
+/** 100 jobs with three watchers each take about a minute on two idle cores. `scripts/jobs-thousand.ts` runs more. */
 const JOB_COUNT = Number(process.env['ROOST_TEST_JOBS'] ?? 40)
 const DAEMON_COUNT = 5
 const USER_COUNT = 4
 const LIMIT_MS = 800_000
 
-test('many jobs of several users are watched from the start, late, and over connections that break: nothing is lost or doubled', async () => {
+test("early, late and interrupted watchers of many users' jobs see every event exactly once", async () => {
   const seed = SEED
   console.info(`replay: node scripts/jobs-thousand.ts ${DAEMON_COUNT} ${JOB_COUNT} ${USER_COUNT} ${seed}`)
   const options = { daemonCount: DAEMON_COUNT, userCount: USER_COUNT, jobCount: JOB_COUNT, seed, limitMs: LIMIT_MS }

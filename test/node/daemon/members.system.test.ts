@@ -6,7 +6,7 @@ import { findIsolation } from '../../../aem/execution/isolation/index.ts'
 import { Machine, until } from '../../support/machine.ts'
 import { makeMinimalRoot } from '../../aem/execution/minimal-root.ts'
 
-/** What a member's units are on the machine of another member whose daemon is root, with and without a container. */
+/** Tests how units run on another member's machine whose daemon is root, with and without a container. */
 
 const place = mkdtempSync(join(tmpdir(), 'roost-members-'))
 const { containersProblem } = await findIsolation(place)
@@ -23,14 +23,14 @@ describe.runIf(isPossible)("on another member's machine", () => {
     there.configure(`plugins:\n  aem: { images: ${place} }\n`)
     await here.up()
     await there.up('--join', (await here.json('invite')).ticket)
-    await until('both know both', async () => (await there.ask('/status')).nodes.alive === 2)
+    await until('both nodes know each other', async () => (await there.ask('/status')).nodes.alive === 2)
   })
   afterAll(async () => {
     await Promise.all([here.end(), there.end()])
     rmSync(place, { recursive: true, force: true })
   })
 
-  test('a unit is not root, and the owner of the machine is', async () => {
+  test("only the machine owner's units run as root", async () => {
     expect(await run(here, 'id -u')).toMatchObject({ status: 0, stdout: '1900000000\n' })
     expect(await run(there, 'id -u')).toMatchObject({ status: 0, stdout: '0\n' })
     expect((await here.json('node', 'show', 'there')).attributes).toMatchObject({
@@ -40,12 +40,12 @@ describe.runIf(isPossible)("on another member's machine", () => {
     })
   })
 
-  test('a unit runs in a container of that machine, and only there', async () => {
+  test("a container job runs only on the machine that has its image", async () => {
     const told = await here.run('run', '--container', 'little', '--', 'cat', '/etc/os-release')
     expect(told).toMatchObject({ status: 0, stdout: 'little\n' })
   })
 
-  test('why tells which images there are instead of the one that is wanted', async () => {
+  test("why lists the available images if the requested one is missing", async () => {
     const file = join(here.home, 'job.yaml')
     writeFileSync(file, 'run: "true"\ncontainer: large\n')
     const { stdout } = await here.run('why', file, '--all')

@@ -16,7 +16,7 @@ import { DaemonClient } from '../../support/daemon.ts'
 import { Machine, until } from '../../support/machine.ts'
 import { fateOf, frame, makeOutsider } from '../net/outsider.ts'
 
-/** What a real daemon tells and does for those who are not of its grid: to let them join, and nothing else. */
+/** Checks that a real daemon lets non-members join and do nothing else. */
 
 let machine: Machine
 let other: Machine
@@ -46,22 +46,22 @@ async function dial(key?: Uint8Array): Promise<{ outsider: Libp2p; connection: C
   return { outsider, connection: await outsider.dial(multiaddr(address)) }
 }
 
-/** Everything that the daemon says it speaks. */
+/** Returns the protocols that the daemon advertises. */
 async function protocolsOf(outsider: Libp2p): Promise<string[]> {
   const id = multiaddr(address)
     .getComponents()
     .find(({ name }) => name === 'p2p')!.value!
   let protocols: string[] = []
-  await until('identify told the protocols', async () => {
+  await until('identify has reported the protocols', async () => {
     const known = (await outsider.peerStore.all()).find((peer) => peer.id.toString() === id)
     protocols = known?.protocols ?? []
-    // Identify itself is noted as soon as its stream is open, before it has told anything.
+    // Identify itself is recorded as soon as its stream opens, before it has reported anything.
     return protocols.some((protocol) => protocol.startsWith('/roost/'))
   })
   return protocols.toSorted()
 }
 
-/** What the daemon says to these credentials, shown by who holds this key. */
+/** Presents these credentials with this key and returns the daemon's response. */
 async function refusalOf(certificate: Uint8Array, key?: Uint8Array): Promise<unknown> {
   const { connection } = await dial(key)
   const exchange = new Exchange(await connection.newStream('/roost/admission/1'), {
@@ -85,8 +85,8 @@ const OPEN = [
   '/roost/join/1',
 ]
 
-describe('an outsider', () => {
-  test('finds just the protocols that are known here to be open or closed', async () => {
+describe("a non-member", () => {
+  test("sees only protocols that this test classifies as open or restricted", async () => {
     const { outsider } = await dial()
     const closed = (await protocolsOf(outsider)).filter((protocol) => !OPEN.includes(protocol))
     expect(closed).toEqual(
@@ -107,7 +107,7 @@ describe('an outsider', () => {
     )
   })
 
-  test('gets not one byte on any closed protocol, whatever it sends, and the daemon goes on', async () => {
+  test("gets no data from any restricted protocol, and the daemon keeps running", async () => {
     const { outsider } = await dial()
     const closed = (await protocolsOf(outsider)).filter((protocol) => !OPEN.includes(protocol))
     const fates = closed.map(async (protocol) => {
@@ -126,7 +126,7 @@ describe('an outsider', () => {
     expect(await Promise.all(fates)).toEqual(closed.map(() => 0))
   })
 
-  test('is not in the tables of kad-dht and gossipsub, and is asked nothing by them', async () => {
+  test("is neither tracked nor queried by kad-dht and gossipsub", async () => {
     const before = await daemon.metric('roost_net_dht_table_peers_count')
     const { outsider, connection } = await dial()
     const asked: string[] = []
@@ -144,7 +144,7 @@ describe('an outsider', () => {
     expect(await daemon.names('alive')).toHaveLength(1)
   })
 
-  test('that sends random bytes to what is open is refused, and nothing is left of it', async () => {
+  test("that sends random bytes to open protocols is rejected and leaves no state", async () => {
     await fc.assert(
       fc.asyncProperty(
         fc.constantFrom(...OPEN),
@@ -165,7 +165,7 @@ describe('an outsider', () => {
     )
   })
 
-  test('is told by the join protocol what is wrong, whatever it asks', async () => {
+  test("gets a typed error for any invalid join request", async () => {
     for (const asked of [
       null,
       {},
@@ -190,11 +190,11 @@ describe('a certificate', () => {
   const own = (of: Machine, name = 'node.crt'): Uint8Array =>
     Uint8Array.from(readFileSync(join(of.dataDir, 'vo', name)))
 
-  test('copied from a member is CREDENTIAL_INVALID in the hands of another key', async () => {
+  test("copied from a member is CREDENTIAL_INVALID with another key", async () => {
     expect(await refusalOf(own(machine))).toBe('CREDENTIAL_INVALID')
   })
 
-  test('of another grid is CREDENTIAL_INVALID, its key its own', async () => {
+  test("from another grid is CREDENTIAL_INVALID even with the matching key", async () => {
     const key = loadKey(join(other.dataDir, 'node.key'))!
     expect(await refusalOf(own(other), rawPrivateKey(key))).toBe('CREDENTIAL_INVALID')
   })
@@ -205,7 +205,7 @@ describe('a certificate', () => {
     expect(await refusalOf(own(machine, 'authority.crt'), rawPrivateKey(authorityKey))).toBe('CREDENTIAL_INVALID')
   })
 
-  test('that has expired is CREDENTIAL_EXPIRED, one of the future CREDENTIAL_INVALID, and one of now is admitted', async () => {
+  test("is CREDENTIAL_EXPIRED after its validity, CREDENTIAL_INVALID before it, and admitted during it", async () => {
     const authorityKey = loadKey(join(machine.dataDir, 'vo', 'authority.key'))!
     const authority = new Authority(authorityKey, readAuthority(own(machine, 'authority.crt'), Date.now()))
     const key = generateKey()
@@ -218,7 +218,7 @@ describe('a certificate', () => {
     expect(await refusalOf(await at(Date.now()), raw)).toBe('admitted')
   })
 
-  test('by an authority that somebody made with the same name is CREDENTIAL_INVALID', async () => {
+  test("from another authority with the same name is CREDENTIAL_INVALID", async () => {
     const { grid } = await daemon.status()
     const authority = await createAuthority(generateKey(), { name: grid.name, wallMs: Date.now() })
     const key = generateKey()
@@ -226,7 +226,7 @@ describe('a certificate', () => {
     expect(await refusalOf(forged, rawPrivateKey(key))).toBe('CREDENTIAL_INVALID')
   })
 
-  test('that is no certificate is refused', async () => {
+  test("that cannot be parsed is rejected", async () => {
     for (const bytes of [
       new Uint8Array(),
       new Uint8Array(100),

@@ -5,7 +5,7 @@ import { partition } from '../../support/partition.ts'
 const whyNot = whyNoNamespaces()
 if (whyNot !== undefined) console.warn(`skipped: ${whyNot}`)
 
-/** `node scripts/partition.ts` does the same with ten daemons in each half. */
+/** `node scripts/partition.ts` runs this scenario with 10 daemons on each side. */
 test.skipIf(whyNot !== undefined)(
   'halves that are cut from each other go on as far as each can, and are one grid again after healing',
   { timeout: 400_000 },

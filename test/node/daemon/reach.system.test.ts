@@ -5,8 +5,8 @@ import { Machine, until } from '../../support/machine.ts'
 import { TestInternet, whyNoNamespaces, type TestHost } from '../../support/namespaces.ts'
 
 /**
- * Four daemons on two networks: two at public addresses, and two each behind a NAT of its own, which can reach each other over a
- * relay alone. One story, since making it takes longer than all of its steps.
+ * Four daemons: two with public addresses, and two behind separate NATs that can reach each other only through a relay.
+ * It is a single scenario because the setup takes longer than all its steps.
  */
 
 const whyNot = whyNoNamespaces()
@@ -32,7 +32,7 @@ describe.skipIf(whyNot !== undefined)('nodes behind NAT', () => {
     internet.end()
   })
 
-  test('are full members over relays, which may go', { timeout: 120_000 }, async () => {
+  test("are full members through relays and survive the loss of a relay", { timeout: 120_000 }, async () => {
     const [alpha, beta] = [named('alpha', internet.publicHost()), named('beta', internet.publicHost())]
     const [homeHost, hutHost] = [internet.hiddenHost(), internet.hiddenHost()]
     const [home, hut] = [named('home', homeHost), named('hut', hutHost)]
@@ -41,7 +41,7 @@ describe.skipIf(whyNot !== undefined)('nodes behind NAT', () => {
     const daemons = await Promise.all([beta, home, hut].map((here, index) => here.up('--join', tickets[index])))
     const reached = await check(alpha)
     expect(reached.state).toBe('reachable')
-    // Both versions of IP, and neither loopback nor link-local addresses.
+    // Expect IPv4 and IPv6, but no loopback or link-local addresses.
     expect(reached.addresses.map((address: string) => address.split('/').slice(1, 3).join(' '))).toEqual([
       expect.stringMatching(/^ip4 192\.0\.2\./),
       expect.stringMatching(/^ip6 2001:db8::/),
@@ -68,7 +68,7 @@ describe.skipIf(whyNot !== undefined)('nodes behind NAT', () => {
     const tunnel = new Promise<ChildProcess>(
       (resolve) => void hut.runWith({ onSpawn: resolve }, 'app', 'connect', 'web', '9000'),
     )
-    await until('the tunnel carries', async () => {
+    await until('the tunnel works', async () => {
       const asked = inside(hutHost, "fetch('http://127.0.0.1:9000').then((r) => r.text()).then(console.log, () => {})")
       return (await text(asked.stdout!)).trim() === 'served at home'
     })
@@ -82,14 +82,14 @@ describe.skipIf(whyNot !== undefined)('nodes behind NAT', () => {
     })
 
     await alpha.kill(alphaDaemon)
-    await until('nobody is left', async () => (await check(home)).state === 'cut-off')
+    await until('no peer is left', async () => (await check(home)).state === 'cut-off')
     const cutOff = await home.run('net', 'check')
     expect(cutOff.status).toBe(5)
     expect(cutOff.stdout).toContain('no other node is connected')
   })
 })
 
-/** A script of Node.js on a host of the test. */
+/** Runs a Node.js script on a test host. */
 function inside({ through: [program, ...args] }: TestHost, script: string): ChildProcess {
   return spawn(program!, [...args, process.execPath, '-e', script], { stdio: ['ignore', 'pipe', 'ignore'] })
 }

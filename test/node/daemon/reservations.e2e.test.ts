@@ -8,7 +8,7 @@ afterEach(async () => {
   await Promise.all(machines.splice(0).map((machine) => machine.end()))
 })
 
-/** A machine that gives two cores to jobs. */
+/** Creates a machine that offers two cores to jobs. */
 function machineOfTwo(name: string): Machine {
   const machine = new Machine({ ROOST_NAME: name })
   machine.configure('plugins: { aem: { cores: 2 } }\n')
@@ -16,7 +16,7 @@ function machineOfTwo(name: string): Machine {
   return machine
 }
 
-test('two nodes are reserved: others wait, a conflict is told when it would work, a restart keeps it, and its own job starts in it', async () => {
+test("a reservation blocks other jobs, reports the next free time on conflict, survives a restart and runs its own job", async () => {
   const [first, second] = [machineOfTwo('first'), machineOfTwo('second')]
   await first.up()
   const daemon = await second.up('--join', (await first.json('invite')).ticket)

@@ -9,11 +9,11 @@ import { askRaw, socketOf } from '../../support/raw-http.ts'
 const machines: Machine[] = []
 afterEach(() => Promise.all(machines.map((machine) => machine.end())))
 
-test('a running job grows by its owner and shrinks by its own program, also when the node that controls it is killed', async () => {
+test("a job is grown by its owner and shrunk by its own program, even after its controller is killed", async () => {
   const [first, second] = (await gridOf(3, machines)) as [Member, Member, Member]
   const dir = join(first.machine.home, 'told')
   mkdirSync(dir)
-  // Each unit says again and again which others it knows of.
+  // Each unit repeatedly writes out its peer list.
   const tell = `cut -d' ' -f1 "$ROOST_PEERS" | xargs >${dir}/new$ROOST_INDEX && mv ${dir}/new$ROOST_INDEX ${dir}/peers$ROOST_INDEX`
   const run = `printf %s "$ROOST_SOCKET" >${dir}/socket$ROOST_INDEX; while [ ! -e ${dir}/gate ]; do ${tell}; sleep 0.2; done`
   writeFileSync(join(first.machine.home, 'job.json'), JSON.stringify({ name: 'worker', run }))

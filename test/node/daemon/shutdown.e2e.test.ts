@@ -6,7 +6,7 @@ import { describe, expect, onTestFinished, test } from 'vitest'
 import { DaemonClient } from '../../support/daemon.ts'
 import { Machine, until } from '../../support/machine.ts'
 
-/** How real daemons end, stand still and come back. */
+/** Tests how real daemons stop, pause and restart. */
 
 function machineOf(settings: Readonly<Record<string, string>> = {}): Machine {
   const machine = new Machine(settings)
@@ -14,8 +14,8 @@ function machineOf(settings: Readonly<Record<string, string>> = {}): Machine {
   return machine
 }
 
-describe('told to end', () => {
-  test.each(['SIGTERM', 'SIGINT', 'SIGHUP'] as const)('by %s it ends in order, with 0', async (signal) => {
+describe("shutdown", () => {
+  test.each(['SIGTERM', 'SIGINT', 'SIGHUP'] as const)("exits gracefully with status 0 on %s", async (signal) => {
     const machine = machineOf()
     const daemon = await machine.up()
     await machine.kill(daemon, signal)
@@ -37,7 +37,7 @@ describe('told to end', () => {
         'up',
       )
       expect(daemon?.signalCode).not.toBe('SIGKILL')
-      // Before it listens for signals, the system ends it.
+      // A signal kills the process outright if its handlers are not installed yet.
       expect([0, null, 130, 143]).toContain(status)
     }
     await machine.up()
@@ -72,27 +72,27 @@ async function inviteOf(machine: Machine): Promise<{ ticket: string; addresses: 
   return { ticket, addresses: (await machine.json('status')).addresses }
 }
 
-/** Takes connections and says nothing. */
+/** Accepts connections and never responds. */
 function listenSilently(port: number): Promise<Server> {
   const server = createServer((socket) => socket.on('error', () => {}))
   return new Promise((resolve) => server.listen(port, '127.0.0.1', () => resolve(server)))
 }
 
 describe('a node', () => {
-  test('that stood still is called dead, and is back without help', async () => {
+  test("that is paused is marked dead and rejoins by itself", async () => {
     const first = machineOf({ ROOST_NAME: 'n1' })
     await first.up()
     const second = machineOf({ ROOST_NAME: 'n2' })
     const daemon = await second.up('--join', (await first.json('invite')).ticket)
     const [one, two] = [new DaemonClient(first), new DaemonClient(second)]
     await until(
-      'both know both',
+      'both nodes know each other',
       async () => (await one.names('alive')).length + (await two.names('alive')).length === 4,
     )
-    // The launcher is another process than the daemon.
+    // The launcher and the daemon are separate processes.
     const { pid } = await two.status()
     process.kill(pid, 'SIGSTOP')
-    await until('it is called dead', async () => (await one.names('dead')).join() === 'n2', 60_000)
+    await until('it is marked dead', async () => (await one.names('dead')).join() === 'n2', 60_000)
     process.kill(pid, 'SIGCONT')
     await until('it is back', async () => (await one.names('alive')).join() === 'n1,n2')
     await until('it sees the other', async () => (await two.names('alive')).join() === 'n1,n2')
@@ -101,7 +101,7 @@ describe('a node', () => {
     expect(daemon.exitCode).toBe(null)
   })
 
-  test('that restarts again and again under a running unit ends it as if nothing had been', async () => {
+  test("can restart repeatedly without affecting a running unit", async () => {
     const restartsCount = Number(process.env['ROOST_TEST_RESTARTS'] ?? 5)
     const machine = machineOf()
     let daemon = await machine.up()

@@ -8,10 +8,10 @@ const whyNot = whyNoNamespaces()
 if (whyNot !== undefined) console.warn(`skipped: ${whyNot}`)
 
 const DAEMONS_COUNT = 5
-/** Longer than everything that tells the living from the dead. An hour passes in simulation. */
+/** Exceeds all failure detection timeouts. The simulator covers a suspend of one hour. */
 const SLEEP_MS = 80_000
 
-describe.skipIf(whyNot !== undefined)('machines that sleep', () => {
+describe.skipIf(whyNot !== undefined)("suspended machines", () => {
   let grid: InternetGrid
   beforeAll(async () => {
     grid = await InternetGrid.of(DAEMONS_COUNT)
@@ -25,7 +25,7 @@ describe.skipIf(whyNot !== undefined)('machines that sleep', () => {
     for (const { daemon } of [sleeper, mover]) daemon.kill('SIGSTOP')
     const sinceMs = performance.now()
     await until('they are missed', () => grid.agree(awake))
-    // Closed at home, and opened in the office.
+    // Suspend on one network and resume on another.
     internet.readdress(mover.host)
     await sleep(SLEEP_MS - (performance.now() - sinceMs))
     for (const { client } of awake) expect(await client.metric('roost_net_admitted_peers_count')).toBe(awake.length - 1)

@@ -5,7 +5,7 @@ function failing(code: string): never {
   throw Object.assign(new Error(code), { code })
 }
 
-test('a log on a full disk loses lines and never fails, and begins anew on a line of its own', () => {
+test("drops lines on a full disk without failing, and resumes on a new line", () => {
   let disk = ''
   let room = 12
   const stream = lossyStderr((bytes) => {
@@ -22,7 +22,7 @@ test('a log on a full disk loses lines and never fails, and begins anew on a lin
   expect(stream.destroyed).toBe(false)
 })
 
-test('a reader that has gone away, or is never ready, ends nothing', () => {
+test("tolerates a closed or permanently blocked pipe", () => {
   for (const code of ['EPIPE', 'EAGAIN', 'EBADF', 'EIO']) {
     const stream = lossyStderr(() => failing(code))
     stream.write('lost\n')
@@ -30,7 +30,7 @@ test('a reader that has gone away, or is never ready, ends nothing', () => {
   }
 })
 
-test('a reader that is slow gets whole lines', () => {
+test("writes complete lines to a slow reader", () => {
   let text = ''
   let isReady = false
   const stream = lossyStderr((bytes) => {

@@ -18,7 +18,7 @@ import { Machine, until } from '../../support/machine.ts'
 import { askRaw, loopbackOf, openRaw, sendRaw, socketOf, type Place } from '../../support/raw-http.ts'
 import { encoded, signedBy, submissionForm } from '../../support/statements.ts'
 
-/** The HTTP surface of one real daemon, under requests that no client of ours sends. */
+/** Sends malformed and abusive requests to a real daemon's HTTP API. */
 
 let machine: Machine
 let pid: number
@@ -38,15 +38,15 @@ beforeAll(async () => {
   bearer = { authorization: `Bearer ${readFileSync(join(machine.dataDir, 'api.token'), 'utf8').trim()}` }
 })
 afterAll(async () => {
-  // Whatever was asked above, the daemon that answers is the one that was started.
+  // The original daemon process must have survived all of these requests.
   expect((await askRaw(socket, '/status')).body.pid).toBe(pid)
   await machine.end()
 })
 
 const JSON_TYPE = { 'content-type': 'application/json' }
 
-describe('what lies on the disk', () => {
-  test('keys, token, socket and certificates are for their owner alone', () => {
+describe("file permissions", () => {
+  test("keys, token, socket and certificates are private to their owner", () => {
     const modeOf = (path: string): string => (statSync(path).mode & 0o777).toString(8)
     const data = (name: string): string => join(machine.dataDir, name)
     expect(modeOf(machine.dataDir)).toBe('700')
@@ -67,7 +67,7 @@ describe('loopback', () => {
     `Bearer ${'a'.repeat(43)}`,
     `Basic ${'a'.repeat(43)}`,
     `Bearer ${'\u00e9'.repeat(43)}`,
-  ])('without the token is DENIED, whatever is shown: %s', async (authorization) => {
+  ])("denies a request without the correct token: %s", async (authorization) => {
     const headers = authorization === undefined ? {} : { authorization }
     for (const path of ['/status', '/openapi.json', '/aem/jobs', '/nowhere'])
       expect(await askRaw(loopback, path, { headers })).toMatchObject({
@@ -76,7 +76,7 @@ describe('loopback', () => {
       })
   })
 
-  test('with the token is this machine', async () => {
+  test("treats a request with the token as local", async () => {
     expect(await askRaw(loopback, '/doctor', { headers: bearer })).toMatchObject({ status: 200 })
   })
 })
@@ -101,18 +101,19 @@ describe.each(['socket', 'loopback'] as const)('bodies over the %s', (way) => {
   const place = (): Place => (way === 'socket' ? socket : loopback)
   const headers = (): Record<string, string> => (way === 'socket' ? {} : bearer)
 
-  test.each(WITH_BODIES)('%s %s refuses one that is too long, its length said or not', async (method, path) => {
+  test.each(WITH_BODIES)("%s %s rejects an oversized body, with or without a content length", async (method, path) => {
     const body = Buffer.alloc(REQUEST_BYTES_MAX + 1, 'a')
     const refused = { status: 413, body: { error: { code: 'MESSAGE_TOO_LARGE' } } }
     const asked = { method, body, headers: { ...JSON_TYPE, ...headers() } }
     for (const chunked of [{}, { chunkBytes: 65_536 }]) {
-      // Refused before it was all sent: the answer may be overtaken by the end of the connection, and then that is the answer.
+      // The server rejects the body mid-upload, so the connection may close before the response arrives. That also
+      // counts as a rejection.
       const answer = await askRaw(place(), path, { ...asked, ...chunked }).catch(cutOff)
       if (answer !== undefined) expect(answer).toMatchObject(refused)
     }
   })
 
-  test.each(WITH_BODIES)('%s %s refuses bytes that mean nothing as the sender’s fault', async (method, path) => {
+  test.each(WITH_BODIES)("%s %s rejects garbage as a client error", async (method, path) => {
     for (const type of ['application/json', 'application/cbor', 'multipart/form-data; boundary=x', 'text/plain', ''])
       for (const body of ['{', '\u0000\u0001', '--x\r\n', '--x\r\n\r\n--x--', '[[[[[['])
         for (const chunkBytes of [undefined, 1]) {
@@ -132,7 +133,7 @@ describe.each(['socket', 'loopback'] as const)('bodies over the %s', (way) => {
         }
   })
 
-  test('a whole one that comes in pieces without its length is read, at the core and at a plugin', async () => {
+  test("reads a chunked body on core and plugin routes", async () => {
     const found = await askRaw(place(), '/find', {
       method: 'POST',
       headers: { ...JSON_TYPE, ...headers() },
@@ -167,12 +168,12 @@ describe.each(['socket', 'loopback'] as const)('bodies over the %s', (way) => {
       body: encoded(cancel),
       chunkBytes: 64,
     })
-    // Over already or not: what was signed has been understood.
+    // Whether or not the job has already ended, the signed request was parsed.
     expect(['CONFLICT', undefined]).toContain(cancelled.body.error?.code)
   })
 })
 
-describe('odd requests', () => {
+describe("malformed requests", () => {
   test.each([
     '/nodes/..%2f..%2fnode.key',
     '/nodes/%00',
@@ -195,7 +196,7 @@ describe('odd requests', () => {
     '/aem/jobs/abc/units/1e9/output',
     '/aem/jobs/abc/units/NaN/output?from=99999999999999999999',
     `/aem/jobs?user=${'a'.repeat(100)}`,
-  ])('%s gives a code and no file', async (path) => {
+  ])("%s returns an error code rather than a file", async (path) => {
     const { status, body } = await askRaw(socket, path)
     expect([400, 404]).toContain(status)
     expect(body.error.code).toMatch(/^(USAGE|NODE_NOT_FOUND|JOB_NOT_FOUND|UNIT_NOT_FOUND|ROUTE_NOT_FOUND)$/)
@@ -210,8 +211,8 @@ describe('odd requests', () => {
       'a length and chunks',
       'POST /find HTTP/1.1\r\nhost: x\r\ncontent-length: 3\r\ntransfer-encoding: chunked\r\n\r\n0\r\n\r\n',
     ],
-    ['no HTTP', '\u0000\u0001\u0002 nonsense\r\n\r\n'],
-    ['a chunk of no size', 'POST /find HTTP/1.1\r\nhost: x\r\ntransfer-encoding: chunked\r\n\r\nzz\r\n'],
+    ['input that is not HTTP', '\u0000\u0001\u0002 nonsense\r\n\r\n'],
+    ['an invalid chunk size', 'POST /find HTTP/1.1\r\nhost: x\r\ntransfer-encoding: chunked\r\n\r\nzz\r\n'],
   ])('%s is refused', async (_, bytes) => {
     for (const place of [socket, loopback]) expect(await sendRaw(place, bytes)).toMatch(/^HTTP\/1.1 4\d\d /)
   })
@@ -230,7 +231,7 @@ describe('odd requests', () => {
     expect(answer).not.toMatch(/^HTTP\/1.1 5/)
   })
 
-  test('a body that breaks off in the middle, and a client that goes before its answer, harm nobody', async () => {
+  test("tolerates a truncated body and a client that disconnects early", async () => {
     for (const bytes of [
       'POST /find HTTP/1.1\r\nhost: x\r\ncontent-type: application/json\r\ncontent-length: 100\r\n\r\n{"where"',
       'POST /aem/jobs HTTP/1.1\r\nhost: x\r\ncontent-type: multipart/form-data; boundary=x\r\ntransfer-encoding: chunked\r\n\r\n5\r\n--x\r\n\r\n',
@@ -250,7 +251,7 @@ describe('many connections', () => {
   const opened: Socket[] = []
   afterAll(() => opened.forEach((connection) => connection.destroy()))
 
-  test('1,000 that say nothing and 200 that send a letter at a time keep nobody else out', async () => {
+  test("1,000 idle and 200 very slow clients do not block others", async () => {
     for (let count = 0; count < 1_000; count++) {
       const connection = await openRaw(count % 2 === 0 ? socket : loopback).catch(() => undefined)
       if (connection) opened.push(connection.on('error', () => {}).resume())
@@ -261,11 +262,11 @@ describe('many connections', () => {
     expect(opened.length).toBe(1_000)
   })
 
-  test('that never finish a request are ended, in seconds and not in minutes', async () => {
-    await until('the slow are gone', () => opened.every((connection) => connection.closed), 40_000)
+  test("that never finish a request are closed by a timeout", async () => {
+    await until('the slow connections are closed', () => opened.every((connection) => connection.closed), 40_000)
   })
 
-  test('beyond the bound are turned away on loopback, and the socket stays open to its owner', async () => {
+  test("above the loopback limit are rejected while the socket stays available", async () => {
     const runWatchedJobs: Socket[] = []
     for (let count = 0; count < LOOPBACK_CONNECTIONS_COUNT_MAX + 50; count++)
       runWatchedJobs.push((await openRaw(loopback)).on('error', () => {}).resume())
@@ -273,14 +274,14 @@ describe('many connections', () => {
     expect((await askRaw(socket, '/status')).body.pid).toBe(pid)
     runWatchedJobs.forEach((connection) => connection.destroy())
     await until(
-      'there is room again',
+      'connections are accepted again',
       async () => (await askRaw(loopback, '/status', { headers: bearer }).catch(() => undefined))?.status === 200,
     )
   })
 })
 
-describe('what it says of itself', () => {
-  test('openapi.json describes every route that there is', async () => {
+describe("self-description", () => {
+  test("openapi.json describes every route", async () => {
     const { body: document } = await askRaw(socket, '/openapi.json')
     const described = Object.entries<object>(document.paths).flatMap(([path, item]) =>
       Object.keys(item).map((method) => `${method} ${path}`),
@@ -306,7 +307,7 @@ describe('what it says of itself', () => {
     expect(described.toSorted()).toEqual([...new Set(routes)].toSorted())
   })
 
-  test('openapi.json has the shape of OpenAPI 3.1, and every reference in it leads somewhere', async () => {
+  test("openapi.json is OpenAPI 3.1 and all its references resolve", async () => {
     const { body: document, text } = await askRaw(socket, '/openapi.json')
     expect(document).toMatchObject({
       openapi: expect.stringMatching(/^3\.1\.\d+$/),
@@ -332,7 +333,7 @@ describe('what it says of itself', () => {
       expect(document.components.schemas).toHaveProperty(reference!)
   })
 
-  test('/metrics is Prometheus text: typed families, names that begin with roost_, numbers', async () => {
+  test("/metrics is valid Prometheus text with typed roost_ families", async () => {
     const { text, status } = await askRaw(socket, '/metrics')
     expect(status).toBe(200)
     expect(text.endsWith('\n')).toBe(true)

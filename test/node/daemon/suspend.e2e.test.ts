@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { until, type Machine } from '../../support/machine.ts'
 import { gridOf, type Member } from '../../support/machines.ts'
 
-/** Longer than a lease, and than what is waited after it. */
+/** Exceeds a lease plus its grace period. */
 const STILL_MS = 30_000
 const CONFIG = 'plugins:\n  aem: { users: false, lease: 15s }\n'
 
@@ -15,7 +15,7 @@ test('a daemon that stands still for longer than a lease under jobs loses none, 
   const [still, other] = (await gridOf(3, machines, {}, { all: CONFIG })) as [Member, Member]
   const path = (name: string): string => join(still.machine.home, name)
   const submit = async ({ machine }: Member, name: string, fields: object): Promise<string> => {
-    // The kernel gives the lock back when the last process of the unit is gone, however it went.
+    // The kernel releases the lock when the unit's last process exits, however it exits.
     const run = `exec 9>>${path(name)}.lock; flock -n 9 || exit 111; echo >>${path(name)}.begun
       until [ -e ${path('gate')} ]; do sleep 0.2; done; exit 7`
     writeFileSync(path('job.json'), JSON.stringify({ run, ...fields }))

@@ -3,9 +3,9 @@ import { join } from 'node:path'
 import { afterEach, expect, test } from 'vitest'
 import { Machine, until } from '../../support/machine.ts'
 
-/** The smallest plugin that does everything that a plugin may, as a package that only the configuration names. */
+/** A minimal plugin package that exercises the plugin interface and is known only through the configuration. */
 
-/** As from a copy of roost that was installed with the plugin: under another address a module is another. */
+/** A different URL loads a separate module instance, as if the plugin came with its own copy of roost. */
 const OWN_ERRORS = new URL('../../../overlay/error/roost-error.ts?own', import.meta.url)
 
 const PLUGIN = `
@@ -56,7 +56,7 @@ function addPackage(name: string, source: string): void {
   writeFileSync(join(folder, 'index.js'), source)
 }
 
-test('a package that the configuration names is a plugin: routes, attributes, a command; one that fails is its own error; sensors', async () => {
+test("a plugin package adds routes, attributes and a command, alongside a failed plugin and a sensor", async () => {
   machine = new Machine()
   mkdirSync(machine.dataDir, { mode: 0o700 })
   addPackage('roost-plugin-toy', PLUGIN)
@@ -71,7 +71,7 @@ test('a package that the configuration names is a plugin: routes, attributes, a 
   expect((await withConfig('help')).stdout).toContain('say hello to somebody')
   const { nodes } = await machine.json('find', 'Toys == 7')
   expect(nodes).toHaveLength(1)
-  // A sensor is asked for the first time when the daemon begins, which waits for none.
+  // Sensors first run at start-up, but the daemon does not wait for them.
   await until('a sensor is found', async () => (await machine.json('find', 'Licences > 9')).nodes.length === 1)
 
   const status = await machine.json('status')
@@ -85,7 +85,7 @@ test('a package that the configuration names is a plugin: routes, attributes, a 
   expect(stdout).toMatch(/ok +sensor Licences +Licences=12/)
 })
 
-test('a plugin that is named and not there keeps the daemon from starting, and says what to install', async () => {
+test("a missing plugin prevents start-up, and the error says what to install", async () => {
   machine = new Machine()
   const config = join(machine.home, 'config.yaml')
   writeFileSync(config, 'plugins:\n  roost-plugin-missing: {}\n')

@@ -8,7 +8,7 @@ import { gridOf, networkIn, type Member } from '../../support/machines.ts'
 import { Machine, until } from '../../support/machine.ts'
 import { askRaw, socketOf } from '../../support/raw-http.ts'
 
-/** Tunnels between real daemons, to programs of this process. */
+/** Tests tunnels between real daemons to servers in this process. */
 
 const machines: Machine[] = []
 const servers: Server[] = []
@@ -22,7 +22,7 @@ afterAll(async () => {
   await Promise.all(machines.map((machine) => machine.end()))
 })
 
-/** A program that listens on a port of this machine. */
+/** Starts a server on a local port. */
 async function program(onSocket: (socket: Socket) => void): Promise<number> {
   const server = createServer({ allowHalfOpen: true }, (socket) => {
     socket.on('error', () => {})
@@ -46,7 +46,7 @@ interface OpenTunnel {
   close(): void
 }
 
-/** As `roost app connect` does, without a process for it. */
+/** Opens a tunnel as `roost app connect` does, but in this process. */
 async function open(member: Member, name: string, options: { owner?: string } = {}): Promise<OpenTunnel> {
   const lines: any[] = []
   const outgoing = request({
@@ -62,7 +62,7 @@ async function open(member: Member, name: string, options: { owner?: string } = 
   incoming.on('error', () => {})
   const reader = createInterface({ input: incoming })
   reader.on('line', (line) => lines.push(JSON.parse(line)))
-  // It passes on that the daemon went away, or this test.
+  // The stream fails when the daemon stops or the test ends.
   reader.on('error', () => {})
   await until('it listens', () => lines.length > 0)
   return { port: lines[0].port, lines, close: () => void outgoing.destroy() }
@@ -72,7 +72,7 @@ function dial(port: number): Socket {
   return connect({ port, host: '127.0.0.1', allowHalfOpen: true })
 }
 
-/** All that a program says to nobody who asks nothing. */
+/** Connects without sending anything and returns all that the server sends. */
 async function heard(port: number): Promise<string> {
   const socket = dial(port)
   let text = ''
@@ -81,7 +81,7 @@ async function heard(port: number): Promise<string> {
 }
 
 describe('a tunnel', () => {
-  test('of the command line leads to an application on another machine, until it is interrupted', async () => {
+  test("opened from the CLI reaches a remote application until it is interrupted", async () => {
     const [first, second] = grid as [Member, Member]
     await publish(second, 'echo', [await program((socket) => socket.pipe(socket))])
     let kill = (): void => {}
@@ -109,7 +109,7 @@ describe('a tunnel', () => {
     await until('the port is closed', async () => (await once(dial(port), 'error').catch(() => [])).length > 0)
   })
 
-  test('carries much both ways at once, and not a byte is other than it was', async () => {
+  test("carries bulk data intact in both directions at once", async () => {
     const [first, second] = grid as [Member, Member]
     await publish(second, 'bulk', [await program((socket) => socket.pipe(socket))])
     const tunnel = await open(first, 'bulk')
@@ -132,7 +132,7 @@ describe('a tunnel', () => {
     tunnel.close()
   })
 
-  test('that is idle and half closed still says what comes later', async () => {
+  test("still delivers late data while idle and half-closed", async () => {
     const [first, second] = grid as [Member, Member]
     const port = await program((socket) => {
       socket.resume()
@@ -146,7 +146,7 @@ describe('a tunnel', () => {
     tunnel.close()
   })
 
-  test('to an application on the same machine is as good', async () => {
+  test("works for an application on the same machine", async () => {
     const [first] = grid as [Member]
     await publish(first, 'here', [await program((socket) => socket.end('here'))])
     const tunnel = await open(first, 'here')
@@ -154,7 +154,7 @@ describe('a tunnel', () => {
     tunnel.close()
   })
 
-  test('takes the next endpoint where one cannot be reached, and says so where none can', async () => {
+  test("falls back to the next endpoint, and reports an error if none is reachable", async () => {
     const [first, second, third] = grid as [Member, Member, Member]
     const gone = await program(() => {})
     servers.pop()!.close()
@@ -172,7 +172,7 @@ describe('a tunnel', () => {
     none.close()
   })
 
-  test('sends new connections elsewhere when an endpoint has died with its machine, and breaks those that it had', async () => {
+  test("aborts existing connections and reroutes new ones when an endpoint's machine dies", async () => {
     const [first, second, third] = grid as [Member, Member, Member]
     const waiting = new Set<Socket>()
     const says = (name: string): Promise<number> =>
@@ -207,15 +207,15 @@ describe('a tunnel', () => {
   })
 })
 
-describe('a tunnel is no way to anything else:', () => {
-  test('a name leads to its owner’s endpoints, and not to a stranger’s who publishes such a name', async () => {
+describe("tunnel access control", () => {
+  test("a name reaches only its owner's endpoints, not those of another publisher", async () => {
     const [first, second, third] = grid as [Member, Member, Member]
     await publish(second, 'till', [await program((socket) => socket.end('mine'))])
     const unsaid = await open(first, 'till')
     const said = await open(first, 'till', { owner: second.id })
     await publish(third, 'till', [await program((socket) => socket.end('stranger'))])
     const strangers = await open(first, 'till', { owner: third.id })
-    await until('the stranger is known', async () => (await heard(strangers.port)) === 'stranger')
+    await until('the other publisher is known', async () => (await heard(strangers.port)) === 'stranger')
     for (let count = 0; count < 5; count++)
       for (const { port } of [unsaid, said]) expect(await heard(port)).toBe('mine')
     const refused = await askRaw(socketOf(first.machine.dataDir), '/applications/till/tunnel', {
@@ -233,7 +233,7 @@ describe('a tunnel is no way to anything else:', () => {
     await member.stop()
   })
 
-  test('what is not published, was taken back, or is on another machine is not reached', async () => {
+  test("unpublished, withdrawn and non-local endpoints are unreachable", async () => {
     const [first] = grid as [Member]
     let connectionCount = 0
     const port = await program((socket) => {
@@ -269,7 +269,7 @@ describe('a tunnel is no way to anything else:', () => {
     }
   })
 
-  test('a node of another grid does not come as far', async () => {
+  test("a node from another grid is rejected", async () => {
     const [first] = grid as [Member]
     const port = await program((socket) => socket.end('secret'))
     await publish(first, 'private', [port])
@@ -284,7 +284,7 @@ describe('a tunnel is no way to anything else:', () => {
     await outsider.stop()
   })
 
-  test('a name that nobody publishes, and a port that is taken, are said at once', async () => {
+  test("an unknown name and a port in use are reported immediately", async () => {
     const [first] = grid as [Member]
     expect(await first.machine.run('app', 'connect', 'nothing')).toMatchObject({ status: 3 })
     const taken = await program(() => {})

@@ -14,7 +14,7 @@ import { Machine, until } from '../../support/machine.ts'
 import { encoded, signedBy, submissionForm } from '../../support/statements.ts'
 import { MemoryLog } from '../net/grid.ts'
 
-/** What members, and those who are none, can make real daemons do in a user's name; and what another node can. */
+/** Tests what members, non-members and other nodes can make real daemons do on a user's behalf. */
 
 let first: Machine
 let second: Machine
@@ -39,11 +39,11 @@ beforeAll(async () => {
   controllerId = status.id
   strange = (await new DaemonClient(stranger).status()).grid.fingerprint
   fingerprints = { first: fingerprint, stranger: strange }
-  await until('both know both', async () => (await one.names('alive')).length + (await two.names('alive')).length === 4)
+  await until('both nodes know each other', async () => (await one.names('alive')).length + (await two.names('alive')).length === 4)
 })
 afterAll(() => Promise.all([first.end(), second.end(), stranger.end()]))
 
-/** What the first machine's user would sign, for the first machine's node unless said otherwise. */
+/** Builds a request by the first machine's user, by default for the first machine's node. */
 const submission = (run = 'true', controller = controllerId): { action: string; body: Plain } => ({
   action: 'job.submit',
   body: { controller, description: { run }, inputs: [] },
@@ -61,7 +61,7 @@ async function submit(
 const ID = /^[0-9a-hjkmnp-tv-z]{26}$/
 
 describe('a submission', () => {
-  test('that is sent again is the same job', async () => {
+  test("is idempotent", async () => {
     const statement = await signedBy(first, fingerprint, submission())
     const id = await submit(one, statement)
     expect(id).toMatch(ID)
@@ -70,7 +70,7 @@ describe('a submission', () => {
     expect(jobs.filter((job: { id: string }) => job.id === id)).toHaveLength(1)
   })
 
-  test('of another grid, for another action, stale, dated ahead, or by a stranger is refused with its code', async () => {
+  test("gets a specific error if it is for another grid or action, stale, future-dated or from a non-member", async () => {
     expect(await submit(one, await signedBy(stranger, strange, submission()))).toBe('CREDENTIAL_INVALID')
     expect(await submit(one, await signedBy(first, fingerprint, { ...submission(), action: 'vo.invite' }))).toBe(
       'DENIED',
@@ -87,13 +87,13 @@ describe('a submission', () => {
     expect(await submit(one, { ...mine, signature: theirs.signature })).toBe('SIGNATURE_INVALID')
   })
 
-  test('that is handed to another node is refused there: nobody runs it twice', async () => {
+  test("is rejected by any other node, so it cannot run twice", async () => {
     const statement = await signedBy(first, fingerprint, submission())
     expect(await submit(one, statement)).toMatch(ID)
     expect(await submit(two, statement)).toBe('DENIED')
   })
 
-  test('of which anything was changed on the way is refused', async () => {
+  test("is rejected if it was modified in transit", async () => {
     const mine = await signedBy(first, fingerprint, submission('echo mine'))
     const { statement } = mine
     for (const changed of [
@@ -119,7 +119,7 @@ describe('a submission', () => {
 })
 
 describe('a cancellation', () => {
-  test('is for the owner of the job, whichever node is asked, and is taken once', async () => {
+  test("is accepted once, on any node, and only from the job's owner", async () => {
     const id = await submit(one, await signedBy(first, fingerprint, submission('sleep 600')))
     await until('it runs', async () => (await one.job(id)).state === 'running')
     const cancel = async (by: Machine, at: DaemonClient, jobId = id): Promise<string> => {
@@ -142,7 +142,7 @@ describe('a cancellation', () => {
 })
 
 describe('an invitation', () => {
-  test('is for members, signed anew each time', async () => {
+  test("requires a fresh signature from a member", async () => {
     const invite = async (statement: SignedStatement): Promise<string> => {
       const { body } = await one.ask('/invites', { method: 'POST', body: encoded(statement) })
       return body.error?.code ?? 'a ticket'
@@ -157,7 +157,7 @@ describe('an invitation', () => {
   })
 })
 
-describe('a node of the grid that is free to misbehave', () => {
+describe("a malicious member node", () => {
   let network: Network
   let env: CallEnv<JobRequest, JobReply>
   let victim: string
@@ -194,7 +194,7 @@ describe('a node of the grid that is free to misbehave', () => {
   })
   afterAll(() => network.stop())
 
-  test('cannot do over HTTP what only local callers may', async () => {
+  test("cannot call local-only routes", async () => {
     const fetch = network.peerFetch(victim)
     const codeOf = async (path: string, init?: RequestInit): Promise<string> => {
       const response = await fetch(`http://peer${path}`, init)
@@ -212,7 +212,7 @@ describe('a node of the grid that is free to misbehave', () => {
     expect(await codeOf('/status')).toBe('200')
   })
 
-  test('cannot have a description run that the user did not sign, nor place units for another controller', async () => {
+  test("cannot run an unsigned description or place units for another controller", async () => {
     const signed = await signedBy(first, fingerprint, submission('echo signed', network.self))
     const crypto = createRuntime(generateKey()).crypto
     const assign = async (statement: SignedStatement, changes: object = {}): Promise<string> => {
@@ -233,7 +233,7 @@ describe('a node of the grid that is free to misbehave', () => {
       )
     }
     const forged = { ...signed.statement, body: submission('echo forged', network.self).body }
-    // Who was shown a statement that names another controller cannot have it run a second time.
+    // A node that has seen a request signed for another controller cannot replay it.
     expect(await assign(await signedBy(first, fingerprint, submission('echo again', victim)))).toBe('DENIED')
     expect(await assign({ ...signed, statement: forged })).toBe('SIGNATURE_INVALID')
     expect(await assign(signed, { controller: victim })).toBe('CONTROLLER_UNKNOWN')
@@ -246,7 +246,7 @@ describe('a node of the grid that is free to misbehave', () => {
     expect(body.id).toBe(victim)
   })
 
-  test('gets no input file of a job that it does not run', async () => {
+  test("cannot fetch the input files of a job that it does not run", async () => {
     const file = join(first.home, 'secret')
     writeFileSync(file, 'secret')
     writeFileSync(join(first.home, 'job.yaml'), 'run: sleep 30\nstage: { in: [secret] }\n')

@@ -4,8 +4,8 @@ import { afterEach, expect, test } from 'vitest'
 import { Machine, until } from '../../support/machine.ts'
 
 /**
- * Real daemons whose plugin asks another node for a greeting, in the versions of its protocol that the configuration gives: version 1 has a
- * name, later ones a mood as well.
+ * Real daemons with a plugin that requests a greeting in the configured protocol versions. Version 1 has a name, and
+ * later versions add a mood.
  */
 const PLUGIN = `
 const read = (version) => (value) => ({ name: String(value.name), mood: version === 1 ? 'unsaid' : String(value.mood) })
@@ -58,13 +58,13 @@ async function nodeSpeaking(versions: readonly number[]): Promise<{ machine: Mac
   return { machine, id: (await machine.ask('/status')).id }
 }
 
-test('daemons of neighbouring versions talk in the higher one that both know; a version that nobody knows is refused', async () => {
+test("daemons use their highest common protocol version and reject an unknown one", async () => {
   const both = await nodeSpeaking([2, 1])
   const old = await nodeSpeaking([1])
   const alike = await nodeSpeaking([2, 1])
   const strange = await nodeSpeaking([9])
   for (const { machine } of [both, old, alike, strange])
-    await until('all know all', async () => (await machine.ask('/status')).nodes.alive === 4)
+    await until('all nodes know each other', async () => (await machine.ask('/status')).nodes.alive === 4)
   const greet = (from: { machine: Machine }, to: { id: string }): Promise<any> => from.machine.ask(`/greeter/${to.id}`)
 
   expect(await greet(both, old)).toEqual({ name: 'Ada', mood: 'unsaid' })
@@ -73,12 +73,12 @@ test('daemons of neighbouring versions talk in the higher one that both know; a 
   expect(await greet(both, strange)).toMatchObject({
     code: 'PROTOCOL_UNKNOWN',
     certain: true,
-    message: expect.stringContaining('speaks /greeter/greet in version 9 and not in ours (versions 2 and 1)'),
+    message: expect.stringContaining('supports version 9 of /greeter/greet, but not ours (versions 2 and 1)'),
   })
   expect(await greet(strange, both)).toMatchObject({ code: 'PROTOCOL_UNKNOWN' })
 
   const { stdout } = await both.machine.run('doctor')
-  expect(stdout).toMatch(/warning +versions n4 +it speaks \/greeter\/greet in version 9/)
-  expect(stdout).toContain('update roost on this machine')
+  expect(stdout).toMatch(/warning +versions n4 +\/greeter\/greet: the peer supports version 9/)
+  expect(stdout).toContain('upgrade roost on this machine')
   expect((await old.machine.run('doctor')).stdout).not.toContain('versions n')
 })

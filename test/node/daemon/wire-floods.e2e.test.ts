@@ -11,7 +11,7 @@ import { subscriptionsTo } from '../../support/pubsub-bytes.ts'
 import { openRaw, socketOf } from '../../support/raw-http.ts'
 import { frame } from '../net/outsider.ts'
 
-/** Members that send without end, or never read, at a real daemon: each is counted, dropped, and shown by metrics and doctor. */
+/** Members that flood a real daemon or never read. Each must be counted, banned and reported by metrics and doctor. */
 
 let machine: Machine
 let daemon: DaemonClient
@@ -19,7 +19,7 @@ let pid: number
 let address: string
 const insiders: Libp2p[] = []
 
-/** What a daemon may grow by under any of this; it idles at some 100 MiB, and collects garbage when it likes. */
+/** The allowed memory growth. An idle daemon uses about 100 MiB, and the timing of garbage collection varies. */
 const GROWTH_BYTES_MAX = 200 * 1024 * 1024
 
 beforeAll(async () => {
@@ -39,7 +39,7 @@ afterAll(async () => {
   await machine.end()
 })
 
-/** A member that nobody knows yet. */
+/** Creates a member with a new identity. */
 async function join(): Promise<{ id: string; connection: Connection }> {
   const { insider, connect } = await makeInsider(machine, address)
   insiders.push(insider)
@@ -50,7 +50,7 @@ function residentBytes(): number {
   return Number(/^VmRSS:\s+(\d+) kB$/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))![1]) * 1024
 }
 
-/** Says so often what `bytes` gives, with a pause for the other side now and then, until the stream is over. */
+/** Sends `bytes` repeatedly, pausing occasionally for the peer, until the count is reached or the stream closes. */
 async function pour(stream: Stream, bytes: (index: number) => Uint8Array, count: number): Promise<void> {
   for (let index = 0; index < count && stream.status === 'open'; index++) {
     try {
@@ -65,7 +65,7 @@ async function doctor(): Promise<{ name: string; state: string; detail: string }
   return (await daemon.ask('/doctor')).body.checks
 }
 
-/** The daemon has dropped it, says why, and counts it. */
+/** Expects the daemon to ban the peer, give the reason and count the ban. */
 async function expectDropped(id: string, connection: Connection, reason: string): Promise<void> {
   await until('the peer is dropped', () => connection.status !== 'open')
   expect(await daemon.metric('roost_net_cut_off_peers_count')).toBeGreaterThan(0)
@@ -76,7 +76,7 @@ async function expectDropped(id: string, connection: Connection, reason: string)
 }
 
 describe('a member', () => {
-  test('that subscribes to topics without end is dropped', async () => {
+  test("that floods subscriptions is banned", async () => {
     const before = residentBytes()
     const { id, connection } = await join()
     const stream = await connection.newStream('/meshsub/1.2.0')
@@ -86,7 +86,7 @@ describe('a member', () => {
     expect(residentBytes() - before).toBeLessThan(GROWTH_BYTES_MAX)
   })
 
-  test('that opens streams without end is dropped', async () => {
+  test("that floods streams is banned", async () => {
     const { id, connection } = await join()
     for (let opened = 0; opened < 5_000 && connection.status === 'open'; opened += 100)
       await Promise.all(
@@ -99,7 +99,7 @@ describe('a member', () => {
     expect(await daemon.metric('roost_net_gate_excess_streams')).toBeGreaterThan(0)
   })
 
-  test('that asks the grid and never reads what it is answered is held within bounds, and dropped', async () => {
+  test("that never reads its replies uses bounded memory and is banned", async () => {
     const before = residentBytes()
     const { id, connection } = await join()
     const stream = await connection.newStream('/roost/grid/1')
@@ -108,7 +108,7 @@ describe('a member', () => {
     const read = encode({ type: 'read', shards: [0, 1, 2, 3], name })
     const ask = (index: number): Uint8Array =>
       frame(encodeEnvelope({ channel: '/roost/applications/1', kind: 'request', id: index, body: read }))
-    // Each answer is a refusal soon, and some 200 bytes all the same.
+    // Soon every reply is an error, but each still takes about 200 bytes.
     for (let round = 0; round < 2_000 && connection.status === 'open'; round++) {
       await pour(stream, (index) => ask(round * 100 + index), 100)
       await new Promise((resolve) => setTimeout(resolve, 2))
@@ -119,7 +119,7 @@ describe('a member', () => {
     expect(residentBytes() - before).toBeLessThan(GROWTH_BYTES_MAX)
   })
 
-  test('that sends a request a letter at a time is cut off', async () => {
+  test("that sends a request one byte at a time is disconnected", async () => {
     const { connection } = await join()
     const streams = await Promise.all(Array.from({ length: 20 }, () => connection.newStream('/roost/http/1')))
     const say = (words: string): void => {
@@ -134,8 +134,8 @@ describe('a member', () => {
   })
 })
 
-describe('a program of this machine', () => {
-  test('that follows events and never reads them costs little, and nothing once it is gone', async () => {
+describe("a local client", () => {
+  test("that follows events without reading uses little memory, and none after it disconnects", async () => {
     const { id } = await machine.json('submit', await jobFile('run: sleep 600'))
     const before = residentBytes()
     const sockets: Socket[] = []

@@ -12,18 +12,21 @@ import { WIRES } from '../../fuzz/targets.ts'
 import { frame } from '../net/outsider.ts'
 import { SEED } from '../../support/seed.ts'
 
-/** A member that keeps no rules, at a real daemon: whatever it sends is counted or refused, and the daemon goes on in bounds. */
+/** Fuzzes a real daemon as a malicious member. All input must be counted or rejected, with bounded resource use. */
 
 let machine: Machine
 let daemon: DaemonClient
 let pid: number
 let address: string
-/** One after the other: who is cut off comes back under another name, which outsiders cannot and a member with many keys can. */
+/**
+ * Identities to use in turn. After a ban, the attacker returns with another key, which only a member with many keys can
+ * do.
+ */
 const insiders: Libp2p[] = []
 let connectAs: (() => Promise<Connection>) | undefined
 
 const runs = Number(process.env['ROOST_TEST_RUNS'] ?? 60)
-/** What a daemon may grow by under all of this; it idles at some 100 MiB, and collects garbage when it likes. */
+/** The allowed memory growth. An idle daemon uses about 100 MiB, and the timing of garbage collection varies. */
 const GROWTH_BYTES_MAX = 250 * 1024 * 1024
 
 beforeAll(async () => {
@@ -52,7 +55,7 @@ async function connect(): Promise<Connection> {
   return await made.connect()
 }
 
-/** All that a daemon speaks, as it says itself. */
+/** All the protocols that a daemon advertises. */
 const PROTOCOLS = [
   '/roost/grid/1',
   '/roost/http/1',
@@ -70,7 +73,7 @@ const PROTOCOLS = [
   '/ipfs/ping/1.0.0',
 ] as const
 
-/** What is spoken within the grid's own protocol, and one that is not. */
+/** The channels of the grid protocol, plus an unknown one. */
 const WIRE_IDS = [...WIRES.map(({ id }) => id), '/roost/nothing/1']
 
 function residentBytes(): number {
@@ -86,7 +89,7 @@ function send(stream: Stream, bytes: Uint8Array): void {
   try {
     stream.send(bytes)
   } catch {
-    // Full, or cut off in this moment: both are answers.
+    // A full buffer and a closed stream are both acceptable.
   }
 }
 
@@ -106,7 +109,7 @@ const plain = fc.letrec<{ value: Plain }>((tie) => ({
   ) as fc.Arbitrary<Plain>,
 })).value
 
-/** What begins like the grid's own messages, and goes on otherwise. */
+/** Generates input that starts like a valid grid message and then deviates. */
 const almostEnvelopes = fc
   .tuple(fc.constantFrom(...WIRE_IDS), fc.nat({ max: 8 }), plain, plain)
   .map(([wire, kind, one, other]) => encode([wire, kind, one, other] as unknown as Plain))
@@ -116,7 +119,7 @@ const payloads = fc.oneof(
   fc.uint8Array({ maxLength: 400 }).map(frame),
   almostEnvelopes.map(frame),
   plain.map((value) => frame(encode(value))),
-  // A length that no frame may have, and one that never comes.
+  // An oversized frame length, and a length whose payload never arrives.
   fc.constantFrom(Uint8Array.of(0xff, 0xff, 0xff, 0xff), Uint8Array.of(0, 1, 0, 0, 1), Uint8Array.of(0, 0, 0, 0)),
   fc
     .tuple(fc.constantFrom('GET', 'POST', 'PUT', 'BREW'), fc.webPath(), fc.string({ maxLength: 100 }))
@@ -127,11 +130,11 @@ const payloads = fc.oneof(
     ),
 )
 
-test('every protocol that the daemon speaks is one that is tried here', async () => {
+test("covers every protocol that the daemon supports", async () => {
   const connection = await connect()
   const insider = insiders.at(-1)!
   let protocols: string[] = []
-  await until('identify told the protocols', async () => {
+  await until('identify has reported the protocols', async () => {
     protocols = (await insider.peerStore.get(connection.remotePeer)).protocols
     return protocols.length > PROTOCOLS.length / 2
   })
@@ -139,8 +142,8 @@ test('every protocol that the daemon speaks is one that is tried here', async ()
   connection.abort(new Error('enough'))
 })
 
-describe('a member that keeps no rules', () => {
-  test('sends random and nearly right bytes to every protocol (ROOST_TEST_RUNS times)', async () => {
+describe("the daemon withstands a member that", () => {
+  test("sends random and almost valid bytes to every protocol (ROOST_TEST_RUNS times)", async () => {
     const seed = SEED
     console.info(`replay: ROOST_TEST_SEED=${seed} ROOST_TEST_RUNS=${runs} vitest run test/node/daemon/wire.e2e.test.ts`)
     const before = residentBytes()
@@ -167,7 +170,7 @@ describe('a member that keeps no rules', () => {
     expect(await daemon.metric('roost_net_grid_links_count')).toBeLessThan(10)
   })
 
-  test('opens streams without end, on every protocol, and is bounded', async () => {
+  test("floods every protocol with streams", async () => {
     for (const protocol of PROTOCOLS) {
       const connection = await connect()
       const streams = await Promise.all(Array.from({ length: 600 }, () => open(connection, protocol)))
@@ -182,7 +185,7 @@ describe('a member that keeps no rules', () => {
     )
   })
 
-  test('never reads what it asked for, and holds no memory by it', async () => {
+  test("never reads its responses, without buffering them", async () => {
     const connection = await connect()
     const before = residentBytes()
     const request = new TextEncoder().encode('GET /openapi.json HTTP/1.1\r\nhost: x\r\n\r\n'.repeat(200))
@@ -198,7 +201,7 @@ describe('a member that keeps no rules', () => {
     connection.abort(new Error('enough'))
   })
 
-  test('promises long messages and sends them by the byte, and is one link at most', async () => {
+  test("declares long messages and sends them byte by byte, using at most one link", async () => {
     const connection = await connect()
     for (let count = 0; count < 20; count++) {
       const stream = await open(connection, '/roost/grid/1')
@@ -209,7 +212,7 @@ describe('a member that keeps no rules', () => {
     connection.abort(new Error('enough'))
   })
 
-  test('connects again and again, and leaves nothing', async () => {
+  test("reconnects repeatedly, without leaking connections", async () => {
     for (const insider of insiders)
       for (const connection of insider.getConnections()) connection.abort(new Error('of a test before'))
     for (let count = 0; count < 30; count++) {
@@ -219,6 +222,6 @@ describe('a member that keeps no rules', () => {
       connection.abort(new Error('gone'))
     }
     await until('its connections are gone', async () => (await daemon.metric('roost_net_connections_count')) === 0)
-    await until('nobody is admitted', async () => (await daemon.metric('roost_net_admitted_peers_count')) === 0)
+    await until('no peer is admitted', async () => (await daemon.metric('roost_net_admitted_peers_count')) === 0)
   })
 })

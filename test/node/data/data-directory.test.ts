@@ -13,7 +13,7 @@ const coded = (code: string): unknown => expect.objectContaining({ code })
 const bytes = (content: string): Uint8Array => new TextEncoder().encode(content)
 
 const holding = join(import.meta.dirname, 'hold-directory.ts')
-/** `nobody`, on every Linux. */
+/** The id of the user `nobody` on Linux. */
 const NOBODY_UID = 65_534
 
 async function opened(path: string): Promise<DataDirectory> {
@@ -22,7 +22,7 @@ async function opened(path: string): Promise<DataDirectory> {
   return data
 }
 
-/** Another process that has the directory open. */
+/** Starts another process that holds the directory open. */
 async function holder(path: string): Promise<ChildProcess> {
   const child = spawn(process.execPath, [holding, path], {
     stdio: ['ignore', 'pipe', 'inherit'],
@@ -33,21 +33,21 @@ async function holder(path: string): Promise<ChildProcess> {
 }
 
 describe('a data directory', () => {
-  test('is made with its parents, for its owner alone', async () => {
+  test("is created with its parents and private permissions", async () => {
     const path = join(temporaryDirectory(), 'deep', 'data')
     const data = await opened(path)
     expect(statSync(path).mode & 0o777).toBe(0o700)
     expect(statSync(await data.directory('aem')).mode & 0o777).toBe(0o700)
   })
 
-  test('that others could enter is closed to them', async () => {
+  test("is made private if other users had access", async () => {
     const path = temporaryDirectory()
     chmodSync(path, 0o755)
     await opened(path)
     expect(statSync(path).mode & 0o777).toBe(0o700)
   })
 
-  test('keeps what was put into its stores, each apart from the others', async () => {
+  test("persists each store separately", async () => {
     const path = temporaryDirectory()
     const first = await openDataDirectory(path)
     await first.store('jobs').put('a', bytes('job'), DURABLE)
@@ -61,14 +61,14 @@ describe('a data directory', () => {
     expect(await second.store('peers').keys().all()).toEqual(['a'])
   })
 
-  test('has no store under a name that is none', async () => {
+  test("rejects an invalid store name", async () => {
     const data = await opened(temporaryDirectory())
     expect(() => data.store('!')).toThrow(coded('INTERNAL'))
   })
 })
 
-describe('one daemon at a time', () => {
-  test('a second opener hears who has it, also in the same process', async () => {
+describe("locking", () => {
+  test("a second open reports the lock's owner, even in the same process", async () => {
     const path = temporaryDirectory()
     const data = await opened(path)
     await expect(openDataDirectory(path)).rejects.toMatchObject({ code: 'DAEMON_RUNNING', data: { pid: process.pid } })
@@ -76,7 +76,7 @@ describe('one daemon at a time', () => {
     await opened(path)
   })
 
-  test('another process has it until it is killed, and leaves nothing that needs clearing', async () => {
+  test("the lock is released when its process is killed", async () => {
     const path = temporaryDirectory()
     const child = await holder(path)
     await expect(openDataDirectory(path)).rejects.toMatchObject({ code: 'DAEMON_RUNNING', data: { pid: child.pid } })
@@ -86,29 +86,29 @@ describe('one daemon at a time', () => {
   })
 })
 
-describe('where it cannot be written', () => {
-  test('a file in its place', async () => {
+describe("an unusable data directory", () => {
+  test("a file instead of a directory", async () => {
     const path = join(temporaryDirectory(), 'data')
     writeFileSync(path, '')
     await expect(openDataDirectory(path)).rejects.toThrow(coded('DIRECTORY_UNWRITABLE'))
     await expect(openDataDirectory(join(path, 'below'))).rejects.toThrow(coded('DIRECTORY_UNWRITABLE'))
   })
 
-  test('a place where nobody may write', async () => {
+  test("a location that no user can write to", async () => {
     await expect(openDataDirectory('/proc/roost')).rejects.toMatchObject({
       code: 'DIRECTORY_UNWRITABLE',
       message: expect.stringContaining('/proc/roost'),
     })
   })
 
-  test('a directory of somebody else', async () => {
+  test("another user's directory", async () => {
     const somebodyElse = process.getuid?.() === 0 ? { uid: NOBODY_UID } : {}
     const child = spawn(process.execPath, [holding, '/usr/lib/roost-test'], {
       ...somebodyElse,
       stdio: ['ignore', 'ignore', 'pipe'],
     })
     onTestFinished(() => void child.kill('SIGKILL'))
-    expect(await text(child.stderr!)).toContain('/usr/lib/roost-test cannot be written (EACCES)')
+    expect(await text(child.stderr!)).toContain('cannot write to /usr/lib/roost-test (EACCES)')
   })
 
   test('a damaged database', async () => {

@@ -8,7 +8,7 @@ import { temporaryDirectory } from './temporary.ts'
 
 const DISK_KIB = 512
 
-/** A disk of half a mebibyte; undefined where this machine does not let us mount one. */
+/** Mounts a 512 KiB disk. Returns undefined if mounting is not permitted. */
 function smallDisk(kib = DISK_KIB): SmallDisk | undefined {
   const disk = SmallDisk.mount(kib)
   if (disk) onTestFinished(() => disk.unmount())
@@ -17,7 +17,7 @@ function smallDisk(kib = DISK_KIB): SmallDisk | undefined {
 
 const full = { code: 'DISK_FULL', message: expect.stringContaining('no space left') }
 
-test('a full disk is told as such, wherever it is met, and old files stay whole', async (context) => {
+test("every operation reports a full disk, and existing files stay intact", async (context) => {
   const disk = smallDisk()
   if (disk === undefined) return context.skip(NO_MOUNT)
   const file = join(disk.path, 'kept')
@@ -30,7 +30,7 @@ test('a full disk is told as such, wherever it is met, and old files stay whole'
   expect(readdirSync(disk.path).filter((name) => name.endsWith('.tmp'))).toEqual([])
 })
 
-test('a database that fills its disk says so, and keeps what it acknowledged', async (context) => {
+test("a database reports a full disk and keeps its acknowledged writes", async (context) => {
   const disk = smallDisk()
   if (disk === undefined) return context.skip(NO_MOUNT)
   const path = join(disk.path, 'data')
@@ -52,7 +52,7 @@ test('a database that fills its disk says so, and keeps what it acknowledged', a
   expect(acknowledged.filter((key) => !kept.includes(key))).toEqual([])
 })
 
-test('what is acknowledged after the disk was full outlives a crash, in every part of the database', async (context) => {
+test("writes acknowledged after a full disk survive a crash, in every store", async (context) => {
   const disk = smallDisk(2_048)
   if (disk === undefined) return context.skip(NO_MOUNT)
   const path = join(disk.path, 'data')

@@ -5,7 +5,7 @@ import { createFileAtomic, mapDiskError, writeFileAtomic } from '../../../node/d
 import { RoostError } from '../../../overlay/index.ts'
 import { temporaryDirectory } from './temporary.ts'
 
-test('a file is replaced whole, with the mode that was asked for', async () => {
+test("replaces a file atomically with the requested mode", async () => {
   const directory = temporaryDirectory()
   const path = join(directory, 'file')
   writeFileSync(path, 'old')
@@ -18,7 +18,7 @@ test('a file is replaced whole, with the mode that was asked for', async () => {
   expect(readdirSync(directory)).toEqual(['file'])
 })
 
-test('of many that create a file at once one wins, and the file is the winner’s', async () => {
+test("exactly one of several concurrent creators wins", async () => {
   const directory = temporaryDirectory()
   const path = join(directory, 'file')
   const made = await Promise.all(Array.from({ length: 20 }, (_, index) => createFileAtomic(path, `${index}`)))
@@ -27,7 +27,7 @@ test('of many that create a file at once one wins, and the file is the winner’
   expect(readdirSync(directory)).toEqual(['file'])
 })
 
-test('a directory that is not there is told with its path', async () => {
+test("names the path if the directory is missing", async () => {
   await expect(writeFileAtomic('/nowhere/at/all', 'x')).rejects.toMatchObject({
     code: 'DIRECTORY_UNWRITABLE',
     message: expect.stringContaining('/nowhere/at/all'),
@@ -40,12 +40,12 @@ test.each([
   ['ENOSPC', 'DISK_FULL'],
   ['EDQUOT', 'DISK_FULL'],
   ['EIO', 'STORE_FAILED'],
-])('%s means %s', (errno, code) => {
+])("maps %s to %s", (errno, code) => {
   const cause = Object.assign(new Error('it failed'), { code: errno })
   expect(mapDiskError(cause, '/data')).toMatchObject({ code, cause, data: { path: '/data', errno } })
 })
 
-test('errors of ours, of the database and of anything else are told too', () => {
+test("handles RoostErrors, database errors and unknown errors", () => {
   const ours = new RoostError('DENIED', 'no')
   expect(mapDiskError(ours, '/data')).toBe(ours)
   const level = new Error('Database failed', { cause: new Error('IO error: 0.log: No space left on device') })

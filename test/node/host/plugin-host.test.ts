@@ -9,7 +9,7 @@ afterEach(() => {
 
 const log: Log = { debug() {}, info() {}, warn() {}, error() {} }
 
-/** What stands behind the host is none of the plugin host's business; here it is what the plugin reads in these tests. */
+/** PluginHost never inspects a `Host`, so this one has only what the test plugins read. */
 const makeHost: MakeHost = async (plugin, service) => ({
   host: { service } as unknown as Host,
   release: async () => void happened.push(`release ${plugin.name}`),
@@ -47,7 +47,7 @@ function makePluginHost(): PluginHost {
 }
 
 describe('order', () => {
-  test('starts a plugin after those whose services it needs, and stops in reverse', async () => {
+  test("starts plugins after their dependencies and stops them in reverse", async () => {
     const plugins = makePluginHost()
     await plugins.start([
       toy({ name: 'c', needs: ['b'] }),
@@ -65,7 +65,7 @@ describe('order', () => {
     ])
   })
 
-  test('starts a plugin after those whose services it uses, and without those that are not there', async () => {
+  test("starts a plugin after its optional dependencies, or without them if they are absent", async () => {
     const plugins = makePluginHost()
     const served: unknown[] = []
     const start = async ({ service }: Host): Promise<object> => {
@@ -80,7 +80,7 @@ describe('order', () => {
     expect(served).toEqual(['b of b', undefined])
   })
 
-  test('a circle of uses starts all the same', async () => {
+  test("starts plugins whose optional dependencies form a cycle", async () => {
     const plugins = makePluginHost()
     await plugins.start([
       toy({ name: 'a', uses: ['b'], provides: ['a'] }),
@@ -89,7 +89,7 @@ describe('order', () => {
     expect(happened).toEqual(['start a', 'start b'])
   })
 
-  test('a circle of needs starts none of its members, and says whom they wait for', async () => {
+  test("fails all plugins in a cycle of required dependencies, and names the dependency", async () => {
     const plugins = makePluginHost()
     await plugins.start([
       toy({ name: 'a', needs: ['b'], provides: ['a'] }),
@@ -97,22 +97,22 @@ describe('order', () => {
       toy({ name: 'c' }),
     ])
     expect(happened).toEqual(['start c'])
-    expect(plugins.failure('a')?.message).toContain('of b')
+    expect(plugins.failure('a')?.message).toContain('from b')
     expect(plugins.states().map(({ name, state }) => `${name} ${state}`)).toContain('c running')
   })
 
-  test('two plugins that provide one service: the second is refused', async () => {
+  test("rejects a second provider of the same service", async () => {
     const plugins = makePluginHost()
     await plugins.start([toy({ name: 'a', provides: ['s'] }), toy({ name: 'b', provides: ['s'] })])
     expect(plugins.failure('a')).toBeUndefined()
-    expect(plugins.failure('b')?.message).toContain('a provides s already')
+    expect(plugins.failure('b')?.message).toContain('a already provides s')
   })
 })
 
 describe('failure', () => {
   const broken = toy({ name: 'broken', provides: ['s'], start: () => Promise.reject(new Error('no such device')) })
 
-  test('a failed start is that plugin’s error: what it had mounted is released, the others run, and stop in reverse', async () => {
+  test("releases a plugin that fails to start, while the others run and stop normally", async () => {
     const plugins = makePluginHost()
     await plugins.start([toy({ name: 'a' }), broken, toy({ name: 'z' })])
     expect(plugins.states().map(({ name, state, error }) => [name, state, error?.code])).toEqual([
@@ -126,21 +126,21 @@ describe('failure', () => {
     expect(happened.slice(-4)).toEqual(['stop z', 'release z', 'stop a', 'release a'])
   })
 
-  test('who needs a plugin that failed fails with the name of what is missing', async () => {
+  test("fails the dependents of a failed plugin and names the missing service", async () => {
     const plugins = makePluginHost()
     await plugins.start([broken, toy({ name: 'user', needs: ['s'] })])
     expect(plugins.failure('user')?.message).toContain('needs s')
     expect(happened).not.toContain('start user')
   })
 
-  test('a plugin that does not provide what it promised is stopped again', async () => {
+  test("stops a plugin that does not provide a declared service", async () => {
     const plugins = makePluginHost()
     await plugins.start([toy({ name: 'liar', provides: ['s'], start: async () => ({ services: {} }) })])
     expect(plugins.failure('liar')?.message).toContain('does not provide')
     expect(happened).toEqual(['start liar', 'stop liar', 'release liar'])
   })
 
-  test('a plugin that throws while it stops keeps nobody else from stopping', async () => {
+  test("stops the other plugins if one throws while stopping", async () => {
     const plugins = makePluginHost()
     await plugins.start([
       toy({ name: 'a' }),
@@ -151,7 +151,7 @@ describe('failure', () => {
   })
 })
 
-test('a service reaches those who declared that they need it, and nobody else', async () => {
+test("gives a service only to plugins that declared it", async () => {
   const seen: unknown[] = []
   const plugins = makePluginHost()
   await plugins.start([
@@ -160,5 +160,5 @@ test('a service reaches those who declared that they need it, and nobody else', 
     toy({ name: 'c', start: async (host) => (host.service('s'), {}) }),
   ])
   expect(seen).toEqual(['s of a'])
-  expect(plugins.failure('c')?.message).toContain('not among its needs')
+  expect(plugins.failure('c')?.message).toContain('without declaring it')
 })

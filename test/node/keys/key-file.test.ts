@@ -16,7 +16,7 @@ function keyPath(content?: string | Buffer, mode = 0o600): string {
   return path
 }
 
-test('a key is made once, for its owner alone, and is the same ever after', async () => {
+test("creates a private key file once and reuses it", async () => {
   const path = join(temporaryDirectory(), 'new', 'directory', 'node.key')
   const made = await loadOrCreateKey(path)
   expect(statSync(path).mode & 0o777).toBe(0o600)
@@ -24,24 +24,24 @@ test('a key is made once, for its owner alone, and is the same ever after', asyn
   expect(loadKey(path)?.id).toBe(made.id)
 })
 
-test('two that make it at once get the same key', async () => {
+test("concurrent creators get the same key", async () => {
   const path = keyPath()
   const keys = await Promise.all(Array.from({ length: 10 }, () => loadOrCreateKey(path)))
   expect(new Set(keys.map((key) => key.id)).size).toBe(1)
 })
 
-test('no file is no key', async () => {
+test("a missing file yields no key", async () => {
   expect(loadKey(keyPath())).toBeUndefined()
 })
 
-describe('a key file is refused, and stays as it is', () => {
+describe("a key file is rejected and left unchanged", () => {
   const rsa = generateKeyPairSync('rsa', { modulusLength: 2048 }).privateKey.export({ type: 'pkcs8', format: 'pem' })
   test.each([
     ['empty', ''],
-    ['of other text', 'hello'],
+    ['unrelated text', 'hello'],
     ['cut', '-----BEGIN PRIVATE KEY-----\nMC4CAQAwBQYDK2VwBCIEIN'],
-    ['of another kind of key', rsa],
-    ['of random bytes', Buffer.from(Array.from({ length: 300 }, (_, index) => (index * 89) % 256))],
+    ['another type of key', rsa],
+    ['random bytes', Buffer.from(Array.from({ length: 300 }, (_, index) => (index * 89) % 256))],
     ['too large', Buffer.alloc(100_000, 'A')],
   ])('when it is %s', async (_, content) => {
     const path = keyPath(content)
@@ -49,7 +49,7 @@ describe('a key file is refused, and stays as it is', () => {
     expect(readFileSync(path)).toEqual(Buffer.from(content))
   })
 
-  test.each([0o644, 0o640, 0o604, 0o620])('when others have rights to it: mode %o', async (mode) => {
+  test.each([0o644, 0o640, 0o604, 0o620])("when other users can access it: mode %o", async (mode) => {
     const path = keyPath()
     await loadOrCreateKey(path)
     chmodSync(path, mode)

@@ -8,12 +8,12 @@ import { checkAttributes } from '../../../overlay/index.ts'
 const dataDir = tmpdir()
 const hasProc = existsSync('/proc/meminfo')
 
-/** Kibibytes of a line of /proc/meminfo, in bytes. */
+/** Returns a /proc/meminfo value in bytes. */
 function meminfo(name: string): number {
   return Number(new RegExp(`^${name}:\\s+(\\d+) kB`, 'm').exec(readFileSync('/proc/meminfo', 'utf8'))![1]) * 1024
 }
 
-/** How many CPUs a list such as `0-3,8` names. */
+/** Counts the CPUs in a list such as `0-3,8`. */
 function cpusIn(list: string): number {
   return list
     .trim()
@@ -23,7 +23,7 @@ function cpusIn(list: string): number {
 }
 
 describe('static attributes', () => {
-  test('are what a descriptor takes', async () => {
+  test("are valid in a descriptor", async () => {
     const measured = await measureStatic({ dataDir, software: ['sh'], labels: { Site: 'lyon' } })
     expect(checkAttributes(measured)).toEqual(measured)
     expect(measured).toMatchObject({ Site: 'lyon', Software: expect.arrayContaining(['sh']) })
@@ -42,7 +42,7 @@ describe('static attributes', () => {
     expect(measured['Os']).toBe('LINUX')
   })
 
-  test('the disk is that of the data directory', async () => {
+  test("report the disk that holds the data directory", async () => {
     const { blocks, bsize } = statfsSync(dataDir)
     expect((await measureStatic({ dataDir, software: [], labels: {} }))['Disk']).toBe(blocks * bsize)
   })
@@ -61,11 +61,11 @@ describe('software', () => {
     }
   }
 
-  test('is offered by name and by version', async () => {
+  test("is listed by name and by version", async () => {
     expect(await softwareOf('echo tool version 2.13.1 of 2026-01-02')).toEqual(['tool', 'tool/2.13.1'])
   })
 
-  test('is also offered under the name that people know', async () => {
+  test("is also listed under its common alias", async () => {
     expect(await softwareOf('echo Python 3.13.1', 'python3')).toEqual([
       'python',
       'python/3.13.1',
@@ -74,34 +74,34 @@ describe('software', () => {
     ])
   })
 
-  test('that tells a version on standard error, fails, or says nothing', async () => {
+  test("is listed if it prints its version on stderr, fails or prints nothing", async () => {
     expect(await softwareOf('echo v7.1 >&2')).toEqual(['tool', 'tool/7.1'])
     expect(await softwareOf('exit 3')).toEqual(['tool'])
     expect(await softwareOf('true')).toEqual(['tool'])
   })
 
-  test('that never answers costs a bounded time, and keeps its name', async () => {
+  test("that hangs times out and is listed by name", async () => {
     expect(await softwareOf('exec sleep 600')).toEqual(['tool'])
   })
 
-  test('that is not there is not offered', async () => {
+  test("is not listed if it is not installed", async () => {
     const measured = await measureStatic({ dataDir, software: ['no-such-program', '/no/such/path'], labels: {} })
     expect(measured['Software']).toEqual([])
   })
 })
 
-test('a label comes before what is measured, whatever its case', () => {
+test("a label overrides a measurement case-insensitively", () => {
   expect(withLabels({ Cores: 2, Os: 'LINUX' }, { cores: 1, rack: 'b' })).toEqual({ Os: 'LINUX', cores: 1, rack: 'b' })
 })
 
 describe('dynamic attributes', () => {
-  test('are what a query takes', () => {
+  test("are valid in a query", () => {
     const measured = measureDynamic({ dataDir, production: true })
     expect(checkAttributes(measured)).toEqual(measured)
     expect(measured['Production']).toBe(true)
   })
 
-  test.runIf(hasProc)('stay within what /proc says that there is', () => {
+  test.runIf(hasProc)("do not exceed the totals in /proc", () => {
     const measured = measureDynamic({ dataDir, production: false })
     expect(measured['Load']).toBeGreaterThanOrEqual(0)
     expect(measured['FreeMemory']).toBeGreaterThan(0)

@@ -6,7 +6,7 @@ import { TestGrid } from './grid.ts'
 
 const UNTIL_MS = 60_000
 
-/** The daemon's driver as a world for the promises of `Env`: real nodes, real time. */
+/** Runs the `Env` contract tests against the daemon's driver, with real nodes and real time. */
 export async function makeNetworkWorld(): Promise<EnvHarness> {
   const grid = new TestGrid()
   return {
@@ -34,7 +34,7 @@ export async function makeNetworkWorld(): Promise<EnvHarness> {
     async until(done) {
       const deadlineMs = performance.now() + UNTIL_MS
       while (!done()) {
-        if (performance.now() > deadlineMs) throw new Error('waited in vain')
+        if (performance.now() > deadlineMs) throw new Error('timed out')
         await sleep(1)
       }
     },

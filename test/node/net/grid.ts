@@ -9,7 +9,7 @@ import type { Log } from '../../../overlay/contract/index.ts'
 
 /** Real nodes on loopback, in this process. */
 
-/** A log that keeps warnings and errors for a test to look at. */
+/** A logger that records warnings and errors for assertions. */
 export class MemoryLog implements Log {
   readonly lines: { level: string; fields: Readonly<Record<string, unknown>>; message: string }[] = []
   debug(): void {}
@@ -22,7 +22,7 @@ export class MemoryLog implements Log {
   }
 }
 
-/** Whoever shows the word is a member, until then. */
+/** Presents a password, and admits peers whose password is "friend" until `untilMs`. */
 export function wordAdmission(word: unknown, options: { untilMs?: () => number } = {}): Admission {
   return {
     present: () => (word === undefined ? undefined : { word: word as string }),
@@ -66,7 +66,7 @@ export class TestGrid {
     return node
   }
 
-  /** So many members, all connected with the first. */
+  /** Adds `count` nodes and connects each to the first. */
   async addConnected(count: number): Promise<TestNode[]> {
     const added: TestNode[] = []
     for (let index = 0; index < count; index++) added.push(await this.add())
@@ -86,11 +86,11 @@ export function introduce(left: Network, right: Network): void {
 
 const UNTIL_MS = 60_000
 
-/** Waits until it holds; fails where that takes too long. */
+/** Polls until the condition is true, and throws on timeout. */
 export async function until(what: string, holds: () => boolean | Promise<boolean>): Promise<void> {
   const deadlineMs = performance.now() + UNTIL_MS
   while (!(await holds())) {
-    if (performance.now() > deadlineMs) throw new Error(`waited in vain: ${what}`)
+    if (performance.now() > deadlineMs) throw new Error(`timed out waiting for: ${what}`)
     await sleep(10)
   }
 }

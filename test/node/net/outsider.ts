@@ -11,7 +11,7 @@ import { encode } from '../../../node/codec/index.ts'
 import type { Network } from '../../../node/net/index.ts'
 import { until } from './grid.ts'
 
-/** A bare libp2p node that keeps no rules of ours: what an attacker has. */
+/** Creates a plain libp2p node without roost's rules, as an attacker would use. */
 export async function makeOutsider(privateKey?: PrivateKey): Promise<Libp2p> {
   return await createLibp2p({
     privateKey: privateKey ?? (await generateKeyPair('Ed25519')),
@@ -27,7 +27,7 @@ export async function dialNetwork(outsider: Libp2p, network: Network): Promise<C
   return await outsider.dial(multiaddr(network.addresses()[0]!))
 }
 
-/** What became of a stream: how it ended, and the bytes that came. */
+/** Records how a stream ended and which bytes it received. */
 export async function fateOf(stream: Stream, waitMs = 5_000): Promise<{ ended: boolean; received: number }> {
   let received = 0
   stream.addEventListener('message', (event) => {
@@ -41,7 +41,7 @@ export async function fateOf(stream: Stream, waitMs = 5_000): Promise<{ ended: b
   return { ended, received }
 }
 
-/** A connection that was admitted by the word of `wordAdmission`: a member that is free to misbehave. */
+/** Opens a connection with the test password, giving an admitted peer that can misbehave. */
 export async function dialAsMember(outsider: Libp2p, network: Network): Promise<Connection> {
   const connection = await dialNetwork(outsider, network)
   const admission = await connection.newStream('/roost/admission/1')
@@ -51,7 +51,7 @@ export async function dialAsMember(outsider: Libp2p, network: Network): Promise<
   return connection
 }
 
-/** Bytes as the grid frames them. */
+/** Adds the grid protocol's length prefix. */
 export function frame(bytes: Uint8Array): Uint8Array {
   const framed = Buffer.alloc(4 + bytes.length)
   framed.writeUInt32BE(bytes.length)

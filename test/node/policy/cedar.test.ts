@@ -14,7 +14,7 @@ const HOME: PolicyResource = {
   quotaBytes: 2 ** 30,
 }
 
-test('the example forbids what it says, in its words, and nothing else', () => {
+test("the example policy denies exactly what it describes, with its reasons", () => {
   const policy = new CedarPolicy(readFileSync(join(import.meta.dirname, '../../../examples/policy.cedar'), 'utf8'))
   policy.validate(SCHEMA)
   const denialReason = (member: string, action: FileAction, volume: Partial<PolicyResource> = {}): string | undefined =>
@@ -30,15 +30,15 @@ test('the example forbids what it says, in its words, and nothing else', () => {
   expect(denialReason('bob', 'fs.remove', { id: 'archive-000000000000' })).toContain('owner')
 })
 
-test('a rule that fails forbids', () => {
+test("a rule that fails to evaluate denies the request", () => {
   const policy = new CedarPolicy(
     'forbid (principal, action, resource) when { resource.quotaBytes * 9000000000000 < 0 };',
   )
-  expect(policy.denialReason(policyRequest('ada', 'fs.read', HOME))).toContain('a rule fails')
+  expect(policy.denialReason(policyRequest('ada', 'fs.read', HOME))).toContain('a rule failed')
 })
 
 test.each([
-  ['what cannot be read', '// é\nforbid (principal, action resource);', { line: 2, column: 27 }],
+  ['a syntax error', '// é\nforbid (principal, action resource);', { line: 2, column: 27 }],
   ['a permit', '\n\npermit (principal, action, resource);', { line: 3, hint: expect.stringContaining('unless') }],
   ['an unknown action', 'forbid (principal, action == Action::"fs.wirte", resource);', { line: 1, column: 30 }],
   [
@@ -48,11 +48,11 @@ test.each([
   ],
   ['a template', 'forbid (principal == ?principal, action, resource);', {}],
   [
-    'what is nested too deeply',
+    'excessive nesting',
     `forbid (principal, action, resource) when { ${'('.repeat(999)}true${')'.repeat(999)} };`,
     {},
   ],
-])('%s is refused, and the next policy is not harmed by it', (_name, text, where) => {
+])("%s is rejected without affecting the next policy", (_name, text, where) => {
   expect(() => new CedarPolicy(text).validate(SCHEMA)).toThrow(
     expect.objectContaining({ code: 'POLICY_INVALID', ...where }),
   )

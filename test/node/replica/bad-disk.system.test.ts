@@ -7,7 +7,7 @@ import type { Member } from '../../support/machines.ts'
 import { addNotes } from '../../support/notes-grid.ts'
 import { NO_MOUNT, SmallDisk } from '../../support/small-disk.ts'
 
-/** Replica groups between real daemons, one of which has a disk that fills up, and one whose disk is damaged. */
+/** Tests replica groups on real daemons with a full or corrupt disk. */
 
 const DISK_KIB = 24_576
 const LARGE = 'x'.repeat(4_000)
@@ -29,7 +29,7 @@ beforeAll(async () => {
     grid.push({ machine, daemon, id })
   }
   for (const { machine } of grid)
-    await until('all know all', async () => (await machine.ask('/status')).nodes.alive === grid.length)
+    await until('all nodes know each other', async () => (await machine.ask('/status')).nodes.alive === grid.length)
 })
 afterAll(async () => {
   expect(machines.flatMap(({ uncaught }) => uncaught)).toEqual([])
@@ -52,9 +52,9 @@ async function stateAt({ machine }: Member, name: string): Promise<GroupState | 
   return groups.find((group) => group.name === name)
 }
 
-/** It has all that the others have, as the same member that it was. */
+/** Waits until the replica has caught up under its original member identity. */
 async function hasAll(member: Member, name: string, incarnation: number): Promise<void> {
-  await until('it has all', async () => {
+  await until('it has caught up', async () => {
     const [own, others] = [await stateAt(member, name), await stateAt(grid[0]!, name)]
     return own !== undefined && others !== undefined && own.appliedIndex >= others.appliedIndex
   })
@@ -66,7 +66,7 @@ function incarnationOf(state: GroupState | undefined, { id }: Member): number {
 }
 
 describe('a member whose disk is full', () => {
-  test('says so and falls behind, the group goes on, and it has all of it once there is space', async (context) => {
+  test("logs the error and falls behind while the group continues, then catches up once space is freed", async (context) => {
     if (disk === undefined) return context.skip(NO_MOUNT)
     const [first, , full] = grid as [Member, Member, Member]
     await create('fills', grid)
@@ -75,12 +75,12 @@ describe('a member whose disk is full', () => {
     full.daemon.stderr!.on('data', (text: string) => (said += text))
     disk.fill()
     for (let count = 0; count < 20; count++) expect(await put(first, 'fills', `key ${count}`)).toEqual({ text: LARGE })
-    await until('it says so', async () => said.includes('the disk of a replica failed') && said.includes('DISK_FULL'))
+    await until('the error is logged', async () => said.includes('replica storage failed') && said.includes('DISK_FULL'))
     disk.free()
     await hasAll(full, 'fills', incarnation)
   })
 
-  test('is not started, and comes back as who it was, with what it had', async (context) => {
+  test("fails to start, and later rejoins with its identity and data", async (context) => {
     if (disk === undefined) return context.skip(NO_MOUNT)
     const [first, , full] = grid as [Member, Member, Member]
     await create('starts', grid)
@@ -97,7 +97,7 @@ describe('a member whose disk is full', () => {
   })
 })
 
-test('a group that only one node had is gone with its log, and nothing is answered in its place', async () => {
+test("a single-replica group whose log is lost becomes unavailable rather than empty", async () => {
   const [, alone] = grid as [Member, Member]
   await create('alone', [alone])
   await put(alone, 'alone', 'key')

@@ -6,7 +6,7 @@ import { Machine, until } from '../../support/machine.ts'
 import type { Member } from '../../support/machines.ts'
 import { notesGridOf } from '../../support/notes-grid.ts'
 
-/** Replica groups between real daemons, killed and started again. */
+/** Tests replica groups on real daemons that are killed and restarted. */
 
 const machines: Machine[] = []
 let grid: Member[]
@@ -39,7 +39,7 @@ async function stateAt(member: Member, name: string): Promise<GroupState | undef
 
 async function leaderOf(name: string): Promise<Member> {
   let leader: Member | undefined
-  await until('somebody leads', async () => {
+  await until('a leader is elected', async () => {
     for (const member of grid)
       if ((await stateAt(member, name).catch(() => undefined))?.role === 'leader') leader = member
     return leader !== undefined
@@ -52,24 +52,24 @@ async function restart(member: Member): Promise<void> {
 }
 
 describe('a group of three daemons', () => {
-  test('is made by one, joined by those it names, and asked by its name from anywhere', async () => {
+  test("is created by one node, joined by its members and reachable by name from any node", async () => {
     const [first, second, third] = grid as [Member, Member, Member]
     const id = await create(first, 'open')
     expect(id).toMatch(/^notes\.open\.[0-9a-f]{12}$/)
     expect(await append(first, 'open', 'a')).toEqual({ text: 'a' })
     expect(await append(second, 'open', 'b')).toEqual({ text: 'ab' })
     expect(await read(third, 'open')).toEqual({ text: 'ab' })
-    // Who leads publishes it, and on a busy machine that may be another one by now.
+    // The leader publishes the group, and on a busy machine leadership may already have moved.
     await vi.waitFor(async () => {
       const { applications } = await second.machine.json('app', 'find', 'Name == "notes.open"')
       expect(applications).toMatchObject([{ publisher: (await leaderOf('open')).id, attributes: { GroupId: id } }])
     }, 20_000)
-    // It is nothing that people look for.
+    // Groups are hidden from the default application search.
     expect((await second.machine.json('app', 'find')).applications).toEqual([])
     expect(await second.machine.ask('/notes/create', { name: 'open', members: [] })).toMatchObject({ code: 'CONFLICT' })
   })
 
-  test('is asked by a node that is no member, which may not change who is', async () => {
+  test("serves a non-member, but does not let it change the membership", async () => {
     const [first, second, third] = grid as [Member, Member, Member]
     await create(first, 'few', [first, second])
     expect(await append(third, 'few', 'x')).toEqual({ text: 'x' })
@@ -81,7 +81,7 @@ describe('a group of three daemons', () => {
     expect(await read(third, 'few')).toEqual({ text: 'x' })
   })
 
-  test('that is not there is said to be so, and certainly nothing happened', async () => {
+  test("gives a definite error if it does not exist", async () => {
     const asked = { name: 'nowhere', command: { type: 'put', key: 'k', text: '' }, timeoutMs: 500 }
     expect(await grid[0]!.machine.ask('/notes/execute', asked)).toMatchObject({
       code: 'GROUP_UNREACHABLE',
@@ -89,7 +89,7 @@ describe('a group of three daemons', () => {
     })
   })
 
-  test('goes on when its leader is killed, and the one that comes back has all of it', async () => {
+  test("survives the loss of its leader, which catches up after a restart", async () => {
     await create(grid[1]!, 'killed')
     const leader = await leaderOf('killed')
     const asking = grid.find((member) => member !== leader)!
@@ -101,7 +101,7 @@ describe('a group of three daemons', () => {
     expect(await append(leader, 'killed', '3')).toEqual({ text: '123' })
   })
 
-  test('that was killed whole comes back with all that was acknowledged', async () => {
+  test("keeps all acknowledged writes when every member is killed", async () => {
     await create(grid[0]!, 'whole')
     for (const text of ['a', 'b', 'c']) await append(grid[0]!, 'whole', text)
     await Promise.all(grid.map(({ machine, daemon }) => machine.kill(daemon)))
@@ -110,7 +110,7 @@ describe('a group of three daemons', () => {
     expect(await append(grid[2]!, 'whole', 'd')).toEqual({ text: 'abcd' })
   })
 
-  test('takes a member whose disk has lost its log back as an empty one', async () => {
+  test("readmits a member that lost its log as an empty replica", async () => {
     await create(grid[0]!, 'lost')
     await append(grid[0]!, 'lost', 'a')
     const leader = await leaderOf('lost')
@@ -123,7 +123,7 @@ describe('a group of three daemons', () => {
       writeFileSync(join(folder, name), bytes.fill(0x55, Math.floor(bytes.length / 4), Math.floor(bytes.length / 2)))
     }
     await restart(victim)
-    await until('it is a voter again, and somebody else', async () => {
+    await until('it is a voter again, with a new member id', async () => {
       const seatOf = (voters: typeof before) => voters.find(({ peer }) => peer === victim.id)
       const seat = seatOf((await stateAt(leader, 'lost'))?.configuration.voters ?? [])
       return seat !== undefined && seat.incarnation !== seatOf(before)!.incarnation
@@ -132,7 +132,7 @@ describe('a group of three daemons', () => {
     expect(await append(victim, 'lost', 'b')).toEqual({ text: 'ab' })
   })
 
-  test('is handed on by a daemon that is told to end', async () => {
+  test("transfers leadership on a graceful shutdown", async () => {
     await create(grid[0]!, 'handed')
     const leader = await leaderOf('handed')
     await leader.machine.kill(leader.daemon, 'SIGTERM')

@@ -44,7 +44,7 @@ async function begun(path: string, group = 'group') {
   return { database, ...(await database.load(group)) }
 }
 
-/** A group's writes, each synced, and what should be there after each; the first is of an empty disk. */
+/** Syncs a series of writes and returns the expected state after each, starting with the empty state. */
 async function written(path: string, steps: readonly number[]): Promise<(StoredReplica | undefined)[]> {
   const model = new ModelDisk()
   const states = [model.stored]
@@ -58,7 +58,7 @@ async function written(path: string, steps: readonly number[]): Promise<(StoredR
   return states
 }
 
-/** LevelDB's own log of what is not in its tables yet. */
+/** Locates LevelDB's write-ahead log. */
 function logFile(path: string): string {
   return join(
     path,
@@ -68,8 +68,8 @@ function logFile(path: string): string {
 
 const STEPS = [5, 13, 21, 0, 1, 2, 3, 5, 9, 29, 11, 7, 4, 5, 6, 2, 10, 15, 1, 3, 12, 5, 5]
 
-describe('a group on the disk', () => {
-  test('is after any writes and restarts what it would be in memory', async () => {
+describe("a stored group", () => {
+  test("matches the in-memory model after any writes and restarts", async () => {
     const path = temporaryDirectory()
     let count = 0
     await fc.assert(
@@ -96,7 +96,7 @@ describe('a group on the disk', () => {
     )
   })
 
-  test('has its writes settled in order, and what waits goes to the disk together, of all groups', async () => {
+  test("acknowledges writes in order and batches them across groups", async () => {
     const { database, storage } = await begun(temporaryDirectory())
     onTestFinished(() => database.close())
     await database.add('other', 'notes')
@@ -116,7 +116,7 @@ describe('a group on the disk', () => {
     expect(database.counts.batches - before.batches).toBe(1)
   })
 
-  test('gives the chunks of its snapshot, and no others', async () => {
+  test("returns only the chunks of its current snapshot", async () => {
     const path = temporaryDirectory()
     const { database, storage } = await begun(path)
     for (const id of ['first', 'second'])
@@ -131,7 +131,7 @@ describe('a group on the disk', () => {
     expect(await chunkOf(loaded.storage, 'first', 0)).toMatchObject({ error: { code: 'STORE_FAILED' } })
   })
 
-  test('leaves nothing behind when it is forgotten', async () => {
+  test("leaves no data behind when it is deleted", async () => {
     const path = temporaryDirectory()
     await written(path, STEPS)
     const database = await GroupDatabase.open(path, log)
@@ -143,7 +143,7 @@ describe('a group on the disk', () => {
 })
 
 describe('a crash', () => {
-  test('at any byte of the log leaves whole writes, in their order, and none is torn', async () => {
+  test("at any byte of the log leaves a prefix of complete writes", async () => {
     const path = temporaryDirectory()
     const states = await written(join(path, 'db'), STEPS)
     const file = logFile(join(path, 'db'))
@@ -161,7 +161,7 @@ describe('a crash', () => {
     expect(await storedIn(join(path, 'db'))).toEqual(states.at(-1))
   })
 
-  test('of a process that is killed while it writes loses nothing that was settled', async () => {
+  test("during writes loses nothing that was acknowledged", async () => {
     for (let round = 0; round < 3; round++) {
       const path = join(temporaryDirectory(), 'db')
       const child = spawn(process.execPath, [join(import.meta.dirname, 'group-writer.ts'), path], {
@@ -193,8 +193,8 @@ describe('a crash', () => {
   })
 })
 
-describe('a disk that has changed what was written', () => {
-  test('gives what was written, up to some write, or nothing and says so: never a log with a hole', async () => {
+describe("corruption", () => {
+  test("yields a prefix of the writes or a reported empty state, never a log with a gap", async () => {
     const path = temporaryDirectory()
     const states = await written(join(path, 'db'), [...STEPS, ...STEPS, ...STEPS])
     const size = statSync(logFile(join(path, 'db'))).size
@@ -209,14 +209,14 @@ describe('a disk that has changed what was written', () => {
       if (errors.length > 0) {
         emptyCount++
         expect(stored).toBeUndefined()
-        expect(errors[0]!.message).toMatch(/set aside/)
+        expect(errors[0]!.message).toMatch(/quarantined/)
       } else expect(placeIn(states, stored)).toBeGreaterThanOrEqual(0)
     }
     errors.length = 0
     expect(emptyCount).toBeGreaterThan(0)
   })
 
-  test('costs a group whose snapshot it was its place, and no other group', async () => {
+  test("in a snapshot resets only the affected group", async () => {
     const path = temporaryDirectory()
     const { database, storage } = await begun(path)
     await database.add('other', 'notes')
@@ -224,7 +224,7 @@ describe('a disk that has changed what was written', () => {
     await persisted(other, { hardState: { term: 1, incarnation: 1 }, entries: [entryOf(1, 1)] })
     await persisted(storage, { chunk: { snapshotId: 'id', number: 0, chunk: 'first' } })
     await persisted(storage, { hardState: { term: 1, incarnation: 1 }, snapshot: snapshotOf('id', 9, 1, 2) })
-    // Its second chunk was never there.
+    // The second chunk was never written.
     expect(await chunkOf(storage, 'id', 1)).toMatchObject({ error: { code: 'STORE_FAILED' } })
     errors.length = 0
     expect((await database.load('group')).stored).toBeUndefined()
@@ -236,7 +236,7 @@ describe('a disk that has changed what was written', () => {
     expect(errors).toEqual([])
   })
 
-  test('and cannot be opened is set aside whole', async () => {
+  test("that prevents opening quarantines the whole database", async () => {
     const path = join(temporaryDirectory(), 'db')
     await written(path, STEPS)
     writeFileSync(join(path, 'CURRENT'), 'nonsense')
@@ -247,10 +247,10 @@ describe('a disk that has changed what was written', () => {
   })
 })
 
-describe('what was set aside', () => {
+describe("quarantined data", () => {
   const DAY_MS = 86_400_000
 
-  test('of a group goes after a time, and the group stays', async () => {
+  test("of a group expires without affecting the group", async () => {
     const path = temporaryDirectory()
     const { database, storage } = await begun(path)
     await persisted(storage, { hardState: { term: 1, incarnation: 1 }, snapshot: snapshotOf('id', 9, 1, 2) })
@@ -268,7 +268,7 @@ describe('what was set aside', () => {
     errors.length = 0
   })
 
-  test('whole is kept for a time, and no more than a few', async () => {
+  test("of whole databases is limited by age and count", async () => {
     const folder = temporaryDirectory()
     const path = join(folder, 'db')
     const nowMs = Date.now()
@@ -286,7 +286,7 @@ describe('what was set aside', () => {
   })
 })
 
-/** The places that a database has, once it is closed: it has swept by then. */
+/** Returns the key ranges of a closed database, which has finished sweeping. */
 async function placesIn(database: GroupDatabase, path: string): Promise<number[]> {
   await database.close()
   const level = new Level<string, Uint8Array>(path, { valueEncoding: 'view' })
@@ -295,7 +295,7 @@ async function placesIn(database: GroupDatabase, path: string): Promise<number[]
   return [...new Set(keys.map((key) => Number(key.slice(2, 18))))]
 }
 
-test('a full disk fails what it cannot take and all behind it; what was settled is there when there is space again', async (context) => {
+test("a full disk fails a write and all queued ones, and acknowledged writes survive", async (context) => {
   const disk = SmallDisk.mount(2_048)
   if (disk === undefined) return context.skip(NO_MOUNT)
   onTestFinished(() => disk.unmount())
@@ -317,7 +317,7 @@ test('a full disk fails what it cannot take and all behind it; what was settled 
   expect((await storedIn(join(disk.path, 'db')))!.entries.map(({ index }) => index)).toEqual([1, 2])
 })
 
-/** After which write it was so; -1 where it never was. */
+/** Returns the index of the write that produced this state, or -1. */
 function placeIn(states: readonly unknown[], stored: unknown): number {
   return states.findLastIndex((state) => isDeepStrictEqual(state, stored))
 }

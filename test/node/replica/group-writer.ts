@@ -1,7 +1,7 @@
 import { GroupDatabase } from '../../../node/replica/index.ts'
 import { entryOf } from './stored-states.ts'
 
-// Writes entries to two groups until it is killed, and says which are settled.
+// Writes entries to two groups until it is killed, and prints each acknowledgement.
 const nothing = (): void => undefined
 const log = { debug: nothing, info: nothing, warn: nothing, error: nothing }
 const database = await GroupDatabase.open(process.argv[2]!, log)

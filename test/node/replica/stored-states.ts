@@ -1,6 +1,6 @@
 import { MemoryDisk, type Entry, type StorageWrite, type StoredReplica } from '../../../overlay/index.ts'
 
-/** A disk that takes everything at once: what a real one should have. */
+/** An in-memory model of the state that the real storage should have. */
 export class ModelDisk {
   readonly #disk = new MemoryDisk()
   readonly #storage = this.#disk.storage({ after: (_delayMs, run) => run(), delayMs: () => 0 })
@@ -26,8 +26,8 @@ export function snapshotOf(id: string, index: number, term: number, chunkCount: 
 }
 
 /**
- * A replica's writes as a replica makes them, steered by numbers: entries that follow, entries that replace others, terms, chunks, snapshots
- * that are taken or received.
+ * Turns numbers into a realistic sequence of replica writes: appends, overwrites, terms, chunks, and created or
+ * received snapshots.
  */
 export function writesOf(steps: readonly number[]): StorageWrite[] {
   const writes: StorageWrite[] = [{ hardState: { term: 1, incarnation: 7 } }]
@@ -43,7 +43,7 @@ export function writesOf(steps: readonly number[]): StorageWrite[] {
         writes.push({ hardState: { term, votedFor: PEER, incarnation: 7 } })
         break
       case 1: {
-        // A new leader's entries replace what was not committed.
+        // A new leader's entries replace uncommitted ones.
         const from = Math.max(base + 1, last - size)
         term++
         writes.push({ hardState: { term, incarnation: 7 } }, { entries: fresh(from) })

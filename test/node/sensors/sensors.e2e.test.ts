@@ -10,22 +10,22 @@ import { stateOf, until } from '../../aem/execution/processes.ts'
 const read = (options: Partial<SensorOptions>): Promise<Attributes> =>
   readSensor('Sensed', { everyMs: 1_000, timeoutMs: 10_000, ...options }, new AbortController().signal)
 
-describe('what a sensor says', () => {
+describe("sensor output", () => {
   test.each<[string, string, Attributes]>([
-    ['one value, which has its name', '42\n', { Sensed: 42 }],
+    ['a single value, named after the sensor', '42\n', { Sensed: 42 }],
     ['a text with spaces', 'two words', { Sensed: 'two words' }],
     [
       'names and values',
       'gpu.busy=0.25\nlicences=[matlab, ansys]\n',
       { 'gpu.busy': 0.25, licences: ['matlab', 'ansys'] },
     ],
-    ['a table of JSON', '{"queues": ["short"], "open": true}', { queues: ['short'], open: true }],
-    ['nothing at the moment', '\n', {}],
+    ['a JSON object', '{"queues": ["short"], "open": true}', { queues: ['short'], open: true }],
+    ['empty output', '\n', {}],
   ])('%s', (_what, output, attributes) => {
     expect(parseReading('Sensed', output)).toEqual(attributes)
   })
 
-  test('of programs, of texts for the shell, and of modules', async () => {
+  test("is read from programs, shell commands and modules", async () => {
     const module = join(temporaryDirectory(), 'sensor.mjs')
     writeFileSync(module, 'setInterval(() => {}, 1_000)\nexport default async () => ({ Sensed: 7 })')
     const readings = [read({ run: ['printf', '%s', '5'] }), read({ run: 'echo $((2 * 3))' }), read({ module })]
@@ -33,10 +33,10 @@ describe('what a sensor says', () => {
   })
 
   test.each<[string, Partial<SensorOptions>, string]>([
-    ['a failure, with the last that it said', { run: 'echo no card >&2; exit 3' }, 'ended with 3: no card'],
-    ['a program that is not there', { run: ['/no/such/program'] }, 'cannot be run'],
-    ['what no attribute is', { run: 'echo 1a=2' }, 'no attribute is'],
-    ['too much', { run: 'yes' }, 'more than'],
+    ['a failed command, with its last stderr line,', { run: 'echo no card >&2; exit 3' }, 'exited with 3: no card'],
+    ['a missing program', { run: ['/no/such/program'] }, 'failed to start'],
+    ['an invalid attribute', { run: 'echo 1a=2' }, 'invalid output'],
+    ['too much output', { run: 'yes' }, 'more than'],
   ])('%s is an error', async (_what, options, message) => {
     await expect(read(options)).rejects.toMatchObject({
       code: 'SENSOR_FAILED',
@@ -44,16 +44,16 @@ describe('what a sensor says', () => {
     })
   })
 
-  test('one that hangs is ended with all that it has started', async () => {
+  test("a hung sensor is killed together with its children", async () => {
     const file = join(temporaryDirectory(), 'pid')
     const hanging = read({ run: `sleep 60 & echo $! >${file}; wait`, timeoutMs: 500 })
-    await expect(hanging).rejects.toMatchObject({ message: 'it took longer than 0.5 s' })
+    await expect(hanging).rejects.toMatchObject({ message: 'timed out after 0.5 s' })
     const pid = Number(readFileSync(file, 'utf8'))
     await until(() => stateOf(pid) === undefined)
   })
 })
 
-test('what it said last stands through two failures, and others are told only which names there are', async () => {
+test("the last reading survives two failures, and only attribute names are advertised", async () => {
   const file = join(temporaryDirectory(), 'value')
   writeFileSync(file, '1')
   let updatesCount = 0

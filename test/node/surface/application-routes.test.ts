@@ -9,7 +9,7 @@ import {
 import type { Application, ApplicationDirectory, Caller, Publication } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
 
-/** The routes over a directory that is played by the test. */
+/** Creates the routes on top of a fake directory. */
 
 const local: Caller = { via: 'socket' }
 const job: Caller = { via: 'job', job: { id: 'j', unit: 'j.1.0' } }
@@ -28,7 +28,7 @@ const web: Application = {
 }
 
 let asked: unknown[]
-/** Whose name was resolved last. */
+/** The owner in the most recent resolve call. */
 let whose: string | undefined
 let applications: ApplicationSurface
 let surface: Surface
@@ -77,7 +77,7 @@ async function ask(
 }
 
 describe('applications over HTTP', () => {
-  test('are published with what was left out filled in', async () => {
+  test("are published with defaults for omitted fields", async () => {
     expect(await ask('POST', '/applications', { name: 'web', endpoints: ['tcp://h:1'] })).toEqual({
       status: 200,
       body: web,
@@ -101,7 +101,7 @@ describe('applications over HTTP', () => {
     ])
   })
 
-  test('that do not fit their schema are USAGE, and name the field', async () => {
+  test("fail with USAGE and the field's name if they are invalid", async () => {
     const good = { name: 'web', endpoints: ['tcp://h:1'] }
     for (const [field, value] of Object.entries({
       name: 'Web',
@@ -117,7 +117,7 @@ describe('applications over HTTP', () => {
     expect((await ask('POST', '/applications/find', { count: 0 })).status).toBe(400)
   })
 
-  test('a member’s statement that is none is refused before anything is published', async () => {
+  test("are not published if the signed request is malformed", async () => {
     const body = { name: 'web', endpoints: ['tcp://h:1'], statement: Buffer.from('{}').toString('base64') }
     expect(await ask('POST', '/applications', body)).toMatchObject({
       status: 400,
@@ -126,7 +126,7 @@ describe('applications over HTTP', () => {
     expect(asked).toEqual([])
   })
 
-  test('are published, removed and tunnelled to from the machine itself; other nodes read', async () => {
+  test("are read-only for other nodes, which cannot open tunnels either", async () => {
     const publication = { name: 'web', endpoints: ['tcp://h:1'] }
     expect((await ask('POST', '/applications', publication, peer)).status).toBe(403)
     expect((await ask('DELETE', '/applications/web', undefined, peer)).status).toBe(403)
@@ -134,7 +134,7 @@ describe('applications over HTTP', () => {
     expect((await ask('GET', '/applications/web', undefined, peer)).status).toBe(200)
   })
 
-  test('stand in the description', async () => {
+  test("appear in the OpenAPI document", async () => {
     const { body } = await ask('GET', '/openapi.json')
     expect(Object.keys(body.paths)).toEqual(
       expect.arrayContaining([
@@ -148,7 +148,7 @@ describe('applications over HTTP', () => {
   })
 })
 
-test('a name is resolved of whom one says; of a job’s own where a job says nothing, and of all where others do not', async () => {
+test("resolve uses the given owner, and defaults to the job itself for jobs and to all owners otherwise", async () => {
   const rows = [
     [local, '', undefined],
     [local, '?owner=any', undefined],
@@ -165,12 +165,12 @@ test('a name is resolved of whom one says; of a job’s own where a job says not
 })
 
 describe('a job', () => {
-  test('is known to the directory as what it is', async () => {
+  test("is identified to the directory as the caller", async () => {
     await ask('POST', '/applications', { name: 'web', endpoints: ['tcp://h:1'] }, job)
     expect(asked).toMatchObject([['job', { name: 'web' }]])
   })
 
-  test('reaches the routes that are for jobs and no other, by whatever spelling', async () => {
+  test("can reach only the job routes, however the path is written", async () => {
     const denied = [
       ['GET', '/nodes'],
       ['GET', '/status'],
@@ -194,7 +194,7 @@ describe('a job', () => {
 })
 
 describe('a tunnel over HTTP', () => {
-  test('is a line for its port, then one for each connection, and closes when the reader goes away', async () => {
+  test("streams its port and connections, and closes when the reader disconnects", async () => {
     let news: Parameters<ApplicationSurface['openTunnel']>[1] | undefined
     serve({
       openTunnel: async (name, options) => {
@@ -214,11 +214,11 @@ describe('a tunnel over HTTP', () => {
     expect(news!.signal.aborted).toBe(false)
     await reader.cancel()
     expect(news!.signal.aborted).toBe(true)
-    // Connections go on for a moment; nobody is told.
+    // Late connection events must be ignored.
     news!.onEvent({ type: 'failed', code: 'BUSY', message: 'x' })
   })
 
-  test('that cannot be opened is an answer of its own', async () => {
+  test("gets an error response if it cannot be opened", async () => {
     serve({
       openTunnel: async () => {
         throw new RoostError('PORT_TAKEN', 'taken')

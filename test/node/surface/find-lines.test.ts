@@ -37,7 +37,7 @@ const REST: Pick<FindReply, 'rejected' | 'explanation'> = {
   },
 }
 
-/** The surface over a core whose search is played by the test. */
+/** Creates the API with a search that the test controls. */
 function surfaceWith(find: Core['find']): (body: unknown, lines: boolean, signal?: AbortSignal) => Promise<Response> {
   const surface = createSurface({
     core: { find } as Partial<Core> as Core,
@@ -61,7 +61,7 @@ const linesOf = async (response: Response): Promise<any[]> =>
     .map((line) => JSON.parse(line))
 
 describe('POST /find', () => {
-  test('answers with one document, or with a line for each node and one for the rest', async () => {
+  test("responds with one document, or with one line per node and a summary", async () => {
     const ask = surfaceWith(async (request, _signal, onNode) => {
       expect(request).toEqual({ where: 'true', count: 20, timeoutMs: 5_000 })
       const nodes = [nodeOf('a'), nodeOf('b')]
@@ -78,7 +78,7 @@ describe('POST /find', () => {
     ])
   })
 
-  test('gives a line while the search goes on', async () => {
+  test("streams lines while the search is running", async () => {
     const goOn = Promise.withResolvers<void>()
     const ask = surfaceWith(async (_request, _signal, onNode) => {
       onNode!(nodeOf('a'))
@@ -92,7 +92,7 @@ describe('POST /find', () => {
     expect((await reader.read()).done).toBe(true)
   })
 
-  test('answers for what fails before the first line with a status, and later with a last line', async () => {
+  test("reports an early failure as a status and a later one as the last line", async () => {
     const failure = new RoostError('EXPRESSION_MALFORMED', 'no', { line: 1, column: 3 })
     const early = await surfaceWith(() => Promise.reject(failure))({ where: '(' }, true)
     expect(early.status).toBe(400)
@@ -105,7 +105,7 @@ describe('POST /find', () => {
     expect(await linesOf(late)).toMatchObject([{ type: 'node' }, { type: 'error', error: { code: 'CANCELLED' } }])
   })
 
-  test.each([['a reader that goes away'], ['a request that is aborted']])('%s ends the search', async (how) => {
+  test.each([['a disconnected reader'], ['a request that is aborted']])("%s cancels the search", async (how) => {
     const ended = Promise.withResolvers<void>()
     const ask = surfaceWith((_request, signal, onNode) => {
       signal.addEventListener('abort', () => ended.resolve())
@@ -129,14 +129,14 @@ describe('the client', () => {
   }
   const node = JSON.stringify({ type: 'node', ...nodeOf('a') })
 
-  test('gives nodes and the end', async () => {
+  test("yields the nodes and the summary", async () => {
     expect(await read(`${node}\n${JSON.stringify({ type: 'end', ...REST })}\n`)).toMatchObject([
       { type: 'node', name: 'a' },
       { type: 'end', explanation: { cellCount: 2 } },
     ])
   })
 
-  test('throws what the last line says, and where there is none', async () => {
+  test("throws on an error line or a missing summary", async () => {
     const error = { type: 'error', error: new RoostError('BUSY', 'too much').toJSON() }
     await expect(read(`${node}\n${JSON.stringify(error)}\n`)).rejects.toMatchObject({ code: 'BUSY' })
     await expect(read(`${node}\n`)).rejects.toMatchObject({ code: 'CONNECTION_LOST' })

@@ -17,7 +17,7 @@ async function presenting(at: TestGrid, change: Partial<Parts> = {}): Promise<()
 }
 
 describe('a peer is admitted', () => {
-  test('until its certificate ends, however often it asks', async () => {
+  test("repeatedly until its certificate expires", async () => {
     const at = await grid()
     const untilMs = at.clock.wallMs + 10 * DAY_MS
     const check = await presenting(at, { untilMs })
@@ -29,7 +29,7 @@ describe('a peer is admitted', () => {
     expect(check).toThrow(coded('CREDENTIAL_EXPIRED'))
   })
 
-  test('a little before its certificate begins, for clocks differ', async () => {
+  test("shortly before its certificate is valid, to allow for clock skew", async () => {
     const at = await grid()
     const fromMs = at.clock.wallMs + CLOCK_TOLERANCE_MS
     const check = await presenting(at, { fromMs })
@@ -38,7 +38,7 @@ describe('a peer is admitted', () => {
     expect(check).toThrow(coded('CREDENTIAL_INVALID'))
   })
 
-  test('no longer than the authority itself is good for', async () => {
+  test("only until the authority itself expires", async () => {
     const at = await grid()
     const check = await presenting(at, { untilMs: at.clock.wallMs + 20_000 * DAY_MS })
     const { untilMs } = check()
@@ -46,8 +46,8 @@ describe('a peer is admitted', () => {
   })
 })
 
-describe('a peer is refused', () => {
-  test('with a certificate copied from another', async () => {
+describe("a peer is rejected", () => {
+  test("with another peer's certificate", async () => {
     const { vo, joined } = await grid()
     const [bea, carl] = [await joined(), await joined()]
     expect(() => vo.admission.check(carl.at.nodeKey.id, bea.vo.admission.present())).toThrow(/belongs to/)
@@ -57,7 +57,7 @@ describe('a peer is refused', () => {
     )
   })
 
-  test('of another grid, also where that has the same name', async () => {
+  test("from another grid, even one with the same name", async () => {
     const [here, there] = [await grid('twin'), await grid('twin')]
     const stranger = await there.joined()
     expect(() => here.vo.admission.check(stranger.at.nodeKey.id, stranger.vo.admission.present())).toThrow(
@@ -65,20 +65,20 @@ describe('a peer is refused', () => {
     )
   })
 
-  test('that made an authority of its own', async () => {
+  test("with a self-made authority", async () => {
     const { clock, vo } = await grid('twin')
     const outsider = await machine(clock)
     const own = await createVo(outsider, { name: 'twin' })
     expect(() => vo.admission.check(outsider.nodeKey.id, own.admission.present())).toThrow(coded('CREDENTIAL_INVALID'))
   })
 
-  test('with the certificate of a member in place of a node', async () => {
+  test("with a member certificate instead of a node certificate", async () => {
     const { vo, first } = await grid()
     const member = loadMemberCertificate(first.user, vo.fingerprint)!
-    expect(() => vo.admission.check(first.user.id, { certificates: [member] })).toThrow(/of a member, not of a node/)
+    expect(() => vo.admission.check(first.user.id, { certificates: [member] })).toThrow(/expected a node certificate, got a member certificate/)
   })
 
-  test('with the certificate of the authority itself', async () => {
+  test("with the authority's own certificate", async () => {
     const { vo, first } = await grid()
     const presented = { certificates: [vo.authorityCertificate] }
     expect(() => vo.admission.check(first.nodeKey.id, presented)).toThrow(coded('CREDENTIAL_INVALID'))
@@ -86,9 +86,9 @@ describe('a peer is refused', () => {
 
   test.each<[string, Partial<Parts>]>([
     ['signed by another key', { signingKey: someKey() }],
-    ['that may itself issue', { isAuthority: true }],
-    ['that names nobody', { uris: [] }],
-    ['that names somebody else', { uris: ['roost:node:12D3KooWJrcD8moMtS7L4Kdhwbv6HWUTNSDrMmVAyNYmydTnj84z'] }],
+    ['with the CA flag', { isAuthority: true }],
+    ['without an alternative name', { uris: [] }],
+    ['that names another key', { uris: ['roost:node:12D3KooWJrcD8moMtS7L4Kdhwbv6HWUTNSDrMmVAyNYmydTnj84z'] }],
     ['of an unknown role', { uris: ['roost:king:x'] }],
     ['that ends before it begins', { fromMs: Date.UTC(2030, 1), untilMs: Date.UTC(2029, 1) }],
   ])('with a certificate %s', async (_, change) => {
@@ -108,7 +108,7 @@ describe('a peer is refused', () => {
     }
   })
 
-  test('with no certificate, several, too large a one, or PEM', async () => {
+  test("with no certificate, several, an oversized one or PEM", async () => {
     const { vo, joined } = await grid()
     const bea = await joined()
     const [good] = (bea.vo.admission.present() as { certificates: Uint8Array[] }).certificates
@@ -123,7 +123,7 @@ describe('a peer is refused', () => {
     expect(() => check([new Uint8Array(CERTIFICATE_BYTES_MAX + 1)])).toThrow(coded('MESSAGE_MALFORMED'))
   })
 
-  test('for any one bit changed in its certificate', async () => {
+  test("if any bit of its certificate is flipped", async () => {
     const { vo, joined } = await grid()
     const bea = await joined()
     const [good] = (bea.vo.admission.present() as { certificates: Uint8Array[] }).certificates
@@ -136,7 +136,7 @@ describe('a peer is refused', () => {
     }
   })
 
-  test('for whatever else it presents', async () => {
+  test("with arbitrary credentials", async () => {
     const { vo, first } = await grid()
     const bytes = fc.uint8Array({ maxLength: 500 })
     const nearly = fc.record({ certificates: fc.array(bytes, { maxLength: 4 }) })
@@ -159,7 +159,7 @@ describe('renewing', () => {
     throw new Error('nobody needs to be asked')
   }
 
-  test('is due after two thirds of the time, and gives the same node and user more of it', async () => {
+  test("is due after two thirds of the lifetime, and extends the node and user certificates", async () => {
     const { clock, vo, joined } = await grid()
     const { at, vo: ours } = await joined('Bea')
     const { expiresAtMs } = ours
@@ -177,14 +177,14 @@ describe('renewing', () => {
     vo.admission.check(at.nodeKey.id, overTheWire(again.admission.present()))
   })
 
-  test('comes too late once the certificate has expired', async () => {
+  test("fails once the certificate has expired", async () => {
     const { clock, vo, joined } = await grid()
     const { at, vo: ours } = await joined()
     clock.wallMs += 30 * DAY_MS + CLOCK_TOLERANCE_MS + 1
     await expect(ours.renew(requestTo(vo, at))).rejects.toThrow(coded('CREDENTIAL_EXPIRED'))
   })
 
-  test('is for the holder alone', async () => {
+  test("works only for the certificate's subject", async () => {
     const { clock, vo, joined } = await grid()
     const [bea, carl] = [await joined(), await joined()]
     clock.wallMs += 25 * DAY_MS
@@ -193,7 +193,7 @@ describe('renewing', () => {
     expect(await bea.vo.renew(requestTo(vo, bea.at))).toBe(true)
   })
 
-  test('needs nobody at the authority, which also mends what expired while it was down', async () => {
+  test("is local on the authority node, even for certificates that expired while it was down", async () => {
     const { clock, first, vo } = await grid()
     clock.wallMs += 21 * DAY_MS
     expect(await vo.renew(nobody)).toBe(true)

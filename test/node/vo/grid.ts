@@ -12,7 +12,7 @@ import { temporaryDirectory } from '../data/temporary.ts'
 export const MINUTE_MS = 60_000
 export const DAY_MS = 24 * 60 * MINUTE_MS
 
-/** The time of a test's machines; it moves when the test moves it. */
+/** A clock that only the test advances. */
 export class Clock {
   wallMs = Date.UTC(2026, 10, 21, 12)
 }
@@ -21,7 +21,7 @@ export class Clock {
 export interface TestMachine extends Required<VoDependencies> {
   readonly user: User
   readonly nodeKey: Key
-  /** Frees the data directory and opens it again, as a restart does. */
+  /** Closes and reopens the data directory, as a restart does. */
   restarted(): Promise<TestMachine>
 }
 
@@ -45,23 +45,23 @@ export function addressesOf(at: TestMachine): string[] {
   return [`/ip4/127.0.0.1/tcp/4001/p2p/${at.nodeKey.id}`]
 }
 
-/** What a value looks like after it has crossed the network. */
+/** Encodes and decodes a value, as the network would. */
 export function overTheWire(value: unknown): Plain {
   return decode(encode(value as Plain), { bytesMax: 100_000 }) as Plain
 }
 
-/** The way from a machine to a VO's join protocol, through the codec. */
+/** Returns a transport from a machine to a VO's join service, through the codec. */
 export function requestTo(vo: Vo, from: TestMachine): (where: unknown, request: Plain) => Promise<unknown> {
   return async (_, request) => overTheWire(await vo.admission.join(from.nodeKey.id, overTheWire(request)))
 }
 
 export interface TestGrid {
   readonly clock: Clock
-  /** The authority's machine and VO. */
+  /** Creates the authority's machine and VO. */
   readonly first: TestMachine
   readonly vo: Vo
   ticket(ttlMs?: number): Promise<string>
-  /** A new machine that has joined. */
+  /** Creates a machine and joins it to the VO. */
   joined(name?: string): Promise<{ at: TestMachine; vo: Vo }>
 }
 

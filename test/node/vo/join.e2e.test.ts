@@ -16,7 +16,7 @@ const nobodyThere = async (): Promise<never> => {
 }
 
 describe('the first machine', () => {
-  test('makes the VO, and who starts it is its first member', async () => {
+  test("creates the VO with its user as the first member", async () => {
     const { first, vo } = await grid('quiet-heron')
     expect(vo).toMatchObject({ name: 'quiet-heron', isAuthority: true, authorityPeer: first.nodeKey.id })
     expect(vo.member).toEqual({ id: first.user.id, name: 'Ada' })
@@ -31,26 +31,26 @@ describe('the first machine', () => {
     expect(again).toMatchObject({ fingerprint: vo.fingerprint, isAuthority: true, member: vo.member })
   })
 
-  test('gives a VO that nobody named a name', async () => {
+  test("generates a name if none is given", async () => {
     const { clock } = await grid()
     expect((await createVo(await machine(clock))).name).toMatch(/^[a-z]+-[a-z]+$/)
   })
 
-  test('makes no second VO, and none with a bad name', async () => {
+  test("rejects a second VO and an invalid name", async () => {
     const { clock, first } = await grid()
     await expect(createVo(first)).rejects.toThrow(coded('ALREADY_JOINED'))
     await expect(createVo(await machine(clock), { name: 'a b' })).rejects.toThrow(coded('USAGE'))
     await expect(createVo(await machine(clock), { userName: '\u001b' })).rejects.toThrow(coded('USAGE'))
   })
 
-  test('is in none before it made or joined one', async () => {
+  test("has no VO before it creates or joins one", async () => {
     const { clock } = await grid()
     expect(await loadVo(await machine(clock))).toBeUndefined()
   })
 })
 
 describe('a machine with a ticket', () => {
-  test('joins, and is admitted by the others as they are by it', async () => {
+  test("joins, and is mutually admitted with the other nodes", async () => {
     const { first, vo, joined } = await grid()
     const bea = await joined('Bea')
     const carl = await joined('Carl')
@@ -68,7 +68,7 @@ describe('a machine with a ticket', () => {
     }
   })
 
-  test('is a member still after a restart, with the authority away', async () => {
+  test("is still a member after a restart while the authority is down", async () => {
     const { joined } = await grid()
     const { at, vo } = await joined()
     const again = await loadVo(await at.restarted())
@@ -76,7 +76,7 @@ describe('a machine with a ticket', () => {
     expect(again?.admission.present()).toEqual(vo.admission.present())
   })
 
-  test('without a user joins as a node alone', async () => {
+  test("can join without a user", async () => {
     const { clock, vo, ticket } = await grid()
     const { data, nodeKey, wallMs, ...service } = await machine(clock)
     const joinedVo = await joinWithTicket(
@@ -87,7 +87,7 @@ describe('a machine with a ticket', () => {
     expect(vo.admission.check(nodeKey.id, joinedVo.admission.present()).untilMs).toBeGreaterThan(wallMs())
   })
 
-  test('asks at the addresses of the ticket', async () => {
+  test("contacts the ticket's addresses", async () => {
     const { first, clock, vo, ticket } = await grid()
     const at = await machine(clock)
     const asked: unknown[] = []
@@ -101,18 +101,18 @@ describe('a machine with a ticket', () => {
     expect(asked).toEqual([addressesOf(first)])
   })
 
-  test('that is in a grid already is told which, and nothing is sent', async () => {
+  test("sends nothing and names its grid if it has already joined one", async () => {
     const { ticket, joined } = await grid()
     const other = await grid('other-grid')
     const { at } = await joined()
     const options = { request: nobodyThere }
-    await expect(joinWithTicket(at, { ...options, ticket: await ticket() })).rejects.toThrow(/of this ticket already/)
+    await expect(joinWithTicket(at, { ...options, ticket: await ticket() })).rejects.toThrow(/already a member of this ticket's grid/)
     const refused = joinWithTicket(at, { ...options, ticket: await other.ticket() })
     await expect(refused).rejects.toThrow(coded('ALREADY_JOINED'))
-    await expect(refused).rejects.toThrow(/grid quiet-heron, and the ticket is for the grid other-grid/)
+    await expect(refused).rejects.toThrow(/grid quiet-heron, but the ticket is for grid other-grid/)
   })
 
-  test('whose certificate ran out may join again', async () => {
+  test("can join again after its certificate has expired", async () => {
     const { clock, vo, ticket, joined } = await grid()
     const { at } = await joined()
     clock.wallMs += 31 * DAY_MS
@@ -122,7 +122,7 @@ describe('a machine with a ticket', () => {
 })
 
 describe('a ticket', () => {
-  test('opens once', async () => {
+  test("can be used only once", async () => {
     const { clock, vo, ticket } = await grid()
     const text = await ticket()
     const [at, late] = [await machine(clock), await machine(clock)]
@@ -133,7 +133,7 @@ describe('a ticket', () => {
     expect(await loadVo(late)).toBeUndefined()
   })
 
-  test('opens for one of many that come at the same moment', async () => {
+  test("admits exactly one of several concurrent redeemers", async () => {
     const { clock, vo, ticket } = await grid()
     const text = await ticket()
     const machines = await Promise.all(Array.from({ length: 8 }, () => machine(clock)))
@@ -145,7 +145,7 @@ describe('a ticket', () => {
       if (outcome.status === 'rejected') expect(outcome.reason).toMatchObject({ code: 'TICKET_USED' })
   })
 
-  test('is used also after a restart of the authority', async () => {
+  test("stays used after the authority restarts", async () => {
     const { clock, first, vo, ticket } = await grid()
     const [used, open] = [await ticket(), await ticket()]
     const at = await machine(clock)
@@ -157,7 +157,7 @@ describe('a ticket', () => {
     expect((await joinWithTicket(late, { ticket: open, request })).fingerprint).toBe(vo.fingerprint)
   })
 
-  test('whose answer was lost opens again for the same machine and user, and for nobody else', async () => {
+  test("can be retried after a lost reply, but only by the same machine and user", async () => {
     const { clock, vo, ticket } = await grid()
     const text = await ticket()
     const at = await machine(clock)
@@ -175,7 +175,7 @@ describe('a ticket', () => {
     expect((await joinWithTicket(at, { ticket: text, request })).fingerprint).toBe(vo.fingerprint)
   })
 
-  test('expires after a day unless said otherwise, and says so without asking anybody', async () => {
+  test("expires after a day by default, which is detected locally", async () => {
     const { clock, ticket, vo, first } = await grid()
     const [short, usual] = [await ticket(10 * MINUTE_MS), await ticket()]
     const { expiresAtMs } = await vo.issueTicket({ addresses: addressesOf(first) })
@@ -186,7 +186,7 @@ describe('a ticket', () => {
     await expect(joinWithTicket(at, { ticket: usual, request: nobodyThere })).rejects.toThrow('nothing may be sent')
   })
 
-  test('is expired by the clock of the authority, whatever the other says, for a week; then it is unknown', async () => {
+  test("expires by the authority's clock, and becomes unknown a week later", async () => {
     const { clock, ticket, vo } = await grid()
     const texts = [await ticket(MINUTE_MS), await ticket(MINUTE_MS)]
     const at = await machine(clock)
@@ -199,12 +199,12 @@ describe('a ticket', () => {
     await expect(joinWithTicket(slow, { ...options, ticket: texts[1]! })).rejects.toThrow(coded('TICKET_UNKNOWN'))
   })
 
-  test('of another grid is told as such, by the grid that was asked', async () => {
+  test("for another grid is rejected as such", async () => {
     const here = await grid('here')
     const there = await grid('there')
     const at = await machine(here.clock)
     await expect(joinWithTicket(at, { ticket: await there.ticket(), request: requestTo(here.vo, at) })).rejects.toThrow(
-      coded('TICKET_UNKNOWN', { message: 'this ticket is of another grid; here is here' }),
+      coded('TICKET_UNKNOWN', { message: 'this ticket is for another grid, not for here' }),
     )
   })
 
@@ -224,7 +224,7 @@ describe('a ticket', () => {
     await expect(joinWithTicket(at, { ticket: cut, request: nobodyThere })).rejects.toThrow(coded('TICKET_MALFORMED'))
   })
 
-  test('is issued by the authority alone, for a time within bounds', async () => {
+  test("is issued only by the authority, with a bounded lifetime", async () => {
     const { first, vo, joined } = await grid()
     const bea = await joined()
     const addresses = addressesOf(first)
@@ -234,7 +234,7 @@ describe('a ticket', () => {
     await expect(vo.issueTicket({ addresses: [] })).rejects.toThrow(coded('USAGE'))
   })
 
-  test('is kept as a hash: its secret is nowhere on the disk', async () => {
+  test("is stored as a hash, without its secret", async () => {
     const { first, ticket } = await grid()
     const secret = Buffer.from(parseTicket(await ticket()).secret)
     await first.data.close()
@@ -242,7 +242,7 @@ describe('a ticket', () => {
     for (const name of readdirSync(database)) expect(readFileSync(join(database, name)).includes(secret)).toBe(false)
   })
 
-  test('is not issued beyond a bound, until others have long expired', async () => {
+  test("cannot be issued above the limit until old tickets are pruned", async () => {
     const { clock, first, ticket } = await grid()
     const expiresAtMs = clock.wallMs + MINUTE_MS
     const others = Array.from({ length: TICKET_COUNT_MAX - 1 }, (_, index) => `${index}`)
@@ -255,7 +255,7 @@ describe('a ticket', () => {
 })
 
 describe('the authority', () => {
-  test('answers a few attempts of one peer in a minute, and others still', async () => {
+  test("rate-limits one peer while still serving others", async () => {
     const { clock, vo, ticket } = await grid()
     const [guesser, honest] = [await machine(clock), await machine(clock)]
     for (let attempt = 0; attempt < ATTEMPTS_PER_PEER_MAX; attempt++)
@@ -266,7 +266,7 @@ describe('the authority', () => {
     await joinWithTicket(guesser, { ticket: await ticket(), request: requestTo(vo, guesser) })
   })
 
-  test('certifies no user whose key nobody showed to hold, and keeps the ticket open', async () => {
+  test("requires proof of the user's key, and leaves the ticket unused without it", async () => {
     const { clock, first, vo, ticket } = await grid()
     const text = await ticket()
     const at = await machine(clock)
@@ -277,7 +277,7 @@ describe('the authority', () => {
     await joinWithTicket(at, { ticket: text, request: requestTo(vo, at) })
   })
 
-  test('takes no proof that was made for another node', async () => {
+  test("rejects a proof made for another node", async () => {
     const { clock, vo, ticket } = await grid()
     const [at, thief] = [await machine(clock), await machine(clock)]
     await expect(joinWithTicket(at, { ticket: await ticket(), request: requestTo(vo, thief) })).rejects.toThrow(
@@ -285,7 +285,7 @@ describe('the authority', () => {
     )
   })
 
-  test('elsewhere is named by a node that is asked in its place', async () => {
+  test("is named in the error if another node gets the request", async () => {
     const { first, joined } = await grid()
     const bea = await joined()
     await expect(bea.vo.admission.join(first.nodeKey.id, {})).rejects.toThrow(
@@ -294,8 +294,8 @@ describe('the authority', () => {
   })
 })
 
-describe('who answers a ticket', () => {
-  test('with another authority is not believed, and nothing is stored', async () => {
+describe("a join reply", () => {
+  test("from another authority is rejected, and nothing is stored", async () => {
     const real = await grid('grid')
     const fake = await grid('grid')
     const { clock } = real
@@ -311,7 +311,7 @@ describe('who answers a ticket', () => {
     expect(await loadVo(at)).toBeUndefined()
   })
 
-  test('with certificates for other keys is not believed', async () => {
+  test("with certificates for other keys is rejected", async () => {
     const { clock, vo, ticket } = await grid()
     const [at, other] = [await machine(clock), await machine(clock)]
     const forOther = async (where: unknown, request: Plain): Promise<unknown> => {
@@ -326,7 +326,7 @@ describe('who answers a ticket', () => {
   })
 
   test.each([undefined, {}, 'ok', { authority: new Uint8Array(5), node: new Uint8Array(5) }])(
-    'with nonsense (%j) is refused with a typed error',
+    "that is malformed (%j) gives a typed error",
     async (answer) => {
       const { clock, ticket } = await grid()
       const at = await machine(clock)
@@ -338,7 +338,7 @@ describe('who answers a ticket', () => {
 })
 
 describe('leaving', () => {
-  test('removes the credentials of node and user', async () => {
+  test("removes the node's and the user's credentials", async () => {
     const { vo, joined } = await grid()
     const { at, vo: ours } = await joined()
     await ours.leave()
@@ -346,7 +346,7 @@ describe('leaving', () => {
     expect(loadMemberCertificate(at.user, vo.fingerprint)).toBeUndefined()
   })
 
-  test('puts the key of the authority aside, and the machine may make or join another grid', async () => {
+  test("archives the authority's key and lets the machine create or join another grid", async () => {
     const { first, vo } = await grid()
     const other = await grid('other')
     await vo.leave()
@@ -357,7 +357,7 @@ describe('leaving', () => {
     expect(ours.fingerprint).toBe(other.vo.fingerprint)
   })
 
-  test('is possible for credentials that cannot be read', async () => {
+  test("works with unreadable credentials", async () => {
     const { joined } = await grid()
     const { at } = await joined()
     writeFileSync(at.data.file('vo/grid.json'), '{')

@@ -7,7 +7,7 @@ import { importPublicKey } from '../../../node/keys/index.ts'
 import { DAY_MS } from './grid.ts'
 import type { TestMachine } from './grid.ts'
 
-/** What a certificate of ours has; a test changes one thing. */
+/** The fields of a roost certificate. Each test changes one. */
 export interface Parts {
   readonly issuerName: string
   readonly signingKey: KeyObject
@@ -19,12 +19,15 @@ export interface Parts {
   readonly untilMs: number
 }
 
-/** The authority's own key, as who broke into its machine would have it: what it signs must still be refused where it is odd. */
+/**
+ * Loads the authority's private key, as an intruder could. Malformed certificates must be rejected even with its
+ * signature.
+ */
 export function authorityKeyOf(first: TestMachine): KeyObject {
   return createPrivateKey(readFileSync(first.data.file('vo/authority.key')))
 }
 
-/** A good certificate of `holder` as a node, for changing. */
+/** Returns the fields of a valid node certificate for `holder`, for a test to modify. */
 export function goodParts(first: TestMachine, holder: TestMachine, nowMs: number): Parts {
   return {
     issuerName: 'quiet-heron',

@@ -15,7 +15,7 @@ async function said(at: TestGrid, by: TestMachine, asked = ASKED): Promise<Signe
   return overTheWire(signed) as unknown as SignedStatement
 }
 
-test('what a member signed is taken by every node of the grid, once by each', async () => {
+test("every node accepts a member's signed request exactly once", async () => {
   const at = await grid()
   const bea = await at.joined('Bea')
   const signed = await said(at, bea.at)
@@ -27,7 +27,7 @@ test('what a member signed is taken by every node of the grid, once by each', as
   }
 })
 
-test('a statement is fresh for minutes, and holds as long as its certificate', async () => {
+test("a signed request is fresh for minutes, and verifiable while its certificate is valid", async () => {
   const at = await grid()
   const signed = await said(at, at.first)
   at.clock.wallMs += STATEMENT_AGE_MS_MAX + 1
@@ -38,7 +38,7 @@ test('a statement is fresh for minutes, and holds as long as its certificate', a
   expect(() => at.vo.trust.check(signed, 'job.submit', { fresh: false })).toThrow(coded('CREDENTIAL_EXPIRED'))
 })
 
-test('a statement that a node took is not taken again after its restart', async () => {
+test("a signed request cannot be replayed after a restart", async () => {
   const at = await grid()
   const signed = await said(at, at.first)
   at.vo.trust.check(signed, 'job.submit', { fresh: true })
@@ -48,15 +48,15 @@ test('a statement that a node took is not taken again after its restart', async 
   again.trust.check(await said(at, at.first), 'job.submit', { fresh: true })
 })
 
-describe('a statement is refused', () => {
-  test('for another action than was signed', async () => {
+describe("a signed request is rejected", () => {
+  test("for a different action", async () => {
     const at = await grid()
     const signed = await said(at, at.first)
     expect(() => at.vo.trust.check(signed, 'job.cancel', { fresh: true })).toThrow(coded('DENIED'))
     at.vo.trust.check(signed, 'job.submit', { fresh: true })
   })
 
-  test('in another grid, also where the user is a member of both', async () => {
+  test("in another grid, even if the user is a member of both", async () => {
     const [here, there] = [await grid('here'), await grid('there')]
     const signed = await said(here, here.first)
     expect(() => there.vo.trust.check(signed, 'job.submit', { fresh: false })).toThrow(coded('CREDENTIAL_INVALID'))
@@ -78,7 +78,7 @@ describe('a statement is refused', () => {
     expect(() => at.vo.trust.check(asNode, 'job.submit', { fresh: false })).toThrow(coded('CREDENTIAL_INVALID'))
   })
 
-  test('when anything in it was changed', async () => {
+  test("if any part was modified", async () => {
     const at = await grid()
     const signed = await said(at, at.first)
     const { statement } = signed
@@ -94,7 +94,7 @@ describe('a statement is refused', () => {
     }
   })
 
-  test('of any odd form, with a typed error', async () => {
+  test("with a typed error if it is malformed", async () => {
     const at = await grid()
     const signed = await said(at, at.first)
     const changes = fc.record(

@@ -6,7 +6,7 @@ import { CertificateChecker, readAuthority } from '../../../node/vo/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
 import { grid } from './grid.ts'
 
-/** Certificates of the world, good and odd, none of them from a grid of ours: each is refused, none does more than that. */
+/** Third-party certificates, both valid and malformed. Each must be rejected cleanly. */
 const CASES = join(process.env['ROOST_CASES'] ?? join(import.meta.dirname, '../../../../shared/cases'), 'x509')
 const FILE_COUNT_MIN = 6
 
@@ -19,7 +19,7 @@ function bytesOf(pem: string): Uint8Array {
   return Uint8Array.from(Buffer.from(pem.replace(/-----[^-]+-----/g, ''), 'base64'))
 }
 
-/** The code that it is refused with. */
+/** Returns the code of the rejection. */
 function refusalOf(check: () => unknown): string {
   try {
     check()
@@ -30,18 +30,18 @@ function refusalOf(check: () => unknown): string {
   return 'accepted'
 }
 
-describe.skipIf(!existsSync(CASES))(`certificates of others (${CASES}, skipped where it is missing)`, () => {
+describe.skipIf(!existsSync(CASES))(`third-party certificates (${CASES}, skipped if missing)`, () => {
   const certificates = existsSync(CASES)
     ? readdirSync(CASES)
         .filter((name) => /\.(pem|json)$/.test(name) && !name.includes('schema'))
         .flatMap((name) => pemsIn(readFileSync(join(CASES, name), 'utf8')))
     : []
 
-  test('are there to be tried', () => {
+  test("are available", () => {
     expect(certificates.length).toBeGreaterThan(FILE_COUNT_MIN)
   })
 
-  test('are no credentials of a grid, in DER or as the text they came in', async () => {
+  test("are not accepted as credentials, in DER or their original form", async () => {
     const at = await grid()
     const { id } = at.first.nodeKey
     for (const pem of certificates)
@@ -51,14 +51,14 @@ describe.skipIf(!existsSync(CASES))(`certificates of others (${CASES}, skipped w
         )
   })
 
-  test('make no authority of a grid, and their kin no holders under it', () => {
+  test("are accepted neither as an authority nor as its subjects", () => {
     for (const pem of certificates) {
       const bytes = bytesOf(pem)
       expect(refusalOf(() => readAuthority(bytes, Date.UTC(2026, 10)))).toBe('CREDENTIAL_INVALID')
     }
   })
 
-  test('under whichever of their own roots, still are none', () => {
+  test("are rejected even under their own roots", () => {
     const roots = certificates.map(bytesOf).flatMap((bytes) => {
       try {
         const x509 = new X509Certificate(bytes)

@@ -28,15 +28,15 @@ async function outsider(): Promise<Libp2p> {
 
 const CLOSED = ['/roost/grid/1', '/roost/http/1', '/roost/kad/1', '/meshsub/1.1.0', '/meshsub/1.2.0']
 
-describe('an outsider', () => {
-  test.each(CLOSED)('has its streams for %s aborted, unanswered', async (protocol) => {
+describe("a non-member", () => {
+  test.each(CLOSED)("has its %s streams aborted without a response", async (protocol) => {
     const { network } = await grid.add()
     const connection = await dialNetwork(await outsider(), network)
     const admission = await connection.newStream('/roost/admission/1')
     admission.send(frame(encode([true, { word: 'foe' }])))
     await until('a refusal', () => network.metrics()['gate_refused_connections'] === 1)
     const stream = await connection.newStream(protocol).catch(() => undefined)
-    // Where even the protocol could not be agreed on, there is nothing to look at: the node does not speak it at all.
+    // If protocol negotiation failed, the node does not support it at all and there is no stream to check.
     if (stream === undefined) return
     const fate = fateOf(stream)
     if (stream.status === 'open') stream.send(new TextEncoder().encode('GET / HTTP/1.1\r\nhost: x\r\n\r\n'))
@@ -45,7 +45,7 @@ describe('an outsider', () => {
     expect(network.metrics()['gate_refused_streams']).toBe(1)
   })
 
-  test('that says nothing is disconnected in time', async () => {
+  test("is disconnected if it stays silent", async () => {
     const { network } = await grid.add()
     const connection = await dialNetwork(await outsider(), network)
     const startedMs = performance.now()
@@ -54,7 +54,7 @@ describe('an outsider', () => {
     expect(performance.now() - startedMs).toBeGreaterThan(UNADMITTED_MS - 100)
   })
 
-  test('reaches no service and no state machine, whatever it writes', async () => {
+  test("cannot reach any service or protocol handler", async () => {
     const { network } = await grid.add()
     let askedCount = 0
     network.serve(questionWire, {
@@ -76,7 +76,7 @@ describe('an outsider', () => {
     http.send(new TextEncoder().encode('GET / HTTP/1.1\r\nhost: x\r\n\r\n'))
     await sleep(300)
     expect(askedCount).toBe(0)
-    // A refusal settles the matter: what waited is aborted.
+    // A failed admission aborts the waiting streams.
     const admission = await connection.newStream('/roost/admission/1')
     admission.send(frame(encode([true, { word: 'foe' }])))
     const fates = await Promise.all([fateOf(stream), fateOf(http)])
@@ -89,7 +89,7 @@ describe('an outsider', () => {
     expect(network.metrics()['gate_refused_streams']).toBe(2)
   })
 
-  test('is not spoken to by our own services: no stream of kad-dht or gossipsub is opened towards it', async () => {
+  test("receives no kad-dht or gossipsub streams", async () => {
     const { network } = await grid.add()
     const stranger = await outsider()
     const opened: string[] = []
@@ -100,7 +100,7 @@ describe('an outsider', () => {
     expect(network.metrics()['dht_table_peers_count']).toBe(0)
   })
 
-  test('is answered by identify and ping, and by the join protocol', async () => {
+  test("can use identify, ping and join", async () => {
     const joined: unknown[] = []
     const { network } = await grid.add({
       admission: {
@@ -121,15 +121,15 @@ describe('an outsider', () => {
     expect(joined).toEqual([{ ticket: 't' }])
   })
 
-  test('that floods a node with connections finds only so many kept, and members get in once it is over', async () => {
+  test("cannot exceed the connection limit, and members can connect after its flood", async () => {
     const member = await grid.add()
     const crowd = await Promise.all(Array.from({ length: 16 }, outsider))
     const address = multiaddr(member.network.addresses()[0]!)
     const overflows = (): boolean => (member.network.metrics()['gate_overflow_connections'] ?? 0) > 0
-    // Connections are dropped for their age too: on a slow machine it takes more of them until there are too many at once.
+    // Connections also time out, so a slow machine needs more of them to reach the limit.
     await Promise.all(
       crowd.map(async (one) => {
-        // `force` opens a connection of its own each time.
+        // `force` opens a new connection each time.
         for (let count = 0; count < 30 && !overflows(); count++)
           await one.dial(address, { force: true }).catch(() => {})
       }),
@@ -137,7 +137,7 @@ describe('an outsider', () => {
     const metrics = member.network.metrics()
     expect(metrics['unadmitted_connections_count']).toBeLessThanOrEqual(UNADMITTED_COUNT_MAX)
     expect(metrics['gate_overflow_connections']).toBeGreaterThan(0)
-    // While the crowd is still there: full is full, also for members, but it does not last.
+    // During the flood the limit also applies to members, but only temporarily.
     await Promise.all(crowd.map((one) => one.stop()))
     const friend = await grid.add()
     await until('a member gets in', () =>
@@ -150,7 +150,7 @@ describe('an outsider', () => {
 })
 
 describe('a member', () => {
-  test('is admitted on both sides by one connection, and can be called at once from either', async () => {
+  test("is admitted by both sides on one connection, and either side can call immediately", async () => {
     const [left, right] = await grid.addConnected(2)
     const answer = { answer: (_: string, { text }: { text: string }) => ({ text: `re ${text}` }) }
     const [ask, askBack] = [left!, right!].map(({ network }) => network.serve(questionWire, answer))
@@ -163,7 +163,7 @@ describe('a member', () => {
     expect(left!.network.connected()).toEqual([right!.network.self])
   })
 
-  test('with the wrong credentials is told which error, and so is one without any', async () => {
+  test("gets a specific error for wrong or missing credentials", async () => {
     const host = await grid.add()
     const foe = await grid.add({ admission: wordAdmission('foe') })
     const nobody = await grid.add({ admission: wordAdmission(undefined) })
@@ -172,7 +172,7 @@ describe('a member', () => {
     expect(host.network.connected()).toEqual([])
   })
 
-  test('that checks us and finds us wanting refuses us, and neither counts as admitted', async () => {
+  test("that rejects our credentials leaves both sides unadmitted", async () => {
     const host = await grid.add()
     const strict: Admission = {
       ...wordAdmission('friend'),
@@ -186,7 +186,7 @@ describe('a member', () => {
     await until('no connections', () => host.network.metrics()['admitted_peers_count'] === 0)
   })
 
-  test('is cut off when its credentials run out', async () => {
+  test("is disconnected when its credentials expire", async () => {
     const untilMs = Date.now() + 1_500
     const host = await grid.add({ admission: wordAdmission('friend', { untilMs: () => untilMs }) })
     const guest = await grid.add()
@@ -198,7 +198,7 @@ describe('a member', () => {
     await expect(guest.network.connect(host.network.self)).rejects.toMatchObject({ code: 'CREDENTIAL_EXPIRED' })
   })
 
-  test('tells of a peer whose last connection has closed, once', async () => {
+  test("is reported as lost once, when its last connection closes", async () => {
     const [host, guest] = [await grid.add(), await grid.add()]
     const lost: string[] = []
     host.network.onLost((peer) => lost.push(peer))
@@ -206,11 +206,11 @@ describe('a member', () => {
     await until('both admitted', () => host.network.connected().length === 1)
     expect(lost).toEqual([])
     await guest.network.stop()
-    await until('the loss is told', () => lost.length > 0)
+    await until('the loss is reported', () => lost.length > 0)
     expect(lost).toEqual([guest.network.self])
   })
 
-  test('is announced once, and again after it was gone', async () => {
+  test("is reported as admitted once, and again after reconnecting", async () => {
     const host = await grid.add()
     const seen: string[] = []
     const stop = host.network.onAdmitted((peer) => seen.push(peer))
@@ -228,7 +228,7 @@ describe('a member', () => {
 })
 
 describe('joining', () => {
-  test('asks by the first address that answers, and gives the reply and who gave it', async () => {
+  test("uses the first reachable address and returns the reply and the peer", async () => {
     const host = await hostThatAnswers((request) => ({ got: request as string }))
     const guest = await grid.add({ admission: wordAdmission(undefined) })
     const addresses = ['/ip4/127.0.0.1/tcp/1', ...host.network.addresses()]
@@ -238,7 +238,7 @@ describe('joining', () => {
     expect(host.network.connected()).toEqual([])
   })
 
-  test('passes on the error of the other side', async () => {
+  test("passes on the remote error", async () => {
     const host = await hostThatAnswers(() => {
       throw new RoostError('TICKET_USED', 'that one is spent')
     })
@@ -249,7 +249,7 @@ describe('joining', () => {
     })
   })
 
-  test('with a mistake of the host is INTERNAL, and its words stay at the host', async () => {
+  test("reports a handler bug as INTERNAL without leaking its message", async () => {
     const host = await hostThatAnswers(() => {
       throw new TypeError('secret /etc/path')
     })
@@ -259,7 +259,7 @@ describe('joining', () => {
     expect(String(failed)).not.toContain('secret')
   })
 
-  test('at an address of another node than it names is PEER_UNREACHABLE', async () => {
+  test("fails with PEER_UNREACHABLE if a different peer answers", async () => {
     const host = await hostThatAnswers(() => 'welcome')
     const other = await grid.add()
     const guest = await grid.add({ admission: wordAdmission(undefined) })
@@ -267,7 +267,7 @@ describe('joining', () => {
     await expect(guest.network.requestJoin([address], 'x')).rejects.toMatchObject({ code: 'PEER_UNREACHABLE' })
   })
 
-  test('can be done with credentials that were refused', async () => {
+  test("works for a node whose credentials were rejected", async () => {
     const host = await hostThatAnswers(() => 'welcome back')
     const guest = await grid.add({ admission: wordAdmission('foe') })
     for (let attempt = 0; attempt < 5; attempt++) {
@@ -276,7 +276,7 @@ describe('joining', () => {
     }
   })
 
-  test('works for a node that then has credentials, over the same network', async () => {
+  test("lets the node connect as a member without restarting its network", async () => {
     let word: string | undefined
     const host = await hostThatAnswers(() => 'friend')
     const guest = await grid.add({

@@ -7,7 +7,7 @@ import { Versions } from '../../../../node/net/base/versions.ts'
 import { MemoryLog, until, wordAdmission } from '../grid.ts'
 import { makeOutsider } from '../outsider.ts'
 
-/** Streams of somebody whom nobody has admitted, to a protocol that strangers may use. */
+/** Sets up streams from an unadmitted peer to a protocol behind `JoinRelay`. */
 
 const PROTOCOL = '/test/1'
 const counters = new Counters()
@@ -38,7 +38,7 @@ async function open(): Promise<Stream> {
   return await stranger.dialProtocol(relay.getMultiaddrs(), PROTOCOL, { maxOutboundStreams: 2 * RELAYED_JOINS_COUNT_MAX })
 }
 
-test('so many pass at once, and others when they are gone', async () => {
+test("limits concurrent non-member streams and frees their slots when they close", async () => {
   const streams = await Promise.all(Array.from({ length: RELAYED_JOINS_COUNT_MAX }, open))
   await until('they are in', () => passed.length === RELAYED_JOINS_COUNT_MAX)
   const refused = await open()
@@ -52,7 +52,7 @@ test('so many pass at once, and others when they are gone', async () => {
   expect(counters.get('relay_strangers')).toBe(RELAYED_JOINS_COUNT_MAX + 1)
 })
 
-test('who sends more than joining takes is ended', async () => {
+test("aborts a stream that sends more than a join needs", async () => {
   const stream = await open()
   await until('it is in', () => passed.at(-1)!.status === 'open')
   let receivedBytes = 0

@@ -18,7 +18,7 @@ afterEach(async () => {
   await Promise.all(bare.splice(0).map((node) => node.stop()))
 })
 
-/** Enough of what weighs as much as this to be cut off, with something to spare for what is forgiven meanwhile. */
+/** Enough violations to trigger a ban, with a margin for score decay. */
 const enoughOf = (reason: string): number => Math.ceil(SCORE_DEFAULTS.scoreMax / weightOf(reason)) + 5
 
 async function makeRogue(): Promise<Libp2p> {
@@ -27,7 +27,7 @@ async function makeRogue(): Promise<Libp2p> {
   return rogue
 }
 
-/** A node whose clock the test moves on. */
+/** Creates a node whose clock the test can advance. */
 async function addTimed(): Promise<TestNode & { pass(ms: number): void }> {
   const key = generateKey()
   const inner = createRuntime(key)
@@ -51,26 +51,26 @@ function send(stream: Stream, bytes: Uint8Array, count: number): void {
   try {
     for (let sent = 0; sent < count; sent++) stream.send(bytes)
   } catch {
-    // Cut off in this moment.
+    // The peer has just been banned.
   }
 }
 
 const note = (body: Uint8Array, channel = noteWire.id): Uint8Array =>
   frame(encodeEnvelope({ channel, kind: 'message', id: 0, body }))
 
-describe('a member that sends what cannot be read', () => {
+describe("a member that sends invalid data", () => {
   test.each([
-    ['bytes that are no envelope', frame(Uint8Array.of(0xff)), 'unreadable', 'grid unreadable'],
-    ['a message that is not encoded', note(Uint8Array.of(0xff)), 'unreadable', 'test-note unreadable'],
-    ['a message of no known form', note(encode({ text: 7 })), 'malformed', 'test-note malformed'],
-    ['a message beyond its bound', note(encode({ text: 'x'.repeat(80_000) })), 'oversized', 'test-note oversized'],
+    ['an invalid envelope', frame(Uint8Array.of(0xff)), 'unreadable', 'grid unreadable'],
+    ['a message that is not CBOR', note(Uint8Array.of(0xff)), 'unreadable', 'test-note unreadable'],
+    ['a malformed message', note(encode({ text: 7 })), 'malformed', 'test-note malformed'],
+    ['an oversized message', note(encode({ text: 'x'.repeat(80_000) })), 'oversized', 'test-note oversized'],
     [
-      'a request of no known form',
+      'a malformed request',
       frame(encodeEnvelope({ channel: questionWire.id, kind: 'request', id: 1, body: encode([]) })),
       'malformed',
       'test-question malformed',
     ],
-  ])('is cut off for %s', async (_, bytes, reason, words) => {
+  ])("is banned for %s", async (_, bytes, reason, words) => {
     const { network } = await grid.add()
     network.mount(noteWire, new Probe(), () => {})
     network.serve(questionWire, { answer: () => ({ text: '' }) })
@@ -84,7 +84,7 @@ describe('a member that sends what cannot be read', () => {
     expect(counted).toBeGreaterThanOrEqual(Math.floor(SCORE_DEFAULTS.scoreMax / weightOf(reason)))
   })
 
-  test('is cut off for lengths that no frame has, one a stream', async () => {
+  test("is banned for oversized frame lengths on successive streams", async () => {
     const { network } = await grid.add()
     const rogue = await makeRogue()
     const connection = await dialAsMember(rogue, network)
@@ -100,7 +100,7 @@ describe('a member that sends what cannot be read', () => {
     expect(network.cutOffs()).toMatchObject([{ reason: 'grid oversized' }])
   })
 
-  test('is cut off for what is no HTTP', async () => {
+  test("is banned for invalid HTTP", async () => {
     const { network } = await grid.add()
     network.serveHttp((_, response) => response.end())
     const rogue = await makeRogue()
@@ -115,7 +115,7 @@ describe('a member that sends what cannot be read', () => {
     expect(network.cutOffs()).toMatchObject([{ reason: 'http unreadable' }])
   })
 
-  test('is cut off for what a service finds forged', async () => {
+  test("is banned for forged signatures", async () => {
     const { network } = await grid.add()
     const forged = (): never => {
       throw new RoostError('SIGNATURE_INVALID', 'nobody signed that')
@@ -131,7 +131,7 @@ describe('a member that sends what cannot be read', () => {
     expect(network.metrics()['grid_malformed_frames']).toBeUndefined()
   })
 
-  test('has nothing against it for a protocol or version that is not spoken here', async () => {
+  test("is not penalised for an unsupported protocol or version", async () => {
     const { network } = await grid.add()
     const rogue = await makeRogue()
     const stream = await (await dialAsMember(rogue, network)).newStream('/roost/grid/1')
@@ -141,13 +141,13 @@ describe('a member that sends what cannot be read', () => {
   })
 })
 
-describe('a peer that was cut off', () => {
+describe("a banned peer", () => {
   const offend = (node: TestNode, peer: string): void => {
     for (let count = enoughOf('forged'); count > 0; count--)
       node.network.blame(peer, { protocol: 'sampling', reason: 'forged' })
   }
 
-  test('is told why when it comes back, waits before it dials again, and is let in once its time is over', async () => {
+  test("gets the reason on reconnecting, backs off, and is admitted once the ban expires", async () => {
     const timed = await addTimed()
     const other = await addTimed()
     await other.network.connect(timed.network.self)
@@ -177,7 +177,7 @@ describe('a peer that was cut off', () => {
     await timed.network.connect(other.network.self)
   })
 
-  test('gets no stream over a connection that it opens, and the others notice nothing', async () => {
+  test("cannot open streams, and other peers are unaffected", async () => {
     const [first, second] = await grid.addConnected(2)
     const rogue = await makeRogue()
     await dialAsMember(rogue, first!.network)
@@ -193,7 +193,7 @@ describe('a peer that was cut off', () => {
   })
 })
 
-test('what is refused is counted under a bounded number of names', () => {
+test("rejections are counted under a bounded number of metric names", () => {
   const scorer = new PeerScorer({ nowMs: () => 0, log: new MemoryLog(), counters: new Counters(), disconnect: () => {} })
   for (let index = 0; index < 1_000; index++) scorer.blame('a', `protocol${index}`, 'expired')
   const names = Object.keys(scorer.metrics()).filter((name) => name.startsWith('refused_'))

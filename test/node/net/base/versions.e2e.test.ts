@@ -6,7 +6,7 @@ import type { CallWire, Env, Protocol, Wire } from '../../../../overlay/index.ts
 import { TestGrid, until } from '../grid.ts'
 import { makeOutsider } from '../outsider.ts'
 
-/** Greetings: version 1 has a name, version 2 a name and a mood, version 9 is of another world. */
+/** A test protocol. Version 1 has a name, version 2 adds a mood, and version 9 is incompatible. */
 interface Greeting {
   readonly name: string
   readonly mood: string
@@ -65,8 +65,8 @@ afterEach(async () => {
   grid = new TestGrid()
 })
 
-describe('versions of a protocol', () => {
-  test('a conversation goes on in the highest version that both speak, whoever asks', async () => {
+describe("version negotiation", () => {
+  test("RPCs use the highest common version in both directions", async () => {
     const [newer, older] = await grid.addConnected(2)
     const asNewer = newer!.network.serve(callWire(2, 1), echo)
     const asOlder = older!.network.serve(callWire(1), echo)
@@ -78,7 +78,7 @@ describe('versions of a protocol', () => {
     expect(await asThird.call(newer!.network.self, ADA, PATIENT)).toEqual(ADA)
   })
 
-  test('the refusal is paid once: after it the peer is asked in its own version', async () => {
+  test("the peer's version is cached after the first rejection", async () => {
     const [newer, older] = await grid.addConnected(2)
     const asNewer = newer!.network.serve(callWire(2, 1), echo)
     older!.network.serve(callWire(1), echo)
@@ -86,15 +86,15 @@ describe('versions of a protocol', () => {
     expect(older!.network.metrics()['grid_unknown_protocol_frames']).toBe(1)
   })
 
-  test('a version that nobody here knows is refused with a sentence, at the asker and for its operator', async () => {
+  test("an incompatible version is reported to the caller and logged", async () => {
     const [ours, strange] = await grid.addConnected(2)
     const asOurs = ours!.network.serve(callWire(2, 1), echo)
     strange!.network.serve(callWire(9), echo)
     await expect(asOurs.call(strange!.network.self, ADA, PATIENT)).rejects.toMatchObject({
       code: 'PROTOCOL_UNKNOWN',
       certain: true,
-      message: expect.stringContaining('speaks /roost/test-asking in version 9 and not in ours (versions 2 and 1)'),
-      hint: expect.stringContaining('update roost on this machine'),
+      message: expect.stringContaining('supports version 9 of /roost/test-asking, but not ours (versions 2 and 1)'),
+      hint: expect.stringContaining('upgrade roost on this machine'),
     })
     expect(ours!.network.mismatches()).toMatchObject([
       {
@@ -104,11 +104,11 @@ describe('versions of a protocol', () => {
       },
     ])
     expect(ours!.log.lines).toContainEqual(
-      expect.objectContaining({ level: 'warn', message: 'a peer speaks other versions of a protocol' }),
+      expect.objectContaining({ level: 'warn', message: 'no protocol version in common with a peer' }),
     )
   })
 
-  test('messages find their version too, after a first that is lost', async () => {
+  test("one-way messages switch versions after the first is lost", async () => {
     const [newer, older] = await grid.addConnected(2)
     const atNewer = new Listener()
     const atOlder = new Listener()
@@ -124,7 +124,7 @@ describe('versions of a protocol', () => {
     expect(older!.network.metrics()['grid_malformed_frames'] ?? 0).toBe(0)
   })
 
-  test('a protocol that its peer starts later is not given up', async () => {
+  test("a protocol works once the peer starts it later", async () => {
     const [early, late] = await grid.addConnected(2)
     const env = early!.network.serve(callWire(1), echo)
     await expect(env.call(late!.network.self, ADA, PATIENT)).rejects.toMatchObject({ code: 'PROTOCOL_UNKNOWN' })
@@ -133,7 +133,7 @@ describe('versions of a protocol', () => {
     expect(early!.network.mismatches()).toEqual([])
   })
 
-  test('a node that lets peers in by another version is PROTOCOL_UNKNOWN to who dials it', async () => {
+  test("dialing a node with another admission version fails with PROTOCOL_UNKNOWN", async () => {
     const { network } = await grid.add()
     const stranger = await makeOutsider()
     try {
@@ -151,7 +151,7 @@ describe('versions of a protocol', () => {
   })
 })
 
-test('a peer that refuses each version in the words of the other is asked once in each, and once more', async () => {
+test("retries stop if a peer rejects each version in favour of the other", async () => {
   const versions = new Versions({ nowMs: () => 0, onMismatch: () => {} })
   const asked: string[] = []
   const { older, ...newest } = callWire(2, 1)
@@ -168,12 +168,12 @@ test('a peer that refuses each version in the words of the other is asked once i
   expect(asked).toEqual(['2', '1', '2'])
 })
 
-describe('what is remembered of versions', () => {
+describe("the version cache", () => {
   const OURS = ['/roost/x/2', '/roost/x/1']
   const refusal = (spoken: unknown): RoostError => new RoostError('PROTOCOL_UNKNOWN', '', { data: { spoken } })
   const make = (nowMs = () => 0): Versions => new Versions({ nowMs, onMismatch: () => {} })
 
-  test('a refusal of any form is survived, and believed only of the protocol that was refused', () => {
+  test("tolerates malformed errors and accepts versions only of the rejected protocol", () => {
     const versions = make()
     for (const spoken of [undefined, null, 7, 'x', [7], ['/roost/y/1'], [], Array(100).fill('/roost/x/1')])
       versions.learn('peer', '/roost/x/2', refusal(spoken))
@@ -182,14 +182,14 @@ describe('what is remembered of versions', () => {
     expect(versions.choose('peer', OURS)).toBe('/roost/x/1')
   })
 
-  test('a peer that is gone is tried in the newest version again', () => {
+  test("tries the newest version again after a peer disconnects", () => {
     const versions = make()
     versions.learn('peer', '/roost/x/2', refusal(['/roost/x/1']))
     versions.forget('peer')
     expect(versions.choose('peer', OURS)).toBe('/roost/x/2')
   })
 
-  test('a misfit is told of for a while after it was met last', () => {
+  test("reports a mismatch until it expires", () => {
     let nowMs = 0
     const versions = make(() => nowMs)
     versions.learn('peer', '/roost/x/2', refusal(['/roost/x/9']))

@@ -7,7 +7,7 @@ import { Counters } from '../../../../node/net/base/counters.ts'
 import { Keepalive } from '../../../../node/net/connections/keepalive.ts'
 import { makeOutsider } from '../outsider.ts'
 
-/** Two nodes, and a cable between them that can be cut so that neither notices. */
+/** Connects two nodes through a proxy that can silently drop traffic. */
 
 const counters = new Counters()
 const keepalive = new Keepalive(counters)
@@ -38,7 +38,7 @@ async function dial(): Promise<Connection> {
   return await one!.dial(multiaddr(`/ip4/127.0.0.1/tcp/${port}/p2p/${other!.peerId.toString()}`), { force: true })
 }
 
-test('a connection stays with more pings under way than the other side allows', async () => {
+test("keeps a connection when concurrent pings exceed the peer's limit", async () => {
   const connection = await dial()
   const pings = Array.from({ length: 4 }, () => connection.newStream('/ipfs/ping/1.0.0', { maxOutboundStreams: 8 }))
   const open = (await Promise.allSettled(pings)).filter(({ status }) => status === 'fulfilled')
@@ -49,7 +49,7 @@ test('a connection stays with more pings under way than the other side allows', 
   await connection.close()
 })
 
-test('a connection that answers stays, one that carries nothing any more is ended in time', async () => {
+test("keeps a responsive connection and closes a silent one", async () => {
   const connection = await dial()
   await keepalive.ping([connection], 600_000)
   expect(connection.status).toBe('open')

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { SLEPT_MS_MIN, SleepDetector } from '../../../../node/net/connections/sleep-detector.ts'
 
-/** A watch on clocks that the test moves, and what it took for sleep. */
+/** Creates a detector with test-controlled clocks and records the suspends that it reports. */
 function watchOf(): {
   check: (passed: { readonly nowMs: number; readonly wallMs: number }) => void
   slept: readonly number[]
@@ -21,7 +21,7 @@ function watchOf(): {
 
 const HOUR_MS = 3_600_000
 
-test('a machine that sleeps is noticed by the time of day, a process that stands still by both clocks, each once', () => {
+test("detects a suspend by the wall clock and a stopped process by both clocks, once each", () => {
   const { check, slept } = watchOf()
   check({ nowMs: 1_000, wallMs: 1_000 })
   check({ nowMs: 1_000, wallMs: HOUR_MS })
@@ -32,7 +32,7 @@ test('a machine that sleeps is noticed by the time of day, a process that stands
   expect(slept).toEqual([HOUR_MS, 60_000])
 })
 
-test('a busy machine has not slept, nor has one whose clock is set back or a little forward', () => {
+test("ignores short pauses, and a clock that is set back or slightly forward", () => {
   const { check, slept } = watchOf()
   check({ nowMs: SLEPT_MS_MIN, wallMs: SLEPT_MS_MIN })
   check({ nowMs: 1_000, wallMs: -HOUR_MS })

@@ -18,7 +18,7 @@ function recordOf({ network }: TestNode, fields: { jobId?: string; epoch?: numbe
   return { jobId: 'job-1', epoch: 1, owner: OWNER, controllers: [network.self], ...fields }
 }
 
-/** Members that all know of each other in the DHT. */
+/** Starts nodes and waits until each has all others in its routing table. */
 async function dhtGrid(count: number): Promise<TestNode[]> {
   const nodes = await grid.addConnected(count)
   for (const left of nodes)
@@ -29,8 +29,8 @@ async function dhtGrid(count: number): Promise<TestNode[]> {
   return nodes
 }
 
-describe('the directory of jobs', () => {
-  test('a record that one node published is found from every other', async () => {
+describe("the job directory", () => {
+  test("finds a published record from every node", async () => {
     const nodes = await dhtGrid(4)
     await nodes[1]!.network.directory.publishJob(recordOf(nodes[1]!))
     for (const { network } of nodes) {
@@ -40,12 +40,12 @@ describe('the directory of jobs', () => {
     }
   })
 
-  test('the newest record is found, also where an older one is put again after it', async () => {
+  test("returns the newest record even if an older one is put afterwards", async () => {
     const nodes = await dhtGrid(4)
     const [first, second, reader] = nodes as [TestNode, TestNode, TestNode]
     await first.network.directory.publishJob(recordOf(first, { epoch: 1 }))
     await second.network.directory.publishJob(recordOf(second, { epoch: 2 }))
-    // The old leader does not know yet that it is none, and says so once more, with a higher sequence.
+    // The old leader does not know that it was replaced, and republishes with a higher sequence number.
     await first.network.directory.publishJob(recordOf(first, { epoch: 1 }))
     for (let look = 0; look < 3; look++)
       expect(await reader.network.directory.findJob('job-1')).toMatchObject({
@@ -56,30 +56,30 @@ describe('the directory of jobs', () => {
     expect(stalePuts).toBeGreaterThan(0)
   })
 
-  test('a later word of one leader replaces its earlier one', async () => {
+  test("replaces a leader's record with its later one", async () => {
     const [leader, other, reader] = (await dhtGrid(3)) as [TestNode, TestNode, TestNode]
     await leader.network.directory.publishJob(recordOf(leader))
     const more = { ...recordOf(leader), controllers: [leader.network.self, other.network.self] }
     await leader.network.directory.publishJob(more)
-    await until('the later word', async () => {
+    await until('the later record', async () => {
       const { controllers } = await reader.network.directory.findJob('job-1')
       return controllers.length === 2
     })
   })
 
-  test('a job that nobody published is RECORD_NOT_FOUND, alone and in a grid', async () => {
+  test("fails with RECORD_NOT_FOUND for an unpublished job, with or without peers", async () => {
     const alone = await grid.add()
     await expect(alone.network.directory.findJob('nothing')).rejects.toMatchObject({ code: 'RECORD_NOT_FOUND' })
     const nodes = await dhtGrid(2)
     await expect(nodes[0]!.network.directory.findJob('nothing')).rejects.toMatchObject({ code: 'RECORD_NOT_FOUND' })
   })
 
-  test("another node's record is not this node's to publish", async () => {
+  test("does not publish another node's record", async () => {
     const [left, right] = await grid.addConnected(2)
     await expect(left!.network.directory.publishJob(recordOf(right!))).rejects.toMatchObject({ code: 'RECORD_REFUSED' })
   })
 
-  test('a grid of one node keeps its records, and gives them to those who come later', async () => {
+  test("keeps records while the node is alone and publishes them when peers appear", async () => {
     const first = await grid.add()
     await first.network.directory.publishJob(recordOf(first))
     await first.network.directory.announceUser('ada')
@@ -97,15 +97,15 @@ describe('the directory of jobs', () => {
     })
   })
 
-  test('a record that everybody else refuses is RECORD_REFUSED', async () => {
+  test("fails with RECORD_REFUSED if no peer accepts a record", async () => {
     const [left, right] = (await dhtGrid(2)) as [TestNode, TestNode]
     await right.network.stop()
-    // Its table still names the node that is gone.
+    // The routing table still contains the stopped node.
     if (left.network.metrics()['dht_table_peers_count'] === 0) return
     await expect(left.network.directory.publishJob(recordOf(left))).rejects.toMatchObject({ code: 'RECORD_REFUSED' })
   })
 
-  test('controllers of a user are found, and only those', async () => {
+  test("finds exactly the controllers of a user's jobs", async () => {
     const nodes = await dhtGrid(4)
     await nodes[0]!.network.directory.announceUser('ada')
     await nodes[1]!.network.directory.announceUser('ada')
@@ -118,7 +118,7 @@ describe('the directory of jobs', () => {
     expect(found.toSorted()).toEqual([nodes[0]!.network.self, nodes[1]!.network.self].toSorted())
   })
 
-  test('what a node keeps for others outlives its restart, in its database', async () => {
+  test("keeps other nodes' records across a restart", async () => {
     const folder = await mkdtemp(join(tmpdir(), 'roost-net-'))
     folders.push(folder)
     const publisher = await grid.add()
@@ -140,7 +140,7 @@ describe('the directory of jobs', () => {
 })
 
 describe('the database', () => {
-  test('that another process holds is STORE_FAILED, and nothing is left running', async () => {
+  test("fails with STORE_FAILED and leaves nothing running if it is locked", async () => {
     const folder = await mkdtemp(join(tmpdir(), 'roost-net-'))
     folders.push(folder)
     await grid.add({ store: folder })

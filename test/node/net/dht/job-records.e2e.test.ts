@@ -14,7 +14,7 @@ import { signJobRecord, type JobRecordFields, type Plain } from '../../../../ove
 import { TestGrid, until, type TestNode } from '../grid.ts'
 import { frame } from '../outsider.ts'
 
-/** What a member may put under a job's key who keeps no rules: a DHT node of its own that takes and gives everything. */
+/** Tests job record validation against a malicious member whose DHT stores and serves anything. */
 
 const grid = new TestGrid()
 const rogues: Rogue[] = []
@@ -51,7 +51,7 @@ async function rogueAt(nodes: readonly TestNode[]): Promise<Rogue> {
     admission.send(frame(encode([true, null])))
     await until('admission', () => network.connected().includes(rogue.peerId.toString()))
   }
-  await until('all know all', () =>
+  await until('all nodes know each other', () =>
     nodes.every(({ network }) => network.metrics()['dht_table_peers_count'] === nodes.length),
   )
   return rogue
@@ -70,18 +70,18 @@ function signed(more: Partial<JobRecordFields> = {}): { record: JobRecordFields;
 
 const bytes = (value: unknown): Uint8Array => encode(value as Plain)
 
-/** What may not stand under the key of `job-1`. */
+/** Invalid values for the key of `job-1`. */
 const BAD: readonly (readonly [string, () => Uint8Array])[] = [
-  ['that nobody signed', () => bytes({ ...signed(), signature: new Uint8Array(64) })],
-  ['that another signed', () => bytes(signJobRecordAs(fields()))],
-  ['in which something was changed', () => bytes({ ...signed(), record: fields({ epoch: 9 }) })],
+  ['without a valid signature', () => bytes({ ...signed(), signature: new Uint8Array(64) })],
+  ['signed by another node', () => bytes(signJobRecordAs(fields()))],
+  ['that was modified', () => bytes({ ...signed(), record: fields({ epoch: 9 }) })],
   ['of another job', () => bytes(signed({ jobId: 'job-2' }))],
   ['of another grid', () => bytes(signed({ vo: 'e'.repeat(64) }))],
-  ['beyond its bound', () => bytes({ ...signed(), padding: 'x'.repeat(3_000) })],
-  ['that is none', () => Uint8Array.of(0xff, 1, 2, 3)],
+  ['above the size limit', () => bytes({ ...signed(), padding: 'x'.repeat(3_000) })],
+  ['that is malformed', () => Uint8Array.of(0xff, 1, 2, 3)],
 ]
 
-/** With another's key, as whom it names. */
+/** Signs a record with a key other than that of the node it names. */
 function signJobRecordAs(record: JobRecordFields): unknown {
   const { signature } = signJobRecord({ ...record, controllers: [otherKey.id] }, createCrypto(otherKey))
   return { record, signature }
@@ -89,7 +89,7 @@ function signJobRecordAs(record: JobRecordFields): unknown {
 
 const KEY = new TextEncoder().encode('/roost-job/job-1')
 
-/** Puts to everybody it can; gives how many took it. */
+/** Puts a value on all reachable nodes and returns how many accepted it. */
 async function put(rogue: Rogue, value: Uint8Array): Promise<number> {
   let takenCount = 0
   const events = rogue.services.dht.put(KEY, value, { signal: AbortSignal.timeout(10_000) })
@@ -97,13 +97,13 @@ async function put(rogue: Rogue, value: Uint8Array): Promise<number> {
     for await (const event of events)
       if (event.name === 'PEER_RESPONSE' && event.messageName === 'PUT_VALUE') takenCount++
   } catch {
-    // Nobody took it.
+    // No node accepted it.
   }
   return takenCount
 }
 
-describe('a record of a job', () => {
-  test('that is true is taken by a holder, and believed', async () => {
+describe("a job record", () => {
+  test("that is valid is stored and returned", async () => {
     const [holder, reader] = (await grid.addConnected(2)) as [TestNode, TestNode]
     const rogue = await rogueAt([holder, reader])
     expect(await put(rogue, bytes(signed()))).toBeGreaterThan(0)
@@ -111,11 +111,11 @@ describe('a record of a job', () => {
     await until('it is found', async () => (await found(reader)) === key.id)
   })
 
-  test.each(BAD)('%s is neither kept by a holder nor believed by a reader', async (_, value) => {
+  test.each(BAD)("%s is neither stored nor returned", async (_, value) => {
     const [holder, reader] = (await grid.addConnected(2)) as [TestNode, TestNode]
     const rogue = await rogueAt([holder, reader])
     await put(rogue, value())
-    // The liar has it all the same, and gives it to who asks.
+    // The malicious node still has the record and serves it.
     for (const { network } of [holder, reader])
       await expect(network.directory.findJob('job-1')).rejects.toMatchObject({ code: 'RECORD_NOT_FOUND' })
     await rogue.stop()
@@ -123,7 +123,7 @@ describe('a record of a job', () => {
       await expect(network.directory.findJob('job-1')).rejects.toMatchObject({ code: 'RECORD_NOT_FOUND' })
   })
 
-  test('that is stale takes nothing away, where it is put and where it is read', async () => {
+  test("that is stale never replaces a newer one, on put or on lookup", async () => {
     const [holder, reader] = (await grid.addConnected(2)) as [TestNode, TestNode]
     const rogue = await rogueAt([holder, reader])
     await put(rogue, bytes(signed({ sequence: 5, owner: otherKey.id })))
@@ -133,7 +133,7 @@ describe('a record of a job', () => {
     expect(holder.network.metrics()['records_stale_puts']).toBeGreaterThan(0)
   })
 
-  test('beyond its bounds is not put by its own controller', async () => {
+  test("above the size limit is not published by its own controller", async () => {
     const [node] = (await grid.addConnected(2)) as [TestNode, TestNode]
     const { self, directory } = node.network
     for (const bad of [{ jobId: 'a/b' }, { jobId: 'x'.repeat(65) }, { epoch: -1 }, { owner: 'x'.repeat(129) }])

@@ -22,7 +22,7 @@ function codeOf(run: () => unknown): string {
 }
 
 describe('an envelope', () => {
-  test('comes back as it was written', () => {
+  test("survives a round trip", () => {
     const envelopes = fc.record({
       channel: fc.string({ maxLength: 100 }),
       kind: fc.constantFrom('message', 'request', 'reply', 'error'),
@@ -34,7 +34,7 @@ describe('an envelope', () => {
     )
   })
 
-  test('of random bytes is MESSAGE_MALFORMED or an envelope', () => {
+  test("decodes from random bytes or fails with MESSAGE_MALFORMED", () => {
     fc.assert(
       fc.property(fc.uint8Array(), (bytes) => {
         expect(['none', 'MESSAGE_MALFORMED']).toContain(codeOf(() => decodeEnvelope(bytes)))
@@ -43,14 +43,14 @@ describe('an envelope', () => {
   })
 
   test.each<[string, Plain]>([
-    ['no list', { channel: 'x' }],
+    ['a non-array value', { channel: 'x' }],
     ['a short list', ['x', 0, 1]],
     ['a long list', ['x', 0, 1, new Uint8Array(0), 0]],
-    ['a channel that is no text', [1, 0, 1, new Uint8Array(0)]],
-    ['a channel that is long', ['x'.repeat(129), 0, 1, new Uint8Array(0)]],
+    ['a non-string channel', [1, 0, 1, new Uint8Array(0)]],
+    ['an overlong channel', ['x'.repeat(129), 0, 1, new Uint8Array(0)]],
     ['an unknown kind', ['x', 4, 1, new Uint8Array(0)]],
     ['a kind by name', ['x', 'request', 1, new Uint8Array(0)]],
-    ['an id that is no whole number', ['x', 0, 0.5, new Uint8Array(0)]],
+    ['a non-integer id', ['x', 0, 0.5, new Uint8Array(0)]],
     ['a negative id', ['x', 0, -1, new Uint8Array(0)]],
     ['a body that is not encoded', ['x', 0, 1, {}]],
   ])('with %s is malformed', (_what, value) => {
@@ -58,13 +58,13 @@ describe('an envelope', () => {
   })
 })
 
-describe('an error on its way', () => {
-  test('keeps code, words, certainty, hint and data', () => {
+describe("an encoded error", () => {
+  test("keeps its code, message, certainty, hint and data", () => {
     const error = new RoostError('CONFLICT', 'held', { certain: false, data: { by: 'n1', cores: 3 }, hint: 'wait' })
     expect(decodeError(encodeError(error)).toJSON()).toEqual(error.toJSON())
   })
 
-  test('stays within its bound, whatever it says', () => {
+  test("always fits the size limit", () => {
     const long = new RoostError('CONFLICT', 'ü'.repeat(100_000), {
       hint: 'ü'.repeat(100_000),
       data: { text: 'x'.repeat(100_000) },
@@ -74,12 +74,12 @@ describe('an error on its way', () => {
     expect(decodeError(bytes).code).toBe('CONFLICT')
   })
 
-  test('leaves behind data that cannot be sent', () => {
+  test("omits data that cannot be encoded", () => {
     const odd = new RoostError('CONFLICT', 'held', { data: { callback: () => 1, error: new Error('x') } })
     expect(decodeError(encodeError(odd)).toJSON()).toMatchObject({ code: 'CONFLICT', message: 'held' })
   })
 
-  test('that cannot be read is MESSAGE_MALFORMED, uncertain; one of an unknown code is INTERNAL', () => {
+  test("becomes an uncertain MESSAGE_MALFORMED if unreadable, and INTERNAL if its code is unknown", () => {
     expect(decodeError(Uint8Array.of(0xff))).toMatchObject({ code: 'MESSAGE_MALFORMED', certain: false })
     expect(decodeError(encode({ code: 'NONSENSE', message: 'x' })).code).toBe('INTERNAL')
   })

@@ -26,8 +26,8 @@ async function rogue({ network }: TestNode): Promise<{ stream: Stream }> {
   return { stream: await connection.newStream('/roost/grid/1') }
 }
 
-describe('one stream a peer', () => {
-  test('both may open one at the same moment: every call is answered, and one stream is left', async () => {
+describe("the stream to a peer", () => {
+  test("can be opened by both sides at once, leaving one stream and losing no calls", async () => {
     for (let round = 0; round < 8; round++) {
       const [left, right] = await grid.addConnected(2)
       await until('both in', () => right!.network.connected().length + left!.network.connected().length === 2)
@@ -42,7 +42,7 @@ describe('one stream a peer', () => {
     }
   })
 
-  test('nodes that dial each other at the same moment answer each other as well', async () => {
+  test("works when both nodes dial at once", async () => {
     for (let round = 0; round < 4; round++) {
       const [left, right] = [await grid.add(), await grid.add()]
       const envs = [left, right].map(({ network }) => network.serve(questionWire, echo))
@@ -60,7 +60,7 @@ describe('one stream a peer', () => {
     }
   })
 
-  test('is replaced after it broke', async () => {
+  test("is replaced after a failure", async () => {
     const [left, right] = await grid.addConnected(2)
     const env = left!.network.serve(questionWire, echo)
     right!.network.serve(questionWire, echo)
@@ -70,7 +70,7 @@ describe('one stream a peer', () => {
     expect(await env.call(right!.network.self, { text: 'after' }, PATIENT)).toEqual({ text: 'after' })
   })
 
-  test('to a node that restarted under its name on another port, by the addresses that are known last', async () => {
+  test("uses the latest addresses after the peer restarts on another port", async () => {
     const [left, right] = await grid.addConnected(2)
     const env = left!.network.serve(questionWire, echo)
     right!.network.serve(questionWire, echo)
@@ -85,7 +85,7 @@ describe('one stream a peer', () => {
 })
 
 describe('bounds', () => {
-  test('calls beyond what may be open are BUSY, certain, and the open ones go on', async () => {
+  test("calls above the limit fail with a definite BUSY, and pending calls continue", async () => {
     const [left, right] = await grid.addConnected(2)
     const env = left!.network.serve(questionWire, echo)
     let release = (): void => {}
@@ -108,7 +108,7 @@ describe('bounds', () => {
     expect(left!.network.metrics()['grid_busy_calls']).toBe(5)
   })
 
-  test('messages to a peer that does not read pile up to the bound, then the newest are dropped', async () => {
+  test("messages to a peer that is not reading are queued up to the limit and then dropped", async () => {
     const host = await grid.add()
     const probe = new Probe()
     const env = host.network.mount(noteWire, probe, () => {})
@@ -126,7 +126,7 @@ describe('bounds', () => {
     expect(metrics['grid_dropped_messages']).toBeGreaterThan(5_000)
   })
 
-  test('a peer that sends nonsense is counted, then disconnected; one that sends a little of it is not', async () => {
+  test("a peer is disconnected for sustained garbage, but not for a little", async () => {
     const host = await grid.add()
     host.network.mount(noteWire, new Probe(), () => {})
     const { stream } = await rogue(host)
@@ -143,7 +143,7 @@ describe('bounds', () => {
     expect(host.network.metrics()).toMatchObject({ grid_disconnected_peers: 1, cut_off_peers_count: 1 })
   })
 
-  test('a frame beyond the bound ends its stream, and the node goes on', async () => {
+  test("an oversized frame aborts its stream, and the node keeps working", async () => {
     const host = await grid.add()
     const { stream } = await rogue(host)
     const header = Buffer.alloc(4)
@@ -155,7 +155,7 @@ describe('bounds', () => {
     await member.network.connect(host.network.self)
   })
 
-  test('replies and errors that nobody asked for are ignored', async () => {
+  test("unsolicited replies and errors are ignored", async () => {
     const host = await grid.add()
     const probe = new Probe()
     host.network.mount(noteWire, probe, () => {})
@@ -164,12 +164,12 @@ describe('bounds', () => {
     for (const kind of ['reply', 'error'] as const)
       stream.send(frame(encodeEnvelope({ channel: noteWire.id, kind, id: 7, body })))
     stream.send(frame(encodeEnvelope({ channel: noteWire.id, kind: 'message', id: 0, body })))
-    await until('what follows is heard', () => probe.received.length === 1)
+    await until('the next message arrives', () => probe.received.length === 1)
   })
 })
 
 describe('oneself', () => {
-  test('answers its own calls as it answers those of others', async () => {
+  test("handles calls to itself like remote calls", async () => {
     const { network } = await grid.add()
     const env = network.serve(questionWire, echo)
     expect(await env.call(network.self, { text: 'me' }, PATIENT)).toEqual({ text: 'me' })
@@ -194,10 +194,10 @@ test('a handler that throws is logged and counted, and the next message is handl
   env.send(right!.network.self, { text: 'good' })
   await until('both', () => probe.received.length === 2)
   expect(right!.network.metrics()['grid_handler_errors']).toBe(1)
-  expect(right!.log.lines.map(({ message }) => message)).toEqual(['a handler failed'])
+  expect(right!.log.lines.map(({ message }) => message)).toEqual(['protocol handler failed'])
 })
 
-test('a protocol whose start throws is not mounted, and its id is free again', async () => {
+test("a protocol that throws on start is unmounted, and its id can be reused", async () => {
   const { network } = await grid.add({ admission: wordAdmission('friend') })
   const broken = {
     start: () => {
@@ -210,7 +210,7 @@ test('a protocol whose start throws is not mounted, and its id is free again', a
   network.mount(noteWire, new Probe(), () => {})
 })
 
-test('what was unmounted neither asks nor answers any more, and its id is free again', async () => {
+test("an unmounted service neither calls nor answers, and its id can be reused", async () => {
   const [left, right] = await grid.addConnected(2)
   let askedCount = 0
   const counting = {

@@ -22,7 +22,7 @@ function made(hostOf: (peer: string) => string | undefined = () => '192.0.2.7') 
   return { service, dialed, waiting, clock }
 }
 
-test('dials the asker alone, where its connection comes from, and says what answered', async () => {
+test("dials only the requester's source address and reports the open ports", async () => {
   const { service, dialed, waiting } = made()
   const reply = service.answer('asker', { ports: [7667, 7667] })
   waiting[0]!(true)
@@ -30,13 +30,13 @@ test('dials the asker alone, where its connection comes from, and says what answ
   expect(dialed).toEqual(['asker 192.0.2.7 7667'])
 })
 
-test('refuses who has no direct connection', async () => {
+test("rejects a requester without a direct connection", async () => {
   const { service, dialed } = made(() => undefined)
   await expect(service.answer('asker', { ports: [1] })).rejects.toMatchObject({ code: 'BUSY' })
   expect(dialed).toEqual([])
 })
 
-test('answers a node again only after a pause, and only so many at once', async () => {
+test("limits the rate per node and the overall concurrency", async () => {
   const { service, waiting, clock } = made()
   void service.answer('n0', { ports: [1] })
   await expect(service.answer('n0', { ports: [1] })).rejects.toMatchObject({ code: 'BUSY' })
@@ -49,7 +49,7 @@ test('answers a node again only after a pause, and only so many at once', async 
   expect(await again).toMatchObject({ open: [] })
 })
 
-test('a request names ports of the asker and nothing else, and only a few', () => {
+test("a request can contain only a few ports", () => {
   const ports = Array.from({ length: DIAL_BACK_PORTS_COUNT_MAX + 1 }, (_, index) => index + 1)
   expect(() => dialBackWire.parseRequest({ ports })).toThrow('at most')
   expect(() => dialBackWire.parseRequest({ ports: [0] })).toThrow()

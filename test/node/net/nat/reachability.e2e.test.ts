@@ -6,14 +6,14 @@ import { dialNetwork, makeOutsider } from '../outsider.ts'
 const grid = new TestGrid()
 afterEach(() => grid.stop())
 
-/** Circuit relay v2: the request for a place with its length before it, and how an answer ends that refuses it. */
+/** A length-prefixed circuit relay v2 reservation request, and the last bytes of a reply that denies it. */
 const HOP_PROTOCOL = '/libp2p/circuit/relay/0.2.0/hop'
 const RESERVE = [2, 8, 0]
 const PERMISSION_DENIED = [0xca, 0x01]
 
 const stateOf = (node: TestNode): string => node.network.reach().state
 
-/** A node that others cannot dial, in a grid where it has found a relay. */
+/** Starts a node that cannot be dialed, and waits until it has a relay. */
 async function relayedNode(): Promise<{ relays: readonly TestNode[]; hidden: TestNode }> {
   const relays = await grid.addConnected(2)
   const hidden = await grid.add({ listen: [] })
@@ -23,7 +23,7 @@ async function relayedNode(): Promise<{ relays: readonly TestNode[]; hidden: Tes
 }
 
 describe('a node that only dials out', () => {
-  test('has places at relays, tells their addresses, and is called by them', async () => {
+  test("makes relay reservations, advertises them and receives calls through them", async () => {
     const { relays, hidden } = await relayedNode()
     expect(stateOf(hidden)).toBe('relayed')
     expect(hidden.network.reach().relays.toSorted()).toEqual(relays.map(({ network }) => network.self).toSorted())
@@ -36,7 +36,7 @@ describe('a node that only dials out', () => {
     expect(await response.text()).toBe('here')
   })
 
-  test('takes another relay when one is gone, and tells', async () => {
+  test("replaces a lost relay and advertises the change", async () => {
     const { relays, hidden } = await relayedNode()
     const third = await grid.add()
     await third.network.connect(relays[0]!.network.self)
@@ -51,18 +51,18 @@ describe('a node that only dials out', () => {
     expect(told.at(-1)).not.toContain(relays[1]!.network.self)
   })
 
-  test('is reached through its gate alone, by who comes over a relay too', async () => {
+  test("applies admission to relayed connections", async () => {
     const { hidden } = await relayedNode()
     const stranger = await grid.add({ admission: wordAdmission('foe') })
     stranger.network.know(hidden.network.self, hidden.network.addresses())
-    // The relay refuses it as well, and may be sooner at ending the connection than the one at the far end.
+    // The relay also rejects the peer, and may close the connection before the target does.
     await expect(stranger.network.connect(hidden.network.self)).rejects.toMatchObject({
       code: expect.stringMatching(/^(CREDENTIAL_INVALID|PEER_UNREACHABLE)$/),
     })
     expect(hidden.network.connected()).not.toContain(stranger.network.self)
   })
 
-  test('answers members that ask to join or to renew what they have', async () => {
+  test("handles members' join and renewal requests", async () => {
     const relays = await grid.addConnected(1)
     const admission = { ...wordAdmission('friend'), join: () => 'renewed' }
     const hidden = await grid.add({ listen: [], admission })
@@ -73,7 +73,7 @@ describe('a node that only dials out', () => {
     expect(reply).toBe('renewed')
   })
 
-  test('is joined by a stranger, whom a relay takes to it and gives no place itself', async () => {
+  test("can be joined through a relay, which grants the non-member no reservation", async () => {
     const relay = await grid.add()
     const admission = { ...wordAdmission('friend'), join: (_peer: string, request: unknown) => `welcome ${request}` }
     const hidden = await grid.add({ listen: [], admission })
@@ -83,7 +83,7 @@ describe('a node that only dials out', () => {
     const { peer, reply } = await stranger.network.requestJoin(hidden.network.addresses(), 'ticket')
     expect({ peer, reply }).toEqual({ peer: hidden.network.self, reply: 'welcome ticket' })
     expect(relay.network.metrics()['relay_strangers']).toBe(1)
-    // What comes next it does as a member, over new connections.
+    // From here on it acts as a member, on new connections.
     await until('nothing is left', () => stranger.network.metrics()['connections_count'] === 0)
 
     const outsider = await makeOutsider()
@@ -101,17 +101,17 @@ describe('a node that only dials out', () => {
     }
   })
 
-  test('does not relay for others, and leaves the DHT to who is reachable', async () => {
+  test("is neither a relay nor a DHT server", async () => {
     const { relays, hidden } = await relayedNode()
     expect(relays.map(stateOf)).toEqual(['reachable', 'reachable'])
     await until('the relays count', () => relays.every(({ network }) => network.metrics()['relayed_peers_count'] === 1))
     expect(hidden.network.reach().relayedPeersCount).toBe(0)
-    // Each relay has the other in its table, and only that.
+    // Each relay's routing table contains only the other relay.
     await until('left', () => relays.every(({ network }) => network.metrics()['dht_table_peers_count'] === 1))
     expect(hidden.network.metrics()['dht_table_peers_count']).toBe(2)
   })
 
-  test('goes over to a direct connection with who comes over a relay and can be dialed', async () => {
+  test("upgrades a relayed connection if the peer can be dialed", async () => {
     const { hidden } = await relayedNode()
     const caller = await grid.add()
     caller.network.know(hidden.network.self, hidden.network.addresses())
@@ -119,7 +119,7 @@ describe('a node that only dials out', () => {
     await until('straightened', () => hidden.network.metrics()['reach_straightened_connections'] === 1)
   })
 
-  test('stays a member when its relayed connections end, as each does at its bound', async () => {
+  test("stays a member when relayed connections reach their limits", async () => {
     const relay = await grid.add({ relay: { connectionBytesMax: 200_000 } })
     const other = await grid.add()
     await other.network.connect(relay.network.self)
@@ -142,19 +142,19 @@ describe('a node that only dials out', () => {
   })
 })
 
-describe('how a node knows', () => {
-  test('is reachable by the proof of who dials it, asking nobody', async () => {
+describe("reachability detection", () => {
+  test("accepts an inbound connection as proof, without a dial-back", async () => {
     const [first, second] = await grid.addConnected(2)
     await until('decided', () => stateOf(first!) === 'reachable')
     expect(first!.network.reach().witnesses).toEqual([])
-    // Nobody dials the second: it asks.
+    // The second node has no inbound connection, so it requests a dial-back.
     await until('decided', () => stateOf(second!) === 'reachable')
     expect(second!.network.reach().witnesses).toMatchObject([
       { peer: first!.network.self, host: '127.0.0.1', answer: 'reached' },
     ])
   })
 
-  test('says nothing while there is nobody to tell, and cut off when all are lost', async () => {
+  test("reports unknown before the first peer, and cut-off after losing all peers", async () => {
     const alone = await grid.add()
     expect(stateOf(alone)).toBe('unknown')
     const other = await grid.add({ listen: [] })
@@ -164,14 +164,14 @@ describe('how a node knows', () => {
     await until('cut off', () => stateOf(other) === 'cut-off')
   })
 
-  test('a check leaves no second connection behind, and does not disturb the one there is', async () => {
+  test("a check neither leaks a connection nor disturbs the existing one", async () => {
     const [first, second] = await grid.addConnected(2)
     const report = await second!.network.checkReach()
     expect(report).toMatchObject({ state: 'reachable', witnesses: [{ answer: 'reached' }] })
     await until('closed', () => first!.network.metrics()['connections_count'] === 1)
     expect(second!.network.metrics()['connections_count']).toBe(1)
     expect(first!.network.connected()).toEqual([second!.network.self])
-    // Asked again at once it is refused, and what was known stands.
+    // An immediate second check is rate-limited, and the previous result stays.
     expect((await second!.network.checkReach()).state).toBe('reachable')
   })
 })

@@ -7,7 +7,7 @@ const grid = new TestGrid()
 afterEach(() => grid.stop())
 
 describe('events', () => {
-  test('reach every subscriber with the name of the node that published them', async () => {
+  test("reach every subscriber with the publisher's id", async () => {
     const [first, second, third] = await grid.addConnected(3)
     const heard: [string, unknown][] = []
     for (const { network } of [first!, third!])
@@ -21,7 +21,7 @@ describe('events', () => {
     for (const entry of heard) expect(entry).toEqual([second!.network.self, { state: 'running', units: 3 }])
   })
 
-  test('reach a subscriber that came late and knows the publisher by name alone', async () => {
+  test("reach a late subscriber that knows only the publisher's id", async () => {
     const [hub, publisher] = await grid.addConnected(2)
     await publisher!.network.events.publish('job-2', 'nobody hears this')
     const late = await grid.add()
@@ -36,7 +36,7 @@ describe('events', () => {
     expect(hub!.network.metrics()['events_delivered']).toBeUndefined()
   })
 
-  test('reach a subscriber on the same node, with nobody else there', async () => {
+  test("reach a local subscriber on a node without peers", async () => {
     const { network } = await grid.add()
     const heard: unknown[] = []
     network.events.subscribe('key', {}, (from, event) => heard.push([from, event]))
@@ -45,7 +45,7 @@ describe('events', () => {
     expect(heard).toEqual([[network.self, { count: 1 }]])
   })
 
-  test('of another key on the same topic are not heard', async () => {
+  test("are not delivered for another key on the same topic", async () => {
     const { network } = await grid.add()
     const other = Array.from({ length: 1_000 }, (_, index) => `key-${index}`).find(
       (key) => topicOf(key) === topicOf('key'),
@@ -58,7 +58,7 @@ describe('events', () => {
     expect(heard).toEqual(['for you'])
   })
 
-  test('are no longer heard after stopping, by that listener alone', async () => {
+  test("stop only for the listener that unsubscribed", async () => {
     const { network } = await grid.add()
     const heard: string[] = []
     const listener = (): void => void heard.push('x')
@@ -78,13 +78,13 @@ describe('events', () => {
     expect(network.metrics()['event_subscriptions_count']).toBe(0)
   })
 
-  test('beyond the bound are refused', async () => {
+  test("are rejected above the size limit", async () => {
     const { network } = await grid.add()
     const event = 'x'.repeat(EVENT_BYTES_MAX)
     await expect(network.events.publish('key', event)).rejects.toMatchObject({ code: 'MESSAGE_TOO_LARGE' })
   })
 
-  test('and a listener that throws do not disturb the others', async () => {
+  test("reach the other listeners if one throws", async () => {
     const { network, log } = await grid.add()
     const heard: unknown[] = []
     network.events.subscribe('key', {}, () => {
@@ -93,7 +93,7 @@ describe('events', () => {
     network.events.subscribe('key', {}, (_, event) => heard.push(event))
     await network.events.publish('key', 1)
     await until('the event', () => heard.length === 1)
-    expect(log.lines.map(({ message }) => message)).toEqual(['a listener of events failed'])
+    expect(log.lines.map(({ message }) => message)).toEqual(['event listener failed'])
   })
 })
 

@@ -20,7 +20,7 @@ async function rogueAt({ network }: TestNode): Promise<{ rogue: Libp2p; stream: 
   return { rogue, stream: await connection.newStream('/meshsub/1.2.0') }
 }
 
-/** Sends until the other side has enough of it. */
+/** Keeps sending until the peer disconnects. */
 function flood(stream: Stream, bytes: (index: number) => Uint8Array, count: number): void {
   for (let index = 0; index < count && stream.status === 'open'; index++) {
     try {
@@ -35,7 +35,7 @@ const foreign = (count: number, from = 0): string[] =>
   Array.from({ length: count }, (_, index) => `/elsewhere/${from + index}`)
 
 describe('a member that misuses pub/sub', () => {
-  test('is cut off for topics without end, and none of them is kept', async () => {
+  test("is banned for flooding unknown topics, none of which are stored", async () => {
     const node = await grid.add()
     const { rogue, stream } = await rogueAt(node)
     const fate = fateOf(stream)
@@ -45,7 +45,7 @@ describe('a member that misuses pub/sub', () => {
     expect(node.network.metrics()['events_refused_rpcs']).toBeGreaterThanOrEqual(2_000)
   })
 
-  test('is cut off for more subscriptions in a message than there are topics, by far', async () => {
+  test("is banned for far too many subscriptions in one message", async () => {
     const node = await grid.add()
     const { stream } = await rogueAt(node)
     const fate = fateOf(stream)
@@ -55,7 +55,7 @@ describe('a member that misuses pub/sub', () => {
     expect(node.network.cutOffs()).toMatchObject([{ reason: 'events unreadable' }])
   })
 
-  test('is cut off for bytes that are no message, for lengths that none has, and for events of topics that are none', async () => {
+  test("is banned for garbage, oversized lengths and events on unknown topics", async () => {
     const rows = [
       ['events unreadable', prefixed(Uint8Array.of(0xff, 0xff, 0xff))],
       ['events oversized', Uint8Array.of(0xff, 0xff, 0xff, 0xff, 0x07)],
@@ -66,7 +66,7 @@ describe('a member that misuses pub/sub', () => {
       const rogue = await makeOutsider()
       rogues.push(rogue)
       const connection = await dialAsMember(rogue, node.network)
-      // A length that none has ends its stream: the next one begins with another.
+      // An oversized length aborts its stream, so each attempt needs a new one.
       while (connection.status === 'open') {
         const stream = await connection.newStream('/meshsub/1.2.0').catch(() => undefined)
         if (stream === undefined) break
@@ -77,7 +77,7 @@ describe('a member that misuses pub/sub', () => {
     }
   })
 
-  test('that says more than anybody could take in has the rest dropped unread', async () => {
+  test("has messages above the rate limit dropped unread", async () => {
     const node = await grid.add()
     const { stream } = await rogueAt(node)
     const fate = fateOf(stream)
@@ -94,7 +94,7 @@ describe('a member that misuses pub/sub', () => {
     expect(node.network.metrics()['events_received_rpcs']).toBeGreaterThan(RPC_BURST_COUNT)
   })
 
-  test('and honest neighbours go on hearing each other meanwhile', async () => {
+  test("does not disrupt events between honest peers", async () => {
     const [first, second] = (await grid.addConnected(2)) as [TestNode, TestNode]
     const heard: unknown[] = []
     first.network.events.subscribe('job', {}, () => {})
@@ -110,7 +110,7 @@ describe('a member that misuses pub/sub', () => {
     expect(second.network.cutOffs().map(({ peer }) => peer)).not.toContain(first.network.self)
   })
 
-  test('has nothing against it for the topics of another version', async () => {
+  test("is not penalised for the topics of another version", async () => {
     const node = await grid.add()
     const { stream } = await rogueAt(node)
     flood(stream, () => subscriptionsTo(TOPICS.map((topic) => topic.replace('/1/', '/2/'))), 1)

@@ -13,17 +13,17 @@ const nodes: Libp2p[] = []
 
 afterEach(async () => void (await Promise.all(nodes.splice(0).map((node) => node.stop()))))
 
-test('a message on an open stream leaves in one write, and asks for none in return', async () => {
+test("a message takes one write and triggers no window update", async () => {
   const { stream, counts } = await openEcho()
-  // Windows grow first, and both ends' are as large as they become.
+  // Warm up until both windows have reached their maximum size.
   for (let round = 0; round < 50; round++) await echoed(stream, 60_000)
   counts.writes = counts.windowUpdates = 0
   for (let round = 0; round < 50; round++) await echoed(stream, 100)
-  // There and back.
+  // One write in each direction.
   expect(counts).toEqual({ writes: 100, windowUpdates: 0 })
 })
 
-test('no error is made to read a message', async () => {
+test("reading a message constructs no Error", async () => {
   const { stream } = await openEcho()
   const made = vi.fn(Reflect.construct)
   vi.stubGlobal(
@@ -34,7 +34,7 @@ test('no error is made to read a message', async () => {
   expect(made).not.toHaveBeenCalled()
 })
 
-test('what is sent in one callback leaves in one write', async () => {
+test("sends from one callback share one write", async () => {
   const { stream, counts } = await openEcho()
   await echoed(stream, 100)
   counts.writes = 0
@@ -43,13 +43,13 @@ test('what is sent in one callback leaves in one write', async () => {
   expect(counts.writes).toBe(1)
 })
 
-test('many times the window passes a stream, in both directions', async () => {
+test("a stream carries many times its window in both directions", async () => {
   const { stream, counts } = await openEcho()
   for (let round = 0; round < 100; round++) await echoed(stream, 60_000)
   expect(counts.windowUpdates).toBeGreaterThan(0)
 })
 
-test('streams that follow each other each have a whole window', async () => {
+test("each successive stream gets a full window", async () => {
   const { node, to } = await openEcho()
   for (let round = 0; round < 20; round++) {
     const stream = await node.dialProtocol(to.getMultiaddrs(), ECHO)
@@ -101,7 +101,7 @@ async function start(counts: Counts): Promise<Libp2p> {
   return node
 }
 
-/** What reaches the socket itself. */
+/** Tracks the writes that reach the socket. */
 function countingWrites(encrypter: ConnectionEncrypter, counts: Counts): ConnectionEncrypter {
   const counted = <Connection>(connection: Connection): Connection => {
     const { socket } = connection as { socket: Socket }

@@ -7,7 +7,7 @@ import { HttpServer, type HttpListener } from '../../../../node/net/streams/http
 import { until } from '../grid.ts'
 import { fateOf, makeOutsider } from '../outsider.ts'
 
-/** The serving side alone, on libp2p streams of nodes that keep no rules, with bounds of milliseconds. */
+/** Tests the HTTP server against raw libp2p clients, with timeouts of milliseconds. */
 
 const QUICK = {
   stalledMs: 300,
@@ -34,7 +34,7 @@ async function serve(
   const [here, there] = [await makeOutsider(), await makeOutsider()]
   nodes.push(here, there)
   await there.handle('/http', (stream: Stream, connection: Connection) => server.accept(stream, connection))
-  // As a daemon does that was busy meanwhile: it finds a request and its end at the same time.
+  // Imitate a busy daemon, which sees a request and the stream's end at the same time.
   await there.handle('/http-late', async (stream: Stream, connection: Connection) => {
     await once(stream, 'close')
     server.accept(stream, connection)
@@ -45,7 +45,7 @@ async function serve(
 
 const text = (words: string): Uint8Array => new TextEncoder().encode(words)
 
-/** A letter every few milliseconds, until the stream is over or the words are. */
+/** Sends one character every few milliseconds until the text or the stream ends. */
 async function spell(stream: Stream, words: string): Promise<void> {
   for (const letter of words) {
     if (stream.status !== 'open') return
@@ -54,8 +54,8 @@ async function spell(stream: Stream, words: string): Promise<void> {
   }
 }
 
-describe('a peer that asks over HTTP', () => {
-  test('a letter at a time is cut off, in the head and in the body', async () => {
+describe("an HTTP peer", () => {
+  test("is disconnected for sending headers or a body too slowly", async () => {
     const { counters, server, open } = await serve(
       (request, response) => request.resume().on('end', () => response.end()),
       QUICK,
@@ -71,7 +71,7 @@ describe('a peer that asks over HTTP', () => {
     await until('nothing is left', () => server.socketsCount === 0)
   })
 
-  test('and takes nothing of the answer is cut off; one that waits for a slow answer is not', async () => {
+  test("is disconnected for not reading a response, but not for awaiting a slow one", async () => {
     const endless = (response: Parameters<HttpListener>[1]): void => {
       const more = (): void => {
         while (response.write(new Uint8Array(65_536)));
@@ -92,14 +92,14 @@ describe('a peer that asks over HTTP', () => {
     expect((await fate).received).toBeGreaterThan(0)
     expect(counters.get('http_stalled_sockets')).toBe(1)
   })
-  test('and gives up before it was heard did nothing wrong; one that asks for more before it has an answer did', async () => {
+  test("is penalised for pipelining, but not for disconnecting early", async () => {
     const { counters, blamed, open } = await serve((_request, response) => {
       setTimeout(() => response.end(), 100)
     })
     const hasty = await open('/http-late')
     hasty.send(text('GET / HTTP/1.1\r\nhost: x\r\n\r\n'))
     setTimeout(() => hasty.abort(new Error('given up')), 50)
-    await until('it was heard', () => counters.get('http_requests') === 1)
+    await until('the request was received', () => counters.get('http_requests') === 1)
     expect(blamed).toEqual([])
     const greedy = await open()
     greedy.send(text('GET / HTTP/1.1\r\nhost: x\r\n\r\n'.repeat(5)))

@@ -13,19 +13,19 @@ afterEach(async () => {
   await grid.stop()
 })
 
-/** More than all that may wait on the way, several times. */
+/** Several times the size of all buffers on the path. */
 const WHOLE_BYTES = 2 ** 25
 
 const never = new AbortController().signal
 
-/** Two members, and tunnels of the first that end at `connect` of the second. */
+/** Starts two nodes, with tunnels from the first handled by `connect` on the second. */
 async function pair(end: (peer: string, request: unknown) => Promise<Duplex>): Promise<[TestNode, TestNode]> {
   const [near, far] = (await grid.addConnected(2)) as [TestNode, TestNode]
   far.network.serveTunnels(end)
   return [near, far]
 }
 
-/** A program of this machine, and a connection to it each time. */
+/** Starts a local server and returns a function that connects to it. */
 async function program(onSocket: (socket: Socket) => void): Promise<() => Promise<Socket>> {
   const server = createServer({ allowHalfOpen: true }, (socket) => {
     socket.on('error', () => {})
@@ -49,10 +49,10 @@ async function textOf(stream: Duplex): Promise<string> {
 }
 
 describe('a tunnel', () => {
-  test('carries bytes both ways, and each end of writing by itself', async () => {
+  test("carries bytes in both directions and propagates half-close", async () => {
     const dial = await program(async (socket) => {
       const heard = await textOf(socket)
-      // The other side has ended; ours has not.
+      // The peer has closed its side, but ours is still open.
       socket.end(`you said ${heard}`)
     })
     const [near, far] = await pair(dial)
@@ -61,7 +61,7 @@ describe('a tunnel', () => {
     expect(await textOf(tunnel)).toBe('you said hello')
   })
 
-  test('what comes with the answer, and ends with it, arrives', async () => {
+  test("delivers data and EOF that arrive together with the opening reply", async () => {
     const dial = await program((socket) => socket.end('all'))
     const [near, far] = await pair(dial)
     for (let count = 0; count < 30; count++) {
@@ -72,7 +72,7 @@ describe('a tunnel', () => {
     }
   })
 
-  test('says who asks, and for what', async () => {
+  test("passes the peer and its request to the handler", async () => {
     const asked: unknown[] = []
     const [near, far] = await pair(async (peer, request) => {
       asked.push(peer, request)
@@ -86,7 +86,7 @@ describe('a tunnel', () => {
     expect(asked).toEqual([near.network.self, { name: 'web', n: 1 }])
   })
 
-  test('slows the writer down to the reader at the far end, and nothing piles up', async () => {
+  test("applies backpressure end to end", async () => {
     const gate = new PassThrough({ highWaterMark: 1 })
     const [near, far] = await pair(async () => Duplex.from({ readable: new PassThrough(), writable: gate }))
     const tunnel = await near.network.openTunnel(far.network.self, null, never)
@@ -107,9 +107,9 @@ describe('a tunnel', () => {
       }
     }
     write()
-    // Nobody reads: the writer comes to a halt after what both ends and the window hold.
+    // Without a reader, the writer stalls once both buffers and the window are full.
     let before = -1
-    await until('the writer stands still', async () => {
+    await until('the writer stalls', async () => {
       const isStill = isFull && before === sentBytes
       before = sentBytes
       await new Promise((resolve) => setTimeout(resolve, 100))
@@ -117,11 +117,11 @@ describe('a tunnel', () => {
     })
     expect(sentBytes).toBeLessThan(8 * 2 ** 20)
     gate.resume()
-    await until('the writer went on', () => sentBytes === WHOLE_BYTES)
+    await until('the writer resumes', () => sentBytes === WHOLE_BYTES)
     tunnel.destroy()
   })
 
-  test('that one side breaks off breaks at the other, and does not just end', async () => {
+  test("propagates an abort as an error rather than as EOF", async () => {
     let accepted: Socket | undefined
     const dial = await program((socket) => (accepted = socket))
     const [near, far] = await pair(dial)
@@ -134,7 +134,7 @@ describe('a tunnel', () => {
     expect((await broken)[0]).toMatchObject({ code: 'ECONNRESET' })
   })
 
-  test('ends with the node at its other end, which is no end of what it carried', async () => {
+  test("fails rather than ending cleanly when the remote node stops", async () => {
     const dial = await program((socket) => socket.write('begun'))
     const [near, far] = await pair(dial)
     const [client, outside] = await socketPair()
@@ -145,20 +145,20 @@ describe('a tunnel', () => {
     expect((await broken)[0]).toMatchObject({ code: 'ECONNRESET' })
   })
 
-  test('what was written before the end arrives, however slowly it is read', async () => {
+  test("delivers all data before EOF, however slowly it is read", async () => {
     const far = new PassThrough({ highWaterMark: 1 })
     const [near, other] = await pair(async () => Duplex.from({ readable: new PassThrough(), writable: far }))
     const tunnel = await near.network.openTunnel(other.network.self, null, never)
     const bytes = 3 * 2 ** 20
     tunnel.end(new Uint8Array(bytes))
-    // Longer than any stream of ours lingers after its end.
+    // Wait longer than the linger timeout.
     await new Promise((resolve) => setTimeout(resolve, 6_000))
     let receivedBytes = 0
     for await (const chunk of far) receivedBytes += (chunk as Uint8Array).length
     expect(receivedBytes).toBe(bytes)
   })
 
-  test('is given up while it is opened, and by a peer that says nothing', async () => {
+  test("can be cancelled while opening, even if the peer is silent", async () => {
     const [near, far] = await pair(() => new Promise(() => {}))
     const giving = new AbortController()
     const opening = near.network.openTunnel(far.network.self, null, giving.signal)
@@ -173,13 +173,13 @@ describe('a tunnel', () => {
     expect(far.network.metrics()['tunnels_opened'] ?? 0).toBe(0)
   })
 
-  test('to a node that serves none yet is BUSY', async () => {
+  test("fails with BUSY if the peer does not serve tunnels yet", async () => {
     const [near, far] = (await grid.addConnected(2)) as [TestNode, TestNode]
     await expect(near.network.openTunnel(far.network.self, null, never)).rejects.toMatchObject({ code: 'BUSY' })
   })
 })
 
-/** The two ends of a connection over loopback. */
+/** Returns both ends of a loopback connection. */
 async function socketPair(): Promise<[Socket, Socket]> {
   let accepted: Socket | undefined
   const dial = await program((socket) => (accepted = socket))
