@@ -36,21 +36,21 @@ export class PeerScorer {
   blame(peer: PeerId, protocol: string, reason: string): void {
     const { nowMs, log, counters, disconnect } = this.#dependencies
     this.#count(`refused_${protocol}_${reason}_messages`)
-    const cutOff = this.#scores.note(peer, { protocol, reason }, nowMs())
-    if (cutOff === undefined) return
+    const ban = this.#scores.note(peer, { protocol, reason }, nowMs())
+    if (ban === undefined) return
     counters.add('grid_disconnected_peers')
-    const forMs = cutOff.untilMs - cutOff.sinceMs
-    log.warn({ peer, reason: cutOff.reason, forMs, strikeCount: cutOff.strikeCount }, 'peer banned')
-    disconnect(peer, `banned: ${cutOff.reason}`)
+    const forMs = ban.untilMs - ban.sinceMs
+    log.warn({ peer, reason: ban.reason, forMs, strikeCount: ban.strikeCount }, 'peer banned')
+    disconnect(peer, `banned: ${ban.reason}`)
   }
 
   /** Throws `NOT_ADMITTED`, with the remaining time, if a peer is banned. On the wire, `isCutOff` marks a ban. */
   requireNotBanned(peer: PeerId): void {
     const nowMs = this.#dependencies.nowMs()
-    const cutOff = this.#scores.banOf(peer, nowMs)
-    if (cutOff === undefined) return
-    const seconds = Math.ceil((cutOff.untilMs - nowMs) / 1_000)
-    throw new RoostError('NOT_ADMITTED', `${peer} is banned for ${seconds} more seconds: ${cutOff.reason}`, {
+    const ban = this.#scores.banOf(peer, nowMs)
+    if (ban === undefined) return
+    const seconds = Math.ceil((ban.untilMs - nowMs) / 1_000)
+    throw new RoostError('NOT_ADMITTED', `${peer} is banned for ${seconds} more seconds: ${ban.reason}`, {
       hint: 'the ban expires automatically; check that the two nodes are at most one roost version apart',
       data: { isCutOff: true },
     })

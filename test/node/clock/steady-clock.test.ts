@@ -45,9 +45,9 @@ test("never goes backwards and ignores noise between the clocks", () => {
 
 test("reports a jump once, and only to current listeners", () => {
   const { clock, pass, sleep } = machine()
-  const told: string[] = []
-  const stopOne = clock.onJump(() => told.push('one'))
-  const stopOther = clock.onJump(() => told.push('other'))
+  const reported: string[] = []
+  const stopOne = clock.onJump(() => reported.push('one'))
+  const stopOther = clock.onJump(() => reported.push('other'))
   stopOther()
   sleep(60_000)
   for (let look = 0; look < 4; look++) {
@@ -55,7 +55,7 @@ test("reports a jump once, and only to current listeners", () => {
     expect(clock.nowMs).toBeGreaterThan(60_000)
   }
   stopOne()
-  expect(told).toEqual(['one'])
+  expect(reported).toEqual(['one'])
 })
 
 test("equals the monotonic clock without a suspend or an uptime source", () => {

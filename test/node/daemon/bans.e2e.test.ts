@@ -36,8 +36,8 @@ test("a peer that sends garbage is banned and reported by doctor, and the grid k
   expect(await first.metric('roost_net_cut_off_peers_count')).toBe(1)
   expect(await first.metric('roost_net_refused_membership_unreadable_messages')).toBeGreaterThan(10)
   const { checks } = (await first.ask('/doctor')).body
-  const told = checks.filter(({ name }: { name: string }) => name === `peer ${insider.peerId.toString()}`)
-  expect(told).toMatchObject([{ state: 'warning', detail: expect.stringContaining('membership unreadable') }])
+  const reported = checks.filter(({ name }: { name: string }) => name === `peer ${insider.peerId.toString()}`)
+  expect(reported).toMatchObject([{ state: 'warning', detail: expect.stringContaining('membership unreadable') }])
 
   expect(await second.metric('roost_net_cut_off_peers_count')).toBe(0)
   for (const machine of machines) {
@@ -60,6 +60,6 @@ test("a peer that keeps replaying a well-formed reply is banned", async () => {
   })
   expect(await first.metric('roost_net_refused_sampling_unasked_messages')).toBeGreaterThan(100)
   const { checks } = (await first.ask('/doctor')).body
-  const told = checks.filter(({ name }: { name: string }) => name === `peer ${made.insider.peerId.toString()}`)
-  expect(told).toMatchObject([{ detail: expect.stringContaining('sampling unasked') }])
+  const reported = checks.filter(({ name }: { name: string }) => name === `peer ${made.insider.peerId.toString()}`)
+  expect(reported).toMatchObject([{ detail: expect.stringContaining('sampling unasked') }])
 })

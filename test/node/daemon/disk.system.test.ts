@@ -162,7 +162,7 @@ describe('damage', () => {
   }
 
   /** Starts the daemon in the foreground. It must either run or print an error and a hint. */
-  async function startsOrSays(machine: Machine): Promise<'runs' | string> {
+  async function startsOrReports(machine: Machine): Promise<'runs' | string> {
     try {
       const daemon = await machine.up()
       await machine.kill(daemon, 'SIGTERM')
@@ -189,7 +189,7 @@ describe('damage', () => {
     const path = join(machine.dataDir, name)
     flip(path)
     const damaged = readFileSync(path)
-    expect(await startsOrSays(machine)).toMatch(codes)
+    expect(await startsOrReports(machine)).toMatch(codes)
     expect(readFileSync(path)).toEqual(damaged)
   })
 
@@ -201,7 +201,7 @@ describe('damage', () => {
         const directory = join(machine.dataDir, name)
         const files = readdirSync(directory).filter((file) => kind.test(file))
         for (const file of files) flip(join(directory, file))
-        const outcome = await startsOrSays(machine)
+        const outcome = await startsOrReports(machine)
         expect(outcome).toMatch(/^(runs|STORE_FAILED)$/)
       }
     },

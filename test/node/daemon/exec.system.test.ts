@@ -36,13 +36,13 @@ describe('exec', () => {
   test("runs a command in a remote sandbox and forwards its input, output and exit code", async () => {
     const { machine } = grid[0]
     const job = await started()
-    const told = await machine.runWith(
+    const reported = await machine.runWith(
       { stdin: 'typed\n' },
       'exec',
       job.id,
       'cat; cat kept; echo $ROOST_JOB >&2; exit 7',
     )
-    expect(told).toEqual({ status: 7, stdout: 'typed\nhere\n', stderr: `${job.id}\n` })
+    expect(reported).toEqual({ status: 7, stdout: 'typed\nhere\n', stderr: `${job.id}\n` })
     const bytes = await machine.run('exec', job.id, '--', 'head', '-c', '3000000', '/dev/zero')
     expect(bytes.stdout.length).toBe(3_000_000)
     await job.end()

@@ -271,14 +271,14 @@ describe('the command', () => {
   test("shows the scope, queried nodes and stop reason with --explain", async () => {
     const find = new Running('find', 'Cores >= 1 && Os == "LINUX"', '-n', '30', '--explain')
     expect(await find.ended).toBe(0)
-    const said = Object.fromEntries(find.stdout.split('\n').map((line) => [line.slice(0, 10).trim(), line.slice(10)]))
-    expect(said['plan']).toBe('Cores >= 1, Os = "linux"')
-    expect(said['grouping']).toContain('partitioned by id')
-    expect(said['cells']).toMatch(/^1\b/)
-    expect(said['contacts']).toMatch(/^0\b/)
-    expect(said['examined']).toContain('20 nodes')
-    expect(said['asked']).toContain('20 confirmed')
-    expect(said['ended']).toContain('every node that may match was asked')
+    const output = Object.fromEntries(find.stdout.split('\n').map((line) => [line.slice(0, 10).trim(), line.slice(10)]))
+    expect(output['plan']).toBe('Cores >= 1, Os = "linux"')
+    expect(output['grouping']).toContain('partitioned by id')
+    expect(output['cells']).toMatch(/^1\b/)
+    expect(output['contacts']).toMatch(/^0\b/)
+    expect(output['examined']).toContain('20 nodes')
+    expect(output['asked']).toContain('20 confirmed')
+    expect(output['ended']).toContain('every node that may match was asked')
   })
 
   test("cancels the search on ctrl-c and keeps its output", async () => {

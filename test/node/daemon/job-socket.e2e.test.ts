@@ -28,16 +28,16 @@ async function startJob(script: string): Promise<{ id: string; socketPath: strin
   const [first] = grid as [Member]
   const dir = join(first.machine.home, `job-${Math.floor(performance.now())}`)
   mkdirSync(dir)
-  const [gate, told] = [join(dir, 'gate'), join(dir, 'told')]
+  const [gate, reported] = [join(dir, 'gate'), join(dir, 'told')]
   const file = join(dir, 'job.yaml')
-  const run = `printf %s "$ROOST_SOCKET" > ${told}.new; mv ${told}.new ${told}; ${script}; while [ ! -e ${gate} ]; do sleep 0.1; done`
+  const run = `printf %s "$ROOST_SOCKET" > ${reported}.new; mv ${reported}.new ${reported}; ${script}; while [ ! -e ${gate} ]; do sleep 0.1; done`
   writeFileSync(file, JSON.stringify({ name: 'talker', run, where: 'colour == "red"' }))
   const { id } = await first.machine.json('submit', file)
   const { readFileSync, existsSync } = await import('node:fs')
-  await until('it runs', () => existsSync(told))
+  await until('it runs', () => existsSync(reported))
   return {
     id,
-    socketPath: readFileSync(told, 'utf8'),
+    socketPath: readFileSync(reported, 'utf8'),
     end: async () => {
       writeFileSync(gate, '')
       await until('it is over', async () => (await first.machine.ask(`/aem/jobs/${id}`)).state === 'done')

@@ -55,7 +55,7 @@ async function begin(): Promise<{ id: string; watching: Watching; end(): void; l
   return { id, watching, end: () => writeFileSync(gate, ''), log }
 }
 
-async function expectWhole(watching: Watching, log: () => Promise<unknown[]>): Promise<void> {
+async function expectCaughtUp(watching: Watching, log: () => Promise<unknown[]>): Promise<void> {
   const { status, stdout } = await watching.outcome
   expect(status).toBe(0)
   const seen = stdout
@@ -73,14 +73,14 @@ test("a watcher follows a job to its end while the controller is paused or resta
   end()
   await new Promise((resolve) => setTimeout(resolve, 4_000))
   first.daemon.kill('SIGCONT')
-  await expectWhole(watching, log)
+  await expectCaughtUp(watching, log)
 
   const other = await begin()
   await first.machine.kill(first.daemon)
   other.end()
   await new Promise((resolve) => setTimeout(resolve, 1_000))
   first.daemon = await first.machine.up()
-  await expectWhole(other.watching, other.log)
+  await expectCaughtUp(other.watching, other.log)
 })
 
 test("a watcher resumes where it left off after its own daemon is killed and restarted", async () => {
@@ -90,5 +90,5 @@ test("a watcher resumes where it left off after its own daemon is killed and res
   end()
   await new Promise((resolve) => setTimeout(resolve, 1_000))
   second.daemon = await second.machine.up()
-  await expectWhole(watching, log)
+  await expectCaughtUp(watching, log)
 })

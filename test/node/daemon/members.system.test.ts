@@ -41,8 +41,8 @@ describe.runIf(isPossible)("on another member's machine", () => {
   })
 
   test("a container job runs only on the machine that has its image", async () => {
-    const told = await here.run('run', '--container', 'little', '--', 'cat', '/etc/os-release')
-    expect(told).toMatchObject({ status: 0, stdout: 'little\n' })
+    const reported = await here.run('run', '--container', 'little', '--', 'cat', '/etc/os-release')
+    expect(reported).toMatchObject({ status: 0, stdout: 'little\n' })
   })
 
   test("why lists the available images if the requested one is missing", async () => {

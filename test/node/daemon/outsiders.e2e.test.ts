@@ -14,7 +14,7 @@ import { Exchange } from '../../../node/net/framing/exchange.ts'
 import { CERTIFICATE_MS } from '../../../overlay/index.ts'
 import { DaemonClient } from '../../support/daemon.ts'
 import { Machine, until } from '../../support/machine.ts'
-import { fateOf, frame, makeOutsider } from '../net/outsider.ts'
+import { streamOutcome, frame, makeOutsider } from '../net/outsider.ts'
 
 /** Checks that a real daemon lets non-members join and do nothing else. */
 
@@ -110,20 +110,20 @@ describe("a non-member", () => {
   test("gets no data from any restricted protocol, and the daemon keeps running", async () => {
     const { outsider } = await dial()
     const closed = (await protocolsOf(outsider)).filter((protocol) => !OPEN.includes(protocol))
-    const fates = closed.map(async (protocol) => {
+    const outcomes = closed.map(async (protocol) => {
       const { connection } = await dial()
       const stream = await connection.newStream(protocol).catch(() => undefined)
       if (stream === undefined) return 0
-      const fate = fateOf(stream, 2 * UNADMITTED_MS)
+      const outcome = streamOutcome(stream, 2 * UNADMITTED_MS)
       for (const bytes of [
         new TextEncoder().encode('GET /status HTTP/1.1\r\nhost: x\r\n\r\n'),
         frame(encode({ type: 'hello' })),
         Uint8Array.of(4, 8, 4, 16, 1),
       ])
         if (stream.status === 'open') stream.send(bytes)
-      return (await fate).received
+      return (await outcome).received
     })
-    expect(await Promise.all(fates)).toEqual(closed.map(() => 0))
+    expect(await Promise.all(outcomes)).toEqual(closed.map(() => 0))
   })
 
   test("is neither tracked nor queried by kad-dht and gossipsub", async () => {
@@ -149,10 +149,10 @@ describe("a non-member", () => {
       fc.asyncProperty(
         fc.constantFrom(...OPEN),
         fc.array(fc.uint8Array({ maxLength: 2_000 }), { minLength: 1, maxLength: 4 }),
-        async (protocol, pieces) => {
+        async (protocol, chunks) => {
           const { connection } = await dial()
           const stream = await connection.newStream(protocol).catch(() => undefined)
-          for (const piece of pieces) if (stream?.status === 'open') stream.send(piece)
+          for (const chunk of chunks) if (stream?.status === 'open') stream.send(chunk)
           connection.abort(new Error('gone'))
           expect(await daemon.isUp()).toBe(true)
         },

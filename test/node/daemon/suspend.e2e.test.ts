@@ -6,7 +6,7 @@ import { until, type Machine } from '../../support/machine.ts'
 import { gridOf, type Member } from '../../support/machines.ts'
 
 /** Exceeds a lease plus its grace period. */
-const STILL_MS = 30_000
+const PAUSE_MS = 30_000
 const CONFIG = 'plugins:\n  aem: { users: false, lease: 15s }\n'
 
 test('a daemon that stands still for longer than a lease under jobs loses none, runs none twice, and works on', async () => {
@@ -33,8 +33,8 @@ test('a daemon that stands still for longer than a lease under jobs loses none, 
   still.daemon.kill('SIGSTOP')
   try {
     await Promise.all([
-      sleep(STILL_MS),
-      until('its unit runs elsewhere', () => begunCount('hosted') === 2, 4 * STILL_MS),
+      sleep(PAUSE_MS),
+      until('its unit runs elsewhere', () => begunCount('hosted') === 2, 4 * PAUSE_MS),
     ])
   } finally {
     still.daemon.kill('SIGCONT')

@@ -73,7 +73,7 @@ function dial(port: number): Socket {
 }
 
 /** Connects without sending anything and returns all that the server sends. */
-async function heard(port: number): Promise<string> {
+async function received(port: number): Promise<string> {
   const socket = dial(port)
   let text = ''
   for await (const chunk of socket) text += String(chunk)
@@ -150,7 +150,7 @@ describe('a tunnel', () => {
     const [first] = grid as [Member]
     await publish(first, 'here', [await program((socket) => socket.end('here'))])
     const tunnel = await open(first, 'here')
-    expect(await heard(tunnel.port)).toBe('here')
+    expect(await received(tunnel.port)).toBe('here')
     tunnel.close()
   })
 
@@ -161,11 +161,11 @@ describe('a tunnel', () => {
     await publish(second, 'some', [gone, await program((socket) => socket.end('second'))])
     await publish(third, 'some', [gone])
     const tunnel = await open(first, 'some', { owner: 'any' })
-    for (let count = 0; count < 5; count++) expect(await heard(tunnel.port)).toBe('second')
+    for (let count = 0; count < 5; count++) expect(await received(tunnel.port)).toBe('second')
     tunnel.close()
     await publish(second, 'none', [gone])
     const none = await open(first, 'none')
-    await expect(heard(none.port)).rejects.toMatchObject({ code: 'ECONNRESET' })
+    await expect(received(none.port)).rejects.toMatchObject({ code: 'ECONNRESET' })
     await until('it says why', () =>
       none.lines.some(({ type, code }) => type === 'failed' && code === 'ENDPOINT_UNREACHABLE'),
     )
@@ -212,19 +212,19 @@ describe("tunnel access control", () => {
     const [first, second, third] = grid as [Member, Member, Member]
     await publish(second, 'till', [await program((socket) => socket.end('mine'))])
     const unsaid = await open(first, 'till')
-    const said = await open(first, 'till', { owner: second.id })
+    const output = await open(first, 'till', { owner: second.id })
     await publish(third, 'till', [await program((socket) => socket.end('stranger'))])
-    const strangers = await open(first, 'till', { owner: third.id })
-    await until('the other publisher is known', async () => (await heard(strangers.port)) === 'stranger')
+    const joinRelay = await open(first, 'till', { owner: third.id })
+    await until('the other publisher is known', async () => (await received(joinRelay.port)) === 'stranger')
     for (let count = 0; count < 5; count++)
-      for (const { port } of [unsaid, said]) expect(await heard(port)).toBe('mine')
+      for (const { port } of [unsaid, output]) expect(await received(port)).toBe('mine')
     const refused = await askRaw(socketOf(first.machine.dataDir), '/applications/till/tunnel', {
       method: 'POST',
       headers: { 'content-type': 'application/json' },
       body: '{}',
     })
     expect(refused.body.error).toMatchObject({ code: 'ID_AMBIGUOUS', hint: expect.stringContaining('any/till') })
-    for (const tunnel of [unsaid, said, strangers]) tunnel.close()
+    for (const tunnel of [unsaid, output, joinRelay]) tunnel.close()
     const member = await networkIn(first)
     const request = { name: 'till', instance: 'main', owner: second.id, endpoint: 0 }
     await expect(member.openTunnel(first.id, request, new AbortController().signal)).rejects.toMatchObject({
@@ -273,8 +273,8 @@ describe("tunnel access control", () => {
     const [first] = grid as [Member]
     const port = await program((socket) => socket.end('secret'))
     await publish(first, 'private', [port])
-    const stranger = (await gridOf(1, machines))[0]!
-    const outsider = await networkIn(stranger)
+    const nonMember = (await gridOf(1, machines))[0]!
+    const outsider = await networkIn(nonMember)
     const { addresses } = await first.machine.ask('/status')
     outsider.know(first.id, addresses)
     const request = { name: 'private', instance: 'main', endpoint: 0 }

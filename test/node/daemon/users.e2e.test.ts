@@ -18,7 +18,7 @@ import { MemoryLog } from '../net/grid.ts'
 
 let first: Machine
 let second: Machine
-let stranger: Machine
+let nonMember: Machine
 let one: DaemonClient
 let two: DaemonClient
 let fingerprint: string
@@ -29,19 +29,19 @@ let fingerprints: Record<string, string>
 beforeAll(async () => {
   first = new Machine({ ROOST_NAME: 'n1' })
   second = new Machine({ ROOST_NAME: 'n2' })
-  stranger = new Machine()
-  await Promise.all([first.up(), stranger.up()])
+  nonMember = new Machine()
+  await Promise.all([first.up(), nonMember.up()])
   await second.up('--join', (await first.json('invite')).ticket)
   one = new DaemonClient(first)
   two = new DaemonClient(second)
   const status = await one.status()
   fingerprint = status.grid.fingerprint
   controllerId = status.id
-  strange = (await new DaemonClient(stranger).status()).grid.fingerprint
+  strange = (await new DaemonClient(nonMember).status()).grid.fingerprint
   fingerprints = { first: fingerprint, stranger: strange }
   await until('both nodes know each other', async () => (await one.names('alive')).length + (await two.names('alive')).length === 4)
 })
-afterAll(() => Promise.all([first.end(), second.end(), stranger.end()]))
+afterAll(() => Promise.all([first.end(), second.end(), nonMember.end()]))
 
 /** Builds a request by the first machine's user, by default for the first machine's node. */
 const submission = (run = 'true', controller = controllerId): { action: string; body: Plain } => ({
@@ -71,7 +71,7 @@ describe('a submission', () => {
   })
 
   test("gets a specific error if it is for another grid or action, stale, future-dated or from a non-member", async () => {
-    expect(await submit(one, await signedBy(stranger, strange, submission()))).toBe('CREDENTIAL_INVALID')
+    expect(await submit(one, await signedBy(nonMember, strange, submission()))).toBe('CREDENTIAL_INVALID')
     expect(await submit(one, await signedBy(first, fingerprint, { ...submission(), action: 'vo.invite' }))).toBe(
       'DENIED',
     )
@@ -123,7 +123,7 @@ describe('a cancellation', () => {
     const id = await submit(one, await signedBy(first, fingerprint, submission('sleep 600')))
     await until('it runs', async () => (await one.job(id)).state === 'running')
     const cancel = async (by: Machine, at: DaemonClient, jobId = id): Promise<string> => {
-      const statement = await signedBy(by, fingerprints[by === stranger ? 'stranger' : 'first']!, {
+      const statement = await signedBy(by, fingerprints[by === nonMember ? 'stranger' : 'first']!, {
         action: 'job.cancel',
         body: { jobId },
       })
@@ -132,7 +132,7 @@ describe('a cancellation', () => {
     }
     expect(await cancel(second, one)).toBe('DENIED')
     expect(await cancel(second, two)).toBe('DENIED')
-    expect(await cancel(stranger, one)).toBe('CREDENTIAL_INVALID')
+    expect(await cancel(nonMember, one)).toBe('CREDENTIAL_INVALID')
     expect(await cancel(first, one, '0'.repeat(26))).not.toBe('cancelled')
     expect((await one.job(id)).state).toBe('running')
     expect((await second.run('cancel', id)).status).toBe(4)
@@ -150,7 +150,7 @@ describe('an invitation', () => {
     const statement = await signedBy(second, fingerprint, { action: 'vo.invite', body: {} })
     expect(await invite(statement)).toBe('a ticket')
     expect(await invite(statement)).toBe('STATEMENT_STALE')
-    expect(await invite(await signedBy(stranger, strange, { action: 'vo.invite', body: {} }))).toBe(
+    expect(await invite(await signedBy(nonMember, strange, { action: 'vo.invite', body: {} }))).toBe(
       'CREDENTIAL_INVALID',
     )
     expect(await invite(await signedBy(first, fingerprint, submission()))).toBe('DENIED')
@@ -240,7 +240,7 @@ describe("a malicious member node", () => {
     expect(await assign(signed, { peers: [network.self] })).toBe('DENIED')
     expect(await assign(signed, { peers: [victim, network.self] })).toBe('DENIED')
     expect(await assign(signed, { jobId: '0'.repeat(26) })).toBe('DENIED')
-    expect(await assign(await signedBy(stranger, strange, submission()))).toBe('CREDENTIAL_INVALID')
+    expect(await assign(await signedBy(nonMember, strange, submission()))).toBe('CREDENTIAL_INVALID')
     expect(await assign(await signedBy(first, fingerprint, { ...submission(), action: 'job.cancel' }))).toBe('DENIED')
     const { body } = await one.ask('/status')
     expect(body.id).toBe(victim)

@@ -153,11 +153,11 @@ describe("the daemon withstands a member that", () => {
         fc.constantFrom(...PROTOCOLS),
         fc.array(payloads, { minLength: 1, maxLength: 5 }),
         fc.boolean(),
-        async (protocol, pieces, isAborted) => {
+        async (protocol, chunks, isAborted) => {
           if (connection.status !== 'open') connection = await connect()
           const stream = await open(connection, protocol)
           if (stream === undefined) return
-          for (const piece of pieces) send(stream, piece)
+          for (const chunk of chunks) send(stream, chunk)
           if (isAborted) stream.abort(new Error('gone'))
           else await stream.close({ signal: AbortSignal.timeout(500) }).catch(() => stream.abort(new Error('slow')))
           expect(await daemon.isUp()).toBe(true)

@@ -102,9 +102,9 @@ describe("an unusable data directory", () => {
   })
 
   test("another user's directory", async () => {
-    const somebodyElse = process.getuid?.() === 0 ? { uid: NOBODY_UID } : {}
+    const otherPeer = process.getuid?.() === 0 ? { uid: NOBODY_UID } : {}
     const child = spawn(process.execPath, [holding, '/usr/lib/roost-test'], {
-      ...somebodyElse,
+      ...otherPeer,
       stdio: ['ignore', 'ignore', 'pipe'],
     })
     onTestFinished(() => void child.kill('SIGKILL'))

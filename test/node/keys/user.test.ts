@@ -56,12 +56,12 @@ test("a fingerprint cannot be used for path traversal", async () => {
 })
 
 test('signing loads neither libp2p nor the certificate library nor the database', () => {
-  const door = join(import.meta.dirname, '../../../node/keys/index.ts')
+  const entryPoint = join(import.meta.dirname, '../../../node/keys/index.ts')
   const program = `
     import { registerHooks } from 'node:module'
     const loaded = []
     registerHooks({ resolve: (specifier, context, next) => (loaded.push(specifier), next(specifier, context)) })
-    await import(${JSON.stringify(door)})
+    await import(${JSON.stringify(entryPoint)})
     console.log(loaded.filter((name) => /libp2p|peculiar|level|reflect/.test(name)).join())
   `
   const output = execFileSync(process.execPath, ['--input-type=module', '-e', program], { encoding: 'utf8' })

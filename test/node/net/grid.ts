@@ -23,7 +23,7 @@ export class MemoryLog implements Log {
 }
 
 /** Presents a password, and admits peers whose password is "friend" until `untilMs`. */
-export function wordAdmission(word: unknown, options: { untilMs?: () => number } = {}): Admission {
+export function passwordAdmission(word: unknown, options: { untilMs?: () => number } = {}): Admission {
   return {
     present: () => (word === undefined ? undefined : { word: word as string }),
     check: (_peer, presented) => {
@@ -54,7 +54,7 @@ export class TestGrid {
         ...(options.relay !== undefined && { relay: options.relay }),
       },
       {
-        admission: options.admission ?? wordAdmission('friend'),
+        admission: options.admission ?? passwordAdmission('friend'),
         runtime: options.runtime ?? createRuntime(key),
         vo: () => 'f'.repeat(64),
         log,

@@ -28,7 +28,7 @@ export async function dialNetwork(outsider: Libp2p, network: Network): Promise<C
 }
 
 /** Records how a stream ended and which bytes it received. */
-export async function fateOf(stream: Stream, waitMs = 5_000): Promise<{ ended: boolean; received: number }> {
+export async function streamOutcome(stream: Stream, waitMs = 5_000): Promise<{ ended: boolean; received: number }> {
   let received = 0
   stream.addEventListener('message', (event) => {
     received += event.data.byteLength

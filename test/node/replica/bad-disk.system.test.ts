@@ -71,11 +71,11 @@ describe('a member whose disk is full', () => {
     const [first, , full] = grid as [Member, Member, Member]
     await create('fills', grid)
     const incarnation = incarnationOf(await stateAt(first, 'fills'), full)
-    let said = ''
-    full.daemon.stderr!.on('data', (text: string) => (said += text))
+    let output = ''
+    full.daemon.stderr!.on('data', (text: string) => (output += text))
     disk.fill()
     for (let count = 0; count < 20; count++) expect(await put(first, 'fills', `key ${count}`)).toEqual({ text: LARGE })
-    await until('the error is logged', async () => said.includes('replica storage failed') && said.includes('DISK_FULL'))
+    await until('the error is logged', async () => output.includes('replica storage failed') && output.includes('DISK_FULL'))
     disk.free()
     await hasAll(full, 'fills', incarnation)
   })

@@ -49,14 +49,14 @@ test.each(['before', 'while'])("a body truncated %s it is read is not treated as
 })
 
 test("disposable chunks arrive intact and are freed after sending", async () => {
-  const pieces = Array.from({ length: 8 }, () => randomBytes(1_000_000))
-  const sum = hash('sha256', Buffer.concat(pieces))
+  const chunks = Array.from({ length: 8 }, () => randomBytes(1_000_000))
+  const sum = hash('sha256', Buffer.concat(chunks))
   const sent = Promise.withResolvers<void>()
   const { fetch } = await serve((_request, response) => {
-    for (const piece of pieces) response.write(Object.assign(piece, { [Symbol.dispose]: () => free(piece) }))
+    for (const chunk of chunks) response.write(Object.assign(chunk, { [Symbol.dispose]: () => free(chunk) }))
     response.end(sent.resolve)
   })
   expect(hash('sha256', await (await fetch('/')).bytes())).toBe(sum)
   await sent.promise
-  expect(pieces.filter(({ length }) => length > 0)).toEqual([])
+  expect(chunks.filter(({ length }) => length > 0)).toEqual([])
 })

@@ -59,8 +59,8 @@ describe("a peer is rejected", () => {
 
   test("from another grid, even one with the same name", async () => {
     const [here, there] = [await grid('twin'), await grid('twin')]
-    const stranger = await there.joined()
-    expect(() => here.vo.admission.check(stranger.at.nodeKey.id, stranger.vo.admission.present())).toThrow(
+    const nonMember = await there.joined()
+    expect(() => here.vo.admission.check(nonMember.at.nodeKey.id, nonMember.vo.admission.present())).toThrow(
       coded('CREDENTIAL_INVALID'),
     )
   })

@@ -11,7 +11,7 @@ import type { Plain } from '../../../overlay/index.ts'
 import { addressesOf, DAY_MS, grid, machine, MINUTE_MS, overTheWire, requestTo } from './grid.ts'
 
 const coded = (code: string, more: object = {}): unknown => expect.objectContaining({ code, ...more })
-const nobodyThere = async (): Promise<never> => {
+const missingPeer = async (): Promise<never> => {
   throw new Error('nothing may be sent')
 }
 
@@ -105,7 +105,7 @@ describe('a machine with a ticket', () => {
     const { ticket, joined } = await grid()
     const other = await grid('other-grid')
     const { at } = await joined()
-    const options = { request: nobodyThere }
+    const options = { request: missingPeer }
     await expect(joinWithTicket(at, { ...options, ticket: await ticket() })).rejects.toThrow(/already a member of this ticket's grid/)
     const refused = joinWithTicket(at, { ...options, ticket: await other.ticket() })
     await expect(refused).rejects.toThrow(coded('ALREADY_JOINED'))
@@ -182,8 +182,8 @@ describe('a ticket', () => {
     expect(expiresAtMs).toBe(clock.wallMs + TICKET_MS_DEFAULT)
     const at = await machine(clock)
     clock.wallMs += 10 * MINUTE_MS
-    await expect(joinWithTicket(at, { ticket: short, request: nobodyThere })).rejects.toThrow(coded('TICKET_EXPIRED'))
-    await expect(joinWithTicket(at, { ticket: usual, request: nobodyThere })).rejects.toThrow('nothing may be sent')
+    await expect(joinWithTicket(at, { ticket: short, request: missingPeer })).rejects.toThrow(coded('TICKET_EXPIRED'))
+    await expect(joinWithTicket(at, { ticket: usual, request: missingPeer })).rejects.toThrow('nothing may be sent')
   })
 
   test("expires by the authority's clock, and becomes unknown a week later", async () => {
@@ -221,7 +221,7 @@ describe('a ticket', () => {
     const { clock, ticket } = await grid()
     const at = await machine(clock)
     const cut = (await ticket()).slice(0, -5)
-    await expect(joinWithTicket(at, { ticket: cut, request: nobodyThere })).rejects.toThrow(coded('TICKET_MALFORMED'))
+    await expect(joinWithTicket(at, { ticket: cut, request: missingPeer })).rejects.toThrow(coded('TICKET_MALFORMED'))
   })
 
   test("is issued only by the authority, with a bounded lifetime", async () => {

@@ -10,7 +10,7 @@ import type { TestGrid, TestMachine } from './grid.ts'
 const coded = (code: string): unknown => expect.objectContaining({ code })
 const ASKED = { action: 'job.submit', body: { run: 'true', nodes: 4 } }
 
-async function said(at: TestGrid, by: TestMachine, asked = ASKED): Promise<SignedStatement> {
+async function output(at: TestGrid, by: TestMachine, asked = ASKED): Promise<SignedStatement> {
   const signed = await signStatement(by.user, at.vo.fingerprint, asked, { wallMs: at.clock.wallMs })
   return overTheWire(signed) as unknown as SignedStatement
 }
@@ -18,7 +18,7 @@ async function said(at: TestGrid, by: TestMachine, asked = ASKED): Promise<Signe
 test("every node accepts a member's signed request exactly once", async () => {
   const at = await grid()
   const bea = await at.joined('Bea')
-  const signed = await said(at, bea.at)
+  const signed = await output(at, bea.at)
   for (const vo of [at.vo, bea.vo]) {
     expect(vo.trust.vo).toBe(at.vo.fingerprint)
     expect(vo.trust.check(signed, 'job.submit', { fresh: true })).toEqual({ id: bea.at.user.id, name: 'Bea' })
@@ -29,7 +29,7 @@ test("every node accepts a member's signed request exactly once", async () => {
 
 test("a signed request is fresh for minutes, and verifiable while its certificate is valid", async () => {
   const at = await grid()
-  const signed = await said(at, at.first)
+  const signed = await output(at, at.first)
   at.clock.wallMs += STATEMENT_AGE_MS_MAX + 1
   expect(() => at.vo.trust.check(signed, 'job.submit', { fresh: true })).toThrow(coded('STATEMENT_STALE'))
   at.clock.wallMs += 29 * DAY_MS
@@ -40,27 +40,27 @@ test("a signed request is fresh for minutes, and verifiable while its certificat
 
 test("a signed request cannot be replayed after a restart", async () => {
   const at = await grid()
-  const signed = await said(at, at.first)
+  const signed = await output(at, at.first)
   at.vo.trust.check(signed, 'job.submit', { fresh: true })
   at.clock.wallMs++
   const again = (await loadVo(await at.first.restarted()))!
   expect(() => again.trust.check(signed, 'job.submit', { fresh: true })).toThrow(coded('STATEMENT_STALE'))
-  again.trust.check(await said(at, at.first), 'job.submit', { fresh: true })
+  again.trust.check(await output(at, at.first), 'job.submit', { fresh: true })
 })
 
 describe("a signed request is rejected", () => {
   test("for a different action", async () => {
     const at = await grid()
-    const signed = await said(at, at.first)
+    const signed = await output(at, at.first)
     expect(() => at.vo.trust.check(signed, 'job.cancel', { fresh: true })).toThrow(coded('DENIED'))
     at.vo.trust.check(signed, 'job.submit', { fresh: true })
   })
 
   test("in another grid, even if the user is a member of both", async () => {
     const [here, there] = [await grid('here'), await grid('there')]
-    const signed = await said(here, here.first)
+    const signed = await output(here, here.first)
     expect(() => there.vo.trust.check(signed, 'job.submit', { fresh: false })).toThrow(coded('CREDENTIAL_INVALID'))
-    const certificate = (await said(there, there.first)).certificate
+    const certificate = (await output(there, there.first)).certificate
     const moved = { ...signed, certificate, signer: there.first.user.id }
     expect(() => there.vo.trust.check(moved, 'job.submit', { fresh: false })).toThrow(coded('SIGNATURE_INVALID'))
   })
@@ -68,7 +68,7 @@ describe("a signed request is rejected", () => {
   test('with the certificate of another member, or of a node', async () => {
     const at = await grid()
     const bea = await at.joined()
-    const [ours, theirs] = [await said(at, at.first), await said(at, bea.at)]
+    const [ours, theirs] = [await output(at, at.first), await output(at, bea.at)]
     const borrowed = { ...theirs, certificate: ours.certificate }
     expect(() => at.vo.trust.check(borrowed, 'job.submit', { fresh: false })).toThrow(coded('CREDENTIAL_INVALID'))
     const claimed = { ...borrowed, signer: ours.signer }
@@ -80,7 +80,7 @@ describe("a signed request is rejected", () => {
 
   test("if any part was modified", async () => {
     const at = await grid()
-    const signed = await said(at, at.first)
+    const signed = await output(at, at.first)
     const { statement } = signed
     for (const change of [
       { body: { ...ASKED.body, nodes: 5 } },
@@ -96,7 +96,7 @@ describe("a signed request is rejected", () => {
 
   test("with a typed error if it is malformed", async () => {
     const at = await grid()
-    const signed = await said(at, at.first)
+    const signed = await output(at, at.first)
     const changes = fc.record(
       { statement: fc.anything(), signer: fc.anything(), certificate: fc.uint8Array(), signature: fc.uint8Array() },
       { requiredKeys: [] },

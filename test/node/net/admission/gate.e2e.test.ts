@@ -9,9 +9,9 @@ import { UNADMITTED_COUNT_MAX, UNADMITTED_MS } from '../../../../node/net/admiss
 import { RoostError } from '../../../../overlay/index.ts'
 import type { Plain } from '../../../../overlay/index.ts'
 import { questionWire } from '../../../suite/env-probe.ts'
-import { TestGrid, introduce, until, wordAdmission } from '../grid.ts'
+import { TestGrid, introduce, until, passwordAdmission } from '../grid.ts'
 import type { TestNode } from '../grid.ts'
-import { dialNetwork, fateOf, frame, makeOutsider } from '../outsider.ts'
+import { dialNetwork, streamOutcome, frame, makeOutsider } from '../outsider.ts'
 
 const grid = new TestGrid()
 const outsiders: Libp2p[] = []
@@ -38,9 +38,9 @@ describe("a non-member", () => {
     const stream = await connection.newStream(protocol).catch(() => undefined)
     // If protocol negotiation failed, the node does not support it at all and there is no stream to check.
     if (stream === undefined) return
-    const fate = fateOf(stream)
+    const outcome = streamOutcome(stream)
     if (stream.status === 'open') stream.send(new TextEncoder().encode('GET / HTTP/1.1\r\nhost: x\r\n\r\n'))
-    expect(await fate).toEqual({ ended: true, received: 0 })
+    expect(await outcome).toEqual({ ended: true, received: 0 })
     expect(connection.status).toBe('open')
     expect(network.metrics()['gate_refused_streams']).toBe(1)
   })
@@ -79,8 +79,8 @@ describe("a non-member", () => {
     // A failed admission aborts the waiting streams.
     const admission = await connection.newStream('/roost/admission/1')
     admission.send(frame(encode([true, { word: 'foe' }])))
-    const fates = await Promise.all([fateOf(stream), fateOf(http)])
-    expect(fates).toEqual([
+    const outcomes = await Promise.all([streamOutcome(stream), streamOutcome(http)])
+    expect(outcomes).toEqual([
       { ended: true, received: 0 },
       { ended: true, received: 0 },
     ])
@@ -91,10 +91,10 @@ describe("a non-member", () => {
 
   test("receives no kad-dht or gossipsub streams", async () => {
     const { network } = await grid.add()
-    const stranger = await outsider()
+    const nonMember = await outsider()
     const opened: string[] = []
-    for (const protocol of CLOSED) await stranger.handle(protocol, () => void opened.push(protocol))
-    await dialNetwork(stranger, network)
+    for (const protocol of CLOSED) await nonMember.handle(protocol, () => void opened.push(protocol))
+    await dialNetwork(nonMember, network)
     await sleep(1_500)
     expect(opened).toEqual([])
     expect(network.metrics()['dht_table_peers_count']).toBe(0)
@@ -104,7 +104,7 @@ describe("a non-member", () => {
     const joined: unknown[] = []
     const { network } = await grid.add({
       admission: {
-        ...wordAdmission('friend'),
+        ...passwordAdmission('friend'),
         join: (_peer, request) => {
           joined.push(request)
           return { welcome: true }
@@ -114,21 +114,21 @@ describe("a non-member", () => {
     const connection = await dialNetwork(await outsider(), network)
     const ping = await connection.newStream('/ipfs/ping/1.0.0')
     ping.send(new Uint8Array(32))
-    expect((await fateOf(ping, 500)).received).toBe(32)
+    expect((await streamOutcome(ping, 500)).received).toBe(32)
     const join = await connection.newStream('/roost/join/1')
     join.send(frame(encode([true, { ticket: 't' }])))
-    expect((await fateOf(join, 2_000)).received).toBeGreaterThan(0)
+    expect((await streamOutcome(join, 2_000)).received).toBeGreaterThan(0)
     expect(joined).toEqual([{ ticket: 't' }])
   })
 
   test("cannot exceed the connection limit, and members can connect after its flood", async () => {
     const member = await grid.add()
-    const crowd = await Promise.all(Array.from({ length: 16 }, outsider))
+    const flood = await Promise.all(Array.from({ length: 16 }, outsider))
     const address = multiaddr(member.network.addresses()[0]!)
     const overflows = (): boolean => (member.network.metrics()['gate_overflow_connections'] ?? 0) > 0
     // Connections also time out, so a slow machine needs more of them to reach the limit.
     await Promise.all(
-      crowd.map(async (one) => {
+      flood.map(async (one) => {
         // `force` opens a new connection each time.
         for (let count = 0; count < 30 && !overflows(); count++)
           await one.dial(address, { force: true }).catch(() => {})
@@ -138,7 +138,7 @@ describe("a non-member", () => {
     expect(metrics['unadmitted_connections_count']).toBeLessThanOrEqual(UNADMITTED_COUNT_MAX)
     expect(metrics['gate_overflow_connections']).toBeGreaterThan(0)
     // During the flood the limit also applies to members, but only temporarily.
-    await Promise.all(crowd.map((one) => one.stop()))
+    await Promise.all(flood.map((one) => one.stop()))
     const friend = await grid.add()
     await until('a member gets in', () =>
       friend.network.connect(member.network.self).then(
@@ -165,8 +165,8 @@ describe('a member', () => {
 
   test("gets a specific error for wrong or missing credentials", async () => {
     const host = await grid.add()
-    const foe = await grid.add({ admission: wordAdmission('foe') })
-    const nobody = await grid.add({ admission: wordAdmission(undefined) })
+    const foe = await grid.add({ admission: passwordAdmission('foe') })
+    const nobody = await grid.add({ admission: passwordAdmission(undefined) })
     await expect(foe.network.connect(host.network.self)).rejects.toMatchObject({ code: 'CREDENTIAL_INVALID' })
     await expect(nobody.network.connect(host.network.self)).rejects.toMatchObject({ code: 'NOT_ADMITTED' })
     expect(host.network.connected()).toEqual([])
@@ -175,7 +175,7 @@ describe('a member', () => {
   test("that rejects our credentials leaves both sides unadmitted", async () => {
     const host = await grid.add()
     const strict: Admission = {
-      ...wordAdmission('friend'),
+      ...passwordAdmission('friend'),
       check: () => {
         throw new RoostError('CREDENTIAL_EXPIRED', 'yours is old')
       },
@@ -188,7 +188,7 @@ describe('a member', () => {
 
   test("is disconnected when its credentials expire", async () => {
     const untilMs = Date.now() + 1_500
-    const host = await grid.add({ admission: wordAdmission('friend', { untilMs: () => untilMs }) })
+    const host = await grid.add({ admission: passwordAdmission('friend', { untilMs: () => untilMs }) })
     const guest = await grid.add()
     await guest.network.connect(host.network.self)
     await until('admission', () => host.network.connected().includes(guest.network.self))
@@ -230,7 +230,7 @@ describe('a member', () => {
 describe('joining', () => {
   test("uses the first reachable address and returns the reply and the peer", async () => {
     const host = await hostThatAnswers((request) => ({ got: request as string }))
-    const guest = await grid.add({ admission: wordAdmission(undefined) })
+    const guest = await grid.add({ admission: passwordAdmission(undefined) })
     const addresses = ['/ip4/127.0.0.1/tcp/1', ...host.network.addresses()]
     const { peer, reply } = await guest.network.requestJoin(addresses, 'ticket')
     expect(peer).toBe(host.network.self)
@@ -242,7 +242,7 @@ describe('joining', () => {
     const host = await hostThatAnswers(() => {
       throw new RoostError('TICKET_USED', 'that one is spent')
     })
-    const guest = await grid.add({ admission: wordAdmission(undefined) })
+    const guest = await grid.add({ admission: passwordAdmission(undefined) })
     await expect(guest.network.requestJoin(host.network.addresses(), 'x')).rejects.toMatchObject({
       code: 'TICKET_USED',
       message: 'that one is spent',
@@ -253,7 +253,7 @@ describe('joining', () => {
     const host = await hostThatAnswers(() => {
       throw new TypeError('secret /etc/path')
     })
-    const guest = await grid.add({ admission: wordAdmission(undefined) })
+    const guest = await grid.add({ admission: passwordAdmission(undefined) })
     const failed = await guest.network.requestJoin(host.network.addresses(), 'x').catch((thrown: unknown) => thrown)
     expect(failed).toMatchObject({ code: 'INTERNAL' })
     expect(String(failed)).not.toContain('secret')
@@ -262,14 +262,14 @@ describe('joining', () => {
   test("fails with PEER_UNREACHABLE if a different peer answers", async () => {
     const host = await hostThatAnswers(() => 'welcome')
     const other = await grid.add()
-    const guest = await grid.add({ admission: wordAdmission(undefined) })
+    const guest = await grid.add({ admission: passwordAdmission(undefined) })
     const address = host.network.addresses()[0]!.replace(host.network.self, other.network.self)
     await expect(guest.network.requestJoin([address], 'x')).rejects.toMatchObject({ code: 'PEER_UNREACHABLE' })
   })
 
   test("works for a node whose credentials were rejected", async () => {
     const host = await hostThatAnswers(() => 'welcome back')
-    const guest = await grid.add({ admission: wordAdmission('foe') })
+    const guest = await grid.add({ admission: passwordAdmission('foe') })
     for (let attempt = 0; attempt < 5; attempt++) {
       const { reply } = await guest.network.requestJoin(host.network.addresses(), 'x')
       expect(reply).toBe('welcome back')
@@ -280,7 +280,7 @@ describe('joining', () => {
     let word: string | undefined
     const host = await hostThatAnswers(() => 'friend')
     const guest = await grid.add({
-      admission: { ...wordAdmission('friend'), present: () => (word === undefined ? undefined : { word }) },
+      admission: { ...passwordAdmission('friend'), present: () => (word === undefined ? undefined : { word }) },
     })
     word = (await guest.network.requestJoin(host.network.addresses(), 'x')).reply as string
     introduce(guest.network, host.network)
@@ -289,6 +289,6 @@ describe('joining', () => {
   })
 
   async function hostThatAnswers(join: (request: unknown) => Plain): Promise<TestNode> {
-    return await grid.add({ admission: { ...wordAdmission('friend'), join: (_peer, request) => join(request) } })
+    return await grid.add({ admission: { ...passwordAdmission('friend'), join: (_peer, request) => join(request) } })
   }
 })

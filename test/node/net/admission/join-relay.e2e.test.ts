@@ -4,7 +4,7 @@ import { Counters } from '../../../../node/net/base/counters.ts'
 import { Gate } from '../../../../node/net/admission/gate.ts'
 import { RELAYED_JOINS_COUNT_MAX, JoinRelay } from '../../../../node/net/admission/join-relay.ts'
 import { Versions } from '../../../../node/net/base/versions.ts'
-import { MemoryLog, until, wordAdmission } from '../grid.ts'
+import { MemoryLog, until, passwordAdmission } from '../grid.ts'
 import { makeOutsider } from '../outsider.ts'
 
 /** Sets up streams from an unadmitted peer to a protocol behind `JoinRelay`. */
@@ -13,29 +13,29 @@ const PROTOCOL = '/test/1'
 const counters = new Counters()
 const passed: Stream[] = []
 let relay: Libp2p
-let stranger: Libp2p
+let nonMember: Libp2p
 
 beforeAll(async () => {
-  ;[relay, stranger] = [await makeOutsider(), await makeOutsider()]
+  ;[relay, nonMember] = [await makeOutsider(), await makeOutsider()]
   const log = new MemoryLog()
   const gate = new Gate({
     log,
     counters,
-    admission: wordAdmission('friend'),
+    admission: passwordAdmission('friend'),
     versions: new Versions({ nowMs: () => 0, onMismatch: () => {} }),
   })
   await gate.attach(relay)
-  const strangers = new JoinRelay(gate, counters)
+  const joinRelay = new JoinRelay(gate, counters)
   await relay.handle(
     PROTOCOL,
-    strangers.handler((stream) => void passed.push(stream)),
+    joinRelay.handler((stream) => void passed.push(stream)),
     { maxInboundStreams: 2 * RELAYED_JOINS_COUNT_MAX },
   )
 })
-afterAll(() => Promise.all([relay.stop(), stranger.stop()]))
+afterAll(() => Promise.all([relay.stop(), nonMember.stop()]))
 
 async function open(): Promise<Stream> {
-  return await stranger.dialProtocol(relay.getMultiaddrs(), PROTOCOL, { maxOutboundStreams: 2 * RELAYED_JOINS_COUNT_MAX })
+  return await nonMember.dialProtocol(relay.getMultiaddrs(), PROTOCOL, { maxOutboundStreams: 2 * RELAYED_JOINS_COUNT_MAX })
 }
 
 test("limits concurrent non-member streams and frees their slots when they close", async () => {

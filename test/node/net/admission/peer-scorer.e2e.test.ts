@@ -9,7 +9,7 @@ import { BAN_BACKOFF_MS } from '../../../../node/net/connections/remote-bans.ts'
 import { RoostError, SCORE_DEFAULTS, weightOf, type Runtime } from '../../../../overlay/index.ts'
 import { noteWire, Probe, questionWire } from '../../../suite/env-probe.ts'
 import { MemoryLog, TestGrid, until, type TestNode } from '../grid.ts'
-import { dialAsMember, dialNetwork, fateOf, frame, makeOutsider } from '../outsider.ts'
+import { dialAsMember, dialNetwork, streamOutcome, frame, makeOutsider } from '../outsider.ts'
 
 const grid = new TestGrid()
 const bare: Libp2p[] = []
@@ -76,9 +76,9 @@ describe("a member that sends invalid data", () => {
     network.serve(questionWire, { answer: () => ({ text: '' }) })
     const rogue = await makeRogue()
     const stream = await (await dialAsMember(rogue, network)).newStream('/roost/grid/1')
-    const fate = fateOf(stream)
+    const outcome = streamOutcome(stream)
     send(stream, bytes, enoughOf(reason))
-    expect((await fate).ended).toBe(true)
+    expect((await outcome).ended).toBe(true)
     expect(network.cutOffs()).toMatchObject([{ peer: rogue.peerId.toString(), reason: words }])
     const counted = network.metrics()[`refused_${words.replace('-', '_').replace(' ', '_')}_messages`]
     expect(counted).toBeGreaterThanOrEqual(Math.floor(SCORE_DEFAULTS.scoreMax / weightOf(reason)))
@@ -93,9 +93,9 @@ describe("a member that sends invalid data", () => {
     for (let count = enoughOf('oversized'); count > 0 && connection.status === 'open'; count--) {
       const stream = await connection.newStream('/roost/grid/1').catch(() => undefined)
       if (stream === undefined) break
-      const fate = fateOf(stream)
+      const outcome = streamOutcome(stream)
       send(stream, header, 1)
-      await fate
+      await outcome
     }
     expect(network.cutOffs()).toMatchObject([{ reason: 'grid oversized' }])
   })
@@ -108,9 +108,9 @@ describe("a member that sends invalid data", () => {
     for (let count = enoughOf('unreadable'); count > 0 && connection.status === 'open'; count--) {
       const stream = await connection.newStream('/roost/http/1').catch(() => undefined)
       if (stream === undefined) break
-      const fate = fateOf(stream)
+      const outcome = streamOutcome(stream)
       send(stream, new TextEncoder().encode('\0\0\0 nonsense\r\n\r\n'), 1)
-      await fate
+      await outcome
     }
     expect(network.cutOffs()).toMatchObject([{ reason: 'http unreadable' }])
   })
@@ -123,10 +123,10 @@ describe("a member that sends invalid data", () => {
     network.serve(questionWire, { answer: forged })
     const rogue = await makeRogue()
     const stream = await (await dialAsMember(rogue, network)).newStream('/roost/grid/1')
-    const fate = fateOf(stream)
+    const outcome = streamOutcome(stream)
     const body = encode({ text: 'let me in' })
     send(stream, frame(encodeEnvelope({ channel: questionWire.id, kind: 'request', id: 1, body })), enoughOf('forged'))
-    expect((await fate).ended).toBe(true)
+    expect((await outcome).ended).toBe(true)
     expect(network.cutOffs()).toMatchObject([{ reason: 'test-question forged' }])
     expect(network.metrics()['grid_malformed_frames']).toBeUndefined()
   })
@@ -185,7 +185,7 @@ describe("a banned peer", () => {
     await until('it is out', () => !first!.network.connected().includes(rogue.peerId.toString()))
     const connection = await dialNetwork(rogue, first!.network)
     const stream = await connection.newStream('/roost/grid/1').catch(() => undefined)
-    if (stream !== undefined) expect((await fateOf(stream, 20_000)).ended).toBe(true)
+    if (stream !== undefined) expect((await streamOutcome(stream, 20_000)).ended).toBe(true)
     const env = first!.network.serve(questionWire, { answer: () => ({ text: '' }) })
     second!.network.serve(questionWire, { answer: (_, { text }) => ({ text }) })
     const answer = await env.call(second!.network.self, { text: 'still here' }, { timeoutMs: 10_000 })

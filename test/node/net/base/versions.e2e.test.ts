@@ -135,18 +135,18 @@ describe("version negotiation", () => {
 
   test("dialing a node with another admission version fails with PROTOCOL_UNKNOWN", async () => {
     const { network } = await grid.add()
-    const stranger = await makeOutsider()
+    const nonMember = await makeOutsider()
     try {
-      await stranger.handle('/roost/admission/9', () => {})
-      await stranger.start()
-      const peer = stranger.peerId.toString()
-      network.know(peer, stranger.getMultiaddrs().map(String))
+      await nonMember.handle('/roost/admission/9', () => {})
+      await nonMember.start()
+      const peer = nonMember.peerId.toString()
+      network.know(peer, nonMember.getMultiaddrs().map(String))
       await expect(network.connect(peer)).rejects.toMatchObject({
         code: 'PROTOCOL_UNKNOWN',
         message: expect.stringContaining('/roost/admission'),
       })
     } finally {
-      await stranger.stop()
+      await nonMember.stop()
     }
   })
 })

@@ -5,7 +5,7 @@ import { afterEach, expect, test, vi } from 'vitest'
 import { createRuntime, generateKey } from '../../../../node/keys/index.ts'
 import { CACHED_MS } from '../../../../node/net/dht/peer-cache.ts'
 import { NO_PEER_EXPIRY, PeerPruner } from '../../../../node/net/dht/peer-pruner.ts'
-import { MemoryLog, TestGrid, until, wordAdmission, type TestNode } from '../grid.ts'
+import { MemoryLog, TestGrid, until, passwordAdmission, type TestNode } from '../grid.ts'
 
 const DAY_MS = 86_400_000
 const grid = new TestGrid()
@@ -25,7 +25,7 @@ function moveClock(ms: number): void {
 }
 
 test('DHT lookups still find peers after five days', async () => {
-  const admission = wordAdmission('friend', { untilMs: () => Date.now() + 20 * DAY_MS })
+  const admission = passwordAdmission('friend', { untilMs: () => Date.now() + 20 * DAY_MS })
   for (let count = 0; count < 3; count++) await grid.add({ admission })
   const [first, ...others] = grid.nodes as [TestNode, ...TestNode[]]
   for (const left of grid.nodes) for (const right of grid.nodes) await left.network.connect(right.network.self)

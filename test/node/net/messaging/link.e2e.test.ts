@@ -5,9 +5,9 @@ import { FRAME_BYTES_MAX, encodeEnvelope } from '../../../../node/net/framing/en
 import { CALLS_OPEN_MAX, WAITING_BYTES_MAX } from '../../../../node/net/messaging/link.ts'
 import { SCORE_DEFAULTS, weightOf, type RoostError } from '../../../../overlay/index.ts'
 import { Probe, noteWire, questionWire } from '../../../suite/env-probe.ts'
-import { TestGrid, until, wordAdmission } from '../grid.ts'
+import { TestGrid, until, passwordAdmission } from '../grid.ts'
 import type { TestNode } from '../grid.ts'
-import { dialAsMember, fateOf, frame, makeOutsider } from '../outsider.ts'
+import { dialAsMember, streamOutcome, frame, makeOutsider } from '../outsider.ts'
 
 const grid = new TestGrid()
 const bare: Libp2p[] = []
@@ -135,9 +135,9 @@ describe('bounds', () => {
     await until('they are counted', () => host.network.metrics()['grid_malformed_frames'] === fewCount)
     expect(host.network.connected().length).toBe(1)
     expect(host.network.cutOffs()).toEqual([])
-    const fate = fateOf(stream)
+    const outcome = streamOutcome(stream)
     for (let count = 0; count <= fewCount; count++) stream.send(frame(Uint8Array.of(0xff)))
-    expect((await fate).ended).toBe(true)
+    expect((await outcome).ended).toBe(true)
     await until('it is gone', () => host.network.connected().length === 0)
     expect(host.network.cutOffs()).toMatchObject([{ reason: 'grid unreadable', strikeCount: 1 }])
     expect(host.network.metrics()).toMatchObject({ grid_disconnected_peers: 1, cut_off_peers_count: 1 })
@@ -148,9 +148,9 @@ describe('bounds', () => {
     const { stream } = await rogue(host)
     const header = Buffer.alloc(4)
     header.writeUInt32BE(FRAME_BYTES_MAX + 1)
-    const fate = fateOf(stream)
+    const outcome = streamOutcome(stream)
     stream.send(header)
-    expect((await fate).ended).toBe(true)
+    expect((await outcome).ended).toBe(true)
     const member = await grid.add()
     await member.network.connect(host.network.self)
   })
@@ -198,7 +198,7 @@ test('a handler that throws is logged and counted, and the next message is handl
 })
 
 test("a protocol that throws on start is unmounted, and its id can be reused", async () => {
-  const { network } = await grid.add({ admission: wordAdmission('friend') })
+  const { network } = await grid.add({ admission: passwordAdmission('friend') })
   const broken = {
     start: () => {
       throw new Error('cannot')

@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, test } from 'vitest'
-import { TestGrid, until, wordAdmission } from '../grid.ts'
+import { TestGrid, until, passwordAdmission } from '../grid.ts'
 import type { TestNode } from '../grid.ts'
 import { dialNetwork, makeOutsider } from '../outsider.ts'
 
@@ -42,29 +42,29 @@ describe('a node that only dials out', () => {
     await third.network.connect(relays[0]!.network.self)
     await hidden.network.connect(third.network.self)
     await until('the third is reachable', () => stateOf(third) === 'reachable')
-    const told: string[] = []
-    hidden.network.onAddresses((addresses) => told.push(addresses.join()))
+    const reported: string[] = []
+    hidden.network.onAddresses((addresses) => reported.push(addresses.join()))
     await relays[1]!.network.stop()
     await until('the third relays', () => hidden.network.reach().relays.includes(third.network.self))
     expect(hidden.network.reach().relays).not.toContain(relays[1]!.network.self)
-    expect(told.at(-1)).toContain(`${third.network.self}/p2p-circuit`)
-    expect(told.at(-1)).not.toContain(relays[1]!.network.self)
+    expect(reported.at(-1)).toContain(`${third.network.self}/p2p-circuit`)
+    expect(reported.at(-1)).not.toContain(relays[1]!.network.self)
   })
 
   test("applies admission to relayed connections", async () => {
     const { hidden } = await relayedNode()
-    const stranger = await grid.add({ admission: wordAdmission('foe') })
-    stranger.network.know(hidden.network.self, hidden.network.addresses())
+    const nonMember = await grid.add({ admission: passwordAdmission('foe') })
+    nonMember.network.know(hidden.network.self, hidden.network.addresses())
     // The relay also rejects the peer, and may close the connection before the target does.
-    await expect(stranger.network.connect(hidden.network.self)).rejects.toMatchObject({
+    await expect(nonMember.network.connect(hidden.network.self)).rejects.toMatchObject({
       code: expect.stringMatching(/^(CREDENTIAL_INVALID|PEER_UNREACHABLE)$/),
     })
-    expect(hidden.network.connected()).not.toContain(stranger.network.self)
+    expect(hidden.network.connected()).not.toContain(nonMember.network.self)
   })
 
   test("handles members' join and renewal requests", async () => {
     const relays = await grid.addConnected(1)
-    const admission = { ...wordAdmission('friend'), join: () => 'renewed' }
+    const admission = { ...passwordAdmission('friend'), join: () => 'renewed' }
     const hidden = await grid.add({ listen: [], admission })
     await hidden.network.connect(relays[0]!.network.self)
     await until('relayed', () => stateOf(hidden) === 'relayed')
@@ -75,16 +75,16 @@ describe('a node that only dials out', () => {
 
   test("can be joined through a relay, which grants the non-member no reservation", async () => {
     const relay = await grid.add()
-    const admission = { ...wordAdmission('friend'), join: (_peer: string, request: unknown) => `welcome ${request}` }
+    const admission = { ...passwordAdmission('friend'), join: (_peer: string, request: unknown) => `welcome ${request}` }
     const hidden = await grid.add({ listen: [], admission })
     await hidden.network.connect(relay.network.self)
     await until('relayed', () => stateOf(hidden) === 'relayed')
-    const stranger = await grid.add({ listen: [], admission: wordAdmission(undefined) })
-    const { peer, reply } = await stranger.network.requestJoin(hidden.network.addresses(), 'ticket')
+    const nonMember = await grid.add({ listen: [], admission: passwordAdmission(undefined) })
+    const { peer, reply } = await nonMember.network.requestJoin(hidden.network.addresses(), 'ticket')
     expect({ peer, reply }).toEqual({ peer: hidden.network.self, reply: 'welcome ticket' })
     expect(relay.network.metrics()['relay_strangers']).toBe(1)
     // From here on it acts as a member, on new connections.
-    await until('nothing is left', () => stranger.network.metrics()['connections_count'] === 0)
+    await until('nothing is left', () => nonMember.network.metrics()['connections_count'] === 0)
 
     const outsider = await makeOutsider()
     try {

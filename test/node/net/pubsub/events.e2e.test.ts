@@ -9,40 +9,40 @@ afterEach(() => grid.stop())
 describe('events', () => {
   test("reach every subscriber with the publisher's id", async () => {
     const [first, second, third] = await grid.addConnected(3)
-    const heard: [string, unknown][] = []
+    const received: [string, unknown][] = []
     for (const { network } of [first!, third!])
-      network.events.subscribe('job-1', { near: second!.network.self }, (from, event) => heard.push([from, event]))
+      network.events.subscribe('job-1', { near: second!.network.self }, (from, event) => received.push([from, event]))
     await until('all', async () => {
-      heard.length = 0
+      received.length = 0
       await second!.network.events.publish('job-1', { state: 'running', units: 3 })
       await sleep(100)
-      return heard.length === 2
+      return received.length === 2
     })
-    for (const entry of heard) expect(entry).toEqual([second!.network.self, { state: 'running', units: 3 }])
+    for (const entry of received) expect(entry).toEqual([second!.network.self, { state: 'running', units: 3 }])
   })
 
   test("reach a late subscriber that knows only the publisher's id", async () => {
     const [hub, publisher] = await grid.addConnected(2)
     await publisher!.network.events.publish('job-2', 'nobody hears this')
     const late = await grid.add()
-    const heard: unknown[] = []
-    late.network.events.subscribe('job-2', { near: publisher!.network.self }, (_, event) => heard.push(event))
+    const received: unknown[] = []
+    late.network.events.subscribe('job-2', { near: publisher!.network.self }, (_, event) => received.push(event))
     await until('an event', async () => {
       await publisher!.network.events.publish('job-2', 'news')
-      return heard.length > 0
+      return received.length > 0
     })
-    expect(new Set(heard)).toEqual(new Set(['news']))
+    expect(new Set(received)).toEqual(new Set(['news']))
     expect(late.network.connected()).toContain(publisher!.network.self)
     expect(hub!.network.metrics()['events_delivered']).toBeUndefined()
   })
 
   test("reach a local subscriber on a node without peers", async () => {
     const { network } = await grid.add()
-    const heard: unknown[] = []
-    network.events.subscribe('key', {}, (from, event) => heard.push([from, event]))
+    const received: unknown[] = []
+    network.events.subscribe('key', {}, (from, event) => received.push([from, event]))
     await network.events.publish('key', { count: 1 })
-    await until('the event', () => heard.length === 1)
-    expect(heard).toEqual([[network.self, { count: 1 }]])
+    await until('the event', () => received.length === 1)
+    expect(received).toEqual([[network.self, { count: 1 }]])
   })
 
   test("are not delivered for another key on the same topic", async () => {
@@ -50,18 +50,18 @@ describe('events', () => {
     const other = Array.from({ length: 1_000 }, (_, index) => `key-${index}`).find(
       (key) => topicOf(key) === topicOf('key'),
     )!
-    const heard: unknown[] = []
-    network.events.subscribe('key', {}, (_, event) => heard.push(event))
+    const received: unknown[] = []
+    network.events.subscribe('key', {}, (_, event) => received.push(event))
     await network.events.publish(other, 'not for you')
     await network.events.publish('key', 'for you')
-    await until('the event', () => heard.length === 1)
-    expect(heard).toEqual(['for you'])
+    await until('the event', () => received.length === 1)
+    expect(received).toEqual(['for you'])
   })
 
   test("stop only for the listener that unsubscribed", async () => {
     const { network } = await grid.add()
-    const heard: string[] = []
-    const listener = (): void => void heard.push('x')
+    const received: string[] = []
+    const listener = (): void => void received.push('x')
     const [stopFirst, stopSecond] = [
       network.events.subscribe('key', {}, listener),
       network.events.subscribe('key', {}, listener),
@@ -70,11 +70,11 @@ describe('events', () => {
     stopFirst()
     await network.events.publish('key', 1)
     await sleep(20)
-    expect(heard.length).toBe(1)
+    expect(received.length).toBe(1)
     stopSecond()
     await network.events.publish('key', 1)
     await sleep(20)
-    expect(heard.length).toBe(1)
+    expect(received.length).toBe(1)
     expect(network.metrics()['event_subscriptions_count']).toBe(0)
   })
 
@@ -86,13 +86,13 @@ describe('events', () => {
 
   test("reach the other listeners if one throws", async () => {
     const { network, log } = await grid.add()
-    const heard: unknown[] = []
+    const received: unknown[] = []
     network.events.subscribe('key', {}, () => {
       throw new Error('a mistake')
     })
-    network.events.subscribe('key', {}, (_, event) => heard.push(event))
+    network.events.subscribe('key', {}, (_, event) => received.push(event))
     await network.events.publish('key', 1)
-    await until('the event', () => heard.length === 1)
+    await until('the event', () => received.length === 1)
     expect(log.lines.map(({ message }) => message)).toEqual(['event listener failed'])
   })
 })

@@ -4,7 +4,7 @@ import { RPC_BURST_COUNT, RPC_LIMITS } from '../../../../node/net/pubsub/guard.t
 import { TOPICS } from '../../../../node/net/pubsub/topics.ts'
 import { eventsOf, prefixed, subscriptionsTo } from '../../../support/pubsub-bytes.ts'
 import { TestGrid, until, type TestNode } from '../grid.ts'
-import { dialAsMember, fateOf, makeOutsider } from '../outsider.ts'
+import { dialAsMember, streamOutcome, makeOutsider } from '../outsider.ts'
 
 const grid = new TestGrid()
 const rogues: Libp2p[] = []
@@ -38,9 +38,9 @@ describe('a member that misuses pub/sub', () => {
   test("is banned for flooding unknown topics, none of which are stored", async () => {
     const node = await grid.add()
     const { rogue, stream } = await rogueAt(node)
-    const fate = fateOf(stream)
+    const outcome = streamOutcome(stream)
     flood(stream, (index) => subscriptionsTo(foreign(200, index * 200)), 50)
-    expect((await fate).ended).toBe(true)
+    expect((await outcome).ended).toBe(true)
     expect(node.network.cutOffs()).toMatchObject([{ peer: rogue.peerId.toString(), reason: 'events foreign' }])
     expect(node.network.metrics()['events_refused_rpcs']).toBeGreaterThanOrEqual(2_000)
   })
@@ -48,10 +48,10 @@ describe('a member that misuses pub/sub', () => {
   test("is banned for far too many subscriptions in one message", async () => {
     const node = await grid.add()
     const { stream } = await rogueAt(node)
-    const fate = fateOf(stream)
+    const outcome = streamOutcome(stream)
     const many = subscriptionsTo(Array(RPC_LIMITS.maxSubscriptions + 1).fill(TOPICS[0]!))
     flood(stream, () => many, 20)
-    expect((await fate).ended).toBe(true)
+    expect((await outcome).ended).toBe(true)
     expect(node.network.cutOffs()).toMatchObject([{ reason: 'events unreadable' }])
   })
 
@@ -80,7 +80,7 @@ describe('a member that misuses pub/sub', () => {
   test("has messages above the rate limit dropped unread", async () => {
     const node = await grid.add()
     const { stream } = await rogueAt(node)
-    const fate = fateOf(stream)
+    const outcome = streamOutcome(stream)
     const nothing = prefixed(new Uint8Array())
     const flooding = async (): Promise<void> => {
       for (let round = 0; round < 100 && stream.status === 'open'; round++) {
@@ -89,21 +89,21 @@ describe('a member that misuses pub/sub', () => {
       }
     }
     await flooding()
-    expect((await fate).ended).toBe(true)
+    expect((await outcome).ended).toBe(true)
     expect(node.network.cutOffs()).toMatchObject([{ reason: 'events rate' }])
     expect(node.network.metrics()['events_received_rpcs']).toBeGreaterThan(RPC_BURST_COUNT)
   })
 
   test("does not disrupt events between honest peers", async () => {
     const [first, second] = (await grid.addConnected(2)) as [TestNode, TestNode]
-    const heard: unknown[] = []
+    const received: unknown[] = []
     first.network.events.subscribe('job', {}, () => {})
-    second.network.events.subscribe('job', { near: first.network.self }, (_, event) => heard.push(event))
+    second.network.events.subscribe('job', { near: first.network.self }, (_, event) => received.push(event))
     const { stream } = await rogueAt(second)
     flood(stream, (index) => subscriptionsTo(foreign(100, index * 100)), 30)
     await until('an event', async () => {
       await first.network.events.publish('job', 'news')
-      return heard.length > 0
+      return received.length > 0
     })
     expect(second.network.metrics()['event_topics_count']).toBe(1)
     await until('a mesh of two', () => second.network.metrics()['event_mesh_peers_count'] === 1)

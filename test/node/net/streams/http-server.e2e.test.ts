@@ -5,7 +5,7 @@ import { afterEach, describe, expect, test } from 'vitest'
 import { Counters } from '../../../../node/net/base/counters.ts'
 import { HttpServer, type HttpListener } from '../../../../node/net/streams/http.ts'
 import { until } from '../grid.ts'
-import { fateOf, makeOutsider } from '../outsider.ts'
+import { streamOutcome, makeOutsider } from '../outsider.ts'
 
 /** Tests the HTTP server against raw libp2p clients, with timeouts of milliseconds. */
 
@@ -61,11 +61,11 @@ describe("an HTTP peer", () => {
       QUICK,
     )
     const head = await open()
-    await Promise.all([fateOf(head), spell(head, `GET /${'x'.repeat(100)} HTTP/1.1\r\n`)])
+    await Promise.all([streamOutcome(head), spell(head, `GET /${'x'.repeat(100)} HTTP/1.1\r\n`)])
     expect(head.status).not.toBe('open')
     const body = await open()
     body.send(text('POST / HTTP/1.1\r\nhost: x\r\ncontent-length: 100\r\n\r\n'))
-    await Promise.all([fateOf(body), spell(body, 'x'.repeat(100))])
+    await Promise.all([streamOutcome(body), spell(body, 'x'.repeat(100))])
     expect(body.status).not.toBe('open')
     expect(counters.get('http_late_requests')).toBe(2)
     await until('nothing is left', () => server.socketsCount === 0)
@@ -87,9 +87,9 @@ describe("an HTTP peer", () => {
     unread.pause()
     unread.send(text('GET /endless HTTP/1.1\r\nhost: x\r\n\r\n'))
     patient.send(text('GET /slow HTTP/1.1\r\nhost: x\r\n\r\n'))
-    const fate = fateOf(patient, 2_000)
+    const outcome = streamOutcome(patient, 2_000)
     await until('it is cut off', () => counters.get('http_stalled_sockets') === 1)
-    expect((await fate).received).toBeGreaterThan(0)
+    expect((await outcome).received).toBeGreaterThan(0)
     expect(counters.get('http_stalled_sockets')).toBe(1)
   })
   test("is penalised for pipelining, but not for disconnecting early", async () => {
@@ -103,7 +103,7 @@ describe("an HTTP peer", () => {
     expect(blamed).toEqual([])
     const greedy = await open()
     greedy.send(text('GET / HTTP/1.1\r\nhost: x\r\n\r\n'.repeat(5)))
-    await fateOf(greedy)
+    await streamOutcome(greedy)
     expect(blamed).toEqual(['ahead'])
     expect(counters.get('http_cut_off_sockets')).toBe(1)
   })

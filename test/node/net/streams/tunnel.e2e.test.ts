@@ -4,7 +4,7 @@ import { Duplex, PassThrough } from 'node:stream'
 import { afterEach, describe, expect, test } from 'vitest'
 import { joinStreams } from '../../../../node/net/index.ts'
 import { RoostError } from '../../../../overlay/index.ts'
-import { TestGrid, until, wordAdmission, type TestNode } from '../grid.ts'
+import { TestGrid, until, passwordAdmission, type TestNode } from '../grid.ts'
 
 const grid = new TestGrid()
 const servers: Server[] = []
@@ -14,7 +14,7 @@ afterEach(async () => {
 })
 
 /** Several times the size of all buffers on the path. */
-const WHOLE_BYTES = 2 ** 25
+const TOTAL_BYTES = 2 ** 25
 
 const never = new AbortController().signal
 
@@ -51,9 +51,9 @@ async function textOf(stream: Duplex): Promise<string> {
 describe('a tunnel', () => {
   test("carries bytes in both directions and propagates half-close", async () => {
     const dial = await program(async (socket) => {
-      const heard = await textOf(socket)
+      const received = await textOf(socket)
       // The peer has closed its side, but ours is still open.
-      socket.end(`you said ${heard}`)
+      socket.end(`you said ${received}`)
     })
     const [near, far] = await pair(dial)
     const tunnel = await near.network.openTunnel(far.network.self, { name: 'x' }, never)
@@ -94,7 +94,7 @@ describe('a tunnel', () => {
     let sentBytes = 0
     let isFull = false
     const write = (): void => {
-      while (sentBytes < WHOLE_BYTES) {
+      while (sentBytes < TOTAL_BYTES) {
         sentBytes += chunk.length
         if (!tunnel.write(chunk)) {
           isFull = true
@@ -110,14 +110,14 @@ describe('a tunnel', () => {
     // Without a reader, the writer stalls once both buffers and the window are full.
     let before = -1
     await until('the writer stalls', async () => {
-      const isStill = isFull && before === sentBytes
+      const isStalled = isFull && before === sentBytes
       before = sentBytes
       await new Promise((resolve) => setTimeout(resolve, 100))
-      return isStill
+      return isStalled
     })
     expect(sentBytes).toBeLessThan(8 * 2 ** 20)
     gate.resume()
-    await until('the writer resumes', () => sentBytes === WHOLE_BYTES)
+    await until('the writer resumes', () => sentBytes === TOTAL_BYTES)
     tunnel.destroy()
   })
 
@@ -168,7 +168,7 @@ describe('a tunnel', () => {
 
   test('does not open for a peer that is not admitted', async () => {
     const [, far] = await pair(async () => new PassThrough())
-    const outsider = await grid.add({ admission: wordAdmission('stranger') })
+    const outsider = await grid.add({ admission: passwordAdmission('stranger') })
     await expect(outsider.network.openTunnel(far.network.self, null, never)).rejects.toBeInstanceOf(RoostError)
     expect(far.network.metrics()['tunnels_opened'] ?? 0).toBe(0)
   })
