@@ -30,7 +30,7 @@ export async function readConfigFile(
 }
 
 /** Parses and validates the contents of a configuration file. */
-export function parseConfig(text: string, file: string): Layer {
+function parseConfig(text: string, file: string): Layer {
   const lines = new LineCounter()
   const document = parseDocument(text, { lineCounter: lines, prettyErrors: false, stringKeys: true })
   const refuse = (message: string, offset: number, hint?: string): RoostError => {

@@ -22,7 +22,7 @@ export interface TunnelAccess {
  * Throws `DENIED` unless the record is published in this grid. The connection gate has already checked that the peer is
  * a member. A finer access policy would belong here.
  */
-export function requireMayConnect({ record, vo }: TunnelAccess): void {
+function requireMayConnect({ record, vo }: TunnelAccess): void {
   if (record.vo !== vo) throw new RoostError('DENIED', `${record.name} is published in another grid`)
 }
 

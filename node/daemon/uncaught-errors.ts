@@ -1,7 +1,7 @@
 import type { Log } from '../../overlay/contract/index.ts'
 
 /** Above this rate of uncaught errors the daemon exits, so that its supervisor can restart it. */
-export const UNCAUGHT_PER_MINUTE_MAX = 60
+const UNCAUGHT_PER_MINUTE_MAX = 60
 
 export interface UncaughtErrorHandler {
   readonly uncaughtCount: number

@@ -6,7 +6,7 @@ import { POLICY_CHARS_MAX } from '../../overlay/index.ts'
  * in `Ms`.
  */
 
-export const attributeValueSchema = z.union([z.number(), z.string(), z.boolean(), z.array(z.string())])
+const attributeValueSchema = z.union([z.number(), z.string(), z.boolean(), z.array(z.string())])
 export const attributesSchema = z.record(z.string(), attributeValueSchema).openapi('Attributes')
 
 export const errorSchema = z
@@ -120,11 +120,11 @@ export const findRequestSchema = z
   })
   .openapi('FindRequest')
 
-export const foundNodeSchema = z
+const foundNodeSchema = z
   .object({ id: z.string(), name: z.string(), rank: z.number(), attributes: attributesSchema })
   .openapi('FoundNode')
 
-export const explanationSchema = z
+const explanationSchema = z
   .object({
     boxes: z
       .array(z.string())

@@ -15,7 +15,7 @@ export const JOIN_PROTOCOL = '/roost/join/1'
 /** The size limit for the request (a ticket secret and a key) and the reply (a few certificates). */
 export const JOIN_BYTES_MAX = 65_536
 /** The maximum number of concurrent joins. Further ones get `BUSY`. */
-export const JOINS_OPEN_MAX = 16
+const JOINS_OPEN_MAX = 16
 
 const LIMITS = { messageBytesMax: JOIN_BYTES_MAX, timeoutMs: SETUP_TIMEOUT_MS }
 

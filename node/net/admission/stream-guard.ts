@@ -13,13 +13,13 @@ import type { Counters } from '../base/index.ts'
  * The maximum number of open inbound streams. Honest nodes stay well below it: tunnels, the largest user, take 128. The
  * muxer's own limit is slightly higher, but exceeding it is not reported.
  */
-export const STREAMS_OPEN_MAX = 240
+const STREAMS_OPEN_MAX = 240
 /**
  * The token bucket for new inbound streams. Each tunnelled connection is a stream, and a program may open hundreds per
  * second. 1,000 per second cost half a core and exceed any load seen so far.
  */
 export const STREAMS_BURST_COUNT = 4_096
-export const STREAMS_PER_SECOND = 1_000
+const STREAMS_PER_SECOND = 1_000
 
 export interface StreamGuardDependencies {
   readonly counters: Counters

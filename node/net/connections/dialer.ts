@@ -14,7 +14,7 @@ import { RemoteBans } from './remote-bans.ts'
  * The maximum number of peers with known addresses. The least recently updated is evicted and must then be found by
  * libp2p.
  */
-export const KNOWN_PEERS_COUNT_MAX = 20_000
+const KNOWN_PEERS_COUNT_MAX = 20_000
 /** The maximum number of addresses per peer. Peers advertise their best addresses first. */
 export const ADDRESSES_COUNT_MAX = 16
 /**

@@ -1,5 +1,6 @@
 import { Record as KadRecord } from '@libp2p/kad-dht'
 import type { KadDHTComponents } from '@libp2p/kad-dht'
+import { KeyedMutex } from '../../../overlay/index.ts'
 import type { Counters } from '../base/index.ts'
 
 type Datastore = KadDHTComponents['datastore']
@@ -17,9 +18,9 @@ type Key = Parameters<Datastore['put']>[0]
  */
 export const RECORDS_COUNT_MAX = 100_000
 /** The record lifetime, equal to kad-dht's VALUE_MAX_AGE. Publishers republish within it. */
-export const RECORD_AGE_MS_MAX = 48 * 3_600_000
+const RECORD_AGE_MS_MAX = 48 * 3_600_000
 
-export const RECORD_PREFIX = '/dht/record/'
+const RECORD_PREFIX = '/dht/record/'
 
 /** Returns true if the new value should replace the stored one. Throws if either is unreadable. */
 export type Prefer = (keptValue: Uint8Array, newValue: Uint8Array) => boolean
@@ -30,7 +31,7 @@ export class RecordStore {
   readonly #prefer: Prefer
   readonly #counters: Counters
   /** Serialises puts to one key, which would otherwise both compare against the same stored record. */
-  readonly #turns = new Map<string, Promise<unknown>>()
+  readonly #mutex = new KeyedMutex()
   #recordsCount: number | undefined
 
   constructor(inner: Datastore, prefer: Prefer, counters: Counters) {
@@ -58,7 +59,7 @@ export class RecordStore {
 
   async #put(key: Key, value: Uint8Array, options?: Parameters<Datastore['put']>[2]): Promise<Key> {
     if (!key.toString().startsWith(RECORD_PREFIX)) return await this.#inner.put(key, value, options)
-    return await this.#inTurn(key.toString(), async () => {
+    return await this.#mutex.run(key.toString(), async () => {
       const kept = await this.#read(key)
       if (kept === undefined) await this.#reserveSlot()
       else if (!this.#isPreferred(kept, value)) {
@@ -93,16 +94,6 @@ export class RecordStore {
     } catch (thrown) {
       if (thrown instanceof Error && thrown.name === 'NotFoundError') return undefined
       throw thrown
-    }
-  }
-
-  async #inTurn<Result>(key: string, run: () => Promise<Result>): Promise<Result> {
-    const turn = (this.#turns.get(key) ?? Promise.resolve()).then(run, run)
-    this.#turns.set(key, turn)
-    try {
-      return await turn
-    } finally {
-      if (this.#turns.get(key) === turn) this.#turns.delete(key)
     }
   }
 }

@@ -22,7 +22,7 @@ const PROOF_MS = 1_800_000
 const ASK_REACHABLE_MS = 1_800_000
 const ASK_UNREACHABLE_MS = 60_000
 /** The maximum number of peers per check. The third and fourth are asked only while the result is undecided. */
-export const CHECK_PEERS_COUNT_MAX = 4
+const CHECK_PEERS_COUNT_MAX = 4
 
 /** A peer with a direct, admitted connection. `host` is an IP address, or the DNS name that was dialed. */
 export interface DirectPeer {

@@ -1,5 +1,4 @@
 import { peerIdFromString } from '@libp2p/peer-id'
-import type { CircuitRelayService } from '@libp2p/circuit-relay-v2'
 import { multiaddr } from '@multiformats/multiaddr'
 import type { PeerId } from '../../../overlay/index.ts'
 import type { Log } from '../../../overlay/contract/index.ts'
@@ -12,7 +11,7 @@ import type { ReservationStore, ReservedDetail } from '../stack/index.ts'
  */
 
 /** The number of reservations to hold. The second keeps the node reachable if one relay fails. */
-export const RELAYS_COUNT = 2
+const RELAYS_COUNT = 2
 /** How long to wait before retrying a node that declined to relay. */
 const RETRY_MS = 15_000
 /** How often relays are pinged. A relay that disappears silently would leave this node unreachable. */
@@ -20,9 +19,6 @@ const PING_EVERY_MS = 10_000
 const PING_MS = 5_000
 /** How many of each relay's addresses are advertised. A descriptor holds 8 in total. */
 const ADDRESSES_PER_RELAY_MAX = 2
-
-/** The relay service that this node offers to others. */
-export type RelayServer = Pick<CircuitRelayService, 'reservations'>
 
 export interface RelaysDependencies {
   readonly self: PeerId

@@ -13,7 +13,7 @@ import { EVENT_BYTES_MAX, topicOf } from './topics.ts'
  */
 
 /** The maximum number of local subscriptions, one per job watcher. More indicates a leak and fails with `BUSY`. */
-export const SUBSCRIPTIONS_COUNT_MAX = 10_000
+const SUBSCRIPTIONS_COUNT_MAX = 10_000
 
 type Listener = (from: PeerId, event: unknown) => void
 

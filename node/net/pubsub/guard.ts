@@ -31,7 +31,7 @@ export const RPC_LIMITS = {
  * to process, so a node could not sustain a higher rate anyway.
  */
 export const RPC_BURST_COUNT = 4_096
-export const RPC_MS = 1
+const RPC_MS = 1
 
 /** The gossipsub methods that its types omit. */
 interface GossipSubInside {

@@ -21,7 +21,7 @@ export const TUNNELS_PER_PEER_MAX = 128
  * The maximum number of inbound tunnels from all peers; further ones get `BUSY`. A tunnel with a slow reader holds 2
  * MiB.
  */
-export const TUNNELS_COUNT_MAX = 256
+const TUNNELS_COUNT_MAX = 256
 /**
  * The buffer in each direction, in addition to the stream's window. With Node's 64 KiB, every read pauses the stream,
  * which costs 20% more CPU.
