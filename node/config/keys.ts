@@ -14,7 +14,11 @@ export const SETTING_KEYS = {
     flag: '--announce',
     about: 'HOST:PORT addresses at which other nodes reach this one, for example behind NAT',
   },
-  'api-port': { env: 'ROOST_API_PORT', flag: '--api-port', about: 'loopback port for the HTTP API; 0 picks a free port' },
+  'api-port': {
+    env: 'ROOST_API_PORT',
+    flag: '--api-port',
+    about: 'loopback port for the HTTP API; 0 picks a free port',
+  },
   plugins: {
     env: undefined,
     flag: undefined,
@@ -22,7 +26,11 @@ export const SETTING_KEYS = {
   },
   labels: { env: 'ROOST_LABELS', flag: undefined, about: 'custom attributes of this node' },
   sensors: { env: undefined, flag: undefined, about: 'commands or modules that measure custom dynamic attributes' },
-  software: { env: 'ROOST_SOFTWARE', flag: undefined, about: 'programs to advertise in `Software` if they are installed' },
+  software: {
+    env: 'ROOST_SOFTWARE',
+    flag: undefined,
+    about: 'programs to advertise in `Software` if they are installed',
+  },
   'log-level': { env: 'ROOST_LOG_LEVEL', flag: '--log-level', about: 'debug, info, warn or error' },
 } as const satisfies Record<string, { env: string | undefined; flag: string | undefined; about: string }>
 

@@ -68,7 +68,10 @@ export const layerSchema = z.strictObject({
     .optional(),
   sensors: z
     .record(labelName, sensor)
-    .refine((sensors) => Object.keys(sensors).length <= SENSORS_COUNT_MAX, `at most ${SENSORS_COUNT_MAX} sensors are allowed`)
+    .refine(
+      (sensors) => Object.keys(sensors).length <= SENSORS_COUNT_MAX,
+      `at most ${SENSORS_COUNT_MAX} sensors are allowed`,
+    )
     .optional(),
   software: z.array(z.string().min(1).max(256)).max(1024).optional(),
   'log-level': z.enum(['debug', 'info', 'warn', 'error']).optional(),

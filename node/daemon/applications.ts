@@ -227,10 +227,7 @@ export class DaemonApplications {
   #resume(stored: StoredPublication): void {
     const { fields, owner, statement } = stored
     this.#announce(stored).catch((error: unknown) => {
-      this.#parts.log.warn(
-        { application: fields.name, error },
-        'failed to resume a publication on the first attempt',
-      )
+      this.#parts.log.warn({ application: fields.name, error }, 'failed to resume a publication on the first attempt')
       // The directory keeps retrying a record that no replica has accepted.
       if (asRoostError(error).code === 'RECORD_REFUSED') return
       this.#publications.delete(keyOf(fields))

@@ -79,7 +79,10 @@ async function start(
   cleanups.push(() => data.close())
   const nodeKey = await loadOrCreateKey(data.file('node.key'))
   const runtime = createRuntime(nodeKey)
-  const { vo, network, contacts } = await enterGrid(options, { data, nodeKey, runtime, log })
+  // Names come from discovery, which starts after the network.
+  let knownNodes: Discovery | undefined
+  const peerName = (peer: string): string => knownNodes?.get(peer)?.name ?? peer
+  const { vo, network, contacts } = await enterGrid(options, { data, nodeKey, runtime, log, peerName })
   cleanups.push(() => network.stop())
 
   const stateStore = new NodeStateStore(data, log)
@@ -92,6 +95,7 @@ async function start(
   const self = new SelfDescription(stateStore, options, maintenance)
   await self.load()
   const discovery = await startDiscovery({ name: options.name, contacts, self, stateStore, network, log })
+  knownNodes = discovery
   cleanups.push(() => stateStore.saveDiscovery(discovery.kept()))
   discovery.offer('node', () => measureDynamic({ dataDir: data.path, production: !maintenance.isOn }))
   const sensors = new Sensors(options.sensors, { discovery, log })
@@ -169,7 +173,18 @@ async function start(
   listeners = await openApiListeners(surface, { data, network, intake, apiPort: options.apiPort, log })
   cleanups.push(() => listeners.close())
   cleanups.push(startIdleGc(log))
-  return runningDaemon({ options, discovery, network, vo, plugins, groups, intake, log, ends: cleanups, api: listeners.api })
+  return runningDaemon({
+    options,
+    discovery,
+    network,
+    vo,
+    plugins,
+    groups,
+    intake,
+    log,
+    ends: cleanups,
+    api: listeners.api,
+  })
 }
 
 interface RunningParts {

@@ -22,9 +22,9 @@ export interface JoinedGrid {
  */
 export async function enterGrid(
   options: DaemonOptions,
-  parts: { data: DataDirectory; nodeKey: Key; runtime: Runtime; log: Log },
+  parts: { data: DataDirectory; nodeKey: Key; runtime: Runtime; log: Log; peerName: (peer: PeerId) => string },
 ): Promise<JoinedGrid> {
-  const { data, nodeKey, runtime, log } = parts
+  const { data, nodeKey, runtime, log, peerName } = parts
   const dependencies: VoDependencies = { data, nodeKey, user: await openUser(options.userDir) }
   let vo = options.ticket === undefined ? await loadOrCreate(dependencies, options) : undefined
   const entered = (): Vo => {
@@ -43,7 +43,7 @@ export async function enterGrid(
       announce: options.announce ?? [],
       store: data.db,
     },
-    { admission, runtime, vo: () => entered().fingerprint, log },
+    { admission, runtime, vo: () => entered().fingerprint, log, peerName },
   )
   try {
     vo ??= await redeem(dependencies, options, network)

@@ -4,6 +4,7 @@ import type { DoctorReply, Status } from '../surface/index.ts'
 import type { PluginHost } from '../host/index.ts'
 import { mismatchHint, nameOf, versionsText, type Network } from '../net/index.ts'
 import type { Vo } from '../vo/index.ts'
+import { checkCertificate } from './certificate-check.ts'
 import { checkReach } from './net-check.ts'
 import type { Sensors } from '../sensors/index.ts'
 import { checkRefusals } from './refusals.ts'
@@ -31,7 +32,6 @@ const CLOCK_OFF_MS_FAIL = 120_000
 const FREE_BYTES_WARN = 1024 ** 3
 /** Below this, the database cannot write and jobs cannot store output. */
 const FREE_BYTES_FAIL = 16 * 1024 ** 2
-const CERTIFICATE_LEFT_MS_WARN = 3 * 24 * 3_600_000
 
 /** Runs the daemon's read-only health checks for `roost doctor`. */
 export async function checkHealth(parts: HealthDependencies): Promise<DoctorReply> {
@@ -45,7 +45,10 @@ export async function checkHealth(parts: HealthDependencies): Promise<DoctorRepl
       ...checkVersions(parts),
       await checkClock(parts),
       await checkDisk(parts),
-      checkCertificate(parts),
+      checkCertificate(parts.vo, {
+        authorityName: parts.discovery.get(parts.vo.authorityPeer)?.name,
+        wallMs: Date.now(),
+      }),
       ...checkPlugins(parts),
       ...checkSensors(parts),
     ],
@@ -151,18 +154,6 @@ async function checkDisk({ about }: HealthDependencies): Promise<Check> {
   if (bavail * bsize >= FREE_BYTES_WARN) return { name: 'disk', state: 'ok', detail }
   const state = bavail * bsize < FREE_BYTES_FAIL ? 'failed' : 'warning'
   return { name: 'disk', state, detail, hint: 'free some space; the node accepts no new work when its disk is full' }
-}
-
-function checkCertificate({ vo }: HealthDependencies): Check {
-  const leftMs = vo.expiresAtMs - Date.now()
-  const detail = `good until ${new Date(vo.expiresAtMs).toISOString()}`
-  if (leftMs > CERTIFICATE_LEFT_MS_WARN) return { name: 'certificate', state: 'ok', detail }
-  return {
-    name: 'certificate',
-    state: leftMs > 0 ? 'warning' : 'failed',
-    detail,
-    hint: 'it is renewed by the node with the grid’s authority: start that one, or join again with a new ticket',
-  }
 }
 
 /** Reports each plugin's state, its unknown settings and its own health checks. */

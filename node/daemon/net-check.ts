@@ -51,7 +51,10 @@ function describeState(
   const openPort = "open the daemon's port in the firewall, or forward it to this machine on the router"
   switch (state) {
     case 'reachable':
-      return { detail: asked === 0 ? 'other nodes have connected to this node' : `${reached} of ${asked} nodes reached this node` }
+      return {
+        detail:
+          asked === 0 ? 'other nodes have connected to this node' : `${reached} of ${asked} nodes reached this node`,
+      }
     case 'relayed':
       return {
         detail: `other nodes connect through ${relays.join(' and ')} because they cannot dial this node; all features work`,

@@ -162,9 +162,13 @@ class Listener {
       }
     }
     if (targets.length === 0) throw failure
-    throw new RoostError('ENDPOINT_UNREACHABLE', `cannot connect to any of the ${targets.length} endpoints of ${this.#name}`, {
-      cause: failure,
-    })
+    throw new RoostError(
+      'ENDPOINT_UNREACHABLE',
+      `cannot connect to any of the ${targets.length} endpoints of ${this.#name}`,
+      {
+        cause: failure,
+      },
+    )
   }
 
   async #open({ publisher, request }: TunnelTarget, signal: AbortSignal): Promise<Duplex> {

@@ -26,7 +26,9 @@ export function dataDirectoryPath(explicit?: string, from: PathEnvironment = ofP
  * `$XDG_CONFIG_HOME/roost`, `~/.config/roost`, and `/etc/roost` for a service without a home directory.
  */
 export function configDirectoryPath(explicit?: string, from: PathEnvironment = ofProcess()): string {
-  return explicit || from.env['ROOST_CONFIG_DIR'] || inHome(from, 'XDG_CONFIG_HOME', '.config') || SYSTEM_CONFIG_DIRECTORY
+  return (
+    explicit || from.env['ROOST_CONFIG_DIR'] || inHome(from, 'XDG_CONFIG_HOME', '.config') || SYSTEM_CONFIG_DIRECTORY
+  )
 }
 
 function inHome({ env, uid }: PathEnvironment, variable: string, fallback: string): string | undefined {

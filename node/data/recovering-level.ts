@@ -101,6 +101,7 @@ export class RecoveringLevel extends (Level as unknown as Base) {
     for (const name of await readdir(this.location))
       if (name.endsWith('.log')) neededBytes += (await stat(join(this.location, name))).size
     const { bavail, bsize } = await statfs(this.location)
-    if (bavail * bsize < neededBytes) throw new RoostError('DISK_FULL', `no space left on the disk that holds ${this.location}`)
+    if (bavail * bsize < neededBytes)
+      throw new RoostError('DISK_FULL', `no space left on the disk that holds ${this.location}`)
   }
 }

@@ -127,7 +127,10 @@ export class PluginHost {
       const missingService = plugin.provides.find((name) => !Object.hasOwn(running.services ?? {}, name))
       if (missingService !== undefined) {
         await this.#guard(entry, () => running.stop())
-        throw new RoostError('PLUGIN_FAILED', `${plugin.name} declares the service ${missingService} but does not provide it`)
+        throw new RoostError(
+          'PLUGIN_FAILED',
+          `${plugin.name} declares the service ${missingService} but does not provide it`,
+        )
       }
       for (const name of plugin.provides) this.#services.set(name, running.services![name])
       entry.running = running
@@ -142,7 +145,10 @@ export class PluginHost {
 
   #service(plugin: Plugin, name: string): unknown {
     if (![...plugin.needs, ...(plugin.uses ?? [])].includes(name))
-      throw new RoostError('PLUGIN_FAILED', `${plugin.name} requested the service ${name} without declaring it in needs or uses`)
+      throw new RoostError(
+        'PLUGIN_FAILED',
+        `${plugin.name} requested the service ${name} without declaring it in needs or uses`,
+      )
     return this.#services.get(name)
   }
 

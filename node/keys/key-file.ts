@@ -20,7 +20,8 @@ export async function loadOrCreateKey(path: string): Promise<Key> {
   const key = generateKey()
   if (await createFileAtomic(path, pemOf(key), { mode: 0o600 })) return key
   const other = loadKey(path)
-  if (other === undefined) throw new RoostError('KEY_INVALID', `key file ${path} was removed while it was being created`)
+  if (other === undefined)
+    throw new RoostError('KEY_INVALID', `key file ${path} was removed while it was being created`)
   return other
 }
 
@@ -53,14 +54,10 @@ export function readPrivateFile(path: string, bytesMax: number): Buffer | undefi
     // Check the open file rather than the path, so that it cannot be swapped before the read.
     const { mode, size } = fstatSync(file)
     if ((mode & 0o077) !== 0)
-      throw new RoostError(
-        'KEY_INVALID',
-        `key file ${path} is accessible to other users (mode ${octal(mode)})`,
-        {
-          data: { path },
-          hint: `run \`chmod 600 ${path}\`; if another user may have read the key, move it away and join again`,
-        },
-      )
+      throw new RoostError('KEY_INVALID', `key file ${path} is accessible to other users (mode ${octal(mode)})`, {
+        data: { path },
+        hint: `run \`chmod 600 ${path}\`; if another user may have read the key, move it away and join again`,
+      })
     if (size > bytesMax)
       throw new RoostError('KEY_INVALID', `${path} is too large to be a key file (${size} bytes)`, { data: { path } })
     return readFileSync(file)

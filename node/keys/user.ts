@@ -92,7 +92,6 @@ export async function membershipsOf(user: User): Promise<string[]> {
 }
 
 function certificatePath(user: User, fingerprint: string): string {
-  if (!/^[0-9a-f]{64}$/.test(fingerprint))
-    throw new RoostError('USAGE', `invalid grid fingerprint: ${fingerprint}`)
+  if (!/^[0-9a-f]{64}$/.test(fingerprint)) throw new RoostError('USAGE', `invalid grid fingerprint: ${fingerprint}`)
   return join(user.directory, CERTIFICATES, `${fingerprint}.crt`)
 }

@@ -143,7 +143,7 @@ class Libp2pNetwork implements Network {
       readonly versions: Versions
       readonly subnets: Subnets
     },
-    { admission, runtime, vo, log }: NetworkDependencies,
+    { admission, runtime, vo, log, peerName = (peer) => peer }: NetworkDependencies,
   ) {
     const { gate, scorer, counters, versions, subnets } = parts
     const blame = (peer: PeerId, protocol: string, reason: string): void => scorer.blame(peer, protocol, reason)
@@ -159,12 +159,14 @@ class Libp2pNetwork implements Network {
     this.#counters = counters
     this.#versions = versions
     this.#dialer = new Dialer(libp2p, gate, {
+      peerName,
       versions,
       requireNotBanned: (peer) => scorer.requireNotBanned(peer),
       isNear: (host) => subnets.isNear(host),
       nowMs: () => runtime.nowMs,
     })
     this.#driver = new Driver({
+      peerName,
       runtime,
       log,
       counters,
@@ -179,6 +181,7 @@ class Libp2pNetwork implements Network {
     libp2p.addEventListener('connection:open', ({ detail }) => guardStreams(detail, guarding))
     this.#httpServer = new HttpServer(counters, blame)
     this.#httpClient = new HttpClient({
+      peerName,
       counters,
       open: (peer) => this.#dialer.open(peer, HTTP_PROTOCOL, SOCKETS_PER_PEER_MAX),
     })

@@ -28,10 +28,14 @@ export class CedarPolicy {
       for (const [index, rule] of this.#rules().entries()) {
         const { effect, annotations } = this.#unwrap(this.#engine.policyToJson(rule)).json
         if (effect === 'permit')
-          throw new RoostError('POLICY_INVALID', 'a policy cannot contain `permit`: everything is permitted unless a rule forbids it', {
-            hint: 'to restrict an action to some members, use: forbid (...) unless { ... };',
-            ...this.#locationOf(text.indexOf(rule)),
-          })
+          throw new RoostError(
+            'POLICY_INVALID',
+            'a policy cannot contain `permit`: everything is permitted unless a rule forbids it',
+            {
+              hint: 'to restrict an action to some members, use: forbid (...) unless { ... };',
+              ...this.#locationOf(text.indexOf(rule)),
+            },
+          )
         rules[index] = rule
         this.#reasons.set(String(index), annotations?.['reason'] ?? undefined)
       }

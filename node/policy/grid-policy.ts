@@ -47,7 +47,10 @@ export class GridPolicy implements Omit<Policy, 'demand'> {
     const { vo, network } = (this.#dependencies = dependencies)
     const signedPolicy = stored === undefined ? undefined : signedPolicyShape(stored, 'charter')
     if (signedPolicy && verifyPolicy(vo.authorityId, signedPolicy, network.runtime.crypto)) this.#apply(signedPolicy)
-    this.#gossip = new PolicyGossip({ authority: vo.authorityId, neighbours: () => network.connected() }, this.#signedPolicy)
+    this.#gossip = new PolicyGossip(
+      { authority: vo.authorityId, neighbours: () => network.connected() },
+      this.#signedPolicy,
+    )
     this.#env = network.mount(charterWire, this.#gossip, (event) => this.#onEvent(event))
     network.onAdmitted((peer) => this.#gossip.greet(peer, this.#env))
   }

@@ -69,7 +69,8 @@ export class DaemonGroups {
     return {
       register: async (kind, make) => {
         checkName(kind)
-        if (this.#kinds.has(kind)) throw new RoostError('CONFLICT', `another plugin has registered the group kind ${kind}`)
+        if (this.#kinds.has(kind))
+          throw new RoostError('CONFLICT', `another plugin has registered the group kind ${kind}`)
         this.#kinds.set(kind, make)
         onRelease(() => this.#unregister(kind))
         for (const { group } of this.#parts.database.list().filter((stored) => stored.kind === kind))
@@ -278,8 +279,7 @@ export class DaemonGroups {
       const error = asRoostError(thrown)
       // The directory retries a record that no node has accepted yet, and withdrawing a missing record is harmless.
       const isExpected = error.code === 'RECORD_REFUSED' || error.code === 'APPLICATION_NOT_FOUND'
-      if (!isExpected && !this.#isStopped)
-        this.#parts.log.warn({ group, error }, 'failed to publish a replica group')
+      if (!isExpected && !this.#isStopped) this.#parts.log.warn({ group, error }, 'failed to publish a replica group')
     })
   }
 }

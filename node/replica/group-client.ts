@@ -78,7 +78,8 @@ export class NamedGroup<Command, Reply, Query> implements GroupAsker<Command, Re
       if (ids.size > 1)
         throw new RoostError('CONFLICT', `${ids.size} groups are named ${fullName}`, { data: { ids: [...ids] } })
       for (const id of ids) return id
-      if (signal?.aborted) throw new RoostError('CANCELLED', `the request to group ${fullName} was cancelled`, { certain: true })
+      if (signal?.aborted)
+        throw new RoostError('CANCELLED', `the request to group ${fullName} was cancelled`, { certain: true })
       if (env.nowMs + RETRY_MS >= untilMs)
         throw new RoostError('GROUP_UNREACHABLE', `group ${fullName} was not found`, { certain: true })
       await env.sleep(RETRY_MS)

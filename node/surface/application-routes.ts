@@ -72,13 +72,17 @@ const routes = {
     method: 'post',
     path: '/applications/{name}/tunnel',
     summary: 'Forward a local port to an application',
-    description: 'Streams JSON lines: the port, then one line per connection. The port closes when the client disconnects.',
+    description:
+      'Streams JSON lines: the port, then one line per connection. The port closes when the client disconnects.',
     request: {
       params: nameParameter,
       body: { required: true, content: { 'application/json': { schema: tunnelRequestSchema } } },
     },
     responses: {
-      200: { description: 'The port, followed by connection events', content: { [JSON_LINES]: { schema: tunnelLineSchema } } },
+      200: {
+        description: 'The port, followed by connection events',
+        content: { [JSON_LINES]: { schema: tunnelLineSchema } },
+      },
     },
   }),
 }

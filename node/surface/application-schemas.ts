@@ -19,7 +19,10 @@ import { attributesSchema, errorSchema } from './core-schemas.ts'
 export const applicationNameSchema = z
   .string()
   .max(APPLICATION_NAME_CHARS_MAX)
-  .regex(APPLICATION_NAME_PATTERN, 'a name may contain a-z, 0-9, ".", "_" and "-", and must start and end with a letter or digit')
+  .regex(
+    APPLICATION_NAME_PATTERN,
+    'a name may contain a-z, 0-9, ".", "_" and "-", and must start and end with a letter or digit',
+  )
 
 export const ownerSchema = z
   .string()

@@ -29,7 +29,8 @@ export async function* chunksOf(incoming: IncomingMessage): AsyncGenerator<Uint8
         free(chunk)
       }
       if (incoming.readableEnded) return
-      if (incoming.destroyed) throw new RoostError('CONNECTION_LOST', 'the connection closed before the request was complete')
+      if (incoming.destroyed)
+        throw new RoostError('CONNECTION_LOST', 'the connection closed before the request was complete')
       woken = Promise.withResolvers()
       incoming.resume()
       await woken.promise

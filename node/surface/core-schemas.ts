@@ -34,19 +34,26 @@ const maintenanceWindowSchema = z
     fromMs: z.number(),
     untilMs: z.number().optional().openapi({ description: 'If absent, the window lasts until it is ended.' }),
     reason: z.string(),
-    movesOut: z.boolean().optional().openapi({ description: 'Whether jobs that support checkpoints migrate to other nodes.' }),
+    movesOut: z
+      .boolean()
+      .optional()
+      .openapi({ description: 'Whether jobs that support checkpoints migrate to other nodes.' }),
   })
   .openapi('MaintenanceWindow')
 
 export const maintenanceSchema = z.object({ windows: z.array(maintenanceWindowSchema) }).openapi('Maintenance')
 
 export const policyRequestSchema = z
-  .object({ text: z.string().max(POLICY_CHARS_MAX).openapi({ description: 'Cedar rules. An empty string removes the policy.' }) })
+  .object({
+    text: z.string().max(POLICY_CHARS_MAX).openapi({ description: 'Cedar rules. An empty string removes the policy.' }),
+  })
   .openapi('PolicyRequest')
 
 export const policySchema = z
   .object({
-    edition: z.int().openapi({ description: 'The policy version, which increases with each change. 0 if no policy was ever set.' }),
+    edition: z
+      .int()
+      .openapi({ description: 'The policy version, which increases with each change. 0 if no policy was ever set.' }),
     text: z.string(),
     schema: z.string().openapi({ description: 'The Cedar schema of the entities and actions that rules can use.' }),
   })
@@ -58,12 +65,20 @@ const TIME_MS_MAX = 4e15
 export const maintenanceRequestSchema = z
   .object({
     atMs: z.int().min(0).max(TIME_MS_MAX).optional().openapi({ description: 'The start as Unix time. Default: now.' }),
-    forMs: z.int().min(1).max(TIME_MS_MAX).optional().openapi({ description: 'The duration. Default: until it is ended.' }),
+    forMs: z
+      .int()
+      .min(1)
+      .max(TIME_MS_MAX)
+      .optional()
+      .openapi({ description: 'The duration. Default: until it is ended.' }),
     reason: z
       .string()
       .regex(/^[^\n\r]{1,200}$/, 'expected one line of at most 200 characters')
       .default('maintenance'),
-    movesOut: z.boolean().optional().openapi({ description: 'Whether jobs that support checkpoints migrate to other nodes.' }),
+    movesOut: z
+      .boolean()
+      .optional()
+      .openapi({ description: 'Whether jobs that support checkpoints migrate to other nodes.' }),
   })
   .openapi('MaintenanceRequest')
 
@@ -86,7 +101,9 @@ export const statusSchema = z
       certificateNotAfterMs: z.number(),
     }),
     nodes: z.object({ alive: z.number(), suspect: z.number(), dead: z.number(), left: z.number() }),
-    maintenance: z.array(maintenanceWindowSchema).openapi({ description: 'The periods in which the node accepts no work.' }),
+    maintenance: z
+      .array(maintenanceWindowSchema)
+      .openapi({ description: 'The periods in which the node accepts no work.' }),
     plugins: z.array(
       z.object({
         name: z.string(),
@@ -128,7 +145,9 @@ const explanationSchema = z
   .object({
     boxes: z
       .array(z.string())
-      .openapi({ description: 'The ranges of static attributes that the query allows. Every match lies in one of them.' }),
+      .openapi({
+        description: 'The ranges of static attributes that the query allows. Every match lies in one of them.',
+      }),
     grouping: z
       .array(z.string())
       .openapi({ description: 'The attributes that nodes are grouped by. Empty if they are grouped by id only.' }),

@@ -42,7 +42,10 @@ export function createSurface({ core, applications, plugins, metrics, version, l
   const limited = bodyLimit({
     maxSize: REQUEST_BYTES_MAX,
     onError: () =>
-      errorResponse(new RoostError('MESSAGE_TOO_LARGE', `the request body exceeds the limit of ${REQUEST_BYTES_MAX} bytes`), log),
+      errorResponse(
+        new RoostError('MESSAGE_TOO_LARGE', `the request body exceeds the limit of ${REQUEST_BYTES_MAX} bytes`),
+        log,
+      ),
   })
   app.use((context, next) =>
     isShort(context.req.raw) || isStream(context.req, plugins) ? next() : limited(context, next),

@@ -56,7 +56,10 @@ export class Authority {
 }
 
 /** Creates a new grid's authority with a self-signed certificate. */
-export async function createAuthority(key: Key, { name, wallMs }: { name: string; wallMs: number }): Promise<Authority> {
+export async function createAuthority(
+  key: Key,
+  { name, wallMs }: { name: string; wallMs: number },
+): Promise<Authority> {
   const x509 = await loadX509()
   const certificate = await x509.X509CertificateGenerator.createSelfSigned(
     {

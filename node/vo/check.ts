@@ -60,7 +60,8 @@ export class CertificateChecker {
    */
   checkHolder(certificate: Uint8Array, of: { readonly role: Role; readonly id: PeerId }): Certified {
     const certified = this.#signed(certificate)
-    if (certified.role !== of.role) throw invalid(`expected a ${of.role} certificate, got a ${certified.role} certificate`)
+    if (certified.role !== of.role)
+      throw invalid(`expected a ${of.role} certificate, got a ${certified.role} certificate`)
     if (certified.id !== of.id) throw invalid(`this certificate belongs to ${certified.id}, not to ${of.id}`)
     return certified
   }
@@ -142,9 +143,13 @@ function checkTime({ fromMs, untilMs }: { readonly fromMs: number; readonly unti
   if (wallMs > untilMs + CLOCK_TOLERANCE_MS)
     throw new RoostError('CREDENTIAL_EXPIRED', `the certificate expired at ${new Date(untilMs).toISOString()}`)
   if (wallMs < fromMs - CLOCK_TOLERANCE_MS)
-    throw new RoostError('CREDENTIAL_INVALID', `the certificate is not valid before ${new Date(fromMs).toISOString()}`, {
-      hint: "check this machine's clock",
-    })
+    throw new RoostError(
+      'CREDENTIAL_INVALID',
+      `the certificate is not valid before ${new Date(fromMs).toISOString()}`,
+      {
+        hint: "check this machine's clock",
+      },
+    )
 }
 
 function commonName(x509: X509Certificate): string {

@@ -45,8 +45,7 @@ export class JoinService {
 
   async #redeem(peer: PeerId, { secret, user }: Extract<JoinRequest, { type: 'redeem' }>): Promise<JoinReply> {
     if (user !== undefined) {
-      if (!isMemberName(user.name))
-        throw new RoostError('USAGE', `invalid member name ${JSON.stringify(user.name)}`)
+      if (!isMemberName(user.name)) throw new RoostError('USAGE', `invalid member name ${JSON.stringify(user.name)}`)
       this.#checkPossession(peer, user, sha256(secret))
     }
     await this.#parts.tickets.redeem(secret, { node: peer, user: user?.id }, { wallMs: this.#parts.wallMs() })

@@ -150,7 +150,8 @@ function checkReply(reply: JoinReply, ticket: Ticket, parts: VoDependencies): Ce
   const checker = new CertificateChecker(authority)
   checker.check(reply.node, { role: 'node', id: parts.nodeKey.id, wallMs })
   if (parts.user === undefined) return checker
-  if (reply.member === undefined) throw new RoostError('CREDENTIAL_INVALID', 'the authority did not issue a certificate for the user')
+  if (reply.member === undefined)
+    throw new RoostError('CREDENTIAL_INVALID', 'the authority did not issue a certificate for the user')
   checker.check(reply.member, { role: 'member', id: parts.user.id, wallMs })
   return checker
 }
@@ -205,7 +206,8 @@ function alreadyJoined(message: string): RoostError {
 }
 
 function requireLoaded(vo: Vo | undefined, fingerprint: string): Vo {
-  if (vo?.fingerprint !== fingerprint) throw new RoostError('INTERNAL', 'the credentials that were just saved are missing')
+  if (vo?.fingerprint !== fingerprint)
+    throw new RoostError('INTERNAL', 'the credentials that were just saved are missing')
   return vo
 }
 

@@ -281,14 +281,10 @@ export class Vo {
   }
 
   #notAuthorityError(action: string): RoostError {
-    return new RoostError(
-      'AUTHORITY_UNREACHABLE',
-      `only the authority node, ${this.authorityPeer}, can ${action}`,
-      {
-        data: { authorityPeer: this.authorityPeer },
-        hint: 'send the request to that node',
-      },
-    )
+    return new RoostError('AUTHORITY_UNREACHABLE', `only the authority node, ${this.authorityPeer}, can ${action}`, {
+      data: { authorityPeer: this.authorityPeer },
+      hint: 'send the request to that node',
+    })
   }
 }
 

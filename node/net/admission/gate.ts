@@ -93,7 +93,8 @@ export class Gate {
       (stream, connection) => {
         const entry = this.#entry(connection)
         entry.isAsked = true
-        if (entry.isSettled || connection.direction === 'outbound') stream.abort(new Error('admission has already been decided'))
+        if (entry.isSettled || connection.direction === 'outbound')
+          stream.abort(new Error('admission has already been decided'))
         else void this.#settleBy(entry, answerAdmission(stream, connection.remotePeer.toString(), this.#admission))
       },
       { runOnLimitedConnection: true },

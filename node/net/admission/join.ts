@@ -39,7 +39,8 @@ export class JoinServer {
     this.#openCount++
     try {
       if (this.#openCount > JOINS_OPEN_MAX) throw new RoostError('BUSY', 'too many nodes are joining at once')
-      if (this.#admission.join === undefined) throw new RoostError('NOT_ADMITTED', 'this node does not accept join requests')
+      if (this.#admission.join === undefined)
+        throw new RoostError('NOT_ADMITTED', 'this node does not accept join requests')
       const request = await exchange.read()
       exchange.write(await this.#admission.join(peer, request))
       exchange.close()

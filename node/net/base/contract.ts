@@ -85,6 +85,8 @@ export interface NetworkDependencies {
    * one yet.
    */
   readonly vo: () => string
+  /** Returns a peer's name for error messages. Default: its id. */
+  readonly peerName?: (peer: PeerId) => string
   readonly log: Log
 }
 

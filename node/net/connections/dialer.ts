@@ -29,6 +29,8 @@ const LOOKUP_MS = 3_000
 const NEAR_MS = 1_500
 
 export interface DialerDependencies {
+  /** Returns a peer's name for error messages. */
+  readonly peerName: (peer: PeerId) => string
   readonly versions: Versions
   /** Throws if the peer is banned. */
   readonly requireNotBanned: (peer: PeerId) => void
@@ -42,11 +44,13 @@ export class Dialer {
   readonly #gate: Gate
   readonly #versions: Versions
   readonly #requireNotBanned: (peer: PeerId) => void
+  readonly #peerName: (peer: PeerId) => string
   readonly #isNear: (host: string) => boolean
   readonly #remoteBans: RemoteBans
   readonly #known = new Map<PeerId, readonly Multiaddr[]>()
 
-  constructor(libp2p: Libp2p, gate: Gate, { versions, requireNotBanned, isNear, nowMs }: DialerDependencies) {
+  constructor(libp2p: Libp2p, gate: Gate, { versions, requireNotBanned, isNear, nowMs, peerName }: DialerDependencies) {
+    this.#peerName = peerName
     this.#remoteBans = new RemoteBans(nowMs)
     this.#versions = versions
     this.#libp2p = libp2p
@@ -78,7 +82,7 @@ export class Dialer {
     try {
       this.#requireNotBanned(peer)
     } catch (cause) {
-      throw unreachable(peer, cause)
+      throw this.#unreachable(peer, cause)
     }
     this.#remoteBans.requireNone(peer)
     let connection = await this.#dial(peer, false)
@@ -90,7 +94,7 @@ export class Dialer {
     } catch (thrown) {
       const error = asRoostError(thrown)
       this.#remoteBans.note(peer, error)
-      throw error.code === 'CONNECTION_LOST' || error.code === 'CALL_TIMEOUT' ? unreachable(peer, error) : error
+      throw error.code === 'CONNECTION_LOST' || error.code === 'CALL_TIMEOUT' ? this.#unreachable(peer, error) : error
     }
   }
 
@@ -106,7 +110,7 @@ export class Dialer {
       })
       return { stream, connection }
     } catch (cause) {
-      throw cause instanceof RoostError && cause.code === 'PROTOCOL_UNKNOWN' ? cause : unreachable(peer, cause)
+      throw cause instanceof RoostError && cause.code === 'PROTOCOL_UNKNOWN' ? cause : this.#unreachable(peer, cause)
     }
   }
 
@@ -164,8 +168,12 @@ export class Dialer {
     try {
       return await this.#libp2p.dial(target, { signal: AbortSignal.timeout(timeoutMs), force })
     } catch (cause) {
-      throw unreachable(peer, cause)
+      throw this.#unreachable(peer, cause)
     }
+  }
+
+  #unreachable(peer: PeerId, cause: unknown): RoostError {
+    return new RoostError('PEER_UNREACHABLE', `cannot reach ${this.#peerName(peer)}`, { cause })
   }
 
   #mayBeNear(address: string): boolean {
@@ -183,8 +191,4 @@ function parseAddress(peer: PeerId, address: string): Multiaddr[] {
   } catch {
     return []
   }
-}
-
-function unreachable(peer: PeerId, cause: unknown): RoostError {
-  return new RoostError('PEER_UNREACHABLE', `cannot reach ${peer}`, { cause })
 }

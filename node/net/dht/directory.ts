@@ -82,7 +82,9 @@ export class DhtDirectory implements JobDirectory {
     every(RENEW_MS, () => this.#renewAll())
     every(RETRY_MS, () => this.#renewDue())
     every(SWEEP_MS, () =>
-      records.sweep(Date.now()).catch((thrown: unknown) => log.warn({ err: thrown }, 'failed to delete expired DHT records')),
+      records
+        .sweep(Date.now())
+        .catch((thrown: unknown) => log.warn({ err: thrown }, 'failed to delete expired DHT records')),
     )
   }
 
@@ -156,7 +158,8 @@ export class DhtDirectory implements JobDirectory {
     const taken = Promise.withResolvers<void>()
     const all = this.#putEverywhere(jobId, value, taken.resolve)
     all.then(
-      (cause) => taken.reject(new RoostError('RECORD_REFUSED', `no node accepted the record of job ${jobId}`, { cause })),
+      (cause) =>
+        taken.reject(new RoostError('RECORD_REFUSED', `no node accepted the record of job ${jobId}`, { cause })),
       taken.reject,
     )
     try {
@@ -243,7 +246,8 @@ export class DhtDirectory implements JobDirectory {
       await put()
       if (this.#due.get(name) === put) this.#due.delete(name)
     } catch (thrown) {
-      if (!this.#ending.signal.aborted) this.#dependencies.log.info({ record: name, err: thrown }, 'failed to republish a DHT record')
+      if (!this.#ending.signal.aborted)
+        this.#dependencies.log.info({ record: name, err: thrown }, 'failed to republish a DHT record')
     }
   }
 
@@ -263,9 +267,11 @@ export function validateJobValue(
   value: Uint8Array,
   { crypto, vo }: { readonly crypto: Crypto; readonly vo: string },
 ): void {
-  if (value.length > JOB_RECORD_BYTES_MAX) throw new RoostError('MESSAGE_TOO_LARGE', 'the job record exceeds the size limit')
+  if (value.length > JOB_RECORD_BYTES_MAX)
+    throw new RoostError('MESSAGE_TOO_LARGE', 'the job record exceeds the size limit')
   const { record } = parseJobRecord(decode(value, { bytesMax: JOB_RECORD_BYTES_MAX }), crypto)
-  if (!sameBytes(jobKey(record.jobId), key)) throw new RoostError('MESSAGE_MALFORMED', 'the job record does not match its key')
+  if (!sameBytes(jobKey(record.jobId), key))
+    throw new RoostError('MESSAGE_MALFORMED', 'the job record does not match its key')
   if (record.vo !== vo) throw new RoostError('DENIED', 'the job record belongs to another grid')
 }
 

@@ -97,7 +97,9 @@ export class Exchange {
     else this.abort(new RoostError('BUSY', 'the peer sent too many messages without waiting for a reply'))
   }
 
-  #end(reason = new RoostError('CONNECTION_LOST', 'the peer closed the stream before replying', { certain: false })): void {
+  #end(
+    reason = new RoostError('CONNECTION_LOST', 'the peer closed the stream before replying', { certain: false }),
+  ): void {
     clearTimeout(this.#timeout)
     this.#ended = reason
     this.#reader?.reject(reason)

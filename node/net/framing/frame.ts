@@ -230,10 +230,7 @@ export class FrameReader {
   #checkLength(): void {
     const length = readLength(this.#header)
     if (length > this.#frameBytesMax)
-      throw new RoostError(
-        'MESSAGE_TOO_LARGE',
-        `frame of ${length} bytes exceeds the limit of ${this.#frameBytesMax}`,
-      )
+      throw new RoostError('MESSAGE_TOO_LARGE', `frame of ${length} bytes exceeds the limit of ${this.#frameBytesMax}`)
     if (length === 0) throw new RoostError('MESSAGE_MALFORMED', 'empty frame')
   }
 

@@ -46,6 +46,8 @@ const REFUSALS_COUNT_MAX = 64
 const REFUSAL_MS = 10_000
 
 export interface DriverDependencies {
+  /** Returns a peer's name for error messages. */
+  readonly peerName: (peer: PeerId) => string
   readonly runtime: Runtime
   readonly log: Log
   readonly counters: Counters
@@ -120,7 +122,12 @@ export class Driver {
   ): Env<Message, Timer, Event> {
     const { runtime, log, counters } = this.#dependencies
     const send = (to: PeerId, message: Message): void => this.#send(to, wire, message)
-    const runner = new ProtocolRunner<Message, Timer, Event>(wire.id, protocol, onEvent, { runtime, log, counters, send })
+    const runner = new ProtocolRunner<Message, Timer, Event>(wire.id, protocol, onEvent, {
+      runtime,
+      log,
+      counters,
+      send,
+    })
     const { messageBytesMax } = wire
     this.#addChannels(
       [wire, ...(wire.older ?? [])].map(({ id, parse }) => ({
@@ -146,7 +153,11 @@ export class Driver {
     const encodeReply = (reply: Plain | undefined): Uint8Array => {
       const body = encode(reply)
       if (body.length > messageBytesMax)
-        throw new RoostError('MESSAGE_TOO_LARGE', `reply of ${body.length} bytes exceeds the limit of ${messageBytesMax}`, { certain: false })
+        throw new RoostError(
+          'MESSAGE_TOO_LARGE',
+          `reply of ${body.length} bytes exceeds the limit of ${messageBytesMax}`,
+          { certain: false },
+        )
       return body
     }
     const versions = [newestCallWire(wire), ...(wire.older ?? [])]
@@ -171,7 +182,10 @@ export class Driver {
         return this.#read(to, body, { id, messageBytesMax }, versions.find((version) => version.id === id)!.parseReply)
       } catch (cause) {
         const error = asRoostError(cause)
-        throw new RoostError(error.code, `invalid reply from ${to}: ${error.message}`, { cause, certain: false })
+        throw new RoostError(error.code, `invalid reply from ${this.#dependencies.peerName(to)}: ${error.message}`, {
+          cause,
+          certain: false,
+        })
       }
     })
   }
@@ -277,8 +291,9 @@ export class Driver {
   #peer(id: PeerId): Peer {
     const known = this.#peers.get(id)
     if (known !== undefined) return known
-    const { runtime, counters, open } = this.#dependencies
+    const { runtime, counters, open, peerName } = this.#dependencies
     const link = new Link(id, {
+      peerName,
       self: runtime.self,
       counters,
       open: () => open(id),

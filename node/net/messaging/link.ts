@@ -32,6 +32,8 @@ const UNREADABLE_CODES: readonly string[] = ['MESSAGE_TOO_LARGE', 'MESSAGE_MALFO
 const FRAME_LIMITS = { frameBytesMax: FRAME_BYTES_MAX, writeBufferBytesMax: WAITING_BYTES_MAX }
 
 export interface LinkDependencies {
+  /** Returns a peer's name for error messages. */
+  readonly peerName: (peer: PeerId) => string
   readonly self: PeerId
   readonly counters: Counters
   /** Opens a stream to the peer on an admitted connection. Rejects with a `RoostError`. */
@@ -120,7 +122,7 @@ export class Link {
         this.#maybeIdle()
       }
       const stopTimer = after(timeoutMs, () => settle({ error: this.#late(timeoutMs, call.lane !== undefined) }))
-      const onAbort = (): void => settle({ error: cancelled(this.#peer) })
+      const onAbort = (): void => settle({ error: cancelled(this.#name) })
       const call: OpenCall = { lane: undefined, settle }
       this.#calls.set(id, call)
       signal?.addEventListener('abort', onAbort)
@@ -209,7 +211,8 @@ export class Link {
     this.#current = lane
     for (const call of this.#calls.values()) {
       // The peer switches too and replies on the new lane, so these calls stay pending.
-      const continues = call.lane === 'between' || (call.lane === previous && previous && this.#isSimultaneous(previous, lane))
+      const continues =
+        call.lane === 'between' || (call.lane === previous && previous && this.#isSimultaneous(previous, lane))
       if (continues) call.lane = lane
     }
     if (previous?.isOurs) previous.frames.close()
@@ -272,8 +275,12 @@ export class Link {
     if (this.isIdle) this.#dependencies.onIdle()
   }
 
+  get #name(): string {
+    return this.#dependencies.peerName(this.#peer)
+  }
+
   #lost(cause: RoostError | undefined): RoostError {
-    return new RoostError('CONNECTION_LOST', `lost the connection to ${this.#peer} before it replied`, {
+    return new RoostError('CONNECTION_LOST', `lost the connection to ${this.#name} before it replied`, {
       certain: false,
       ...(cause !== undefined && { cause }),
     })
@@ -281,16 +288,16 @@ export class Link {
 
   #busy(): RoostError {
     this.#dependencies.counters.add('grid_busy_calls')
-    return new RoostError('BUSY', `too many pending requests to ${this.#peer}`)
+    return new RoostError('BUSY', `too many pending requests to ${this.#name}`)
   }
 
   #late(timeoutMs: number, wasSent: boolean): RoostError {
     return wasSent
-      ? new RoostError('CALL_TIMEOUT', `${this.#peer} did not answer within ${timeoutMs} ms`, { certain: false })
-      : new RoostError('PEER_UNREACHABLE', `cannot reach ${this.#peer} within ${timeoutMs} ms`)
+      ? new RoostError('CALL_TIMEOUT', `${this.#name} did not answer within ${timeoutMs} ms`, { certain: false })
+      : new RoostError('PEER_UNREACHABLE', `cannot reach ${this.#name} within ${timeoutMs} ms`)
   }
 }
 
-export function cancelled(peer: PeerId): RoostError {
+export function cancelled(peer: string): RoostError {
   return new RoostError('CANCELLED', `the call to ${peer} was cancelled`, { certain: false })
 }

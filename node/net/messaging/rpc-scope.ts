@@ -28,7 +28,9 @@ export class RpcScope {
         return runtime.wallMs
       },
       call: (to, request, options) =>
-        this.#isStopped ? Promise.reject(cancelled(to)) : this.#untilStopped(call(to, request, options), () => cancelled(to)),
+        this.#isStopped
+          ? Promise.reject(cancelled(to))
+          : this.#untilStopped(call(to, request, options), () => cancelled(to)),
       sleep: (delayMs, woken) => this.#sleep(delayMs, woken),
     }
   }

@@ -15,7 +15,13 @@ import { yamux } from '@libp2p/yamux'
 import { LevelDatastore } from 'datastore-level'
 import { createLibp2p } from 'libp2p'
 import { RoostError } from '../../../overlay/index.ts'
-import { compareAddresses, SETUP_TIMEOUT_MS, type Counters, type NetworkOptions, type RelayLimits } from '../base/index.ts'
+import {
+  compareAddresses,
+  SETUP_TIMEOUT_MS,
+  type Counters,
+  type NetworkOptions,
+  type RelayLimits,
+} from '../base/index.ts'
 import { EVENT_BYTES_MAX, RPC_LIMITS, TOPICS } from '../pubsub/index.ts'
 import { JoinRelay, type Gate } from '../admission/index.ts'
 import { abortLateStreams } from './late-streams.ts'

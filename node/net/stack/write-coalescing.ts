@@ -26,8 +26,7 @@ export function coalesceWrites<Components>(
     const encrypter = make(components)
     return {
       protocol: encrypter.protocol,
-      secureInbound: (connection, options) =>
-        encrypter.secureInbound(corked(connection), options).then(withoutErrors),
+      secureInbound: (connection, options) => encrypter.secureInbound(corked(connection), options).then(withoutErrors),
       secureOutbound: (connection, options) =>
         encrypter.secureOutbound(corked(connection), options).then(withoutErrors),
     }

@@ -19,7 +19,11 @@ const POOLS_COUNT_MAX = 512
 /** How much response data a peer may leave unread when it sends its next request. */
 const UNREAD_BYTES_MAX = 1_048_576
 /** The timeouts for receiving a request's headers and the whole request, and how often they are checked. */
-const REQUEST_TIMEOUTS = { headersTimeout: 10_000, requestTimeout: 120_000, connectionsCheckingInterval: 2_000 } as const
+const REQUEST_TIMEOUTS = {
+  headersTimeout: 10_000,
+  requestTimeout: 120_000,
+  connectionsCheckingInterval: 2_000,
+} as const
 /**
  * How long a peer may stop reading a response. It may be forwarding to a user who has paused their terminal. A stalled
  * stream holds about 2 MiB.
@@ -52,7 +56,11 @@ export class HttpServer {
   readonly #sweep: NodeJS.Timeout
   #listener: HttpListener | undefined
 
-  constructor(counters: Counters, blame: Blame, { stalledMs = STALLED_MS, sweepMs = SWEEP_MS, late = REQUEST_TIMEOUTS } = {}) {
+  constructor(
+    counters: Counters,
+    blame: Blame,
+    { stalledMs = STALLED_MS, sweepMs = SWEEP_MS, late = REQUEST_TIMEOUTS } = {},
+  ) {
     this.#counters = counters
     this.#blame = blame
     this.#server = createServer(late, (request, response) => this.#answer(request, response))
@@ -131,6 +139,8 @@ export class HttpServer {
 }
 
 export interface HttpClientDependencies {
+  /** Returns a peer's name for error messages. */
+  readonly peerName: (peer: PeerId) => string
   readonly counters: Counters
   /** Opens an HTTP stream to an admitted peer. Rejects with a `RoostError`. */
   readonly open: (peer: PeerId) => Promise<{ stream: Stream; connection: Connection }>
@@ -223,10 +233,11 @@ export class HttpClient {
   }
 
   #failure(peer: PeerId, thrown: unknown, signal: AbortSignal): RoostError {
+    const name = this.#dependencies.peerName(peer)
     if (signal.aborted)
-      return new RoostError('CANCELLED', `the request to ${peer} was cancelled`, { cause: thrown, certain: false })
+      return new RoostError('CANCELLED', `the request to ${name} was cancelled`, { cause: thrown, certain: false })
     for (let cause = thrown; cause instanceof Error; cause = cause.cause) if (cause instanceof RoostError) return cause
-    return new RoostError('CONNECTION_LOST', `no response from ${peer}`, { cause: thrown, certain: false })
+    return new RoostError('CONNECTION_LOST', `no response from ${name}`, { cause: thrown, certain: false })
   }
 }
 

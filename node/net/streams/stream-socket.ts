@@ -170,7 +170,10 @@ export class StreamSocket extends Duplex {
   async #linger(): Promise<void> {
     const stream = this.#stream
     if (stream.status !== 'open' && stream.status !== 'closing') return
-    const abortConnection = setTimeout(() => stream.abort(new Error('the peer did not close the stream')), LINGER_MS).unref()
+    const abortConnection = setTimeout(
+      () => stream.abort(new Error('the peer did not close the stream')),
+      LINGER_MS,
+    ).unref()
     stream.addEventListener('close', () => clearTimeout(abortConnection))
     try {
       // There is no reader any more, so a paused stream would never reach its end.

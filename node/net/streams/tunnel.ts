@@ -165,7 +165,11 @@ function readExactly(socket: Duplex, bytesCount: number): Promise<Buffer> {
     }
     const fail = (cause?: Error): void => {
       detach()
-      reject(cause instanceof RoostError ? cause : new RoostError('CONNECTION_LOST', 'the tunnel closed unexpectedly', { cause }))
+      reject(
+        cause instanceof RoostError
+          ? cause
+          : new RoostError('CONNECTION_LOST', 'the tunnel closed unexpectedly', { cause }),
+      )
     }
     const tryRead = (): void => {
       const bytes = socket.read(bytesCount) as Buffer | null

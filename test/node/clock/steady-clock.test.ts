@@ -17,7 +17,7 @@ function machine() {
 
 const HOUR_MS = 3_600_000
 
-test("counts each suspend once, at the next sample", () => {
+test('counts each suspend once, at the next sample', () => {
   const { clock, pass, sleep } = machine()
   const startMs = clock.nowMs
   pass(10_000)
@@ -29,7 +29,7 @@ test("counts each suspend once, at the next sample", () => {
   }
 })
 
-test("never goes backwards and ignores noise between the clocks", () => {
+test('never goes backwards and ignores noise between the clocks', () => {
   const { clock, pass } = machine()
   let lastMs = clock.nowMs
   let leapsCount = 0
@@ -43,7 +43,7 @@ test("never goes backwards and ignores noise between the clocks", () => {
   expect(leapsCount).toBe(0)
 })
 
-test("reports a jump once, and only to current listeners", () => {
+test('reports a jump once, and only to current listeners', () => {
   const { clock, pass, sleep } = machine()
   const reported: string[] = []
   const stopOne = clock.onJump(() => reported.push('one'))
@@ -58,7 +58,7 @@ test("reports a jump once, and only to current listeners", () => {
   expect(reported).toEqual(['one'])
 })
 
-test("equals the monotonic clock without a suspend or an uptime source", () => {
+test('equals the monotonic clock without a suspend or an uptime source', () => {
   expect(Math.abs(steadyClock.nowMs - performance.now())).toBeLessThan(1_000)
   let nowMs = 0
   const clock = new SteadyClock({ awakeMs: () => nowMs })

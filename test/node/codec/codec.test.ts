@@ -35,11 +35,11 @@ function hex(text: string): Uint8Array {
 }
 
 describe('round trip', () => {
-  test("preserves every plain value", () => {
+  test('preserves every plain value', () => {
     fc.assert(fc.property(plain, (value) => void expect(decode(encode(value), LIMITS)).toEqual(value)))
   })
 
-  test("the encoding does not depend on field order", () => {
+  test('the encoding does not depend on field order', () => {
     fc.assert(
       fc.property(fc.dictionary(fc.string(), plain), (value) => {
         const reversed = Object.fromEntries(Object.entries(value).toReversed())
@@ -48,7 +48,7 @@ describe('round trip', () => {
     )
   })
 
-  test("a decoded value re-encodes to the same bytes", () => {
+  test('a decoded value re-encodes to the same bytes', () => {
     fc.assert(
       fc.property(plain, (value) => {
         const bytes = encode(value)
@@ -57,7 +57,7 @@ describe('round trip', () => {
     )
   })
 
-  test("sorts keys in the bytewise order of RFC 8949", () => {
+  test('sorts keys in the bytewise order of RFC 8949', () => {
     expect(encode({ b: 1, aa: 2, a: 3 })).toEqual(hex('a3 6161 03 6162 01 626161 02'))
   })
 
@@ -85,17 +85,17 @@ describe('round trip', () => {
     )
   })
 
-  test("omits undefined fields but keeps undefined in arrays", () => {
+  test('omits undefined fields but keeps undefined in arrays', () => {
     expect(encode({ a: undefined, b: 1 })).toEqual(encode({ b: 1 }))
     expect(decode(encode([undefined, 1]), LIMITS)).toEqual([undefined, 1])
   })
 
-  test("keeps a leading byte order mark", () => {
+  test('keeps a leading byte order mark', () => {
     const names = ['\ufeffa', `\ufeff${'a'.repeat(100)}`]
     expect(decode(encode(names), LIMITS)).toEqual(names)
   })
 
-  test("preserves many distinct short strings", () => {
+  test('preserves many distinct short strings', () => {
     const texts = [
       '',
       'Aa',
@@ -110,19 +110,19 @@ describe('round trip', () => {
     expect(decode(encode(twice), LIMITS)).toEqual(twice)
   })
 
-  test("rejects a truncated string after decoding the complete one", () => {
+  test('rejects a truncated string after decoding the complete one', () => {
     expect(decode(hex('62 6100'), LIMITS)).toBe('a\0')
     expect(codeOf(() => decode(hex('62 61'), LIMITS))).toBe('MESSAGE_MALFORMED')
   })
 
-  test("encodes Buffers as bytes and decodes bytes as a copy", () => {
+  test('encodes Buffers as bytes and decodes bytes as a copy', () => {
     const bytes = encode({ data: Buffer.from('abc') })
     const { data } = decode(bytes, LIMITS) as { data: Uint8Array }
     bytes.fill(0)
     expect([...data]).toEqual([97, 98, 99])
   })
 
-  test("treats a value that is not plain as an internal error", () => {
+  test('treats a value that is not plain as an internal error', () => {
     const cycle: Plain[] = []
     cycle.push(cycle)
     expect(codeOf(() => encode(cycle))).toBe('INTERNAL')
@@ -130,7 +130,7 @@ describe('round trip', () => {
   })
 })
 
-describe("untrusted input", () => {
+describe('untrusted input', () => {
   test('random bytes give a value or a typed error, never anything else', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
@@ -170,7 +170,7 @@ describe("untrusted input", () => {
     expect(codeOf(() => decode(hex(bytes), LIMITS))).toBe('MESSAGE_MALFORMED')
   })
 
-  test("rejects an oversized message before parsing it", () => {
+  test('rejects an oversized message before parsing it', () => {
     expect(codeOf(() => decode(new Uint8Array(11), { bytesMax: 10 }))).toBe('MESSAGE_TOO_LARGE')
   })
 
@@ -186,7 +186,7 @@ describe("untrusted input", () => {
     expect(codeOf(() => decode(encode(Array(ITEMS_MAX).fill(0)), LIMITS))).toBe('MESSAGE_MALFORMED')
   })
 
-  test("decodes __proto__ as an ordinary field", () => {
+  test('decodes __proto__ as an ordinary field', () => {
     const value = decode(hex('a1 69 5f5f70726f746f5f5f a1 65 61646d696e f5'), LIMITS) as Record<string, unknown>
     expect(Object.getPrototypeOf(value)).toBe(Object.prototype)
     expect(Object.hasOwn(value, '__proto__')).toBe(true)
@@ -195,7 +195,7 @@ describe("untrusted input", () => {
   })
 })
 
-test("LastEncoded reuses the bytes of a repeated value only", () => {
+test('LastEncoded reuses the bytes of a repeated value only', () => {
   const encoder = new LastEncoded()
   const value = { a: [1, 2] }
   const bytes = encoder.encode(value)

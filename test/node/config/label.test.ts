@@ -15,6 +15,6 @@ test.each([
   expect(parseLabel(label)).toEqual({ name, value })
 })
 
-test.each(['site', '=lyon', '9=a', 'a b=c', '', 'a..b=1', 'a.=1'])("rejects the label %j", (label) => {
+test.each(['site', '=lyon', '9=a', 'a b=c', '', 'a..b=1', 'a.=1'])('rejects the label %j', (label) => {
   expect(() => parseLabel(label)).toThrow(expect.objectContaining({ code: 'ATTRIBUTE_INVALID' }))
 })

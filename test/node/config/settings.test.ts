@@ -26,8 +26,8 @@ function write(text: string): string {
   return file
 }
 
-describe("setting precedence", () => {
-  test("every setting has a default", async () => {
+describe('setting precedence', () => {
+  test('every setting has a default', async () => {
     const found = await settings()
     expect(found).toMatchObject({
       port: 7667,
@@ -40,13 +40,13 @@ describe("setting precedence", () => {
     expect(found.userDir).toBe(home)
   })
 
-  test("flags override the environment, which overrides the file", async () => {
+  test('flags override the environment, which overrides the file', async () => {
     write('port: 1\nname: file\nlog-level: warn\n')
     const found = await settings({ flags: { port: '3' }, env: { ROOST_PORT: '2', ROOST_NAME: 'environment' } })
     expect(found).toMatchObject({ port: 3, name: 'environment', logLevel: 'warn' })
   })
 
-  test("an explicit file replaces the default files", async () => {
+  test('an explicit file replaces the default files', async () => {
     write('port: 1\nname: usual\n')
     const file = join(home, 'other.yaml')
     writeFileSync(file, 'port: 5\n')
@@ -55,28 +55,28 @@ describe("setting precedence", () => {
     expect(found.name).not.toBe('usual')
   })
 
-  test("merges labels by name", async () => {
+  test('merges labels by name', async () => {
     write('labels: { site: lyon, rack: 3 }\n')
     const found = await settings({ env: { ROOST_LABELS: 'rack=4,gpu.driver=550' } })
     expect(found.labels).toEqual({ site: 'lyon', rack: 4, 'gpu.driver': 550 })
   })
 
-  test("a plugin can be configured, enabled without settings or disabled", async () => {
+  test('a plugin can be configured, enabled without settings or disabled', async () => {
     write('plugins:\n  aem: false\n  some-package: { slots: 4 }\n  other:\n')
     expect((await settings()).plugins).toEqual({ 'some-package': { slots: 4 }, other: {} })
   })
 
-  test("accepts an empty file", async () => {
+  test('accepts an empty file', async () => {
     write('# nothing yet\n')
     expect((await settings()).port).toBe(7667)
   })
 
-  test("resolves a relative data directory against the working directory", async () => {
+  test('resolves a relative data directory against the working directory', async () => {
     expect((await settings({ flags: { data: 'here' } })).dataDir).toBe(join(process.cwd(), 'here'))
   })
 })
 
-describe("invalid settings", () => {
+describe('invalid settings', () => {
   const malformed = [
     ['a misspelt key', 'name: a\nprot: 3\n', 2, 1, /no setting "prot"/],
     ['an out-of-range port', 'port: 70000\n', 1, 1, /port: .*65535/],
@@ -90,7 +90,7 @@ describe("invalid settings", () => {
     ['an unknown level', 'log-level: loud\n', 1, 1, /log-level: .*"debug"/],
   ] as const
 
-  test.each(malformed)("rejects %s with a line and column", async (_, text, line, column, message) => {
+  test.each(malformed)('rejects %s with a line and column', async (_, text, line, column, message) => {
     const file = write(text)
     await expect(settings()).rejects.toMatchObject({
       code: 'CONFIG_MALFORMED',
@@ -101,25 +101,25 @@ describe("invalid settings", () => {
     })
   })
 
-  test("suggests a correction for a misspelt key", async () => {
+  test('suggests a correction for a misspelt key', async () => {
     write('prot: 3\n')
     await expect(settings()).rejects.toMatchObject({ hint: 'did you mean "port"?' })
   })
 
-  test("rejects an alias bomb", async () => {
+  test('rejects an alias bomb', async () => {
     const levels = Array.from({ length: 12 }, (_, level) => `l${level}: &a${level} [${`*a${level - 1},`.repeat(9)}]`)
     write(`l: &a-1 [x]\n${levels.join('\n')}\n`)
     await expect(settings()).rejects.toMatchObject({ code: 'CONFIG_MALFORMED' })
   })
 
-  test("names an invalid variable and its flag", async () => {
+  test('names an invalid variable and its flag', async () => {
     await expect(settings({ env: { ROOST_PORT: 'http' } })).rejects.toMatchObject({
       code: 'CONFIG_MALFORMED',
       message: expect.stringContaining('--port or ROOST_PORT'),
     })
   })
 
-  test("fails if an explicit file is missing", async () => {
+  test('fails if an explicit file is missing', async () => {
     await expect(settings({ configFile: join(home, 'none.yaml') })).rejects.toMatchObject({ code: 'FILE_UNREADABLE' })
   })
 })

@@ -15,7 +15,7 @@ describe.skipIf(whyNot !== undefined)('a machine whose addresses change', () => 
   })
   afterAll(() => grid?.end())
 
-  test("advertises its new addresses and is reached at them", { timeout: 180_000 }, async () => {
+  test('advertises its new addresses and is reached at them', { timeout: 180_000 }, async () => {
     const { internet, members } = grid
     // Move two at once, so that neither knows the other's new address.
     const movers = members.slice(1, 3)

@@ -131,7 +131,7 @@ describe('an application', () => {
     await second.machine.json('app', 'rm', 'till')
   })
 
-  test("can have several publishers, each replacing only its own record", async () => {
+  test('can have several publishers, each replacing only its own record', async () => {
     const [first, second, third] = grid as [Member, Member, Member]
     await publish(first, 'twins')
     await publish(second, 'twins')
@@ -145,7 +145,7 @@ describe('an application', () => {
     await remove(second, '/applications/twins')
   })
 
-  test("survives a daemon restart unless it was removed", async () => {
+  test('survives a daemon restart unless it was removed', async () => {
     const [, second, third] = grid as [Member, Member, Member]
     await publish(third, 'kept', { ttlMs: 10_000 })
     await publish(third, 'dropped', { ttlMs: 10_000 })
@@ -156,7 +156,7 @@ describe('an application', () => {
     expect(await publishers(second, 'dropped')).toEqual([])
   })
 
-  test("disappears before its TTL once its publisher is known to be dead", async () => {
+  test('disappears before its TTL once its publisher is known to be dead', async () => {
     const [first, , , last] = grid as [Member, Member, Member, Member]
     await publish(last, 'mortal', { ttlMs: 10_000 })
     await publish(last, 'patient', { ttlMs: 3_600_000 })
@@ -165,14 +165,17 @@ describe('an application', () => {
     // Wait out the time to live.
     await sleep(12_000)
     expect(await publishers(first, 'mortal')).toEqual([])
-    await until('the record with a TTL of one hour is gone too', async () => (await publishers(first, 'patient')).length === 0)
+    await until(
+      'the record with a TTL of one hour is gone too',
+      async () => (await publishers(first, 'patient')).length === 0,
+    )
     last.daemon = await last.machine.up()
     await until('and both are back with it', async () => (await names(first, 'true')).join() === 'kept,mortal,patient')
   })
 })
 
-describe("the directory rejects", () => {
-  test("invalid names, endpoints, attributes and TTLs, with the reason", async () => {
+describe('the directory rejects', () => {
+  test('invalid names, endpoints, attributes and TTLs, with the reason', async () => {
     const [first] = grid as [Member]
     expect(await first.machine.run('app', 'publish', 'Web', '--port', '80')).toMatchObject({ status: 2 })
     expect(await first.machine.run('app', 'publish', 'web')).toMatchObject({
@@ -188,7 +191,7 @@ describe("the directory rejects", () => {
     )
   })
 
-  test("a signed request that does not match the publication", async () => {
+  test('a signed request that does not match the publication', async () => {
     const [first] = grid as [Member]
     const other = {
       publisher: first.id,
@@ -204,7 +207,7 @@ describe("the directory rejects", () => {
     expect(await publishers(first, 'web')).toEqual([])
   })
 
-  test("forged records and records of other publishers", async () => {
+  test('forged records and records of other publishers', async () => {
     const [first, second] = grid as [Member, Member]
     const { fingerprint } = (await first.machine.ask('/status')).grid
     const liar = await networkIn(first)
@@ -252,7 +255,7 @@ describe("the directory rejects", () => {
   })
 })
 
-test("separate grids have separate applications", async () => {
+test('separate grids have separate applications', async () => {
   const [first] = grid as [Member]
   const elsewhere = (await gridOf(1, machines))[0]!
   await publish(elsewhere, 'foreign')

@@ -24,7 +24,7 @@ afterAll(async () => {
   await Promise.all(machines.map((machine) => machine.end()))
 })
 
-test("a peer that sends garbage is banned and reported by doctor, and the grid keeps working", async () => {
+test('a peer that sends garbage is banned and reported by doctor, and the grid keeps working', async () => {
   await until('they know each other', async () => (await first.names('alive')).length === 2)
   const connection = await connect()
   const stream = await connection.newStream('/roost/grid/1')
@@ -47,7 +47,7 @@ test("a peer that sends garbage is banned and reported by doctor, and the grid k
   expect(machines.flatMap(({ uncaught }) => uncaught)).toEqual([])
 })
 
-test("a peer that keeps replaying a well-formed reply is banned", async () => {
+test('a peer that keeps replaying a well-formed reply is banned', async () => {
   const made = await makeInsider(machines[0], (await first.status()).addresses[0])
   onTestFinished(async () => made.insider.stop())
   const connection = await made.connect()

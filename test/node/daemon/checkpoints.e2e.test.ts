@@ -7,7 +7,7 @@ import { gridOf } from '../../support/machines.ts'
 const machines: Machine[] = []
 afterEach(() => Promise.all(machines.map((machine) => machine.end())))
 
-test("a self-checkpointing job migrates across three nodes, by drain and on request, with the correct result", async () => {
+test('a self-checkpointing job migrates across three nodes, by drain and on request, with the correct result', async () => {
   const members = await gridOf(3, machines)
   const { machine: home } = members[0]!
   const gate = join(home.home, 'gate')

@@ -26,7 +26,7 @@ function clearly(code: string): unknown {
 }
 
 describe('a full disk', () => {
-  test("is reported at start-up, and the daemon starts once space is freed", async (context) => {
+  test('is reported at start-up, and the daemon starts once space is freed', async (context) => {
     const disk = smallDisk(1_024)
     if (disk === undefined) return context.skip(NO_MOUNT)
     const machine = machineOn({ ROOST_DATA: join(disk.path, 'data') })
@@ -41,7 +41,7 @@ describe('a full disk', () => {
     await machine.up()
   })
 
-  test("rejects new jobs, keeps acknowledged ones across kill -9, and recovers once space is freed", async (context) => {
+  test('rejects new jobs, keeps acknowledged ones across kill -9, and recovers once space is freed', async (context) => {
     const disk = smallDisk(4_096)
     if (disk === undefined) return context.skip(NO_MOUNT)
     const machine = machineOn({ ROOST_DATA: join(disk.path, 'data') })
@@ -86,7 +86,7 @@ describe('a full disk', () => {
     for (const { id, state } of ended) expect(await daemon.job(id)).toMatchObject({ id, state })
   })
 
-  test("fails the unit that filled it, but not the daemon", async (context) => {
+  test('fails the unit that filled it, but not the daemon', async (context) => {
     const disk = smallDisk(4_096)
     if (disk === undefined) return context.skip(NO_MOUNT)
     const machine = machineOn({ ROOST_DATA: join(disk.path, 'data') })
@@ -99,8 +99,8 @@ describe('a full disk', () => {
   })
 })
 
-describe("an unwritable data directory", () => {
-  test("on a read-only disk is reported and left unchanged", async (context) => {
+describe('an unwritable data directory', () => {
+  test('on a read-only disk is reported and left unchanged', async (context) => {
     const disk = smallDisk(2_048)
     if (disk === undefined) return context.skip(NO_MOUNT)
     const machine = machineOn({ ROOST_DATA: join(disk.path, 'data') })
@@ -113,7 +113,7 @@ describe("an unwritable data directory", () => {
   })
 
   test.each(['db', 'vo', 'node.key', 'roost.sock', 'api.token'])(
-    "is reported if %s has the wrong file type",
+    'is reported if %s has the wrong file type',
     async (name) => {
       const machine = machineOn()
       const path = join(machine.dataDir, name)
@@ -184,7 +184,7 @@ describe('damage', () => {
     ['vo/authority.crt', /^CREDENTIAL_INVALID$/],
     ['vo/grid.json', /^CREDENTIAL_INVALID$/],
     ['vo/authority.key', /^KEY_|^CREDENTIAL_INVALID$/],
-  ])("to %s is reported, and the file is left unchanged", async (name, codes) => {
+  ])('to %s is reported, and the file is left unchanged', async (name, codes) => {
     const machine = startedOnce()
     const path = join(machine.dataDir, name)
     flip(path)
@@ -194,7 +194,7 @@ describe('damage', () => {
   })
 
   test.each(['db', 'plugins/aem/database'])(
-    "to the files in %s is reported or harmless, and nothing is deleted",
+    'to the files in %s is reported or harmless, and nothing is deleted',
     async (name) => {
       for (const kind of [/^CURRENT$/, /^MANIFEST/, /\.log$|\.ldb$/]) {
         const machine = startedOnce()
@@ -207,7 +207,7 @@ describe('damage', () => {
     },
   )
 
-  test("to the saved discovery state loses only that state", async () => {
+  test('to the saved discovery state loses only that state', async () => {
     const machine = startedOnce()
     const db = new Level<string, Uint8Array>(join(machine.dataDir, 'db'), { valueEncoding: 'view' })
     await db.open()

@@ -33,7 +33,7 @@ async function started(...flags: string[]): Promise<{ id: string; end: () => Pro
 }
 
 describe('exec', () => {
-  test("runs a command in a remote sandbox and forwards its input, output and exit code", async () => {
+  test('runs a command in a remote sandbox and forwards its input, output and exit code', async () => {
     const { machine } = grid[0]
     const job = await started()
     const reported = await machine.runWith(
@@ -50,7 +50,7 @@ describe('exec', () => {
     expect([late.status, late.stderr]).toEqual([7, expect.stringContaining('does not run')])
   })
 
-  test("has the same isolation as the unit", async () => {
+  test('has the same isolation as the unit', async () => {
     const { machine } = grid[0]
     const job = await started('--isolate')
     const script =
@@ -73,7 +73,7 @@ describe('exec', () => {
     await job.end()
   })
 
-  test("ends when the unit or the client ends", async () => {
+  test('ends when the unit or the client ends', async () => {
     const { machine } = grid[0]
     const job = await started()
     const marks = ['one', 'two'].map((name) => join(machine.home, name))
@@ -105,7 +105,7 @@ describe('exec', () => {
     expect(isThere()).toBe(false)
   })
 
-  test("forwards the terminal size, resizes and ctrl-c", async () => {
+  test('forwards the terminal size, resizes and ctrl-c', async () => {
     const { machine } = grid[0]
     const job = await started()
     const roost = join(import.meta.dirname, '../../../roost')

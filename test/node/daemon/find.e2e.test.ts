@@ -155,7 +155,7 @@ async function hangOnConnect(numbers: readonly number[]): Promise<string> {
 }
 
 describe('a search over the socket', () => {
-  test("streams each node as it responds, followed by a summary", async () => {
+  test('streams each node as it responds, followed by a summary', async () => {
     hang(from(13, 20))
     const { news, atMs, end } = await searched({ where: 'Cores >= 1', count: 20, timeoutMs: 1_500 })
     expect(nodeNames(news)).toEqual(namesOf(from(1, 12)))
@@ -164,7 +164,7 @@ describe('a search over the socket', () => {
     expect(end.explanation).toMatchObject({ reason: 'deadline', complete: false, confirmedCount: 12, silentCount: 8 })
   })
 
-  test("meets its deadline despite unresponsive nodes", async () => {
+  test('meets its deadline despite unresponsive nodes', async () => {
     hang(from(2, 20))
     const { end, atMs } = await searched({ where: 'true', count: 20, timeoutMs: 700 })
     expect(end.explanation).toMatchObject({ reason: 'deadline', confirmedCount: 1 })
@@ -177,7 +177,7 @@ describe('a search over the socket', () => {
     expect(nodeNames(news)).toEqual(['dev-7'])
   })
 
-  test("replaces unresponsive nodes if there are enough others", async () => {
+  test('replaces unresponsive nodes if there are enough others', async () => {
     hang(from(11, 20))
     const { news, end } = await searched({ where: 'true', count: 10, timeoutMs: 20_000 })
     expect(nodeNames(news)).toEqual(namesOf(from(1, 10)))
@@ -187,7 +187,7 @@ describe('a search over the socket', () => {
   test.each([
     ['lines', 'application/x-ndjson'],
     ['one document', 'application/json'],
-  ])("for %s is cancelled in the daemon when the client disconnects", async (_, accept) => {
+  ])('for %s is cancelled in the daemon when the client disconnects', async (_, accept) => {
     hang(from(4, 20))
     const gone = new AbortController()
     const search = fetchOf(daemon(1))('/find', {
@@ -206,14 +206,14 @@ describe('a search over the socket', () => {
     }
   })
 
-  test("is cancelled when the reader stops reading", async () => {
+  test('is cancelled when the reader stops reading', async () => {
     hang(from(4, 20))
     for await (const line of findStream(fetchOf(daemon(1)), { where: 'true', count: 20, timeoutMs: 60_000 }))
       if (line.type === 'node') break
     await expectCallsCancelled()
   })
 
-  test("returns ranked results best first, after querying all nodes", async () => {
+  test('returns ranked results best first, after querying all nodes', async () => {
     const { news, end } = await searched({ where: 'true', rank: 'size(Name)', count: 5, timeoutMs: 20_000 })
     const ranks = news.flatMap((line) => (line.type === 'node' ? [line.rank] : []))
     expect(ranks.length).toBe(5)
@@ -221,14 +221,14 @@ describe('a search over the socket', () => {
     expect(end.explanation).toMatchObject({ askedCount: DAEMON_COUNT, confirmedCount: DAEMON_COUNT })
   })
 
-  test("rejects an invalid query before the first line", async () => {
+  test('rejects an invalid query before the first line', async () => {
     await expect(searched({ where: 'Cores >=' })).rejects.toMatchObject({ code: 'EXPRESSION_MALFORMED' })
     await expect(searched({ where: 'true', count: 0 })).rejects.toMatchObject({ code: 'USAGE' })
   })
 })
 
 describe('a label', () => {
-  test("is found soon after it is set on another node, and not after it is removed", async () => {
+  test('is found soon after it is set on another node, and not after it is removed', async () => {
     const put = async (set: object, remove: readonly string[]): Promise<void> => {
       const headers = { 'content-type': 'application/json' }
       await fetchOf(daemon(17))('/labels', { method: 'PUT', headers, body: JSON.stringify({ set, remove }) })
@@ -253,7 +253,7 @@ describe('the command', () => {
     expect(find.stderr).toContain('8 did not answer')
   })
 
-  test("prints one line per node with --json --stream, and one document with --json", async () => {
+  test('prints one line per node with --json --stream, and one document with --json', async () => {
     const lines = new Running('find', 'true', '-n', '30', '--json', '--stream')
     const whole = new Running('find', 'true', '-n', '30', '--json')
     expect([await lines.ended, await whole.ended]).toEqual([0, 0])
@@ -268,7 +268,7 @@ describe('the command', () => {
     expect(document.nodes.length).toBe(DAEMON_COUNT)
   })
 
-  test("shows the scope, queried nodes and stop reason with --explain", async () => {
+  test('shows the scope, queried nodes and stop reason with --explain', async () => {
     const find = new Running('find', 'Cores >= 1 && Os == "LINUX"', '-n', '30', '--explain')
     expect(await find.ended).toBe(0)
     const output = Object.fromEntries(find.stdout.split('\n').map((line) => [line.slice(0, 10).trim(), line.slice(10)]))
@@ -281,7 +281,7 @@ describe('the command', () => {
     expect(output['ended']).toContain('every node that may match was asked')
   })
 
-  test("cancels the search on ctrl-c and keeps its output", async () => {
+  test('cancels the search on ctrl-c and keeps its output', async () => {
     const data = await hangOnConnect(from(13, 20))
     const find = new Running('--data', data, 'find', 'true', '-n', '20', '--timeout', '60s')
     await until('nodes are shown', () => find.names.length === 12)

@@ -15,7 +15,7 @@ const UP_MS = 5_000
 /** The normal variation in a daemon's memory due to garbage collection. */
 const GROWTH_BYTES_MAX = 40 * 1024 ** 2
 
-describe.skipIf(whyNot !== undefined)("a flapping link", () => {
+describe.skipIf(whyNot !== undefined)('a flapping link', () => {
   let grid: InternetGrid
   beforeAll(async () => {
     grid = await InternetGrid.of(DAEMONS_COUNT)

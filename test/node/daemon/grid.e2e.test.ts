@@ -54,7 +54,7 @@ async function paintRed(painted: { machine: Machine }, asking: { machine: Machin
 }
 
 describe('a grid', () => {
-  test("can be joined with a ticket and searched by attributes, and runs a job on a matching node", async () => {
+  test('can be joined with a ticket and searched by attributes, and runs a job on a matching node', async () => {
     const [first, second, third] = await grid(3)
     expect(await foundNames(second!.machine, 'Cores >= 1 && Memory > 1MiB')).toEqual(['n1', 'n2', 'n3'])
     expect(await foundNames(second!.machine, 'Cores > 100000')).toEqual([])
@@ -81,7 +81,7 @@ describe('a grid', () => {
     expect(JSON.stringify(shown)).toContain(third!.id)
   })
 
-  test("detects a dead machine and restarts its job on another", async () => {
+  test('detects a dead machine and restarts its job on another', async () => {
     const [first, second, third] = await grid(3, 'plugins:\n  aem: { users: false, lease: 5s }\n')
     await paintRed(third!, first!)
     const file = join(first!.machine.home, 'job.yaml')
@@ -100,7 +100,7 @@ describe('a grid', () => {
     expect((await job()).units[0]).toMatchObject({ node: second!.id, attempt: 2 })
   })
 
-  test("a unit and its exit code survive kill -9 of its daemon", async () => {
+  test('a unit and its exit code survive kill -9 of its daemon', async () => {
     const [first, second] = await grid(2)
     await paintRed(second!, first!)
     const gate = join(first!.machine.home, 'gate')
@@ -121,7 +121,7 @@ describe('a grid', () => {
     expect(await run).toMatchObject({ status: 5, stdout: 'begun\nended\n' })
   })
 
-  test("reports the exit code of a unit that ended while its daemon was down", async () => {
+  test('reports the exit code of a unit that ended while its daemon was down', async () => {
     const [first, second] = await grid(2)
     await paintRed(second!, first!)
     const gate = join(first!.machine.home, 'gate')
@@ -143,7 +143,7 @@ describe('a grid', () => {
     expect((await run).status).toBe(9)
   })
 
-  test("a job is unaffected by a restart of its submit node", async () => {
+  test('a job is unaffected by a restart of its submit node', async () => {
     const [first, second] = await grid(2)
     await paintRed(second!, first!)
     const file = join(first!.machine.home, 'job.yaml')
@@ -160,7 +160,7 @@ describe('a grid', () => {
     expect((await first!.machine.run('wait', id)).status).toBe(3)
   })
 
-  test("a node reconnects without the node that invited it", async () => {
+  test('a node reconnects without the node that invited it', async () => {
     const [first, second, third] = await grid(3)
     await first!.machine.kill(first!.daemon)
     await second!.machine.kill(second!.daemon)
@@ -173,7 +173,7 @@ describe('a grid', () => {
     expect(await foundNames(second!.machine, 'true')).toEqual(['n2', 'n3'])
   })
 
-  test("a node that leaves disappears immediately and loses its membership", async () => {
+  test('a node that leaves disappears immediately and loses its membership', async () => {
     const [first, second] = await grid(2)
     expect((await second!.machine.run('leave')).status).toBe(0)
     await until('it left', async () =>
@@ -185,7 +185,7 @@ describe('a grid', () => {
 })
 
 describe('tickets', () => {
-  test("a used, expired, foreign or mistyped ticket gives a specific error and changes nothing", async () => {
+  test('a used, expired, foreign or mistyped ticket gives a specific error and changes nothing', async () => {
     const first = machine()
     await first.up()
     const { ticket } = await first.json('invite')
@@ -217,14 +217,14 @@ describe('tickets', () => {
   })
 })
 
-describe("start-up failures print one error line and a hint", () => {
+describe('start-up failures print one error line and a hint', () => {
   test('a second daemon on one data directory', async () => {
     const here = machine()
     await here.up()
     expect(await here.run('up')).toMatchObject({ status: 7, stderr: expect.stringContaining('DAEMON_RUNNING') })
   })
 
-  test("a port that is in use", async () => {
+  test('a port that is in use', async () => {
     const here = machine()
     await here.up()
     const address = (await here.json('status')).addresses[0] as string
@@ -233,7 +233,7 @@ describe("start-up failures print one error line and a hint", () => {
     expect(await other.run('up')).toMatchObject({ status: 7, stderr: expect.stringContaining('PORT_TAKEN') })
   })
 
-  test("a data directory that cannot be created", async () => {
+  test('a data directory that cannot be created', async () => {
     const here = machine()
     writeFileSync(join(here.home, 'file'), '')
     expect(await here.run('up', '--data', join(here.home, 'file', 'data'))).toMatchObject({

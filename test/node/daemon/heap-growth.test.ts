@@ -4,7 +4,7 @@ import { relaxHeapWhileBusy, CHECK_MS, RELAXED_BYTES_MAX } from '../../../node/d
 beforeEach(() => void vi.useFakeTimers())
 afterEach(() => void vi.useRealTimers())
 
-test("relaxes the growth of a small heap while busy, and sets V8 flags only when they change", () => {
+test('relaxes the growth of a small heap while busy, and sets V8 flags only when they change', () => {
   const now = { share: 0, bytes: 0 }
   const shown: string[] = []
   relaxHeapWhileBusy({ busyShare: () => now.share, usedBytes: () => now.bytes, setFlags: (one) => shown.push(one) })

@@ -5,7 +5,7 @@ import { MemoryLog } from '../net/grid.ts'
 beforeEach(() => void vi.useFakeTimers())
 afterEach(() => void vi.useRealTimers())
 
-test("runs after start-up and then periodically, and is postponed while busy", async () => {
+test('runs after start-up and then periodically, and is postponed while busy', async () => {
   let share = 0.9
   let collectedCount = 0
   const collect = async (): Promise<void> => void collectedCount++
@@ -24,7 +24,7 @@ test("runs after start-up and then periodically, and is postponed while busy", a
   expect(collectedCount).toBe(2)
 })
 
-test("collects garbage on request", async () => {
+test('collects garbage on request', async () => {
   vi.useRealTimers()
   const gone = new WeakRef({ text: 'nobody holds this' })
   await new Promise((resolve) => setTimeout(resolve, 0))

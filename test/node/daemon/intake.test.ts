@@ -26,7 +26,7 @@ async function asked(count: number): Promise<void> {
   await expect.poll(() => answers.length).toBe(count)
 }
 
-test("completes accepted requests and then becomes idle", async () => {
+test('completes accepted requests and then becomes idle', async () => {
   const reply = fetch(`${url}/aem/jobs`, { method: 'POST' })
   await asked(1)
   intake.close()
@@ -40,7 +40,7 @@ test("completes accepted requests and then becomes idle", async () => {
   expect(intake.inFlightCount).toBe(0)
 })
 
-test("rejects new requests with a definite error, except reads and shutdown", async () => {
+test('rejects new requests with a definite error, except reads and shutdown', async () => {
   intake.close()
   const refused = await fetch(`${url}/aem/jobs`, { method: 'POST' })
   expect(refused.status).toBe(503)
@@ -71,7 +71,7 @@ test("consumes a rejected request's body before responding", async () => {
   expect(JSON.parse(await text(response!))).toMatchObject({ error: { code: 'NODE_LEAVING' } })
 })
 
-test("does not wait for follow streams, and times out on a hung request", async () => {
+test('does not wait for follow streams, and times out on a hung request', async () => {
   const following = fetch(`${url}/aem/jobs/1/events?from=1&follow=true`)
   await asked(1)
   await intake.idle(60_000)
@@ -83,7 +83,7 @@ test("does not wait for follow streams, and times out on a hung request", async 
   await Promise.all([following, hanging])
 })
 
-test("stops counting a request when its client disconnects", async () => {
+test('stops counting a request when its client disconnects', async () => {
   const gone = new AbortController()
   const reply = fetch(`${url}/find`, { method: 'POST', signal: gone.signal })
   await asked(1)

@@ -32,7 +32,7 @@ async function submit(text: string, files: Readonly<Record<string, string>> = {}
   return (await machine.json('submit', fileOf(text))).id
 }
 
-test("a job completes and can be watched from every node after its submit node is killed", async () => {
+test('a job completes and can be watched from every node after its submit node is killed', async () => {
   const [first, , , watching] = members as [Member, Member, Member, Member]
   const id = await submit('run: sleep 6; exit 3\nwhere: worker == "n2"\n')
   const watched = Promise.all(members.slice(1).map(({ machine }) => machine.run('wait', id)))
@@ -43,7 +43,7 @@ test("a job completes and can be watched from every node after its submit node i
   expect(job).toMatchObject({ state: 'failed', exitCode: 3, units: [{ attempt: 1, state: 'exited' }] })
 })
 
-test("the new controller starts a queued job with its input files, and the submit node accepts jobs again after a restart", async () => {
+test('the new controller starts a queued job with its input files, and the submit node accepts jobs again after a restart', async () => {
   const [first, second, , fourth] = members as [Member, Member, Member, Member]
   await kill(fourth)
   await until('it is gone', async () => (await first.machine.ask('/status')).nodes.alive === 3)
@@ -58,7 +58,7 @@ test("the new controller starts a queued job with its input files, and the submi
   expect((await first.machine.run('run', '--', 'true')).status).toBe(0)
 })
 
-test("jobs survive a power failure once a majority is back", async () => {
+test('jobs survive a power failure once a majority is back', async () => {
   for (const { machine } of members)
     machine.env['ROOST_PORT'] = /\/tcp\/(\d+)/.exec((await machine.ask('/status')).addresses[0])![1]
   const id = await submit('run: exit 4\nwhere: worker == "nobody"\n')
@@ -68,7 +68,7 @@ test("jobs survive a power failure once a majority is back", async () => {
   await until('it is there', async () => (await stateOf(others[0]!, id)) === 'queued', 60_000)
 })
 
-test("a node replicates its existing jobs when copies is increased", async () => {
+test('a node replicates its existing jobs when copies is increased', async () => {
   const [first, , , watching] = members as [Member, Member, Member, Member]
   first.machine.configure('plugins:\n  aem: { users: false, copies: 1 }\n')
   await first.machine.kill(first.daemon, 'SIGTERM')
@@ -82,7 +82,7 @@ test("a node replicates its existing jobs when copies is increased", async () =>
   await until('others have it', async () => (await stateOf(watching, id)) === 'queued')
 })
 
-test("a job and its files are replicated once the grid grows to three nodes, and survive the submit node", async () => {
+test('a job and its files are replicated once the grid grows to three nodes, and survive the submit node', async () => {
   const [first, second, third, fourth] = members as [Member, Member, Member, Member]
   for (const member of [third, fourth]) await kill(member)
   await until('two are left', async () => (await first.machine.ask('/status')).nodes.alive === 2)
@@ -103,7 +103,7 @@ test("a job and its files are replicated once the grid grows to three nodes, and
   await until('it is done', async () => (await stateOf(second, id)) === 'done', 60_000)
 })
 
-test("an archived job can still be read and waited for, even without its submit node", async () => {
+test('an archived job can still be read and waited for, even without its submit node', async () => {
   const [first, second, , fourth] = members as [Member, Member, Member, Member]
   const array = await submit('run: echo element $ROOST_ARRAY_INDEX\narray: 3-4\nwhere: worker == "n2"\n')
   const keyed = (script: string) =>

@@ -51,7 +51,7 @@ function ask(socketPath: string, method: string, path: string, body?: unknown): 
 }
 
 describe('a job', () => {
-  test("publishes an application that other nodes find until the job ends", async () => {
+  test('publishes an application that other nodes find until the job ends', async () => {
     const [first, second] = grid as [Member, Member]
     const roost = join(import.meta.dirname, '../../../roost')
     const job = await startJob(
@@ -73,7 +73,7 @@ describe('a job', () => {
     await until('it is gone', async () => (await publishers(first, 'talk')).length === 0)
   })
 
-  test("can remove only its own publications, and is denied all other routes", async () => {
+  test('can remove only its own publications, and is denied all other routes', async () => {
     const [first, second] = grid as [Member, Member]
     await second.machine.run('app', 'publish', 'service', '--port', '80')
     const { socketPath, end } = await startJob('true')
@@ -109,7 +109,7 @@ describe('a job', () => {
     await second.machine.run('app', 'rm', 'service')
   })
 
-  test("waits for an event from its owner on another node, and replies with one", async () => {
+  test('waits for an event from its owner on another node, and replies with one', async () => {
     const [first] = grid as [Member]
     const { id, socketPath, end } = await startJob('true')
     const waiting = ask(socketPath, 'GET', '/aem/events?name=go,stop&count=1')
@@ -125,7 +125,7 @@ describe('a job', () => {
     expect(stdout).toMatch(/sent +gone by unit 0: far/)
   })
 
-  test("cannot exceed its publication limit", async () => {
+  test('cannot exceed its publication limit', async () => {
     const { socketPath, end } = await startJob('true')
     const statuses: number[] = []
     for (let index = 0; index < 17; index++)
@@ -136,7 +136,7 @@ describe('a job', () => {
     await end()
   })
 
-  test("keeps its socket and publications when its daemon is killed and restarted", async () => {
+  test('keeps its socket and publications when its daemon is killed and restarted', async () => {
     const [first, second] = grid as [Member, Member]
     const { socketPath, end } = await startJob('true')
     const record = { name: 'steady', endpoints: ['tcp://127.0.0.1:1'], ttlMs: 3_600_000 }
@@ -149,7 +149,7 @@ describe('a job', () => {
     await until('it is gone', async () => (await publishers(first, 'steady')).length === 0)
   })
 
-  test("loses its publications if it ended while its daemon was down", async () => {
+  test('loses its publications if it ended while its daemon was down', async () => {
     const [first, second] = grid as [Member, Member]
     const { socketPath, end } = await startJob('true')
     const long = { name: 'forgotten', endpoints: ['tcp://127.0.0.1:1'], ttlMs: 3_600_000 }
@@ -164,7 +164,7 @@ describe('a job', () => {
   })
 })
 
-test("the socket path fits the system limit even with a long data directory path", async () => {
+test('the socket path fits the system limit even with a long data directory path', async () => {
   const machine = new Machine()
   machines.push(machine)
   const long = join(machine.home, 'd'.repeat(60))

@@ -24,7 +24,7 @@ afterAll(async () => {
   await grid.end()
 })
 
-test("units read volume files on any node, and their output is published completely or the job reports why", async () => {
+test('units read volume files on any node, and their output is published completely or the job reports why', async () => {
   const stage = { from: { data: 'home:/' }, out: ['*.txt', 'more/*'], to: 'home:/results/{unit}' }
   const raw = {
     run: 'wc -w <data/words.txt >count.txt && mkdir more && cp data/words.txt more/copy.txt',
@@ -50,7 +50,7 @@ test("units read volume files on any node, and their output is published complet
   expect(again.reason).toContain('home:/results/0: /results/0: file exists')
 })
 
-test("input is prefetched to the node where the job is queued if the volume allows a spare copy", async () => {
+test('input is prefetched to the node where the job is queued if the volume allows a spare copy', async () => {
   await grid.command(1, (context) => makeVolume(context, 'spare', { copies: 1, spare: 1 }))
   await grid.command(1, (context) => put(context, [join(home, 'words.txt')], 'spare:/', {}))
   const stores = async (): Promise<string[]> =>

@@ -66,7 +66,7 @@ async function expectCaughtUp(watching: Watching, log: () => Promise<unknown[]>)
   expect(seen.at(-1)).toMatchObject({ type: 'ended', state: 'done' })
 }
 
-test("a watcher follows a job to its end while the controller is paused or restarted", async () => {
+test('a watcher follows a job to its end while the controller is paused or restarted', async () => {
   const [first] = grid as [Member]
   const { watching, end, log } = await begin()
   first.daemon.kill('SIGSTOP')
@@ -83,7 +83,7 @@ test("a watcher follows a job to its end while the controller is paused or resta
   await expectCaughtUp(other.watching, other.log)
 })
 
-test("a watcher resumes where it left off after its own daemon is killed and restarted", async () => {
+test('a watcher resumes where it left off after its own daemon is killed and restarted', async () => {
   const [, second] = grid as [Member, Member]
   const { watching, end, log } = await begin()
   await second.machine.kill(second.daemon)

@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest'
 import { logLine } from '../../../node/daemon/log-line.ts'
 
-test("prints the message followed by its fields", () => {
+test('prints the message followed by its fields', () => {
   const event = { level: 30, time: 0, msg: 'ready', grid: 'gentle-lark', addresses: ['/ip4/::1', '/ip4/::2'], alive: 2 }
   expect(logLine(event)).toBe('ready  grid=gentle-lark  addresses=/ip4/::1,/ip4/::2  alive=2')
 })
 
-test("quotes values that would be ambiguous", () => {
+test('quotes values that would be ambiguous', () => {
   expect(logLine({ msg: 'held', reason: 'no node free', nothing: null })).toBe(
     'held  reason="no node free"  nothing=null',
   )

@@ -8,7 +8,7 @@ import { openDataDirectory, type DataDirectory } from '../../../node/data/index.
 import type { Log } from '../../../overlay/contract/index.ts'
 import { Machine, until } from '../../support/machine.ts'
 
-describe("a maintenance plan", () => {
+describe('a maintenance plan', () => {
   const log: Log = { debug() {}, info() {}, warn() {}, error() {} }
   const clock = { wallMs: 0 }
   let path: string
@@ -29,7 +29,7 @@ describe("a maintenance plan", () => {
     return plan
   }
 
-  test("is active during its window and advertises the reason", async () => {
+  test('is active during its window and advertises the reason', async () => {
     const plan = await loaded()
     await plan.add({ atMs: 2_000, forMs: 500, reason: 'new disks' })
     expect([plan.isOn, plan.attributes()]).toEqual([false, {}])
@@ -39,12 +39,12 @@ describe("a maintenance plan", () => {
     expect([plan.isOn, plan.windows()]).toEqual([false, []])
   })
 
-  test("survives a restart", async () => {
+  test('survives a restart', async () => {
     await (await loaded()).add({ reason: 'new disks' })
     expect((await loaded()).windows()).toEqual([{ fromMs: 1_000, reason: 'new disks' }])
   })
 
-  test("a drain replaces the active window, ending it keeps the schedule, and ending again clears it", async () => {
+  test('a drain replaces the active window, ending it keeps the schedule, and ending again clears it', async () => {
     const plan = await loaded()
     const planned = { fromMs: 9_000, untilMs: 9_100, reason: 'power cut' }
     // Concurrent requests must all be applied.
@@ -58,7 +58,7 @@ describe("a maintenance plan", () => {
     expect(plan.windows()).toEqual([])
   })
 
-  test("rejects past times and too many windows without changing anything", async () => {
+  test('rejects past times and too many windows without changing anything', async () => {
     const plan = await loaded()
     await expect(plan.add({ atMs: 999, reason: 'x' })).rejects.toMatchObject({ code: 'USAGE' })
     for (let count = 0; count < 100; count++) await plan.add({ atMs: 2_000 + count, reason: 'x' })
@@ -67,13 +67,13 @@ describe("a maintenance plan", () => {
   })
 })
 
-describe("a drained node", () => {
+describe('a drained node', () => {
   const machines: Machine[] = []
   afterEach(async () => {
     await Promise.all(machines.splice(0).map((machine) => machine.end()))
   })
 
-  test("gets no jobs, even after a restart, until it is undrained", async () => {
+  test('gets no jobs, even after a restart, until it is undrained', async () => {
     const first = new Machine({ ROOST_NAME: 'first' })
     const second = new Machine({ ROOST_NAME: 'second' })
     machines.push(first, second)

@@ -40,12 +40,12 @@ describe.runIf(isPossible)("on another member's machine", () => {
     })
   })
 
-  test("a container job runs only on the machine that has its image", async () => {
+  test('a container job runs only on the machine that has its image', async () => {
     const reported = await here.run('run', '--container', 'little', '--', 'cat', '/etc/os-release')
     expect(reported).toMatchObject({ status: 0, stdout: 'little\n' })
   })
 
-  test("why lists the available images if the requested one is missing", async () => {
+  test('why lists the available images if the requested one is missing', async () => {
     const file = join(here.home, 'job.yaml')
     writeFileSync(file, 'run: "true"\ncontainer: large\n')
     const { stdout } = await here.run('why', file, '--all')

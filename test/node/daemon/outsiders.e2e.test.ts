@@ -85,8 +85,8 @@ const OPEN = [
   '/roost/join/1',
 ]
 
-describe("a non-member", () => {
-  test("sees only protocols that this test classifies as open or restricted", async () => {
+describe('a non-member', () => {
+  test('sees only protocols that this test classifies as open or restricted', async () => {
     const { outsider } = await dial()
     const closed = (await protocolsOf(outsider)).filter((protocol) => !OPEN.includes(protocol))
     expect(closed).toEqual(
@@ -107,7 +107,7 @@ describe("a non-member", () => {
     )
   })
 
-  test("gets no data from any restricted protocol, and the daemon keeps running", async () => {
+  test('gets no data from any restricted protocol, and the daemon keeps running', async () => {
     const { outsider } = await dial()
     const closed = (await protocolsOf(outsider)).filter((protocol) => !OPEN.includes(protocol))
     const outcomes = closed.map(async (protocol) => {
@@ -126,7 +126,7 @@ describe("a non-member", () => {
     expect(await Promise.all(outcomes)).toEqual(closed.map(() => 0))
   })
 
-  test("is neither tracked nor queried by kad-dht and gossipsub", async () => {
+  test('is neither tracked nor queried by kad-dht and gossipsub', async () => {
     const before = await daemon.metric('roost_net_dht_table_peers_count')
     const { outsider, connection } = await dial()
     const asked: string[] = []
@@ -144,7 +144,7 @@ describe("a non-member", () => {
     expect(await daemon.names('alive')).toHaveLength(1)
   })
 
-  test("that sends random bytes to open protocols is rejected and leaves no state", async () => {
+  test('that sends random bytes to open protocols is rejected and leaves no state', async () => {
     await fc.assert(
       fc.asyncProperty(
         fc.constantFrom(...OPEN),
@@ -165,7 +165,7 @@ describe("a non-member", () => {
     )
   })
 
-  test("gets a typed error for any invalid join request", async () => {
+  test('gets a typed error for any invalid join request', async () => {
     for (const asked of [
       null,
       {},
@@ -190,11 +190,11 @@ describe('a certificate', () => {
   const own = (of: Machine, name = 'node.crt'): Uint8Array =>
     Uint8Array.from(readFileSync(join(of.dataDir, 'vo', name)))
 
-  test("copied from a member is CREDENTIAL_INVALID with another key", async () => {
+  test('copied from a member is CREDENTIAL_INVALID with another key', async () => {
     expect(await refusalOf(own(machine))).toBe('CREDENTIAL_INVALID')
   })
 
-  test("from another grid is CREDENTIAL_INVALID even with the matching key", async () => {
+  test('from another grid is CREDENTIAL_INVALID even with the matching key', async () => {
     const key = loadKey(join(other.dataDir, 'node.key'))!
     expect(await refusalOf(own(other), rawPrivateKey(key))).toBe('CREDENTIAL_INVALID')
   })
@@ -205,7 +205,7 @@ describe('a certificate', () => {
     expect(await refusalOf(own(machine, 'authority.crt'), rawPrivateKey(authorityKey))).toBe('CREDENTIAL_INVALID')
   })
 
-  test("is CREDENTIAL_EXPIRED after its validity, CREDENTIAL_INVALID before it, and admitted during it", async () => {
+  test('is CREDENTIAL_EXPIRED after its validity, CREDENTIAL_INVALID before it, and admitted during it', async () => {
     const authorityKey = loadKey(join(machine.dataDir, 'vo', 'authority.key'))!
     const authority = new Authority(authorityKey, readAuthority(own(machine, 'authority.crt'), Date.now()))
     const key = generateKey()
@@ -218,7 +218,7 @@ describe('a certificate', () => {
     expect(await refusalOf(await at(Date.now()), raw)).toBe('admitted')
   })
 
-  test("from another authority with the same name is CREDENTIAL_INVALID", async () => {
+  test('from another authority with the same name is CREDENTIAL_INVALID', async () => {
     const { grid } = await daemon.status()
     const authority = await createAuthority(generateKey(), { name: grid.name, wallMs: Date.now() })
     const key = generateKey()
@@ -226,7 +226,7 @@ describe('a certificate', () => {
     expect(await refusalOf(forged, rawPrivateKey(key))).toBe('CREDENTIAL_INVALID')
   })
 
-  test("that cannot be parsed is rejected", async () => {
+  test('that cannot be parsed is rejected', async () => {
     for (const bytes of [
       new Uint8Array(),
       new Uint8Array(100),

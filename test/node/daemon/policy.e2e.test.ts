@@ -30,7 +30,7 @@ const reaches = (at: number, text: string) =>
   until(`daemon ${at} has the policy`, async () => (await shown(at)) === text)
 const write = (at: number, target: string) => grid.command(at, (context) => put(context, [file], target, {}))
 
-test("a policy is set on the authority node, applies on all nodes, and survives restarts and the loss of the authority", async () => {
+test('a policy is set on the authority node, applies on all nodes, and survives restarts and the loss of the authority', async () => {
   await grid.command(2, (context) => makeVolume(context, 'old', {}))
   await write(2, 'old:/before')
   await expect(set(2, EXAMPLE)).rejects.toMatchObject({ code: 'DENIED' })

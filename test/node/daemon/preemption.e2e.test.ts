@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { Machine, until } from '../../support/machine.ts'
 
-test("an urgent job preempts on the node that allows it, and the preempted job runs again afterwards", async () => {
+test('an urgent job preempts on the node that allows it, and the preempted job runs again afterwards', async () => {
   const [first, second] = [new Machine(), new Machine()]
   onTestFinished(async () => void (await Promise.all([first.end(), second.end()])))
   first.configure('plugins:\n  aem: { cores: 1, users: false }\n')

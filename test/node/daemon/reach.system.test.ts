@@ -32,7 +32,7 @@ describe.skipIf(whyNot !== undefined)('nodes behind NAT', () => {
     internet.end()
   })
 
-  test("are full members through relays and survive the loss of a relay", { timeout: 120_000 }, async () => {
+  test('are full members through relays and survive the loss of a relay', { timeout: 120_000 }, async () => {
     const [alpha, beta] = [named('alpha', internet.publicHost()), named('beta', internet.publicHost())]
     const [homeHost, hutHost] = [internet.hiddenHost(), internet.hiddenHost()]
     const [home, hut] = [named('home', homeHost), named('hut', hutHost)]

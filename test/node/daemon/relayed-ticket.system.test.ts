@@ -7,14 +7,14 @@ import { whyNoNamespaces } from '../../support/namespaces.ts'
 const whyNot = whyNoNamespaces()
 if (whyNot !== undefined) console.warn(`skipped: ${whyNot}`)
 
-describe.skipIf(whyNot !== undefined)("an authority node behind NAT", () => {
+describe.skipIf(whyNot !== undefined)('an authority node behind NAT', () => {
   let grid: InternetGrid
   beforeAll(async () => {
     grid = await InternetGrid.of(2)
   })
   afterAll(() => grid?.end())
 
-  test("can be joined through a relay by a machine behind another NAT", { timeout: 180_000 }, async () => {
+  test('can be joined through a relay by a machine behind another NAT', { timeout: 180_000 }, async () => {
     const { internet, members } = grid
     const [authority, relay] = [members[0]!, members[1]!]
     await authority.machine.kill(authority.daemon, 'SIGTERM')

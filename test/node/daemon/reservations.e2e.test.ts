@@ -16,7 +16,7 @@ function machineOfTwo(name: string): Machine {
   return machine
 }
 
-test("a reservation blocks other jobs, reports the next free time on conflict, survives a restart and runs its own job", async () => {
+test('a reservation blocks other jobs, reports the next free time on conflict, survives a restart and runs its own job', async () => {
   const [first, second] = [machineOfTwo('first'), machineOfTwo('second')]
   await first.up()
   const daemon = await second.up('--join', (await first.json('invite')).ticket)

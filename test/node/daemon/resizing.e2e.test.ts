@@ -9,7 +9,7 @@ import { askRaw, socketOf } from '../../support/raw-http.ts'
 const machines: Machine[] = []
 afterEach(() => Promise.all(machines.map((machine) => machine.end())))
 
-test("a job is grown by its owner and shrunk by its own program, even after its controller is killed", async () => {
+test('a job is grown by its owner and shrunk by its own program, even after its controller is killed', async () => {
   const [first, second] = (await gridOf(3, machines)) as [Member, Member, Member]
   const dir = join(first.machine.home, 'told')
   mkdirSync(dir)

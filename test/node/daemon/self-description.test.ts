@@ -30,7 +30,7 @@ async function describeSelf(labels: Record<string, string | number> = {}): Promi
 }
 
 describe('labels', () => {
-  test("override measurements case-insensitively, and run-time labels override configured ones", async () => {
+  test('override measurements case-insensitively, and run-time labels override configured ones', async () => {
     const self = await describeSelf({ site: 'lab', Cores: 1 })
     expect(self.attributes()).toMatchObject({ site: 'lab', Cores: 1, Name: 'attic-3' })
     await self.change({ set: { SITE: 'attic' }, removed: ['cores'] })
@@ -40,7 +40,7 @@ describe('labels', () => {
     expect(self.attributes()['Cores']).toBeGreaterThan(0)
   })
 
-  test("persist across a restart, as do removals", async () => {
+  test('persist across a restart, as do removals', async () => {
     const before = await describeSelf({ site: 'lab' })
     await before.change({ set: { colour: 'red' }, removed: ['site'] })
     const after = await describeSelf({ site: 'lab' })
@@ -50,7 +50,7 @@ describe('labels', () => {
     expect((await describeSelf({ site: 'lab' })).attributes()).toMatchObject({ site: 'roof' })
   })
 
-  test("concurrent changes are both applied", async () => {
+  test('concurrent changes are both applied', async () => {
     const self = await describeSelf()
     await Promise.all(['one', 'other'].map((name) => self.change({ set: { [name]: 1 }, removed: [] })))
     expect(self.attributes()).toMatchObject({ one: 1, other: 1 })
@@ -64,7 +64,7 @@ describe('labels', () => {
   })
 })
 
-test("corrupt saved labels are ignored with a warning", async () => {
+test('corrupt saved labels are ignored with a warning', async () => {
   await data.store('node').put('labels', Uint8Array.of(255, 1, 2))
   const self = await describeSelf({ site: 'lab' })
   expect(self.attributes()).toMatchObject({ site: 'lab' })

@@ -14,8 +14,8 @@ function machineOf(settings: Readonly<Record<string, string>> = {}): Machine {
   return machine
 }
 
-describe("shutdown", () => {
-  test.each(['SIGTERM', 'SIGINT', 'SIGHUP'] as const)("exits gracefully with status 0 on %s", async (signal) => {
+describe('shutdown', () => {
+  test.each(['SIGTERM', 'SIGINT', 'SIGHUP'] as const)('exits gracefully with status 0 on %s', async (signal) => {
     const machine = machineOf()
     const daemon = await machine.up()
     await machine.kill(daemon, signal)
@@ -79,7 +79,7 @@ function listenSilently(port: number): Promise<Server> {
 }
 
 describe('a node', () => {
-  test("that is paused is marked dead and rejoins by itself", async () => {
+  test('that is paused is marked dead and rejoins by itself', async () => {
     const first = machineOf({ ROOST_NAME: 'n1' })
     await first.up()
     const second = machineOf({ ROOST_NAME: 'n2' })
@@ -101,7 +101,7 @@ describe('a node', () => {
     expect(daemon.exitCode).toBe(null)
   })
 
-  test("can restart repeatedly without affecting a running unit", async () => {
+  test('can restart repeatedly without affecting a running unit', async () => {
     const restartsCount = Number(process.env['ROOST_TEST_RESTARTS'] ?? 5)
     const machine = machineOf()
     let daemon = await machine.up()

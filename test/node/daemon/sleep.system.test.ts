@@ -11,7 +11,7 @@ const DAEMONS_COUNT = 5
 /** Exceeds all failure detection timeouts. The simulator covers a suspend of one hour. */
 const SLEEP_MS = 80_000
 
-describe.skipIf(whyNot !== undefined)("suspended machines", () => {
+describe.skipIf(whyNot !== undefined)('suspended machines', () => {
   let grid: InternetGrid
   beforeAll(async () => {
     grid = await InternetGrid.of(DAEMONS_COUNT)

@@ -5,7 +5,7 @@ function failing(code: string): never {
   throw Object.assign(new Error(code), { code })
 }
 
-test("drops lines on a full disk without failing, and resumes on a new line", () => {
+test('drops lines on a full disk without failing, and resumes on a new line', () => {
   let disk = ''
   let room = 12
   const stream = lossyStderr((bytes) => {
@@ -22,7 +22,7 @@ test("drops lines on a full disk without failing, and resumes on a new line", ()
   expect(stream.destroyed).toBe(false)
 })
 
-test("tolerates a closed or permanently blocked pipe", () => {
+test('tolerates a closed or permanently blocked pipe', () => {
   for (const code of ['EPIPE', 'EAGAIN', 'EBADF', 'EIO']) {
     const stream = lossyStderr(() => failing(code))
     stream.write('lost\n')
@@ -30,7 +30,7 @@ test("tolerates a closed or permanently blocked pipe", () => {
   }
 })
 
-test("writes complete lines to a slow reader", () => {
+test('writes complete lines to a slow reader', () => {
   let text = ''
   let isReady = false
   const stream = lossyStderr((bytes) => {

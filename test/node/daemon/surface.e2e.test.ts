@@ -45,8 +45,8 @@ afterAll(async () => {
 
 const JSON_TYPE = { 'content-type': 'application/json' }
 
-describe("file permissions", () => {
-  test("keys, token, socket and certificates are private to their owner", () => {
+describe('file permissions', () => {
+  test('keys, token, socket and certificates are private to their owner', () => {
     const modeOf = (path: string): string => (statSync(path).mode & 0o777).toString(8)
     const data = (name: string): string => join(machine.dataDir, name)
     expect(modeOf(machine.dataDir)).toBe('700')
@@ -67,7 +67,7 @@ describe('loopback', () => {
     `Bearer ${'a'.repeat(43)}`,
     `Basic ${'a'.repeat(43)}`,
     `Bearer ${'\u00e9'.repeat(43)}`,
-  ])("denies a request without the correct token: %s", async (authorization) => {
+  ])('denies a request without the correct token: %s', async (authorization) => {
     const headers = authorization === undefined ? {} : { authorization }
     for (const path of ['/status', '/openapi.json', '/aem/jobs', '/nowhere'])
       expect(await askRaw(loopback, path, { headers })).toMatchObject({
@@ -76,7 +76,7 @@ describe('loopback', () => {
       })
   })
 
-  test("treats a request with the token as local", async () => {
+  test('treats a request with the token as local', async () => {
     expect(await askRaw(loopback, '/doctor', { headers: bearer })).toMatchObject({ status: 200 })
   })
 })
@@ -101,7 +101,7 @@ describe.each(['socket', 'loopback'] as const)('bodies over the %s', (way) => {
   const place = (): Place => (way === 'socket' ? socket : loopback)
   const headers = (): Record<string, string> => (way === 'socket' ? {} : bearer)
 
-  test.each(WITH_BODIES)("%s %s rejects an oversized body, with or without a content length", async (method, path) => {
+  test.each(WITH_BODIES)('%s %s rejects an oversized body, with or without a content length', async (method, path) => {
     const body = Buffer.alloc(REQUEST_BYTES_MAX + 1, 'a')
     const refused = { status: 413, body: { error: { code: 'MESSAGE_TOO_LARGE' } } }
     const asked = { method, body, headers: { ...JSON_TYPE, ...headers() } }
@@ -113,7 +113,7 @@ describe.each(['socket', 'loopback'] as const)('bodies over the %s', (way) => {
     }
   })
 
-  test.each(WITH_BODIES)("%s %s rejects garbage as a client error", async (method, path) => {
+  test.each(WITH_BODIES)('%s %s rejects garbage as a client error', async (method, path) => {
     for (const type of ['application/json', 'application/cbor', 'multipart/form-data; boundary=x', 'text/plain', ''])
       for (const body of ['{', '\u0000\u0001', '--x\r\n', '--x\r\n\r\n--x--', '[[[[[['])
         for (const chunkBytes of [undefined, 1]) {
@@ -133,7 +133,7 @@ describe.each(['socket', 'loopback'] as const)('bodies over the %s', (way) => {
         }
   })
 
-  test("reads a chunked body on core and plugin routes", async () => {
+  test('reads a chunked body on core and plugin routes', async () => {
     const found = await askRaw(place(), '/find', {
       method: 'POST',
       headers: { ...JSON_TYPE, ...headers() },
@@ -173,7 +173,7 @@ describe.each(['socket', 'loopback'] as const)('bodies over the %s', (way) => {
   })
 })
 
-describe("malformed requests", () => {
+describe('malformed requests', () => {
   test.each([
     '/nodes/..%2f..%2fnode.key',
     '/nodes/%00',
@@ -196,7 +196,7 @@ describe("malformed requests", () => {
     '/aem/jobs/abc/units/1e9/output',
     '/aem/jobs/abc/units/NaN/output?from=99999999999999999999',
     `/aem/jobs?user=${'a'.repeat(100)}`,
-  ])("%s returns an error code rather than a file", async (path) => {
+  ])('%s returns an error code rather than a file', async (path) => {
     const { status, body } = await askRaw(socket, path)
     expect([400, 404]).toContain(status)
     expect(body.error.code).toMatch(/^(USAGE|NODE_NOT_FOUND|JOB_NOT_FOUND|UNIT_NOT_FOUND|ROUTE_NOT_FOUND)$/)
@@ -231,7 +231,7 @@ describe("malformed requests", () => {
     expect(answer).not.toMatch(/^HTTP\/1.1 5/)
   })
 
-  test("tolerates a truncated body and a client that disconnects early", async () => {
+  test('tolerates a truncated body and a client that disconnects early', async () => {
     for (const bytes of [
       'POST /find HTTP/1.1\r\nhost: x\r\ncontent-type: application/json\r\ncontent-length: 100\r\n\r\n{"where"',
       'POST /aem/jobs HTTP/1.1\r\nhost: x\r\ncontent-type: multipart/form-data; boundary=x\r\ntransfer-encoding: chunked\r\n\r\n5\r\n--x\r\n\r\n',
@@ -251,7 +251,7 @@ describe('many connections', () => {
   const opened: Socket[] = []
   afterAll(() => opened.forEach((connection) => connection.destroy()))
 
-  test("1,000 idle and 200 very slow clients do not block others", async () => {
+  test('1,000 idle and 200 very slow clients do not block others', async () => {
     for (let count = 0; count < 1_000; count++) {
       const connection = await openRaw(count % 2 === 0 ? socket : loopback).catch(() => undefined)
       if (connection) opened.push(connection.on('error', () => {}).resume())
@@ -262,11 +262,11 @@ describe('many connections', () => {
     expect(opened.length).toBe(1_000)
   })
 
-  test("that never finish a request are closed by a timeout", async () => {
+  test('that never finish a request are closed by a timeout', async () => {
     await until('the slow connections are closed', () => opened.every((connection) => connection.closed), 40_000)
   })
 
-  test("above the loopback limit are rejected while the socket stays available", async () => {
+  test('above the loopback limit are rejected while the socket stays available', async () => {
     const runWatchedJobs: Socket[] = []
     for (let count = 0; count < LOOPBACK_CONNECTIONS_COUNT_MAX + 50; count++)
       runWatchedJobs.push((await openRaw(loopback)).on('error', () => {}).resume())
@@ -280,8 +280,8 @@ describe('many connections', () => {
   })
 })
 
-describe("self-description", () => {
-  test("openapi.json describes every route", async () => {
+describe('self-description', () => {
+  test('openapi.json describes every route', async () => {
     const { body: document } = await askRaw(socket, '/openapi.json')
     const described = Object.entries<object>(document.paths).flatMap(([path, item]) =>
       Object.keys(item).map((method) => `${method} ${path}`),
@@ -307,7 +307,7 @@ describe("self-description", () => {
     expect(described.toSorted()).toEqual([...new Set(routes)].toSorted())
   })
 
-  test("openapi.json is OpenAPI 3.1 and all its references resolve", async () => {
+  test('openapi.json is OpenAPI 3.1 and all its references resolve', async () => {
     const { body: document, text } = await askRaw(socket, '/openapi.json')
     expect(document).toMatchObject({
       openapi: expect.stringMatching(/^3\.1\.\d+$/),
@@ -333,7 +333,7 @@ describe("self-description", () => {
       expect(document.components.schemas).toHaveProperty(reference!)
   })
 
-  test("/metrics is valid Prometheus text with typed roost_ families", async () => {
+  test('/metrics is valid Prometheus text with typed roost_ families', async () => {
     const { text, status } = await askRaw(socket, '/metrics')
     expect(status).toBe(200)
     expect(text.endsWith('\n')).toBe(true)

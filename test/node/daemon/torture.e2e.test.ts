@@ -5,7 +5,7 @@ import { SEED } from '../../support/seed.ts'
 const seconds = Number(process.env['ROOST_TEST_TORTURE_SECONDS'] ?? 12)
 
 test(
-  "a daemon killed at random for ROOST_TEST_TORTURE_SECONDS loses no acknowledged job and starts no unit twice",
+  'a daemon killed at random for ROOST_TEST_TORTURE_SECONDS loses no acknowledged job and starts no unit twice',
   async () => {
     const seed = SEED
     console.info(`replay: node scripts/torture.ts ${seconds} ${seed}`)

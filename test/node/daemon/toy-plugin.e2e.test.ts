@@ -56,7 +56,7 @@ function addPackage(name: string, source: string): void {
   writeFileSync(join(folder, 'index.js'), source)
 }
 
-test("a plugin package adds routes, attributes and a command, alongside a failed plugin and a sensor", async () => {
+test('a plugin package adds routes, attributes and a command, alongside a failed plugin and a sensor', async () => {
   machine = new Machine()
   mkdirSync(machine.dataDir, { mode: 0o700 })
   addPackage('roost-plugin-toy', PLUGIN)
@@ -85,7 +85,7 @@ test("a plugin package adds routes, attributes and a command, alongside a failed
   expect(stdout).toMatch(/ok +sensor Licences +Licences=12/)
 })
 
-test("a missing plugin prevents start-up, and the error says what to install", async () => {
+test('a missing plugin prevents start-up, and the error says what to install', async () => {
   machine = new Machine()
   const config = join(machine.home, 'config.yaml')
   writeFileSync(config, 'plugins:\n  roost-plugin-missing: {}\n')

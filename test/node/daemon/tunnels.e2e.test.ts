@@ -81,7 +81,7 @@ async function received(port: number): Promise<string> {
 }
 
 describe('a tunnel', () => {
-  test("opened from the CLI reaches a remote application until it is interrupted", async () => {
+  test('opened from the CLI reaches a remote application until it is interrupted', async () => {
     const [first, second] = grid as [Member, Member]
     await publish(second, 'echo', [await program((socket) => socket.pipe(socket))])
     let kill = (): void => {}
@@ -109,7 +109,7 @@ describe('a tunnel', () => {
     await until('the port is closed', async () => (await once(dial(port), 'error').catch(() => [])).length > 0)
   })
 
-  test("carries bulk data intact in both directions at once", async () => {
+  test('carries bulk data intact in both directions at once', async () => {
     const [first, second] = grid as [Member, Member]
     await publish(second, 'bulk', [await program((socket) => socket.pipe(socket))])
     const tunnel = await open(first, 'bulk')
@@ -132,7 +132,7 @@ describe('a tunnel', () => {
     tunnel.close()
   })
 
-  test("still delivers late data while idle and half-closed", async () => {
+  test('still delivers late data while idle and half-closed', async () => {
     const [first, second] = grid as [Member, Member]
     const port = await program((socket) => {
       socket.resume()
@@ -146,7 +146,7 @@ describe('a tunnel', () => {
     tunnel.close()
   })
 
-  test("works for an application on the same machine", async () => {
+  test('works for an application on the same machine', async () => {
     const [first] = grid as [Member]
     await publish(first, 'here', [await program((socket) => socket.end('here'))])
     const tunnel = await open(first, 'here')
@@ -154,7 +154,7 @@ describe('a tunnel', () => {
     tunnel.close()
   })
 
-  test("falls back to the next endpoint, and reports an error if none is reachable", async () => {
+  test('falls back to the next endpoint, and reports an error if none is reachable', async () => {
     const [first, second, third] = grid as [Member, Member, Member]
     const gone = await program(() => {})
     servers.pop()!.close()
@@ -207,7 +207,7 @@ describe('a tunnel', () => {
   })
 })
 
-describe("tunnel access control", () => {
+describe('tunnel access control', () => {
   test("a name reaches only its owner's endpoints, not those of another publisher", async () => {
     const [first, second, third] = grid as [Member, Member, Member]
     await publish(second, 'till', [await program((socket) => socket.end('mine'))])
@@ -233,7 +233,7 @@ describe("tunnel access control", () => {
     await member.stop()
   })
 
-  test("unpublished, withdrawn and non-local endpoints are unreachable", async () => {
+  test('unpublished, withdrawn and non-local endpoints are unreachable', async () => {
     const [first] = grid as [Member]
     let connectionCount = 0
     const port = await program((socket) => {
@@ -269,7 +269,7 @@ describe("tunnel access control", () => {
     }
   })
 
-  test("a node from another grid is rejected", async () => {
+  test('a node from another grid is rejected', async () => {
     const [first] = grid as [Member]
     const port = await program((socket) => socket.end('secret'))
     await publish(first, 'private', [port])
@@ -284,7 +284,7 @@ describe("tunnel access control", () => {
     await outsider.stop()
   })
 
-  test("an unknown name and a port in use are reported immediately", async () => {
+  test('an unknown name and a port in use are reported immediately', async () => {
     const [first] = grid as [Member]
     expect(await first.machine.run('app', 'connect', 'nothing')).toMatchObject({ status: 3 })
     const taken = await program(() => {})

@@ -17,7 +17,7 @@ function run(script: string): Promise<{ status: number | null; stdout: string }>
   })
 }
 
-test("survives uncaught errors and counts them", async () => {
+test('survives uncaught errors and counts them', async () => {
   const { status, stdout } = await run(`
     const survival = handleUncaughtErrors(log, () => process.exit(9))
     setTimeout(() => { throw new Error('from a timer') }, 0)
@@ -27,7 +27,7 @@ test("survives uncaught errors and counts them", async () => {
   expect({ status, stdout }).toEqual({ status: 0, stdout: 'alive after 2\n' })
 })
 
-test("exits after too many uncaught errors, so that a supervisor can restart it", async () => {
+test('exits after too many uncaught errors, so that a supervisor can restart it', async () => {
   const { status } = await run(`
     handleUncaughtErrors(log, () => process.exit(9))
     setInterval(() => { throw new Error('again') }, 0)
@@ -36,7 +36,7 @@ test("exits after too many uncaught errors, so that a supervisor can restart it"
   expect(status).toBe(9)
 })
 
-test("restores the default handling after release", async () => {
+test('restores the default handling after release', async () => {
   const { status } = await run(`
     handleUncaughtErrors(log, () => {}).release()
     process.stderr.write = () => true

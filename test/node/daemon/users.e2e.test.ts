@@ -39,7 +39,10 @@ beforeAll(async () => {
   controllerId = status.id
   strange = (await new DaemonClient(nonMember).status()).grid.fingerprint
   fingerprints = { first: fingerprint, stranger: strange }
-  await until('both nodes know each other', async () => (await one.names('alive')).length + (await two.names('alive')).length === 4)
+  await until(
+    'both nodes know each other',
+    async () => (await one.names('alive')).length + (await two.names('alive')).length === 4,
+  )
 })
 afterAll(() => Promise.all([first.end(), second.end(), nonMember.end()]))
 
@@ -61,7 +64,7 @@ async function submit(
 const ID = /^[0-9a-hjkmnp-tv-z]{26}$/
 
 describe('a submission', () => {
-  test("is idempotent", async () => {
+  test('is idempotent', async () => {
     const statement = await signedBy(first, fingerprint, submission())
     const id = await submit(one, statement)
     expect(id).toMatch(ID)
@@ -70,7 +73,7 @@ describe('a submission', () => {
     expect(jobs.filter((job: { id: string }) => job.id === id)).toHaveLength(1)
   })
 
-  test("gets a specific error if it is for another grid or action, stale, future-dated or from a non-member", async () => {
+  test('gets a specific error if it is for another grid or action, stale, future-dated or from a non-member', async () => {
     expect(await submit(one, await signedBy(nonMember, strange, submission()))).toBe('CREDENTIAL_INVALID')
     expect(await submit(one, await signedBy(first, fingerprint, { ...submission(), action: 'vo.invite' }))).toBe(
       'DENIED',
@@ -87,13 +90,13 @@ describe('a submission', () => {
     expect(await submit(one, { ...mine, signature: theirs.signature })).toBe('SIGNATURE_INVALID')
   })
 
-  test("is rejected by any other node, so it cannot run twice", async () => {
+  test('is rejected by any other node, so it cannot run twice', async () => {
     const statement = await signedBy(first, fingerprint, submission())
     expect(await submit(one, statement)).toMatch(ID)
     expect(await submit(two, statement)).toBe('DENIED')
   })
 
-  test("is rejected if it was modified in transit", async () => {
+  test('is rejected if it was modified in transit', async () => {
     const mine = await signedBy(first, fingerprint, submission('echo mine'))
     const { statement } = mine
     for (const changed of [
@@ -142,7 +145,7 @@ describe('a cancellation', () => {
 })
 
 describe('an invitation', () => {
-  test("requires a fresh signature from a member", async () => {
+  test('requires a fresh signature from a member', async () => {
     const invite = async (statement: SignedStatement): Promise<string> => {
       const { body } = await one.ask('/invites', { method: 'POST', body: encoded(statement) })
       return body.error?.code ?? 'a ticket'
@@ -157,7 +160,7 @@ describe('an invitation', () => {
   })
 })
 
-describe("a malicious member node", () => {
+describe('a malicious member node', () => {
   let network: Network
   let env: CallEnv<JobRequest, JobReply>
   let victim: string
@@ -194,7 +197,7 @@ describe("a malicious member node", () => {
   })
   afterAll(() => network.stop())
 
-  test("cannot call local-only routes", async () => {
+  test('cannot call local-only routes', async () => {
     const fetch = network.peerFetch(victim)
     const codeOf = async (path: string, init?: RequestInit): Promise<string> => {
       const response = await fetch(`http://peer${path}`, init)
@@ -212,7 +215,7 @@ describe("a malicious member node", () => {
     expect(await codeOf('/status')).toBe('200')
   })
 
-  test("cannot run an unsigned description or place units for another controller", async () => {
+  test('cannot run an unsigned description or place units for another controller', async () => {
     const signed = await signedBy(first, fingerprint, submission('echo signed', network.self))
     const crypto = createRuntime(generateKey()).crypto
     const assign = async (statement: SignedStatement, changes: object = {}): Promise<string> => {
@@ -246,7 +249,7 @@ describe("a malicious member node", () => {
     expect(body.id).toBe(victim)
   })
 
-  test("cannot fetch the input files of a job that it does not run", async () => {
+  test('cannot fetch the input files of a job that it does not run', async () => {
     const file = join(first.home, 'secret')
     writeFileSync(file, 'secret')
     writeFileSync(join(first.home, 'job.yaml'), 'run: sleep 30\nstage: { in: [secret] }\n')

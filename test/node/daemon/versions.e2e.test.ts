@@ -58,7 +58,7 @@ async function nodeSpeaking(versions: readonly number[]): Promise<{ machine: Mac
   return { machine, id: (await machine.ask('/status')).id }
 }
 
-test("daemons use their highest common protocol version and reject an unknown one", async () => {
+test('daemons use their highest common protocol version and reject an unknown one', async () => {
   const both = await nodeSpeaking([2, 1])
   const old = await nodeSpeaking([1])
   const alike = await nodeSpeaking([2, 1])

@@ -76,7 +76,7 @@ async function expectDropped(id: string, connection: Connection, reason: string)
 }
 
 describe('a member', () => {
-  test("that floods subscriptions is banned", async () => {
+  test('that floods subscriptions is banned', async () => {
     const before = residentBytes()
     const { id, connection } = await join()
     const stream = await connection.newStream('/meshsub/1.2.0')
@@ -86,7 +86,7 @@ describe('a member', () => {
     expect(residentBytes() - before).toBeLessThan(GROWTH_BYTES_MAX)
   })
 
-  test("that floods streams is banned", async () => {
+  test('that floods streams is banned', async () => {
     const { id, connection } = await join()
     for (let opened = 0; opened < 5_000 && connection.status === 'open'; opened += 100)
       await Promise.all(
@@ -99,7 +99,7 @@ describe('a member', () => {
     expect(await daemon.metric('roost_net_gate_excess_streams')).toBeGreaterThan(0)
   })
 
-  test("that never reads its replies uses bounded memory and is banned", async () => {
+  test('that never reads its replies uses bounded memory and is banned', async () => {
     const before = residentBytes()
     const { id, connection } = await join()
     const stream = await connection.newStream('/roost/grid/1')
@@ -119,7 +119,7 @@ describe('a member', () => {
     expect(residentBytes() - before).toBeLessThan(GROWTH_BYTES_MAX)
   })
 
-  test("that sends a request one byte at a time is disconnected", async () => {
+  test('that sends a request one byte at a time is disconnected', async () => {
     const { connection } = await join()
     const streams = await Promise.all(Array.from({ length: 20 }, () => connection.newStream('/roost/http/1')))
     const say = (words: string): void => {
@@ -134,8 +134,8 @@ describe('a member', () => {
   })
 })
 
-describe("a local client", () => {
-  test("that follows events without reading uses little memory, and none after it disconnects", async () => {
+describe('a local client', () => {
+  test('that follows events without reading uses little memory, and none after it disconnects', async () => {
     const { id } = await machine.json('submit', await jobFile('run: sleep 600'))
     const before = residentBytes()
     const sockets: Socket[] = []

@@ -130,7 +130,7 @@ const payloads = fc.oneof(
     ),
 )
 
-test("covers every protocol that the daemon supports", async () => {
+test('covers every protocol that the daemon supports', async () => {
   const connection = await connect()
   const insider = insiders.at(-1)!
   let protocols: string[] = []
@@ -142,8 +142,8 @@ test("covers every protocol that the daemon supports", async () => {
   connection.abort(new Error('enough'))
 })
 
-describe("the daemon withstands a member that", () => {
-  test("sends random and almost valid bytes to every protocol (ROOST_TEST_RUNS times)", async () => {
+describe('the daemon withstands a member that', () => {
+  test('sends random and almost valid bytes to every protocol (ROOST_TEST_RUNS times)', async () => {
     const seed = SEED
     console.info(`replay: ROOST_TEST_SEED=${seed} ROOST_TEST_RUNS=${runs} vitest run test/node/daemon/wire.e2e.test.ts`)
     const before = residentBytes()
@@ -170,7 +170,7 @@ describe("the daemon withstands a member that", () => {
     expect(await daemon.metric('roost_net_grid_links_count')).toBeLessThan(10)
   })
 
-  test("floods every protocol with streams", async () => {
+  test('floods every protocol with streams', async () => {
     for (const protocol of PROTOCOLS) {
       const connection = await connect()
       const streams = await Promise.all(Array.from({ length: 600 }, () => open(connection, protocol)))
@@ -185,7 +185,7 @@ describe("the daemon withstands a member that", () => {
     )
   })
 
-  test("never reads its responses, without buffering them", async () => {
+  test('never reads its responses, without buffering them', async () => {
     const connection = await connect()
     const before = residentBytes()
     const request = new TextEncoder().encode('GET /openapi.json HTTP/1.1\r\nhost: x\r\n\r\n'.repeat(200))
@@ -201,7 +201,7 @@ describe("the daemon withstands a member that", () => {
     connection.abort(new Error('enough'))
   })
 
-  test("declares long messages and sends them byte by byte, using at most one link", async () => {
+  test('declares long messages and sends them byte by byte, using at most one link', async () => {
     const connection = await connect()
     for (let count = 0; count < 20; count++) {
       const stream = await open(connection, '/roost/grid/1')
@@ -212,7 +212,7 @@ describe("the daemon withstands a member that", () => {
     connection.abort(new Error('enough'))
   })
 
-  test("reconnects repeatedly, without leaking connections", async () => {
+  test('reconnects repeatedly, without leaking connections', async () => {
     for (const insider of insiders)
       for (const connection of insider.getConnections()) connection.abort(new Error('of a test before'))
     for (let count = 0; count < 30; count++) {

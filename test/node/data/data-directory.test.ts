@@ -33,21 +33,21 @@ async function holder(path: string): Promise<ChildProcess> {
 }
 
 describe('a data directory', () => {
-  test("is created with its parents and private permissions", async () => {
+  test('is created with its parents and private permissions', async () => {
     const path = join(temporaryDirectory(), 'deep', 'data')
     const data = await opened(path)
     expect(statSync(path).mode & 0o777).toBe(0o700)
     expect(statSync(await data.directory('aem')).mode & 0o777).toBe(0o700)
   })
 
-  test("is made private if other users had access", async () => {
+  test('is made private if other users had access', async () => {
     const path = temporaryDirectory()
     chmodSync(path, 0o755)
     await opened(path)
     expect(statSync(path).mode & 0o777).toBe(0o700)
   })
 
-  test("persists each store separately", async () => {
+  test('persists each store separately', async () => {
     const path = temporaryDirectory()
     const first = await openDataDirectory(path)
     await first.store('jobs').put('a', bytes('job'), DURABLE)
@@ -61,13 +61,13 @@ describe('a data directory', () => {
     expect(await second.store('peers').keys().all()).toEqual(['a'])
   })
 
-  test("rejects an invalid store name", async () => {
+  test('rejects an invalid store name', async () => {
     const data = await opened(temporaryDirectory())
     expect(() => data.store('!')).toThrow(coded('INTERNAL'))
   })
 })
 
-describe("locking", () => {
+describe('locking', () => {
   test("a second open reports the lock's owner, even in the same process", async () => {
     const path = temporaryDirectory()
     const data = await opened(path)
@@ -76,7 +76,7 @@ describe("locking", () => {
     await opened(path)
   })
 
-  test("the lock is released when its process is killed", async () => {
+  test('the lock is released when its process is killed', async () => {
     const path = temporaryDirectory()
     const child = await holder(path)
     await expect(openDataDirectory(path)).rejects.toMatchObject({ code: 'DAEMON_RUNNING', data: { pid: child.pid } })
@@ -86,15 +86,15 @@ describe("locking", () => {
   })
 })
 
-describe("an unusable data directory", () => {
-  test("a file instead of a directory", async () => {
+describe('an unusable data directory', () => {
+  test('a file instead of a directory', async () => {
     const path = join(temporaryDirectory(), 'data')
     writeFileSync(path, '')
     await expect(openDataDirectory(path)).rejects.toThrow(coded('DIRECTORY_UNWRITABLE'))
     await expect(openDataDirectory(join(path, 'below'))).rejects.toThrow(coded('DIRECTORY_UNWRITABLE'))
   })
 
-  test("a location that no user can write to", async () => {
+  test('a location that no user can write to', async () => {
     await expect(openDataDirectory('/proc/roost')).rejects.toMatchObject({
       code: 'DIRECTORY_UNWRITABLE',
       message: expect.stringContaining('/proc/roost'),

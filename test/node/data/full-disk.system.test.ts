@@ -17,7 +17,7 @@ function smallDisk(kib = DISK_KIB): SmallDisk | undefined {
 
 const full = { code: 'DISK_FULL', message: expect.stringContaining('no space left') }
 
-test("every operation reports a full disk, and existing files stay intact", async (context) => {
+test('every operation reports a full disk, and existing files stay intact', async (context) => {
   const disk = smallDisk()
   if (disk === undefined) return context.skip(NO_MOUNT)
   const file = join(disk.path, 'kept')
@@ -30,7 +30,7 @@ test("every operation reports a full disk, and existing files stay intact", asyn
   expect(readdirSync(disk.path).filter((name) => name.endsWith('.tmp'))).toEqual([])
 })
 
-test("a database reports a full disk and keeps its acknowledged writes", async (context) => {
+test('a database reports a full disk and keeps its acknowledged writes', async (context) => {
   const disk = smallDisk()
   if (disk === undefined) return context.skip(NO_MOUNT)
   const path = join(disk.path, 'data')
@@ -52,7 +52,7 @@ test("a database reports a full disk and keeps its acknowledged writes", async (
   expect(acknowledged.filter((key) => !kept.includes(key))).toEqual([])
 })
 
-test("writes acknowledged after a full disk survive a crash, in every store", async (context) => {
+test('writes acknowledged after a full disk survive a crash, in every store', async (context) => {
   const disk = smallDisk(2_048)
   if (disk === undefined) return context.skip(NO_MOUNT)
   const path = join(disk.path, 'data')

@@ -5,7 +5,7 @@ import { createFileAtomic, mapDiskError, writeFileAtomic } from '../../../node/d
 import { RoostError } from '../../../overlay/index.ts'
 import { temporaryDirectory } from './temporary.ts'
 
-test("replaces a file atomically with the requested mode", async () => {
+test('replaces a file atomically with the requested mode', async () => {
   const directory = temporaryDirectory()
   const path = join(directory, 'file')
   writeFileSync(path, 'old')
@@ -18,7 +18,7 @@ test("replaces a file atomically with the requested mode", async () => {
   expect(readdirSync(directory)).toEqual(['file'])
 })
 
-test("exactly one of several concurrent creators wins", async () => {
+test('exactly one of several concurrent creators wins', async () => {
   const directory = temporaryDirectory()
   const path = join(directory, 'file')
   const made = await Promise.all(Array.from({ length: 20 }, (_, index) => createFileAtomic(path, `${index}`)))
@@ -27,7 +27,7 @@ test("exactly one of several concurrent creators wins", async () => {
   expect(readdirSync(directory)).toEqual(['file'])
 })
 
-test("names the path if the directory is missing", async () => {
+test('names the path if the directory is missing', async () => {
   await expect(writeFileAtomic('/nowhere/at/all', 'x')).rejects.toMatchObject({
     code: 'DIRECTORY_UNWRITABLE',
     message: expect.stringContaining('/nowhere/at/all'),
@@ -40,12 +40,12 @@ test.each([
   ['ENOSPC', 'DISK_FULL'],
   ['EDQUOT', 'DISK_FULL'],
   ['EIO', 'STORE_FAILED'],
-])("maps %s to %s", (errno, code) => {
+])('maps %s to %s', (errno, code) => {
   const cause = Object.assign(new Error('it failed'), { code: errno })
   expect(mapDiskError(cause, '/data')).toMatchObject({ code, cause, data: { path: '/data', errno } })
 })
 
-test("handles RoostErrors, database errors and unknown errors", () => {
+test('handles RoostErrors, database errors and unknown errors', () => {
   const ours = new RoostError('DENIED', 'no')
   expect(mapDiskError(ours, '/data')).toBe(ours)
   const level = new Error('Database failed', { cause: new Error('IO error: 0.log: No space left on device') })

@@ -47,7 +47,7 @@ function makePluginHost(): PluginHost {
 }
 
 describe('order', () => {
-  test("starts plugins after their dependencies and stops them in reverse", async () => {
+  test('starts plugins after their dependencies and stops them in reverse', async () => {
     const plugins = makePluginHost()
     await plugins.start([
       toy({ name: 'c', needs: ['b'] }),
@@ -65,7 +65,7 @@ describe('order', () => {
     ])
   })
 
-  test("starts a plugin after its optional dependencies, or without them if they are absent", async () => {
+  test('starts a plugin after its optional dependencies, or without them if they are absent', async () => {
     const plugins = makePluginHost()
     const served: unknown[] = []
     const start = async ({ service }: Host): Promise<object> => {
@@ -80,7 +80,7 @@ describe('order', () => {
     expect(served).toEqual(['b of b', undefined])
   })
 
-  test("starts plugins whose optional dependencies form a cycle", async () => {
+  test('starts plugins whose optional dependencies form a cycle', async () => {
     const plugins = makePluginHost()
     await plugins.start([
       toy({ name: 'a', uses: ['b'], provides: ['a'] }),
@@ -89,7 +89,7 @@ describe('order', () => {
     expect(happened).toEqual(['start a', 'start b'])
   })
 
-  test("fails all plugins in a cycle of required dependencies, and names the dependency", async () => {
+  test('fails all plugins in a cycle of required dependencies, and names the dependency', async () => {
     const plugins = makePluginHost()
     await plugins.start([
       toy({ name: 'a', needs: ['b'], provides: ['a'] }),
@@ -101,7 +101,7 @@ describe('order', () => {
     expect(plugins.states().map(({ name, state }) => `${name} ${state}`)).toContain('c running')
   })
 
-  test("rejects a second provider of the same service", async () => {
+  test('rejects a second provider of the same service', async () => {
     const plugins = makePluginHost()
     await plugins.start([toy({ name: 'a', provides: ['s'] }), toy({ name: 'b', provides: ['s'] })])
     expect(plugins.failure('a')).toBeUndefined()
@@ -112,7 +112,7 @@ describe('order', () => {
 describe('failure', () => {
   const broken = toy({ name: 'broken', provides: ['s'], start: () => Promise.reject(new Error('no such device')) })
 
-  test("releases a plugin that fails to start, while the others run and stop normally", async () => {
+  test('releases a plugin that fails to start, while the others run and stop normally', async () => {
     const plugins = makePluginHost()
     await plugins.start([toy({ name: 'a' }), broken, toy({ name: 'z' })])
     expect(plugins.states().map(({ name, state, error }) => [name, state, error?.code])).toEqual([
@@ -126,21 +126,21 @@ describe('failure', () => {
     expect(happened.slice(-4)).toEqual(['stop z', 'release z', 'stop a', 'release a'])
   })
 
-  test("fails the dependents of a failed plugin and names the missing service", async () => {
+  test('fails the dependents of a failed plugin and names the missing service', async () => {
     const plugins = makePluginHost()
     await plugins.start([broken, toy({ name: 'user', needs: ['s'] })])
     expect(plugins.failure('user')?.message).toContain('needs s')
     expect(happened).not.toContain('start user')
   })
 
-  test("stops a plugin that does not provide a declared service", async () => {
+  test('stops a plugin that does not provide a declared service', async () => {
     const plugins = makePluginHost()
     await plugins.start([toy({ name: 'liar', provides: ['s'], start: async () => ({ services: {} }) })])
     expect(plugins.failure('liar')?.message).toContain('does not provide')
     expect(happened).toEqual(['start liar', 'stop liar', 'release liar'])
   })
 
-  test("stops the other plugins if one throws while stopping", async () => {
+  test('stops the other plugins if one throws while stopping', async () => {
     const plugins = makePluginHost()
     await plugins.start([
       toy({ name: 'a' }),
@@ -151,7 +151,7 @@ describe('failure', () => {
   })
 })
 
-test("gives a service only to plugins that declared it", async () => {
+test('gives a service only to plugins that declared it', async () => {
   const seen: unknown[] = []
   const plugins = makePluginHost()
   await plugins.start([

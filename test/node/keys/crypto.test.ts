@@ -22,7 +22,7 @@ describe('peer ids', () => {
     expect(peerIdFromString(key.id).publicKey?.raw).toEqual(key.publicKey)
   })
 
-  test("decode to the public key", () => {
+  test('decode to the public key', () => {
     fc.assert(
       fc.property(fc.uint8Array({ minLength: 32, maxLength: 32 }), (raw) => {
         expect(publicKeyOf(peerIdOf(raw))).toEqual(raw)
@@ -30,7 +30,7 @@ describe('peer ids', () => {
     )
   })
 
-  test("yield no key if they are invalid or of another key type", () => {
+  test('yield no key if they are invalid or of another key type', () => {
     expect(publicKeyOf('QmYyQSo1c1Ym7orWxLYvCrM2EmxFTANf8wXmmE7DWjhx5N')).toBeUndefined()
     fc.assert(
       fc.property(fc.string({ unit: 'binary', minLength: 50, maxLength: 54 }), (text) => {
@@ -47,7 +47,7 @@ describe('signatures', () => {
   const plain = (): fc.Arbitrary<Plain> =>
     fc.object({ values: [fc.string(), fc.integer(), fc.boolean(), fc.uint8Array()] }) as fc.Arbitrary<Plain>
 
-  test("are valid only for the same value, signer and context", () => {
+  test('are valid only for the same value, signer and context', () => {
     fc.assert(
       fc.property(plain(), plain(), fc.string(), fc.string(), (value, otherValue, context, otherContext) => {
         const signature = crypto.sign(context, value)
@@ -62,13 +62,13 @@ describe('signatures', () => {
     )
   })
 
-  test("are invalid if the boundary between context and value is shifted", () => {
+  test('are invalid if the boundary between context and value is shifted', () => {
     const signature = crypto.sign('a', ['b', 'c'])
     expect(crypto.verify(alice.id, 'ab', ['c'], signature)).toBe(false)
     expect(crypto.verify(alice.id, 'roost', ['a', ['b', 'c']], signature)).toBe(false)
   })
 
-  test("in the cache do not validate any other input", () => {
+  test('in the cache do not validate any other input', () => {
     const signature = crypto.sign('a', 1)
     expect(crypto.verify(alice.id, 'a', 1, signature)).toBe(true)
     expect(crypto.verify(alice.id, 'a', 2, signature)).toBe(false)
@@ -77,7 +77,7 @@ describe('signatures', () => {
     expect(crypto.verify(alice.id, 'a', 1, signature)).toBe(false)
   })
 
-  test("verify as false without throwing if they are malformed", () => {
+  test('verify as false without throwing if they are malformed', () => {
     fc.assert(
       fc.property(fc.string(), fc.uint8Array({ maxLength: 80 }), (signer, signature) => {
         expect(crypto.verify(signer, 'x', 1, signature)).toBe(false)
@@ -92,7 +92,7 @@ describe('signatures', () => {
   })
 })
 
-test("a bounded cache evicts the least recently used entry", () => {
+test('a bounded cache evicts the least recently used entry', () => {
   const cache = new BoundedCache<string, number>(2)
   cache.set('a', 1)
   cache.set('b', 2)
@@ -101,7 +101,7 @@ test("a bounded cache evicts the least recently used entry", () => {
   expect([cache.get('a'), cache.get('b'), cache.get('c'), cache.count]).toEqual([1, undefined, 3, 2])
 })
 
-test("the real runtime provides clocks and random numbers", () => {
+test('the real runtime provides clocks and random numbers', () => {
   const key = generateKey()
   const world = createRuntime(key)
   expect(world.self).toBe(key.id)

@@ -16,7 +16,7 @@ function keyPath(content?: string | Buffer, mode = 0o600): string {
   return path
 }
 
-test("creates a private key file once and reuses it", async () => {
+test('creates a private key file once and reuses it', async () => {
   const path = join(temporaryDirectory(), 'new', 'directory', 'node.key')
   const made = await loadOrCreateKey(path)
   expect(statSync(path).mode & 0o777).toBe(0o600)
@@ -24,17 +24,17 @@ test("creates a private key file once and reuses it", async () => {
   expect(loadKey(path)?.id).toBe(made.id)
 })
 
-test("concurrent creators get the same key", async () => {
+test('concurrent creators get the same key', async () => {
   const path = keyPath()
   const keys = await Promise.all(Array.from({ length: 10 }, () => loadOrCreateKey(path)))
   expect(new Set(keys.map((key) => key.id)).size).toBe(1)
 })
 
-test("a missing file yields no key", async () => {
+test('a missing file yields no key', async () => {
   expect(loadKey(keyPath())).toBeUndefined()
 })
 
-describe("a key file is rejected and left unchanged", () => {
+describe('a key file is rejected and left unchanged', () => {
   const rsa = generateKeyPairSync('rsa', { modulusLength: 2048 }).privateKey.export({ type: 'pkcs8', format: 'pem' })
   test.each([
     ['empty', ''],
@@ -49,7 +49,7 @@ describe("a key file is rejected and left unchanged", () => {
     expect(readFileSync(path)).toEqual(Buffer.from(content))
   })
 
-  test.each([0o644, 0o640, 0o604, 0o620])("when other users can access it: mode %o", async (mode) => {
+  test.each([0o644, 0o640, 0o604, 0o620])('when other users can access it: mode %o', async (mode) => {
     const path = keyPath()
     await loadOrCreateKey(path)
     chmodSync(path, mode)

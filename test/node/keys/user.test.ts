@@ -16,7 +16,7 @@ import { temporaryDirectory } from '../data/temporary.ts'
 const GRID = 'ab'.repeat(32)
 const OTHER_GRID = 'cd'.repeat(32)
 
-test("a user has one private key file and one private certificate file per grid", async () => {
+test('a user has one private key file and one private certificate file per grid', async () => {
   const directory = join(temporaryDirectory(), 'roost')
   const user = await openUser(directory)
   expect((await openUser(directory)).id).toBe(user.id)
@@ -31,7 +31,7 @@ test("a user has one private key file and one private certificate file per grid"
   expect(await membershipsOf(user)).toEqual([OTHER_GRID])
 })
 
-test("a request is signed for one grid, with a nonce and a timestamp", async () => {
+test('a request is signed for one grid, with a nonce and a timestamp', async () => {
   const user = await openUser(temporaryDirectory())
   await storeMemberCertificate(user, GRID, Uint8Array.of(1))
   const asked = { action: 'job.cancel', body: { job: 'x' } }
@@ -44,12 +44,12 @@ test("a request is signed for one grid, with a nonce and a timestamp", async () 
   expect((await signStatement(user, GRID, asked)).statement.nonce).not.toEqual(signed.statement.nonce)
 })
 
-test("a non-member cannot sign for a grid", async () => {
+test('a non-member cannot sign for a grid', async () => {
   const user = await openUser(temporaryDirectory())
   await expect(signStatement(user, GRID, { action: 'x', body: 1 })).rejects.toMatchObject({ code: 'NOT_MEMBER' })
 })
 
-test("a fingerprint cannot be used for path traversal", async () => {
+test('a fingerprint cannot be used for path traversal', async () => {
   const user = await openUser(temporaryDirectory())
   await expect(storeMemberCertificate(user, '../../x', Uint8Array.of(1))).rejects.toMatchObject({ code: 'USAGE' })
   expect(existsSync(join(user.directory, '../../x.crt'))).toBe(false)

@@ -23,7 +23,7 @@ function cpusIn(list: string): number {
 }
 
 describe('static attributes', () => {
-  test("are valid in a descriptor", async () => {
+  test('are valid in a descriptor', async () => {
     const measured = await measureStatic({ dataDir, software: ['sh'], labels: { Site: 'lyon' } })
     expect(checkAttributes(measured)).toEqual(measured)
     expect(measured).toMatchObject({ Site: 'lyon', Software: expect.arrayContaining(['sh']) })
@@ -42,7 +42,7 @@ describe('static attributes', () => {
     expect(measured['Os']).toBe('LINUX')
   })
 
-  test("report the disk that holds the data directory", async () => {
+  test('report the disk that holds the data directory', async () => {
     const { blocks, bsize } = statfsSync(dataDir)
     expect((await measureStatic({ dataDir, software: [], labels: {} }))['Disk']).toBe(blocks * bsize)
   })
@@ -61,11 +61,11 @@ describe('software', () => {
     }
   }
 
-  test("is listed by name and by version", async () => {
+  test('is listed by name and by version', async () => {
     expect(await softwareOf('echo tool version 2.13.1 of 2026-01-02')).toEqual(['tool', 'tool/2.13.1'])
   })
 
-  test("is also listed under its common alias", async () => {
+  test('is also listed under its common alias', async () => {
     expect(await softwareOf('echo Python 3.13.1', 'python3')).toEqual([
       'python',
       'python/3.13.1',
@@ -74,34 +74,34 @@ describe('software', () => {
     ])
   })
 
-  test("is listed if it prints its version on stderr, fails or prints nothing", async () => {
+  test('is listed if it prints its version on stderr, fails or prints nothing', async () => {
     expect(await softwareOf('echo v7.1 >&2')).toEqual(['tool', 'tool/7.1'])
     expect(await softwareOf('exit 3')).toEqual(['tool'])
     expect(await softwareOf('true')).toEqual(['tool'])
   })
 
-  test("that hangs times out and is listed by name", async () => {
+  test('that hangs times out and is listed by name', async () => {
     expect(await softwareOf('exec sleep 600')).toEqual(['tool'])
   })
 
-  test("is not listed if it is not installed", async () => {
+  test('is not listed if it is not installed', async () => {
     const measured = await measureStatic({ dataDir, software: ['no-such-program', '/no/such/path'], labels: {} })
     expect(measured['Software']).toEqual([])
   })
 })
 
-test("a label overrides a measurement case-insensitively", () => {
+test('a label overrides a measurement case-insensitively', () => {
   expect(withLabels({ Cores: 2, Os: 'LINUX' }, { cores: 1, rack: 'b' })).toEqual({ Os: 'LINUX', cores: 1, rack: 'b' })
 })
 
 describe('dynamic attributes', () => {
-  test("are valid in a query", () => {
+  test('are valid in a query', () => {
     const measured = measureDynamic({ dataDir, production: true })
     expect(checkAttributes(measured)).toEqual(measured)
     expect(measured['Production']).toBe(true)
   })
 
-  test.runIf(hasProc)("do not exceed the totals in /proc", () => {
+  test.runIf(hasProc)('do not exceed the totals in /proc', () => {
     const measured = measureDynamic({ dataDir, production: false })
     expect(measured['Load']).toBeGreaterThanOrEqual(0)
     expect(measured['FreeMemory']).toBeGreaterThan(0)

@@ -6,18 +6,18 @@ import { TestGrid } from './grid.ts'
 const grid = new TestGrid()
 afterEach(() => grid.stop())
 
-test("fails with PORT_TAKEN if the port is in use", async () => {
+test('fails with PORT_TAKEN if the port is in use', async () => {
   const { network } = await grid.add()
   const port = /tcp\/(\d+)/.exec(network.addresses()[0]!)![1]!
   await expect(grid.add({ listen: [`/ip4/127.0.0.1/tcp/${port}`] })).rejects.toMatchObject({ code: 'PORT_TAKEN' })
 })
 
-test("fails with ADDRESS_UNAVAILABLE for an address that is not local", async () => {
+test('fails with ADDRESS_UNAVAILABLE for an address that is not local', async () => {
   const adding = grid.add({ listen: ['/ip4/192.0.2.1/tcp/0'] })
   await expect(adding).rejects.toMatchObject({ code: 'ADDRESS_UNAVAILABLE' })
 })
 
-test("addresses include the peer id, and invalid ones are skipped", async () => {
+test('addresses include the peer id, and invalid ones are skipped', async () => {
   const { network } = await grid.add()
   for (const address of network.addresses()) expect(address).toMatch(new RegExp(`/p2p/${network.self}$`))
   const other = await grid.add()
@@ -25,7 +25,7 @@ test("addresses include the peer id, and invalid ones are skipped", async () => 
   await network.connect(other.network.self)
 })
 
-test("a stopped network does not keep the process alive", async () => {
+test('a stopped network does not keep the process alive', async () => {
   const script = `
     import { TestGrid } from './test/node/net/grid.ts'
     const grid = new TestGrid()

@@ -14,7 +14,7 @@ const HOME: PolicyResource = {
   quotaBytes: 2 ** 30,
 }
 
-test("the example policy denies exactly what it describes, with its reasons", () => {
+test('the example policy denies exactly what it describes, with its reasons', () => {
   const policy = new CedarPolicy(readFileSync(join(import.meta.dirname, '../../../examples/policy.cedar'), 'utf8'))
   policy.validate(SCHEMA)
   const denialReason = (member: string, action: FileAction, volume: Partial<PolicyResource> = {}): string | undefined =>
@@ -30,7 +30,7 @@ test("the example policy denies exactly what it describes, with its reasons", ()
   expect(denialReason('bob', 'fs.remove', { id: 'archive-000000000000' })).toContain('owner')
 })
 
-test("a rule that fails to evaluate denies the request", () => {
+test('a rule that fails to evaluate denies the request', () => {
   const policy = new CedarPolicy(
     'forbid (principal, action, resource) when { resource.quotaBytes * 9000000000000 < 0 };',
   )
@@ -47,12 +47,8 @@ test.each([
     { hint: expect.stringContaining('copies') },
   ],
   ['a template', 'forbid (principal == ?principal, action, resource);', {}],
-  [
-    'excessive nesting',
-    `forbid (principal, action, resource) when { ${'('.repeat(999)}true${')'.repeat(999)} };`,
-    {},
-  ],
-])("%s is rejected without affecting the next policy", (_name, text, where) => {
+  ['excessive nesting', `forbid (principal, action, resource) when { ${'('.repeat(999)}true${')'.repeat(999)} };`, {}],
+])('%s is rejected without affecting the next policy', (_name, text, where) => {
   expect(() => new CedarPolicy(text).validate(SCHEMA)).toThrow(
     expect.objectContaining({ code: 'POLICY_INVALID', ...where }),
   )

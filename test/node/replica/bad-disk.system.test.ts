@@ -66,7 +66,7 @@ function incarnationOf(state: GroupState | undefined, { id }: Member): number {
 }
 
 describe('a member whose disk is full', () => {
-  test("logs the error and falls behind while the group continues, then catches up once space is freed", async (context) => {
+  test('logs the error and falls behind while the group continues, then catches up once space is freed', async (context) => {
     if (disk === undefined) return context.skip(NO_MOUNT)
     const [first, , full] = grid as [Member, Member, Member]
     await create('fills', grid)
@@ -75,12 +75,15 @@ describe('a member whose disk is full', () => {
     full.daemon.stderr!.on('data', (text: string) => (output += text))
     disk.fill()
     for (let count = 0; count < 20; count++) expect(await put(first, 'fills', `key ${count}`)).toEqual({ text: LARGE })
-    await until('the error is logged', async () => output.includes('replica storage failed') && output.includes('DISK_FULL'))
+    await until(
+      'the error is logged',
+      async () => output.includes('replica storage failed') && output.includes('DISK_FULL'),
+    )
     disk.free()
     await hasAll(full, 'fills', incarnation)
   })
 
-  test("fails to start, and later rejoins with its identity and data", async (context) => {
+  test('fails to start, and later rejoins with its identity and data', async (context) => {
     if (disk === undefined) return context.skip(NO_MOUNT)
     const [first, , full] = grid as [Member, Member, Member]
     await create('starts', grid)
@@ -97,7 +100,7 @@ describe('a member whose disk is full', () => {
   })
 })
 
-test("a single-replica group whose log is lost becomes unavailable rather than empty", async () => {
+test('a single-replica group whose log is lost becomes unavailable rather than empty', async () => {
   const [, alone] = grid as [Member, Member]
   await create('alone', [alone])
   await put(alone, 'alone', 'key')

@@ -4,7 +4,7 @@ import { catchUp } from '../../support/catch-up.ts'
 /** A small run. `scripts/replica-catch-up.ts` takes any size. */
 const STATE_BYTES = 16_777_216
 
-test("a returning member catches up on a large state while the group keeps serving", async () => {
+test('a returning member catches up on a large state while the group keeps serving', async () => {
   const { digests, meanwhileMs } = await catchUp(STATE_BYTES, () => {})
   expect(digests[1]).toEqual(digests[0])
   expect(digests[0][1]).toBeGreaterThanOrEqual(STATE_BYTES)

@@ -52,7 +52,7 @@ async function restart(member: Member): Promise<void> {
 }
 
 describe('a group of three daemons', () => {
-  test("is created by one node, joined by its members and reachable by name from any node", async () => {
+  test('is created by one node, joined by its members and reachable by name from any node', async () => {
     const [first, second, third] = grid as [Member, Member, Member]
     const id = await create(first, 'open')
     expect(id).toMatch(/^notes\.open\.[0-9a-f]{12}$/)
@@ -69,7 +69,7 @@ describe('a group of three daemons', () => {
     expect(await second.machine.ask('/notes/create', { name: 'open', members: [] })).toMatchObject({ code: 'CONFLICT' })
   })
 
-  test("serves a non-member, but does not let it change the membership", async () => {
+  test('serves a non-member, but does not let it change the membership', async () => {
     const [first, second, third] = grid as [Member, Member, Member]
     await create(first, 'few', [first, second])
     expect(await append(third, 'few', 'x')).toEqual({ text: 'x' })
@@ -81,7 +81,7 @@ describe('a group of three daemons', () => {
     expect(await read(third, 'few')).toEqual({ text: 'x' })
   })
 
-  test("gives a definite error if it does not exist", async () => {
+  test('gives a definite error if it does not exist', async () => {
     const asked = { name: 'nowhere', command: { type: 'put', key: 'k', text: '' }, timeoutMs: 500 }
     expect(await grid[0]!.machine.ask('/notes/execute', asked)).toMatchObject({
       code: 'GROUP_UNREACHABLE',
@@ -89,7 +89,7 @@ describe('a group of three daemons', () => {
     })
   })
 
-  test("survives the loss of its leader, which catches up after a restart", async () => {
+  test('survives the loss of its leader, which catches up after a restart', async () => {
     await create(grid[1]!, 'killed')
     const leader = await leaderOf('killed')
     const asking = grid.find((member) => member !== leader)!
@@ -101,7 +101,7 @@ describe('a group of three daemons', () => {
     expect(await append(leader, 'killed', '3')).toEqual({ text: '123' })
   })
 
-  test("keeps all acknowledged writes when every member is killed", async () => {
+  test('keeps all acknowledged writes when every member is killed', async () => {
     await create(grid[0]!, 'whole')
     for (const text of ['a', 'b', 'c']) await append(grid[0]!, 'whole', text)
     await Promise.all(grid.map(({ machine, daemon }) => machine.kill(daemon)))
@@ -110,7 +110,7 @@ describe('a group of three daemons', () => {
     expect(await append(grid[2]!, 'whole', 'd')).toEqual({ text: 'abcd' })
   })
 
-  test("readmits a member that lost its log as an empty replica", async () => {
+  test('readmits a member that lost its log as an empty replica', async () => {
     await create(grid[0]!, 'lost')
     await append(grid[0]!, 'lost', 'a')
     const leader = await leaderOf('lost')
@@ -132,7 +132,7 @@ describe('a group of three daemons', () => {
     expect(await append(victim, 'lost', 'b')).toEqual({ text: 'ab' })
   })
 
-  test("transfers leadership on a graceful shutdown", async () => {
+  test('transfers leadership on a graceful shutdown', async () => {
     await create(grid[0]!, 'handed')
     const leader = await leaderOf('handed')
     await leader.machine.kill(leader.daemon, 'SIGTERM')

@@ -68,8 +68,8 @@ function logFile(path: string): string {
 
 const STEPS = [5, 13, 21, 0, 1, 2, 3, 5, 9, 29, 11, 7, 4, 5, 6, 2, 10, 15, 1, 3, 12, 5, 5]
 
-describe("a stored group", () => {
-  test("matches the in-memory model after any writes and restarts", async () => {
+describe('a stored group', () => {
+  test('matches the in-memory model after any writes and restarts', async () => {
     const path = temporaryDirectory()
     let count = 0
     await fc.assert(
@@ -96,7 +96,7 @@ describe("a stored group", () => {
     )
   })
 
-  test("acknowledges writes in order and batches them across groups", async () => {
+  test('acknowledges writes in order and batches them across groups', async () => {
     const { database, storage } = await begun(temporaryDirectory())
     onTestFinished(() => database.close())
     await database.add('other', 'notes')
@@ -116,7 +116,7 @@ describe("a stored group", () => {
     expect(database.counts.batches - before.batches).toBe(1)
   })
 
-  test("returns only the chunks of its current snapshot", async () => {
+  test('returns only the chunks of its current snapshot', async () => {
     const path = temporaryDirectory()
     const { database, storage } = await begun(path)
     for (const id of ['first', 'second'])
@@ -131,7 +131,7 @@ describe("a stored group", () => {
     expect(await chunkOf(loaded.storage, 'first', 0)).toMatchObject({ error: { code: 'STORE_FAILED' } })
   })
 
-  test("leaves no data behind when it is deleted", async () => {
+  test('leaves no data behind when it is deleted', async () => {
     const path = temporaryDirectory()
     await written(path, STEPS)
     const database = await GroupDatabase.open(path, log)
@@ -143,7 +143,7 @@ describe("a stored group", () => {
 })
 
 describe('a crash', () => {
-  test("at any byte of the log leaves a prefix of complete writes", async () => {
+  test('at any byte of the log leaves a prefix of complete writes', async () => {
     const path = temporaryDirectory()
     const states = await written(join(path, 'db'), STEPS)
     const file = logFile(join(path, 'db'))
@@ -161,7 +161,7 @@ describe('a crash', () => {
     expect(await storedIn(join(path, 'db'))).toEqual(states.at(-1))
   })
 
-  test("during writes loses nothing that was acknowledged", async () => {
+  test('during writes loses nothing that was acknowledged', async () => {
     for (let round = 0; round < 3; round++) {
       const path = join(temporaryDirectory(), 'db')
       const child = spawn(process.execPath, [join(import.meta.dirname, 'group-writer.ts'), path], {
@@ -193,8 +193,8 @@ describe('a crash', () => {
   })
 })
 
-describe("corruption", () => {
-  test("yields a prefix of the writes or a reported empty state, never a log with a gap", async () => {
+describe('corruption', () => {
+  test('yields a prefix of the writes or a reported empty state, never a log with a gap', async () => {
     const path = temporaryDirectory()
     const states = await written(join(path, 'db'), [...STEPS, ...STEPS, ...STEPS])
     const size = statSync(logFile(join(path, 'db'))).size
@@ -216,7 +216,7 @@ describe("corruption", () => {
     expect(emptyCount).toBeGreaterThan(0)
   })
 
-  test("in a snapshot resets only the affected group", async () => {
+  test('in a snapshot resets only the affected group', async () => {
     const path = temporaryDirectory()
     const { database, storage } = await begun(path)
     await database.add('other', 'notes')
@@ -236,7 +236,7 @@ describe("corruption", () => {
     expect(errors).toEqual([])
   })
 
-  test("that prevents opening quarantines the whole database", async () => {
+  test('that prevents opening quarantines the whole database', async () => {
     const path = join(temporaryDirectory(), 'db')
     await written(path, STEPS)
     writeFileSync(join(path, 'CURRENT'), 'nonsense')
@@ -247,10 +247,10 @@ describe("corruption", () => {
   })
 })
 
-describe("quarantined data", () => {
+describe('quarantined data', () => {
   const DAY_MS = 86_400_000
 
-  test("of a group expires without affecting the group", async () => {
+  test('of a group expires without affecting the group', async () => {
     const path = temporaryDirectory()
     const { database, storage } = await begun(path)
     await persisted(storage, { hardState: { term: 1, incarnation: 1 }, snapshot: snapshotOf('id', 9, 1, 2) })
@@ -268,7 +268,7 @@ describe("quarantined data", () => {
     errors.length = 0
   })
 
-  test("of whole databases is limited by age and count", async () => {
+  test('of whole databases is limited by age and count', async () => {
     const folder = temporaryDirectory()
     const path = join(folder, 'db')
     const nowMs = Date.now()
@@ -295,7 +295,7 @@ async function placesIn(database: GroupDatabase, path: string): Promise<number[]
   return [...new Set(keys.map((key) => Number(key.slice(2, 18))))]
 }
 
-test("a full disk fails a write and all queued ones, and acknowledged writes survive", async (context) => {
+test('a full disk fails a write and all queued ones, and acknowledged writes survive', async (context) => {
   const disk = SmallDisk.mount(2_048)
   if (disk === undefined) return context.skip(NO_MOUNT)
   onTestFinished(() => disk.unmount())

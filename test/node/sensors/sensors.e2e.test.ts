@@ -10,7 +10,7 @@ import { stateOf, until } from '../../aem/execution/processes.ts'
 const read = (options: Partial<SensorOptions>): Promise<Attributes> =>
   readSensor('Sensed', { everyMs: 1_000, timeoutMs: 10_000, ...options }, new AbortController().signal)
 
-describe("sensor output", () => {
+describe('sensor output', () => {
   test.each<[string, string, Attributes]>([
     ['a single value, named after the sensor', '42\n', { Sensed: 42 }],
     ['a text with spaces', 'two words', { Sensed: 'two words' }],
@@ -25,7 +25,7 @@ describe("sensor output", () => {
     expect(parseReading('Sensed', output)).toEqual(attributes)
   })
 
-  test("is read from programs, shell commands and modules", async () => {
+  test('is read from programs, shell commands and modules', async () => {
     const module = join(temporaryDirectory(), 'sensor.mjs')
     writeFileSync(module, 'setInterval(() => {}, 1_000)\nexport default async () => ({ Sensed: 7 })')
     const readings = [read({ run: ['printf', '%s', '5'] }), read({ run: 'echo $((2 * 3))' }), read({ module })]
@@ -44,7 +44,7 @@ describe("sensor output", () => {
     })
   })
 
-  test("a hung sensor is killed together with its children", async () => {
+  test('a hung sensor is killed together with its children', async () => {
     const file = join(temporaryDirectory(), 'pid')
     const hanging = read({ run: `sleep 60 & echo $! >${file}; wait`, timeoutMs: 500 })
     await expect(hanging).rejects.toMatchObject({ message: 'timed out after 0.5 s' })
@@ -53,7 +53,7 @@ describe("sensor output", () => {
   })
 })
 
-test("the last reading survives two failures, and only attribute names are advertised", async () => {
+test('the last reading survives two failures, and only attribute names are advertised', async () => {
   const file = join(temporaryDirectory(), 'value')
   writeFileSync(file, '1')
   let updatesCount = 0

@@ -77,7 +77,7 @@ async function ask(
 }
 
 describe('applications over HTTP', () => {
-  test("are published with defaults for omitted fields", async () => {
+  test('are published with defaults for omitted fields', async () => {
     expect(await ask('POST', '/applications', { name: 'web', endpoints: ['tcp://h:1'] })).toEqual({
       status: 200,
       body: web,
@@ -117,7 +117,7 @@ describe('applications over HTTP', () => {
     expect((await ask('POST', '/applications/find', { count: 0 })).status).toBe(400)
   })
 
-  test("are not published if the signed request is malformed", async () => {
+  test('are not published if the signed request is malformed', async () => {
     const body = { name: 'web', endpoints: ['tcp://h:1'], statement: Buffer.from('{}').toString('base64') }
     expect(await ask('POST', '/applications', body)).toMatchObject({
       status: 400,
@@ -126,7 +126,7 @@ describe('applications over HTTP', () => {
     expect(asked).toEqual([])
   })
 
-  test("are read-only for other nodes, which cannot open tunnels either", async () => {
+  test('are read-only for other nodes, which cannot open tunnels either', async () => {
     const publication = { name: 'web', endpoints: ['tcp://h:1'] }
     expect((await ask('POST', '/applications', publication, peer)).status).toBe(403)
     expect((await ask('DELETE', '/applications/web', undefined, peer)).status).toBe(403)
@@ -134,7 +134,7 @@ describe('applications over HTTP', () => {
     expect((await ask('GET', '/applications/web', undefined, peer)).status).toBe(200)
   })
 
-  test("appear in the OpenAPI document", async () => {
+  test('appear in the OpenAPI document', async () => {
     const { body } = await ask('GET', '/openapi.json')
     expect(Object.keys(body.paths)).toEqual(
       expect.arrayContaining([
@@ -148,7 +148,7 @@ describe('applications over HTTP', () => {
   })
 })
 
-test("resolve uses the given owner, and defaults to the job itself for jobs and to all owners otherwise", async () => {
+test('resolve uses the given owner, and defaults to the job itself for jobs and to all owners otherwise', async () => {
   const rows = [
     [local, '', undefined],
     [local, '?owner=any', undefined],
@@ -165,12 +165,12 @@ test("resolve uses the given owner, and defaults to the job itself for jobs and 
 })
 
 describe('a job', () => {
-  test("is identified to the directory as the caller", async () => {
+  test('is identified to the directory as the caller', async () => {
     await ask('POST', '/applications', { name: 'web', endpoints: ['tcp://h:1'] }, job)
     expect(asked).toMatchObject([['job', { name: 'web' }]])
   })
 
-  test("can reach only the job routes, however the path is written", async () => {
+  test('can reach only the job routes, however the path is written', async () => {
     const denied = [
       ['GET', '/nodes'],
       ['GET', '/status'],
@@ -194,7 +194,7 @@ describe('a job', () => {
 })
 
 describe('a tunnel over HTTP', () => {
-  test("streams its port and connections, and closes when the reader disconnects", async () => {
+  test('streams its port and connections, and closes when the reader disconnects', async () => {
     let news: Parameters<ApplicationSurface['openTunnel']>[1] | undefined
     serve({
       openTunnel: async (name, options) => {
@@ -218,7 +218,7 @@ describe('a tunnel over HTTP', () => {
     news!.onEvent({ type: 'failed', code: 'BUSY', message: 'x' })
   })
 
-  test("gets an error response if it cannot be opened", async () => {
+  test('gets an error response if it cannot be opened', async () => {
     serve({
       openTunnel: async () => {
         throw new RoostError('PORT_TAKEN', 'taken')

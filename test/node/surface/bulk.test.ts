@@ -22,7 +22,7 @@ async function serve(listener: NodeListener) {
   return { path, server, fetch: socketFetch(path, { signal: new AbortController().signal, unreachableHint: '' }) }
 }
 
-test("a slow reader gets the complete body, and chunks are freed as it goes", async () => {
+test('a slow reader gets the complete body, and chunks are freed as it goes', async () => {
   const body = randomBytes(8_000_000)
   const seen: Uint8Array[] = []
   const { fetch } = await serve(async (request, response) => {
@@ -38,7 +38,7 @@ test("a slow reader gets the complete body, and chunks are freed as it goes", as
   expect(seen.reduce((sum, { length }) => sum + length, 0)).toBeLessThan(body.length / 10)
 })
 
-test.each(['before', 'while'])("a body truncated %s it is read is not treated as complete", async (when) => {
+test.each(['before', 'while'])('a body truncated %s it is read is not treated as complete', async (when) => {
   const { path, server } = await serve(() => {})
   const socket = connect(path)
   socket.write('PUT / HTTP/1.1\r\nhost: roost\r\ncontent-length: 10\r\n\r\nhalf')
@@ -48,7 +48,7 @@ test.each(['before', 'while'])("a body truncated %s it is read is not treated as
   await expect(buffer(chunksOf(request))).rejects.toMatchObject({ code: 'CONNECTION_LOST' })
 })
 
-test("disposable chunks arrive intact and are freed after sending", async () => {
+test('disposable chunks arrive intact and are freed after sending', async () => {
   const chunks = Array.from({ length: 8 }, () => randomBytes(1_000_000))
   const sum = hash('sha256', Buffer.concat(chunks))
   const sent = Promise.withResolvers<void>()

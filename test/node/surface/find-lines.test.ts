@@ -61,7 +61,7 @@ const linesOf = async (response: Response): Promise<any[]> =>
     .map((line) => JSON.parse(line))
 
 describe('POST /find', () => {
-  test("responds with one document, or with one line per node and a summary", async () => {
+  test('responds with one document, or with one line per node and a summary', async () => {
     const ask = surfaceWith(async (request, _signal, onNode) => {
       expect(request).toEqual({ where: 'true', count: 20, timeoutMs: 5_000 })
       const nodes = [nodeOf('a'), nodeOf('b')]
@@ -78,7 +78,7 @@ describe('POST /find', () => {
     ])
   })
 
-  test("streams lines while the search is running", async () => {
+  test('streams lines while the search is running', async () => {
     const goOn = Promise.withResolvers<void>()
     const ask = surfaceWith(async (_request, _signal, onNode) => {
       onNode!(nodeOf('a'))
@@ -92,7 +92,7 @@ describe('POST /find', () => {
     expect((await reader.read()).done).toBe(true)
   })
 
-  test("reports an early failure as a status and a later one as the last line", async () => {
+  test('reports an early failure as a status and a later one as the last line', async () => {
     const failure = new RoostError('EXPRESSION_MALFORMED', 'no', { line: 1, column: 3 })
     const early = await surfaceWith(() => Promise.reject(failure))({ where: '(' }, true)
     expect(early.status).toBe(400)
@@ -105,7 +105,7 @@ describe('POST /find', () => {
     expect(await linesOf(late)).toMatchObject([{ type: 'node' }, { type: 'error', error: { code: 'CANCELLED' } }])
   })
 
-  test.each([['a disconnected reader'], ['a request that is aborted']])("%s cancels the search", async (how) => {
+  test.each([['a disconnected reader'], ['a request that is aborted']])('%s cancels the search', async (how) => {
     const ended = Promise.withResolvers<void>()
     const ask = surfaceWith((_request, signal, onNode) => {
       signal.addEventListener('abort', () => ended.resolve())
@@ -129,14 +129,14 @@ describe('the client', () => {
   }
   const node = JSON.stringify({ type: 'node', ...nodeOf('a') })
 
-  test("yields the nodes and the summary", async () => {
+  test('yields the nodes and the summary', async () => {
     expect(await read(`${node}\n${JSON.stringify({ type: 'end', ...REST })}\n`)).toMatchObject([
       { type: 'node', name: 'a' },
       { type: 'end', explanation: { cellCount: 2 } },
     ])
   })
 
-  test("throws on an error line or a missing summary", async () => {
+  test('throws on an error line or a missing summary', async () => {
     const error = { type: 'error', error: new RoostError('BUSY', 'too much').toJSON() }
     await expect(read(`${node}\n${JSON.stringify(error)}\n`)).rejects.toMatchObject({ code: 'BUSY' })
     await expect(read(`${node}\n`)).rejects.toMatchObject({ code: 'CONNECTION_LOST' })

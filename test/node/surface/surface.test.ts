@@ -72,12 +72,12 @@ async function ask(path: string, init?: RequestInit, caller = local): Promise<{ 
   return { status: response.status, body: await response.json() }
 }
 
-describe("the HTTP API", () => {
-  test("serves a plugin under its name and passes it the caller", async () => {
+describe('the HTTP API', () => {
+  test('serves a plugin under its name and passes it the caller', async () => {
     expect(await ask('/toy/things/7?q=a%20b')).toEqual({ status: 200, body: { id: '7', q: 'a b', via: 'socket' } })
   })
 
-  test("gives every error a code, a message and a hint", async () => {
+  test('gives every error a code, a message and a hint', async () => {
     const conflict = await ask('/toy/broken')
     expect(conflict).toMatchObject({ status: 409, body: { error: { code: 'CONFLICT', message: 'not now' } } })
     expect(await ask('/toy/nothing')).toMatchObject({ status: 404, body: { error: { code: 'ROUTE_NOT_FOUND' } } })
@@ -99,25 +99,25 @@ describe("the HTTP API", () => {
     expect(wrong.body.error.message).toContain('count')
   })
 
-  test("rejects an oversized body before reading it", async () => {
+  test('rejects an oversized body before reading it', async () => {
     const headers = { 'content-type': 'application/json', 'content-length': String(100 * 1024 * 1024) }
     const big = await ask('/find', { method: 'POST', headers, body: '{}' })
     expect(big).toMatchObject({ status: 413, body: { error: { code: 'MESSAGE_TOO_LARGE' } } })
   })
 
-  test("does not let other nodes stop the daemon", async () => {
+  test('does not let other nodes stop the daemon', async () => {
     expect(await ask('/shutdown', { method: 'POST' }, { via: 'peer', peer: 'p' })).toMatchObject({ status: 403 })
     expect(await ask('/shutdown', { method: 'POST' })).toMatchObject({ status: 200 })
   })
 
-  test("generates the OpenAPI document for the core and running plugins", async () => {
+  test('generates the OpenAPI document for the core and running plugins', async () => {
     const { body } = await ask('/openapi.json')
     expect(body.openapi).toBe('3.1.0')
     expect(Object.keys(body.paths)).toEqual(expect.arrayContaining(['/nodes', '/find', '/toy/things/{id}']))
     expect(body.components.schemas).toHaveProperty('Node')
   })
 
-  test("reads metric sources on each scrape, including new names", async () => {
+  test('reads metric sources on each scrape, including new names', async () => {
     const metrics = new MetricsRegistry()
     const counts: Record<string, number> = { sent: 1 }
     metrics.addSource('net', () => counts)
@@ -128,13 +128,13 @@ describe("the HTTP API", () => {
     expect(text).toMatch(/^roost_net_lost 5$/m)
   })
 
-  test("serves metrics as Prometheus text", async () => {
+  test('serves metrics as Prometheus text', async () => {
     const response = await surface(new Request('http://roost/metrics'), local)
     expect(await response.text()).toMatch(/^# TYPE roost_process_cpu_seconds_total counter$/m)
   })
 })
 
-describe("API listeners", () => {
+describe('API listeners', () => {
   const open: { close: () => Promise<void> }[] = []
   afterEach(async () => {
     for (const { close } of open.splice(0)) await close()
@@ -149,7 +149,7 @@ describe("API listeners", () => {
     return response.status
   }
 
-  test("only the owner can open the socket", async () => {
+  test('only the owner can open the socket', async () => {
     const path = socketPath()
     const server = await listenOnSocket(
       path,
@@ -160,7 +160,7 @@ describe("API listeners", () => {
     expect(await overSocket(path, '/toy/things/1')).toBe(200)
   })
 
-  test("replaces a stale socket but not a live one", async () => {
+  test('replaces a stale socket but not a live one', async () => {
     const path = socketPath()
     writeFileSync(path, '')
     const server = await listenOnSocket(
@@ -172,14 +172,14 @@ describe("API listeners", () => {
     expect(await overSocket(path, '/toy/things/1')).toBe(200)
   })
 
-  test("opening sockets concurrently preserves the process umask", async () => {
+  test('opening sockets concurrently preserves the process umask', async () => {
     const before = process.umask()
     const servers = await Promise.all(Array.from({ length: 8 }, () => listenOnSocket(socketPath(), () => {})))
     for (const server of servers) open.push({ close: () => closeServer(server) })
     expect(process.umask()).toBe(before)
   })
 
-  test("loopback requires the token", async () => {
+  test('loopback requires the token', async () => {
     const { server, url } = await listenOnLoopback(0, nodeListener(surface, bearerCaller('s3cret'), log))
     open.push({ close: () => closeServer(server) })
     const get = (authorization?: string) =>
@@ -187,7 +187,7 @@ describe("API listeners", () => {
     expect([await get(), await get('Bearer wrong!'), await get('Bearer s3cret')]).toEqual([403, 403, 200])
   })
 
-  test("reports a port that is in use", async () => {
+  test('reports a port that is in use', async () => {
     const other = createServer().listen(0, '127.0.0.1')
     await new Promise((resolve) => other.once('listening', resolve))
     open.push({ close: () => closeServer(other) })
@@ -198,7 +198,7 @@ describe("API listeners", () => {
     })
   })
 
-  test("reports a socket path that is too long", async () => {
+  test('reports a socket path that is too long', async () => {
     await expect(listenOnSocket(join(tmpdir(), 'x'.repeat(120)), () => {})).rejects.toMatchObject({
       code: 'DIRECTORY_UNWRITABLE',
     })

@@ -17,7 +17,7 @@ async function presenting(at: TestGrid, change: Partial<Parts> = {}): Promise<()
 }
 
 describe('a peer is admitted', () => {
-  test("repeatedly until its certificate expires", async () => {
+  test('repeatedly until its certificate expires', async () => {
     const at = await grid()
     const untilMs = at.clock.wallMs + 10 * DAY_MS
     const check = await presenting(at, { untilMs })
@@ -29,7 +29,7 @@ describe('a peer is admitted', () => {
     expect(check).toThrow(coded('CREDENTIAL_EXPIRED'))
   })
 
-  test("shortly before its certificate is valid, to allow for clock skew", async () => {
+  test('shortly before its certificate is valid, to allow for clock skew', async () => {
     const at = await grid()
     const fromMs = at.clock.wallMs + CLOCK_TOLERANCE_MS
     const check = await presenting(at, { fromMs })
@@ -38,7 +38,7 @@ describe('a peer is admitted', () => {
     expect(check).toThrow(coded('CREDENTIAL_INVALID'))
   })
 
-  test("only until the authority itself expires", async () => {
+  test('only until the authority itself expires', async () => {
     const at = await grid()
     const check = await presenting(at, { untilMs: at.clock.wallMs + 20_000 * DAY_MS })
     const { untilMs } = check()
@@ -46,7 +46,7 @@ describe('a peer is admitted', () => {
   })
 })
 
-describe("a peer is rejected", () => {
+describe('a peer is rejected', () => {
   test("with another peer's certificate", async () => {
     const { vo, joined } = await grid()
     const [bea, carl] = [await joined(), await joined()]
@@ -57,7 +57,7 @@ describe("a peer is rejected", () => {
     )
   })
 
-  test("from another grid, even one with the same name", async () => {
+  test('from another grid, even one with the same name', async () => {
     const [here, there] = [await grid('twin'), await grid('twin')]
     const nonMember = await there.joined()
     expect(() => here.vo.admission.check(nonMember.at.nodeKey.id, nonMember.vo.admission.present())).toThrow(
@@ -65,17 +65,19 @@ describe("a peer is rejected", () => {
     )
   })
 
-  test("with a self-made authority", async () => {
+  test('with a self-made authority', async () => {
     const { clock, vo } = await grid('twin')
     const outsider = await machine(clock)
     const own = await createVo(outsider, { name: 'twin' })
     expect(() => vo.admission.check(outsider.nodeKey.id, own.admission.present())).toThrow(coded('CREDENTIAL_INVALID'))
   })
 
-  test("with a member certificate instead of a node certificate", async () => {
+  test('with a member certificate instead of a node certificate', async () => {
     const { vo, first } = await grid()
     const member = loadMemberCertificate(first.user, vo.fingerprint)!
-    expect(() => vo.admission.check(first.user.id, { certificates: [member] })).toThrow(/expected a node certificate, got a member certificate/)
+    expect(() => vo.admission.check(first.user.id, { certificates: [member] })).toThrow(
+      /expected a node certificate, got a member certificate/,
+    )
   })
 
   test("with the authority's own certificate", async () => {
@@ -108,7 +110,7 @@ describe("a peer is rejected", () => {
     }
   })
 
-  test("with no certificate, several, an oversized one or PEM", async () => {
+  test('with no certificate, several, an oversized one or PEM', async () => {
     const { vo, joined } = await grid()
     const bea = await joined()
     const [good] = (bea.vo.admission.present() as { certificates: Uint8Array[] }).certificates
@@ -123,7 +125,7 @@ describe("a peer is rejected", () => {
     expect(() => check([new Uint8Array(CERTIFICATE_BYTES_MAX + 1)])).toThrow(coded('MESSAGE_MALFORMED'))
   })
 
-  test("if any bit of its certificate is flipped", async () => {
+  test('if any bit of its certificate is flipped', async () => {
     const { vo, joined } = await grid()
     const bea = await joined()
     const [good] = (bea.vo.admission.present() as { certificates: Uint8Array[] }).certificates
@@ -136,7 +138,7 @@ describe("a peer is rejected", () => {
     }
   })
 
-  test("with arbitrary credentials", async () => {
+  test('with arbitrary credentials', async () => {
     const { vo, first } = await grid()
     const bytes = fc.uint8Array({ maxLength: 500 })
     const nearly = fc.record({ certificates: fc.array(bytes, { maxLength: 4 }) })
@@ -159,7 +161,7 @@ describe('renewing', () => {
     throw new Error('nobody needs to be asked')
   }
 
-  test("is due after two thirds of the lifetime, and extends the node and user certificates", async () => {
+  test('is due after two thirds of the lifetime, and extends the node and user certificates', async () => {
     const { clock, vo, joined } = await grid()
     const { at, vo: ours } = await joined('Bea')
     const { expiresAtMs } = ours
@@ -177,7 +179,7 @@ describe('renewing', () => {
     vo.admission.check(at.nodeKey.id, overTheWire(again.admission.present()))
   })
 
-  test("fails once the certificate has expired", async () => {
+  test('fails once the certificate has expired', async () => {
     const { clock, vo, joined } = await grid()
     const { at, vo: ours } = await joined()
     clock.wallMs += 30 * DAY_MS + CLOCK_TOLERANCE_MS + 1
@@ -193,7 +195,7 @@ describe('renewing', () => {
     expect(await bea.vo.renew(requestTo(vo, bea.at))).toBe(true)
   })
 
-  test("is local on the authority node, even for certificates that expired while it was down", async () => {
+  test('is local on the authority node, even for certificates that expired while it was down', async () => {
     const { clock, first, vo } = await grid()
     clock.wallMs += 21 * DAY_MS
     expect(await vo.renew(nobody)).toBe(true)

@@ -16,7 +16,7 @@ const missingPeer = async (): Promise<never> => {
 }
 
 describe('the first machine', () => {
-  test("creates the VO with its user as the first member", async () => {
+  test('creates the VO with its user as the first member', async () => {
     const { first, vo } = await grid('quiet-heron')
     expect(vo).toMatchObject({ name: 'quiet-heron', isAuthority: true, authorityPeer: first.nodeKey.id })
     expect(vo.member).toEqual({ id: first.user.id, name: 'Ada' })
@@ -31,26 +31,26 @@ describe('the first machine', () => {
     expect(again).toMatchObject({ fingerprint: vo.fingerprint, isAuthority: true, member: vo.member })
   })
 
-  test("generates a name if none is given", async () => {
+  test('generates a name if none is given', async () => {
     const { clock } = await grid()
     expect((await createVo(await machine(clock))).name).toMatch(/^[a-z]+-[a-z]+$/)
   })
 
-  test("rejects a second VO and an invalid name", async () => {
+  test('rejects a second VO and an invalid name', async () => {
     const { clock, first } = await grid()
     await expect(createVo(first)).rejects.toThrow(coded('ALREADY_JOINED'))
     await expect(createVo(await machine(clock), { name: 'a b' })).rejects.toThrow(coded('USAGE'))
     await expect(createVo(await machine(clock), { userName: '\u001b' })).rejects.toThrow(coded('USAGE'))
   })
 
-  test("has no VO before it creates or joins one", async () => {
+  test('has no VO before it creates or joins one', async () => {
     const { clock } = await grid()
     expect(await loadVo(await machine(clock))).toBeUndefined()
   })
 })
 
 describe('a machine with a ticket', () => {
-  test("joins, and is mutually admitted with the other nodes", async () => {
+  test('joins, and is mutually admitted with the other nodes', async () => {
     const { first, vo, joined } = await grid()
     const bea = await joined('Bea')
     const carl = await joined('Carl')
@@ -68,7 +68,7 @@ describe('a machine with a ticket', () => {
     }
   })
 
-  test("is still a member after a restart while the authority is down", async () => {
+  test('is still a member after a restart while the authority is down', async () => {
     const { joined } = await grid()
     const { at, vo } = await joined()
     const again = await loadVo(await at.restarted())
@@ -76,7 +76,7 @@ describe('a machine with a ticket', () => {
     expect(again?.admission.present()).toEqual(vo.admission.present())
   })
 
-  test("can join without a user", async () => {
+  test('can join without a user', async () => {
     const { clock, vo, ticket } = await grid()
     const { data, nodeKey, wallMs, ...service } = await machine(clock)
     const joinedVo = await joinWithTicket(
@@ -101,18 +101,20 @@ describe('a machine with a ticket', () => {
     expect(asked).toEqual([addressesOf(first)])
   })
 
-  test("sends nothing and names its grid if it has already joined one", async () => {
+  test('sends nothing and names its grid if it has already joined one', async () => {
     const { ticket, joined } = await grid()
     const other = await grid('other-grid')
     const { at } = await joined()
     const options = { request: missingPeer }
-    await expect(joinWithTicket(at, { ...options, ticket: await ticket() })).rejects.toThrow(/already a member of this ticket's grid/)
+    await expect(joinWithTicket(at, { ...options, ticket: await ticket() })).rejects.toThrow(
+      /already a member of this ticket's grid/,
+    )
     const refused = joinWithTicket(at, { ...options, ticket: await other.ticket() })
     await expect(refused).rejects.toThrow(coded('ALREADY_JOINED'))
     await expect(refused).rejects.toThrow(/grid quiet-heron, but the ticket is for grid other-grid/)
   })
 
-  test("can join again after its certificate has expired", async () => {
+  test('can join again after its certificate has expired', async () => {
     const { clock, vo, ticket, joined } = await grid()
     const { at } = await joined()
     clock.wallMs += 31 * DAY_MS
@@ -122,7 +124,7 @@ describe('a machine with a ticket', () => {
 })
 
 describe('a ticket', () => {
-  test("can be used only once", async () => {
+  test('can be used only once', async () => {
     const { clock, vo, ticket } = await grid()
     const text = await ticket()
     const [at, late] = [await machine(clock), await machine(clock)]
@@ -133,7 +135,7 @@ describe('a ticket', () => {
     expect(await loadVo(late)).toBeUndefined()
   })
 
-  test("admits exactly one of several concurrent redeemers", async () => {
+  test('admits exactly one of several concurrent redeemers', async () => {
     const { clock, vo, ticket } = await grid()
     const text = await ticket()
     const machines = await Promise.all(Array.from({ length: 8 }, () => machine(clock)))
@@ -145,7 +147,7 @@ describe('a ticket', () => {
       if (outcome.status === 'rejected') expect(outcome.reason).toMatchObject({ code: 'TICKET_USED' })
   })
 
-  test("stays used after the authority restarts", async () => {
+  test('stays used after the authority restarts', async () => {
     const { clock, first, vo, ticket } = await grid()
     const [used, open] = [await ticket(), await ticket()]
     const at = await machine(clock)
@@ -157,7 +159,7 @@ describe('a ticket', () => {
     expect((await joinWithTicket(late, { ticket: open, request })).fingerprint).toBe(vo.fingerprint)
   })
 
-  test("can be retried after a lost reply, but only by the same machine and user", async () => {
+  test('can be retried after a lost reply, but only by the same machine and user', async () => {
     const { clock, vo, ticket } = await grid()
     const text = await ticket()
     const at = await machine(clock)
@@ -175,7 +177,7 @@ describe('a ticket', () => {
     expect((await joinWithTicket(at, { ticket: text, request })).fingerprint).toBe(vo.fingerprint)
   })
 
-  test("expires after a day by default, which is detected locally", async () => {
+  test('expires after a day by default, which is detected locally', async () => {
     const { clock, ticket, vo, first } = await grid()
     const [short, usual] = [await ticket(10 * MINUTE_MS), await ticket()]
     const { expiresAtMs } = await vo.issueTicket({ addresses: addressesOf(first) })
@@ -199,7 +201,7 @@ describe('a ticket', () => {
     await expect(joinWithTicket(slow, { ...options, ticket: texts[1]! })).rejects.toThrow(coded('TICKET_UNKNOWN'))
   })
 
-  test("for another grid is rejected as such", async () => {
+  test('for another grid is rejected as such', async () => {
     const here = await grid('here')
     const there = await grid('there')
     const at = await machine(here.clock)
@@ -224,7 +226,7 @@ describe('a ticket', () => {
     await expect(joinWithTicket(at, { ticket: cut, request: missingPeer })).rejects.toThrow(coded('TICKET_MALFORMED'))
   })
 
-  test("is issued only by the authority, with a bounded lifetime", async () => {
+  test('is issued only by the authority, with a bounded lifetime', async () => {
     const { first, vo, joined } = await grid()
     const bea = await joined()
     const addresses = addressesOf(first)
@@ -234,7 +236,7 @@ describe('a ticket', () => {
     await expect(vo.issueTicket({ addresses: [] })).rejects.toThrow(coded('USAGE'))
   })
 
-  test("is stored as a hash, without its secret", async () => {
+  test('is stored as a hash, without its secret', async () => {
     const { first, ticket } = await grid()
     const secret = Buffer.from(parseTicket(await ticket()).secret)
     await first.data.close()
@@ -242,7 +244,7 @@ describe('a ticket', () => {
     for (const name of readdirSync(database)) expect(readFileSync(join(database, name)).includes(secret)).toBe(false)
   })
 
-  test("cannot be issued above the limit until old tickets are pruned", async () => {
+  test('cannot be issued above the limit until old tickets are pruned', async () => {
     const { clock, first, ticket } = await grid()
     const expiresAtMs = clock.wallMs + MINUTE_MS
     const others = Array.from({ length: TICKET_COUNT_MAX - 1 }, (_, index) => `${index}`)
@@ -255,7 +257,7 @@ describe('a ticket', () => {
 })
 
 describe('the authority', () => {
-  test("rate-limits one peer while still serving others", async () => {
+  test('rate-limits one peer while still serving others', async () => {
     const { clock, vo, ticket } = await grid()
     const [guesser, honest] = [await machine(clock), await machine(clock)]
     for (let attempt = 0; attempt < ATTEMPTS_PER_PEER_MAX; attempt++)
@@ -277,7 +279,7 @@ describe('the authority', () => {
     await joinWithTicket(at, { ticket: text, request: requestTo(vo, at) })
   })
 
-  test("rejects a proof made for another node", async () => {
+  test('rejects a proof made for another node', async () => {
     const { clock, vo, ticket } = await grid()
     const [at, thief] = [await machine(clock), await machine(clock)]
     await expect(joinWithTicket(at, { ticket: await ticket(), request: requestTo(vo, thief) })).rejects.toThrow(
@@ -285,7 +287,7 @@ describe('the authority', () => {
     )
   })
 
-  test("is named in the error if another node gets the request", async () => {
+  test('is named in the error if another node gets the request', async () => {
     const { first, joined } = await grid()
     const bea = await joined()
     await expect(bea.vo.admission.join(first.nodeKey.id, {})).rejects.toThrow(
@@ -294,8 +296,8 @@ describe('the authority', () => {
   })
 })
 
-describe("a join reply", () => {
-  test("from another authority is rejected, and nothing is stored", async () => {
+describe('a join reply', () => {
+  test('from another authority is rejected, and nothing is stored', async () => {
     const real = await grid('grid')
     const fake = await grid('grid')
     const { clock } = real
@@ -311,7 +313,7 @@ describe("a join reply", () => {
     expect(await loadVo(at)).toBeUndefined()
   })
 
-  test("with certificates for other keys is rejected", async () => {
+  test('with certificates for other keys is rejected', async () => {
     const { clock, vo, ticket } = await grid()
     const [at, other] = [await machine(clock), await machine(clock)]
     const forOther = async (where: unknown, request: Plain): Promise<unknown> => {
@@ -326,7 +328,7 @@ describe("a join reply", () => {
   })
 
   test.each([undefined, {}, 'ok', { authority: new Uint8Array(5), node: new Uint8Array(5) }])(
-    "that is malformed (%j) gives a typed error",
+    'that is malformed (%j) gives a typed error',
     async (answer) => {
       const { clock, ticket } = await grid()
       const at = await machine(clock)
@@ -357,7 +359,7 @@ describe('leaving', () => {
     expect(ours.fingerprint).toBe(other.vo.fingerprint)
   })
 
-  test("works with unreadable credentials", async () => {
+  test('works with unreadable credentials', async () => {
     const { joined } = await grid()
     const { at } = await joined()
     writeFileSync(at.data.file('vo/grid.json'), '{')

@@ -27,7 +27,7 @@ test("every node accepts a member's signed request exactly once", async () => {
   }
 })
 
-test("a signed request is fresh for minutes, and verifiable while its certificate is valid", async () => {
+test('a signed request is fresh for minutes, and verifiable while its certificate is valid', async () => {
   const at = await grid()
   const signed = await output(at, at.first)
   at.clock.wallMs += STATEMENT_AGE_MS_MAX + 1
@@ -38,7 +38,7 @@ test("a signed request is fresh for minutes, and verifiable while its certificat
   expect(() => at.vo.trust.check(signed, 'job.submit', { fresh: false })).toThrow(coded('CREDENTIAL_EXPIRED'))
 })
 
-test("a signed request cannot be replayed after a restart", async () => {
+test('a signed request cannot be replayed after a restart', async () => {
   const at = await grid()
   const signed = await output(at, at.first)
   at.vo.trust.check(signed, 'job.submit', { fresh: true })
@@ -48,15 +48,15 @@ test("a signed request cannot be replayed after a restart", async () => {
   again.trust.check(await output(at, at.first), 'job.submit', { fresh: true })
 })
 
-describe("a signed request is rejected", () => {
-  test("for a different action", async () => {
+describe('a signed request is rejected', () => {
+  test('for a different action', async () => {
     const at = await grid()
     const signed = await output(at, at.first)
     expect(() => at.vo.trust.check(signed, 'job.cancel', { fresh: true })).toThrow(coded('DENIED'))
     at.vo.trust.check(signed, 'job.submit', { fresh: true })
   })
 
-  test("in another grid, even if the user is a member of both", async () => {
+  test('in another grid, even if the user is a member of both', async () => {
     const [here, there] = [await grid('here'), await grid('there')]
     const signed = await output(here, here.first)
     expect(() => there.vo.trust.check(signed, 'job.submit', { fresh: false })).toThrow(coded('CREDENTIAL_INVALID'))
@@ -78,7 +78,7 @@ describe("a signed request is rejected", () => {
     expect(() => at.vo.trust.check(asNode, 'job.submit', { fresh: false })).toThrow(coded('CREDENTIAL_INVALID'))
   })
 
-  test("if any part was modified", async () => {
+  test('if any part was modified', async () => {
     const at = await grid()
     const signed = await output(at, at.first)
     const { statement } = signed
@@ -94,7 +94,7 @@ describe("a signed request is rejected", () => {
     }
   })
 
-  test("with a typed error if it is malformed", async () => {
+  test('with a typed error if it is malformed', async () => {
     const at = await grid()
     const signed = await output(at, at.first)
     const changes = fc.record(

@@ -37,11 +37,11 @@ describe.skipIf(!existsSync(CASES))(`third-party certificates (${CASES}, skipped
         .flatMap((name) => pemsIn(readFileSync(join(CASES, name), 'utf8')))
     : []
 
-  test("are available", () => {
+  test('are available', () => {
     expect(certificates.length).toBeGreaterThan(FILE_COUNT_MIN)
   })
 
-  test("are not accepted as credentials, in DER or their original form", async () => {
+  test('are not accepted as credentials, in DER or their original form', async () => {
     const at = await grid()
     const { id } = at.first.nodeKey
     for (const pem of certificates)
@@ -51,14 +51,14 @@ describe.skipIf(!existsSync(CASES))(`third-party certificates (${CASES}, skipped
         )
   })
 
-  test("are accepted neither as an authority nor as its subjects", () => {
+  test('are accepted neither as an authority nor as its subjects', () => {
     for (const pem of certificates) {
       const bytes = bytesOf(pem)
       expect(refusalOf(() => readAuthority(bytes, Date.UTC(2026, 10)))).toBe('CREDENTIAL_INVALID')
     }
   })
 
-  test("are rejected even under their own roots", () => {
+  test('are rejected even under their own roots', () => {
     const roots = certificates.map(bytesOf).flatMap((bytes) => {
       try {
         const x509 = new X509Certificate(bytes)

@@ -28,8 +28,8 @@ async function outsider(): Promise<Libp2p> {
 
 const CLOSED = ['/roost/grid/1', '/roost/http/1', '/roost/kad/1', '/meshsub/1.1.0', '/meshsub/1.2.0']
 
-describe("a non-member", () => {
-  test.each(CLOSED)("has its %s streams aborted without a response", async (protocol) => {
+describe('a non-member', () => {
+  test.each(CLOSED)('has its %s streams aborted without a response', async (protocol) => {
     const { network } = await grid.add()
     const connection = await dialNetwork(await outsider(), network)
     const admission = await connection.newStream('/roost/admission/1')
@@ -45,7 +45,7 @@ describe("a non-member", () => {
     expect(network.metrics()['gate_refused_streams']).toBe(1)
   })
 
-  test("is disconnected if it stays silent", async () => {
+  test('is disconnected if it stays silent', async () => {
     const { network } = await grid.add()
     const connection = await dialNetwork(await outsider(), network)
     const startedMs = performance.now()
@@ -54,7 +54,7 @@ describe("a non-member", () => {
     expect(performance.now() - startedMs).toBeGreaterThan(UNADMITTED_MS - 100)
   })
 
-  test("cannot reach any service or protocol handler", async () => {
+  test('cannot reach any service or protocol handler', async () => {
     const { network } = await grid.add()
     let askedCount = 0
     network.serve(questionWire, {
@@ -89,7 +89,7 @@ describe("a non-member", () => {
     expect(network.metrics()['gate_refused_streams']).toBe(2)
   })
 
-  test("receives no kad-dht or gossipsub streams", async () => {
+  test('receives no kad-dht or gossipsub streams', async () => {
     const { network } = await grid.add()
     const nonMember = await outsider()
     const opened: string[] = []
@@ -100,7 +100,7 @@ describe("a non-member", () => {
     expect(network.metrics()['dht_table_peers_count']).toBe(0)
   })
 
-  test("can use identify, ping and join", async () => {
+  test('can use identify, ping and join', async () => {
     const joined: unknown[] = []
     const { network } = await grid.add({
       admission: {
@@ -121,7 +121,7 @@ describe("a non-member", () => {
     expect(joined).toEqual([{ ticket: 't' }])
   })
 
-  test("cannot exceed the connection limit, and members can connect after its flood", async () => {
+  test('cannot exceed the connection limit, and members can connect after its flood', async () => {
     const member = await grid.add()
     const flood = await Promise.all(Array.from({ length: 16 }, outsider))
     const address = multiaddr(member.network.addresses()[0]!)
@@ -150,7 +150,7 @@ describe("a non-member", () => {
 })
 
 describe('a member', () => {
-  test("is admitted by both sides on one connection, and either side can call immediately", async () => {
+  test('is admitted by both sides on one connection, and either side can call immediately', async () => {
     const [left, right] = await grid.addConnected(2)
     const answer = { answer: (_: string, { text }: { text: string }) => ({ text: `re ${text}` }) }
     const [ask, askBack] = [left!, right!].map(({ network }) => network.serve(questionWire, answer))
@@ -163,7 +163,7 @@ describe('a member', () => {
     expect(left!.network.connected()).toEqual([right!.network.self])
   })
 
-  test("gets a specific error for wrong or missing credentials", async () => {
+  test('gets a specific error for wrong or missing credentials', async () => {
     const host = await grid.add()
     const foe = await grid.add({ admission: passwordAdmission('foe') })
     const nobody = await grid.add({ admission: passwordAdmission(undefined) })
@@ -172,7 +172,7 @@ describe('a member', () => {
     expect(host.network.connected()).toEqual([])
   })
 
-  test("that rejects our credentials leaves both sides unadmitted", async () => {
+  test('that rejects our credentials leaves both sides unadmitted', async () => {
     const host = await grid.add()
     const strict: Admission = {
       ...passwordAdmission('friend'),
@@ -186,7 +186,7 @@ describe('a member', () => {
     await until('no connections', () => host.network.metrics()['admitted_peers_count'] === 0)
   })
 
-  test("is disconnected when its credentials expire", async () => {
+  test('is disconnected when its credentials expire', async () => {
     const untilMs = Date.now() + 1_500
     const host = await grid.add({ admission: passwordAdmission('friend', { untilMs: () => untilMs }) })
     const guest = await grid.add()
@@ -198,7 +198,7 @@ describe('a member', () => {
     await expect(guest.network.connect(host.network.self)).rejects.toMatchObject({ code: 'CREDENTIAL_EXPIRED' })
   })
 
-  test("is reported as lost once, when its last connection closes", async () => {
+  test('is reported as lost once, when its last connection closes', async () => {
     const [host, guest] = [await grid.add(), await grid.add()]
     const lost: string[] = []
     host.network.onLost((peer) => lost.push(peer))
@@ -210,7 +210,7 @@ describe('a member', () => {
     expect(lost).toEqual([guest.network.self])
   })
 
-  test("is reported as admitted once, and again after reconnecting", async () => {
+  test('is reported as admitted once, and again after reconnecting', async () => {
     const host = await grid.add()
     const seen: string[] = []
     const stop = host.network.onAdmitted((peer) => seen.push(peer))
@@ -228,7 +228,7 @@ describe('a member', () => {
 })
 
 describe('joining', () => {
-  test("uses the first reachable address and returns the reply and the peer", async () => {
+  test('uses the first reachable address and returns the reply and the peer', async () => {
     const host = await hostThatAnswers((request) => ({ got: request as string }))
     const guest = await grid.add({ admission: passwordAdmission(undefined) })
     const addresses = ['/ip4/127.0.0.1/tcp/1', ...host.network.addresses()]
@@ -238,7 +238,7 @@ describe('joining', () => {
     expect(host.network.connected()).toEqual([])
   })
 
-  test("passes on the remote error", async () => {
+  test('passes on the remote error', async () => {
     const host = await hostThatAnswers(() => {
       throw new RoostError('TICKET_USED', 'that one is spent')
     })
@@ -249,7 +249,7 @@ describe('joining', () => {
     })
   })
 
-  test("reports a handler bug as INTERNAL without leaking its message", async () => {
+  test('reports a handler bug as INTERNAL without leaking its message', async () => {
     const host = await hostThatAnswers(() => {
       throw new TypeError('secret /etc/path')
     })
@@ -259,7 +259,7 @@ describe('joining', () => {
     expect(String(failed)).not.toContain('secret')
   })
 
-  test("fails with PEER_UNREACHABLE if a different peer answers", async () => {
+  test('fails with PEER_UNREACHABLE if a different peer answers', async () => {
     const host = await hostThatAnswers(() => 'welcome')
     const other = await grid.add()
     const guest = await grid.add({ admission: passwordAdmission(undefined) })
@@ -267,7 +267,7 @@ describe('joining', () => {
     await expect(guest.network.requestJoin([address], 'x')).rejects.toMatchObject({ code: 'PEER_UNREACHABLE' })
   })
 
-  test("works for a node whose credentials were rejected", async () => {
+  test('works for a node whose credentials were rejected', async () => {
     const host = await hostThatAnswers(() => 'welcome back')
     const guest = await grid.add({ admission: passwordAdmission('foe') })
     for (let attempt = 0; attempt < 5; attempt++) {
@@ -276,7 +276,7 @@ describe('joining', () => {
     }
   })
 
-  test("lets the node connect as a member without restarting its network", async () => {
+  test('lets the node connect as a member without restarting its network', async () => {
     let word: string | undefined
     const host = await hostThatAnswers(() => 'friend')
     const guest = await grid.add({

@@ -35,10 +35,12 @@ beforeAll(async () => {
 afterAll(() => Promise.all([relay.stop(), nonMember.stop()]))
 
 async function open(): Promise<Stream> {
-  return await nonMember.dialProtocol(relay.getMultiaddrs(), PROTOCOL, { maxOutboundStreams: 2 * RELAYED_JOINS_COUNT_MAX })
+  return await nonMember.dialProtocol(relay.getMultiaddrs(), PROTOCOL, {
+    maxOutboundStreams: 2 * RELAYED_JOINS_COUNT_MAX,
+  })
 }
 
-test("limits concurrent non-member streams and frees their slots when they close", async () => {
+test('limits concurrent non-member streams and frees their slots when they close', async () => {
   const streams = await Promise.all(Array.from({ length: RELAYED_JOINS_COUNT_MAX }, open))
   await until('they are in', () => passed.length === RELAYED_JOINS_COUNT_MAX)
   const refused = await open()
@@ -52,7 +54,7 @@ test("limits concurrent non-member streams and frees their slots when they close
   expect(counters.get('relay_strangers')).toBe(RELAYED_JOINS_COUNT_MAX + 1)
 })
 
-test("aborts a stream that sends more than a join needs", async () => {
+test('aborts a stream that sends more than a join needs', async () => {
   const stream = await open()
   await until('it is in', () => passed.at(-1)!.status === 'open')
   let receivedBytes = 0

@@ -58,7 +58,7 @@ function send(stream: Stream, bytes: Uint8Array, count: number): void {
 const note = (body: Uint8Array, channel = noteWire.id): Uint8Array =>
   frame(encodeEnvelope({ channel, kind: 'message', id: 0, body }))
 
-describe("a member that sends invalid data", () => {
+describe('a member that sends invalid data', () => {
   test.each([
     ['an invalid envelope', frame(Uint8Array.of(0xff)), 'unreadable', 'grid unreadable'],
     ['a message that is not CBOR', note(Uint8Array.of(0xff)), 'unreadable', 'test-note unreadable'],
@@ -70,7 +70,7 @@ describe("a member that sends invalid data", () => {
       'malformed',
       'test-question malformed',
     ],
-  ])("is banned for %s", async (_, bytes, reason, words) => {
+  ])('is banned for %s', async (_, bytes, reason, words) => {
     const { network } = await grid.add()
     network.mount(noteWire, new Probe(), () => {})
     network.serve(questionWire, { answer: () => ({ text: '' }) })
@@ -84,7 +84,7 @@ describe("a member that sends invalid data", () => {
     expect(counted).toBeGreaterThanOrEqual(Math.floor(SCORE_DEFAULTS.scoreMax / weightOf(reason)))
   })
 
-  test("is banned for oversized frame lengths on successive streams", async () => {
+  test('is banned for oversized frame lengths on successive streams', async () => {
     const { network } = await grid.add()
     const rogue = await makeRogue()
     const connection = await dialAsMember(rogue, network)
@@ -100,7 +100,7 @@ describe("a member that sends invalid data", () => {
     expect(network.cutOffs()).toMatchObject([{ reason: 'grid oversized' }])
   })
 
-  test("is banned for invalid HTTP", async () => {
+  test('is banned for invalid HTTP', async () => {
     const { network } = await grid.add()
     network.serveHttp((_, response) => response.end())
     const rogue = await makeRogue()
@@ -115,7 +115,7 @@ describe("a member that sends invalid data", () => {
     expect(network.cutOffs()).toMatchObject([{ reason: 'http unreadable' }])
   })
 
-  test("is banned for forged signatures", async () => {
+  test('is banned for forged signatures', async () => {
     const { network } = await grid.add()
     const forged = (): never => {
       throw new RoostError('SIGNATURE_INVALID', 'nobody signed that')
@@ -131,7 +131,7 @@ describe("a member that sends invalid data", () => {
     expect(network.metrics()['grid_malformed_frames']).toBeUndefined()
   })
 
-  test("is not penalised for an unsupported protocol or version", async () => {
+  test('is not penalised for an unsupported protocol or version', async () => {
     const { network } = await grid.add()
     const rogue = await makeRogue()
     const stream = await (await dialAsMember(rogue, network)).newStream('/roost/grid/1')
@@ -141,13 +141,13 @@ describe("a member that sends invalid data", () => {
   })
 })
 
-describe("a banned peer", () => {
+describe('a banned peer', () => {
   const offend = (node: TestNode, peer: string): void => {
     for (let count = enoughOf('forged'); count > 0; count--)
       node.network.blame(peer, { protocol: 'sampling', reason: 'forged' })
   }
 
-  test("gets the reason on reconnecting, backs off, and is admitted once the ban expires", async () => {
+  test('gets the reason on reconnecting, backs off, and is admitted once the ban expires', async () => {
     const timed = await addTimed()
     const other = await addTimed()
     await other.network.connect(timed.network.self)
@@ -177,7 +177,7 @@ describe("a banned peer", () => {
     await timed.network.connect(other.network.self)
   })
 
-  test("cannot open streams, and other peers are unaffected", async () => {
+  test('cannot open streams, and other peers are unaffected', async () => {
     const [first, second] = await grid.addConnected(2)
     const rogue = await makeRogue()
     await dialAsMember(rogue, first!.network)
@@ -193,8 +193,13 @@ describe("a banned peer", () => {
   })
 })
 
-test("rejections are counted under a bounded number of metric names", () => {
-  const scorer = new PeerScorer({ nowMs: () => 0, log: new MemoryLog(), counters: new Counters(), disconnect: () => {} })
+test('rejections are counted under a bounded number of metric names', () => {
+  const scorer = new PeerScorer({
+    nowMs: () => 0,
+    log: new MemoryLog(),
+    counters: new Counters(),
+    disconnect: () => {},
+  })
   for (let index = 0; index < 1_000; index++) scorer.blame('a', `protocol${index}`, 'expired')
   const names = Object.keys(scorer.metrics()).filter((name) => name.startsWith('refused_'))
   expect(names.length).toBe(257)

@@ -34,13 +34,13 @@ async function openStreams(
     )
 }
 
-describe("a peer that floods streams", () => {
+describe('a peer that floods streams', () => {
   test.each([
     ['/roost/http/1', 1_000, true],
     ['/roost/kad/1', 1_000, true],
     ['/roost/grid/1', 1_000, true],
     ['/ipfs/ping/1.0.0', 4 * STREAMS_BURST_COUNT, false],
-  ])("on %s is banned", async (protocol, count, areKept) => {
+  ])('on %s is banned', async (protocol, count, areKept) => {
     const { network } = await grid.add()
     network.serveHttp((_, response) => response.end())
     const rogue = await makeRogue()
@@ -51,14 +51,14 @@ describe("a peer that floods streams", () => {
     expect(network.metrics()['gate_excess_streams']).toBeGreaterThan(100)
   })
 
-  test("is banned even before admission", async () => {
+  test('is banned even before admission', async () => {
     const { network } = await grid.add()
     const connection = await dialNetwork(await makeRogue(), network)
     await openStreams(connection, '/ipfs/ping/1.0.0', { count: 1_000, areKept: true })
     await until('it is dropped', () => connection.status !== 'open')
   })
 
-  test("does not block other peers", async () => {
+  test('does not block other peers', async () => {
     const [first, second] = (await grid.addConnected(2)) as [TestNode, TestNode]
     first.network.serveHttp((_, response) => response.end('here'))
     const connection = await dialAsMember(await makeRogue(), first.network)

@@ -3,7 +3,7 @@ import { compareAddresses } from '../../../../node/net/base/dial-order.ts'
 
 const isNear = (host: string): boolean => host.startsWith('10.1.')
 
-test("orders addresses as local subnet, public, relayed, other private, loopback", () => {
+test('orders addresses as local subnet, public, relayed, other private, loopback', () => {
   const ordered = [
     '/ip4/10.1.0.7/tcp/7667/p2p/a',
     '/ip6/2001:db8::7/tcp/7667/p2p/a',

@@ -65,8 +65,8 @@ afterEach(async () => {
   grid = new TestGrid()
 })
 
-describe("version negotiation", () => {
-  test("RPCs use the highest common version in both directions", async () => {
+describe('version negotiation', () => {
+  test('RPCs use the highest common version in both directions', async () => {
     const [newer, older] = await grid.addConnected(2)
     const asNewer = newer!.network.serve(callWire(2, 1), echo)
     const asOlder = older!.network.serve(callWire(1), echo)
@@ -86,7 +86,7 @@ describe("version negotiation", () => {
     expect(older!.network.metrics()['grid_unknown_protocol_frames']).toBe(1)
   })
 
-  test("an incompatible version is reported to the caller and logged", async () => {
+  test('an incompatible version is reported to the caller and logged', async () => {
     const [ours, strange] = await grid.addConnected(2)
     const asOurs = ours!.network.serve(callWire(2, 1), echo)
     strange!.network.serve(callWire(9), echo)
@@ -108,7 +108,7 @@ describe("version negotiation", () => {
     )
   })
 
-  test("one-way messages switch versions after the first is lost", async () => {
+  test('one-way messages switch versions after the first is lost', async () => {
     const [newer, older] = await grid.addConnected(2)
     const atNewer = new Listener()
     const atOlder = new Listener()
@@ -124,7 +124,7 @@ describe("version negotiation", () => {
     expect(older!.network.metrics()['grid_malformed_frames'] ?? 0).toBe(0)
   })
 
-  test("a protocol works once the peer starts it later", async () => {
+  test('a protocol works once the peer starts it later', async () => {
     const [early, late] = await grid.addConnected(2)
     const env = early!.network.serve(callWire(1), echo)
     await expect(env.call(late!.network.self, ADA, PATIENT)).rejects.toMatchObject({ code: 'PROTOCOL_UNKNOWN' })
@@ -133,7 +133,7 @@ describe("version negotiation", () => {
     expect(early!.network.mismatches()).toEqual([])
   })
 
-  test("dialing a node with another admission version fails with PROTOCOL_UNKNOWN", async () => {
+  test('dialing a node with another admission version fails with PROTOCOL_UNKNOWN', async () => {
     const { network } = await grid.add()
     const nonMember = await makeOutsider()
     try {
@@ -151,7 +151,7 @@ describe("version negotiation", () => {
   })
 })
 
-test("retries stop if a peer rejects each version in favour of the other", async () => {
+test('retries stop if a peer rejects each version in favour of the other', async () => {
   const versions = new Versions({ nowMs: () => 0, onMismatch: () => {} })
   const asked: string[] = []
   const { older, ...newest } = callWire(2, 1)
@@ -168,12 +168,12 @@ test("retries stop if a peer rejects each version in favour of the other", async
   expect(asked).toEqual(['2', '1', '2'])
 })
 
-describe("the version cache", () => {
+describe('the version cache', () => {
   const OURS = ['/roost/x/2', '/roost/x/1']
   const refusal = (spoken: unknown): RoostError => new RoostError('PROTOCOL_UNKNOWN', '', { data: { spoken } })
   const make = (nowMs = () => 0): Versions => new Versions({ nowMs, onMismatch: () => {} })
 
-  test("tolerates malformed errors and accepts versions only of the rejected protocol", () => {
+  test('tolerates malformed errors and accepts versions only of the rejected protocol', () => {
     const versions = make()
     for (const spoken of [undefined, null, 7, 'x', [7], ['/roost/y/1'], [], Array(100).fill('/roost/x/1')])
       versions.learn('peer', '/roost/x/2', refusal(spoken))
@@ -182,14 +182,14 @@ describe("the version cache", () => {
     expect(versions.choose('peer', OURS)).toBe('/roost/x/1')
   })
 
-  test("tries the newest version again after a peer disconnects", () => {
+  test('tries the newest version again after a peer disconnects', () => {
     const versions = make()
     versions.learn('peer', '/roost/x/2', refusal(['/roost/x/1']))
     versions.forget('peer')
     expect(versions.choose('peer', OURS)).toBe('/roost/x/2')
   })
 
-  test("reports a mismatch until it expires", () => {
+  test('reports a mismatch until it expires', () => {
     let nowMs = 0
     const versions = make(() => nowMs)
     versions.learn('peer', '/roost/x/2', refusal(['/roost/x/9']))

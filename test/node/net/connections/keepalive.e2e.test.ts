@@ -49,7 +49,7 @@ test("keeps a connection when concurrent pings exceed the peer's limit", async (
   await connection.close()
 })
 
-test("keeps a responsive connection and closes a silent one", async () => {
+test('keeps a responsive connection and closes a silent one', async () => {
   const connection = await dial()
   await keepalive.ping([connection], 600_000)
   expect(connection.status).toBe('open')

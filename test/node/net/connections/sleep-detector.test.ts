@@ -8,7 +8,11 @@ function watchOf(): {
 } {
   let [nowMs, wallMs] = [0, 1_700_000_000_000]
   const slept: number[] = []
-  const watch = new SleepDetector({ nowMs: () => nowMs, wallMs: () => wallMs, onWake: (sleptMs) => slept.push(sleptMs) })
+  const watch = new SleepDetector({
+    nowMs: () => nowMs,
+    wallMs: () => wallMs,
+    onWake: (sleptMs) => slept.push(sleptMs),
+  })
   watch.start()
   watch.stop()
   const check: ReturnType<typeof watchOf>['look'] = (passed) => {
@@ -21,7 +25,7 @@ function watchOf(): {
 
 const HOUR_MS = 3_600_000
 
-test("detects a suspend by the wall clock and a stopped process by both clocks, once each", () => {
+test('detects a suspend by the wall clock and a stopped process by both clocks, once each', () => {
   const { check, slept } = watchOf()
   check({ nowMs: 1_000, wallMs: 1_000 })
   check({ nowMs: 1_000, wallMs: HOUR_MS })
@@ -32,7 +36,7 @@ test("detects a suspend by the wall clock and a stopped process by both clocks, 
   expect(slept).toEqual([HOUR_MS, 60_000])
 })
 
-test("ignores short pauses, and a clock that is set back or slightly forward", () => {
+test('ignores short pauses, and a clock that is set back or slightly forward', () => {
   const { check, slept } = watchOf()
   check({ nowMs: SLEPT_MS_MIN, wallMs: SLEPT_MS_MIN })
   check({ nowMs: 1_000, wallMs: -HOUR_MS })

@@ -22,8 +22,8 @@ function dhtWith(found: readonly PeerId[]): { dht: Dht; asked: { count: number }
 
 const nobody = (): boolean => false
 
-describe("the closest nodes", () => {
-  test("have the same order on every node that knows them", async () => {
+describe('the closest nodes', () => {
+  test('have the same order on every node that knows them', async () => {
     const closest = new ClosestPeers(dhtWith([]).dht, () => 0)
     const known = peers.slice(0, 50)
     const found = await closest.find(key, { count: 8, known, except: nobody })
@@ -33,7 +33,7 @@ describe("the closest nodes", () => {
     expect(fewer).toEqual(found.slice(0, 3))
   })
 
-  test("change by only one when one of them leaves", async () => {
+  test('change by only one when one of them leaves', async () => {
     const closest = new ClosestPeers(dhtWith([]).dht, () => 0)
     const known = peers.slice(0, 50)
     const found = await closest.find(key, { count: 8, known, except: nobody })
@@ -55,7 +55,7 @@ describe("the closest nodes", () => {
     expect(firsts.size).toBeGreaterThan(8)
   })
 
-  test("are computed locally in a small grid, and also looked up once a minute in a large one", async () => {
+  test('are computed locally in a small grid, and also looked up once a minute in a large one', async () => {
     const { dht, asked } = dhtWith(peers.slice(150))
     let nowMs = 0
     const closest = new ClosestPeers(dht, () => nowMs)
@@ -70,7 +70,7 @@ describe("the closest nodes", () => {
     expect(asked.count).toBe(2)
   })
 
-  test("exclude DHT results that are known to be gone", async () => {
+  test('exclude DHT results that are known to be gone', async () => {
     const closest = new ClosestPeers(dhtWith(peers.slice(150)).dht, () => 0)
     const except = (peer: PeerId): boolean => peer === peers[160]
     const all = await closest.find(key, { count: 200, known: peers.slice(0, 150), except })

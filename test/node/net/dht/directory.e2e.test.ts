@@ -29,8 +29,8 @@ async function dhtGrid(count: number): Promise<TestNode[]> {
   return nodes
 }
 
-describe("the job directory", () => {
-  test("finds a published record from every node", async () => {
+describe('the job directory', () => {
+  test('finds a published record from every node', async () => {
     const nodes = await dhtGrid(4)
     await nodes[1]!.network.directory.publishJob(recordOf(nodes[1]!))
     for (const { network } of nodes) {
@@ -40,7 +40,7 @@ describe("the job directory", () => {
     }
   })
 
-  test("returns the newest record even if an older one is put afterwards", async () => {
+  test('returns the newest record even if an older one is put afterwards', async () => {
     const nodes = await dhtGrid(4)
     const [first, second, reader] = nodes as [TestNode, TestNode, TestNode]
     await first.network.directory.publishJob(recordOf(first, { epoch: 1 }))
@@ -67,7 +67,7 @@ describe("the job directory", () => {
     })
   })
 
-  test("fails with RECORD_NOT_FOUND for an unpublished job, with or without peers", async () => {
+  test('fails with RECORD_NOT_FOUND for an unpublished job, with or without peers', async () => {
     const alone = await grid.add()
     await expect(alone.network.directory.findJob('nothing')).rejects.toMatchObject({ code: 'RECORD_NOT_FOUND' })
     const nodes = await dhtGrid(2)
@@ -79,7 +79,7 @@ describe("the job directory", () => {
     await expect(left!.network.directory.publishJob(recordOf(right!))).rejects.toMatchObject({ code: 'RECORD_REFUSED' })
   })
 
-  test("keeps records while the node is alone and publishes them when peers appear", async () => {
+  test('keeps records while the node is alone and publishes them when peers appear', async () => {
     const first = await grid.add()
     await first.network.directory.publishJob(recordOf(first))
     await first.network.directory.announceUser('ada')
@@ -97,7 +97,7 @@ describe("the job directory", () => {
     })
   })
 
-  test("fails with RECORD_REFUSED if no peer accepts a record", async () => {
+  test('fails with RECORD_REFUSED if no peer accepts a record', async () => {
     const [left, right] = (await dhtGrid(2)) as [TestNode, TestNode]
     await right.network.stop()
     // The routing table still contains the stopped node.
@@ -140,7 +140,7 @@ describe("the job directory", () => {
 })
 
 describe('the database', () => {
-  test("fails with STORE_FAILED and leaves nothing running if it is locked", async () => {
+  test('fails with STORE_FAILED and leaves nothing running if it is locked', async () => {
     const folder = await mkdtemp(join(tmpdir(), 'roost-net-'))
     folders.push(folder)
     await grid.add({ store: folder })

@@ -102,8 +102,8 @@ async function put(rogue: Rogue, value: Uint8Array): Promise<number> {
   return takenCount
 }
 
-describe("a job record", () => {
-  test("that is valid is stored and returned", async () => {
+describe('a job record', () => {
+  test('that is valid is stored and returned', async () => {
     const [holder, reader] = (await grid.addConnected(2)) as [TestNode, TestNode]
     const rogue = await rogueAt([holder, reader])
     expect(await put(rogue, bytes(signed()))).toBeGreaterThan(0)
@@ -111,7 +111,7 @@ describe("a job record", () => {
     await until('it is found', async () => (await found(reader)) === key.id)
   })
 
-  test.each(BAD)("%s is neither stored nor returned", async (_, value) => {
+  test.each(BAD)('%s is neither stored nor returned', async (_, value) => {
     const [holder, reader] = (await grid.addConnected(2)) as [TestNode, TestNode]
     const rogue = await rogueAt([holder, reader])
     await put(rogue, value())
@@ -123,7 +123,7 @@ describe("a job record", () => {
       await expect(network.directory.findJob('job-1')).rejects.toMatchObject({ code: 'RECORD_NOT_FOUND' })
   })
 
-  test("that is stale never replaces a newer one, on put or on lookup", async () => {
+  test('that is stale never replaces a newer one, on put or on lookup', async () => {
     const [holder, reader] = (await grid.addConnected(2)) as [TestNode, TestNode]
     const rogue = await rogueAt([holder, reader])
     await put(rogue, bytes(signed({ sequence: 5, owner: otherKey.id })))
@@ -133,7 +133,7 @@ describe("a job record", () => {
     expect(holder.network.metrics()['records_stale_puts']).toBeGreaterThan(0)
   })
 
-  test("above the size limit is not published by its own controller", async () => {
+  test('above the size limit is not published by its own controller', async () => {
     const [node] = (await grid.addConnected(2)) as [TestNode, TestNode]
     const { self, directory } = node.network
     for (const bad of [{ jobId: 'a/b' }, { jobId: 'x'.repeat(65) }, { epoch: -1 }, { owner: 'x'.repeat(129) }])

@@ -16,7 +16,7 @@ async function cachedStore() {
   return { store, clock, get, merge, id: await newId() }
 }
 
-test("skips reads and redundant writes for cached peers, within the age and size limits", async () => {
+test('skips reads and redundant writes for cached peers, within the age and size limits', async () => {
   const { store, clock, get, merge, id } = await cachedStore()
   for (let round = 0; round < 3; round++) {
     await store.merge(id, at(1))
@@ -31,7 +31,7 @@ test("skips reads and redundant writes for cached peers, within the age and size
   expect(get).toHaveBeenCalledTimes(2)
 })
 
-test("reflects every change, including in reads that overlap the write", async () => {
+test('reflects every change, including in reads that overlap the write', async () => {
   const { store, id } = await cachedStore()
   await store.merge(id, at(1))
   void store.patch(id, at(2))

@@ -22,7 +22,7 @@ function codeOf(run: () => unknown): string {
 }
 
 describe('an envelope', () => {
-  test("survives a round trip", () => {
+  test('survives a round trip', () => {
     const envelopes = fc.record({
       channel: fc.string({ maxLength: 100 }),
       kind: fc.constantFrom('message', 'request', 'reply', 'error'),
@@ -34,7 +34,7 @@ describe('an envelope', () => {
     )
   })
 
-  test("decodes from random bytes or fails with MESSAGE_MALFORMED", () => {
+  test('decodes from random bytes or fails with MESSAGE_MALFORMED', () => {
     fc.assert(
       fc.property(fc.uint8Array(), (bytes) => {
         expect(['none', 'MESSAGE_MALFORMED']).toContain(codeOf(() => decodeEnvelope(bytes)))
@@ -58,13 +58,13 @@ describe('an envelope', () => {
   })
 })
 
-describe("an encoded error", () => {
-  test("keeps its code, message, certainty, hint and data", () => {
+describe('an encoded error', () => {
+  test('keeps its code, message, certainty, hint and data', () => {
     const error = new RoostError('CONFLICT', 'held', { certain: false, data: { by: 'n1', cores: 3 }, hint: 'wait' })
     expect(decodeError(encodeError(error)).toJSON()).toEqual(error.toJSON())
   })
 
-  test("always fits the size limit", () => {
+  test('always fits the size limit', () => {
     const long = new RoostError('CONFLICT', 'ü'.repeat(100_000), {
       hint: 'ü'.repeat(100_000),
       data: { text: 'x'.repeat(100_000) },
@@ -74,12 +74,12 @@ describe("an encoded error", () => {
     expect(decodeError(bytes).code).toBe('CONFLICT')
   })
 
-  test("omits data that cannot be encoded", () => {
+  test('omits data that cannot be encoded', () => {
     const odd = new RoostError('CONFLICT', 'held', { data: { callback: () => 1, error: new Error('x') } })
     expect(decodeError(encodeError(odd)).toJSON()).toMatchObject({ code: 'CONFLICT', message: 'held' })
   })
 
-  test("becomes an uncertain MESSAGE_MALFORMED if unreadable, and INTERNAL if its code is unknown", () => {
+  test('becomes an uncertain MESSAGE_MALFORMED if unreadable, and INTERNAL if its code is unknown', () => {
     expect(decodeError(Uint8Array.of(0xff))).toMatchObject({ code: 'MESSAGE_MALFORMED', certain: false })
     expect(decodeError(encode({ code: 'NONSENSE', message: 'x' })).code).toBe('INTERNAL')
   })

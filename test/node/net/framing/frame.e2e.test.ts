@@ -9,8 +9,8 @@ import { makeOutsider } from '../outsider.ts'
 
 const LIMITS = { frameBytesMax: 100_000, writeBufferBytesMax: 1_000_000 }
 
-describe("FrameReader", () => {
-  test("reassembles frames in order, however they are split", () => {
+describe('FrameReader', () => {
+  test('reassembles frames in order, however they are split', () => {
     const frames = fc.array(fc.uint8Array({ minLength: 1, maxLength: 300 }), { maxLength: 20 })
     fc.assert(
       fc.property(frames, fc.array(fc.integer({ min: 1, max: 400 }), { minLength: 1 }), (written, sizes) => {
@@ -27,12 +27,12 @@ describe("FrameReader", () => {
     )
   })
 
-  test("rejects an oversized frame from its length alone", () => {
+  test('rejects an oversized frame from its length alone', () => {
     const reader = new FrameReader(300)
     expect(() => reader.push(header(301), () => {})).toThrow(RoostError)
   })
 
-  test("rejects an empty frame", () => {
+  test('rejects an empty frame', () => {
     expect(() => new FrameReader(300).push(header(0), () => {})).toThrow(RoostError)
   })
 
@@ -49,7 +49,7 @@ describe("FrameReader", () => {
     )
   })
 
-  test("allocates nothing for a declared length until the data arrives", () => {
+  test('allocates nothing for a declared length until the data arrives', () => {
     const before = process.memoryUsage().arrayBuffers
     const readers = Array.from({ length: 1_000 }, () => new FrameReader(1_000_000))
     for (const reader of readers) reader.push(Buffer.concat([header(1_000_000), Buffer.from('x')]), () => {})
@@ -91,7 +91,7 @@ describe('frames over a libp2p stream', () => {
     return { frames: new FrameStream(stream, handlers, limits), read, ends }
   }
 
-  test("frames of all sizes arrive intact and in order", async () => {
+  test('frames of all sizes arrive intact and in order', async () => {
     const [left, right] = (await streams()).map((one) => framesOf(one))
     const written = [1, 2, 65_536, 3, 100_000, 70_000, 5].map((length, index) => new Uint8Array(length).fill(index))
     for (const frame of written) expect(left!.frames.write(frame)).toBe(true)
@@ -99,7 +99,7 @@ describe('frames over a libp2p stream', () => {
     expect(right!.read).toEqual(written)
   })
 
-  test("closing flushes pending frames and notifies both sides", async () => {
+  test('closing flushes pending frames and notifies both sides', async () => {
     const [left, right] = (await streams()).map((one) => framesOf(one))
     for (let count = 0; count < 9; count++) left!.frames.write(new Uint8Array(90_000))
     left!.frames.close()
@@ -108,7 +108,7 @@ describe('frames over a libp2p stream', () => {
     expect(right!.read.length).toBe(9)
   })
 
-  test("an oversized frame is never sent, and aborts the stream if received", async () => {
+  test('an oversized frame is never sent, and aborts the stream if received', async () => {
     const [raw, right] = await streams()
     const reader = framesOf(right)
     raw.send(header(LIMITS.frameBytesMax + 1))
@@ -118,7 +118,7 @@ describe('frames over a libp2p stream', () => {
     expect(left!.frames.write(new Uint8Array(LIMITS.frameBytesMax + 1))).toBe(false)
   })
 
-  test("the write buffer is bounded while the peer is not reading, and drains afterwards", async () => {
+  test('the write buffer is bounded while the peer is not reading, and drains afterwards', async () => {
     const [stream, unread] = await streams()
     unread.pause()
     const { frames } = framesOf(stream)
@@ -136,7 +136,7 @@ describe('frames over a libp2p stream', () => {
     expect(frames.waitingBytes).toBe(0)
   })
 
-  test("a stalled peer times out, but a slow or idle one does not", async () => {
+  test('a stalled peer times out, but a slow or idle one does not', async () => {
     const limits = { ...LIMITS, stalledMs: 300 }
     const [stream, unread] = await streams()
     unread.pause()
@@ -157,7 +157,7 @@ describe('frames over a libp2p stream', () => {
     expect([idle!.ends, slow.ends]).toEqual([[], []])
   })
 
-  test("a handler that throws aborts only its own stream", async () => {
+  test('a handler that throws aborts only its own stream', async () => {
     const [left, right] = await streams()
     const ends: (RoostError | undefined)[] = []
     new FrameStream(

@@ -26,8 +26,8 @@ async function rogue({ network }: TestNode): Promise<{ stream: Stream }> {
   return { stream: await connection.newStream('/roost/grid/1') }
 }
 
-describe("the stream to a peer", () => {
-  test("can be opened by both sides at once, leaving one stream and losing no calls", async () => {
+describe('the stream to a peer', () => {
+  test('can be opened by both sides at once, leaving one stream and losing no calls', async () => {
     for (let round = 0; round < 8; round++) {
       const [left, right] = await grid.addConnected(2)
       await until('both in', () => right!.network.connected().length + left!.network.connected().length === 2)
@@ -42,7 +42,7 @@ describe("the stream to a peer", () => {
     }
   })
 
-  test("works when both nodes dial at once", async () => {
+  test('works when both nodes dial at once', async () => {
     for (let round = 0; round < 4; round++) {
       const [left, right] = [await grid.add(), await grid.add()]
       const envs = [left, right].map(({ network }) => network.serve(questionWire, echo))
@@ -60,7 +60,7 @@ describe("the stream to a peer", () => {
     }
   })
 
-  test("is replaced after a failure", async () => {
+  test('is replaced after a failure', async () => {
     const [left, right] = await grid.addConnected(2)
     const env = left!.network.serve(questionWire, echo)
     right!.network.serve(questionWire, echo)
@@ -70,7 +70,7 @@ describe("the stream to a peer", () => {
     expect(await env.call(right!.network.self, { text: 'after' }, PATIENT)).toEqual({ text: 'after' })
   })
 
-  test("uses the latest addresses after the peer restarts on another port", async () => {
+  test('uses the latest addresses after the peer restarts on another port', async () => {
     const [left, right] = await grid.addConnected(2)
     const env = left!.network.serve(questionWire, echo)
     right!.network.serve(questionWire, echo)
@@ -85,7 +85,7 @@ describe("the stream to a peer", () => {
 })
 
 describe('bounds', () => {
-  test("calls above the limit fail with a definite BUSY, and pending calls continue", async () => {
+  test('calls above the limit fail with a definite BUSY, and pending calls continue', async () => {
     const [left, right] = await grid.addConnected(2)
     const env = left!.network.serve(questionWire, echo)
     let release = (): void => {}
@@ -108,7 +108,7 @@ describe('bounds', () => {
     expect(left!.network.metrics()['grid_busy_calls']).toBe(5)
   })
 
-  test("messages to a peer that is not reading are queued up to the limit and then dropped", async () => {
+  test('messages to a peer that is not reading are queued up to the limit and then dropped', async () => {
     const host = await grid.add()
     const probe = new Probe()
     const env = host.network.mount(noteWire, probe, () => {})
@@ -126,7 +126,7 @@ describe('bounds', () => {
     expect(metrics['grid_dropped_messages']).toBeGreaterThan(5_000)
   })
 
-  test("a peer is disconnected for sustained garbage, but not for a little", async () => {
+  test('a peer is disconnected for sustained garbage, but not for a little', async () => {
     const host = await grid.add()
     host.network.mount(noteWire, new Probe(), () => {})
     const { stream } = await rogue(host)
@@ -143,7 +143,7 @@ describe('bounds', () => {
     expect(host.network.metrics()).toMatchObject({ grid_disconnected_peers: 1, cut_off_peers_count: 1 })
   })
 
-  test("an oversized frame aborts its stream, and the node keeps working", async () => {
+  test('an oversized frame aborts its stream, and the node keeps working', async () => {
     const host = await grid.add()
     const { stream } = await rogue(host)
     const header = Buffer.alloc(4)
@@ -155,7 +155,7 @@ describe('bounds', () => {
     await member.network.connect(host.network.self)
   })
 
-  test("unsolicited replies and errors are ignored", async () => {
+  test('unsolicited replies and errors are ignored', async () => {
     const host = await grid.add()
     const probe = new Probe()
     host.network.mount(noteWire, probe, () => {})
@@ -169,7 +169,7 @@ describe('bounds', () => {
 })
 
 describe('oneself', () => {
-  test("handles calls to itself like remote calls", async () => {
+  test('handles calls to itself like remote calls', async () => {
     const { network } = await grid.add()
     const env = network.serve(questionWire, echo)
     expect(await env.call(network.self, { text: 'me' }, PATIENT)).toEqual({ text: 'me' })
@@ -197,7 +197,7 @@ test('a handler that throws is logged and counted, and the next message is handl
   expect(right!.log.lines.map(({ message }) => message)).toEqual(['protocol handler failed'])
 })
 
-test("a protocol that throws on start is unmounted, and its id can be reused", async () => {
+test('a protocol that throws on start is unmounted, and its id can be reused', async () => {
   const { network } = await grid.add({ admission: passwordAdmission('friend') })
   const broken = {
     start: () => {
@@ -210,7 +210,7 @@ test("a protocol that throws on start is unmounted, and its id can be reused", a
   network.mount(noteWire, new Probe(), () => {})
 })
 
-test("an unmounted service neither calls nor answers, and its id can be reused", async () => {
+test('an unmounted service neither calls nor answers, and its id can be reused', async () => {
   const [left, right] = await grid.addConnected(2)
   let askedCount = 0
   const counting = {

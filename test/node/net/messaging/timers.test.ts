@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { SteadyClock } from '../../../../node/clock/index.ts'
 import { after, timersBy } from '../../../../node/net/messaging/timers.ts'
 
-test("timers without a delay run in order after the current task", async () => {
+test('timers without a delay run in order after the current task', async () => {
   const ran: string[] = []
   await new Promise<void>((resolve) => {
     setImmediate(() => {
@@ -15,14 +15,14 @@ test("timers without a delay run in order after the current task", async () => {
   expect(ran).toEqual(['under way', 'first', 'second'])
 })
 
-test("a cancelled timer does not run", async () => {
+test('a cancelled timer does not run', async () => {
   let hasRun = false
   after(0, () => (hasRun = true))()
   await new Promise((resolve) => setTimeout(resolve, 2))
   expect(hasRun).toBe(false)
 })
 
-test("timers that expired during a suspend run in order on waking, and later ones keep their deadlines", async () => {
+test('timers that expired during a suspend run in order on waking, and later ones keep their deadlines', async () => {
   let sleptMs = 0
   const upMs = (): number => performance.now() + sleptMs
   const clock = new SteadyClock({ awakeMs: () => performance.now(), upMs })

@@ -30,13 +30,13 @@ test("dials only the requester's source address and reports the open ports", asy
   expect(dialed).toEqual(['asker 192.0.2.7 7667'])
 })
 
-test("rejects a requester without a direct connection", async () => {
+test('rejects a requester without a direct connection', async () => {
   const { service, dialed } = made(() => undefined)
   await expect(service.answer('asker', { ports: [1] })).rejects.toMatchObject({ code: 'BUSY' })
   expect(dialed).toEqual([])
 })
 
-test("limits the rate per node and the overall concurrency", async () => {
+test('limits the rate per node and the overall concurrency', async () => {
   const { service, waiting, clock } = made()
   void service.answer('n0', { ports: [1] })
   await expect(service.answer('n0', { ports: [1] })).rejects.toMatchObject({ code: 'BUSY' })
@@ -49,7 +49,7 @@ test("limits the rate per node and the overall concurrency", async () => {
   expect(await again).toMatchObject({ open: [] })
 })
 
-test("a request can contain only a few ports", () => {
+test('a request can contain only a few ports', () => {
   const ports = Array.from({ length: DIAL_BACK_PORTS_COUNT_MAX + 1 }, (_, index) => index + 1)
   expect(() => dialBackWire.parseRequest({ ports })).toThrow('at most')
   expect(() => dialBackWire.parseRequest({ ports: [0] })).toThrow()

@@ -37,8 +37,8 @@ function watch(answers: Readonly<Record<string, boolean | 'silent'>>) {
   return { made, world, asked, verdicts, kept, pass: (ms: number) => vi.advanceTimersByTimeAsync(ms) }
 }
 
-describe("reachability", () => {
-  test("is checked after a grace period with two peers in different networks", async () => {
+describe('reachability', () => {
+  test('is checked after a grace period with two peers in different networks', async () => {
     const { made, world, asked, verdicts, pass } = watch({ a: true, b: true, c: true })
     world.peers = [peer('a', '198.51.100.1'), peer('b', '198.51.100.2'), peer('c', '203.0.113.1')]
     await pass(2_000)
@@ -52,7 +52,7 @@ describe("reachability", () => {
     made.stop()
   })
 
-  test("is decided by a third peer on a tie, ignoring silent peers", async () => {
+  test('is decided by a third peer on a tie, ignoring silent peers', async () => {
     const { world, asked, verdicts, kept, pass } = watch({ a: true, b: 'silent', c: false, d: false })
     world.peers = ['a', 'b', 'c', 'd'].map((name, index) => peer(name, `203.0.${index}.1`))
     await pass(5_000)
@@ -62,7 +62,7 @@ describe("reachability", () => {
     expect(kept.at(-1)).toBe(true)
   })
 
-  test("is decided by the most distant peers, not by neighbours behind the same NAT", async () => {
+  test('is decided by the most distant peers, not by neighbours behind the same NAT', async () => {
     const { world, asked, verdicts, pass } = watch({ far: false })
     world.peers = [peer('neighbour', `${NEAR}0.7`, true), peer('far', '203.0.113.1')]
     await pass(5_000)
@@ -70,7 +70,7 @@ describe("reachability", () => {
     expect(verdicts).toEqual([false])
   })
 
-  test("is proved by an inbound connection, but checked again after a move", async () => {
+  test('is proved by an inbound connection, but checked again after a move', async () => {
     const { world, asked, verdicts, pass } = watch({ a: false })
     world.peers = [peer('a', '203.0.113.1', true)]
     await pass(5_000)
@@ -80,7 +80,7 @@ describe("reachability", () => {
     expect([asked, verdicts]).toEqual([['a'], [true, false]])
   })
 
-  test("includes the observed addresses, which are discarded after a move", async () => {
+  test('includes the observed addresses, which are discarded after a move', async () => {
     const { made, world, pass } = watch({ a: true })
     world.peers = [peer('a', '203.0.113.1')]
     await pass(5_000)
@@ -92,7 +92,7 @@ describe("reachability", () => {
     made.stop()
   })
 
-  test("is checked every minute while the node is unreachable", async () => {
+  test('is checked every minute while the node is unreachable', async () => {
     const answers: Record<string, boolean> = { a: false }
     const { world, asked, verdicts, pass } = watch(answers)
     world.peers = [peer('a', '203.0.113.1')]
@@ -103,7 +103,7 @@ describe("reachability", () => {
     expect(verdicts).toEqual([false, true])
   })
 
-  test("is false without a check if the node does not listen", async () => {
+  test('is false without a check if the node does not listen', async () => {
     const { world, asked, verdicts, pass } = watch({ a: true })
     world.ports = []
     world.peers = [peer('a', '203.0.113.1')]

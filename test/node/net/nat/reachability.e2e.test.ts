@@ -23,7 +23,7 @@ async function relayedNode(): Promise<{ relays: readonly TestNode[]; hidden: Tes
 }
 
 describe('a node that only dials out', () => {
-  test("makes relay reservations, advertises them and receives calls through them", async () => {
+  test('makes relay reservations, advertises them and receives calls through them', async () => {
     const { relays, hidden } = await relayedNode()
     expect(stateOf(hidden)).toBe('relayed')
     expect(hidden.network.reach().relays.toSorted()).toEqual(relays.map(({ network }) => network.self).toSorted())
@@ -36,7 +36,7 @@ describe('a node that only dials out', () => {
     expect(await response.text()).toBe('here')
   })
 
-  test("replaces a lost relay and advertises the change", async () => {
+  test('replaces a lost relay and advertises the change', async () => {
     const { relays, hidden } = await relayedNode()
     const third = await grid.add()
     await third.network.connect(relays[0]!.network.self)
@@ -51,7 +51,7 @@ describe('a node that only dials out', () => {
     expect(reported.at(-1)).not.toContain(relays[1]!.network.self)
   })
 
-  test("applies admission to relayed connections", async () => {
+  test('applies admission to relayed connections', async () => {
     const { hidden } = await relayedNode()
     const nonMember = await grid.add({ admission: passwordAdmission('foe') })
     nonMember.network.know(hidden.network.self, hidden.network.addresses())
@@ -73,9 +73,12 @@ describe('a node that only dials out', () => {
     expect(reply).toBe('renewed')
   })
 
-  test("can be joined through a relay, which grants the non-member no reservation", async () => {
+  test('can be joined through a relay, which grants the non-member no reservation', async () => {
     const relay = await grid.add()
-    const admission = { ...passwordAdmission('friend'), join: (_peer: string, request: unknown) => `welcome ${request}` }
+    const admission = {
+      ...passwordAdmission('friend'),
+      join: (_peer: string, request: unknown) => `welcome ${request}`,
+    }
     const hidden = await grid.add({ listen: [], admission })
     await hidden.network.connect(relay.network.self)
     await until('relayed', () => stateOf(hidden) === 'relayed')
@@ -101,7 +104,7 @@ describe('a node that only dials out', () => {
     }
   })
 
-  test("is neither a relay nor a DHT server", async () => {
+  test('is neither a relay nor a DHT server', async () => {
     const { relays, hidden } = await relayedNode()
     expect(relays.map(stateOf)).toEqual(['reachable', 'reachable'])
     await until('the relays count', () => relays.every(({ network }) => network.metrics()['relayed_peers_count'] === 1))
@@ -111,7 +114,7 @@ describe('a node that only dials out', () => {
     expect(hidden.network.metrics()['dht_table_peers_count']).toBe(2)
   })
 
-  test("upgrades a relayed connection if the peer can be dialed", async () => {
+  test('upgrades a relayed connection if the peer can be dialed', async () => {
     const { hidden } = await relayedNode()
     const caller = await grid.add()
     caller.network.know(hidden.network.self, hidden.network.addresses())
@@ -119,7 +122,7 @@ describe('a node that only dials out', () => {
     await until('straightened', () => hidden.network.metrics()['reach_straightened_connections'] === 1)
   })
 
-  test("stays a member when relayed connections reach their limits", async () => {
+  test('stays a member when relayed connections reach their limits', async () => {
     const relay = await grid.add({ relay: { connectionBytesMax: 200_000 } })
     const other = await grid.add()
     await other.network.connect(relay.network.self)
@@ -142,8 +145,8 @@ describe('a node that only dials out', () => {
   })
 })
 
-describe("reachability detection", () => {
-  test("accepts an inbound connection as proof, without a dial-back", async () => {
+describe('reachability detection', () => {
+  test('accepts an inbound connection as proof, without a dial-back', async () => {
     const [first, second] = await grid.addConnected(2)
     await until('decided', () => stateOf(first!) === 'reachable')
     expect(first!.network.reach().witnesses).toEqual([])
@@ -154,7 +157,7 @@ describe("reachability detection", () => {
     ])
   })
 
-  test("reports unknown before the first peer, and cut-off after losing all peers", async () => {
+  test('reports unknown before the first peer, and cut-off after losing all peers', async () => {
     const alone = await grid.add()
     expect(stateOf(alone)).toBe('unknown')
     const other = await grid.add({ listen: [] })
@@ -164,7 +167,7 @@ describe("reachability detection", () => {
     await until('cut off', () => stateOf(other) === 'cut-off')
   })
 
-  test("a check neither leaks a connection nor disturbs the existing one", async () => {
+  test('a check neither leaks a connection nor disturbs the existing one', async () => {
     const [first, second] = await grid.addConnected(2)
     const report = await second!.network.checkReach()
     expect(report).toMatchObject({ state: 'reachable', witnesses: [{ answer: 'reached' }] })

@@ -36,7 +36,7 @@ describe('events', () => {
     expect(hub!.network.metrics()['events_delivered']).toBeUndefined()
   })
 
-  test("reach a local subscriber on a node without peers", async () => {
+  test('reach a local subscriber on a node without peers', async () => {
     const { network } = await grid.add()
     const received: unknown[] = []
     network.events.subscribe('key', {}, (from, event) => received.push([from, event]))
@@ -45,7 +45,7 @@ describe('events', () => {
     expect(received).toEqual([[network.self, { count: 1 }]])
   })
 
-  test("are not delivered for another key on the same topic", async () => {
+  test('are not delivered for another key on the same topic', async () => {
     const { network } = await grid.add()
     const other = Array.from({ length: 1_000 }, (_, index) => `key-${index}`).find(
       (key) => topicOf(key) === topicOf('key'),
@@ -58,7 +58,7 @@ describe('events', () => {
     expect(received).toEqual(['for you'])
   })
 
-  test("stop only for the listener that unsubscribed", async () => {
+  test('stop only for the listener that unsubscribed', async () => {
     const { network } = await grid.add()
     const received: string[] = []
     const listener = (): void => void received.push('x')
@@ -78,13 +78,13 @@ describe('events', () => {
     expect(network.metrics()['event_subscriptions_count']).toBe(0)
   })
 
-  test("are rejected above the size limit", async () => {
+  test('are rejected above the size limit', async () => {
     const { network } = await grid.add()
     const event = 'x'.repeat(EVENT_BYTES_MAX)
     await expect(network.events.publish('key', event)).rejects.toMatchObject({ code: 'MESSAGE_TOO_LARGE' })
   })
 
-  test("reach the other listeners if one throws", async () => {
+  test('reach the other listeners if one throws', async () => {
     const { network, log } = await grid.add()
     const received: unknown[] = []
     network.events.subscribe('key', {}, () => {

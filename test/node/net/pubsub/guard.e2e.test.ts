@@ -35,7 +35,7 @@ const foreign = (count: number, from = 0): string[] =>
   Array.from({ length: count }, (_, index) => `/elsewhere/${from + index}`)
 
 describe('a member that misuses pub/sub', () => {
-  test("is banned for flooding unknown topics, none of which are stored", async () => {
+  test('is banned for flooding unknown topics, none of which are stored', async () => {
     const node = await grid.add()
     const { rogue, stream } = await rogueAt(node)
     const outcome = streamOutcome(stream)
@@ -45,7 +45,7 @@ describe('a member that misuses pub/sub', () => {
     expect(node.network.metrics()['events_refused_rpcs']).toBeGreaterThanOrEqual(2_000)
   })
 
-  test("is banned for far too many subscriptions in one message", async () => {
+  test('is banned for far too many subscriptions in one message', async () => {
     const node = await grid.add()
     const { stream } = await rogueAt(node)
     const outcome = streamOutcome(stream)
@@ -55,7 +55,7 @@ describe('a member that misuses pub/sub', () => {
     expect(node.network.cutOffs()).toMatchObject([{ reason: 'events unreadable' }])
   })
 
-  test("is banned for garbage, oversized lengths and events on unknown topics", async () => {
+  test('is banned for garbage, oversized lengths and events on unknown topics', async () => {
     const rows = [
       ['events unreadable', prefixed(Uint8Array.of(0xff, 0xff, 0xff))],
       ['events oversized', Uint8Array.of(0xff, 0xff, 0xff, 0xff, 0x07)],
@@ -77,7 +77,7 @@ describe('a member that misuses pub/sub', () => {
     }
   })
 
-  test("has messages above the rate limit dropped unread", async () => {
+  test('has messages above the rate limit dropped unread', async () => {
     const node = await grid.add()
     const { stream } = await rogueAt(node)
     const outcome = streamOutcome(stream)
@@ -94,7 +94,7 @@ describe('a member that misuses pub/sub', () => {
     expect(node.network.metrics()['events_received_rpcs']).toBeGreaterThan(RPC_BURST_COUNT)
   })
 
-  test("does not disrupt events between honest peers", async () => {
+  test('does not disrupt events between honest peers', async () => {
     const [first, second] = (await grid.addConnected(2)) as [TestNode, TestNode]
     const received: unknown[] = []
     first.network.events.subscribe('job', {}, () => {})
@@ -110,7 +110,7 @@ describe('a member that misuses pub/sub', () => {
     expect(second.network.cutOffs().map(({ peer }) => peer)).not.toContain(first.network.self)
   })
 
-  test("is not penalised for the topics of another version", async () => {
+  test('is not penalised for the topics of another version', async () => {
     const node = await grid.add()
     const { stream } = await rogueAt(node)
     flood(stream, () => subscriptionsTo(TOPICS.map((topic) => topic.replace('/1/', '/2/'))), 1)

@@ -3,7 +3,7 @@ import { yamux } from '@libp2p/yamux'
 import { expect, test } from 'vitest'
 import { abortLateStreams } from '../../../../node/net/stack/late-streams.ts'
 
-test("a stream opened on a closing connection is aborted without an uncaught error", async () => {
+test('a stream opened on a closing connection is aborted without an uncaught error', async () => {
   const [connection] = multiaddrConnectionPair()
   const muxer = yamux({ enableKeepAlive: false })().createStreamMuxer(connection)
   abortLateStreams(muxer)

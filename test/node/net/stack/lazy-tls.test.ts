@@ -23,7 +23,7 @@ async function start(connectionEncrypters: Required<Libp2pOptions>['connectionEn
   return node
 }
 
-test("connects in both directions with a node that supports only TLS", async () => {
+test('connects in both directions with a node that supports only TLS', async () => {
   const ours = await start([noise(), lazyTls()])
   const inbound = await start([tls()])
   const outbound = await start([tls()])

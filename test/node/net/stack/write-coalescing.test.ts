@@ -13,7 +13,7 @@ const nodes: Libp2p[] = []
 
 afterEach(async () => void (await Promise.all(nodes.splice(0).map((node) => node.stop()))))
 
-test("a message takes one write and triggers no window update", async () => {
+test('a message takes one write and triggers no window update', async () => {
   const { stream, counts } = await openEcho()
   // Warm up until both windows have reached their maximum size.
   for (let round = 0; round < 50; round++) await echoed(stream, 60_000)
@@ -23,7 +23,7 @@ test("a message takes one write and triggers no window update", async () => {
   expect(counts).toEqual({ writes: 100, windowUpdates: 0 })
 })
 
-test("reading a message constructs no Error", async () => {
+test('reading a message constructs no Error', async () => {
   const { stream } = await openEcho()
   const made = vi.fn(Reflect.construct)
   vi.stubGlobal(
@@ -34,7 +34,7 @@ test("reading a message constructs no Error", async () => {
   expect(made).not.toHaveBeenCalled()
 })
 
-test("sends from one callback share one write", async () => {
+test('sends from one callback share one write', async () => {
   const { stream, counts } = await openEcho()
   await echoed(stream, 100)
   counts.writes = 0
@@ -43,13 +43,13 @@ test("sends from one callback share one write", async () => {
   expect(counts.writes).toBe(1)
 })
 
-test("a stream carries many times its window in both directions", async () => {
+test('a stream carries many times its window in both directions', async () => {
   const { stream, counts } = await openEcho()
   for (let round = 0; round < 100; round++) await echoed(stream, 60_000)
   expect(counts.windowUpdates).toBeGreaterThan(0)
 })
 
-test("each successive stream gets a full window", async () => {
+test('each successive stream gets a full window', async () => {
   const { node, to } = await openEcho()
   for (let round = 0; round < 20; round++) {
     const stream = await node.dialProtocol(to.getMultiaddrs(), ECHO)
@@ -92,7 +92,9 @@ async function start(counts: Counts): Promise<Libp2p> {
   const node = await createLibp2p({
     addresses: { listen: ['/ip4/127.0.0.1/tcp/0'] },
     transports: [tcp()],
-    connectionEncrypters: [coalesceWrites<NoiseComponents>((components) => countingWrites(noise()(components), counts))],
+    connectionEncrypters: [
+      coalesceWrites<NoiseComponents>((components) => countingWrites(noise()(components), counts)),
+    ],
     streamMuxers: [
       patchMuxers(() => countingWindowUpdates(yamux()() as StreamMuxerFactory, counts), [batchWindowUpdates]),
     ],

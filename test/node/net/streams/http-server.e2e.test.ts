@@ -54,8 +54,8 @@ async function spell(stream: Stream, words: string): Promise<void> {
   }
 }
 
-describe("an HTTP peer", () => {
-  test("is disconnected for sending headers or a body too slowly", async () => {
+describe('an HTTP peer', () => {
+  test('is disconnected for sending headers or a body too slowly', async () => {
     const { counters, server, open } = await serve(
       (request, response) => request.resume().on('end', () => response.end()),
       QUICK,
@@ -71,7 +71,7 @@ describe("an HTTP peer", () => {
     await until('nothing is left', () => server.socketsCount === 0)
   })
 
-  test("is disconnected for not reading a response, but not for awaiting a slow one", async () => {
+  test('is disconnected for not reading a response, but not for awaiting a slow one', async () => {
     const endless = (response: Parameters<HttpListener>[1]): void => {
       const more = (): void => {
         while (response.write(new Uint8Array(65_536)));
@@ -92,7 +92,7 @@ describe("an HTTP peer", () => {
     expect((await outcome).received).toBeGreaterThan(0)
     expect(counters.get('http_stalled_sockets')).toBe(1)
   })
-  test("is penalised for pipelining, but not for disconnecting early", async () => {
+  test('is penalised for pipelining, but not for disconnecting early', async () => {
     const { counters, blamed, open } = await serve((_request, response) => {
       setTimeout(() => response.end(), 100)
     })

@@ -18,7 +18,7 @@ async function pair(listener: Listener): Promise<{ fetch: typeof fetch; client: 
 }
 
 describe('HTTP between nodes', () => {
-  test("carries the method, path, query, headers and body, and identifies the caller", async () => {
+  test('carries the method, path, query, headers and body, and identifies the caller', async () => {
     const { fetch, client } = await pair(async (request, response) => {
       const chunks: Buffer[] = []
       for await (const chunk of request) chunks.push(chunk as Buffer)
@@ -48,14 +48,14 @@ describe('HTTP between nodes', () => {
     })
   })
 
-  test("accepts a global Request and returns a global Response", async () => {
+  test('accepts a global Request and returns a global Response', async () => {
     const { fetch } = await pair((_request, response) => response.writeHead(204).end())
     const response = await fetch(new Request('http://x/', { method: 'DELETE' }))
     expect(response).toBeInstanceOf(Response)
     expect(response.status).toBe(204)
   })
 
-  test("streams a response as it is written", async () => {
+  test('streams a response as it is written', async () => {
     let next = (): void => {}
     const { fetch } = await pair(async (_request, response) => {
       response.writeHead(200)
@@ -74,14 +74,14 @@ describe('HTTP between nodes', () => {
     expect(read).toEqual(['one', 'two', 'three'])
   })
 
-  test("carries a large body intact in both directions", async () => {
+  test('carries a large body intact in both directions', async () => {
     const { fetch } = await pair((request, response) => void request.pipe(response.writeHead(200)))
     const body = randomText(6_000_000)
     const response = await fetch('http://x/', { method: 'PUT', body })
     expect((await response.text()) === body).toBe(true)
   })
 
-  test("applies backpressure to the writer when the reader pauses", async () => {
+  test('applies backpressure to the writer when the reader pauses', async () => {
     let writtenBytes = 0
     const { fetch } = await pair(async (_request, response) => {
       response.writeHead(200)
@@ -107,7 +107,7 @@ describe('HTTP between nodes', () => {
     await reader.cancel()
   })
 
-  test("handles more than 50 concurrent requests", async () => {
+  test('handles more than 50 concurrent requests', async () => {
     let openCount = 0
     let mostCount = 0
     const { fetch } = await pair(async (request, response) => {
@@ -122,7 +122,7 @@ describe('HTTP between nodes', () => {
     expect(answers).toEqual(answers.map((_, index) => `/?n=${index}`))
   })
 
-  test("an aborted request ends on both sides", async () => {
+  test('an aborted request ends on both sides', async () => {
     let ended = false
     const { fetch } = await pair((_request, response) => {
       response.on('close', () => (ended = true))
@@ -138,14 +138,14 @@ describe('HTTP between nodes', () => {
     await expect(fetch('http://x/', { signal: before })).rejects.toMatchObject({ code: 'CANCELLED' })
   })
 
-  test("reuses streams and closes idle ones", async () => {
+  test('reuses streams and closes idle ones', async () => {
     const { fetch, server } = await pair((_request, response) => response.end('x'))
     for (let count = 0; count < 20; count++) await (await fetch('http://x/')).text()
     expect(server.network.metrics()['http_served_sockets_count']).toBeLessThan(5)
     await until('it ends', () => server.network.metrics()['http_served_sockets_count'] === 0)
   })
 
-  test("fails with PEER_UNREACHABLE for a stopped peer, and CONNECTION_LOST if it stops mid-request", async () => {
+  test('fails with PEER_UNREACHABLE for a stopped peer, and CONNECTION_LOST if it stops mid-request', async () => {
     const { fetch, server } = await pair(() => {})
     const waiting = fetch('http://x/').catch((thrown: unknown) => thrown)
     await until('it is asked', () => server.network.metrics()['http_requests'] === 1)
@@ -154,19 +154,19 @@ describe('HTTP between nodes', () => {
     await expect(fetch('http://x/')).rejects.toMatchObject({ code: 'PEER_UNREACHABLE', certain: true })
   })
 
-  test("responds with 503 while the node is starting", async () => {
+  test('responds with 503 while the node is starting', async () => {
     const [client, server] = await grid.addConnected(2)
     const response = await client!.network.peerFetch(server!.network.self)('http://x/')
     expect(response.status).toBe(503)
     expect(await response.json()).toMatchObject({ error: { code: 'BUSY' } })
   })
 
-  test("returns a redirect without following it", async () => {
+  test('returns a redirect without following it', async () => {
     const { fetch } = await pair((_request, response) => response.writeHead(302, { location: '/other' }).end())
     expect((await fetch('http://x/')).status).toBe(302)
   })
 
-  test("a malformed request aborts its stream, and the node keeps working", async () => {
+  test('a malformed request aborts its stream, and the node keeps working', async () => {
     const { fetch, server } = await pair((_request, response) => response.end('fine'))
     const outsider = await makeOutsider()
     const connection = await dialAsMember(outsider, server.network)

@@ -49,7 +49,7 @@ async function textOf(stream: Duplex): Promise<string> {
 }
 
 describe('a tunnel', () => {
-  test("carries bytes in both directions and propagates half-close", async () => {
+  test('carries bytes in both directions and propagates half-close', async () => {
     const dial = await program(async (socket) => {
       const received = await textOf(socket)
       // The peer has closed its side, but ours is still open.
@@ -61,7 +61,7 @@ describe('a tunnel', () => {
     expect(await textOf(tunnel)).toBe('you said hello')
   })
 
-  test("delivers data and EOF that arrive together with the opening reply", async () => {
+  test('delivers data and EOF that arrive together with the opening reply', async () => {
     const dial = await program((socket) => socket.end('all'))
     const [near, far] = await pair(dial)
     for (let count = 0; count < 30; count++) {
@@ -72,7 +72,7 @@ describe('a tunnel', () => {
     }
   })
 
-  test("passes the peer and its request to the handler", async () => {
+  test('passes the peer and its request to the handler', async () => {
     const asked: unknown[] = []
     const [near, far] = await pair(async (peer, request) => {
       asked.push(peer, request)
@@ -86,7 +86,7 @@ describe('a tunnel', () => {
     expect(asked).toEqual([near.network.self, { name: 'web', n: 1 }])
   })
 
-  test("applies backpressure end to end", async () => {
+  test('applies backpressure end to end', async () => {
     const gate = new PassThrough({ highWaterMark: 1 })
     const [near, far] = await pair(async () => Duplex.from({ readable: new PassThrough(), writable: gate }))
     const tunnel = await near.network.openTunnel(far.network.self, null, never)
@@ -121,7 +121,7 @@ describe('a tunnel', () => {
     tunnel.destroy()
   })
 
-  test("propagates an abort as an error rather than as EOF", async () => {
+  test('propagates an abort as an error rather than as EOF', async () => {
     let accepted: Socket | undefined
     const dial = await program((socket) => (accepted = socket))
     const [near, far] = await pair(dial)
@@ -134,7 +134,7 @@ describe('a tunnel', () => {
     expect((await broken)[0]).toMatchObject({ code: 'ECONNRESET' })
   })
 
-  test("fails rather than ending cleanly when the remote node stops", async () => {
+  test('fails rather than ending cleanly when the remote node stops', async () => {
     const dial = await program((socket) => socket.write('begun'))
     const [near, far] = await pair(dial)
     const [client, outside] = await socketPair()
@@ -145,7 +145,7 @@ describe('a tunnel', () => {
     expect((await broken)[0]).toMatchObject({ code: 'ECONNRESET' })
   })
 
-  test("delivers all data before EOF, however slowly it is read", async () => {
+  test('delivers all data before EOF, however slowly it is read', async () => {
     const far = new PassThrough({ highWaterMark: 1 })
     const [near, other] = await pair(async () => Duplex.from({ readable: new PassThrough(), writable: far }))
     const tunnel = await near.network.openTunnel(other.network.self, null, never)
@@ -158,7 +158,7 @@ describe('a tunnel', () => {
     expect(receivedBytes).toBe(bytes)
   })
 
-  test("can be cancelled while opening, even if the peer is silent", async () => {
+  test('can be cancelled while opening, even if the peer is silent', async () => {
     const [near, far] = await pair(() => new Promise(() => {}))
     const giving = new AbortController()
     const opening = near.network.openTunnel(far.network.self, null, giving.signal)
@@ -173,7 +173,7 @@ describe('a tunnel', () => {
     expect(far.network.metrics()['tunnels_opened'] ?? 0).toBe(0)
   })
 
-  test("fails with BUSY if the peer does not serve tunnels yet", async () => {
+  test('fails with BUSY if the peer does not serve tunnels yet', async () => {
     const [near, far] = (await grid.addConnected(2)) as [TestNode, TestNode]
     await expect(near.network.openTunnel(far.network.self, null, never)).rejects.toMatchObject({ code: 'BUSY' })
   })
