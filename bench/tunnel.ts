@@ -44,7 +44,7 @@ const tunnels = new Tunnels({
   resolve: async () => [{ record: end.record, signature: new Uint8Array(64) }],
 })
 const closing = new AbortController()
-const { port } = await tunnels.open('sink', { port: 0, signal: closing.signal, onNews: nothing })
+const { port } = await tunnels.open('sink', { port: 0, signal: closing.signal, onEvent: nothing })
 
 const chunk = new Uint8Array(CHUNK_BYTES).fill(7)
 const count = (mib * 1_048_576) / CHUNK_BYTES

@@ -8,12 +8,12 @@ const WINDOWS_COUNT_MAX = 100
 
 /** The periods in which this node accepts no work, as set by its owner. They persist across restarts. */
 export class MaintenancePlan implements Maintenance {
-  readonly #stateStore: Pick<NodeStateStore, 'maintenance' | 'keepMaintenance'>
+  readonly #stateStore: Pick<NodeStateStore, 'maintenance' | 'saveMaintenance'>
   readonly #runtime: Pick<Runtime, 'wallMs'>
   #windows: readonly MaintenanceWindow[] = []
   readonly #mutex = new Mutex()
 
-  constructor(stateStore: Pick<NodeStateStore, 'maintenance' | 'keepMaintenance'>, runtime: Pick<Runtime, 'wallMs'>) {
+  constructor(stateStore: Pick<NodeStateStore, 'maintenance' | 'saveMaintenance'>, runtime: Pick<Runtime, 'wallMs'>) {
     this.#stateStore = stateStore
     this.#runtime = runtime
   }

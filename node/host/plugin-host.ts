@@ -4,8 +4,8 @@ import { orderByNeeds } from './order.ts'
 import { describeUnknownSettings } from './unknown-settings.ts'
 
 /** How long a plugin may take to start before the daemon continues without it. */
-export const PLUGIN_START_MS_MAX = 30_000
-export const PLUGIN_STOP_MS_MAX = 10_000
+const PLUGIN_START_MS_MAX = 30_000
+const PLUGIN_STOP_MS_MAX = 10_000
 
 export interface PluginState {
   readonly name: string

@@ -143,11 +143,9 @@ const foundNodeSchema = z
 
 const explanationSchema = z
   .object({
-    boxes: z
-      .array(z.string())
-      .openapi({
-        description: 'The ranges of static attributes that the query allows. Every match lies in one of them.',
-      }),
+    boxes: z.array(z.string()).openapi({
+      description: 'The ranges of static attributes that the query allows. Every match lies in one of them.',
+    }),
     grouping: z
       .array(z.string())
       .openapi({ description: 'The attributes that nodes are grouped by. Empty if they are grouped by id only.' }),

@@ -29,7 +29,6 @@ export {
   listenOnLoopback,
   listenOnSocket,
   nodeListener,
-  SOCKET_PATH_BYTES_MAX,
   type NodeListener,
 } from './listen.ts'
 export { MetricsRegistry } from './metrics.ts'

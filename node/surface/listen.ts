@@ -134,7 +134,7 @@ function answers(path: string): Promise<boolean> {
 }
 
 /** `sun_path` holds 108 bytes on Linux and 104 on macOS, including the terminating NUL. */
-export const SOCKET_PATH_BYTES_MAX = 103
+const SOCKET_PATH_BYTES_MAX = 103
 
 /**
  * The maximum number of connections to the loopback port, which any local user can open. Further ones are closed

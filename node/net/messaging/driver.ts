@@ -176,7 +176,7 @@ export class Driver {
       const { id, reply: body } = await callWithNegotiation(
         { to, request, versions, ...options },
         { self: runtime.self, nowMs: () => runtime.nowMs, chosen: this.#dependencies.versions },
-        (version, rawName, limits) => this.#call(to, { id: version, messageBytesMax }, rawName, limits),
+        (version, payload, limits) => this.#call(to, { id: version, messageBytesMax }, payload, limits),
       )
       try {
         return this.#read(to, body, { id, messageBytesMax }, versions.find((version) => version.id === id)!.parseReply)

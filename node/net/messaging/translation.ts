@@ -20,8 +20,8 @@ export function translateMessage<Message>(
     return undefined
   }
   if (id === newest) return { id, payload: message as Plain }
-  const rawName = older.find((version) => version.id === id)!.express(message)
-  return rawName === undefined ? undefined : { id, words: rawName }
+  const payload = older.find((version) => version.id === id)!.express(message)
+  return payload === undefined ? undefined : { id, payload }
 }
 
 /** Wraps the newest version of an RPC in the interface of the older ones, with identity translations. */
@@ -56,18 +56,18 @@ interface LocalNode {
 export async function callWithNegotiation<Request, Reply>(
   { to, request, versions, timeoutMs, signal }: VersionedCall<Request, Reply>,
   { self, nowMs, chosen }: LocalNode,
-  call: (id: string, rawName: Plain, limits: CallOptions) => Promise<Uint8Array>,
+  call: (id: string, payload: Plain, limits: CallOptions) => Promise<Uint8Array>,
 ): Promise<{ readonly id: string; readonly reply: Uint8Array }> {
   const ids = versions.map(({ id }) => id)
   const deadlineMs = nowMs() + timeoutMs
   const tried = new Set<string>()
   for (;;) {
     const id = chosen.choose(to, ids)
-    const rawName = versions.find((version) => version.id === id)!.expressRequest(request)
-    if (rawName === undefined) throw new RoostError('PROTOCOL_UNKNOWN', `${id} does not support this request`)
+    const payload = versions.find((version) => version.id === id)!.expressRequest(request)
+    if (payload === undefined) throw new RoostError('PROTOCOL_UNKNOWN', `${id} does not support this request`)
     const limits = { timeoutMs: Math.max(1, deadlineMs - nowMs()), ...(signal !== undefined && { signal }) }
     try {
-      return { id, reply: await call(id, rawName, limits) }
+      return { id, reply: await call(id, payload, limits) }
     } catch (thrown) {
       // The next attempt picks another version or fails. Picking the same one twice means that the peer is
       // inconsistent.

@@ -211,20 +211,20 @@ describe('tunnel access control', () => {
   test("a name reaches only its owner's endpoints, not those of another publisher", async () => {
     const [first, second, third] = grid as [Member, Member, Member]
     await publish(second, 'till', [await program((socket) => socket.end('mine'))])
-    const unsaid = await open(first, 'till')
-    const output = await open(first, 'till', { owner: second.id })
+    const implicit = await open(first, 'till')
+    const explicit = await open(first, 'till', { owner: second.id })
     await publish(third, 'till', [await program((socket) => socket.end('stranger'))])
-    const joinRelay = await open(first, 'till', { owner: third.id })
-    await until('the other publisher is known', async () => (await received(joinRelay.port)) === 'stranger')
+    const foreign = await open(first, 'till', { owner: third.id })
+    await until('the other publisher is known', async () => (await received(foreign.port)) === 'stranger')
     for (let count = 0; count < 5; count++)
-      for (const { port } of [unsaid, output]) expect(await received(port)).toBe('mine')
+      for (const { port } of [implicit, explicit]) expect(await received(port)).toBe('mine')
     const refused = await askRaw(socketOf(first.machine.dataDir), '/applications/till/tunnel', {
       method: 'POST',
       headers: { 'content-type': 'application/json' },
       body: '{}',
     })
     expect(refused.body.error).toMatchObject({ code: 'ID_AMBIGUOUS', hint: expect.stringContaining('any/till') })
-    for (const tunnel of [unsaid, output, joinRelay]) tunnel.close()
+    for (const tunnel of [implicit, explicit, foreign]) tunnel.close()
     const member = await networkIn(first)
     const request = { name: 'till', instance: 'main', owner: second.id, endpoint: 0 }
     await expect(member.openTunnel(first.id, request, new AbortController().signal)).rejects.toMatchObject({

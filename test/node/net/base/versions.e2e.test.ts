@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, test } from 'vitest'
 import { Versions } from '../../../../node/net/base/versions.ts'
-import { askByVersion, newestCallWire } from '../../../../node/net/messaging/translation.ts'
+import { callWithNegotiation, newestCallWire } from '../../../../node/net/messaging/translation.ts'
 import { RoostError, shape } from '../../../../overlay/index.ts'
 import type { CallWire, Env, Protocol, Wire } from '../../../../overlay/index.ts'
 import { TestGrid, until } from '../grid.ts'
@@ -155,7 +155,7 @@ test('retries stop if a peer rejects each version in favour of the other', async
   const versions = new Versions({ nowMs: () => 0, onMismatch: () => {} })
   const asked: string[] = []
   const { older, ...newest } = callWire(2, 1)
-  const asking = askByVersion(
+  const asking = callWithNegotiation(
     { to: 'peer', request: ADA, versions: [newestCallWire(newest), ...older!], timeoutMs: 60_000 },
     { self: 'self', nowMs: () => 0, chosen: versions },
     async (id) => {

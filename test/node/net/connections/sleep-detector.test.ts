@@ -15,7 +15,7 @@ function watchOf(): {
   })
   watch.start()
   watch.stop()
-  const check: ReturnType<typeof watchOf>['look'] = (passed) => {
+  const check: ReturnType<typeof watchOf>['check'] = (passed) => {
     nowMs += passed.nowMs
     wallMs += passed.wallMs
     watch.check()
