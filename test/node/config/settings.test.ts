@@ -78,12 +78,12 @@ describe('setting precedence', () => {
 
 describe('invalid settings', () => {
   const malformed = [
-    ['a misspelt key', 'name: a\nprot: 3\n', 2, 1, /no setting "prot"/],
+    ['a misspelt key', 'name: a\nprot: 3\n', 2, 1, /unknown setting "prot"/],
     ['an out-of-range port', 'port: 70000\n', 1, 1, /port: .*65535/],
     ['text for a number', 'name: a\nport: "8"\n', 2, 1, /port: expected a whole number/],
     ['an invalid address', 'listen: [127.0.0.1, foo]\n', 1, 21, /expected an IP address/],
     ['a label with a space', 'labels:\n  a b: 3\n', 2, 3, /letters, digits/],
-    ['a plugin that is a number', 'plugins:\n  aem: 3\n', 2, 3, /plugins\.aem: expected its settings/],
+    ['a plugin that is a number', 'plugins:\n  aem: 3\n', 2, 3, /plugins\.aem: expected a map of settings/],
     ['a list that is not closed', 'listen: [\n', 2, 1, /./],
     ['a duplicate key', 'name: a\nname: b\n', 2, 1, /unique/],
     ['a list at the top level', '- 1\n', 1, 1, /the file: expected/],

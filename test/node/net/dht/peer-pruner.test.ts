@@ -35,8 +35,8 @@ test('DHT lookups still find peers after five days', async () => {
 
   moveClock(5 * DAY_MS)
 
-  // The newcomer is introduced to one node only, and has to get the addresses of the others from its DHT answers.
-  const { network } = await newcomers.add({ admission })
+  // The newcomer knows one node and cannot be dialed, so it must get the other addresses from that node's DHT answers.
+  const { network } = await newcomers.add({ admission, listen: [] })
   network.know(first.network.self, first.network.addresses())
   await network.connect(first.network.self)
   await until('the newcomer has found the other nodes', async () => {
