@@ -74,21 +74,21 @@ async function wakeAll(): Promise<void> {
 
 const from = (first: number, last: number): number[] => Array.from({ length: last - first + 1 }, (_, i) => first + i)
 const namesOf = (numbers: readonly number[]): string[] => numbers.map((number) => daemon(number).name).sort()
-const nodeNames = (news: readonly FindEvent[]): string[] =>
-  news.flatMap((line) => (line.type === 'node' ? [line.name] : [])).sort()
+const nodeNames = (events: readonly FindEvent[]): string[] =>
+  events.flatMap((line) => (line.type === 'node' ? [line.name] : [])).sort()
 
 /** Runs a search over the socket and records when each line arrived, in milliseconds from the start. */
 async function searched(
   query: Parameters<typeof findStream>[1],
 ): Promise<{ news: FindEvent[]; atMs: number[]; end: Extract<FindEvent, { type: 'end' }> }> {
   const startedMs = performance.now()
-  const news: FindEvent[] = []
+  const events: FindEvent[] = []
   const atMs: number[] = []
   for await (const line of findStream(fetchOf(daemon(1)), query)) {
-    news.push(line)
+    events.push(line)
     atMs.push(performance.now() - startedMs)
   }
-  return { news, atMs, end: news.at(-1) as Extract<FindEvent, { type: 'end' }> }
+  return { news: events, atMs, end: events.at(-1) as Extract<FindEvent, { type: 'end' }> }
 }
 
 /** A running CLI process that talks to daemon 1. */
@@ -157,8 +157,8 @@ async function hangOnConnect(numbers: readonly number[]): Promise<string> {
 describe('a search over the socket', () => {
   test('streams each node as it responds, followed by a summary', async () => {
     hang(from(13, 20))
-    const { news, atMs, end } = await searched({ where: 'Cores >= 1', count: 20, timeoutMs: 1_500 })
-    expect(nodeNames(news)).toEqual(namesOf(from(1, 12)))
+    const { news: events, atMs, end } = await searched({ where: 'Cores >= 1', count: 20, timeoutMs: 1_500 })
+    expect(nodeNames(events)).toEqual(namesOf(from(1, 12)))
     expect(atMs.at(-1)! - atMs[0]!).toBeGreaterThan(400)
     expect(end.rejected).toEqual({ static: 0, dynamic: 0, silent: 8 })
     expect(end.explanation).toMatchObject({ reason: 'deadline', complete: false, confirmedCount: 12, silentCount: 8 })
@@ -173,14 +173,14 @@ describe('a search over the socket', () => {
   })
 
   test('finds a node by its name', async () => {
-    const { news } = await searched({ where: 'Name == "dev-7"', count: 20, timeoutMs: 20_000 })
-    expect(nodeNames(news)).toEqual(['dev-7'])
+    const { news: events } = await searched({ where: 'Name == "dev-7"', count: 20, timeoutMs: 20_000 })
+    expect(nodeNames(events)).toEqual(['dev-7'])
   })
 
   test('replaces unresponsive nodes if there are enough others', async () => {
     hang(from(11, 20))
-    const { news, end } = await searched({ where: 'true', count: 10, timeoutMs: 20_000 })
-    expect(nodeNames(news)).toEqual(namesOf(from(1, 10)))
+    const { news: events, end } = await searched({ where: 'true', count: 10, timeoutMs: 20_000 })
+    expect(nodeNames(events)).toEqual(namesOf(from(1, 10)))
     expect(end.explanation.reason).toBe('enough')
   })
 
@@ -214,8 +214,8 @@ describe('a search over the socket', () => {
   })
 
   test('returns ranked results best first, after querying all nodes', async () => {
-    const { news, end } = await searched({ where: 'true', rank: 'size(Name)', count: 5, timeoutMs: 20_000 })
-    const ranks = news.flatMap((line) => (line.type === 'node' ? [line.rank] : []))
+    const { news: events, end } = await searched({ where: 'true', rank: 'size(Name)', count: 5, timeoutMs: 20_000 })
+    const ranks = events.flatMap((line) => (line.type === 'node' ? [line.rank] : []))
     expect(ranks.length).toBe(5)
     expect(ranks).toEqual(ranks.toSorted((one, other) => other - one))
     expect(end.explanation).toMatchObject({ askedCount: DAEMON_COUNT, confirmedCount: DAEMON_COUNT })
@@ -257,12 +257,12 @@ describe('the command', () => {
     const lines = new Running('find', 'true', '-n', '30', '--json', '--stream')
     const whole = new Running('find', 'true', '-n', '30', '--json')
     expect([await lines.ended, await whole.ended]).toEqual([0, 0])
-    const news = lines.stdout
+    const events = lines.stdout
       .split('\n')
       .slice(0, -1)
       .map((line) => JSON.parse(line) as FindEvent)
-    expect(nodeNames(news)).toEqual(namesOf(from(1, 20)))
-    expect(news.at(-1)).toMatchObject({ type: 'end', explanation: { complete: true, reason: 'nobody-left' } })
+    expect(nodeNames(events)).toEqual(namesOf(from(1, 20)))
+    expect(events.at(-1)).toMatchObject({ type: 'end', explanation: { complete: true, reason: 'nobody-left' } })
     const document = JSON.parse(whole.stdout)
     expect(document).toMatchObject({ rejected: { silent: 0 }, explanation: { confirmedCount: DAEMON_COUNT } })
     expect(document.nodes.length).toBe(DAEMON_COUNT)

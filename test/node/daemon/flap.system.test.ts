@@ -22,7 +22,7 @@ describe.skipIf(whyNot !== undefined)('a flapping link', () => {
   })
   afterAll(() => grid?.end())
 
-  test('makes nobody forget anybody, piles nothing up, and all agree after the last time', async () => {
+  test('loses no members, leaks no resources, and converges once it is stable', async () => {
     const { internet, members } = grid
     const flapping = members[2]!
     const names = namesOf(members)

@@ -7,7 +7,7 @@ if (whyNot !== undefined) console.warn(`skipped: ${whyNot}`)
 
 /** `node scripts/partition.ts` runs this scenario with 10 daemons on each side. */
 test.skipIf(whyNot !== undefined)(
-  'halves that are cut from each other go on as far as each can, and are one grid again after healing',
+  'each side of a partition keeps working as far as it can, and they merge when it heals',
   { timeout: 400_000 },
   async () => {
     const { faults, acknowledgedCount, jobsCount } = await partition({ halfCount: 4, cutMs: 60_000 })

@@ -23,7 +23,7 @@ describe('shutdown', () => {
     expect(existsSync(join(machine.dataDir, 'daemon.pid'))).toBe(false)
   })
 
-  test('while it starts, at whatever moment, it ends and starts again as if nothing had been', async () => {
+  test('stops at any point during start-up and then restarts normally', async () => {
     const machine = machineOf()
     for (const delayMs of [50, 200, 350, 500, 700, 900, 1_200]) {
       let daemon: ChildProcess | undefined
@@ -44,7 +44,7 @@ describe('shutdown', () => {
     expect((await machine.run('run', '--', 'true')).status).toBe(0)
   })
 
-  test('while it joins by an address where nobody answers, it ends', async () => {
+  test('stops while joining through an unresponsive address', async () => {
     const first = machineOf()
     const daemon = await first.up()
     const { ticket, addresses } = await inviteOf(first)

@@ -18,7 +18,7 @@ describe.skipIf(whyNot !== undefined)('suspended machines', () => {
   })
   afterAll(() => grid?.end())
 
-  test('are back in every view after waking, and have everybody in their own, be it elsewhere', async () => {
+  test('rejoin and see all members after waking, even on another network', async () => {
     const { internet, members } = grid
     const [sleeper, mover] = [members[2]!, members[3]!]
     const awake = members.filter((member) => member !== sleeper && member !== mover)

@@ -9,7 +9,7 @@ import { gridOf, type Member } from '../../support/machines.ts'
 const PAUSE_MS = 30_000
 const CONFIG = 'plugins:\n  aem: { users: false, lease: 15s }\n'
 
-test('a daemon that stands still for longer than a lease under jobs loses none, runs none twice, and works on', async () => {
+test('a daemon paused for longer than a lease loses no job, runs none twice and keeps working', async () => {
   const machines: Machine[] = []
   onTestFinished(async () => void (await Promise.all(machines.map((machine) => machine.end()))))
   const [still, other] = (await gridOf(3, machines, {}, { all: CONFIG })) as [Member, Member]

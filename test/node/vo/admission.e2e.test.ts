@@ -157,7 +157,7 @@ describe('a peer is rejected', () => {
 })
 
 describe('renewing', () => {
-  const nobody = async (): Promise<never> => {
+  const unexpectedRequest = async (): Promise<never> => {
     throw new Error('nobody needs to be asked')
   }
 
@@ -166,12 +166,12 @@ describe('renewing', () => {
     const { at, vo: ours } = await joined('Bea')
     const { expiresAtMs } = ours
     clock.wallMs += 19 * DAY_MS
-    expect(await ours.renew(nobody)).toBe(false)
+    expect(await ours.renew(unexpectedRequest)).toBe(false)
     clock.wallMs += 2 * DAY_MS
-    await vo.renew(nobody)
+    await vo.renew(unexpectedRequest)
     expect(await ours.renew(requestTo(vo, at))).toBe(true)
     expect(ours.expiresAtMs).toBe(expiresAtMs + 21 * DAY_MS)
-    expect(await ours.renew(nobody)).toBe(false)
+    expect(await ours.renew(unexpectedRequest)).toBe(false)
     clock.wallMs += 20 * DAY_MS - 1000
     const again = (await loadVo(await at.restarted()))!
     expect(again.member).toEqual({ id: at.user.id, name: 'Bea' })
@@ -198,7 +198,7 @@ describe('renewing', () => {
   test('is local on the authority node, even for certificates that expired while it was down', async () => {
     const { clock, first, vo } = await grid()
     clock.wallMs += 21 * DAY_MS
-    expect(await vo.renew(nobody)).toBe(true)
+    expect(await vo.renew(unexpectedRequest)).toBe(true)
     clock.wallMs += 100 * DAY_MS
     const again = (await loadVo(await first.restarted()))!
     expect(again.expiresAtMs).toBeGreaterThan(clock.wallMs)

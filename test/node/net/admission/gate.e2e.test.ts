@@ -166,9 +166,9 @@ describe('a member', () => {
   test('gets a specific error for wrong or missing credentials', async () => {
     const host = await grid.add()
     const foe = await grid.add({ admission: passwordAdmission('foe') })
-    const nobody = await grid.add({ admission: passwordAdmission(undefined) })
+    const anonymous = await grid.add({ admission: passwordAdmission(undefined) })
     await expect(foe.network.connect(host.network.self)).rejects.toMatchObject({ code: 'CREDENTIAL_INVALID' })
-    await expect(nobody.network.connect(host.network.self)).rejects.toMatchObject({ code: 'NOT_ADMITTED' })
+    await expect(anonymous.network.connect(host.network.self)).rejects.toMatchObject({ code: 'NOT_ADMITTED' })
     expect(host.network.connected()).toEqual([])
   })
 

@@ -20,27 +20,27 @@ function dhtWith(found: readonly PeerId[]): { dht: Dht; asked: { count: number }
   return { dht, asked }
 }
 
-const nobody = (): boolean => false
+const excludeNone = (): boolean => false
 
 describe('the closest nodes', () => {
   test('have the same order on every node that knows them', async () => {
     const closest = new ClosestPeers(dhtWith([]).dht, () => 0)
     const known = peers.slice(0, 50)
-    const found = await closest.find(key, { count: 8, known, except: nobody })
+    const found = await closest.find(key, { count: 8, known, except: excludeNone })
     expect(found).toHaveLength(8)
-    expect(await closest.find(key, { count: 8, known: known.toReversed(), except: nobody })).toEqual(found)
-    const fewer = await closest.find(key, { count: 3, known, except: nobody })
+    expect(await closest.find(key, { count: 8, known: known.toReversed(), except: excludeNone })).toEqual(found)
+    const fewer = await closest.find(key, { count: 3, known, except: excludeNone })
     expect(fewer).toEqual(found.slice(0, 3))
   })
 
   test('change by only one when one of them leaves', async () => {
     const closest = new ClosestPeers(dhtWith([]).dht, () => 0)
     const known = peers.slice(0, 50)
-    const found = await closest.find(key, { count: 8, known, except: nobody })
+    const found = await closest.find(key, { count: 8, known, except: excludeNone })
     const without = await closest.find(key, {
       count: 8,
       known: known.filter((peer) => peer !== found[2]),
-      except: nobody,
+      except: excludeNone,
     })
     expect(without.slice(0, 7)).toEqual(found.filter((_, index) => index !== 2))
   })
@@ -49,7 +49,7 @@ describe('the closest nodes', () => {
     const closest = new ClosestPeers(dhtWith([]).dht, () => 0)
     const firsts = new Set<PeerId>()
     for (let byte = 0; byte < 16; byte++) {
-      const [first] = await closest.find(new Uint8Array(32).fill(byte), { count: 1, known: peers, except: nobody })
+      const [first] = await closest.find(new Uint8Array(32).fill(byte), { count: 1, known: peers, except: excludeNone })
       firsts.add(first!)
     }
     expect(firsts.size).toBeGreaterThan(8)
@@ -59,14 +59,14 @@ describe('the closest nodes', () => {
     const { dht, asked } = dhtWith(peers.slice(150))
     let nowMs = 0
     const closest = new ClosestPeers(dht, () => nowMs)
-    await closest.find(key, { count: 8, known: peers.slice(0, 100), except: nobody })
+    await closest.find(key, { count: 8, known: peers.slice(0, 100), except: excludeNone })
     expect(asked.count).toBe(0)
-    const all = await closest.find(key, { count: 200, known: peers.slice(0, 150), except: nobody })
+    const all = await closest.find(key, { count: 200, known: peers.slice(0, 150), except: excludeNone })
     expect(new Set(all)).toEqual(new Set(peers))
-    await closest.find(key, { count: 8, known: peers.slice(0, 150), except: nobody })
+    await closest.find(key, { count: 8, known: peers.slice(0, 150), except: excludeNone })
     expect(asked.count).toBe(1)
     nowMs = 60_001
-    await closest.find(key, { count: 8, known: peers.slice(0, 150), except: nobody })
+    await closest.find(key, { count: 8, known: peers.slice(0, 150), except: excludeNone })
     expect(asked.count).toBe(2)
   })
 

@@ -17,11 +17,16 @@ afterEach(async () => {
   await Promise.all([grid.stop(), newcomers.stop()])
 })
 
-/** Moves the wall clock by `ms`, and the monotonic clock far enough to empty the peer cache. Both keep running. */
-function moveClock(ms: number): void {
+/** Returns a function that moves the wall clock, and the monotonic clock far enough to empty the peer cache. */
+function useMovableClock(): (ms: number) => void {
   const monotonic = performance.now.bind(performance)
-  vi.useFakeTimers({ toFake: ['Date'], now: Date.now() + ms, shouldAdvanceTime: true })
-  vi.spyOn(performance, 'now').mockImplementation(() => monotonic() + CACHED_MS)
+  let offsetMs = 0
+  vi.useFakeTimers({ toFake: ['Date'], shouldAdvanceTime: true })
+  vi.spyOn(performance, 'now').mockImplementation(() => monotonic() + offsetMs)
+  return (ms) => {
+    vi.setSystemTime(Date.now() + ms)
+    offsetMs += CACHED_MS
+  }
 }
 
 test('DHT lookups still find peers after five days', async () => {
@@ -33,7 +38,13 @@ test('DHT lookups still find peers after five days', async () => {
     grid.nodes.every(({ network }) => network.metrics()['dht_table_peers_count'] === 2),
   )
 
-  moveClock(5 * DAY_MS)
+  // Time passes in steps with traffic between them, as in a running grid. After a single jump, libp2p would delete
+  // whole peer records as idle, and a pending identify push could recreate them with fresh addresses.
+  const moveClock = useMovableClock()
+  for (let step = 0; step < 25; step++) {
+    moveClock(DAY_MS / 5)
+    await first.network.directory.findControllers(first.network.self, { timeoutMs: 5_000 })
+  }
 
   // The newcomer knows one node and cannot be dialed, so it must get the other addresses from that node's DHT answers.
   const { network } = await newcomers.add({ admission, listen: [] })
