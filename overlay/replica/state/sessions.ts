@@ -52,7 +52,10 @@ export const SESSION_COUNT_MAX = 1_024
 export const SESSION_PER_PEER_MAX = 64
 /** The number of results cached per session, and thus the limit on a client's commands in flight. */
 export const SESSION_WINDOW = 256
-/** The maximum weight of all cached results. Beyond it, the least recently used session is evicted. */
+/**
+ * The maximum weight of all cached results. Beyond it, the least recently used session is evicted. Error texts count
+ * towards the weight, so releases that word an error differently can disagree about an eviction at this limit.
+ */
 const RESULT_WEIGHT_MAX = 33_554_432
 /** A session expires after being idle for this long, in group time. */
 export const SESSION_MS = 3_600_000
