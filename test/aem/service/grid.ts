@@ -30,8 +30,8 @@ import {
 import { quiet, temporaryDirectory } from '../execution/fixture.ts'
 
 /**
- * Nodes in one process: real stores, launchers, routes and processes; only the network between them is a function call, and
- * trust takes every signer at its word (but each statement once).
+ * Runs several nodes in one process, with real stores, launchers, routes and child processes. The network is a function
+ * call. Signatures are not verified, but replayed requests are rejected.
  */
 export class Grid {
   readonly #members = new Map<PeerId, MemberNode>()
@@ -39,9 +39,9 @@ export class Grid {
   readonly #watchers = new Set<(node: NodeInfo) => void>()
   readonly #records = new Map<string, Awaited<ReturnType<Host['directory']['findJob']>>>()
   readonly #users = new Map<string, Set<PeerId>>()
-  /** What else is configured for nodes that are added later. */
+  /** Extra settings for nodes added from now on. */
   settings: Readonly<Record<string, unknown>> = {}
-  /** While false, pub/sub loses everything. */
+  /** While false, pub/sub drops every message. */
   hasPubSub = true
 
   async add(number: number, dataDir = temporaryDirectory()): Promise<MemberNode> {
@@ -53,13 +53,13 @@ export class Grid {
     return node
   }
 
-  /** What anybody may have put into the directory about a job. */
+  /** Puts a forged job record into the directory, as any member could. */
   plantRecord(jobId: string, controller: PeerId): void {
     const epoch = 99
     this.#records.set(jobId, { jobId, controllers: [controller], epoch, sequence: 1, owner: 'x', vo: 'test' })
   }
 
-  /** As a crash looks to the others. */
+  /** Stops a node so that its peers see a crash. */
   async remove(node: MemberNode): Promise<void> {
     node.isAlive = false
     await node.stop()
@@ -82,7 +82,7 @@ export class Grid {
     return {
       self: node.id,
       dataDir: node.dataDir,
-      // Users are made up here: none of them is one of this machine.
+      // The test users have no accounts on this machine.
       config: { cores: 4, memoryBytes: 2 ** 30, copies: 1, users: false, ...this.settings },
       log: quiet,
       runtime,
@@ -175,7 +175,7 @@ export class MemberNode {
   readonly id: PeerId
   readonly dataDir: string
   isAlive = true
-  /** What it says of itself. */
+  /** The attributes that the node advertises. */
   attributes: NodeInfo['attributes'] = {}
   agent: Service<unknown, unknown> | undefined
   #running: RunningPlugin | undefined
@@ -208,14 +208,14 @@ export class MemberNode {
     return this.#running!.routes!.describe()
   }
 
-  /** As the daemon's surface hands a request on: without the plugin's name. */
+  /** Dispatches a request as the daemon does, with the plugin name removed from the path. */
   async surface(request: Request, caller: Caller): Promise<Response> {
     const url = new URL(request.url)
     url.pathname = url.pathname.replace(/^\/aem/, '')
     return this.#running!.routes!.app.fetch(new Request(url, request), { caller })
   }
 
-  /** As the command line has it: over the socket, and a failed status is thrown. */
+  /** Fetches as the CLI does: over the socket, throwing on an error status. */
   readonly fetch: Fetch = async (input, init) => {
     const request = new Request(input, init)
     if (new URL(request.url).pathname === '/status') return Response.json({ id: this.id })
@@ -237,7 +237,7 @@ export interface Terminal {
   interrupt(): void
 }
 
-/** A user at a node. */
+/** Returns a command context for a user at a node, and records its output. */
 export function terminalAt(node: Pick<MemberNode, 'fetch'>, user = USER): Terminal {
   const written = { stdout: '', stderr: '' }
   const interrupt = new AbortController()
@@ -284,7 +284,7 @@ export class Exit extends Error {
   }
 }
 
-/** The status that a command ends with. */
+/** Returns the exit status of a command. */
 export async function statusOf(command: Promise<void>): Promise<number> {
   try {
     await command
@@ -295,7 +295,7 @@ export async function statusOf(command: Promise<void>): Promise<number> {
   }
 }
 
-/** Protocols wait this much less than they think. */
+/** Protocol delays are divided by this factor. */
 const HASTE = 10
 
 export const peerIdOf = (number: number): PeerId => `12D3KooW${'Node'.repeat(10)}${'ABCDEFGH'[number]!.repeat(4)}`
@@ -326,7 +326,7 @@ function trustfulness(): Host['trust'] {
   }
 }
 
-/** What no job asks for. */
+/** A placeholder, because jobs never read the explanation of a search. */
 const EXPLANATION: Explanation = {
   boxes: [],
   grouping: [],

@@ -39,7 +39,7 @@ const only = <Item>(items: readonly Item[]): Item => {
   return items[0]!
 }
 
-/** Submits a job file with this text, and gives its id. */
+/** Submits a job file with the given text and returns the job id. */
 async function submitText(terminal: Terminal, text: string, files: Record<string, string> = {}): Promise<string> {
   const directory = temporaryDirectory()
   for (const [name, content] of Object.entries({ 'job.yaml': text, ...files })) {
@@ -51,7 +51,7 @@ async function submitText(terminal: Terminal, text: string, files: Record<string
 }
 
 describe('run', () => {
-  test('gives the output and the exit status of the command', async () => {
+  test("returns the command's output and exit status", async () => {
     const terminal = terminalAt(nodes[0]!)
     const status = await statusOf(run(terminal.context, ['echo out; echo err >&2; exit 3'], OPTIONS))
     expect({ status, stdout: terminal.stdout(), stderr: terminal.stderr() }).toEqual({
@@ -62,7 +62,7 @@ describe('run', () => {
     expect(only(terminal.documents)).toMatchObject({ state: 'failed', exitCode: 3 })
   })
 
-  test('asks for no stream of which the end of its unit says that it is empty', async () => {
+  test("does not fetch a stream that the finished unit reported as empty", async () => {
     const terminal = terminalAt(nodes[0]!)
     await statusOf(run(terminal.context, ['echo out'], OPTIONS))
     const asked: (string | null)[] = []
@@ -71,7 +71,7 @@ describe('run', () => {
         const { pathname, searchParams } = new URL(String(input))
         if (pathname.endsWith('/output')) asked.push(searchParams.get('stream'))
         const response = await nodes[0]!.fetch(input, init)
-        // All events at once, as those of a quick unit come.
+        // Deliver all events at once, as happens with a short unit.
         return new Response(await response.bytes(), response)
       },
     })
@@ -80,7 +80,7 @@ describe('run', () => {
     expect({ asked, stdout: late.stdout() }).toEqual({ asked: ['stdout'], stdout: 'out\n' })
   })
 
-  test('starts one unit on each of several nodes, and labels their lines when told to', async () => {
+  test("starts one unit per node and labels output lines on request", async () => {
     const terminal = terminalAt(nodes[0]!)
     const command = ['sh', '-c', 'echo "$ROOST_INDEX of $ROOST_COUNT on $ROOST_NODE"']
     const status = await statusOf(run(terminal.context, command, { ...OPTIONS, nodes: 3, label: true }))
@@ -90,7 +90,7 @@ describe('run', () => {
     expect(new Set(lines.map((line) => line.slice(14))).size).toBe(3)
   })
 
-  test('brings input files along, to whichever node runs the unit, and keeps output files', async () => {
+  test("stages input files to every worker and keeps output files", async () => {
     const directory = temporaryDirectory()
     const input = join(directory, 'words.txt')
     writeFileSync(input, 'one two three\n')
@@ -102,7 +102,7 @@ describe('run', () => {
       expect(readFileSync(join(directory, 'fetched', String(index), `unit ${index}.count`), 'utf8').trim()).toBe('3')
   })
 
-  test.runIf(isolator)('isolates a command on a node that can', async () => {
+  test.runIf(isolator)("isolates a command on a node that supports isolation", async () => {
     const terminal = terminalAt(nodes[0]!)
     const command = ['ls "$ROOST_SANDBOX/.."; ls -d /proc/[0-9]* | wc -l']
     expect(await statusOf(run(terminal.context, command, { ...OPTIONS, isolate: true }))).toBe(0)
@@ -111,14 +111,14 @@ describe('run', () => {
     expect(Number(processesCount)).toBeLessThan(10)
   })
 
-  test.runIf(cgroups?.features.has('memory'))('says that a command ran out of memory', async () => {
+  test.runIf(cgroups?.features.has('memory'))("reports that a command ran out of memory", async () => {
     const terminal = terminalAt(nodes[0]!)
     const command = ['perl', '-e', '$a = "x" x (200 * 1024 * 1024); sleep 1']
     expect(await statusOf(run(terminal.context, command, { ...OPTIONS, memoryLimit: '32MiB' }))).toBe(137)
     expect(only(terminal.documents)).toMatchObject({ state: 'failed', reason: expect.stringContaining('memory') })
   })
 
-  test('says why a job waits, and the first ctrl-c cancels it', async () => {
+  test("explains why a job is queued and cancels it on the first ctrl-c", async () => {
     const terminal = terminalAt(nodes[0]!)
     const running = statusOf(run(terminal.context, ['true'], { ...OPTIONS, where: 'false' }))
     await expect.poll(() => terminal.progress.join('\n'), { timeout: 20_000 }).toContain('queued: ')
@@ -127,7 +127,7 @@ describe('run', () => {
     expect(only(terminal.documents)).toMatchObject({ state: 'cancelled' })
   })
 
-  test('the first ctrl-c ends units that run', async () => {
+  test("stops running units on the first ctrl-c", async () => {
     const terminal = terminalAt(nodes[0]!)
     const running = statusOf(run(terminal.context, ['echo started; sleep 60'], OPTIONS))
     await expect.poll(() => terminal.stdout(), { timeout: 20_000 }).toContain('started')
@@ -137,7 +137,7 @@ describe('run', () => {
   })
 })
 
-describe('from a node that is not the controller', () => {
+describe("reading a job from any node", () => {
   let id: string
 
   beforeEach(async () => {
@@ -148,7 +148,7 @@ describe('from a node that is not the controller', () => {
     expect(await statusOf(wait(terminal.context, ['@last']))).toBe(4)
   })
 
-  test.each([0, 1, 2])('node %i shows it, by a prefix too', async (index) => {
+  test.each([0, 1, 2])("node %i shows the job by id prefix", async (index) => {
     const terminal = terminalAt(nodes[index]!)
     await show(terminal.context, id.slice(0, 8).toUpperCase())
     expect(only(terminal.documents)).toMatchObject({
@@ -160,7 +160,7 @@ describe('from a node that is not the controller', () => {
     })
   })
 
-  test.each([0, 1, 2])('node %i shows it whatever somebody put into the directory about it', async (index) => {
+  test.each([0, 1, 2])("node %i shows the job despite a forged directory record", async (index) => {
     for (const liar of [1, 2, 7]) {
       grid.plantRecord(id, peerIdOf(liar))
       const terminal = terminalAt(nodes[index]!)
@@ -169,13 +169,13 @@ describe('from a node that is not the controller', () => {
     }
   })
 
-  test.each([0, 1, 2])('node %i prints what it wrote', async (index) => {
+  test.each([0, 1, 2])("node %i prints the job's output", async (index) => {
     const terminal = terminalAt(nodes[index]!)
     await logs(terminal.context, id, {})
     expect(terminal.stdout()).toBe('hello from afar\n')
   })
 
-  test.each([0, 1, 2])('node %i prints its events, from any number on', async (index) => {
+  test.each([0, 1, 2])("node %i prints the job's events from a given number", async (index) => {
     const terminal = terminalAt(nodes[index]!)
     await events(terminal.context, id, { from: 1 })
     const all = terminal.records as { number: number; type: string }[]
@@ -187,7 +187,7 @@ describe('from a node that is not the controller', () => {
     expect(later.records).toEqual(all.slice(2))
   })
 
-  test('it is listed, once, with all that is asked for', async () => {
+  test("the job is listed once, and only if it matches the filters", async () => {
     const lists = terminalAt(nodes[2]!)
     await list(lists.context, { all: true, user: 'me' })
     expect((only(lists.documents) as JobList).jobs).toMatchObject([{ id, name: 'far', state: 'failed', exitCode: 4 }])
@@ -200,14 +200,14 @@ describe('from a node that is not the controller', () => {
     expect((only(others.documents) as JobList).jobs).toEqual([])
   })
 
-  test('a list says whom it could not ask', async () => {
+  test("a listing names the unreachable nodes", async () => {
     await grid.remove(nodes[0]!)
     const terminal = terminalAt(nodes[1]!)
     await list(terminal.context, { all: true, user: USER })
     expect(only(terminal.documents)).toMatchObject({ jobs: [], unreached: [{ node: peerIdOf(0) }] })
   })
 
-  test('input files are only for nodes that run the job', async () => {
+  test("only the job's workers can fetch its input files", async () => {
     const url = `http://node/jobs/${id}/inputs/data.txt`
     await expect(nodes[0]!.fetch(url)).rejects.toMatchObject({ code: 'DENIED' })
     const view = (await (await nodes[0]!.fetch(`http://node/jobs/${id}`)).json()) as Job
@@ -220,11 +220,11 @@ describe('from a node that is not the controller', () => {
   })
 })
 
-describe('following a job of another controller', () => {
+describe("following a job on a remote controller", () => {
   test.each([
     ['by pub/sub', true],
     ['by its log alone, when pub/sub loses everything', false],
-  ])('gives every event once, in order, %s', async (_name, hasPubSub) => {
+  ])("delivers every event once and in order %s", async (_name, hasPubSub) => {
     grid.hasPubSub = hasPubSub
     const gate = join(temporaryDirectory(), 'gate')
     const id = await submitText(terminalAt(nodes[0]!), `run: while [ ! -e '${gate}' ]; do sleep 0.05; done`)
@@ -242,7 +242,7 @@ describe('following a job of another controller', () => {
 })
 
 describe('cancel', () => {
-  test('is for the owner alone', async () => {
+  test("is allowed only for the owner", async () => {
     const id = await submitText(terminalAt(nodes[0]!), 'run: sleep 60')
     await expect(cancel(terminalAt(nodes[1]!, STRANGER).context, [id], {})).rejects.toMatchObject({ code: 'DENIED' })
     const owner = terminalAt(nodes[1]!)
@@ -257,7 +257,7 @@ describe('cancel', () => {
 })
 
 describe('submit', () => {
-  test('refuses input files whose bytes are not those that were signed, and keeps none', async () => {
+  test("rejects and discards input files that differ from the signed hashes", async () => {
     const terminal = terminalAt({
       fetch: async (input, init) => {
         const form = init?.body instanceof FormData ? init.body : undefined
@@ -272,7 +272,7 @@ describe('submit', () => {
     expect(existsSync(inputs) ? readdirSync(inputs) : []).toEqual([])
   })
 
-  test('a second time with the same statement is the same job, or refused, never two', async () => {
+  test("never creates a second job from a replayed request", async () => {
     const posts: RequestInit[] = []
     const terminal = terminalAt({
       fetch: async (input, init) => {
@@ -290,7 +290,7 @@ describe('submit', () => {
     ['nothing', undefined, 'MESSAGE_MALFORMED'],
     ['a form without a statement', new FormData(), 'SIGNATURE_REQUIRED'],
     ['JSON', '{}', 'MESSAGE_MALFORMED'],
-  ])('%s is a typed error', async (_name, body, code) => {
+  ])("rejects %s with a typed error", async (_name, body, code) => {
     await expect(
       nodes[0]!.fetch('http://node/jobs', { method: 'POST', ...(body !== undefined && { body }) }),
     ).rejects.toMatchObject({ code })
@@ -301,7 +301,7 @@ describe('submit', () => {
     ['something else', Uint8Array.of(0x80)],
     ['a list deeper than a stack', new Uint8Array(100_000).fill(0x81)],
     ['more than a statement has', new Uint8Array(200_000)],
-  ])('%s in place of the statement is a typed error', async (_name, bytes) => {
+  ])("rejects %s in place of the signed request with a typed error", async (_name, bytes) => {
     const body = new FormData()
     body.set('statement', new Blob([bytes]))
     await expect(nodes[0]!.fetch('http://node/jobs', { method: 'POST', body })).rejects.toMatchObject({
@@ -310,7 +310,7 @@ describe('submit', () => {
   })
 })
 
-describe('a route', () => {
+describe("routes", () => {
   test.each([
     ['/jobs/zzz', 'JOB_NOT_FOUND'],
     ['/jobs/not-an-id', 'JOB_NOT_FOUND'],
@@ -324,7 +324,7 @@ describe('a route', () => {
     await expect(nodes[0]!.fetch(`http://node${path}`)).rejects.toMatchObject({ code })
   })
 
-  test('output files outside what the job names are not given out', async () => {
+  test("files that the job does not declare as output are not served", async () => {
     const terminal = terminalAt(nodes[0]!)
     const id = await submitText(
       terminal,
@@ -342,7 +342,7 @@ describe('a route', () => {
       await expect(nodes[1]!.fetch(`${path}/${name}`, { headers })).rejects.toMatchObject({ code: 'RECORD_NOT_FOUND' })
   })
 
-  test('gives output from any offset', async () => {
+  test("output can be read from any offset", async () => {
     const terminal = terminalAt(nodes[0]!)
     const id = await submitText(terminal, 'run: printf 0123456789')
     await wait(terminal.context, [id]).catch(() => {})
@@ -352,7 +352,7 @@ describe('a route', () => {
     expect(await (await nodes[2]!.fetch(`${path}?from=99&follow=true`, { headers })).text()).toBe('')
   })
 
-  test('is described by OpenAPI that comes from the code', () => {
+  test("the OpenAPI description is generated from the code", () => {
     const { paths, schemas } = nodes[0]!.describe()
     expect(Object.keys(paths)).toEqual(
       expect.arrayContaining(['/jobs', '/jobs/{id}/cancel', '/jobs/{id}/units/{index}/output']),
@@ -361,7 +361,7 @@ describe('a route', () => {
   })
 })
 
-test('jobs, their output and their exit codes survive a restart of the node', async () => {
+test("jobs, output and exit codes survive a node restart", async () => {
   const gate = join(temporaryDirectory(), 'gate')
   const alone = new Grid()
   const first = await alone.add(0)

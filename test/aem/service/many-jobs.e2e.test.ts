@@ -27,7 +27,7 @@ async function shown(terminal: Terminal, id: string): Promise<Job> {
   return terminal.documents.at(-1) as Job
 }
 
-test('jobs of one file run after one another, and one of another node after them', async () => {
+test("dependencies order jobs within a file and across submit nodes", async () => {
   const grid = new Grid()
   const [one, other] = [terminalAt(await grid.add(0)), terminalAt(await grid.add(1))]
   const gate = join(temporaryDirectory(), 'gate')
@@ -56,7 +56,7 @@ run: exit 3
   expect(await statusOf(wait(other.context, [cleaning]))).toBe(6)
 })
 
-test('where one job of a file cannot be submitted, none is', async () => {
+test("if one job in a file is invalid, none is submitted", async () => {
   const grid = new Grid()
   const terminal = terminalAt(await grid.add(0))
   const none = 'z'.repeat(26)
@@ -71,7 +71,7 @@ test('where one job of a file cannot be submitted, none is', async () => {
   expect(terminal.context.last.get('job')).toBe(undefined)
 })
 
-test('the same under one key is one job, also after a restart; something else is refused', async () => {
+test("submission with a key is idempotent across restarts and rejects a different job", async () => {
   const grid = new Grid()
   const directory = temporaryDirectory()
   let node = await grid.add(0, directory)
@@ -90,7 +90,7 @@ test('the same under one key is one job, also after a restart; something else is
   await expect(send(jobFile('run: sleep 0.2'), 'nightly')).rejects.toMatchObject({ code: 'CONFLICT' })
 })
 
-/** A user at a node that takes so many jobs, and is then busy. */
+/** Returns a terminal whose node accepts `count` jobs and then answers BUSY. */
 function takingOnly(count: number, node: MemberNode): Terminal {
   return terminalAt({
     fetch: async (input, init) => {
@@ -102,13 +102,13 @@ function takingOnly(count: number, node: MemberNode): Terminal {
 
 const TWO_THAT_WAIT = '{ run: "true", where: "false" }\n---\n{ run: "false", where: "false" }'
 
-test('where a node stops taking jobs in the middle of a file, those that it took are cancelled', async () => {
+test("if submission fails partway through a file, the accepted jobs are cancelled", async () => {
   const terminal = takingOnly(1, await new Grid().add(0))
   await expect(submit(terminal.context, jobFile(TWO_THAT_WAIT))).rejects.toMatchObject({ code: 'BUSY' })
   expect(await statusOf(wait(terminal.context, ['@last']))).toBe(130)
 })
 
-test('under a key they stay, new or found again, and the same command submits the rest', async () => {
+test("with a key, a partial submission is kept and repeating the command submits the rest", async () => {
   const node = await new Grid().add(0)
   const file = jobFile(TWO_THAT_WAIT)
   for (const { context, progress } of [takingOnly(1, node), takingOnly(1, node)]) {
@@ -124,7 +124,7 @@ test('under a key they stay, new or found again, and the same command submits th
   for (const id of ids) await expect.poll(async () => (await shown(terminal, id)).state).toBe('queued')
 })
 
-test('a held job starts when it is released; one that runs cannot be held', async () => {
+test("a held job starts when released, and a running job cannot be held", async () => {
   const grid = new Grid()
   const terminal = terminalAt(await grid.add(0))
   const first = join(temporaryDirectory(), 'gate')
@@ -143,7 +143,7 @@ test('a held job starts when it is released; one that runs cannot be held', asyn
   expect(await statusOf(wait(terminal.context, [waiting]))).toBe(0)
 })
 
-test('a running job stands still while it is suspended, and hears signals', async () => {
+test("a running job can be suspended, resumed and signalled", async () => {
   const grid = new Grid()
   const terminal = terminalAt(await grid.add(0))
   const trace = join(temporaryDirectory(), 'trace')
@@ -154,7 +154,7 @@ test('a running job stands still while it is suspended, and hears signals', asyn
   await expect.poll(ticks, { timeout: 20_000 }).toBeGreaterThan(0)
   await expect.poll(async () => (await shown(terminal, id)).state, { timeout: 20_000 }).toBe('running')
   await suspend(terminal.context, [id], {})
-  // Once it stands still nothing changes any more, however often one looks.
+  // Wait until the trace stops growing between two polls.
   let before = -1
   await expect
     .poll(
@@ -174,7 +174,7 @@ test('a running job stands still while it is suspended, and hears signals', asyn
   await expect(suspend(terminal.context, [id], {})).rejects.toMatchObject({ code: 'CONFLICT' })
 })
 
-test('a process that runs already becomes a job, and ends with its cancellation', async () => {
+test("an existing process can be attached as a job and is killed on cancellation", async () => {
   const grid = new Grid()
   const terminal = terminalAt(await grid.add(0))
   const child = spawn('sleep', ['600'])

@@ -17,7 +17,7 @@ const found = findProcessCheckpointers()
 const tools = Object.keys(PROCESS_CHECKPOINTERS)
 for (const tool of tools) if (!found.includes(tool)) console.warn(`skipped: no ${tool} works on this machine`)
 
-/** A job on a grid of two that counts in its memory, until it gets USR1. */
+/** Starts a job on a two-node grid that counts in memory until it receives USR1. */
 async function counting(tool: string, before = '') {
   const grid = new Grid()
   const [origin, other] = [terminalAt(await grid.add(0)), terminalAt(await grid.add(1))]
@@ -46,7 +46,7 @@ async function counting(tool: string, before = '') {
 
 for (const tool of tools)
   test.runIf(found.includes(tool))(
-    `by ${tool} a program that knows nothing of it goes on elsewhere with its memory`,
+    `${tool} migrates an unmodified program with its memory`,
     OPTIONAL,
     async () => {
       const { id, at, steps, goesOn, end } = await counting(tool)
@@ -61,10 +61,10 @@ for (const tool of tools)
   )
 
 test.runIf(found.includes('criu'))(
-  'a program that cannot be saved runs on, and who asked is told at once',
+  "a failed checkpoint is reported immediately and the program keeps running",
   OPTIONAL,
   async () => {
-    // CRIU takes along no more than a mebibyte of a file that was removed.
+    // CRIU cannot save a deleted file larger than 1 MiB.
     const { id, at, goesOn, end } = await counting('criu', 'seq 1000000 >large; exec 5<large; rm large;')
     await expect(checkpoint(at.context, [id], {})).rejects.toThrow('criu could not save the processes')
     await goesOn()
@@ -72,7 +72,7 @@ test.runIf(found.includes('criu'))(
   },
 )
 
-test('a unit that is kept apart from the machine is refused what needs root', () => {
+test("an isolated unit cannot use a checkpoint tool that needs root", () => {
   const confinements = new Confinements(
     { isolator: { name: 'unshare', wrap: () => [] } },
     { units: () => [], unloaded: () => [] },

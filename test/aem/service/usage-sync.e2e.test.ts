@@ -10,7 +10,7 @@ import { quiet, temporaryDirectory } from '../execution/fixture.ts'
 const ended = (index: number, changes: Partial<UsageRecord> = {}): UsageRecord =>
   usageRecordOf({ unitId: `${JOB}.1.${index}`, endedAtMs: 1_000 * index, ...changes })
 
-test('who comes to keep the jobs of a node fetches what was used before, from all who have some of it, and once', async () => {
+test("a new replica fetches earlier usage records once from each of the other replicas", async () => {
   const database = await openDatabase(join(temporaryDirectory(), 'database'))
   onTestFinished(() => database.close())
   const ledger = await UsageLedger.open(database)
@@ -51,7 +51,7 @@ test('who comes to keep the jobs of a node fetches what was used before, from al
   breaksAt = undefined
   await past.look()
   await past.look()
-  // The second time from the last that was written down, and nobody again who has given all.
+  // The retry resumes at the last stored record and skips nodes that have sent everything.
   expect(asked).toEqual(['home 0', 'other 0', 'home 127000'])
   const found: string[] = []
   for await (const { unitId } of ledger.read({ fromMs: 0, untilMs: Infinity })) found.push(unitId)
@@ -62,7 +62,7 @@ test('who comes to keep the jobs of a node fetches what was used before, from al
   expect(asked.slice(3)).toEqual(['home', 'other'].map((node) => `${node} ${23 * 86_400_000}`))
 })
 
-test('it does so at once, before new records have come that it would fetch too; where that fails, not again for a while', async () => {
+test("a new replica syncs immediately and waits before retrying a failure", async () => {
   const database = await openDatabase(join(temporaryDirectory(), 'database'))
   onTestFinished(() => database.close())
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] })

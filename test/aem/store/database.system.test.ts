@@ -18,7 +18,7 @@ function smallDisk(): SmallDisk | undefined {
   return disk
 }
 
-/** What is there after a crash at this moment: what the files say, opened elsewhere. */
+/** Returns the keys that would survive a crash now, by opening a copy of the files. */
 async function afterCrash(path: string): Promise<string[]> {
   const copy = join(temporaryDirectory(), 'database')
   cpSync(path, copy, { recursive: true })
@@ -28,7 +28,7 @@ async function afterCrash(path: string): Promise<string[]> {
   return keys
 }
 
-/** Writes until the disk is full; the keys that were acknowledged. */
+/** Writes until the disk is full and returns the acknowledged keys. */
 async function writeUntilFull(database: Database, disk: SmallDisk): Promise<string[]> {
   const acknowledged: string[] = []
   for (let index = 0; index < 100; index++) {
@@ -44,7 +44,7 @@ async function writeUntilFull(database: Database, disk: SmallDisk): Promise<stri
   throw new Error('the disk never was full')
 }
 
-test('what is acknowledged after a disk was full outlives a crash, as what was before does', async (context) => {
+test("writes acknowledged before and after the disk was full survive a crash", async (context) => {
   const disk = smallDisk()
   if (disk === undefined) return context.skip(NO_MOUNT)
   const path = join(disk.path, 'database')
@@ -62,7 +62,7 @@ test('what is acknowledged after a disk was full outlives a crash, as what was b
   expect(await afterCrash(path)).toEqual(expect.arrayContaining(acknowledged))
 })
 
-test('many that write at once while the disk fills and is freed again lose nothing that was acknowledged', async (context) => {
+test("concurrent writers lose no acknowledged write while the disk fills and empties", async (context) => {
   const disk = smallDisk()
   if (disk === undefined) return context.skip(NO_MOUNT)
   const path = join(disk.path, 'database')
@@ -87,7 +87,7 @@ test('many that write at once while the disk fills and is freed again lose nothi
   expect(await afterCrash(path)).toEqual(expect.arrayContaining(acknowledged))
 })
 
-test('writes of one moment land in their order', async () => {
+test("concurrent writes are applied in call order", async () => {
   const path = join(temporaryDirectory(), 'database')
   const database = await openDatabase(path)
   onTestFinished(() => database.close())

@@ -6,7 +6,7 @@ import { RoostError } from '../../../../overlay/index.ts'
 beforeEach(() => void vi.useFakeTimers())
 afterEach(() => void vi.useRealTimers())
 
-test('who follows a job hears that another node has taken it over, though nobody says so', async () => {
+test("a followed event stream detects a takeover without being notified", async () => {
   const first: JobEvent = { type: 'queued', number: 1, atMs: 1, reason: 'no room' }
   let isHere = true
   const read = async (from: number): Promise<readonly JobEvent[]> => {

@@ -16,7 +16,7 @@ import { RoostError, STATEMENT_AGE_MS_MAX } from '../../../../overlay/index.ts'
 import { temporaryDirectory } from '../../execution/fixture.ts'
 import { Grid, statusOf, STRANGER, terminalAt, type MemberNode, type Terminal } from '../grid.ts'
 
-/** What stands in every part of the job that is its owner's alone. */
+/** Appears in every part of the job that only its owner may read. */
 const SECRET = 'sesame'
 
 let nodes: MemberNode[]
@@ -44,7 +44,7 @@ stage: { in: [${SECRET}.in], out: ["*.out"] }`,
   await statusOf(wait(owner.context, [id]))
 })
 
-/** The texts of all answers that there are about the job, failures included. */
+/** Returns the response body of every route about the job, including errors. */
 async function everythingAt(
   node: MemberNode,
   via: 'socket' | 'peer',
@@ -70,23 +70,23 @@ async function everythingAt(
   return texts
 }
 
-/** What a request must not be told anything by: its own words come back in errors. */
+/** Checks whether a response leaks the secret. Ignores the input file name, which errors echo from the request. */
 const reveals = (texts: readonly string[]): boolean =>
   texts.some((text) => text.replaceAll(`${SECRET}.in`, '').includes(SECRET))
 
-describe('whoever is not the owner', () => {
+describe("a caller other than the owner", () => {
   const nobody: Record<string, () => Promise<Record<string, string>>> = {
     'does not sign': async () => ({}),
     'signs as another member': () => readingHeaders(terminalAt(nodes[1]!, STRANGER).context, id),
     'has what the owner signed about another job': () => readingHeaders(owner.context, '0'.repeat(26)),
   }
-  test.each(Object.keys(nobody))('%s: no node says what the job runs, has or wrote', async (who) => {
+  test.each(Object.keys(nobody))("who %s gets no command, input or output from any node", async (who) => {
     const headers = await nobody[who]!()
     for (const node of nodes)
       for (const via of ['socket', 'peer'] as const) expect(reveals(await everythingAt(node, via, headers))).toBe(false)
   })
 
-  test('sees that it exists, whose it is, and how it stands', async () => {
+  test("can see the job, its owner and its state", async () => {
     const stranger = terminalAt(nodes[1]!, STRANGER)
     await show(stranger.context, id)
     const job = stranger.documents[0] as Job
@@ -101,14 +101,14 @@ describe('whoever is not the owner', () => {
     expect(await statusOf(wait(stranger.context, [id]))).toBe(3)
   })
 
-  test('is denied output, files and the reasons of nodes', async () => {
+  test("is denied output, files and placement reasons", async () => {
     const { context } = terminalAt(nodes[1]!, STRANGER)
     await expect(logs(context, id, { unit: 0 })).rejects.toMatchObject({ code: 'DENIED' })
     await expect(get(context, id, [], { to: temporaryDirectory() })).rejects.toMatchObject({ code: 'DENIED' })
     await expect(why(context, id, {})).rejects.toMatchObject({ code: 'DENIED' })
   })
 
-  test('is no member at all: sees as much, and is not told to join', async () => {
+  test("sees the same public fields without being a member", async () => {
     const guest = terminalAt(nodes[1]!, STRANGER)
     const sign = async (): Promise<never> => {
       throw new RoostError('NOT_MEMBER', 'no certificate')
@@ -118,7 +118,7 @@ describe('whoever is not the owner', () => {
   })
 })
 
-test('the owner sees all of it, from whichever node', async () => {
+test("the owner can read everything from any node", async () => {
   for (const node of nodes) {
     const there = terminalAt(node)
     await show(there.context, id)
@@ -133,7 +133,7 @@ test('the owner sees all of it, from whichever node', async () => {
   }
 })
 
-test('a node that has seen what the owner signed reads nothing by it, wherever it asks', async () => {
+test("a node cannot replay the owner's signed read request to another node", async () => {
   for (const asked of nodes) {
     const headers = await readingHeaders(terminalAt(asked).context, id)
     for (const node of nodes) {
@@ -143,7 +143,7 @@ test('a node that has seen what the owner signed reads nothing by it, wherever i
   }
 })
 
-test("the node of a unit does not choose the names of the owner's files", async () => {
+test("a worker cannot choose the names of the files that the owner downloads", async () => {
   const surface = nodes[1]!.surface.bind(nodes[1])
   nodes[1]!.surface = async (request, caller) => {
     if (request.url.endsWith('/files')) return Response.json({ files: [{ name: '.bashrc', bytes: 1 }], isWhole: true })
@@ -153,7 +153,7 @@ test("the node of a unit does not choose the names of the owner's files", async 
   expect(owner.documents.at(-1)).toMatchObject({ files: [{ name: `${SECRET}.out` }] })
 })
 
-test("the node of a unit does not fill the memory of the owner's with a list of files", async () => {
+test("a worker cannot exhaust the memory of the owner's node with an endless file list", async () => {
   const surface = nodes[1]!.surface.bind(nodes[1])
   const endless = new ReadableStream({ pull: (controller) => controller.enqueue(Buffer.alloc(2 ** 20, ' ')) })
   nodes[1]!.surface = async (request, caller) =>
@@ -166,7 +166,7 @@ test("the node of a unit does not fill the memory of the owner's with a list of 
   })
 })
 
-test('a controller does not have the owner sign for another job than was asked about', async () => {
+test("a controller cannot trick the owner into signing for a different job", async () => {
   const surface = nodes[0]!.surface.bind(nodes[0])
   nodes[0]!.surface = async (request, caller) => {
     const response = await surface(request, caller)
@@ -176,7 +176,7 @@ test('a controller does not have the owner sign for another job than was asked a
   await expect(show(terminalAt(nodes[1]!).context, id)).rejects.toMatchObject({ code: 'MESSAGE_MALFORMED' })
 })
 
-test('a signature to read is good for a while, and then refused', async () => {
+test("a signed read request is reusable until it expires", async () => {
   const statement = await owner.context.sign('job.read', { jobId: id, via: nodes[1]!.id })
   const headersAt = (atMs: number): Record<string, string> => {
     const dated = { ...statement, statement: { ...statement.statement, atMs } }
@@ -190,7 +190,7 @@ test('a signature to read is good for a while, and then refused', async () => {
     await expect(read(headersAt(Date.now() - agoMs))).rejects.toMatchObject({ code: 'STATEMENT_STALE' })
 })
 
-test('a header that is no statement, or of another kind, is a typed error', async () => {
+test("a malformed signature header, or one for another action, gives a typed error", async () => {
   const cancelling = await owner.context.sign('job.cancel', { jobId: id })
   const forAnyNode = await owner.context.sign('job.read', { jobId: id })
   const wrong: [string, string][] = [

@@ -11,17 +11,17 @@ const description = readDescription({ run: 'true' })
 const IDS = peerIds(100)
 const idOf = (prefix: string): string => prefix.padEnd(26, '0')
 
-/** More than a list holds. */
+/** Enough job ids to overflow one listing. */
 const MANY_IDS = Array.from({ length: 1_000 }, (_, index) => `z${index}z`)
 
 const SUCCESSOR = 'who takes over'
 
 interface Other {
-  /** How the ids of its jobs begin, the oldest first; without them it does not answer. */
+  /** Id prefixes of the node's jobs, oldest first. If absent, the node does not answer. */
   readonly jobs?: readonly string[]
-  /** The same of those on a board that it keeps, and that nobody controls at the moment. */
+  /** Id prefixes of the jobs that the node replicates and that currently have no controller. */
   readonly kept?: readonly string[]
-  /** Of a version that knows no prefix. */
+  /** Whether the node runs an older version that ignores the prefix filter. */
   readonly isOld?: boolean
 }
 
@@ -52,22 +52,22 @@ function among(...others: readonly Other[]): ControllerClient {
   return controllers
 }
 
-test('a prefix finds the job of another node, however many came after it', async () => {
+test("a prefix finds a remote job however many newer jobs exist", async () => {
   const found = await among({ jobs: ['ac'] }, { jobs: ['ab', ...MANY_IDS] }).resolve('ab')
   expect(found).toEqual({ id: idOf('ab'), controller: IDS[1] })
 })
 
-test('among more nodes than are asked, a prefix finds a job at the controller that the directory has for this user', async () => {
+test("in a grid too large to search, a prefix finds a job through the user's directory record", async () => {
   const others = Array.from({ length: 80 }, () => ({ jobs: [] }))
   expect(await among(...others, { jobs: ['ab'] }).resolve('ab')).toMatchObject({ id: idOf('ab') })
 })
 
-test('a prefix finds a job that is being taken over', async () => {
+test("a prefix finds a job during a takeover", async () => {
   const replica = { jobs: [], kept: ['ab', 'b'] }
   expect(await among({}, replica, replica).resolve('a')).toEqual({ id: idOf('ab'), controller: SUCCESSOR })
 })
 
-test('a prefix means a job that is controlled before one that is only kept', async () => {
+test("a prefix prefers a job with a controller to one that is only replicated", async () => {
   const found = await among({ jobs: [], kept: ['ac'] }, { jobs: ['ab'] }).resolve('a', [idOf('ad')])
   expect(found).toEqual({ id: idOf('ab'), controller: IDS[1] })
 })
@@ -82,12 +82,12 @@ test.each([
   ],
   ['two jobs of one node', [{ jobs: ['ab', ...MANY_IDS, 'ac'] }]],
   ['jobs of two nodes', [{ jobs: ['ab'] }, { jobs: ['ac'] }]],
-])('a prefix of %s is ambiguous', async (_name, others) => {
+])("a prefix that matches %s is ambiguous", async (_name, others) => {
   const refusal = { code: 'ID_AMBIGUOUS', data: { ids: expect.arrayContaining([idOf('ab'), idOf('ac')]) } }
   await expect(among(...others).resolve('a')).rejects.toMatchObject(refusal)
 })
 
-test('that no job begins so is said only where all were searched', async () => {
+test("JOB_NOT_FOUND is returned only if every node was searched", async () => {
   await expect(among({ jobs: ['b', ...MANY_IDS] }).resolve('a')).rejects.toMatchObject({ code: 'JOB_NOT_FOUND' })
   for (const other of [{}, { jobs: ['ab', ...MANY_IDS], isOld: true }])
     await expect(among({ jobs: ['b'] }, other).resolve('a')).rejects.toMatchObject({

@@ -18,7 +18,7 @@ beforeEach(async () => {
 
 type Init = Parameters<Parameters<typeof peerFile>[1]>[0]
 
-/** Fetches the file as `answer` gives it, and says from where on it was asked for each time. */
+/** Downloads the file from `answer` and returns the Range header of each request. */
 async function fetched(answer: (init: Init, askedCount: number) => Promise<Response>): Promise<(string | undefined)[]> {
   const ranges: (string | undefined)[] = []
   const source = peerFile({ name: 'file', label: 'it' }, (init) => {
@@ -29,7 +29,7 @@ async function fetched(answer: (init: Init, askedCount: number) => Promise<Respo
   return ranges
 }
 
-/** The first bytes of an answer, and then nothing more. */
+/** Returns a copy of the response that fails after the first `bytes` bytes. */
 async function broken(response: Response, bytes: number): Promise<Response> {
   const pieces = [(await response.bytes()).slice(0, bytes)]
   const pull = (controller: ReadableStreamDefaultController<Uint8Array>): void => {
@@ -41,7 +41,7 @@ async function broken(response: Response, bytes: number): Promise<Response> {
   return new Response(body, { headers: response.headers })
 }
 
-test('a file that breaks off goes on where it was', async () => {
+test("an interrupted download resumes at its offset", async () => {
   const give = async ({ headers }: Init): Promise<Response> => fileAnswer(await open(place.there), headers)
   expect(await fetched(async (init, count) => (count === 1 ? broken(await give(init), 6) : give(init)))).toEqual([
     undefined,
@@ -50,7 +50,7 @@ test('a file that breaks off goes on where it was', async () => {
   expect(await readFile(place.here, 'utf8')).toBe(TEXT)
 })
 
-test('a file that has changed meanwhile begins anew', async () => {
+test("a download restarts if the file has changed", async () => {
   await fetched(async ({ headers }, count) => {
     if (count === 2) await writeFile(place.there, 'something else')
     const answer = await fileAnswer(await open(place.there), headers)
@@ -59,7 +59,7 @@ test('a file that has changed meanwhile begins anew', async () => {
   expect(await readFile(place.here, 'utf8')).toBe('something else')
 })
 
-test('a node that is away is asked again, and one that refuses is not', async () => {
+test("an unreachable node is retried, but a denial is final", async () => {
   const codes = ['PEER_UNREACHABLE', 'DENIED'] as const
   const asked: number[] = []
   const fetching = fetched(async (_, count) => {

@@ -29,19 +29,19 @@ async function runsAt(terminal: Terminal, id: string, { node, attempt }: { node:
   await expect.poll(() => shown(terminal, id), { timeout: 20_000 }).toMatchObject(running)
 }
 
-/** What a unit left in its sandbox. */
+/** Returns the content of a file in a unit's sandbox. */
 async function fetched({ context }: Terminal, id: string, name: string): Promise<string> {
   const to = temporaryDirectory()
   await get(context, id, [name], { to })
   return readFileSync(join(to, name), 'utf8')
 }
 
-/** A unit runs from when its program was started; what that does first it may still have before it. */
+/** Waits for the program to write `story`. A unit counts as running before its program has done anything. */
 async function hasWritten(terminal: Terminal, id: string, story: string): Promise<void> {
   await expect.poll(() => fetched(terminal, id, 'story').catch(() => ''), { timeout: 20_000 }).toBe(story)
 }
 
-test('a job is saved while it runs, moves with its sandbox, and goes back to an earlier one', async () => {
+test("a running job can be checkpointed, migrated and restarted from an earlier checkpoint", async () => {
   const grid = new Grid()
   const [origin, other] = [await grid.add(0), await grid.add(1)]
   const terminal = terminalAt(other)
@@ -74,7 +74,7 @@ test('a job is saved while it runs, moves with its sandbox, and goes back to an 
   })
 })
 
-test('the node of a unit gives a sandbox for its own place alone, and no more bytes than it has said', async () => {
+test("a worker can upload a checkpoint only for its own unit and up to the declared size", async () => {
   const grid = new Grid()
   const [origin, other] = [await grid.add(0), await grid.add(1)]
   const terminal = terminalAt(origin)
@@ -99,7 +99,7 @@ test('the node of a unit gives a sandbox for its own place alone, and no more by
   await cancel(terminal.context, [id], {})
 })
 
-test('a program that ends with 85 is started again in its sandbox, and a job without `checkpoint` fails with that', async () => {
+test("exit status 85 restarts a program in its sandbox, or fails a job without `checkpoint`", async () => {
   const grid = new Grid()
   const terminal = terminalAt(await grid.add(0))
   const run = 'echo >>steps; [ $(wc -l <steps) -ge 3 ] || exit 85'
@@ -109,7 +109,7 @@ test('a program that ends with 85 is started again in its sandbox, and a job wit
   expect(await statusOf(wait(terminal.context, [await submitted(terminal, { run })]))).toBe(85)
 })
 
-test('a job that has failed goes on as another one, with what was saved of it, for its owner', async () => {
+test("only the owner can resume a failed job from its checkpoint as a new job", async () => {
   const grid = new Grid()
   const [origin, other] = [await grid.add(0), await grid.add(1)]
   const terminal = terminalAt(other)

@@ -23,7 +23,7 @@ run: mkdir -p parts && echo "of unit $ROOST_INDEX" >"parts/part one"
 nodes: 2
 `
 
-test('a job begins with files from the sandbox of another one, on whichever nodes these are', async () => {
+test("a job can stage files from another job's sandbox on any node", async () => {
   const grid = new Grid()
   const [origin, elsewhere] = [await grid.add(0), await grid.add(1)]
   const [one, other] = [terminalAt(origin), terminalAt(elsewhere)]
@@ -48,7 +48,7 @@ stage: { from: { first: "job:prepare.1/parts/part one", ./second: { url: "job:pr
   expect(await failed(terminalAt(origin, STRANGER), `"${url}"`)).toContain("only to its owner's jobs")
 })
 
-test('a job that uses a volume is refused by a node that has none', async () => {
+test("a node without volumes rejects a job that uses one", async () => {
   const terminal = terminalAt(await new Grid().add(0))
   const refused = submitted(terminal, 'run: "true"\nstage: { from: { data: "home:/data" } }')
   await expect(refused).rejects.toMatchObject({
