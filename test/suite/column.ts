@@ -1,10 +1,10 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { descriptorsIn, mintDescriptor, type Columns, type Descriptor } from '../../overlay/descriptor/index.ts'
-import { HandEnv, peerIds } from '../overlay/descriptor/hand-env.ts'
+import { ManualEnv, peerIds } from '../overlay/descriptor/manual-env.ts'
 
 const minted = peerIds(300).map((id) =>
-  mintDescriptor({ name: 'n', sequence: 1, addresses: [], attributes: {} }, new HandEnv(id)),
+  mintDescriptor({ name: 'n', sequence: 1, addresses: [], attributes: {} }, new ManualEnv(id)),
 )
 /** Includes copies, which have the same hash as their originals but a different identity. */
 const descriptors = minted.flatMap((descriptor) => [descriptor, { ...descriptor }])

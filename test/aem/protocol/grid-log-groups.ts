@@ -44,7 +44,7 @@ interface Group {
 interface Incarnation {
   readonly replicas: Replicas
   readonly env: GroupEnv
-  readonly isReplicated: Map<string, ReplicatedJobLog>
+  readonly jobLogs: Map<string, ReplicatedJobLog>
   /** Groups that this incarnation has led. */
   readonly led: Set<string>
 }
@@ -59,7 +59,7 @@ export class GridLogGroups {
   readonly #sim: Simulation
   readonly #groups: Group[] = []
   readonly #disks = new Map<string, MemoryDisk>()
-  readonly #lives = new Map<PeerId, Incarnation>()
+  readonly #incarnations = new Map<PeerId, Incarnation>()
   readonly #waitForCreation = new Set<string>()
   /** The most advanced state of each group at the last crash, so that it stays readable while its replica is down. */
   readonly #fallen = new Map<string, Applied>()
@@ -86,11 +86,11 @@ export class GridLogGroups {
   mount(node: NodeHost): void {
     const replicas = new Replicas()
     const timers = new DiskTimers()
-    const isReplicated = new Map<string, ReplicatedJobLog>()
+    const jobLogs = new Map<string, ReplicatedJobLog>()
     node.mount(diskWire, timers, () => undefined)
     const parts = (name: string) => {
       const jobLog = new ReplicatedJobLog()
-      isReplicated.set(name, jobLog)
+      jobLogs.set(name, jobLog)
       const delayMs = (): number => SYNC_MS * (1 + 0.5 * node.runtime.rng.real())
       const after = (ms: number, run: () => void): void => timers.after(ms, run)
       return { service: jobLog, storage: this.#diskOf(node.self, name).storage({ after, delayMs }) }
@@ -100,7 +100,7 @@ export class GridLogGroups {
         replicas.open(event.group, parts(event.group), this.#diskOf(node.self, event.group).stored)
     })
     const env = node.serve(replicaCallWire, replicas)
-    this.#lives.set(node.self, { replicas, env, isReplicated, led: new Set() })
+    this.#incarnations.set(node.self, { replicas, env, jobLogs, led: new Set() })
     this.#partsOf.set(node.self, parts)
     for (const { name } of this.#groups) {
       const { stored } = this.#diskOf(node.self, name)
@@ -110,13 +110,13 @@ export class GridLogGroups {
 
   /** Makes the agent control the jobs of every group that its node leads from now on. */
   keep(node: NodeHost, agent: JobAgent, onError: (about: string) => void): void {
-    const incarnation = this.#lives.get(node.self)!
+    const incarnation = this.#incarnations.get(node.self)!
     const clients = new Map(this.#groups.map((group) => [group.name, this.#clientOf(group, incarnation)]))
     const replicasNow = (): LogReplica[] =>
       this.#groups.flatMap(({ name }) => {
         const status = incarnation.replicas.status(name)
         if (status === undefined) return []
-        const jobLog = incarnation.isReplicated.get(name)
+        const jobLog = incarnation.jobLogs.get(name)
         if (status.role === 'leader') incarnation.led.add(name)
         return [
           {
@@ -146,7 +146,7 @@ export class GridLogGroups {
       const disk = this.#diskOf(id, name)
       disk.crash(this.#sim.rng.below(disk.queuedCount + 1))
     }
-    this.#lives.delete(id)
+    this.#incarnations.delete(id)
   }
 
   membersOf(origin: PeerId): readonly PeerId[] {
@@ -155,7 +155,7 @@ export class GridLogGroups {
 
   isWhole(origin: PeerId): boolean {
     const { name } = this.#groups.find((group) => group.home === origin)!
-    return this.#lives.get(origin)?.replicas.status(name)?.configuration.voters.length === MEMBERS_COUNT
+    return this.#incarnations.get(origin)?.replicas.status(name)?.configuration.voters.length === MEMBERS_COUNT
   }
 
   /** Returns a job's log from the most advanced replica, even a crashed one, since applied entries are committed. */
@@ -166,9 +166,9 @@ export class GridLogGroups {
 
   #furthest(name: string): Applied | undefined {
     let best = this.#fallen.get(name)
-    for (const { replicas, isReplicated } of this.#lives.values()) {
+    for (const { replicas, jobLogs } of this.#incarnations.values()) {
       const index = replicas.status(name)?.appliedIndex ?? -1
-      if (index > (best?.index ?? -1)) best = { index, jobLog: isReplicated.get(name)! }
+      if (index > (best?.index ?? -1)) best = { index, jobLog: jobLogs.get(name)! }
     }
     return best
   }
@@ -181,7 +181,7 @@ export class GridLogGroups {
   #create({ name, home: origin, members }: Group): void {
     if (this.#waitForCreation.has(name)) return
     this.#waitForCreation.add(name)
-    this.#lives.get(origin)!.replicas.create(name, this.#partsOf.get(origin)!(name), { learners: members.slice(1) })
+    this.#incarnations.get(origin)!.replicas.create(name, this.#partsOf.get(origin)!(name), { learners: members.slice(1) })
   }
 
   #clientOf(

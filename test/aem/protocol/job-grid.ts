@@ -39,29 +39,29 @@ import { Machine, type MachineBugs } from '../../../sim/jobs/index.ts'
 /** Bugs that can be injected. Each must be detected by an invariant. */
 export interface Bugs extends MachineBugs, LogBugs {
   /** Nodes overstate their cores by this factor. */
-  readonly boast?: number
+  readonly overcommitFactor?: number
   /** Controllers treat a failed `confirm` call as a success. */
-  readonly blindFaith?: boolean
+  readonly ignoresFailedConfirm?: boolean
   /** Exit codes are altered in transit. */
   readonly garbledExits?: boolean
   /** Only the first unit of a gang is started, and the others are stopped. */
   readonly halfStarts?: boolean
   /** A unit added to a running job is started as soon as its node confirms. */
-  readonly rashness?: boolean
+  readonly startsBeforeAdded?: boolean
   /** Peer lists do not mark units that have left. */
-  readonly ghosts?: boolean
+  readonly stalePeerLists?: boolean
   /** Confirmations omit the node's lease. */
-  readonly secretLeases?: boolean
+  readonly omitsLeases?: boolean
   /** Unwanted units are never stopped, except in cancelled jobs. */
-  readonly neverLetGo?: boolean
+  readonly leaksUnits?: boolean
   /** Controllers assume that remote dependencies have succeeded. */
-  readonly impatience?: boolean
+  readonly skipsDependencies?: boolean
   /** Controllers ignore idempotency keys. */
-  readonly keylessness?: boolean
+  readonly ignoresKeys?: boolean
   /** A watcher's reads skip an event. */
   readonly shortReads?: boolean
   /** Nodes ignore their maintenance windows. */
-  readonly deafNodes?: boolean
+  readonly ignoresMaintenance?: boolean
   /** Nodes lose their reservations on restart. */
   readonly shortMemory?: boolean
   /** Controllers see every node as alive. */
@@ -178,14 +178,14 @@ export class JobGrid {
   /** Pauses a daemon for `forMs`. */
   pause(id: PeerId, forMs: number): void {
     if (!this.sim.isUp(id) || this.#paused.has(id)) return
-    const reported: (() => void)[] = []
-    this.#paused.set(id, reported)
+    const notifications: (() => void)[] = []
+    this.#paused.set(id, notifications)
     this.sim.pause(id, 'held')
     this.sim.act(forMs, () => {
-      if (this.#paused.get(id) !== reported) return
+      if (this.#paused.get(id) !== notifications) return
       this.#paused.delete(id)
       this.sim.resume(id)
-      for (const notify of reported) notify()
+      for (const notify of notifications) notify()
     })
   }
 
@@ -371,10 +371,10 @@ export class JobGrid {
       ...(this.#options.publish && { publisher: { publish: this.#options.publish, stop: () => {} } }),
       endElsewhere: (jobId) => this.#endOf(jobId, env),
       reservationElsewhere: (jobId) => this.#reservationOf(jobId, env),
-      capacity: { cores: this.#options.cores * (this.#bugs.boast ?? 1), memoryBytes: 2 ** 34 },
+      capacity: { cores: this.#options.cores * (this.#bugs.overcommitFactor ?? 1), memoryBytes: 2 ** 34 },
       preempts: this.ids.indexOf(self) >= this.#options.machineCount - (this.#options.preemptingCount ?? 0),
       ...(this.#options.keepMs !== undefined && { keepMs: this.#options.keepMs }),
-      ...(!this.#bugs.deafNodes && { maintenance: () => machine.maintenance }),
+      ...(!this.#bugs.ignoresMaintenance && { maintenance: () => machine.maintenance }),
       onJobEvent: (event, view) => this.#publish(self, view.id, event),
       onError: ({ about, error }) => this.errors.push(`${about}: ${String(error)}`),
     }
@@ -405,7 +405,7 @@ export class JobGrid {
 
   /** Waits for the end of a remote job through a `JobFeed`, as a daemon does. */
   async #endOf(jobId: JobId, env: CallEnv<JobRequest, JobReply>): Promise<FinalState> {
-    if (this.#bugs.impatience) return 'done'
+    if (this.#bugs.skipsDependencies) return 'done'
     const controller = this.#origins.get(jobId)!
     let state: FinalState | undefined
     const read = (from: number): Promise<readonly JobEvent[]> => {
@@ -430,7 +430,7 @@ export class JobGrid {
     const signed = statement as { action: string; body: Plain; signer: string }
     if (signed.action !== action) throw new RoostError('DENIED', 'signed for something else')
     const { key: _key, ...keyless } = signed.body as { readonly [key: string]: Plain }
-    return { owner: signed.signer, body: this.#bugs.keylessness ? keyless : signed.body }
+    return { owner: signed.signer, body: this.#bugs.ignoresKeys ? keyless : signed.body }
   }
 
   /** Returns oracles for membership (with delayed notifications) and discovery (with occasionally stale values). */
@@ -518,21 +518,21 @@ export class JobGrid {
   }
 
   #buggy(env: CallEnv<JobRequest, JobReply>): CallEnv<JobRequest, JobReply> {
-    const { blindFaith, garbledExits, neverLetGo, halfStarts, secretLeases, rashness, ghosts } = this.#bugs
+    const { ignoresFailedConfirm, garbledExits, leaksUnits, halfStarts, omitsLeases, startsBeforeAdded, stalePeerLists } = this.#bugs
     if (Object.keys(this.#bugs).length === 0) return env
     const call: typeof env.call = async (to, request, options) => {
-      if (neverLetGo && request.type === 'stop' && !request.reason.startsWith('cancelled')) return { type: 'noted' }
+      if (leaksUnits && request.type === 'stop' && !request.reason.startsWith('cancelled')) return { type: 'noted' }
       if (halfStarts && request.type === 'start' && !request.unitId.endsWith('.0'))
         return env.call(to, { type: 'stop', unitId: request.unitId, reason: 'half is enough' }, options)
-      if (ghosts && request.type === 'regroup') return env.call(to, { ...request, absent: [] }, options)
+      if (stalePeerLists && request.type === 'regroup') return env.call(to, { ...request, absent: [] }, options)
       const sent = garbledExits && request.type === 'unit-report' ? garbled(request) : request
-      if (blindFaith && sent.type === 'confirm')
+      if (ignoresFailedConfirm && sent.type === 'confirm')
         return env.call(to, sent, options).catch((): JobReply => ({ type: 'confirmed' }))
       const reply = await env.call(to, sent, options)
-      if (rashness && sent.type === 'confirm' && sent.absent && reply.type === 'confirmed')
+      if (startsBeforeAdded && sent.type === 'confirm' && sent.absent && reply.type === 'confirmed')
         await env.call(to, { type: 'start', unitId: unitIdOf(sent.jobId, sent.attempt, sent.index) }, options)
-      if (secretLeases && reply.type === 'confirmed') return { type: 'confirmed' }
-      return neverLetGo && reply.type === 'given-up' ? { type: 'noted' } : reply
+      if (omitsLeases && reply.type === 'confirmed') return { type: 'confirmed' }
+      return leaksUnits && reply.type === 'given-up' ? { type: 'noted' } : reply
     }
     return new Proxy(env, {
       get: (target, key) => {

@@ -10,8 +10,8 @@ const SWEPT_SEEDS = seedsFrom(1_000, 8, 24)
 const SEEDS = Array.from({ length: Number(process.env['ROOST_SEEDS'] ?? 1) }, (_, index) => SEED + index)
 
 describe.each([
-  ['on the disk of one node', { isReplicated: false }],
-  ['on boards of three nodes', { isReplicated: true }],
+  ['with a local log', { isReplicated: false }],
+  ['with a replicated log', { isReplicated: true }],
 ])('jobs %s under loss, duplication, crashes, power cuts, partitions, pauses and clock jumps', (_where, options) => {
   test.each(SWEPT_SEEDS)('seed %i satisfies all invariants', async (seed) => {
     const grid = await faultRun(seed, options)
@@ -70,8 +70,8 @@ describe('a two-unit gang with a replicated log, whose controller crashes at var
   /** Number of simulator events between crash points. Most events are heartbeats. */
   const STEP = 31
   test.each([
-    ['for good', undefined],
-    ['and is back after others took over', 20_000],
+    ['permanently', undefined],
+    ['and returns after a takeover', 20_000],
   ])('%s: an acknowledged job survives, runs once and ends', async (_how, backAfterMs) => {
     let [moment, takenOverCount] = [0, 0]
     for (let isOver = false; !isOver; moment += STEP) {
@@ -106,20 +106,20 @@ describe('a two-unit gang with a replicated log, whose controller crashes at var
 })
 
 describe('each invariant detects an injected bug', () => {
-  const PLANTED: readonly (readonly [string, Bugs])[] = [
+  const INJECTED_BUGS: readonly (readonly [string, Bugs])[] = [
     ['no unit runs twice', { amnesia: true }],
-    ['a job is retried exactly as often as allowed', { secretLeases: true }],
-    ['no core is allocated twice', { boast: 3 }],
-    ['a gang starts only when all have confirmed', { blindFaith: true }],
+    ['a job is retried exactly as often as allowed', { omitsLeases: true }],
+    ['no core is allocated twice', { overcommitFactor: 3 }],
+    ['a gang starts only when all have confirmed', { ignoresFailedConfirm: true }],
     ['all units of a placed gang start', { halfStarts: true }],
     ['an acknowledged job is never lost and ends', { lyingDisk: true }],
     ['an acknowledged job is never lost and ends', { acksBeforeCommit: true }],
     ['every exit is reported correctly', { garbledExits: true }],
     ['every unit is accounted for exactly once', { lyingLedger: true }],
-    ['no process or allocation is leaked', { neverLetGo: true }],
+    ['no process or allocation is leaked', { leaksUnits: true }],
     ['an event feed matches the job log', { shortReads: true }],
   ]
-  test.each(PLANTED)('%s: %o', async (promise, bugs) => {
+  test.each(INJECTED_BUGS)('%s: %o', async (promise, bugs) => {
     const broken = new Set<string>()
     for (let seed = 1; seed <= 40 && !broken.has(promise); seed++)
       await faultRun(seed, { bugs, isReplicated: bugs.acksBeforeCommit === true }).catch((thrown: Error) => {

@@ -17,8 +17,8 @@ test('custom metrics appear in top, and an alert on them runs a command', async 
   writeFileSync(file, 'run: exec sleep 600\nalerts: { half: progress >= 0.5, phase: phase }')
   await submit(terminal.context, file)
   const { id } = terminal.documents.at(-1) as { id: string }
-  const reported = join(directory, 'told')
-  const exec = `echo "$ROOST_EVENT $ROOST_DATA of unit $ROOST_UNIT" >${reported}.new; mv ${reported}.new ${reported}; exit 3`
+  const outputFile = join(directory, 'told')
+  const exec = `echo "$ROOST_EVENT $ROOST_DATA of unit $ROOST_UNIT" >${outputFile}.new; mv ${outputFile}.new ${outputFile}; exit 3`
   const following = events(terminal.context, id, { follow: true, from: 1, name: 'half', exec })
 
   const unitOf = async () => ((await (await node.fetch('http://roost/aem/top')).json()) as Top).nodes[0]!.units[0]
@@ -33,8 +33,8 @@ test('custom metrics appear in top, and an alert on them runs a command', async 
   expect(await say({ 'no name': 1 })).toBe(400)
   const metrics = { progress: 0.7, phase: 'mesh' }
   await expect.poll(async () => (await unitOf())?.metrics, { timeout: 60_000 }).toEqual(metrics)
-  await expect.poll(() => existsSync(reported), { timeout: 60_000 }).toBe(true)
-  expect(readFileSync(reported, 'utf8')).toBe('half true of unit 0\n')
+  await expect.poll(() => existsSync(outputFile), { timeout: 60_000 }).toBe(true)
+  expect(readFileSync(outputFile, 'utf8')).toBe('half true of unit 0\n')
   await cancel(terminal.context, [id], {})
   await following
   expect(terminal.lines.filter((line) => line.includes(' sent '))).toEqual([expect.stringContaining('half by unit 0')])

@@ -72,7 +72,7 @@ export class Grid {
 
   #member(id: PeerId): MemberNode {
     const member = this.#members.get(id)
-    if (!member?.isAlive) throw new RoostError('PEER_UNREACHABLE', `${id} is not there`)
+    if (!member?.isAlive) throw new RoostError('PEER_UNREACHABLE', `${id} is unreachable`)
     return member
   }
 
@@ -118,7 +118,7 @@ export class Grid {
       groups: { register: async () => {}, list: () => [] } as unknown as Host['groups'],
       serveJob: async () => ({ end: async () => {} }),
       events: this.#eventsOf(node),
-      trust: trustfulness(),
+      trust: fakeTrust(),
       policy: { declare: () => {}, authorize: () => {}, demand: () => {} },
       maintenance: { windows: () => [] },
       mount: () => {
@@ -147,7 +147,7 @@ export class Grid {
         ),
       sleep: (delayMs: number): Promise<void> =>
         new Promise((resolve, reject) => {
-          const timer = setTimeout(resolve, delayMs / HASTE)
+          const timer = setTimeout(resolve, delayMs / SPEEDUP)
           node.stopping.addEventListener('abort', () => {
             clearTimeout(timer)
             reject(new RoostError('CANCELLED', 'stopped'))
@@ -296,7 +296,7 @@ export async function statusOf(command: Promise<void>): Promise<number> {
 }
 
 /** Protocol delays are divided by this factor. */
-const HASTE = 10
+const SPEEDUP = 10
 
 export const peerIdOf = (number: number): PeerId => `12D3KooW${'Node'.repeat(10)}${'ABCDEFGH'[number]!.repeat(4)}`
 export const USER = `12D3KooW${'User'.repeat(11)}`
@@ -311,7 +311,7 @@ function signed(signer: string, action: string, body: Plain): SignedStatement {
   }
 }
 
-function trustfulness(): Host['trust'] {
+function fakeTrust(): Host['trust'] {
   const seen = new Set<string>()
   return {
     vo: '0'.repeat(64),

@@ -22,7 +22,7 @@ import { Grid, peerIdOf, statusOf, STRANGER, terminalAt, USER, type MemberNode, 
 const { isolator } = await findIsolation(tmpdir())
 const { driver: cgroups } = await findCgroups()
 if (!isolator || !cgroups?.features.has('memory'))
-  console.warn('isolation or a bound of memory cannot be had here: not tested')
+  console.warn('skipping some tests: isolation or memory limits are unavailable')
 
 const OPTIONS: RunOptions = { in: [], out: [], env: [] }
 
@@ -161,8 +161,8 @@ describe("reading a job from any node", () => {
   })
 
   test.each([0, 1, 2])("node %i shows the job despite a forged directory record", async (index) => {
-    for (const liar of [1, 2, 7]) {
-      grid.plantRecord(id, peerIdOf(liar))
+    for (const attacker of [1, 2, 7]) {
+      grid.plantRecord(id, peerIdOf(attacker))
       const terminal = terminalAt(nodes[index]!)
       await show(terminal.context, id)
       expect(only(terminal.documents)).toMatchObject({ id, controller: peerIdOf(0), state: 'failed' })
@@ -222,8 +222,8 @@ describe("reading a job from any node", () => {
 
 describe("following a job on a remote controller", () => {
   test.each([
-    ['by pub/sub', true],
-    ['by its log alone, when pub/sub loses everything', false],
+    ['through pub/sub', true],
+    ['from the log if pub/sub drops everything', false],
   ])("delivers every event once and in order %s", async (_name, hasPubSub) => {
     grid.hasPubSub = hasPubSub
     const gate = join(temporaryDirectory(), 'gate')
@@ -288,7 +288,7 @@ describe('submit', () => {
 
   test.each([
     ['nothing', undefined, 'MESSAGE_MALFORMED'],
-    ['a form without a statement', new FormData(), 'SIGNATURE_REQUIRED'],
+    ['a form without a signed request', new FormData(), 'SIGNATURE_REQUIRED'],
     ['JSON', '{}', 'MESSAGE_MALFORMED'],
   ])("rejects %s with a typed error", async (_name, body, code) => {
     await expect(
@@ -297,10 +297,10 @@ describe('submit', () => {
   })
 
   test.each([
-    ['no CBOR', Uint8Array.of(0xff, 0xff)],
-    ['something else', Uint8Array.of(0x80)],
-    ['a list deeper than a stack', new Uint8Array(100_000).fill(0x81)],
-    ['more than a statement has', new Uint8Array(200_000)],
+    ['invalid CBOR', Uint8Array.of(0xff, 0xff)],
+    ['a value of the wrong type', Uint8Array.of(0x80)],
+    ['a deeply nested list', new Uint8Array(100_000).fill(0x81)],
+    ['an oversized value', new Uint8Array(200_000)],
   ])("rejects %s in place of the signed request with a typed error", async (_name, bytes) => {
     const body = new FormData()
     body.set('statement', new Blob([bytes]))

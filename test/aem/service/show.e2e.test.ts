@@ -105,9 +105,9 @@ test("show --watch prints new events and exits when the job ends", async () => {
   const terminal = terminalAt(nodes[0]!)
   await submitted(terminal, 'run: sleep 0.5')
   await show(terminal.context, '@last', { watch: true })
-  const reported = terminal.lines.filter((line) => /^\s*\+/.test(line))
-  expect(reported[0]).toMatch(/\+0\.000s {2}submitted/)
-  expect(reported.at(-1)).toMatch(/ended +done, exit status 0/)
+  const eventLines = terminal.lines.filter((line) => /^\s*\+/.test(line))
+  expect(eventLines[0]).toMatch(/\+0\.000s {2}submitted/)
+  expect(eventLines.at(-1)).toMatch(/ended +done, exit status 0/)
 })
 
 test("show --watch --json prints the job on every change and exits when it ends", async () => {

@@ -72,7 +72,7 @@ test("a new replica syncs immediately and waits before retrying a failure", asyn
   const past = new UsageSync({
     self: 'self',
     ledger: await UsageLedger.open(database),
-    controllers: { ask: () => Promise.reject(new Error('nobody is there')) },
+    controllers: { ask: () => Promise.reject(new Error('unreachable')) },
     crypto: { verify: () => true },
     runtime,
     log: quiet,

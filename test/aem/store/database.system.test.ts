@@ -41,7 +41,7 @@ async function writeUntilFull(database: Database, disk: SmallDisk): Promise<stri
       return acknowledged
     }
   }
-  throw new Error('the disk never was full')
+  throw new Error('the disk never filled up')
 }
 
 test("writes acknowledged before and after the disk was full survive a crash", async (context) => {

@@ -85,9 +85,9 @@ describe('a job store', () => {
   })
 
   test.each([
-    ['bytes that are no value', Uint8Array.of(0xff)],
-    ['a value that is no event', encode({ type: 'queued' })],
-    ['an event of another number', encode(queued(7))],
+    ['invalid CBOR', Uint8Array.of(0xff)],
+    ['a malformed event', encode({ type: 'queued' })],
+    ['an event with the wrong number', encode(queued(7))],
   ])("fails with STORE_FAILED on %s", async (_name, bytes) => {
     const { database, inputs } = await open()
     await database.write([{ type: 'put', key: `job!${JOB}!${'1'.padStart(16, '0')}`, value: bytes }])
@@ -135,8 +135,8 @@ describe('input files', () => {
 
   test.each([
     ['are missing', undefined],
-    ['have another length', bytes.subarray(1)],
-    ['have other bytes', new Uint8Array(bytes.length)],
+    ['have the wrong length', bytes.subarray(1)],
+    ['have the wrong content', new Uint8Array(bytes.length)],
   ])("that %s are rejected and not stored", async (_name, given) => {
     const root = temporaryDirectory()
     const input = { name: 'a', bytes: bytes.length, sha256 }

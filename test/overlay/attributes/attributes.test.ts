@@ -111,22 +111,22 @@ describe('readAttributes', () => {
   })
 
   test.each([
-    ['no table', 7],
+    ['a value that is not an object', 7],
     ['a bad name', { 'a b': 1 }],
     ['a name that begins with a digit', { '1a': 1 }],
-    ['an empty part', { 'a..b': 1 }],
-    ['a name twice', { Rack: 1, rack: 2 }],
-    ['a wrong kind', { Cores: 'eight' }],
+    ['an empty name segment', { 'a..b': 1 }],
+    ['a duplicate name', { Rack: 1, rack: 2 }],
+    ['a value of the wrong type', { Cores: 'eight' }],
     ['half a core', { Cores: 1.5 }],
-    ['no number', { x: Number.NaN }],
-    ['a nested table', { x: { y: 1 } }],
+    ['an invalid number', { x: Number.NaN }],
+    ['a nested object', { x: { y: 1 } }],
     ['a list of numbers', { x: [1] }],
-    ['a long text', { x: 'y'.repeat(257) }],
+    ['a long string', { x: 'y'.repeat(257) }],
     ['a long name', { ['n'.repeat(65)]: 1 }],
     ['a large set', { x: Array(ATTRIBUTE_SET_COUNT_MAX + 1).fill('') }],
-    ['too many', Object.fromEntries(Array.from({ length: ATTRIBUTE_COUNT_MAX + 1 }, (_, i) => [`a${i}`, 1]))],
-    ['too much together', { a: Array(ATTRIBUTES_CHARS_MAX / 128).fill('x'.repeat(128)) }],
-  ])('refuses %s', (_, entries) => {
+    ['too many attributes', Object.fromEntries(Array.from({ length: ATTRIBUTE_COUNT_MAX + 1 }, (_, i) => [`a${i}`, 1]))],
+    ['an excessive total size', { a: Array(ATTRIBUTES_CHARS_MAX / 128).fill('x'.repeat(128)) }],
+  ])('rejects %s', (_, entries) => {
     expect(refused(entries)).toBe('MESSAGE_MALFORMED')
     expect(() => checkAttributes(entries)).toThrow(expect.objectContaining({ code: 'ATTRIBUTE_INVALID' }))
   })

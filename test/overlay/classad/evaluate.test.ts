@@ -25,7 +25,7 @@ function valueIn(text: string, my = '[]', target?: string, context?: EvaluationC
 }
 
 function reasonOf(value: Value): string {
-  return value instanceof ErrorValue ? value.reason : `no error but ${formatValue(value)}`
+  return value instanceof ErrorValue ? value.reason : `expected an error, got ${formatValue(value)}`
 }
 
 describe('names', () => {
@@ -144,16 +144,16 @@ describe('functions', () => {
     ['eval("m " + "1")', 'error'],
     ['eval(strcat("m", " + 1"))', '11'],
     ['eval("1 +")', 'error'],
-    ['unparse(wish)', '"m > Gpus && TARGET.x"'],
-    ['unresolved(wish)', '"gpus,x"'],
-    ['unresolved(wish, "^GPU")', 'true'],
+    ['unparse(needs)', '"m > Gpus && TARGET.x"'],
+    ['unresolved(needs)', '"gpus,x"'],
+    ['unresolved(needs, "^GPU")', 'true'],
     ['splitSlotName("slot1@host")', '{ "slot1", "host" }'],
     ['stringListMin("3, 1.5")', '1.5'],
     ['size(MY)', '2'],
     ['member()', 'error'],
     ['noSuchFunction(1)', 'error'],
   ])('%s evaluates to %s', (text, expected) => {
-    expect(valueIn(text, '[ m = 10; wish = m > Gpus && TARGET.x ]')).toBe(expected)
+    expect(valueIn(text, '[ m = 10; needs = m > Gpus && TARGET.x ]')).toBe(expected)
   })
 
   test('an error has a reason', () => {

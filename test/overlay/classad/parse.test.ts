@@ -24,7 +24,7 @@ function refusal(parse: () => unknown): RoostError {
     if (error instanceof RoostError) return error
     throw error
   }
-  throw new Error('it was not refused')
+  throw new Error('expected a parse error')
 }
 
 describe('parsing', () => {

@@ -15,13 +15,13 @@ import {
   type Plain,
 } from '../../../overlay/index.ts'
 import { encode } from '../../../node/codec/index.ts'
-import { HandEnv, peerIds } from './hand-env.ts'
+import { ManualEnv, peerIds } from './manual-env.ts'
 
 const [alice, bob] = peerIds(2) as [string, string]
 const fields = { name: 'a', sequence: 5, addresses: ['/ip4/127.0.0.1/tcp/1'], attributes: { Cores: 4 } }
 
-function envs(): { owner: HandEnv<never, never, never>; reader: HandEnv<never, never, never> } {
-  return { owner: new HandEnv(alice), reader: new HandEnv(bob) }
+function envs(): { owner: ManualEnv<never, never, never>; reader: ManualEnv<never, never, never> } {
+  return { owner: new ManualEnv(alice), reader: new ManualEnv(bob) }
 }
 
 describe('a descriptor', () => {
@@ -141,7 +141,7 @@ describe('DescriptorChecker', () => {
   test('accepts a descriptor again after evicting it from a full cache', () => {
     const { reader } = envs()
     const checker = new DescriptorChecker({ countMax: 2 })
-    const descriptors = peerIds(3).map((id) => mintDescriptor(fields, new HandEnv(id)))
+    const descriptors = peerIds(3).map((id) => mintDescriptor(fields, new ManualEnv(id)))
     for (const descriptor of descriptors) checker.check(descriptor, reader)
     const copy = structuredClone(descriptors[0]!)
     const again = checker.check(copy, reader)

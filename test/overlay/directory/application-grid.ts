@@ -23,7 +23,7 @@ export class ApplicationGrid {
   /** Users whose signed requests are accepted. */
   readonly members = new Set<PeerId>()
   /** Handlers that replace the directory's replies on malicious nodes. */
-  readonly liars = new Map<PeerId, (request: ApplicationRequest) => ApplicationReply>()
+  readonly attackers = new Map<PeerId, (request: ApplicationRequest) => ApplicationReply>()
 
   constructor({ count, ...options }: Partial<SimulationOptions> & { readonly count: number }) {
     this.simulation = new Simulation({ seed: 1, codecMode: 'strict', wallStartMs: WALL_START_MS, ...options })
@@ -38,7 +38,7 @@ export class ApplicationGrid {
       mount: (node) => {
         const applications = new Applications(this.#portsOf(id), node.runtime)
         const service: Service<ApplicationRequest, ApplicationReply> = {
-          answer: (from, request) => this.liars.get(id)?.(request) ?? applications.answer(from, request),
+          answer: (from, request) => this.attackers.get(id)?.(request) ?? applications.answer(from, request),
         }
         applications.start(node.serve(applicationsWire, service))
         this.nodes.set(id, applications)
@@ -75,7 +75,7 @@ export class ApplicationGrid {
       )
     })
     await this.simulation.until(() => outcome !== undefined, 120_000)
-    if (outcome === undefined) throw new Error('the question is still open')
+    if (outcome === undefined) throw new Error('the request has not completed')
     if ('error' in outcome) throw outcome.error
     return outcome.answer
   }
@@ -90,7 +90,7 @@ export class ApplicationGrid {
           .slice(0, count),
       isGone: (peer) => this.gone.has(peer),
       checkMember: ({ signer }) => {
-        if (!this.members.has(signer)) throw new RoostError('CREDENTIAL_EXPIRED', `${signer} is no member`)
+        if (!this.members.has(signer)) throw new RoostError('CREDENTIAL_EXPIRED', `${signer} is not a member`)
         return { id: signer }
       },
       onRefused: (peer, reason) => this.refused.push({ by: id, peer, reason }),

@@ -17,19 +17,19 @@ import {
   type ApplicationStoreLimits,
   type SignedApplicationRecord,
 } from '../../../overlay/index.ts'
-import { HandEnv, peerIds } from '../descriptor/hand-env.ts'
+import { ManualEnv, peerIds } from '../descriptor/manual-env.ts'
 
 const [self, one, two, three] = peerIds(4) as [string, string, string, string]
 const vo = 'vo'
 const TTL_MS = 60_000
 
-function store(limits?: ApplicationStoreLimits): { store: ApplicationStore; env: HandEnv<never, never, never> } {
-  const env = new HandEnv<never, never, never>(self)
+function store(limits?: ApplicationStoreLimits): { store: ApplicationStore; env: ManualEnv<never, never, never> } {
+  const env = new ManualEnv<never, never, never>(self)
   return { env, store: new ApplicationStore(env, limits) }
 }
 
 function signed(
-  env: HandEnv<never, never, never>,
+  env: ManualEnv<never, never, never>,
   fields: Partial<ApplicationRecordFields> = {},
 ): SignedApplicationRecord {
   const record = {
@@ -47,7 +47,7 @@ function signed(
   return signApplicationRecord(record, env.crypto)
 }
 
-function pass(env: HandEnv<never, never, never>, ms: number): void {
+function pass(env: ManualEnv<never, never, never>, ms: number): void {
   env.nowMs += ms
   env.wallMs += ms
 }
@@ -65,7 +65,7 @@ function all(on: ApplicationStore, request: Parameters<ApplicationStore['page']>
   return records
 }
 
-const web = (env: HandEnv<never, never, never>) => ({ shards: [shardOf('web', vo, env.crypto)], name: 'web' })
+const web = (env: ManualEnv<never, never, never>) => ({ shards: [shardOf('web', vo, env.crypto)], name: 'web' })
 
 describe('the application record store', () => {
   test('stores the same name from several publishers', () => {
@@ -197,16 +197,16 @@ describe('the application record store', () => {
   })
 
   test('property: keeps the newest record of each identity, regardless of arrival order', () => {
-    const word = fc.record({
+    const version = fc.record({
       publisher: fc.constantFrom(one, two),
       name: fc.constantFrom('a', 'b'),
       sequence: fc.nat(4),
     })
     fc.assert(
-      fc.property(fc.array(word, { maxLength: 20 }), (words) => {
+      fc.property(fc.array(version, { maxLength: 20 }), (versions) => {
         const { store: kept, env } = store()
         const newest = new Map<string, number>()
-        for (const fields of words) {
+        for (const fields of versions) {
           const made = signed(env, fields)
           const identity = identityOf(made.record)
           try {

@@ -143,7 +143,7 @@ describe('name ownership', () => {
   /**
    * Builds a member's request for a node to publish. The test grid checks the signer against a list, not the signature.
    */
-  function wordsFor(grid: ApplicationGrid, index: number, fields = application()): MemberStatement {
+  function signedRequestFor(grid: ApplicationGrid, index: number, fields = application()): MemberStatement {
     const body = publicationBody(grid.ids[index]!, fields)
     const statement = { action: PUBLISH_ACTION, body, atMs: 1, nonce: new Uint8Array(16) }
     return { statement, signer: MEMBER, certificate: Uint8Array.of(1), signature: new Uint8Array(64) }
@@ -159,16 +159,16 @@ describe('name ownership', () => {
     const grid = new ApplicationGrid({ count: 12 })
     grid.members.add(MEMBER)
     for (const index of [3, 4])
-      await grid.ask(() => grid.at(index).publish(application(), { statement: wordsFor(grid, index) }))
+      await grid.ask(() => grid.at(index).publish(application(), { statement: signedRequestFor(grid, index) }))
     await grid.publish(7)
     await grid.ask(() => grid.at(8).publish(application({ instance: 'x' }), { job: 'j' }))
     // Reuse the member's request for a different node, and for different endpoints.
     const stolen = { ...application(), endpoints: ['tcp://127.0.0.1:666'] }
-    for (const [fields, words] of [
-      [application(), wordsFor(grid, 3)],
-      [stolen, wordsFor(grid, 7)],
+    for (const [fields, versions] of [
+      [application(), signedRequestFor(grid, 3)],
+      [stolen, signedRequestFor(grid, 7)],
     ] as const)
-      await expect(grid.ask(() => grid.at(7).publish(fields, { statement: words }))).rejects.toMatchObject({
+      await expect(grid.ask(() => grid.at(7).publish(fields, { statement: versions }))).rejects.toMatchObject({
         code: 'SIGNATURE_INVALID',
       })
     const [ofMember, all] = [
@@ -186,13 +186,13 @@ describe('name ownership', () => {
     const grid = new ApplicationGrid({ count: 4 })
     grid.members.add(MEMBER)
     const nowMs = wallMsOf(grid)
-    const liar = grid.ids[3]!
-    const claimed = signedBy(liar, liar, nowMs, { member: MEMBER })
-    expect(grid.at(1).answer(liar, { type: 'put', records: [claimed] })).toEqual({
+    const attacker = grid.ids[3]!
+    const claimed = signedBy(attacker, attacker, nowMs, { member: MEMBER })
+    expect(grid.at(1).answer(attacker, { type: 'put', records: [claimed] })).toEqual({
       type: 'taken',
       refusals: ['SIGNATURE_INVALID'],
     })
-    for (const id of grid.ids.slice(1)) grid.liars.set(id, () => ({ type: 'page', records: [claimed] }))
+    for (const id of grid.ids.slice(1)) grid.attackers.set(id, () => ({ type: 'page', records: [claimed] }))
     expect(await publishers(grid, MEMBER)).toEqual([])
     expect(await publishers(grid)).toEqual([])
   })
@@ -201,7 +201,7 @@ describe('name ownership', () => {
     const grid = new ApplicationGrid({ count: 8 })
     grid.members.add(MEMBER)
     await grid.publish(2)
-    await grid.ask(() => grid.at(2).publish(application(), { statement: wordsFor(grid, 2) }))
+    await grid.ask(() => grid.at(2).publish(application(), { statement: signedRequestFor(grid, 2) }))
     expect(await publishers(grid, MEMBER)).toEqual([grid.ids[2]])
     expect(await publishers(grid, grid.ids[2])).toEqual([])
     await grid.ask(() => grid.at(2).withdraw({ ...application(), member: MEMBER }))
@@ -211,7 +211,7 @@ describe('name ownership', () => {
   test("passes to the node when the member's certificate expires, and the record can still be withdrawn", async () => {
     const grid = new ApplicationGrid({ count: 8 })
     grid.members.add(MEMBER)
-    await grid.ask(() => grid.at(2).publish(application(), { statement: wordsFor(grid, 2) }))
+    await grid.ask(() => grid.at(2).publish(application(), { statement: signedRequestFor(grid, 2) }))
     await grid.simulation.run(3 * TTL_MS)
     expect(await publishers(grid, MEMBER)).toEqual([grid.ids[2]])
     grid.members.clear()
@@ -261,35 +261,35 @@ describe('a query', () => {
 describe('invalid records and malicious replicas', () => {
   test('a replica rejects forged, stale and foreign records and reports their sender', () => {
     const grid = new ApplicationGrid({ count: 2 })
-    const [liar, victim] = grid.ids as [PeerId, PeerId]
+    const [attacker, victim] = grid.ids as [PeerId, PeerId]
     const nowMs = wallMsOf(grid)
     const replica = grid.at(1)
     const put = (record: SignedApplicationRecord): string[] => {
-      const reply = replica.answer(liar, applicationsWire.parseRequest({ type: 'put', records: [record] }))
+      const reply = replica.answer(attacker, applicationsWire.parseRequest({ type: 'put', records: [record] }))
       return reply.type === 'taken' ? [...reply.refusals] : []
     }
-    expect(put(signedBy(liar, victim, nowMs))).toEqual(['SIGNATURE_INVALID'])
+    expect(put(signedBy(attacker, victim, nowMs))).toEqual(['SIGNATURE_INVALID'])
     expect(put(signedBy(victim, victim, nowMs))).toEqual(['SIGNATURE_INVALID'])
-    expect(put(signedBy(liar, liar, nowMs, { vo: 'another' }))).toEqual(['DENIED'])
-    expect(put(signedBy(liar, liar, 1_000))).toEqual(['RECORD_STALE'])
-    expect(put(signedBy(liar, liar, nowMs * 2))).toEqual(['RECORD_STALE'])
-    expect(put(signedBy(liar, liar, nowMs, { member: victim }))).toEqual(['SIGNATURE_INVALID'])
+    expect(put(signedBy(attacker, attacker, nowMs, { vo: 'another' }))).toEqual(['DENIED'])
+    expect(put(signedBy(attacker, attacker, 1_000))).toEqual(['RECORD_STALE'])
+    expect(put(signedBy(attacker, attacker, nowMs * 2))).toEqual(['RECORD_STALE'])
+    expect(put(signedBy(attacker, attacker, nowMs, { member: victim }))).toEqual(['SIGNATURE_INVALID'])
     expect(replica.heldCount).toBe(0)
     expect(grid.refused.map(({ peer, reason }) => [peer, reason])).toEqual([
-      [liar, 'forged'],
-      [liar, 'forged'],
-      [liar, 'foreign'],
-      [liar, 'stale'],
-      [liar, 'stale'],
-      [liar, 'forged'],
+      [attacker, 'forged'],
+      [attacker, 'forged'],
+      [attacker, 'foreign'],
+      [attacker, 'stale'],
+      [attacker, 'stale'],
+      [attacker, 'forged'],
     ])
   })
 
   test('the parser rejects oversized records and batches', () => {
     const grid = new ApplicationGrid({ count: 2 })
-    const [liar] = grid.ids as [PeerId]
-    const large = signedBy(liar, liar, wallMsOf(grid), { attributes: { text: 'x'.repeat(300) } })
-    for (const records of [[large], Array(17).fill(signedBy(liar, liar, wallMsOf(grid)))])
+    const [attacker] = grid.ids as [PeerId]
+    const large = signedBy(attacker, attacker, wallMsOf(grid), { attributes: { text: 'x'.repeat(300) } })
+    for (const records of [[large], Array(17).fill(signedBy(attacker, attacker, wallMsOf(grid)))])
       expect(() => applicationsWire.parseRequest({ type: 'put', records })).toThrow('expected')
   })
 
@@ -297,17 +297,17 @@ describe('invalid records and malicious replicas', () => {
     const grid = new ApplicationGrid({ count: 6 })
     const victim = grid.ids[5]!
     await grid.publish(5)
-    const lies = (request: ApplicationRequest, liar: PeerId): SignedApplicationRecord[] => {
+    const forgeries = (request: ApplicationRequest, attacker: PeerId): SignedApplicationRecord[] => {
       const nowMs = wallMsOf(grid)
       return [
-        signedBy(liar, victim, nowMs, { name: 'name' in request ? request.name : 'web', instance: 'forged' }),
-        signedBy(liar, liar, nowMs, { name: 'another' }),
-        signedBy(liar, liar, 1_000, { instance: 'stale' }),
-        signedBy(liar, liar, nowMs, { vo: 'another', instance: 'foreign' }),
+        signedBy(attacker, victim, nowMs, { name: 'name' in request ? request.name : 'web', instance: 'forged' }),
+        signedBy(attacker, attacker, nowMs, { name: 'another' }),
+        signedBy(attacker, attacker, 1_000, { instance: 'stale' }),
+        signedBy(attacker, attacker, nowMs, { vo: 'another', instance: 'foreign' }),
       ]
     }
     for (const id of grid.ids.slice(1, 5))
-      grid.liars.set(id, (request) => ({ type: 'page', records: lies(request, id) }))
+      grid.attackers.set(id, (request) => ({ type: 'page', records: forgeries(request, id) }))
     expect(await grid.resolve(0)).toEqual([victim])
     expect(await grid.find(0, 'Name == "web"')).toEqual(['web'])
     expect(new Set(grid.refused.map(({ reason }) => reason))).toEqual(new Set(['forged', 'stale', 'foreign']))
@@ -318,7 +318,7 @@ describe('invalid records and malicious replicas', () => {
     await grid.publish(3)
     let askedCount = 0
     for (const id of grid.ids.slice(1, 3))
-      grid.liars.set(id, () => {
+      grid.attackers.set(id, () => {
         askedCount++
         return { type: 'page', records: [], next: { shard: 0, identity: 'web' } }
       })
@@ -333,14 +333,14 @@ describe('invalid records and malicious replicas', () => {
     const [old] = await grid.ask(() => grid.at(0).resolve('web', { timeoutMs: 5_000 }))
     await grid.publish(5, { endpoints: ['tcp://127.0.0.1:81'] })
     for (const forgetful of [1, 2, 3, 4]) {
-      grid.liars.clear()
-      grid.liars.set(grid.ids[forgetful]!, () => ({ type: 'page', records: [old!] }))
+      grid.attackers.clear()
+      grid.attackers.set(grid.ids[forgetful]!, () => ({ type: 'page', records: [old!] }))
       const [found] = await grid.ask(() => grid.at(0).resolve('web', { timeoutMs: 5_000 }))
       expect(found!.record.endpoints).toEqual(['tcp://127.0.0.1:81'])
     }
     // The publisher knows of the withdrawal even if no replica does.
     await grid.ask(() => grid.at(5).withdraw(application()))
-    for (const id of grid.ids.slice(0, 5)) grid.liars.set(id, () => ({ type: 'page', records: [old!] }))
+    for (const id of grid.ids.slice(0, 5)) grid.attackers.set(id, () => ({ type: 'page', records: [old!] }))
     expect(await grid.resolve(5)).toEqual([])
     expect(await grid.find(5, 'version == 1')).toEqual([])
   })
@@ -351,8 +351,8 @@ describe('invalid records and malicious replicas', () => {
     const replicas = grid.ids.filter((id) => grid.nodes.get(id)!.heldCount > 0)
     const asking = grid.ids.findIndex((id, index) => index > 0 && !replicas.includes(id))
     for (const honest of replicas) {
-      grid.liars.clear()
-      for (const id of replicas) if (id !== honest) grid.liars.set(id, () => ({ type: 'page', records: [] }))
+      grid.attackers.clear()
+      for (const id of replicas) if (id !== honest) grid.attackers.set(id, () => ({ type: 'page', records: [] }))
       expect(await grid.resolve(asking)).toEqual([grid.ids[0]])
     }
   })

@@ -10,39 +10,39 @@ import {
 import { ANSWER_CONTEXT, statementOf } from '../../../overlay/selection/answerer.ts'
 import type { Answer } from '../../../overlay/selection/index.ts'
 import { Simulation, type NodeHost } from '../../../sim/engine/index.ts'
-import { answeringOtherwise } from './answering-otherwise.ts'
+import { withAlteredAnswers } from './altered-answers.ts'
 
 const NODE_COUNT = 150
-const LIAR_ONE_OF = 10
+const ATTACKER_EVERY = 10
 const QUERY_COUNT = 150
 
-type Said = Answer & { readonly type: 'answer' }
+type CellAnswer = Answer & { readonly type: 'answer' }
 
 /**
  * Builds a grid of small cells in which every tenth node alters its answers and, unless `isForged`, signs them again.
  */
 async function gridWith(
-  lie: (answer: Said) => Partial<Said>,
+  falseReply: (answer: CellAnswer) => Partial<CellAnswer>,
   { isForged = false, attributes = {}, cellCountMax = 24, nodesCount = NODE_COUNT } = {},
 ) {
   const simulation = new Simulation({ seed: 8 })
   const checker = new DescriptorChecker({ countMax: 10_000 })
-  const liars = new Set<PeerId>()
+  const attackers = new Set<PeerId>()
   const honest: Discovery[] = []
   const refusals: { readonly by: PeerId; readonly peer: PeerId; readonly reason: string }[] = []
-  const askedLiars: { readonly by: PeerId; readonly peer: PeerId }[] = []
-  const lying = (node: NodeHost): ProtocolHost =>
-    answeringOtherwise(node, (question, answer, by) => {
-      askedLiars.push({ by, peer: node.self })
+  const askedAttackers: { readonly by: PeerId; readonly peer: PeerId }[] = []
+  const tampering = (node: NodeHost): ProtocolHost =>
+    withAlteredAnswers(node, (question, answer, by) => {
+      askedAttackers.push({ by, peer: node.self })
       if (answer.type !== 'answer') return answer
-      const said = { ...answer, ...lie(answer) }
+      const forged = { ...answer, ...falseReply(answer) }
       return isForged
-        ? said
-        : { ...said, signature: node.runtime.crypto.sign(ANSWER_CONTEXT, statementOf(question, said)) }
+        ? forged
+        : { ...forged, signature: node.runtime.crypto.sign(ANSWER_CONTEXT, statementOf(question, forged)) }
     })
   for (let index = 0; index < nodesCount; index++) {
     const first = simulation.ids[0]
-    const isLiar = index % LIAR_ONE_OF === LIAR_ONE_OF - 1
+    const isAttacker = index % ATTACKER_EVERY === ATTACKER_EVERY - 1
     simulation.addNode({
       mount: (node) => {
         const onEvent = (event: DiscoveryEvent): void => {
@@ -50,7 +50,7 @@ async function gridWith(
             refusals.push({ ...event, by: node.self })
         }
         const discovery = createDiscovery(
-          { host: isLiar ? lying(node) : node, onAddress: () => {}, onEvent },
+          { host: isAttacker ? tampering(node) : node, onAddress: () => {}, onEvent },
           {
             name: `node${index}`,
             addresses: [],
@@ -60,7 +60,7 @@ async function gridWith(
             selection: { cellCountMax, cellCountMin: 6, layoutSettleMs: 10_000, sampleCountMin: 40 },
           },
         )
-        if (isLiar) liars.add(node.self)
+        if (isAttacker) attackers.add(node.self)
         else honest.push(discovery)
       },
     })
@@ -75,46 +75,46 @@ async function gridWith(
     }
     return counts
   }
-  return { liars, refusals, askedLiars, ask }
+  return { attackers, refusals, askedAttackers, ask }
 }
 
 const MATCH_COUNT = 140
 
 test('cross-checking with a second member detects nodes that omit matches', async () => {
-  const { liars, refusals, ask } = await gridWith(() => ({ descriptors: [], matchCount: 0 }))
+  const { attackers, refusals, ask } = await gridWith(() => ({ descriptors: [], matchCount: 0 }))
   await ask(QUERY_COUNT)
   const blamed = new Set(refusals.map(({ peer }) => peer))
   expect(blamed.size).toBeGreaterThanOrEqual(5)
-  for (const id of blamed) expect(liars.has(id)).toBe(true)
+  for (const id of blamed) expect(attackers.has(id)).toBe(true)
 })
 
 test('a node that returns fewer matches than it counts is detected immediately and not asked again', async () => {
-  const { liars, refusals, askedLiars, ask } = await gridWith(({ matchCount }) => ({
+  const { attackers, refusals, askedAttackers, ask } = await gridWith(({ matchCount }) => ({
     descriptors: [],
     matchCount: matchCount + 1,
   }))
   expect(await ask(30, 5)).toEqual(Array(30).fill(MATCH_COUNT))
   expect(refusals.length).toBeGreaterThan(2)
-  expect(refusals.filter(({ peer }) => !liars.has(peer))).toEqual([])
+  expect(refusals.filter(({ peer }) => !attackers.has(peer))).toEqual([])
   const foundOut = new Set(refusals.map(({ by, peer }) => by + peer))
   expect(foundOut.size).toBe(refusals.length)
-  askedLiars.length = 0
+  askedAttackers.length = 0
   await ask(30, 5)
-  expect(askedLiars.filter(({ by, peer }) => foundOut.has(by + peer))).toEqual([])
+  expect(askedAttackers.filter(({ by, peer }) => foundOut.has(by + peer))).toEqual([])
 })
 
 test('an answer with a bad signature is rejected and another node is asked', async () => {
-  const { liars, refusals, ask } = await gridWith(() => ({ descriptors: [], matchCount: 0, memberCount: 999 }), {
+  const { attackers, refusals, ask } = await gridWith(() => ({ descriptors: [], matchCount: 0, memberCount: 999 }), {
     isForged: true,
   })
   expect(await ask(20)).toEqual(Array(20).fill(MATCH_COUNT))
-  expect(new Set(refusals.map(({ peer, reason }) => `${liars.has(peer)} ${reason}`))).toEqual(new Set(['true forged']))
+  expect(new Set(refusals.map(({ peer, reason }) => `${attackers.has(peer)} ${reason}`))).toEqual(new Set(['true forged']))
 })
 
 test('a cell too large for one answer is queried in halves without blaming any node', async () => {
   const attributes = { Software: Array.from({ length: 29 }, (_, index) => String(index).padEnd(200, 'x')) }
   let cutCount = 0
-  const counting = ({ descriptors, matchCount }: Said): object => (descriptors.length < matchCount && cutCount++, {})
+  const counting = ({ descriptors, matchCount }: CellAnswer): object => (descriptors.length < matchCount && cutCount++, {})
   const { refusals, ask } = await gridWith(counting, { attributes, cellCountMax: 380, nodesCount: 400 })
   expect(await ask(30)).toEqual(Array(30).fill(375))
   expect(cutCount).toBeGreaterThan(0)

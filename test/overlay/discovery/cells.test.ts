@@ -41,7 +41,7 @@ async function joinedGrid(seed: number): Promise<Grid> {
 }
 
 /** Returns a grid `sinceMs` after `goneCount` of its 160 nodes crashed simultaneously. */
-async function bereavedGrid(
+async function gridAfterCrashes(
   seed: number,
   { goneCount, sinceMs } = { goneCount: 80, sinceMs: SETTLE_MS },
 ): Promise<Grid> {
@@ -91,7 +91,7 @@ describe.each([519296986, ...sweep([], [1, SEED])])('a grid of many cells (seed 
   })
 
   test('finds exactly the survivors after half of the nodes crash', async () => {
-    await expectAllFound(await bereavedGrid(seed))
+    await expectAllFound(await gridAfterCrashes(seed))
   })
 
   test('finds a node by its new attributes, and not its old ones, within seconds', async () => {
@@ -120,7 +120,7 @@ describe.each([519296986, ...sweep([], [1, SEED])])('a grid of many cells (seed 
 
 // Most contacts for neighbouring cells are dead. With the second seed, only the second answers name live nodes.
 test.each([[25], [7]])('queries find all survivors soon after most nodes crash (seed %i)', async (seed) => {
-  const grid = await bereavedGrid(seed, { goneCount: 112, sinceMs: 30_000 })
+  const grid = await gridAfterCrashes(seed, { goneCount: 112, sinceMs: 30_000 })
   const asked = grid
     .up()
     .slice(0, 30)

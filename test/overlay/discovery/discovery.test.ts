@@ -369,7 +369,7 @@ describe('a few hundred nodes', () => {
   })
 })
 
-test(`any run: after crashes, restarts and loss one grid answers, and nobody wrongly (ROOST_SEED=${SEED} npx vitest run test/overlay/discovery)`, async () => {
+test(`property: after crashes, restarts and message loss, the grid converges and answers correctly (ROOST_SEED=${SEED} npx vitest run test/overlay/discovery)`, async () => {
   const grid = await settled({ seed: SEED, count: 24, codecMode: { encode, decode } })
   const { simulation } = grid
   for (const discovery of grid.up()) discovery.offer('test', () => ({ FreeCores: 2 }))

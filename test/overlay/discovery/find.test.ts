@@ -17,23 +17,23 @@ async function watched(
   grid: Grid,
   query: Query,
   options: FindOptions = FIND,
-): Promise<{ told: { candidate: Candidate; atMs: number }[]; result: FindResult; startMs: number }> {
-  const told: { candidate: Candidate; atMs: number }[] = []
+): Promise<{ reported: { candidate: Candidate; atMs: number }[]; result: FindResult; startMs: number }> {
+  const reported: { candidate: Candidate; atMs: number }[] = []
   const startMs = grid.simulation.nowMs
   const onCandidate = (candidate: Candidate): void =>
-    void told.push({ candidate, atMs: grid.simulation.nowMs - startMs })
+    void reported.push({ candidate, atMs: grid.simulation.nowMs - startMs })
   const result = await grid.ask(() => grid.up()[0]!.find(query, { ...options, onCandidate }))
-  return { told, result, startMs }
+  return { reported, result, startMs }
 }
 
 describe('candidates', () => {
   test('are streamed as they reply, without waiting for unresponsive nodes', async () => {
     const grid = await settled({ count: 12 })
     for (const id of grid.ids.slice(8)) grid.simulation.pause(id, 'held')
-    const { told, result } = await watched(grid, { where: 'true', count: 12 }, { timeoutMs: 1_500 })
-    expect(told.length).toBe(8)
-    for (const { atMs } of told) expect(atMs).toBeLessThan(20)
-    expect(result.candidates).toEqual(told.map(({ candidate }) => candidate))
+    const { reported, result } = await watched(grid, { where: 'true', count: 12 }, { timeoutMs: 1_500 })
+    expect(reported.length).toBe(8)
+    for (const { atMs } of reported) expect(atMs).toBeLessThan(20)
+    expect(result.candidates).toEqual(reported.map(({ candidate }) => candidate))
     expect(result.explanation).toMatchObject({ reason: 'deadline', complete: false, silentCount: 4 })
     expect(result.explanation.elapsedMs).toBeCloseTo(1_500, 0)
   })
@@ -41,17 +41,17 @@ describe('candidates', () => {
   test("include the node's name and all its attributes", async () => {
     const grid = await settled({ count: 3 })
     grid.up()[2]!.offer('test', () => ({ FreeCores: 1 }))
-    const { told } = await watched(grid, { where: 'FreeCores == 1', count: 3 })
-    expect(told.map(({ candidate }) => candidate)).toEqual([
+    const { reported } = await watched(grid, { where: 'FreeCores == 1', count: 3 })
+    expect(reported.map(({ candidate }) => candidate)).toEqual([
       { id: grid.ids[2], name: 'node2', attributes: { Cores: 6, FreeCores: 1 }, rank: 0 },
     ])
   })
 
   test('of a ranked query are reported at the end, best first', async () => {
     const grid = await settled({ count: 8 })
-    const { told, result } = await watched(grid, { where: 'true', rank: 'Cores', count: 4 })
-    expect(told.map(({ candidate }) => candidate.rank)).toEqual([7, 7, 6, 6])
-    expect(result.candidates).toEqual(told.map(({ candidate }) => candidate))
+    const { reported, result } = await watched(grid, { where: 'true', rank: 'Cores', count: 4 })
+    expect(reported.map(({ candidate }) => candidate.rank)).toEqual([7, 7, 6, 6])
+    expect(result.candidates).toEqual(reported.map(({ candidate }) => candidate))
   })
 })
 
@@ -117,10 +117,10 @@ describe('a grid of many cells', () => {
 
   test('streams all matches and reports which cells were searched', async () => {
     const expected = grid.ids.filter((_, index) => 1 + (index % 64) >= 48 && index % 3 === 0)
-    const { told, result } = await watched(grid, { where: 'Cores >= 48 && Os == "linux"', count: NODE_COUNT })
+    const { reported, result } = await watched(grid, { where: 'Cores >= 48 && Os == "linux"', count: NODE_COUNT })
     expect(new Set(result.candidates.map(({ id }) => id))).toEqual(new Set(expected))
-    expect(told.length).toBe(expected.length)
-    expect(told[0]!.atMs).toBeLessThan(told.at(-1)!.atMs)
+    expect(reported.length).toBe(expected.length)
+    expect(reported[0]!.atMs).toBeLessThan(reported.at(-1)!.atMs)
     const { explanation } = result
     expect(explanation).toMatchObject({ reason: 'nobody-left', complete: true, failedCount: 0 })
     expect(explanation.contactCount).toBeGreaterThan(0)

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { createDiscovery, DescriptorChecker, peerKey, type Discovery, type PeerId } from '../../../overlay/index.ts'
 import { Simulation } from '../../../sim/engine/index.ts'
-import { answeringOtherwise } from './answering-otherwise.ts'
+import { withAlteredAnswers } from './altered-answers.ts'
 
 const NODE_COUNT = 150
 /** The 3-bit key prefix whose nodes all reply that they are not ready. */
@@ -17,7 +17,7 @@ test('if no member of a cell is ready, the search asks each only once, includes 
     const first = simulation.ids[0]
     simulation.addNode({
       mount: (node) => {
-        const unready = answeringOtherwise(node, ({ where, key, depth, skip }) => {
+        const unready = withAlteredAnswers(node, ({ where, key, depth, skip }) => {
           asked.push([node.self, where, key, depth, skip].join())
           if (index % 16 > 0) matchesAsked.add(node.self)
           return { type: 'not-ready' }

@@ -45,16 +45,16 @@ test('the estimated yield is close to the fraction of matches that a node stores
   const pairs = questions.flatMap(({ where, isMatch }, asker) => {
     const estimator = estimatorAt(asker, where)
     return grid.draw(10).map((index) => ({
-      promised: -Math.expm1(-estimator.yieldOf(grid.discoveryAt(index).own())),
+      estimated: -Math.expm1(-estimator.yieldOf(grid.discoveryAt(index).own())),
       held: selections[index]!.cells.held().filter(({ attributes }) => isMatch(attributes)).length / MATCH_COUNT,
     }))
   })
-  pairs.sort((one, other) => one.promised - other.promised)
+  pairs.sort((one, other) => one.estimated - other.estimated)
   const [least, most] = [pairs.slice(0, 100), pairs.slice(-100)].map((some) => ({
-    promised: mean(some.map(({ promised }) => promised)),
+    estimated: mean(some.map(({ estimated }) => estimated)),
     held: mean(some.map(({ held }) => held)),
   }))
-  for (const { promised, held } of [least!, most!]) expect(Math.abs(promised - held)).toBeLessThan(0.08)
+  for (const { estimated, held } of [least!, most!]) expect(Math.abs(estimated - held)).toBeLessThan(0.08)
   expect(most!.held).toBeGreaterThan(1.3 * least!.held)
 })
 

@@ -3,7 +3,7 @@ import { sample as draw, seededRng, type Attributes, type Descriptor } from '../
 import { driftOf, isWorthMoving, Popularity } from '../../../overlay/layout/index.ts'
 import { layoutOf, mixedPopulation, nodeWith, sampleOf } from './nodes.ts'
 
-const nobody = new Popularity()
+const noQueries = new Popularity()
 
 function changed(nodes: readonly Descriptor[], change: (attributes: Attributes) => Attributes): Descriptor[] {
   return nodes.map(({ attributes }) => nodeWith(change(attributes)))
@@ -35,14 +35,14 @@ describe('drift', () => {
       'all numbers have grown',
       (attributes) => ({ ...attributes, Memory: 2 * (attributes['Memory'] as number) + 2 ** 34 }),
     ],
-    ['most nodes have what few had', (attributes) => ({ ...attributes, Gpus: 8 })],
-    ['another value has become the usual one', (attributes) => ({ ...attributes, Os: 'Windows' })],
-    ['an attribute is gone', ({ Cores: _cores, ...rest }) => rest],
+    ['a rare value has become common', (attributes) => ({ ...attributes, Gpus: 8 })],
+    ['the most common value has changed', (attributes) => ({ ...attributes, Os: 'Windows' })],
+    ['an attribute has disappeared', ({ Cores: _cores, ...rest }) => rest],
   ])('is detected if %s', (_name, change) => {
     const sample = sampleOf(changed(nodes, change))
     expect(driftOf(layout, sample)).toBeGreaterThan(0)
-    expect(isWorthMoving(layout, sample, nobody)).toBe(true)
-    expect(isWorthMoving(layoutOf(sample.descriptors()), sample, nobody)).toBe(false)
+    expect(isWorthMoving(layout, sample, noQueries)).toBe(true)
+    expect(isWorthMoving(layoutOf(sample.descriptors()), sample, noQueries)).toBe(false)
   })
 
   test('is detected for a fabricated layout, whatever sample size it claims', () => {
@@ -56,11 +56,11 @@ describe('drift', () => {
   test('replacing 5% of the nodes does not justify a new layout', () => {
     const few = changed(nodes.slice(0, 150), (attributes) => ({ ...attributes, Memory: 2 ** 42, Cores: 1_024 }))
     for (let run = 0; run < 100; run++)
-      expect(isWorthMoving(layout, sampleOf(draw([...nodes.slice(150), ...few], 400, rng)), nobody)).toBe(false)
+      expect(isWorthMoving(layout, sampleOf(draw([...nodes.slice(150), ...few], 400, rng)), noQueries)).toBe(false)
   })
 })
 
-describe('moving', () => {
+describe('changing the layout', () => {
   const nodes = mixedPopulation(3_000)
   const sample = sampleOf(nodes)
 
@@ -100,12 +100,12 @@ describe('moving', () => {
     const live = [...nodes, ...changed(nodes.slice(0, 300), (attributes) => ({ ...attributes, Dynamic: ['ssd'] }))]
     const layout = layoutOf(nodes)
     expect(layout.groupings.flat()).toContain('ssd')
-    expect(isWorthMoving(layout, sampleOf(live), nobody)).toBe(true)
+    expect(isWorthMoving(layout, sampleOf(live), noQueries)).toBe(true)
     expect(layoutOf(live).groupings.flat()).not.toContain('ssd')
   })
 
   test('is worthwhile if a uniform population becomes diverse', () => {
     const alike = layoutOf(Array.from({ length: 100 }, () => nodeWith({ Cores: 8 })))
-    expect(isWorthMoving(alike, sample, nobody)).toBe(true)
+    expect(isWorthMoving(alike, sample, noQueries)).toBe(true)
   })
 })

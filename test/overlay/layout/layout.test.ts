@@ -10,7 +10,7 @@ import {
   supersedes,
   type Layout,
 } from '../../../overlay/layout/index.ts'
-import { HandEnv, peerIds } from '../descriptor/hand-env.ts'
+import { ManualEnv, peerIds } from '../descriptor/manual-env.ts'
 import { env, layoutOf, mixedPopulation } from './nodes.ts'
 
 const layout = layoutOf(mixedPopulation(300))
@@ -25,16 +25,16 @@ describe('a layout in a message', () => {
 
   test.each<[string, Partial<Record<keyof Layout, unknown>>]>([
     ['no epoch', { epoch: 0 }],
-    ['a grouping of names without borders', { groupings: [['nobody']] }],
-    ['a grouping with a name twice', { groupings: [['cores', 'cores']] }],
+    ['a grouping attribute without borders', { groupings: [['nobody']] }],
+    ['a duplicate attribute in a grouping', { groupings: [['cores', 'cores']] }],
     ['an empty grouping', { groupings: [[]] }],
     ['too many groupings', { groupings: Array.from({ length: GROUPING_COUNT_MAX + 1 }, () => ['cores']) }],
     ['descending borders', { borders: { ...layout.borders, cores: { values: [2, 1], counts: [1, 1] } } }],
-    ['a border twice', { borders: { ...layout.borders, cores: { values: [1, 1], counts: [1, 1] } } }],
-    ['counts that do not fit', { borders: { ...layout.borders, cores: { values: [1, 2], counts: [1] } } }],
+    ['a duplicate border', { borders: { ...layout.borders, cores: { values: [1, 1], counts: [1, 1] } } }],
+    ['inconsistent counts', { borders: { ...layout.borders, cores: { values: [1, 2], counts: [1] } } }],
     ['too many borders', { borders: { ...layout.borders, cores: { values: [1, 2], counts: [32, 32] } } }],
-    ['a border that is no value', { borders: { ...layout.borders, cores: { values: [{}], counts: [1] } } }],
-    ['a border that is no number', { borders: { ...layout.borders, cores: { values: [NaN], counts: [1] } } }],
+    ['a border of an invalid type', { borders: { ...layout.borders, cores: { values: [{}], counts: [1] } } }],
+    ['a border that is an invalid number', { borders: { ...layout.borders, cores: { values: [NaN], counts: [1] } } }],
     ['too much text', { borders: { ...layout.borders, ...longBorders() } }],
   ])('is rejected with %s', (_, change) => {
     expect(() => readLayout({ ...layout, ...change }, 'layout')).toThrow(RoostError)
@@ -82,7 +82,7 @@ describe('layouts', () => {
 
   test('equal copies are interned and verified once', () => {
     const checker = new LayoutChecker()
-    const counting = new HandEnv(peerIds(1)[0]!)
+    const counting = new ManualEnv(peerIds(1)[0]!)
     let count = 0
     const crypto = { ...counting.crypto, hash: () => new Uint8Array(), sign: () => new Uint8Array() }
     const runtime = { ...counting, crypto: { ...crypto, verify: () => ++count > 0 } }

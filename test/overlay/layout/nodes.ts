@@ -4,15 +4,15 @@ import { proposeLayout, type Layout } from '../../../overlay/layout/index.ts'
 import { Popularity } from '../../../overlay/layout/popularity.ts'
 import { Sample } from '../../../overlay/layout/sample.ts'
 import { drawPeerId } from '../../../sim/engine/peer-ids.ts'
-import { HandEnv, peerIds } from '../descriptor/hand-env.ts'
+import { ManualEnv, peerIds } from '../descriptor/manual-env.ts'
 
-export const env = new HandEnv<never, never, never>(peerIds(1)[0]!)
+export const env = new ManualEnv<never, never, never>(peerIds(1)[0]!)
 
 const names = seededRng(11)
 
 /** Returns a descriptor with the given attributes, by default for a new peer. */
 export function nodeWith(attributes: Attributes, peer: PeerId = drawPeerId(names)): Descriptor {
-  return mintDescriptor({ name: 'n', sequence: 1, addresses: [], attributes }, new HandEnv(peer))
+  return mintDescriptor({ name: 'n', sequence: 1, addresses: [], attributes }, new ManualEnv(peer))
 }
 
 export function sampleOf(descriptors: Iterable<Descriptor>): Sample {

@@ -2,9 +2,9 @@ import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { matches, mintDescriptor, parseExpression, type Attributes } from '../../../overlay/index.ts'
 import { Plan } from '../../../overlay/layout/index.ts'
-import { HandEnv, peerIds } from '../descriptor/hand-env.ts'
+import { ManualEnv, peerIds } from '../descriptor/manual-env.ts'
 
-const env = new HandEnv<never, never, never>(peerIds(1)[0]!)
+const env = new ManualEnv<never, never, never>(peerIds(1)[0]!)
 
 function admits(where: string, attributes: Attributes): boolean {
   const descriptor = mintDescriptor({ name: 'n', sequence: 1, addresses: [], attributes }, env)

@@ -65,10 +65,10 @@ describe('popularity', () => {
 
   test('caps the weight that a peer can claim', () => {
     const weight = ASKED_WEIGHT_MAX
-    const lies = Array.from({ length: ASKED_SET_COUNT_MAX }, (_, index) => ({ names: [`lie${index}`], weight }))
+    const forgeries = Array.from({ length: ASKED_SET_COUNT_MAX }, (_, index) => ({ names: [`lie${index}`], weight }))
     const popularity = new Popularity()
     for (let count = 0; count < 64; count++) popularity.add(['cores'])
-    popularity.merge(readPopularity(lies, 'popularity'))
+    popularity.merge(readPopularity(forgeries, 'popularity'))
     expect(popularity.summary()[0]).toEqual({ names: ['cores'], weight: 32 })
   })
 

@@ -26,12 +26,12 @@ function isIn(boxes: readonly Box[], { attributes }: Descriptor): boolean {
 
 /** Collects the overlap results for prefixes of a node's key in every grouping. */
 function overlapsOf(layout: Layout, boxes: readonly Box[], node: Descriptor): Set<string> {
-  const said = new Set<string>()
+  const results = new Set<string>()
   for (const [grouping, key] of groupingKeys(layout, node).entries()) {
     const regions = regionsOf(layout, grouping, boxes)
-    for (const depth of DEPTHS) said.add(regions.overlaps(key, depth))
+    for (const depth of DEPTHS) results.add(regions.overlaps(key, depth))
   }
-  return said
+  return results
 }
 
 describe('regions', () => {

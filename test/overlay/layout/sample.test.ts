@@ -1,13 +1,13 @@
 import { describe, expect, test } from 'vitest'
 import { mintDescriptor } from '../../../overlay/index.ts'
 import { SAMPLE_COUNT_MAX } from '../../../overlay/layout/index.ts'
-import { HandEnv } from '../descriptor/hand-env.ts'
+import { ManualEnv } from '../descriptor/manual-env.ts'
 import { mixedPopulation, sampleOf } from './nodes.ts'
 
 describe('a sample', () => {
   test('keeps only the newest descriptor of each peer', () => {
     const [old] = mixedPopulation(1)
-    const owner = new HandEnv(old!.peer)
+    const owner = new ManualEnv(old!.peer)
     const young = mintDescriptor({ ...old!, sequence: 2 }, owner)
     expect(sampleOf([old!, young]).descriptors()).toEqual([young])
     expect(sampleOf([young, old!]).descriptors()).toEqual([young])

@@ -1,12 +1,12 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { ExpressionCache, Live, liveWire, RoostError, type LiveAttributes } from '../../../overlay/index.ts'
-import { HandEnv, peerIds } from '../descriptor/hand-env.ts'
+import { ManualEnv, peerIds } from '../descriptor/manual-env.ts'
 
 const [self, asker, other] = peerIds(3) as [string, string, string]
 
-function live(attributes: Partial<LiveAttributes> = {}): { service: Live; env: HandEnv<never, never, never> } {
-  const env = new HandEnv<never, never, never>(self)
+function live(attributes: Partial<LiveAttributes> = {}): { service: Live; env: ManualEnv<never, never, never> } {
+  const env = new ManualEnv<never, never, never>(self)
   const all = { static: { Cores: 8, Os: 'LINUX' }, dynamic: { FreeCores: 3 }, ...attributes }
   return { env, service: new Live({ runtime: env, expressions: new ExpressionCache(), measure: () => all }) }
 }

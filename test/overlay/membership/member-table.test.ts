@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { mintDescriptor, seededRng, type Descriptor, type MemberState, type PeerId } from '../../../overlay/index.ts'
 import { MemberTable } from '../../../overlay/membership/member-table.ts'
-import { HandEnv, peerIds } from '../descriptor/hand-env.ts'
+import { ManualEnv, peerIds } from '../descriptor/manual-env.ts'
 
 const ids = peerIds(60)
 const descriptors = new Map<string, Descriptor>()
@@ -10,7 +10,7 @@ const descriptors = new Map<string, Descriptor>()
 function descriptorOf(id: PeerId, sequence = 1): Descriptor {
   const key = `${id} ${sequence}`
   if (!descriptors.has(key))
-    descriptors.set(key, mintDescriptor({ name: 'n', sequence, addresses: [], attributes: {} }, new HandEnv(id)))
+    descriptors.set(key, mintDescriptor({ name: 'n', sequence, addresses: [], attributes: {} }, new ManualEnv(id)))
   return descriptors.get(key)!
 }
 

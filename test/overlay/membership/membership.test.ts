@@ -14,13 +14,13 @@ import {
 } from '../../../overlay/index.ts'
 import { suspicionTimeoutMs } from '../../../overlay/membership/suspicions.ts'
 import { UpdateQueue } from '../../../overlay/membership/updates.ts'
-import { HandEnv, peerIds } from '../descriptor/hand-env.ts'
+import { ManualEnv, peerIds } from '../descriptor/manual-env.ts'
 
 const ids = peerIds(30)
 const [self, alice, bob] = ids as [PeerId, PeerId, PeerId]
 
 function descriptorOf(id: PeerId, sequence = 1): Descriptor {
-  return mintDescriptor({ name: 'n', sequence, addresses: [], attributes: {} }, new HandEnv(id))
+  return mintDescriptor({ name: 'n', sequence, addresses: [], attributes: {} }, new ManualEnv(id))
 }
 
 /** A checker that counts its verifications. */
@@ -39,7 +39,7 @@ function watcher(
   mayWatch: (peer: PeerId) => boolean = () => true,
 ) {
   const checker = new CountingChecker()
-  const env = new HandEnv<MembershipMessage, MembershipTimer, MembershipEvent>(self)
+  const env = new ManualEnv<MembershipMessage, MembershipTimer, MembershipEvent>(self)
   let own = descriptorOf(self, 10)
   const membership = new Membership(
     {
@@ -85,7 +85,7 @@ const suspect = (peer: PeerId, sequence: number, from: PeerId): Update => ({ typ
 const dead = (peer: PeerId, sequence: number, from: PeerId): Update => ({ type: 'dead', peer, sequence, from })
 
 function leaveOf(peer: PeerId, sequence: number): Update {
-  const signature = new HandEnv(peer).crypto.sign('leave', { peer, sequence })
+  const signature = new ManualEnv(peer).crypto.sign('leave', { peer, sequence })
   return { type: 'left', peer, sequence, signature }
 }
 
@@ -207,15 +207,15 @@ describe('suspicion', () => {
   })
 
   test('only independent confirmations shorten the timeout', () => {
-    const declaredDeadAfterMs = (voices: readonly PeerId[]): number => {
+    const deadAfterMs = (accusers: readonly PeerId[]): number => {
       const side = watcher(ids.slice(1), { probeMs: 1_000_000, probeTimeoutMs: 500_000 })
-      for (const voice of voices) side.gossip(voice, suspect(alice, 1, voice))
+      for (const accuser of accusers) side.gossip(accuser, suspect(alice, 1, accuser))
       while (side.state(alice) === 'suspect') side.pass(100)
       return side.env.nowMs
     }
-    const one = declaredDeadAfterMs([ids[5]!])
-    const same = declaredDeadAfterMs([ids[5]!, ids[5]!, ids[5]!, ids[5]!])
-    const several = declaredDeadAfterMs(ids.slice(5, 9))
+    const one = deadAfterMs([ids[5]!])
+    const same = deadAfterMs([ids[5]!, ids[5]!, ids[5]!, ids[5]!])
+    const several = deadAfterMs(ids.slice(5, 9))
     expect(same).toBe(one)
     expect(several).toBeLessThan(one / 2)
   })
@@ -339,7 +339,7 @@ describe('leaving', () => {
 })
 
 test('property: only a newer descriptor revives a member that left', () => {
-  const word = fc.oneof(
+  const claim = fc.oneof(
     fc.record({
       type: fc.constantFrom('suspect' as const, 'dead' as const),
       sequence: fc.nat(9),
@@ -349,15 +349,15 @@ test('property: only a newer descriptor revives a member that left', () => {
     fc.record({ type: fc.constant('left' as const), sequence: fc.nat(9) }),
   )
   fc.assert(
-    fc.property(fc.array(word, { maxLength: 30 }), (words) => {
+    fc.property(fc.array(claim, { maxLength: 30 }), (claims) => {
       const side = watcher([alice, bob])
       side.gossip(bob, leaveOf(alice, 5))
       let goneAt: number | undefined = 5
-      for (const said of words) {
-        const { type, sequence } = said
+      for (const nextClaim of claims) {
+        const { type, sequence } = nextClaim
         if (type === 'alive') side.gossip(bob, { type, descriptor: descriptorOf(alice, sequence) })
         else if (type === 'left') side.gossip(bob, leaveOf(alice, sequence))
-        else side.gossip(bob, { type, peer: alice, sequence, from: said.from })
+        else side.gossip(bob, { type, peer: alice, sequence, from: nextClaim.from })
         if (type === 'alive' && goneAt !== undefined && sequence > goneAt) goneAt = undefined
         if (goneAt === undefined) break
         if (type === 'left') goneAt = Math.max(goneAt, sequence)

@@ -1,7 +1,7 @@
 import { pick, shuffle } from '../../../overlay/index.ts'
 import { uniformLatency } from '../../../sim/engine/index.ts'
-import { haunt, profileOf, strike } from './faults.ts'
-import { GroupRun, type NoteClient, type Plants } from './group-run.ts'
+import { injectAfterRoleChange, profileOf, injectRandomFault } from './faults.ts'
+import { GroupRun, type NoteClient, type Hooks } from './group-run.ts'
 import { findNonlinearizable } from '../../../sim/history/index.ts'
 import { noteModel, type NoteInput } from './notes.ts'
 
@@ -9,11 +9,11 @@ import { noteModel, type NoteInput } from './notes.ts'
  * A short simulation of a replica group: a period of random faults, then a fault-free period in which it must recover.
  */
 
-const STORM_MS = 1_800
+const FAULTS_MS = 1_800
 const OPERATIONS_EACH = 6
 const KEYS = ['a', 'b']
 /** Long enough for the slowest sync, a few split votes and a snapshot. */
-const CALM_MS = 30_000
+const RECOVERY_MS = 30_000
 
 export interface FaultRunReport {
   readonly operationsCount: number
@@ -24,7 +24,7 @@ export interface FaultRunReport {
 }
 
 /** Runs one seed. Rejects with the violated invariant and a command that replays the run. */
-export async function runWithFaults(seed: number, plants: Plants = {}): Promise<FaultRunReport> {
+export async function runWithFaults(seed: number, hooks: Hooks = {}): Promise<FaultRunReport> {
   const profile = profileOf(seed)
   const run = new GroupRun({
     seed,
@@ -39,25 +39,25 @@ export async function runWithFaults(seed: number, plants: Plants = {}): Promise<
     options: profile.options ?? {},
     isInStep: profile.isInStep ?? false,
     onRole: (machine, role) => {
-      if (!isCalm) haunt(run, profile, machine, role)
+      if (!isRecovering) injectAfterRoleChange(run, profile, machine, role)
     },
-    plants,
+    hooks,
   })
-  let isCalm = false
+  let isRecovering = false
   const { sim } = run
   await sim.run(200 + run.rng.below(400))
   const operating = Promise.all(run.clients.map((client, index) => operate(run, client, index)))
-  for (let left = profile.faultsCount; left > 0; left--) sim.act(run.rng.below(STORM_MS), () => strike(run, profile))
-  await sim.run(STORM_MS)
-  isCalm = true
-  calm(run)
+  for (let left = profile.faultsCount; left > 0; left--) sim.act(run.rng.below(FAULTS_MS), () => injectRandomFault(run, profile))
+  await sim.run(FAULTS_MS)
+  isRecovering = true
+  clearFaults(run)
   let isSettled = false
   void operating.then(() => (isSettled = true))
-  await sim.until(() => isSettled, CALM_MS)
+  await sim.until(() => isSettled, RECOVERY_MS)
   sim.require('every operation ends', isSettled, 'a client is still waiting')
   const broken = findNonlinearizable(withEffect(run.history), noteModel)
   sim.require('linearizability', broken === undefined, broken ?? '')
-  const agreed = await sim.until(() => areAlike(run), CALM_MS)
+  const agreed = await sim.until(() => haveConverged(run), RECOVERY_MS)
   sim.require('replicas converge', agreed, `\n${describe(run)}\n`)
   return {
     operationsCount: run.history.length,
@@ -94,7 +94,7 @@ async function operate(run: GroupRun, client: NoteClient, index: number): Promis
   await Promise.all([lane(`${index}x`), lane(`${index}y`)])
 }
 
-function calm(run: GroupRun): void {
+function clearFaults(run: GroupRun): void {
   const { sim } = run
   sim.network.heal()
   sim.network.lossShare = 0
@@ -107,7 +107,7 @@ function calm(run: GroupRun): void {
 }
 
 /** Returns whether every voter has applied the leader's whole log and has the same state. */
-function areAlike(run: GroupRun): boolean {
+function haveConverged(run: GroupRun): boolean {
   const leader = run.leader
   const status = leader && run.status(leader)
   if (!leader || !status || status.appliedIndex !== status.lastIndex) return false

@@ -60,7 +60,7 @@ const FAULTS = {
     run.change('add', pick(run.machines, run.rng)!.id)
   },
   removeMember(run) {
-    if (memberIdsOf(run) > 3 && !run.hasLostDisk && run.changesOpen === 0)
+    if (voterCountOf(run) > 3 && !run.hasLostDisk && run.changesOpen === 0)
       run.change('remove', pick(run.machines, run.rng)!.id)
   },
   /** Drops the victim's outgoing messages to other members. It still receives theirs. */
@@ -83,7 +83,7 @@ const FAULTS = {
   },
   /** Erases at most one disk per run, and only with three or more voters. More could destroy the quorum permanently. */
   loseDisk(run, victim, forMs) {
-    if (memberIdsOf(run) < 3 || run.hasLostDisk || run.changesOpen > 0) return
+    if (voterCountOf(run) < 3 || run.hasLostDisk || run.changesOpen > 0) return
     run.hasLostDisk = true
     run.loseDisk(victim)
     run.sim.act(forMs, () => run.restart(victim))
@@ -115,7 +115,7 @@ export interface Profile {
 
 export const PROFILES = [
   {
-    name: 'everything, three members',
+    name: 'all faults, three members',
     memberCount: 3,
     faultsCount: 12,
     leaderOneIn: 2,
@@ -125,7 +125,7 @@ export const PROFILES = [
     ],
   },
   {
-    name: 'everything, five members',
+    name: 'all faults, five members',
     memberCount: 5,
     faultsCount: 14,
     leaderOneIn: 2,
@@ -135,7 +135,7 @@ export const PROFILES = [
     ],
   },
   {
-    name: 'leaders that are cut off while clients reach them',
+    name: 'partitioned leaders that clients can reach',
     memberCount: 3,
     faultsCount: 10,
     leaderOneIn: 1,
@@ -144,7 +144,7 @@ export const PROFILES = [
     options: { electionMsMax: 1_000 },
   },
   {
-    name: 'leaders that come and go, entries one by one',
+    name: 'leader churn with single-entry appends',
     memberCount: 5,
     faultsCount: 6,
     leaderOneIn: 2,
@@ -174,7 +174,7 @@ export const PROFILES = [
     options: { electionMsMin: 100, electionMsMax: 130, heartbeatMs: 40 },
   },
   {
-    name: 'members come and go',
+    name: 'membership churn',
     memberCount: 4,
     faultsCount: 20,
     leaderOneIn: 1,
@@ -190,31 +190,31 @@ export function profileOf(seed: number): Profile {
   return PROFILES[seed % PROFILES.length]!
 }
 
-export function strike(run: GroupRun, profile: Profile): void {
+export function injectRandomFault(run: GroupRun, profile: Profile): void {
   const { faults, leaderOneIn } = profile
   const { rng } = run
   const victim = (rng.below(leaderOneIn) === 0 && run.leader) || pick(run.machines, rng)!
-  befall(run, profile, pick(faults, rng)!, victim)
+  injectFault(run, profile, pick(faults, rng)!, victim)
 }
 
 const SOON_MS = { leader: 40, candidate: 8, voter: 2 } as const
 
 /** Schedules a fault shortly after a role change: always for a voter, and half of the time for other roles. */
-export function haunt(run: GroupRun, profile: Profile, victim: Machine, as: 'leader' | 'candidate' | 'voter'): void {
+export function injectAfterRoleChange(run: GroupRun, profile: Profile, victim: Machine, as: 'leader' | 'candidate' | 'voter'): void {
   const { rng, sim } = run
   const faults = profile[`${as}Faults`]
   if (faults === undefined || (as !== 'voter' && rng.below(2) === 0)) return
   const name = pick(faults, rng)!
-  sim.act(rng.below(SOON_MS[as]), () => befall(run, profile, name, victim))
+  sim.act(rng.below(SOON_MS[as]), () => injectFault(run, profile, name, victim))
 }
 
-function befall(run: GroupRun, { faultMsMax = 750 }: Profile, name: FaultName, victim: Machine): void {
+function injectFault(run: GroupRun, { faultMsMax = 750 }: Profile, name: FaultName, victim: Machine): void {
   const fault: Fault = FAULTS[name]
   fault(run, victim, 50 + run.rng.below(faultMsMax - 50))
 }
 
 /** Returns the number of voters, or 0 if there is no leader or its latest configuration is uncommitted. */
-function memberIdsOf(run: GroupRun): number {
+function voterCountOf(run: GroupRun): number {
   const core = run.leader?.replicas?.replica(GROUP)?.core
   if (core === undefined || core.log.configurationIndex > core.commitIndex) return 0
   return core.log.configuration.voters.length

@@ -27,7 +27,7 @@ import { Notes, type NoteCommand, type NoteInput, type NoteQuery } from './notes
 import { Safety } from './safety.ts'
 
 /** Hooks that let a test observe a machine or inject bugs into it. */
-export interface Plants {
+export interface Hooks {
   /** Wraps a replica's storage. */
   readonly storage?: (storage: ReplicaStorage, after: (run: () => void) => void) => ReplicaStorage
   /** Alters the state that a replica loads on restart. */
@@ -54,7 +54,7 @@ export interface GroupRunOptions {
   /** Called when a replica becomes leader, requests votes or grants a vote. */
   readonly onRole?: (machine: Machine, role: 'leader' | 'candidate' | 'voter') => void
   readonly replay?: string
-  readonly plants?: Plants
+  readonly hooks?: Hooks
 }
 
 export const GROUP = 'notes'
@@ -105,14 +105,14 @@ export class GroupRun {
   /** Number of pending membership changes. */
   changesOpen = 0
   readonly #options: GroupRunOptions
-  readonly #plants: Plants
+  readonly #hooks: Hooks
   readonly #clientEnvs: GroupEnv[] = []
   #moment = 0
   #isCreated = false
 
   constructor(options: GroupRunOptions) {
     this.#options = options
-    this.#plants = options.plants ?? {}
+    this.#hooks = options.hooks ?? {}
     this.sim = new Simulation({
       seed: options.seed,
       latency: uniformLatency({ minMs: 1, maxMs: options.latencyMsMax ?? 10 }),
@@ -125,7 +125,7 @@ export class GroupRun {
     this.rng = seededRng(options.seed ^ 0x5eed)
     for (let index = 0; index < options.machineCount; index++) this.#addMachine()
     for (let index = 0; index < options.clientCount; index++) this.#addClient()
-    this.sim.invariant('safety', () => this.#look())
+    this.sim.invariant('safety', () => this.#checkSafety())
     for (const machine of this.machines)
       this.sim.addNode({ id: machine.id, mount: (node) => this.#mount(node, machine) })
   }
@@ -160,7 +160,7 @@ export class GroupRun {
   /** Crashes a machine and erases its disk. */
   loseDisk(machine: Machine): void {
     this.crash(machine)
-    if (this.#plants.loseDisk) this.#plants.loseDisk(machine.disk)
+    if (this.#hooks.loseDisk) this.#hooks.loseDisk(machine.disk)
     else machine.disk.erase()
   }
 
@@ -225,10 +225,10 @@ export class GroupRun {
     this.restart(machine)
   }
 
-  #look(): string | undefined {
+  #checkSafety(): string | undefined {
     for (const machine of this.machines) {
       const replica = machine.replicas?.replica(GROUP)
-      if (replica) this.safety.look(machine.id, replica)
+      if (replica) this.safety.checkCommits(machine.id, replica)
     }
     return this.safety.broken
   }
@@ -273,10 +273,10 @@ export class GroupRun {
     const replicas = new Replicas({ mayManage: () => true }, { ...SHORT, ...this.#options.options, ...machine.options })
     machine.replicas = replicas
     machine.notes = undefined
-    const say = (message: ReplicaMessage): ReplicaMessage => {
+    const onSend = (message: ReplicaMessage): ReplicaMessage => {
       if (message.type === 'ask-vote' && !message.pre) this.#options.onRole?.(machine, 'candidate')
       if (message.type === 'vote' && !message.pre && message.granted) this.#options.onRole?.(machine, 'voter')
-      return this.#plants.message?.(message) ?? message
+      return this.#hooks.message?.(message) ?? message
     }
     const timers = new DiskTimers()
     node.mount(diskWire, timers, () => undefined)
@@ -284,7 +284,7 @@ export class GroupRun {
       if (replicas.status(GROUP) === undefined && !replicas.groups.includes(GROUP))
         replicas.open(GROUP, this.#parts(node, machine, timers), stored)
     }
-    node.mount(replicaWire, drifting(replicas, machine.clockRate, say), (event) => {
+    node.mount(replicaWire, drifting(replicas, machine.clockRate, onSend), (event) => {
       this.events.push(event)
       if (event.type === 'failed' || event.type === 'refused')
         this.safety.broken ??= `${machine.id} ${event.type}: ${event.type === 'failed' ? event.error.message : event.reason}`
@@ -297,7 +297,7 @@ export class GroupRun {
     })
     node.serve(replicaCallWire, replicas)
     const { stored } = machine.disk
-    if (stored) open(this.#plants.stored?.(stored) ?? stored)
+    if (stored) open(this.#hooks.stored?.(stored) ?? stored)
     else if (!this.#isCreated) {
       this.#isCreated = true
       const learners = this.machines.slice(1, this.#options.memberCount).map(({ id }) => id)
@@ -324,7 +324,7 @@ export class GroupRun {
         storage.persist(write, settled)
       },
     }
-    return { service: notes, storage: this.#plants.storage?.(watched, (run) => timers.after(0, run)) ?? watched }
+    return { service: notes, storage: this.#hooks.storage?.(watched, (run) => timers.after(0, run)) ?? watched }
   }
 }
 
@@ -343,7 +343,7 @@ type ReplicaEnv = Env<ReplicaMessage, ReplicaTimer, ReplicaEvent>
 function drifting(
   protocol: Protocol<ReplicaMessage, ReplicaTimer, ReplicaEvent>,
   rate: number,
-  say: (message: ReplicaMessage) => ReplicaMessage,
+  onSend: (message: ReplicaMessage) => ReplicaMessage,
 ): Protocol<ReplicaMessage, ReplicaTimer, ReplicaEvent> {
   const drifted = (env: ReplicaEnv): ReplicaEnv => ({
     self: env.self,
@@ -355,7 +355,7 @@ function drifting(
     get wallMs() {
       return env.wallMs
     },
-    send: (to, message) => env.send(to, say(message)),
+    send: (to, message) => env.send(to, onSend(message)),
     wakeAfter: (delayMs, timer) => env.wakeAfter(delayMs / rate, timer),
     emit: (event) => env.emit(event),
   })

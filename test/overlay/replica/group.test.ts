@@ -102,7 +102,7 @@ describe('a group of three', () => {
       if (sent.type === 'append') appendsCount++
       return sent
     }
-    const run = await groupOf({ seed: 44, options: REPLICA_DEFAULTS, plants: { message } })
+    const run = await groupOf({ seed: 44, options: REPLICA_DEFAULTS, hooks: { message } })
     run.sim.network.latency = constantLatency(1)
     const [quick, slow] = run.machines.filter((machine) => machine !== run.leader)
     for (const machine of run.machines) machine.syncMs = machine === slow ? 5 : 1
@@ -129,7 +129,7 @@ describe('a group of three', () => {
     const run = await groupOf({
       seed: 44,
       options: { ...REPLICA_DEFAULTS, electionMsMin: 5_000, electionMsMax: 6_000 },
-      plants: {
+      hooks: {
         storage: (storage) => ({
           ...storage,
           persist: (write, settled) => {
@@ -323,27 +323,27 @@ describe('a large state', () => {
   }
 
   test('is streamed to a lagging member and resumes after its crashes, while the group keeps serving', async () => {
-    const said = new Map<string, number[]>()
+    const sentChunks = new Map<string, number[]>()
     let underWay = 0
     let underWayMax = 0
     const message = (one: ReplicaMessage): ReplicaMessage => {
       if (one.type === 'chunk') {
-        const numbers = said.get(one.snapshot.id) ?? []
-        said.set(one.snapshot.id, numbers)
+        const numbers = sentChunks.get(one.snapshot.id) ?? []
+        sentChunks.set(one.snapshot.id, numbers)
         numbers.push(one.number)
         underWayMax = Math.max(underWayMax, ++underWay)
       } else if (one.type === 'chunk-ack') underWay = Math.max(0, underWay - 1)
       return one
     }
-    const run = await groupOf({ seed: 12, options: WEIGHTS, plants: { message } })
+    const run = await groupOf({ seed: 12, options: WEIGHTS, hooks: { message } })
     const away = run.machines.find((machine) => machine !== run.leader)!
     run.crash(away)
     for (let row = 0; row < ROWS_COUNT; row++) await put(run, `row ${row}`, TEXT)
 
     run.restart(away)
-    const chunksSaid = (): number => Math.max(0, ...[...said.values()].map((numbers) => numbers.length))
+    const chunksSent = (): number => Math.max(0, ...[...sentChunks.values()].map((numbers) => numbers.length))
     for (const part of [20, 50, 80]) {
-      await until(run, () => chunksSaid() > part)
+      await until(run, () => chunksSent() > part)
       run.crash(away)
       run.restart(away)
       // The group must stay available during the transfer.
@@ -353,8 +353,8 @@ describe('a large state', () => {
       run,
       () => away.notes?.state === run.leader?.notes?.state && away.notes!.state.length > ROWS_COUNT * 4_000,
     )
-    expect(said.size).toBe(1)
-    const [numbers] = said.values()
+    expect(sentChunks.size).toBe(1)
+    const [numbers] = sentChunks.values()
     expect(new Set(numbers).size).toBeGreaterThan(60)
     // Each crash repeats only one or two windows of chunks.
     expect(numbers!.length).toBeLessThan(new Set(numbers).size + 100)
@@ -368,7 +368,7 @@ describe('a large state', () => {
       return one
     }
     const stored = ({ staged: _dropped, ...kept }: StoredReplica): StoredReplica => kept
-    const run = await groupOf({ seed: 18, options: WEIGHTS, plants: { message, stored } })
+    const run = await groupOf({ seed: 18, options: WEIGHTS, hooks: { message, stored } })
     const away = run.machines.find((machine) => machine !== run.leader)!
     run.crash(away)
     for (let row = 0; row < ROWS_COUNT; row++) await put(run, `row ${row}`, TEXT)

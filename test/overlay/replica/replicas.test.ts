@@ -19,10 +19,10 @@ describe('the groups of a node', () => {
 
   test('share their heartbeats', async () => {
     const grid = new Grid(3)
-    const [founder, ...others] = grid.nodes
-    for (const group of GROUPS) founder!.create(group, others)
+    const [creator, ...others] = grid.nodes
+    for (const group of GROUPS) creator!.create(group, others)
     await grid.sim.run(20_000)
-    for (const group of GROUPS) expect(founder!.replicas.status(group)!.configuration.voters).toHaveLength(3)
+    for (const group of GROUPS) expect(creator!.replicas.status(group)!.configuration.voters).toHaveLength(3)
     const before = grid.sim.counts.sent
     await grid.sim.run(10_000)
     // 50 heartbeats to each of two followers, plus their replies.
@@ -31,15 +31,15 @@ describe('the groups of a node', () => {
 
   test('all transfer leadership when the node resigns', async () => {
     const grid = new Grid(3)
-    const [founder, ...others] = grid.nodes
-    for (const group of GROUPS) founder!.create(group, others)
+    const [creator, ...others] = grid.nodes
+    for (const group of GROUPS) creator!.create(group, others)
     await grid.sim.run(20_000)
     let isDone = false
-    grid.sim.act(0, () => founder!.replicas.resign(() => (isDone = true)))
+    grid.sim.act(0, () => creator!.replicas.resign(() => (isDone = true)))
     expect(await grid.sim.until(() => isDone, 1_000)).toBe(true)
     await grid.sim.run(100)
     for (const group of GROUPS) {
-      expect(founder!.replicas.status(group)!.role).toBe('follower')
+      expect(creator!.replicas.status(group)!.role).toBe('follower')
       expect(others.filter(({ replicas }) => replicas.status(group)!.role === 'leader')).toHaveLength(1)
     }
   })
@@ -55,35 +55,35 @@ describe('the groups of a node', () => {
 
   test('are not opened automatically; the host receives rate-limited invitations', async () => {
     const grid = new Grid(2, { opens: false })
-    const [founder, other] = grid.nodes
-    founder!.create('group', [other!])
+    const [creator, other] = grid.nodes
+    creator!.create('group', [other!])
     await grid.sim.run(10_000)
     const invitations = other!.events.filter(({ type }) => type === 'invited')
-    expect(invitations).toContainEqual({ type: 'invited', group: 'group', from: founder!.id })
+    expect(invitations).toContainEqual({ type: 'invited', group: 'group', from: creator!.id })
     expect(invitations.length).toBeGreaterThan(5)
     expect(invitations.length).toBeLessThan(12)
   })
 
   test('accept membership changes only from members', async () => {
     const grid = new Grid(2)
-    const [founder, outsider] = grid.nodes
-    founder!.create('group', [])
+    const [creator, outsider] = grid.nodes
+    creator!.create('group', [])
     await grid.sim.run(1_000)
     const add = { type: 'change', group: 'group', action: 'add', peer: outsider!.id } as const
-    expect(await grid.ask(outsider!.id, founder!, add)).toMatchObject({ type: 'failed', error: { code: 'DENIED' } })
-    expect(await grid.ask(founder!.id, founder!, add)).toEqual({ type: 'done', result: null })
-    expect(founder!.replicas.status('group')!.configuration.voters).toHaveLength(2)
+    expect(await grid.ask(outsider!.id, creator!, add)).toMatchObject({ type: 'failed', error: { code: 'DENIED' } })
+    expect(await grid.ask(creator!.id, creator!, add)).toEqual({ type: 'done', result: null })
+    expect(creator!.replicas.status('group')!.configuration.voters).toHaveLength(2)
   })
 
   test("confirm a non-member's own removal but do not let it remove others", async () => {
     const grid = new Grid(2)
-    const [founder, former] = grid.nodes
-    founder!.create('group', [])
+    const [creator, former] = grid.nodes
+    creator!.create('group', [])
     await grid.sim.run(1_000)
     const remove = (peer: string) =>
-      grid.ask(former!.id, founder!, { type: 'change', group: 'group', action: 'remove', peer })
+      grid.ask(former!.id, creator!, { type: 'change', group: 'group', action: 'remove', peer })
     expect(await remove(former!.id)).toEqual({ type: 'done', result: null })
-    expect(await remove(founder!.id)).toMatchObject({ type: 'failed', error: { code: 'DENIED' } })
+    expect(await remove(creator!.id)).toMatchObject({ type: 'failed', error: { code: 'DENIED' } })
   })
 
   test('close on a disk failure and notify the host', async () => {

@@ -30,12 +30,12 @@ export class Safety {
   led(peer: PeerId, replica: Replica): void {
     const { term, log } = replica.core
     const other = this.#leaders.get(term)
-    if (other !== undefined && other !== peer) this.#refuse(`election safety: ${peer} and ${other} lead term ${term}`)
+    if (other !== undefined && other !== peer) this.#recordViolation(`election safety: ${peer} and ${other} lead term ${term}`)
     this.#leaders.set(term, peer)
     for (const [index, committed] of this.#committed.entries()) {
       if (committed === undefined || committed.inTerm >= term || index < log.baseIndex) continue
       if (log.termAt(index) !== committed.term)
-        this.#refuse(`leader completeness: ${peer} leads term ${term} without entry ${index} of term ${committed.term}`)
+        this.#recordViolation(`leader completeness: ${peer} leads term ${term} without entry ${index} of term ${committed.term}`)
     }
   }
 
@@ -47,49 +47,49 @@ export class Safety {
     let previous = termBefore
     for (const entry of entries) {
       const place = `${entry.index}@${entry.term}`
-      const content = `${words(entry)} after ${previous}`
+      const content = `${serialise(entry)} after ${previous}`
       const known = this.#entries.get(place)
       if (known === undefined) {
         if (previous !== undefined) this.#entries.set(place, content)
       } else if (previous !== undefined && known !== content)
-        this.#refuse(`log matching: entry ${place} is ${content} and ${known}`)
+        this.#recordViolation(`log matching: entry ${place} is ${content} and ${known}`)
       previous = entry.term
     }
   }
 
   /** Checks state machine safety: no two replicas commit different entries at the same index. */
-  look(peer: PeerId, replica: Replica): void {
+  checkCommits(peer: PeerId, replica: Replica): void {
     const { core } = replica
     const seen = this.#commitIndexes.get(replica) ?? 0
     if (core.commitIndex <= seen) return
     this.#commitIndexes.set(replica, core.commitIndex)
     for (let index = Math.max(seen, core.log.baseIndex) + 1; index <= core.commitIndex; index++) {
       const entry = core.log.at(index)!
-      const content = words(entry)
+      const content = serialise(entry)
       const known = this.#committed[index]
       if (known === undefined) {
         this.#committed[index] = { term: entry.term, content, inTerm: core.term }
         this.#commitsCount++
       } else if (known.content !== content)
-        this.#refuse(`state machine safety: at ${index} ${peer} has committed ${content}, another ${known.content}`)
+        this.#recordViolation(`state machine safety: at ${index} ${peer} has committed ${content}, another ${known.content}`)
     }
   }
 
   /** Checks that no two services apply different commands at the same index. */
   applied(peer: PeerId, index: number, command: unknown): void {
-    const content = words(command)
+    const content = serialise(command)
     const known = this.#applied[index]
     if (known !== undefined && known !== content)
-      this.#refuse(`state machine safety: at ${index} ${peer} applies ${content}, another ${known}`)
+      this.#recordViolation(`state machine safety: at ${index} ${peer} applies ${content}, another ${known}`)
     this.#applied[index] = content
   }
 
-  #refuse(reason: string): void {
+  #recordViolation(reason: string): void {
     this.broken ??= reason
   }
 }
 
 /** Serialises a value canonically, because parsing and decoding produce different key orders. */
-function words(value: unknown): string {
+function serialise(value: unknown): string {
   return JSON.stringify(canonical(value as Plain))
 }

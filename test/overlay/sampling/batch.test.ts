@@ -43,8 +43,8 @@ async function play(options: { among: boolean; codecMode?: SimulationOptions['co
   await simulation.run(60_000)
   // Compare only peer ids. Descriptor versions may differ, because verifying a descriptor returns the newest one.
   const views = samplings.map((sampling) => sampling.view().map(({ peer }) => peer))
-  const news = heard.map((descriptors) => descriptors.map(({ peer }) => peer))
-  return { views, news, snapshots: samplings.map((sampling) => sampling.snapshot()), simulation }
+  const updates = heard.map((descriptors) => descriptors.map(({ peer }) => peer))
+  return { views, updates, snapshots: samplings.map((sampling) => sampling.snapshot()), simulation }
 }
 
 describe('batched sampling', () => {
@@ -68,14 +68,14 @@ describe('batched sampling', () => {
     const [apart, among] = [await play({ among: false }), await play({ among: true })]
     expect(among.simulation.traceHash).toBe(apart.simulation.traceHash)
     expect(among.views).toEqual(apart.views)
-    expect(among.news).toEqual(apart.news)
+    expect(among.updates).toEqual(apart.updates)
     expect(among.snapshots).toEqual(apart.snapshots)
     expect(among.simulation.counts.bytesSent).toBe(apart.simulation.counts.bytesSent)
   })
 
   test('behaves the same without an event listener', async () => {
     const [heard, unheeded] = [await play({ among: true }), await play({ among: true, heard: false })]
-    expect(unheeded.news).toEqual([])
+    expect(unheeded.updates).toEqual([])
     expect(unheeded.simulation.traceHash).toBe(heard.simulation.traceHash)
     expect(unheeded.views).toEqual(heard.views)
     expect(unheeded.snapshots).toEqual(heard.snapshots)

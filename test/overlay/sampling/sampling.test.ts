@@ -15,16 +15,16 @@ import {
   type SamplingMessage,
   type SamplingTimer,
 } from '../../../overlay/index.ts'
-import { HandEnv, peerIds } from '../descriptor/hand-env.ts'
+import { ManualEnv, peerIds } from '../descriptor/manual-env.ts'
 
-type TestEnv = HandEnv<SamplingMessage, SamplingTimer, SamplingEvent>
+type TestEnv = ManualEnv<SamplingMessage, SamplingTimer, SamplingEvent>
 
 const ids = peerIds(40)
 const descriptors = ids.map((id) => descriptorOf(id))
 
 function descriptorOf(id: PeerId, sequence = 1): Descriptor {
   const addresses = [`/ip4/127.0.0.1/tcp/${1 + ids.indexOf(id)}`]
-  return mintDescriptor({ name: 'n', sequence, addresses, attributes: {} }, new HandEnv(id))
+  return mintDescriptor({ name: 'n', sequence, addresses, attributes: {} }, new ManualEnv(id))
 }
 
 function sampler(options: ConstructorParameters<typeof Sampling>[1] = {}): {
@@ -33,7 +33,7 @@ function sampler(options: ConstructorParameters<typeof Sampling>[1] = {}): {
   pass: (ms: number) => void
   reached: PeerId[]
 } {
-  const env: TestEnv = new HandEnv(ids[0]!)
+  const env: TestEnv = new ManualEnv(ids[0]!)
   const reached: PeerId[] = []
   const sampling = new Sampling(
     { own: () => descriptors[0]!, checker: new DescriptorChecker(), onAddress: (peer) => reached.push(peer) },
@@ -91,7 +91,7 @@ describe('the passive view', () => {
     expect(storedCount()).toBe(0)
     const moved = mintDescriptor(
       { ...descriptors[1]!, sequence: 2, addresses: ['/ip4/127.0.0.2/tcp/7'] },
-      new HandEnv(ids[1]!),
+      new ManualEnv(ids[1]!),
     )
     sampling.remember(moved, env)
     expect(storedCount()).toBe(1)

@@ -4,11 +4,11 @@ import { mintDescriptor, seededRng, type Descriptor } from '../../../overlay/ind
 import { PeerTable } from '../../../overlay/sampling/peer-table.ts'
 import { Views } from '../../../overlay/sampling/views.ts'
 import { entryOf, NO_PEER, NUMBER_MASK, ROW } from '../../../overlay/sampling/words.ts'
-import { HandEnv, peerIds } from '../descriptor/hand-env.ts'
+import { ManualEnv, peerIds } from '../descriptor/manual-env.ts'
 
 const SIZE = 5
 const descriptors = peerIds(40).map((id) =>
-  mintDescriptor({ name: 'n', sequence: 1, addresses: [], attributes: {} }, new HandEnv(id)),
+  mintDescriptor({ name: 'n', sequence: 1, addresses: [], attributes: {} }, new ManualEnv(id)),
 )
 
 /** Builds a message from alternating descriptor numbers and ages. */

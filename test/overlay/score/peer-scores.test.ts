@@ -7,7 +7,7 @@ const forged = { protocol: 'sampling', reason: 'forged' }
 const malformed = { protocol: 'membership', reason: 'malformed' }
 
 /** Reports forged messages until the peer is banned. */
-function provoke(scores: PeerScores, peer: string, nowMs: number): Ban {
+function offendUntilBanned(scores: PeerScores, peer: string, nowMs: number): Ban {
   for (let count = 0; count <= scoreMax; count++) {
     const ban = scores.note(peer, forged, nowMs)
     if (ban !== undefined) return ban
@@ -52,7 +52,7 @@ describe('a ban', () => {
   test('names the main offence, expires on time and resets the score', () => {
     const scores = new PeerScores()
     scores.note('a', malformed, 0)
-    const ban = provoke(scores, 'a', 0)
+    const ban = offendUntilBanned(scores, 'a', 0)
     expect(ban).toEqual({ peer: 'a', reason: 'sampling forged', sinceMs: 0, untilMs: banMsMin, strikeCount: 1 })
     expect(scores.banOf('a', banMsMin - 1)).toBe(ban)
     expect(scores.bans(banMsMin - 1)).toEqual([ban])
@@ -63,14 +63,14 @@ describe('a ban', () => {
 
   test('affects only the offending peer', () => {
     const scores = new PeerScores()
-    provoke(scores, 'a', 0)
+    offendUntilBanned(scores, 'a', 0)
     expect(scores.banOf('b', 0)).toBeUndefined()
     expect(scores.note('b', malformed, 0)).toBeUndefined()
   })
 
   test('is not extended by messages still in flight', () => {
     const scores = new PeerScores()
-    const ban = provoke(scores, 'a', 0)
+    const ban = offendUntilBanned(scores, 'a', 0)
     for (let count = 0; count < 1_000; count++) expect(scores.note('a', forged, 1)).toBeUndefined()
     expect(scores.banOf('a', 1)).toBe(ban)
     expect(scores.scoreOf('a', 1)).toBe(0)
@@ -80,7 +80,7 @@ describe('a ban', () => {
     const scores = new PeerScores()
     let nowMs = 0
     const lengths = Array.from({ length: 10 }, () => {
-      const { sinceMs, untilMs } = provoke(scores, 'a', nowMs)
+      const { sinceMs, untilMs } = offendUntilBanned(scores, 'a', nowMs)
       nowMs = untilMs
       return untilMs - sinceMs
     })
@@ -90,21 +90,21 @@ describe('a ban', () => {
 
   test('no longer counts as a strike after a long period without offences', () => {
     const scores = new PeerScores()
-    const { untilMs } = provoke(scores, 'a', 0)
-    expect(provoke(scores, 'a', untilMs + strikeMs - 1).strikeCount).toBe(2)
-    expect(provoke(scores, 'b', 0).strikeCount).toBe(1)
-    expect(provoke(scores, 'b', untilMs + strikeMs).strikeCount).toBe(1)
+    const { untilMs } = offendUntilBanned(scores, 'a', 0)
+    expect(offendUntilBanned(scores, 'a', untilMs + strikeMs - 1).strikeCount).toBe(2)
+    expect(offendUntilBanned(scores, 'b', 0).strikeCount).toBe(1)
+    expect(offendUntilBanned(scores, 'b', untilMs + strikeMs).strikeCount).toBe(1)
   })
 })
 
 test('tracks a limited number of peers and evicts banned ones last', () => {
   const scores = new PeerScores()
-  provoke(scores, 'bad', 0)
+  offendUntilBanned(scores, 'bad', 0)
   for (let index = 0; index < 2 * peerCountMax; index++) scores.note(`peer${index}`, malformed, index)
   expect(scores.count).toBe(peerCountMax)
   expect(scores.banOf('bad', 1)).toBeDefined()
   const full = new PeerScores({ peerCountMax: 2 })
-  for (const peer of ['a', 'b', 'c']) provoke(full, peer, 0)
+  for (const peer of ['a', 'b', 'c']) offendUntilBanned(full, peer, 0)
   expect(full.bans(0).map(({ peer }) => peer)).toEqual(['b', 'c'])
 })
 

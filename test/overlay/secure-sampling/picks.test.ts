@@ -3,10 +3,10 @@ import { describe, expect, test } from 'vitest'
 import { commonPrefix, keyOf, seededRng, type Descriptor } from '../../../overlay/index.ts'
 import { Lowest, Nearest } from '../../../overlay/secure-sampling/picks.ts'
 import { descriptorOf } from './support.ts'
-import { peerIds } from '../descriptor/hand-env.ts'
+import { peerIds } from '../descriptor/manual-env.ts'
 
 const descriptors = peerIds(200).map((peer) => descriptorOf(peer))
-const nobody = (): boolean => false
+const never = (): boolean => false
 
 function offerAll(nearest: Nearest, isOut: (peer: string) => boolean): void {
   for (const descriptor of descriptors) nearest.offer(keyOf(descriptor), descriptor, isOut)
@@ -29,15 +29,15 @@ describe('Lowest', () => {
 describe('Nearest', () => {
   test("picks peers that share the cell's prefix with the key", () => {
     const nearest = new Nearest({ key: 0, depth: 3, count: 8 }, seededRng(1))
-    offerAll(nearest, nobody)
+    offerAll(nearest, never)
     expect(nearest.descriptors.length).toBe(8)
     for (const descriptor of nearest.descriptors) expect(commonPrefix(keyOf(descriptor), 0)).toBeGreaterThanOrEqual(3)
   })
 
   test('fills up with the closest distinct peers if few are in the cell', () => {
     const nearest = new Nearest({ key: 0, depth: 16, count: 8 }, seededRng(1))
-    offerAll(nearest, nobody)
-    offerAll(nearest, nobody)
+    offerAll(nearest, never)
+    offerAll(nearest, never)
     const bitsOf = (some: readonly Descriptor[]): number[] => some.map((one) => commonPrefix(keyOf(one), 0))
     const most = bitsOf(descriptors).toSorted((one, other) => other - one)
     expect(bitsOf(nearest.descriptors)).toEqual(most.slice(0, 8))
@@ -49,7 +49,7 @@ describe('Nearest', () => {
     const rng = seededRng(1)
     for (let round = 0; round < 2_000; round++) {
       const nearest = new Nearest({ key: 0, depth: 2, count: 1 }, rng)
-      offerAll(nearest, nobody)
+      offerAll(nearest, never)
       const { peer } = nearest.descriptors[0]!
       chosen.set(peer, (chosen.get(peer) ?? 0) + 1)
     }

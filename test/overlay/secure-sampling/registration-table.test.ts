@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { describe, expect, test, vi } from 'vitest'
 import { RegistrationTable } from '../../../overlay/secure-sampling/registration-table.ts'
 import { Interning, Terms, type Slice } from '../../../overlay/index.ts'
-import { peerIds } from '../descriptor/hand-env.ts'
+import { peerIds } from '../descriptor/manual-env.ts'
 import { verifiedRegistrationOf } from './support.ts'
 
 const registrations = peerIds(60).flatMap((peer) => [verifiedRegistrationOf(peer, 1), verifiedRegistrationOf(peer, 2)])

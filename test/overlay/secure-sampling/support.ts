@@ -6,13 +6,13 @@ import {
   type Descriptor,
   type Registration,
 } from '../../../overlay/index.ts'
-import { HandEnv } from '../descriptor/hand-env.ts'
+import { ManualEnv } from '../descriptor/manual-env.ts'
 
 /** A shared checker, so that each descriptor is verified only once, as in a simulation. */
 export const checker = new DescriptorChecker()
 
 export function descriptorOf(peer: string): Descriptor {
-  const env = new HandEnv(peer)
+  const env = new ManualEnv(peer)
   const minted = mintDescriptor({ name: 'n', sequence: 1, addresses: [], attributes: {} }, env)
   const checked = checker.check(minted, env)
   if (!checked.ok) throw new Error(checked.fault)
@@ -21,11 +21,11 @@ export function descriptorOf(peer: string): Descriptor {
 
 /** Returns a signed but unverified registration, as it would arrive from the network. */
 export function registrationOf(peer: string, term: number): Registration {
-  return signRegistration(descriptorOf(peer), term, new HandEnv(peer))
+  return signRegistration(descriptorOf(peer), term, new ManualEnv(peer))
 }
 
 export function verifiedRegistrationOf(peer: string, term: number): VerifiedRegistration {
-  const checked = VerifiedRegistration.check(registrationOf(peer, term), checker, new HandEnv(peer))
+  const checked = VerifiedRegistration.check(registrationOf(peer, term), checker, new ManualEnv(peer))
   if (typeof checked === 'string') throw new Error(checked)
   return checked
 }

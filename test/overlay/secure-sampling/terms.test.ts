@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { commonPrefix, registrationKey, peerKey, Terms } from '../../../overlay/index.ts'
-import { peerIds } from '../descriptor/hand-env.ts'
+import { peerIds } from '../descriptor/manual-env.ts'
 
 const TERM_MS = 300_000
 const terms = new Terms({ termMs: TERM_MS })
@@ -33,13 +33,13 @@ describe('terms', () => {
   })
 
   test('registrations spread evenly over 32 cells and move with each term', () => {
-    const secureSampling = peerIds(10_000).map((peer) => peerKey(peer))
+    const registrants = peerIds(10_000).map((peer) => peerKey(peer))
     const cellOf = (key: number, term: number): number => registrationKey(key, term) >>> 27
     const counts = new Map<number, number>()
-    for (const key of secureSampling) counts.set(cellOf(key, 7), (counts.get(cellOf(key, 7)) ?? 0) + 1)
+    for (const key of registrants) counts.set(cellOf(key, 7), (counts.get(cellOf(key, 7)) ?? 0) + 1)
     // The mean is 312. Allow five standard deviations of the Poisson distribution.
     for (const count of counts.values()) expect(Math.abs(count - 312)).toBeLessThan(90)
-    const stayed = secureSampling.filter((key) => cellOf(key, 7) === cellOf(key, 8)).length
+    const stayed = registrants.filter((key) => cellOf(key, 7) === cellOf(key, 8)).length
     expect(Math.abs(stayed - 312)).toBeLessThan(90)
   })
 

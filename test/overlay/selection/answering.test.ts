@@ -23,10 +23,10 @@ import {
   type Region,
 } from '../../../overlay/index.ts'
 import { isInRegion } from '../../../overlay/selection/region.ts'
-import { HandEnv, peerIds } from '../descriptor/hand-env.ts'
+import { ManualEnv, peerIds } from '../descriptor/manual-env.ts'
 
 const rng = seededRng(11)
-const env = new HandEnv(peerIds(1)[0]!)
+const env = new ManualEnv(peerIds(1)[0]!)
 const NODE_COUNT = 400
 const OPTIONS = { cellCountMax: 12, cellCountMin: 3, mergeCooldownCycles: 16 }
 /** The members of other cells, for a node that is in no other grouping. */
@@ -46,7 +46,7 @@ const population: readonly Descriptor[] = peerIds(NODE_COUNT).map((id, index) =>
         ...(index % 3 > 0 && { Site: ['lyon', 'lille', 'nancy', 'rennes'][rng.below(4)]! }),
       },
     },
-    new HandEnv(id),
+    new ManualEnv(id),
   ),
 )
 
@@ -196,7 +196,7 @@ describe('choosing referrals', () => {
   /** Derives a node's key from its `at` attribute, which ranges from 0 to 1. */
   const keyAt = ({ attributes }: Descriptor): number => ((attributes['at'] as number) * 2 ** 32) | 0
   const nodeAt = (at: number, id: PeerId): Descriptor =>
-    mintDescriptor({ name: 'n', sequence: 1, addresses: [], attributes: { at } }, new HandEnv(id))
+    mintDescriptor({ name: 'n', sequence: 1, addresses: [], attributes: { at } }, new ManualEnv(id))
 
   /**
    * Returns the referrals of a node at 0.1 with the given cell depth, for `region` (default: everywhere). `elsewhere`
@@ -214,7 +214,7 @@ describe('choosing referrals', () => {
     for (const [index, other] of others.entries()) grouping.put(other, keyAt(other), index)
     const density = new Density([own, ...others].map(keyAt), { nodeCount: others.length + 1, cellCountMax: 12 })
     const asked = region ?? { key: grouping.ownKey, ...EVERYWHERE }
-    const later = new HandEnv(own.peer)
+    const later = new ManualEnv(own.peer)
     later.advance(40_000, () => {})
     return answerLocally(grouping, asked, { plan: everyone, regions, density, members: () => elsewhere }, later)
       .referrals

@@ -11,7 +11,7 @@ import {
   type SelectionMessage,
   type SelectionTimer,
 } from '../../../overlay/index.ts'
-import { HandEnv, peerIds } from '../descriptor/hand-env.ts'
+import { ManualEnv, peerIds } from '../descriptor/manual-env.ts'
 import { checker, descriptorOf } from '../secure-sampling/support.ts'
 
 const DEPTH = 3
@@ -24,7 +24,7 @@ const otherHalf = others.filter((other) => bitsOf(other) === DEPTH)
 
 /** Creates a node that knows the given peers but has not found its cell yet. */
 function seekerAmong(known: readonly Descriptor[]) {
-  const env = new HandEnv<SelectionMessage, SelectionTimer, SelectionEvent>(own.peer)
+  const env = new ManualEnv<SelectionMessage, SelectionTimer, SelectionEvent>(own.peer)
   const grouping = new Grouping(own, keyOf, { cellCountMax: 64, cellCountMin: 16, mergeCooldownCycles: 4 })
   const gossip = new CellGossip(
     HOME,
@@ -67,48 +67,47 @@ test('a node marks its replies as new until it is established in its cell', () =
 
 describe('a node looking for its cell', () => {
   type Confirmation = { depth: number; isNew?: true } | 'elsewhere'
-  const [observer, guess] = [{ depth: DEPTH + 2 }, { depth: 0, isNew: true }] as const
+  const [established, guess] = [{ depth: DEPTH + 2 }, { depth: 0, isNew: true }] as const
   const near = others.filter((other) => bitsOf(other) >= DEPTH + 2)
 
   /**
    * Feeds a joining node the given replies, from its nearest peer outwards. Returns the depth it chose and a function
    * that lists the peers it asked to announce it.
    */
-  function afterHearing(known: readonly Descriptor[], words: readonly Confirmation[]) {
+  function afterReplies(known: readonly Descriptor[], replies: readonly Confirmation[]) {
     const { env, grouping, gossip } = seekerAmong(known)
     gossip.exchange(env)
-    for (const word of words) {
+    for (const reply of replies) {
       const { to } = env.takeSent()[0]!
-      if (word === 'elsewhere') gossip.onGiven(to, 0, env)
-      else gossip.onFound(to, { type: 'found', ...HOME, ...word }, env)
+      if (reply === 'elsewhere') gossip.onGiven(to, 0, env)
+      else gossip.onFound(to, { type: 'found', ...HOME, ...reply }, env)
     }
-    const announcers = (): string[] =>
-      env.takeSent().flatMap(({ to, message }) => (message.type === 'push' ? [to] : []))
+    const announcers = (): string[] => env.takeSent().flatMap(({ to, message }) => (message.type === 'push' ? [to] : []))
     return { depth: gossip.isSettled ? grouping.depth : undefined, announcers, env, gossip }
   }
 
   test('uses the lowest of five reported depths, even from a new node, since the rest may be false', () => {
-    const lie = { depth: 32 }
-    expect(afterHearing(ownHalf, [lie, lie, { depth: 1, isNew: true }, lie, lie]).depth).toBe(1)
+    const falseReply = { depth: 32 }
+    expect(afterReplies(ownHalf, [falseReply, falseReply, { depth: 1, isNew: true }, falseReply, falseReply]).depth).toBe(1)
   })
 
   test('does not widen its cell to include peers that are in other cells', () => {
     const known = [...near.slice(0, 4), ...otherHalf]
-    expect(afterHearing(known, [observer, observer, guess, guess, 'elsewhere', guess]).depth).toBe(DEPTH + 1)
+    expect(afterReplies(known, [established, established, guess, guess, 'elsewhere', guess]).depth).toBe(DEPTH + 1)
   })
 
   test('accepts a single-cell grid from one established member, but not from a new node', () => {
-    expect(afterHearing(ownHalf, [{ depth: 0 }]).depth).toBe(0)
-    expect(afterHearing(ownHalf, [guess]).depth).toBeUndefined()
+    expect(afterReplies(ownHalf, [{ depth: 0 }]).depth).toBe(0)
+    expect(afterReplies(ownHalf, [guess]).depth).toBeUndefined()
   })
 
   test('keeps asking while only new nodes reply, up to ten replies', () => {
-    expect(afterHearing(ownHalf, [observer, ...Array<Confirmation>(8).fill(guess)]).depth).toBeUndefined()
-    expect(afterHearing(ownHalf, [observer, ...Array<Confirmation>(9).fill(guess)]).depth).toBe(0)
+    expect(afterReplies(ownHalf, [established, ...Array<Confirmation>(8).fill(guess)]).depth).toBeUndefined()
+    expect(afterReplies(ownHalf, [established, ...Array<Confirmation>(9).fill(guess)]).depth).toBe(0)
   })
 
   test('settles as soon as all known peers have replied', () => {
-    expect(afterHearing(ownHalf.slice(0, 1), [guess]).depth).toBe(0)
+    expect(afterReplies(ownHalf.slice(0, 1), [guess]).depth).toBe(0)
   })
 
   test('asks the nearest established member to announce it, since the cell may have split', () => {
@@ -125,7 +124,7 @@ describe('a node looking for its cell', () => {
   })
 
   test('asks two more nearby members if its announcement does not come back', () => {
-    const { announcers, env, gossip } = afterHearing(
+    const { announcers, env, gossip } = afterReplies(
       [...near.slice(0, 6), ...otherHalf],
       Array<Confirmation>(5).fill({ depth: DEPTH }),
     )
@@ -316,17 +315,17 @@ describe('a joining node whose contacts are all in other cells', () => {
 test('a lone node is announced once, only while it is new, and at most one is announced per second', () => {
   const { env, gossip } = newcomerAmong(ownHalf)
   const [one, other, third] = others.filter((lone) => bitsOf(lone) === 1)
-  const isNotified = (lone: Descriptor, atMs: number): boolean => {
+  const isAnnounced = (lone: Descriptor, atMs: number): boolean => {
     env.wallMs += atMs - env.nowMs
     env.nowMs = atMs
     gossip.announceLone(lone, env)
     return env.takeSent().length > 0
   }
-  expect([isNotified(one!, 0), isNotified(other!, 500), isNotified(one!, 2_000), isNotified(other!, 2_000)]).toEqual([
+  expect([isAnnounced(one!, 0), isAnnounced(other!, 500), isAnnounced(one!, 2_000), isAnnounced(other!, 2_000)]).toEqual([
     true,
     false,
     false,
     true,
   ])
-  expect(isNotified(third!, 61_000)).toBe(false)
+  expect(isAnnounced(third!, 61_000)).toBe(false)
 })

@@ -10,7 +10,7 @@ import {
   type Descriptor,
   type PeerId,
 } from '../../../overlay/index.ts'
-import { HandEnv, peerIds } from '../descriptor/hand-env.ts'
+import { ManualEnv, peerIds } from '../descriptor/manual-env.ts'
 
 const ids = peerIds(600)
 /** An intern pool through which the cells share identical blocks, as in a simulation. */
@@ -18,7 +18,7 @@ const blocks = new Interning<Block>()
 const all = [0, 1, 2, 3].map((sequence) => ids.map((id) => descriptorOf(id, sequence)))
 
 function descriptorOf(id: PeerId, sequence: number): Descriptor {
-  return mintDescriptor({ name: 'n', sequence, addresses: [], attributes: {} }, new HandEnv(id))
+  return mintDescriptor({ name: 'n', sequence, addresses: [], attributes: {} }, new ManualEnv(id))
 }
 
 const change = fc.record({ node: fc.nat(599), sequence: fc.nat(3), remove: fc.boolean() })

@@ -7,12 +7,12 @@ import {
   DescriptorChecker,
   type Descriptor,
 } from '../../../overlay/index.ts'
-import { HandEnv, peerIds } from '../descriptor/hand-env.ts'
+import { ManualEnv, peerIds } from '../descriptor/manual-env.ts'
 
 const [self, other] = peerIds(2) as [string, string]
 
 function descriptorOf(id: string, sequence: number): Descriptor {
-  return mintDescriptor({ name: 'n', sequence, addresses: [], attributes: {} }, new HandEnv(id))
+  return mintDescriptor({ name: 'n', sequence, addresses: [], attributes: {} }, new ManualEnv(id))
 }
 
 test('returns the newest descriptor if cells hold different versions', () => {

@@ -11,13 +11,13 @@ import {
   seededRng,
   type Descriptor,
 } from '../../../overlay/index.ts'
-import { HandEnv, peerIds } from '../descriptor/hand-env.ts'
+import { ManualEnv, peerIds } from '../descriptor/manual-env.ts'
 
 const descriptors = peerIds(2_000).map((id) => descriptorOf(id))
 const OPTIONS = { cellCountMax: 32, cellCountMin: 8, mergeCooldownCycles: 4 }
 
 function descriptorOf(id: string, sequence = 1): Descriptor {
-  return mintDescriptor({ name: 'n', sequence, addresses: [], attributes: {} }, new HandEnv(id))
+  return mintDescriptor({ name: 'n', sequence, addresses: [], attributes: {} }, new ManualEnv(id))
 }
 
 function grouping(own = descriptors[0]!): Grouping {

@@ -73,8 +73,8 @@ test('a join is broadcast to the whole cell, even through relays that already kn
     cell.join(cell.descriptors.slice(joined, joined + 3))
     await cell.simulation.run(4_000)
     const newcomer = cell.descriptors.at(-1)!
-    const ignorant = cell.selections.filter((selection) => !selection.members().includes(newcomer))
-    expect(ignorant).toHaveLength(0)
+    const unaware = cell.selections.filter((selection) => !selection.members().includes(newcomer))
+    expect(unaware).toHaveLength(0)
   }
 })
 
@@ -82,14 +82,14 @@ test('a join reaches the parts of dead relays within one exchange interval', asy
   const cell = await cellOf(200, 5_000)
   const dead = new Set(cell.selections.filter((_, index) => index % 10 === 9))
   for (const selection of dead) cell.simulation.crash(cell.descriptors[cell.selections.indexOf(selection)]!.peer)
-  let ignorantCount = 0
+  let unawareCount = 0
   for (let joined = 0; joined < 20; joined++) {
     cell.join(cell.descriptors.slice(0, 3))
     await cell.simulation.run(4_500)
     const newcomer = cell.descriptors.at(-1)!
-    ignorantCount += cell.selections.filter((one) => !dead.has(one) && !one.members().includes(newcomer)).length
+    unawareCount += cell.selections.filter((one) => !dead.has(one) && !one.members().includes(newcomer)).length
   }
-  expect(ignorantCount).toBe(0)
+  expect(unawareCount).toBe(0)
 })
 
 test('a join reaches all members even if the announcing member crashes', async () => {
@@ -100,8 +100,8 @@ test('a join reaches all members even if the announcing member crashes', async (
   await cell.simulation.until(() => newcomer.cells.home.isSettled, 5_000)
   cell.simulation.crash(seeds[0]!.peer)
   await cell.simulation.run(3_000)
-  const ignorant = cell.descriptors.filter((_, at) => !cell.selections[at]!.members().some(({ peer }) => peer === id))
-  expect(ignorant).toHaveLength(0)
+  const unaware = cell.descriptors.filter((_, at) => !cell.selections[at]!.members().some(({ peer }) => peer === id))
+  expect(unaware).toHaveLength(0)
 })
 
 test('a joining node asks several peers in parallel if the nearest do not reply', async () => {

@@ -4,10 +4,10 @@ import { keyOf, mintDescriptor, type Descriptor, type PeerId } from '../../../ov
 import { Cell } from '../../../overlay/selection/cell.ts'
 import { RELAY_TO_ALL, NO_RELAY } from '../../../overlay/selection/messages.ts'
 import { Relay } from '../../../overlay/selection/relay.ts'
-import { HandEnv, peerIds } from '../descriptor/hand-env.ts'
+import { ManualEnv, peerIds } from '../descriptor/manual-env.ts'
 
 const descriptors = peerIds(400).map((id) =>
-  mintDescriptor({ name: 'n', sequence: 1, addresses: [], attributes: {} }, new HandEnv(id)),
+  mintDescriptor({ name: 'n', sequence: 1, addresses: [], attributes: {} }, new ManualEnv(id)),
 )
 const UPDATE = descriptors[0]!
 
@@ -52,7 +52,7 @@ function spread(members: readonly Member[], first: Member): number {
   return sentCount
 }
 
-describe('news', () => {
+describe('a broadcast', () => {
   test('property: reaches every member with about one message each', () => {
     fc.assert(
       fc.property(fc.integer({ min: 2, max: 300 }), fc.nat(), (count, at) => {

@@ -45,7 +45,7 @@ function refusal(text: string): RoostError {
     if (error instanceof RoostError) return error
     throw error
   }
-  throw new Error(`taken for a ticket: ${text}`)
+  throw new Error(`unexpectedly parsed as a ticket: ${text}`)
 }
 
 describe('the ticket format', () => {

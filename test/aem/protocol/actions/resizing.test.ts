@@ -185,8 +185,8 @@ test('a retried resize is applied exactly once, whenever the controller crashes'
 })
 
 const KINDS = [
-  ['on the disk of one node', { isReplicated: false }],
-  ['on boards of three nodes', { isReplicated: true }],
+  ['with a local log', { isReplicated: false }],
+  ['with a replicated log', { isReplicated: true }],
 ] as const
 
 describe.each(KINDS)('jobs %s that owners and programs resize under faults', (_where, options) => {
@@ -202,9 +202,9 @@ describe.each(KINDS)('jobs %s that owners and programs resize under faults', (_w
 })
 
 test.each([
-  ['added units start only after joining their job', { rashness: true }],
-  ['peer lists match the job log', { ghosts: true }],
-  ['no process or allocation is leaked', { neverLetGo: true }],
+  ['added units start only after joining their job', { startsBeforeAdded: true }],
+  ['peer lists match the job log', { stalePeerLists: true }],
+  ['no process or allocation is leaked', { leaksUnits: true }],
 ])('the invariant "%s" detects %o', async (promise, bugs) => {
   let broken = ''
   for (let seed = 1; seed <= 20 && !broken.includes(promise); seed++)

@@ -68,8 +68,8 @@ test('a signal reaches each selected unit once, even if the request is repeated'
   const unknown = grid.statement('job.signal', { jobId: id, signal: 'NONE' })
   const sent = grid.sim.runTask(() => grid.services.get(origin)!.perform('signal', id, unknown), 20_000)
   await expect(sent).rejects.toMatchObject({ code: 'MESSAGE_MALFORMED' })
-  const toNobody = grid.statement('job.signal', { jobId: id, signal: 'USR1', units: [99] })
-  const undelivered = grid.sim.runTask(() => grid.services.get(origin)!.perform('signal', id, toNobody), 20_000)
+  const toMissingUnit = grid.statement('job.signal', { jobId: id, signal: 'USR1', units: [99] })
+  const undelivered = grid.sim.runTask(() => grid.services.get(origin)!.perform('signal', id, toMissingUnit), 20_000)
   await expect(undelivered).rejects.toMatchObject({ code: 'CONFLICT' })
 })
 

@@ -160,8 +160,8 @@ test('a job that has not enabled checkpoints cannot be checkpointed', async () =
 })
 
 describe.each([
-  ['on the disk of one node', { isReplicated: false }],
-  ['on boards of three nodes', { isReplicated: true }],
+  ['with a local log', { isReplicated: false }],
+  ['with a replicated log', { isReplicated: true }],
 ])('jobs %s whose workers and controllers crash at random times', (_where, options) => {
   test.each(seedsFrom(2_000, 3, 6))(
     'seed %i never runs a job twice concurrently or repeats checkpointed work',

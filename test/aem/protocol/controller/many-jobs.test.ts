@@ -6,8 +6,8 @@ import { faultyGrid, runFaults } from '../faults.ts'
 import { JobGrid, type Bugs } from '../job-grid.ts'
 
 describe.each([
-  ['on the disk of one node', { isReplicated: false, seeds: [1, 2, 3] }],
-  ['on boards of three nodes', { isReplicated: true, seeds: [1, 2] }],
+  ['with a local log', { isReplicated: false, seeds: [1, 2, 3] }],
+  ['with a replicated log', { isReplicated: true, seeds: [1, 2] }],
 ])('arrays and dependency chains %s under all faults', (_where, { seeds, ...options }) => {
   test.each(seeds)('seed %i: each job runs at most once, after its dependencies, and ends', async (seed) => {
     const grid = await faultRun(seed, options)
@@ -103,9 +103,9 @@ test('a held array starts no more elements until it is released, even across a r
 
 describe('each invariant detects an injected bug', () => {
   test.each<readonly [string, Bugs]>([
-    ['a job starts after its dependencies', { impatience: true }],
+    ['a job starts after its dependencies', { skipsDependencies: true }],
     ['an array reports the states of its elements', { halfWrites: true }],
-    ['an idempotency key runs only one job', { keylessness: true }],
+    ['an idempotency key runs only one job', { ignoresKeys: true }],
   ])('%s: %o', async (promise, bugs) => {
     let broken = ''
     for (let seed = 1; seed <= 20 && !broken.includes(promise); seed++)

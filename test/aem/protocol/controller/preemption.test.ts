@@ -64,7 +64,7 @@ test('a higher-priority job starts immediately, and its victim restarts without 
 
 test.each([
   ['of the same priority', [{ run: LONG, cores: 4, priority: 5 }]],
-  ['that would not make room enough', [{ run: LONG, priority: 9 }, ...times(3, { run: LONG })]],
+  ['that would not free enough capacity', [{ run: LONG, priority: 9 }, ...times(3, { run: LONG })]],
 ])('units %s are not preempted', async (_which, running) => {
   const grid = await gridOf(1)
   await submit(grid, [...running, { ...URGENT, cores: 4 }])
@@ -110,7 +110,7 @@ test('simultaneous urgent jobs each preempt one unit', async () => {
 describe('gangs', () => {
   test.each([
     ['all of its nodes', 5, 3],
-    ['those that it lacks', 3, 1],
+    ['only the nodes that it still needs', 3, 1],
   ])('a gang preempts on %s and on no others', async (_where, busyCount, victimsCount) => {
     const grid = await gridOf(5)
     await submit(grid, times(busyCount, { run: LONG, cores: 4 }))
@@ -174,9 +174,9 @@ describe('a preemption victim', () => {
     const grid = await gridOf(1)
     const reservation = grid.reserve(grid.ids[0]!, { inMs: 1_000, forMs: 300_000, cores: 4 })
     await grid.sim.run(3_000)
-    const [guest] = await submit(grid, [{ run: LONG, cores: 4, reservation }, URGENT])
+    const [reservedJob] = await submit(grid, [{ run: LONG, cores: 4, reservation }, URGENT])
     await grid.sim.run(60_000)
-    expect([grid.view(guest!)!.state, stoppedCount(grid)]).toEqual(['running', 0])
+    expect([grid.view(reservedJob!)!.state, stoppedCount(grid)]).toEqual(['running', 0])
   })
 })
 

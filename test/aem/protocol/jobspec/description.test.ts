@@ -10,7 +10,7 @@ function fault(value: unknown): { code: string; path: unknown; hint: string; lin
     const { code, data, hint, line, column } = asRoostError(thrown)
     return { code, path: data?.['path'], hint, ...(line && { line }), ...(column && { column }) }
   }
-  throw new Error('it was taken')
+  throw new Error('expected the description to be rejected')
 }
 
 describe('a description', () => {

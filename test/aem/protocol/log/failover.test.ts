@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { LogGroups, jobIdOf, type ReplicatedJobLog, type JobEvent } from '../../../../aem/protocol/index.ts'
 import { originOf } from '../../../../aem/service/http/statement.ts'
 import { RoostError } from '../../../../overlay/index.ts'
-import { HandEnv, peerIds } from '../../../overlay/descriptor/hand-env.ts'
+import { ManualEnv, peerIds } from '../../../overlay/descriptor/manual-env.ts'
 
 test('a submission waits while local jobs are moved to the replicated log', async () => {
   const [self] = peerIds(1)
@@ -13,21 +13,21 @@ test('a submission waits while local jobs are moved to the replicated log', asyn
     self,
     nodes: { list: () => [], get: () => undefined },
     groups: { list: () => [], register: async () => {}, client: () => ({}) },
-    runtime: new HandEnv(self!),
+    runtime: new ManualEnv(self!),
     log: { warn: () => {}, debug: () => {} },
   }
-  const isReplicated = new LogGroups({ host, agent, localJobs, copiesCount: 3 } as never)
+  const logGroups = new LogGroups({ host, agent, localJobs, copiesCount: 3 } as never)
   let isOver = false
   const sleep = async (): Promise<void> => {
     await turn()
     if (isOver) throw new RoostError('CANCELLED', 'the test is over')
   }
-  await isReplicated.start({ sleep })
-  expect(await isReplicated.ownLeader()).toBe(self)
+  await logGroups.start({ sleep })
+  expect(await logGroups.ownLeader()).toBe(self)
 
   localJobs.isClosed = true
   let leader: string | undefined
-  const asked = isReplicated.ownLeader().then((found) => (leader = found))
+  const asked = logGroups.ownLeader().then((found) => (leader = found))
   for (let turns = 0; turns < 5; turns++) await turn()
   expect(leader).toBeUndefined()
   agent.leaderships = [{ origin: self, delegation: {} }]
@@ -37,7 +37,7 @@ test('a submission waits while local jobs are moved to the replicated log', asyn
 
 test("removing a job from one node's log does not touch a job of another submit node", async () => {
   const [self, origin, stranger] = peerIds(3) as [string, string, string]
-  const runtime = new HandEnv(self)
+  const runtime = new ManualEnv(self)
   let makeLog!: () => ReplicatedJobLog
   const groups = {
     list: () => [],

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { LeaderWatcher, ReplicatedJobLog, type LogClient, type JobAgent } from '../../../../aem/protocol/index.ts'
 import type { PeerId } from '../../../../overlay/index.ts'
-import { peerIds } from '../../../overlay/descriptor/hand-env.ts'
+import { peerIds } from '../../../overlay/descriptor/manual-env.ts'
 
 const [origin, other] = peerIds(2) as [PeerId, PeerId]
 
@@ -19,7 +19,7 @@ test("a leader starts a new epoch if it missed another node's leadership", async
     lead: async ({ epoch }: { epoch: number }) => void held.push(epoch),
     yield: () => void held.push('yields'),
   }
-  const replicas = [{ name: 'board', isLeader: true, jobLog, client: askerOf(origin) }]
+  const replicas = [{ name: 'job-log', isLeader: true, jobLog, client: askerOf(origin) }]
   const onError = (_jobLog: string, error: unknown): void => expect.unreachable(String(error))
   const watcher = new LeaderWatcher(agent as unknown as JobAgent, () => replicas, { onError })
   const look = async (): Promise<void> => {
@@ -47,7 +47,7 @@ test('a new leader still knows its predecessor if the takeover reply is lost', a
   }
   const predecessors: unknown[] = []
   const agent = { lead: async ({ predecessor }: { predecessor: unknown }) => void predecessors.push(predecessor) }
-  const replicas = [{ name: 'board', isLeader: true, jobLog, client: { execute, read: async () => jobLog.read() } }]
+  const replicas = [{ name: 'job-log', isLeader: true, jobLog, client: { execute, read: async () => jobLog.read() } }]
   const watcher = new LeaderWatcher(agent as unknown as JobAgent, () => replicas, { onError: () => {} })
   for (let turn = 0; turn < 20; turn++) await Promise.resolve(watcher.look())
   expect(predecessors).toEqual([origin])

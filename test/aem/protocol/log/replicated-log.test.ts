@@ -59,10 +59,10 @@ test('a leader can overwrite an unacknowledged append, which then cannot be repl
   const { jobLog, apply } = founded()
   const epoch = apply(ORIGIN, { type: 'lead' })
   apply(ORIGIN, append(epoch, 1, event(1)))
-  apply(ORIGIN, append(epoch, 2, event(2, 'landed, but nobody knows')))
-  apply(ORIGIN, append(epoch, 3, event(2, 'said instead')))
-  expect(() => apply(ORIGIN, append(epoch, 2, event(2, 'landed, but nobody knows')))).toThrow('stale append')
-  expect(jobLog.log(JOB, 2)).toEqual([event(2, 'said instead')])
+  apply(ORIGIN, append(epoch, 2, event(2, 'committed but not acknowledged')))
+  apply(ORIGIN, append(epoch, 3, event(2, 'replacement')))
+  expect(() => apply(ORIGIN, append(epoch, 2, event(2, 'committed but not acknowledged')))).toThrow('stale append')
+  expect(jobLog.log(JOB, 2)).toEqual([event(2, 'replacement')])
   // Events written by an earlier leader are final.
   const next = apply(OTHER, { type: 'lead' })
   expect(() => apply(OTHER, append(next, 1, event(2, 'undone')))).toThrow('does not follow')
@@ -77,8 +77,8 @@ test('an overwrite must replace exactly the last append', () => {
   apply(ORIGIN, append(epoch, 2, event(3), event(4), event(5)))
   expect(() => apply(ORIGIN, append(epoch, 3, event(4, 'a part of it')))).toThrow('does not follow')
   expect(() => apply(ORIGIN, append(epoch, 3, event(2, 'more than that')))).toThrow('does not follow')
-  apply(ORIGIN, append(epoch, 3, event(3, 'said instead')))
-  expect(jobLog.log(JOB, 1)).toEqual([event(1), event(2), event(3, 'said instead')])
+  apply(ORIGIN, append(epoch, 3, event(3, 'replacement')))
+  expect(jobLog.log(JOB, 1)).toEqual([event(1), event(2), event(3, 'replacement')])
   apply(ORIGIN, append(epoch, 4, event(4)))
   expect(jobLog.log(JOB, 4)).toEqual([event(4)])
 })
@@ -91,7 +91,7 @@ test('a log restored from a snapshot behaves like the original', () => {
   const removed: unknown[] = []
   const copy = new ReplicatedJobLog({
     onOrigin: (origin) => void origins.push(origin),
-    onRemoved: (...said) => void removed.push(said),
+    onRemoved: (...args) => void removed.push(args),
   })
   const take = copy.restore()
   for (const chunk of jobLog.snapshot()) take(structuredClone(chunk))

@@ -103,15 +103,15 @@ describe('the outcome of a job', () => {
 
   test.each([
     ['all exit 0', [code(0, 0), code(1, 0)], 'done', 0],
-    ['the lowest index that failed counts', [code(0, 3), code(1, 4)], 'failed', 3],
+    ['the lowest failed index decides', [code(0, 3), code(1, 4)], 'failed', 3],
     ['one fails', [code(0, 0), code(1, 4)], 'failed', 4],
     ['a signal', [exited(0, { kind: 'signalled', signal: 'KILL' }), code(1, 0)], 'failed', 137],
-    ['an unheard-of signal', [exited(0, { kind: 'signalled', signal: 'RTMIN+3' }), code(1, 0)], 'failed', 128],
+    ['an unknown signal', [exited(0, { kind: 'signalled', signal: 'RTMIN+3' }), code(1, 0)], 'failed', 128],
     ['a time limit', [exited(0, { kind: 'timeout' }), code(1, 0)], 'timeout', 124],
     ['a unit out of memory', [exited(0, { kind: 'oom' }), code(1, 0)], 'failed', 137],
     ['a unit that never ran', [exited(0, { kind: 'unstartable', reason: 'no shell' }), code(1, 0)], 'failed', 126],
     ['a lost unit', [code(0, 0), lost(1)], 'lost', 5],
-    ['a lost unit behind a failed one', [code(0, 3), lost(1)], 'lost', 3],
+    ['a lost unit after a failed one', [code(0, 3), lost(1)], 'lost', 3],
     ['a vanished process', [exited(0, { kind: 'vanished', reason: 'power' }), code(1, 0)], 'lost', 5],
   ] as const)('%s', (_name, units, state, exitCode) => {
     expect(over(...units)).toMatchObject({ state, exitCode })

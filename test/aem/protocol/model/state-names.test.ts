@@ -8,7 +8,7 @@ const cases = process.env['ROOST_CASES'] ?? join(import.meta.dirname, '../../../
 const folder = join(cases, 'lifecycle')
 const hasCases = existsSync(folder)
 if (!hasCases)
-  console.warn(`skipped: ${folder} is missing, so the names of states are not checked against their sources`)
+  console.warn(`skipped: ${folder} is missing, so state names are not checked against their specifications`)
 
 type System = Exclude<keyof StateNames, 'doneCode'>
 

@@ -61,7 +61,7 @@ class Grid {
     return this.nodes.services.get(this.sim.ids[0]!)!
   }
 
-  async wish(what: 'hold' | 'release', jobId: JobId): Promise<void> {
+  async perform(what: 'hold' | 'release', jobId: JobId): Promise<void> {
     const statement = { action: `job.${what}`, body: { jobId }, signer: USER }
     await this.sim.runTask(() => this.controller.perform(what, jobId, statement), 5_000)
   }
@@ -160,11 +160,11 @@ test('holding an array also holds elements that are already queued', async () =>
   await grid.submit({ run: 'exit 0 in 20000' })
   const array = await grid.submit({ run: 'exit 0 in 10', array: '1-10', 'queue-timeout': '1m' })
   expect(await grid.placesOf(array)).toEqual([1])
-  await grid.wish('hold', array)
+  await grid.perform('hold', array)
   await grid.sim.run(120_000)
   expect(grid.begunCount(array)).toBe(0)
   await grid.submit({ run: 'exit 0 in 20000' })
-  await grid.wish('release', array)
+  await grid.perform('release', array)
   await grid.sim.run(40_000)
   expect(grid.controller.view(array)?.state).toBe('done')
 })

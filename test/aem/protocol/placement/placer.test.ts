@@ -23,7 +23,7 @@ type Answer = (request: JobRequest) => JobReply
 
 const willing: Answer = ({ type }) => ({ type: type === 'hold' ? 'held' : type === 'confirm' ? 'confirmed' : 'noted' })
 const full: Answer = () => ({ type: 'refused', reason: '1 cores requested, 0 free' })
-const distrustful: Answer = (request) => {
+const rejecting: Answer = (request) => {
   if (request.type === 'confirm') throw new RoostError('CREDENTIAL_EXPIRED', 'the certificate is past its time')
   return willing(request)
 }
@@ -164,7 +164,7 @@ describe('a placement attempt', () => {
   })
 
   test('is abandoned if a node does not confirm, and the next attempt excludes that node', async () => {
-    const { job, placer, asked, log, excepted } = scene(2, { [A]: distrustful, [B]: willing, [C]: willing })
+    const { job, placer, asked, log, excepted } = scene(2, { [A]: rejecting, [B]: willing, [C]: willing })
     await placer.attempt(job)
     expect(log.map((event) => event.type)).toEqual(['matched', 'queued'])
     expect(job.view.reason).toContain('CREDENTIAL_EXPIRED')
@@ -175,7 +175,7 @@ describe('a placement attempt', () => {
   })
 
   test('for a single unit tries each node once and logs the one that accepts', async () => {
-    const { job, placer, asked, log, excepted } = scene(1, { [A]: full, [B]: distrustful, [C]: willing })
+    const { job, placer, asked, log, excepted } = scene(1, { [A]: full, [B]: rejecting, [C]: willing })
     expect(await placer.attempt(job)).toBeUndefined()
     expect(asked).toEqual(['confirm a', 'confirm b', 'stop b', 'confirm c'])
     expect(log).toMatchObject([{ type: 'matched', attempt: 1, nodes: [C] }, { type: 'placed' }])
@@ -199,7 +199,7 @@ describe('a placement attempt', () => {
 
   test('for a single unit keeps its node if the outcome of the log write is uncertain', async () => {
     const { job, placer, asked, store } = scene(1, { [A]: willing })
-    vi.spyOn(store, 'append').mockRejectedValueOnce(new RoostError('STORE_FAILED', 'written, but nobody knows'))
+    vi.spyOn(store, 'append').mockRejectedValueOnce(new RoostError('STORE_FAILED', 'written but not acknowledged'))
     await placer.attempt(job)
     expect(asked).toEqual(['confirm a'])
     expect(job.view).toMatchObject({ placement: 'placed', attempt: 1 })
@@ -265,9 +265,9 @@ describe('a job with input in a volume', () => {
   const stage = { from: { data: 'home:/data' } }
 
   test.each([
-    ['the nodes with more of it come first', {}, [C, B]],
-    ['a rank may say what that counts', { rank: 'InputBytes == 0 ? 3 : -InputBytes' }, [A, B]],
-  ])('%s', async (_told, fields, chosen) => {
+    ['prefers the nodes that store more of the input', {}, [C, B]],
+    ['lets the rank expression weight locality', { rank: 'InputBytes == 0 ? 3 : -InputBytes' }, [A, B]],
+  ])('%s', async (_name, fields, chosen) => {
     const known = new Map([
       [B, 5],
       [C, 9],
@@ -279,8 +279,8 @@ describe('a job with input in a volume', () => {
 
   test.each([
     ['fails', () => Promise.reject(new RoostError('VOLUME_NOT_FOUND', 'no volume home was found'))],
-    ['says nothing', () => new Promise<never>(() => {})],
-  ])('is placed normally if the locality lookup %s', async (_told, findInputs) => {
+    ['does not answer', () => new Promise<never>(() => {})],
+  ])('is placed normally if the locality lookup %s', async (_name, findInputs) => {
     const { job, placer } = scene(2, nodes, { description: { stage }, findInputs })
     await placer.attempt(job)
     expect(job.view.placement).toBe('placed')

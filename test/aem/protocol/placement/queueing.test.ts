@@ -47,7 +47,7 @@ function inOrder(grid: JobGrid, jobs: Readonly<Record<string, Sent>>): readonly 
 }
 
 describe.each([
-  ['jobs of one unit', 1],
+  ['single-unit jobs', 1],
   ['gangs', 2],
 ])('on a busy grid %s', (_what, nodes) => {
   test('start by priority and then by arrival, regardless of submit node', async () => {

@@ -114,10 +114,10 @@ describe('a reservation', () => {
     const reservation = grid.reserve(at, { inMs: 0, forMs: 10 * MINUTE_MS }, { user: `${at}x` })
     await grid.sim.run(1_000)
     grid.cancel(reservation, at)
-    const guest = grid.submit(at, { run: 'exit 0 in 1000', reservation })
+    const reservedJob = grid.submit(at, { run: 'exit 0 in 1000', reservation })
     await grid.sim.run(5_000)
     expect(grid.view(reservation)!.state).toBe('running')
-    expect(grid.view(guest)).toMatchObject({ state: 'cancelled', reason: 'its reservation belongs to another member' })
+    expect(grid.view(reservedJob)).toMatchObject({ state: 'cancelled', reason: 'its reservation belongs to another member' })
   })
 
   test('is modified on all nodes or none, without interrupting its jobs', async () => {
@@ -201,8 +201,8 @@ test.each(seedsFrom(1, 2, 6))('seed %i: jobs in a reservation start on time on b
 })
 
 describe.each([
-  ['on the disk of one node', { isReplicated: false }, 12],
-  ['on boards of three nodes', { isReplicated: true }, 6],
+  ['with a local log', { isReplicated: false }, 12],
+  ['with a replicated log', { isReplicated: true }, 6],
 ])('reservations %s under loss, duplication, crashes, power cuts, partitions and pauses', (_where, options, length) => {
   test.each(seedsFrom(2_000, length / 3, length))('seed %i satisfies all invariants', async (seed) => {
     const grid = await faultRun(seed, options)
@@ -211,12 +211,12 @@ describe.each([
 })
 
 describe('each invariant detects an injected bug', () => {
-  const PLANTED: readonly (readonly [string, Bugs])[] = [
-    ['no core is reserved twice', { boast: 3 }],
+  const INJECTED_BUGS: readonly (readonly [string, Bugs])[] = [
+    ['no core is reserved twice', { overcommitFactor: 3 }],
     ['no core is reserved twice', { shortMemory: true }],
-    ['a confirmed reservation holds unless its node dies', { blindFaith: true }],
+    ['a confirmed reservation holds unless its node dies', { ignoresFailedConfirm: true }],
   ]
-  test.each(PLANTED)('%s: %o', async (promise, bugs) => {
+  test.each(INJECTED_BUGS)('%s: %o', async (promise, bugs) => {
     const broken = new Set<string>()
     for (let seed = 1; seed <= 40 && !broken.has(promise); seed++)
       await faultRun(seed, { bugs }).catch((thrown: Error) => {
@@ -255,7 +255,7 @@ const REPORTED_MS = 15_000
 async function faultRun(seed: number, options: { bugs?: Bugs; isReplicated?: boolean } = {}): Promise<JobGrid> {
   const grid = faultyGrid(seed, options)
   const { rng } = grid.sim
-  grid.sim.invariant('who has reserved a node that dies is told at once', () => unreportedLoss(grid), { everyMs: 500 })
+  grid.sim.invariant('the owner is notified immediately if a reserved node dies', () => unreportedLoss(grid), { everyMs: 500 })
   for (let count = 0; count < 12; count++) {
     const at = grid.ids[rng.below(grid.ids.length)]!
     grid.sim.act(rng.below(40_000), () => {

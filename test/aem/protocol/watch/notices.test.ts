@@ -11,7 +11,7 @@ const at = (number: number) => ({ number, atMs: 1_000 * number })
 const placed = { type: 'placed', attempt: 1 } as const
 const ended = { type: 'ended', state: 'failed', exitCode: 3, reason: 'unit 0: exited with 3' } as const
 
-function notify(on: readonly string[], ...events: readonly JobEvent[]) {
+function noticesFor(on: readonly string[], ...events: readonly JobEvent[]) {
   let cursor: NoticeCursor = INITIAL_CURSOR
   const notices = events.flatMap((event) => {
     const next = noticesIn(event, { on }, cursor)
@@ -28,24 +28,24 @@ test('a restarted job sends one begin and one end notification', () => {
     { ...ended, ...at(3) },
   ] as const
   const end = { state: 'failed', exitCode: 3, reason: 'unit 0: exited with 3', ...at(3) }
-  expect(notify(['begin', 'end', 'fail'], ...log)).toEqual([
+  expect(noticesFor(['begin', 'end', 'fail'], ...log)).toEqual([
     { event: 'begin', ...at(1) },
     { event: 'fail', ...end },
   ])
-  expect(notify(['end'], ...log)).toEqual([{ event: 'end', ...end }])
-  expect(notify(['fail'], { ...ended, state: 'done', exitCode: 0, ...at(1) })).toEqual([])
+  expect(noticesFor(['end'], ...log)).toEqual([{ event: 'end', ...end }])
+  expect(noticesFor(['fail'], { ...ended, state: 'done', exitCode: 0, ...at(1) })).toEqual([])
 })
 
 test('notifications include the array index, and repeated alerts are capped', () => {
   const sent = { type: 'sent', name: 'hot', data: 'true', fromUnit: 1, ...at(1) } as const
   const elements: JobEvent = { type: 'elements', events: [{ element: 7, event: sent }], ...at(2) }
   const hot = { event: 'hot', data: 'true', unit: 1 }
-  expect(notify(['hot'], sent, elements)).toEqual([
+  expect(noticesFor(['hot'], sent, elements)).toEqual([
     { ...hot, ...at(1) },
     { ...hot, element: 7, ...at(2) },
   ])
   const many = Array.from({ length: NOTICES_COUNT_MAX + 5 }, () => sent)
-  const cursor = notify(['hot', 'end'], ...many, { ...ended, ...at(9) })
+  const cursor = noticesFor(['hot', 'end'], ...many, { ...ended, ...at(9) })
   expect(cursor).toHaveLength(NOTICES_COUNT_MAX + 1)
   expect(cursor.at(-1)!.event).toBe('end')
 })

@@ -28,7 +28,7 @@ function why(job: Record<string, unknown>, nodes: readonly NodeFacts[], isComple
   return explain(readDescription({ run: 'true', ...job }), nodes, { coverage, runtime })
 }
 
-const reportOf = (free: number, allocations: CapacityReport['promises'], cores = 8): CapacityReport => ({
+const capacityOf = (free: number, allocations: CapacityReport['promises'], cores = 8): CapacityReport => ({
   capacity: { cores, memoryBytes: 16 * GIB },
   free: { cores: free, memoryBytes: 16 * GIB },
   promises: allocations,
@@ -38,7 +38,7 @@ describe('the verdict for one node', () => {
   test('reports a reservation that is active or starts before the job would end', () => {
     const owner = '12D3KooWJ2sZ9LSRm3Hnkuser11111111111111111111111111'
     const span = { fromMs: WALL_MS + 3_600_000, untilMs: WALL_MS + 7_200_000 }
-    const report = { ...reportOf(8, []), reserved: [{ cores: 7, memoryBytes: 0, owner, ...span }] }
+    const report = { ...capacityOf(8, []), reserved: [{ cores: 7, memoryBytes: 0, owner, ...span }] }
     const queued = { aheadCount: 0 }
     const later = why({ cores: 2 }, [node({ Cores: 8 }, { report, queued })]).nodes[0]
     expect(later).toMatchObject({
@@ -54,37 +54,37 @@ describe('the verdict for one node', () => {
   })
 
   test.each<[string, Record<string, unknown>, NodeFacts, string, string]>([
-    ['what it has instead', { where: 'Cores >= 64' }, node({ Cores: 8 }), 'condition', 'Cores >= 64: found 8'],
+    ['the actual value', { where: 'Cores >= 64' }, node({ Cores: 8 }), 'condition', 'Cores >= 64: found 8'],
     [
-      'sizes as people write them',
+      'sizes in human-readable units',
       { where: 'Memory >= 512GiB' },
       node({ Memory: 64 * GIB }),
       'condition',
       'Memory >= 512GiB: found 64GiB',
     ],
     [
-      'what it does not have at all',
+      'a missing attribute',
       { where: 'gpu.driver >= 550' },
       node({}),
       'condition',
       'gpu.driver >= 550: gpu.driver is not set',
     ],
     [
-      'a label with a dot by its value',
+      'the value of a dotted label',
       { where: 'gpu.driver >= 550' },
       node({ 'gpu.driver': 470 }),
       'condition',
       'gpu.driver >= 550: found 470',
     ],
     [
-      'a comparison that begins with its constant',
+      'a comparison with the constant first',
       { where: '64 <= Cores' },
       node({ Cores: 8 }),
       'condition',
       'Cores >= 64: found 8',
     ],
     [
-      'every value of a condition that reads several',
+      'every attribute that a condition reads',
       { where: 'Cores >= 64 || Gpus > 0' },
       node({ Cores: 8, Gpus: 0 }),
       'condition',
@@ -97,32 +97,32 @@ describe('the verdict for one node', () => {
       'condition',
       'member("python", Software): found { "bash", "gcc/13" }',
     ],
-    ['that it cannot isolate units', { isolate: true }, node({}), 'condition', 'isolate: Isolation is not set'],
+    ['missing isolation support', { isolate: true }, node({}), 'condition', 'isolate: Isolation is not set'],
     [
-      'which images it has instead',
+      'the available images',
       { container: 'debian-12' },
       node({ Containers: true, Images: ['alpine'] }),
       'condition',
       'container: debian-12: found { "alpine" }',
     ],
     [
-      'that it runs no containers',
+      'missing container support',
       { container: 'a.tar', stage: { in: ['a.tar'] } },
       node({}),
       'condition',
       'container: a.tar: Containers is not set',
     ],
-    ['that the machine is smaller than a unit', { cores: 64 }, node({ Cores: 8 }), 'condition', 'cores: 64: found 8'],
-    ['what is not free', { cores: 3 }, node({ FreeCores: 1 }), 'busy', '3 cores requested, 1 free'],
+    ['a node too small for the unit', { cores: 64 }, node({ Cores: 8 }), 'condition', 'cores: 64: found 8'],
+    ['too few free cores', { cores: 3 }, node({ FreeCores: 1 }), 'busy', '3 cores requested, 1 free'],
     [
-      'what is not free of its memory',
+      'too little free memory',
       { memory: '2GiB' },
       node({ FreeMemory: GIB }),
       'busy',
       '2GiB of memory requested, 1GiB free',
     ],
     [
-      'its place in the queue there, and when it starts',
+      'the queue position and expected start',
       { cores: 3 },
       node({ FreeCores: 3 }, { queued: { aheadCount: 2, startInMs: 720_000 } }),
       'busy',
@@ -136,45 +136,45 @@ describe('the verdict for one node', () => {
       'next in its queue',
     ],
     [
-      'what its batch system expects where the node itself does not know',
+      "the batch system's estimate if the node has none",
       { cores: 3 },
       node({ FreeCores: 0, WaitTime: 600 }),
       'busy',
       '3 cores requested, 0 free; a core is expected to be free in 10 min',
     ],
-    ['that it is drained', {}, node({ Production: false }), 'draining', 'draining: not accepting new jobs'],
-    ['why it is drained', {}, node({ Production: false, Maintenance: 'new disks' }), 'draining', 'draining: new disks'],
+    ['a draining node', {}, node({ Production: false }), 'draining', 'draining: not accepting new jobs'],
+    ['the drain reason', {}, node({ Production: false, Maintenance: 'new disks' }), 'draining', 'draining: new disks'],
     [
-      'that maintenance begins there before it would end',
+      'maintenance that would interrupt the unit',
       { limits: { time: '4h' } },
       node({ FreeTime: 10_800 }),
       'draining',
       'maintenance starts in 3 h, and the unit may take 4 h',
     ],
     [
-      'nothing of maintenance that begins later',
+      'no conflict with later maintenance',
       { limits: { time: '2h' } },
       node({ FreeTime: 10_800 }),
       'free',
       'matches and has free capacity',
     ],
-    ['that it is dead', {}, node({}, { state: 'dead', hasAnswered: false }), 'unreachable', 'dead'],
-    ['that it is silent', {}, node({}, { hasAnswered: false }), 'unreachable', 'not responding'],
+    ['a dead node', {}, node({}, { state: 'dead', hasAnswered: false }), 'unreachable', 'dead'],
+    ['an unresponsive node', {}, node({}, { hasAnswered: false }), 'unreachable', 'not responding'],
     [
-      'that jobs fail there',
+      'a blocklisted node',
       {},
       node({}, { avoided: { jobsCount: 3, leftMs: 420_000 } }),
       'avoided',
       'blocklisted for 7 min: the last 3 jobs failed within seconds',
     ],
     [
-      'that it refused',
+      'a rejection',
       {},
       node({}, { refusal: { reason: 'the node is shutting down', agoMs: 12_000 } }),
       'refused',
       'refused 12 s ago: the node is shutting down',
     ],
-    ['that nothing speaks against it', {}, node({}), 'free', 'matches and has free capacity'],
+    ['an eligible node', {}, node({}), 'free', 'matches and has free capacity'],
   ])('reports %s', (_what, job, facts, kind, reason) => {
     expect(why(job, [facts]).nodes[0]).toMatchObject({ kind, reason })
   })
@@ -185,7 +185,7 @@ describe('the verdict for one node', () => {
       { cores: 2, memoryBytes: 0, untilMs: WALL_MS + 600_000 },
       { cores: 4, memoryBytes: 0, untilMs: WALL_MS + 60_000 },
     ]
-    const facts = node({ FreeCores: 1, Cores: 8 }, { report: reportOf(1, allocations) })
+    const facts = node({ FreeCores: 1, Cores: 8 }, { report: capacityOf(1, allocations) })
     expect(why({ cores: 5 }, [facts]).nodes[0]).toMatchObject({
       reason: '5 cores requested, 1 free; available within 60 s',
       roomAtMs: WALL_MS + 60_000,
@@ -195,7 +195,7 @@ describe('the verdict for one node', () => {
   })
 
   test('is too-small if the node offers jobs fewer cores than needed', () => {
-    const facts = node({ Cores: 64, FreeCores: 2 }, { report: reportOf(2, [], 2) })
+    const facts = node({ Cores: 64, FreeCores: 2 }, { report: capacityOf(2, [], 2) })
     expect(why({ cores: 4 }, [facts]).nodes[0]).toMatchObject({ kind: 'too-small' })
   })
 
@@ -274,54 +274,54 @@ describe('the headline', () => {
 
   test.each<[string, Record<string, unknown>, NodeFacts[], string]>([
     [
-      'says what the largest has',
+      'gives the largest available value',
       { where: 'Memory >= 512GiB' },
       [memory(16), memory(64)],
       'no node has Memory >= 512GiB; the largest has 64GiB; without it 2 nodes would match',
     ],
     [
-      'says what there is instead',
+      'lists the values that exist',
       { where: 'Os == "WINNT"', nodes: 2 },
       [node({ Os: 'LINUX' })],
       'no node has Os == "WINNT"; found "LINUX"',
     ],
     [
-      'guesses at a slip of the pen',
+      'suggests a fix for a typo',
       { where: 'Memroy >= 1GiB' },
       [memory(16)],
       'no node satisfies `Memroy >= 1073741824` or has the attribute Memroy (did you mean Memory?); without it 1 node would match',
     ],
     [
-      'names the one condition that is too much',
+      'names the single blocking condition',
       { where: 'Cores >= 4 && Gpus >= 1' },
       [node({ Cores: 8, Gpus: 0 }), node({ Cores: 8, Gpus: 0 }), node({ Cores: 2, Gpus: 1 })],
       '1 node requested, 0 nodes match; each condition is met by some node, but no node meets them all; without `Gpus >= 1` 2 nodes would match',
     ],
     [
-      'counts those that match where there are not enough',
+      'counts the matching nodes if there are too few',
       { where: 'Cores >= 4', nodes: 3 },
       [node({}), node({}), node({ Cores: 2 })],
       '3 nodes requested, 2 nodes match; without `Cores >= 4` 3 nodes would match',
     ],
     [
-      'counts those that cannot be reached',
+      'counts unreachable nodes',
       { nodes: 2 },
       [node({}), node({}, { state: 'dead', hasAnswered: false })],
       '2 nodes requested, 1 node matches; 1 that may match cannot be reached',
     ],
     [
-      'says when there is room',
+      'estimates when capacity will be free',
       { cores: 4 },
       [
         node(
           { FreeCores: 0, Cores: 4 },
-          { report: reportOf(0, [{ cores: 4, memoryBytes: 0, untilMs: WALL_MS + 720_000 }], 4) },
+          { report: capacityOf(0, [{ cores: 4, memoryBytes: 0, untilMs: WALL_MS + 720_000 }], 4) },
         ),
       ],
       '1 node requested, 1 node matches, 0 of them free: 1 is busy and resources will be free within 12 min',
     ],
     [
-      'says how many come before it where they are fewest, and when enough nodes are ready',
+      'gives the shortest queue and when enough nodes will be ready',
       { nodes: 2 },
       [
         node({ FreeCores: 0 }, { queued: { aheadCount: 5, startInMs: 60_000 } }),
@@ -331,19 +331,19 @@ describe('the headline', () => {
       '2 nodes requested, 3 nodes match, 0 of them free: 3 are busy, 1 unit is ahead of it and it starts in about 12 min',
     ],
     [
-      'says that no nodes lie to each other as is asked, and how they do',
+      'explains an unsatisfiable topology constraint',
       { nodes: 2, pack: { by: 'Site', max: 1 } },
       [node({ Site: 'oslo' }), node({ Site: 'rome' }), node({})],
       '2 nodes requested, 3 nodes match; no 2 of them have the same Site (1 in oslo, 1 in rome, 1 without one)',
     ],
     [
-      'says so of those that have room',
+      'explains a topology constraint that the free nodes cannot satisfy',
       { nodes: 2, spread: { by: 'Site', min: 2 } },
       [node({ Site: 'oslo' }), node({ Site: 'oslo' }), node({ Site: 'rome', FreeCores: 0 })],
       '2 nodes requested, 2 available; no 2 of them have at least 2 different values of Site (2 in oslo)',
     ],
-    ['says that nothing is in the way', {}, [node({})], 'nothing is blocking it: 1 node available, 1 node requested'],
-    ['says that nobody is there', {}, [], 'no known node could run it'],
+    ['reports that nothing blocks the job', {}, [node({})], 'nothing is blocking it: 1 node available, 1 node requested'],
+    ['reports an empty grid', {}, [], 'no known node could run it'],
   ])('%s', (_what, job, nodes, headline) => {
     expect(why(job, nodes).headline).toBe(headline)
   })

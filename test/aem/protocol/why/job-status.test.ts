@@ -28,12 +28,12 @@ function begun(...elements: number[]): JobEventPayload {
 
 test.each<readonly [string, Readonly<Record<string, unknown>>, JobEventPayload[], string | undefined]>([
   ['is held', {}, [HELD], 'it is held by its owner: not now'],
-  ['waits for others', { after: OTHER }, [WAITS], 'it is waiting for other jobs: to run after job zzzzzzzzzz is done'],
-  ['waited for others', { after: OTHER }, [WAITS, AWAITED], undefined],
-  ['waits for nodes', {}, [], undefined],
-  ['has elements that wait for nodes', { array: '1-9%3' }, [begun(1, 2)], undefined],
+  ['is waiting for dependencies', { after: OTHER }, [WAITS], 'it is waiting for other jobs: to run after job zzzzzzzzzz is done'],
+  ['has waited for dependencies', { after: OTHER }, [WAITS, AWAITED], undefined],
+  ['is waiting for nodes', {}, [], undefined],
+  ['has elements waiting for nodes', { array: '1-9%3' }, [begun(1, 2)], undefined],
   [
-    'runs as many elements as it may',
+    'is at its limit of concurrent elements',
     { array: '1-9%3' },
     [begun(1, 2, 3)],
     'the array is at its concurrency limit: 3 matched, 6 queued',

@@ -40,10 +40,10 @@ test('a refusal is kept until the node accepts a unit or the entry expires', asy
 test('a failed request is recorded with its code and rethrown', async () => {
   const refusals = new Refusals(() => 0)
   const failing = refusals.watching(async () => {
-    throw new RoostError('SIGNATURE_INVALID', 'not his')
+    throw new RoostError('SIGNATURE_INVALID', 'wrong signer')
   })
   await expect(failing('a', hold(jobOf(1)))).rejects.toMatchObject({ code: 'SIGNATURE_INVALID' })
-  expect(reasons(refusals, jobOf(1))).toEqual({ a: 'not his (SIGNATURE_INVALID)' })
+  expect(reasons(refusals, jobOf(1))).toEqual({ a: 'wrong signer (SIGNATURE_INVALID)' })
 })
 
 test('limits the number of jobs and of nodes per job', async () => {

@@ -3,12 +3,12 @@ import { AlertWatch, factsOf, type Alarm } from '../../../../aem/protocol/jobspe
 import { seededRng, type Attributes } from '../../../../overlay/index.ts'
 import { JobGrid } from '../job-grid.ts'
 
-const RUNTIME = { wallMs: 1_795_000_000_000, rng: seededRng(1) }
+const CONTEXT = { wallMs: 1_795_000_000_000, rng: seededRng(1) }
 
 test('a boolean alert fires each time it becomes true, and other alerts fire on each change', () => {
   const watch = new AlertWatch({ hot: 'loss > 10', phase: 'phase', big: 'MemoryUsed > 1GiB', broken: 'loss + "x"' })
   const seen = (metrics: Attributes, memoryBytes = 0): string[] => {
-    const alarms: readonly Alarm[] = watch.look(factsOf(metrics, { memoryBytes }), RUNTIME)
+    const alarms: readonly Alarm[] = watch.look(factsOf(metrics, { memoryBytes }), CONTEXT)
     for (const alarm of alarms) watch.markReported(alarm)
     return alarms.map(({ name, value }) => `${name}=${value}`)
   }

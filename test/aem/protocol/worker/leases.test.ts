@@ -45,8 +45,8 @@ async function cutOff({
 }
 
 describe.each([
-  ['a node that is cut off', { isReplicated: false }],
-  ['a node that is cut off together with a controller that others take over from', { isReplicated: true }],
+  ['a partitioned worker', { isReplicated: false }],
+  ['a worker partitioned together with a controller that is then replaced', { isReplicated: true }],
 ])('%s', (_who, { isReplicated }) => {
   test('stops its units before they restart elsewhere', async () => {
     for (const view of await cutOff({ isReplicated }))

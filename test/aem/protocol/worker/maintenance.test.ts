@@ -103,7 +103,7 @@ describe('rolling maintenance with crashes and message loss', () => {
   })
 
   test('the invariants detect nodes that ignore their maintenance windows', async () => {
-    await expect(drainingGrid({ seed: 1, bugs: { deafNodes: true } })).rejects.toThrow(
+    await expect(drainingGrid({ seed: 1, bugs: { ignoresMaintenance: true } })).rejects.toThrow(
       'a draining node accepts no unit',
     )
   })

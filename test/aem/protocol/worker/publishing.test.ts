@@ -52,7 +52,7 @@ test('a unit that fails publishes nothing', async () => {
 
 test('publishing is retried while the volume is unavailable', async () => {
   const grid = await gridWith((timesCount) => {
-    if (timesCount < 4) throw new RoostError('GROUP_UNREACHABLE', 'nobody leads it')
+    if (timesCount < 4) throw new RoostError('GROUP_UNREACHABLE', 'no leader')
   })
   const jobId = grid.submit(grid.ids[0]!, { run: 'exit 0 in 100', stage })
   expect(await ended(grid, jobId)).toMatchObject({ state: 'done' })
@@ -83,7 +83,7 @@ test('a crash while publishing repeats the publishing but not the unit', async (
 
 test('cancelling a job stops the retries', async () => {
   const grid = await gridWith(() => {
-    throw new RoostError('GROUP_UNREACHABLE', 'nobody leads it')
+    throw new RoostError('GROUP_UNREACHABLE', 'no leader')
   })
   const jobId = grid.submit(grid.ids[0]!, { run: 'exit 0 in 100', stage })
   await grid.sim.run(5_000)

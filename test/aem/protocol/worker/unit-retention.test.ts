@@ -23,7 +23,7 @@ async function oneNode(isRestarted: boolean) {
 }
 
 test.each([false, true])(
-  'a quiet node clears each unit away when the reserved period has ended (restart: %s)',
+  'an idle node removes each unit when its retention time ends (restart: %s)',
   async (isRestarted) => {
     const { grid, node, unitLogs, perhapsRestart } = await oneNode(isRestarted)
     const long = grid.submit(node, { run: `exit 0 in ${HOUR_MS / 2}` })

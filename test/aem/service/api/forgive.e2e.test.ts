@@ -46,12 +46,12 @@ test("after a failover, the submit node but no other peer can clear the leader's
         },
       },
     } as never)
-  const blocklist = new NodeBlocklist(() => 0)
+  const leaderBlocklist = new NodeBlocklist(() => 0)
   for (let job = 0; job < FAILED_JOBS_MAX; job++)
-    blocklist.note(bad, `${job}`.repeat(26), { exit: { kind: 'exited', code: 1 }, ranMs: 0 })
-  const [atOrigin, atLeader] = [at(origin, new NodeBlocklist(() => 0)), at(leader, blocklist)]
+    leaderBlocklist.note(bad, `${job}`.repeat(26), { exit: { kind: 'exited', code: 1 }, ranMs: 0 })
+  const [atOrigin, atLeader] = [at(origin, new NodeBlocklist(() => 0)), at(leader, leaderBlocklist)]
   await expect(atLeader.forgive(bad, by({ via: 'peer', peer: bad }))).rejects.toMatchObject({ code: 'DENIED' })
   expect(await atOrigin.avoided(user)).toMatchObject({ nodes: [{ id: bad }] })
   expect(await atOrigin.forgive(bad, user)).toBe(true)
-  expect(blocklist.avoided.size).toBe(0)
+  expect(leaderBlocklist.avoided.size).toBe(0)
 })

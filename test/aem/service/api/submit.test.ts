@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { SubmitApi } from '../../../../aem/service/api/submit.ts'
 import { formOf } from '../../../../aem/service/http/submitted-form.ts'
 import { RoostError, type PeerId } from '../../../../overlay/index.ts'
-import { peerIds } from '../../../overlay/descriptor/hand-env.ts'
+import { peerIds } from '../../../overlay/descriptor/manual-env.ts'
 
 const [origin, other] = peerIds(2) as [PeerId, PeerId]
 

@@ -114,9 +114,9 @@ test('reports where and when a job ended, without querying nodes', async () => {
   const terminal = terminalAt(nodes[1]!)
   const options: RunOptions = { in: [], out: [], env: [] }
   expect(await statusOf(run(terminal.context, ['exit 3'], options))).toBe(3)
-  const { headline, nodes: reported } = await asked(terminalAt(nodes[2]!), (terminal.documents[0] as { id: string }).id)
+  const { headline, nodes: verdicts } = await asked(terminalAt(nodes[2]!), (terminal.documents[0] as { id: string }).id)
   expect(headline).toMatch(/^it has ended on node-.: failed at 2.* UTC, exit status 3: unit 0: exited with 3$/)
-  expect(reported).toEqual([])
+  expect(verdicts).toEqual([])
 })
 
 test('reports why a unit is waiting in a batch system', async () => {
@@ -161,9 +161,9 @@ describe('for a job file', () => {
       )
       .toContain('3 running')
     for (const node of nodes) node.attributes = { ...node.attributes, FreeCores: 0 }
-    const { headline, nodes: reported } = await asked(owner, jobFile('run: date\ncores: 2'))
+    const { headline, nodes: verdicts } = await asked(owner, jobFile('run: date\ncores: 2'))
     expect(headline).toMatch(/3 are busy and resources will be free within \d+ min$/)
-    for (const { reason, roomAtMs: availableAtMs } of reported) {
+    for (const { reason, roomAtMs: availableAtMs } of verdicts) {
       expect(reason).toMatch(/^2 cores requested, 0 free; available within \d+ min$/)
       expect(availableAtMs).toBeGreaterThan(Date.now())
     }

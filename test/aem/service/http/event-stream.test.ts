@@ -17,9 +17,9 @@ test("a followed event stream detects a takeover without being notified", async 
   const events = eventStream('job', read, new LogNotifier(), options)
   expect((await events.next()).value).toEqual(first)
   const next = events.next()
-  const reported = expect(next).rejects.toMatchObject({ code: 'JOB_NOT_FOUND' })
+  const rejection = expect(next).rejects.toMatchObject({ code: 'JOB_NOT_FOUND' })
   await vi.advanceTimersByTimeAsync(60_000)
   isHere = false
   await vi.advanceTimersByTimeAsync(60_000)
-  await reported
+  await rejection
 })

@@ -71,19 +71,19 @@ async function everythingAt(
 }
 
 /** Checks whether a response leaks the secret. Ignores the input file name, which errors echo from the request. */
-const reveals = (texts: readonly string[]): boolean =>
+const leaksSecret = (texts: readonly string[]): boolean =>
   texts.some((text) => text.replaceAll(`${SECRET}.in`, '').includes(SECRET))
 
 describe("a caller other than the owner", () => {
-  const nobody: Record<string, () => Promise<Record<string, string>>> = {
+  const callers: Record<string, () => Promise<Record<string, string>>> = {
     'does not sign': async () => ({}),
     'signs as another member': () => readingHeaders(terminalAt(nodes[1]!, STRANGER).context, id),
-    'has what the owner signed about another job': () => readingHeaders(owner.context, '0'.repeat(26)),
+    "presents the owner's signature for another job": () => readingHeaders(owner.context, '0'.repeat(26)),
   }
-  test.each(Object.keys(nobody))("who %s gets no command, input or output from any node", async (who) => {
-    const headers = await nobody[who]!()
+  test.each(Object.keys(callers))("who %s gets no command, input or output from any node", async (who) => {
+    const headers = await callers[who]!()
     for (const node of nodes)
-      for (const via of ['socket', 'peer'] as const) expect(reveals(await everythingAt(node, via, headers))).toBe(false)
+      for (const via of ['socket', 'peer'] as const) expect(leaksSecret(await everythingAt(node, via, headers))).toBe(false)
   })
 
   test("can see the job, its owner and its state", async () => {
@@ -109,12 +109,12 @@ describe("a caller other than the owner", () => {
   })
 
   test("sees the same public fields without being a member", async () => {
-    const guest = terminalAt(nodes[1]!, STRANGER)
+    const nonMember = terminalAt(nodes[1]!, STRANGER)
     const sign = async (): Promise<never> => {
       throw new RoostError('NOT_MEMBER', 'no certificate')
     }
-    await show({ ...guest.context, sign }, id)
-    expect(guest.documents[0]).toMatchObject({ id, state: 'failed' })
+    await show({ ...nonMember.context, sign }, id)
+    expect(nonMember.documents[0]).toMatchObject({ id, state: 'failed' })
   })
 })
 
@@ -137,8 +137,8 @@ test("a node cannot replay the owner's signed read request to another node", asy
   for (const asked of nodes) {
     const headers = await readingHeaders(terminalAt(asked).context, id)
     for (const node of nodes) {
-      expect(reveals(await everythingAt(node, 'peer', headers))).toBe(false)
-      expect(reveals(await everythingAt(node, 'socket', headers))).toBe(node === asked)
+      expect(leaksSecret(await everythingAt(node, 'peer', headers))).toBe(false)
+      expect(leaksSecret(await everythingAt(node, 'socket', headers))).toBe(node === asked)
     }
   }
 })

@@ -14,7 +14,7 @@ const idOf = (prefix: string): string => prefix.padEnd(26, '0')
 /** Enough job ids to overflow one listing. */
 const MANY_IDS = Array.from({ length: 1_000 }, (_, index) => `z${index}z`)
 
-const SUCCESSOR = 'who takes over'
+const SUCCESSOR = 'successor'
 
 interface Other {
   /** Id prefixes of the node's jobs, oldest first. If absent, the node does not answer. */
@@ -74,14 +74,14 @@ test("a prefix prefers a job with a controller to one that is only replicated", 
 
 test.each([
   [
-    'two jobs that are kept',
+    'two replicated jobs',
     [
       { jobs: [], kept: ['ab'] },
       { jobs: [], kept: ['ac'] },
     ],
   ],
-  ['two jobs of one node', [{ jobs: ['ab', ...MANY_IDS, 'ac'] }]],
-  ['jobs of two nodes', [{ jobs: ['ab'] }, { jobs: ['ac'] }]],
+  ['two jobs on one node', [{ jobs: ['ab', ...MANY_IDS, 'ac'] }]],
+  ['jobs on two nodes', [{ jobs: ['ab'] }, { jobs: ['ac'] }]],
 ])("a prefix that matches %s is ambiguous", async (_name, others) => {
   const refusal = { code: 'ID_AMBIGUOUS', data: { ids: expect.arrayContaining([idOf('ab'), idOf('ac')]) } }
   await expect(among(...others).resolve('a')).rejects.toMatchObject(refusal)

@@ -37,7 +37,7 @@ test("a failed publication is retried only after a delay", async () => {
     announceUser: async () => {},
     publishJob: async () => {
       triesCount++
-      throw new Error('nobody is there')
+      throw new Error('unreachable')
     },
   }
   const runtime = { nowMs: 0, wallMs: 0 }

@@ -7,48 +7,48 @@ const ASKED = { type: 'read', group: 'g', query: null } as const
 const DONE: ReplicaReply = { type: 'done', result: 1 }
 
 test('passes replies through and uses one timer for all pending calls', async () => {
-  const world = new World()
-  const asked = Array.from({ length: 100 }, () => world.calls.ask(ASKED, 1_000))
-  expect(world.sleepCount).toBe(1)
-  for (const settle of world.answers) settle.resolve(DONE)
+  const harness = new Harness()
+  const asked = Array.from({ length: 100 }, () => harness.calls.ask(ASKED, 1_000))
+  expect(harness.sleepCount).toBe(1)
+  for (const settle of harness.answers) settle.resolve(DONE)
   expect(await Promise.all(asked)).toEqual(asked.map(() => DONE))
-  world.answers[0]!.resolve(DONE)
+  harness.answers[0]!.resolve(DONE)
 })
 
 test('each call times out at its own deadline', async () => {
-  const world = new World()
+  const harness = new Harness()
   const ends: string[] = []
   const ask = (name: string, timeoutMs: number): void =>
-    void world.calls.ask(ASKED, timeoutMs).catch(({ code }: RoostError) => ends.push(`${name} ${code}`))
+    void harness.calls.ask(ASKED, timeoutMs).catch(({ code }: RoostError) => ends.push(`${name} ${code}`))
   ask('long', 1_000)
   ask('short', 50)
-  await world.advance(49)
+  await harness.advance(49)
   expect(ends).toEqual([])
-  await world.advance(1)
+  await harness.advance(1)
   expect(ends).toEqual(['short CALL_TIMEOUT'])
   ask('later', 2_000)
-  await world.advance(950)
+  await harness.advance(950)
   expect(ends).toEqual(['short CALL_TIMEOUT', 'long CALL_TIMEOUT'])
-  await world.advance(1_050)
+  await harness.advance(1_050)
   expect(ends.at(-1)).toBe('later CALL_TIMEOUT')
 })
 
 test('passes errors through', async () => {
-  const world = new World()
-  const asked = world.calls.ask(ASKED, 1_000)
-  world.answers[0]!.reject(new RoostError('BUSY', 'too much'))
+  const harness = new Harness()
+  const asked = harness.calls.ask(ASKED, 1_000)
+  harness.answers[0]!.reject(new RoostError('BUSY', 'too much'))
   await expect(asked).rejects.toMatchObject({ code: 'BUSY' })
 })
 
 test('fails pending calls when the node stops', async () => {
-  const world = new World()
-  const asked = world.calls.ask(ASKED, 1_000)
-  world.stop()
+  const harness = new Harness()
+  const asked = harness.calls.ask(ASKED, 1_000)
+  harness.stop()
   await expect(asked).rejects.toMatchObject({ code: 'CALL_TIMEOUT', certain: false })
 })
 
 /** A `LocalCalls` instance with a manual clock and manually settled replies. */
-class World {
+class Harness {
   nowMs = 0
   sleepCount = 0
   readonly answers: PromiseWithResolvers<ReplicaReply>[] = []

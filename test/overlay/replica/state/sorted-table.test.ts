@@ -60,9 +60,9 @@ test('property: behaves like a sorted map, and snapshots are isolated from later
 
 test('property: clones are independent, and a diff transforms one into another', () => {
   fc.assert(
-    fc.property(fc.array(steps, { maxLength: 6 }), (lives) => {
+    fc.property(fc.array(steps, { maxLength: 6 }), (generations) => {
       const tables = [{ table: new SortedTable(shape.integer()), model: new Map<string, number>() }]
-      for (const [generation, taken] of lives.entries()) {
+      for (const [generation, taken] of generations.entries()) {
         const { table, model } = tables[generation % tables.length]!
         tables.push({ table: table.clone(), model: new Map(model) })
         for (const step of taken)

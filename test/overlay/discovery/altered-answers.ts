@@ -9,7 +9,7 @@ import {
 import type { NodeHost } from '../../../sim/engine/index.ts'
 
 /** Wraps a host so that its answers to cell queries pass through `change`. */
-export function answeringOtherwise(
+export function withAlteredAnswers(
   node: NodeHost,
   change: (question: Question, answer: Answer, from: PeerId) => Answer,
 ): ProtocolHost {

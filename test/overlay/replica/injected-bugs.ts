@@ -5,30 +5,30 @@ import { MemberChanges } from '../../../overlay/replica/raft/member-changes.ts'
 import { ReadQueue } from '../../../overlay/replica/raft/reads.ts'
 import { Sessions } from '../../../overlay/replica/state/sessions.ts'
 import type { ProfileName } from './faults.ts'
-import type { Plants } from './group-run.ts'
+import type { Hooks } from './group-run.ts'
 
 /** A known Raft implementation mistake, injected to verify that the fault runs detect it. */
-export interface PlantedBug {
+export interface InjectedBug {
   readonly name: string
   /** The fault profile most likely to expose the bug. */
   readonly profile: ProfileName
-  readonly plants?: Plants
+  readonly hooks?: Hooks
   /** Patches the protocol and returns a function that undoes the patch. */
-  readonly plant?: () => () => void
+  readonly patch?: () => () => void
 }
 
-export const PLANTED: readonly PlantedBug[] = [
+export const INJECTED_BUGS: readonly InjectedBug[] = [
   {
-    name: 'entries and votes are acknowledged before they are on the disk',
-    profile: 'everything, three members',
-    plants: {
-      storage: lying,
+    name: 'entries and votes are acknowledged before they are persisted',
+    profile: 'all faults, three members',
+    hooks: {
+      storage: acknowledgeEarly,
     },
   },
   {
-    name: 'a vote is forgotten over a restart',
+    name: 'a vote is lost on restart',
     profile: 'many candidates at once',
-    plants: {
+    hooks: {
       stored: (stored) => ({
         ...stored,
         hardState: { term: stored.hardState.term, incarnation: stored.hardState.incarnation },
@@ -37,8 +37,8 @@ export const PLANTED: readonly PlantedBug[] = [
   },
   {
     name: 'candidates overstate their logs',
-    profile: 'everything, five members',
-    plants: {
+    profile: 'all faults, five members',
+    hooks: {
       message: (message) =>
         message.type === 'ask-vote' ? { ...message, lastIndex: 1_000_000, lastTerm: 1_000_000 } : message,
     },
@@ -46,17 +46,17 @@ export const PLANTED: readonly PlantedBug[] = [
   {
     name: 'a voter votes more than once per term',
     profile: 'many candidates at once',
-    plant: () => getting(ReplicaCore.prototype, 'votedFor', () => undefined),
+    patch: () => getting(ReplicaCore.prototype, 'votedFor', () => undefined),
   },
   {
-    name: 'entries of older terms are committed by counting',
-    profile: 'leaders that come and go, entries one by one',
-    plant: () => replacing(Leader.prototype, 'mayCommit', () => true),
+    name: 'entries from earlier terms are committed by counting replicas',
+    profile: 'leader churn with single-entry appends',
+    patch: () => replacing(Leader.prototype, 'mayCommit', () => true),
   },
   {
     name: 'reads are served without confirming leadership',
-    profile: 'leaders that are cut off while clients reach them',
-    plant: () =>
+    profile: 'partitioned leaders that clients can reach',
+    patch: () =>
       replacing(
         ReadQueue.prototype,
         'isReady',
@@ -65,13 +65,13 @@ export const PLANTED: readonly PlantedBug[] = [
   },
   {
     name: 'a command that was sent twice is applied twice',
-    profile: 'everything, five members',
-    plant: () => replacing(Sessions.prototype, 'recall', () => undefined),
+    profile: 'all faults, five members',
+    patch: () => replacing(Sessions.prototype, 'recall', () => undefined),
   },
   {
     name: 'snapshots omit cached results',
-    profile: 'everything, three members',
-    plant: () => {
+    profile: 'all faults, three members',
+    patch: () => {
       const { copy } = Sessions.prototype
       return replacing(Sessions.prototype, 'copy', function (this: Sessions) {
         return { ...copy.call(this), results: [] }
@@ -80,13 +80,13 @@ export const PLANTED: readonly PlantedBug[] = [
   },
   {
     name: 'membership changes overlap',
-    profile: 'members come and go',
-    plant: () => replacing(MemberChanges.prototype, 'hasPendingChange', () => false),
+    profile: 'membership churn',
+    patch: () => replacing(MemberChanges.prototype, 'hasPendingChange', () => false),
   },
   {
     name: 'a member keeps its incarnation after losing its disk',
-    profile: 'everything, five members',
-    plants: {
+    profile: 'all faults, five members',
+    hooks: {
       loseDisk: (disk) => {
         const incarnation = disk.stored?.hardState.incarnation
         disk.erase()
@@ -102,19 +102,19 @@ export const PLANTED: readonly PlantedBug[] = [
  * Wraps storage to acknowledge writes before they are durable. Snapshot writes are exempt, so that they can be read
  * back. Acknowledgements stay in order.
  */
-function lying(storage: ReplicaStorage, after: (run: () => void) => void): ReplicaStorage {
-  const told: { isSettled: boolean; readonly settled: () => void }[] = []
-  const tell = (): void => {
-    while (told[0]?.isSettled) told.shift()!.settled()
+function acknowledgeEarly(storage: ReplicaStorage, after: (run: () => void) => void): ReplicaStorage {
+  const pending: { isSettled: boolean; readonly settled: () => void }[] = []
+  const flush = (): void => {
+    while (pending[0]?.isSettled) pending.shift()!.settled()
   }
   return {
     readChunk: storage.readChunk,
     persist: (write, settled) => {
       const entry = { isSettled: false, settled }
-      told.push(entry)
+      pending.push(entry)
       const settle = (): void => {
         entry.isSettled = true
-        tell()
+        flush()
       }
       const isTrue = write.chunk !== undefined || write.snapshot !== undefined
       storage.persist(write, isTrue ? settle : () => undefined)

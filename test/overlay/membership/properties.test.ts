@@ -5,11 +5,11 @@ import { Simulation } from '../../../sim/engine/index.ts'
 import { addGroup } from './group.ts'
 import { SEED } from '../../support/seed.ts'
 
-const REPLAY = `ROOST_SEED=${SEED} npx vitest run test/overlay/membership/laws.test.ts`
+const REPLAY = `ROOST_SEED=${SEED} npx vitest run test/overlay/membership/properties.test.ts`
 const COUNT = 30
 
 /** Tracks which live nodes were wrongly declared dead, and for how long. */
-class Slanders {
+class FalseDeaths {
   readonly #sinceMs = new Map<string, number>()
   longestMs = 0
   readonly victims = new Set<PeerId>()
@@ -31,42 +31,42 @@ class Slanders {
   }
 }
 
-function slandered(simulation: Simulation): { ids: readonly PeerId[]; slanders: Slanders } {
-  const slanders = new Slanders()
+function trackFalseDeaths(simulation: Simulation): { ids: readonly PeerId[]; falseDeaths: FalseDeaths } {
+  const falseDeaths = new FalseDeaths()
   const { ids } = addGroup(simulation, COUNT, (observer, event) => {
     if (event.type === 'changed')
-      slanders.hear(observer, event.member.peer, event.member.state === 'dead', simulation.nowMs)
+      falseDeaths.hear(observer, event.member.peer, event.member.state === 'dead', simulation.nowMs)
   })
-  return { ids, slanders }
+  return { ids, falseDeaths }
 }
 
 describe('a live node', () => {
   test(`property: is never considered dead for long, at up to 20% loss (${REPLAY})`, async () => {
     for (const lossShare of [0.05, 0.1, 0.2]) {
       const simulation = new Simulation({ seed: SEED, lossShare, replay: REPLAY })
-      const { slanders } = slandered(simulation)
+      const { falseDeaths } = trackFalseDeaths(simulation)
       await simulation.run(180_000)
-      slanders.end(simulation.nowMs)
+      falseDeaths.end(simulation.nowMs)
       // Every pair of nodes talks once per probe round, so two rounds correct anything that gossip missed.
-      expect(slanders.longestMs).toBeLessThan(2 * COUNT * MEMBERSHIP_DEFAULTS.probeMs)
-      if (lossShare <= 0.05) expect(slanders.victims.size).toBe(0)
+      expect(falseDeaths.longestMs).toBeLessThan(2 * COUNT * MEMBERSHIP_DEFAULTS.probeMs)
+      if (lossShare <= 0.05) expect(falseDeaths.victims.size).toBe(0)
     }
   })
 
   // With the first seed, one node receives a suspicion but gossip never delivers the refutation.
   test.each([991579049, SEED])('is not declared dead by slow nodes (seed %i)', async (seed) => {
     const simulation = new Simulation({ seed, lossShare: 0.01, replay: REPLAY })
-    const { ids, slanders } = slandered(simulation)
+    const { ids, falseDeaths } = trackFalseDeaths(simulation)
     const slow = ids.slice(0, 3)
     for (const id of slow) simulation.network.slow(id, 10)
     await simulation.run(180_000)
-    for (const id of slow) slanders.victims.delete(id)
-    expect(slanders.victims).toEqual(new Set())
+    for (const id of slow) falseDeaths.victims.delete(id)
+    expect(falseDeaths.victims).toEqual(new Set())
   })
 
   test.each(['held', 'lost'] as const)('is not declared dead by nodes that stall repeatedly (%s)', async (network) => {
     const simulation = new Simulation({ seed: SEED, lossShare: 0.01, replay: REPLAY })
-    const { ids, slanders } = slandered(simulation)
+    const { ids, falseDeaths } = trackFalseDeaths(simulation)
     const still = ids.slice(0, 3)
     for (let turn = 0; turn < 12; turn++) {
       for (const id of still) simulation.pause(id, network)
@@ -74,8 +74,8 @@ describe('a live node', () => {
       for (const id of still) simulation.resume(id)
       await simulation.run(7_000)
     }
-    for (const id of still) slanders.victims.delete(id)
-    expect(slanders.victims).toEqual(new Set())
+    for (const id of still) falseDeaths.victims.delete(id)
+    expect(falseDeaths.victims).toEqual(new Set())
   })
 })
 

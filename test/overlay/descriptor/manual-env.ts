@@ -10,7 +10,7 @@ export function peerIds(count: number): PeerId[] {
 }
 
 /** An `Env` with a manual clock that records a protocol's messages, timers and events. */
-export class HandEnv<Message, Timer, Event> implements Env<Message, Timer, Event> {
+export class ManualEnv<Message, Timer, Event> implements Env<Message, Timer, Event> {
   readonly self: PeerId
   nowMs = 0
   wallMs = 1_900_000_000_000
