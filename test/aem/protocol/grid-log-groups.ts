@@ -181,7 +181,9 @@ export class GridLogGroups {
   #create({ name, home: origin, members }: Group): void {
     if (this.#waitForCreation.has(name)) return
     this.#waitForCreation.add(name)
-    this.#incarnations.get(origin)!.replicas.create(name, this.#partsOf.get(origin)!(name), { learners: members.slice(1) })
+    this.#incarnations
+      .get(origin)!
+      .replicas.create(name, this.#partsOf.get(origin)!(name), { learners: members.slice(1) })
   }
 
   #clientOf(

@@ -518,7 +518,15 @@ export class JobGrid {
   }
 
   #buggy(env: CallEnv<JobRequest, JobReply>): CallEnv<JobRequest, JobReply> {
-    const { ignoresFailedConfirm, garbledExits, leaksUnits, halfStarts, omitsLeases, startsBeforeAdded, stalePeerLists } = this.#bugs
+    const {
+      ignoresFailedConfirm,
+      garbledExits,
+      leaksUnits,
+      halfStarts,
+      omitsLeases,
+      startsBeforeAdded,
+      stalePeerLists,
+    } = this.#bugs
     if (Object.keys(this.#bugs).length === 0) return env
     const call: typeof env.call = async (to, request, options) => {
       if (leaksUnits && request.type === 'stop' && !request.reason.startsWith('cancelled')) return { type: 'noted' }

@@ -62,7 +62,7 @@ describe('run', () => {
     expect(only(terminal.documents)).toMatchObject({ state: 'failed', exitCode: 3 })
   })
 
-  test("does not fetch a stream that the finished unit reported as empty", async () => {
+  test('does not fetch a stream that the finished unit reported as empty', async () => {
     const terminal = terminalAt(nodes[0]!)
     await statusOf(run(terminal.context, ['echo out'], OPTIONS))
     const asked: (string | null)[] = []
@@ -80,7 +80,7 @@ describe('run', () => {
     expect({ asked, stdout: late.stdout() }).toEqual({ asked: ['stdout'], stdout: 'out\n' })
   })
 
-  test("starts one unit per node and labels output lines on request", async () => {
+  test('starts one unit per node and labels output lines on request', async () => {
     const terminal = terminalAt(nodes[0]!)
     const command = ['sh', '-c', 'echo "$ROOST_INDEX of $ROOST_COUNT on $ROOST_NODE"']
     const status = await statusOf(run(terminal.context, command, { ...OPTIONS, nodes: 3, label: true }))
@@ -90,7 +90,7 @@ describe('run', () => {
     expect(new Set(lines.map((line) => line.slice(14))).size).toBe(3)
   })
 
-  test("stages input files to every worker and keeps output files", async () => {
+  test('stages input files to every worker and keeps output files', async () => {
     const directory = temporaryDirectory()
     const input = join(directory, 'words.txt')
     writeFileSync(input, 'one two three\n')
@@ -102,7 +102,7 @@ describe('run', () => {
       expect(readFileSync(join(directory, 'fetched', String(index), `unit ${index}.count`), 'utf8').trim()).toBe('3')
   })
 
-  test.runIf(isolator)("isolates a command on a node that supports isolation", async () => {
+  test.runIf(isolator)('isolates a command on a node that supports isolation', async () => {
     const terminal = terminalAt(nodes[0]!)
     const command = ['ls "$ROOST_SANDBOX/.."; ls -d /proc/[0-9]* | wc -l']
     expect(await statusOf(run(terminal.context, command, { ...OPTIONS, isolate: true }))).toBe(0)
@@ -111,14 +111,14 @@ describe('run', () => {
     expect(Number(processesCount)).toBeLessThan(10)
   })
 
-  test.runIf(cgroups?.features.has('memory'))("reports that a command ran out of memory", async () => {
+  test.runIf(cgroups?.features.has('memory'))('reports that a command ran out of memory', async () => {
     const terminal = terminalAt(nodes[0]!)
     const command = ['perl', '-e', '$a = "x" x (200 * 1024 * 1024); sleep 1']
     expect(await statusOf(run(terminal.context, command, { ...OPTIONS, memoryLimit: '32MiB' }))).toBe(137)
     expect(only(terminal.documents)).toMatchObject({ state: 'failed', reason: expect.stringContaining('memory') })
   })
 
-  test("explains why a job is queued and cancels it on the first ctrl-c", async () => {
+  test('explains why a job is queued and cancels it on the first ctrl-c', async () => {
     const terminal = terminalAt(nodes[0]!)
     const running = statusOf(run(terminal.context, ['true'], { ...OPTIONS, where: 'false' }))
     await expect.poll(() => terminal.progress.join('\n'), { timeout: 20_000 }).toContain('queued: ')
@@ -127,7 +127,7 @@ describe('run', () => {
     expect(only(terminal.documents)).toMatchObject({ state: 'cancelled' })
   })
 
-  test("stops running units on the first ctrl-c", async () => {
+  test('stops running units on the first ctrl-c', async () => {
     const terminal = terminalAt(nodes[0]!)
     const running = statusOf(run(terminal.context, ['echo started; sleep 60'], OPTIONS))
     await expect.poll(() => terminal.stdout(), { timeout: 20_000 }).toContain('started')
@@ -137,7 +137,7 @@ describe('run', () => {
   })
 })
 
-describe("reading a job from any node", () => {
+describe('reading a job from any node', () => {
   let id: string
 
   beforeEach(async () => {
@@ -148,7 +148,7 @@ describe("reading a job from any node", () => {
     expect(await statusOf(wait(terminal.context, ['@last']))).toBe(4)
   })
 
-  test.each([0, 1, 2])("node %i shows the job by id prefix", async (index) => {
+  test.each([0, 1, 2])('node %i shows the job by id prefix', async (index) => {
     const terminal = terminalAt(nodes[index]!)
     await show(terminal.context, id.slice(0, 8).toUpperCase())
     expect(only(terminal.documents)).toMatchObject({
@@ -160,7 +160,7 @@ describe("reading a job from any node", () => {
     })
   })
 
-  test.each([0, 1, 2])("node %i shows the job despite a forged directory record", async (index) => {
+  test.each([0, 1, 2])('node %i shows the job despite a forged directory record', async (index) => {
     for (const attacker of [1, 2, 7]) {
       grid.plantRecord(id, peerIdOf(attacker))
       const terminal = terminalAt(nodes[index]!)
@@ -187,7 +187,7 @@ describe("reading a job from any node", () => {
     expect(later.records).toEqual(all.slice(2))
   })
 
-  test("the job is listed once, and only if it matches the filters", async () => {
+  test('the job is listed once, and only if it matches the filters', async () => {
     const lists = terminalAt(nodes[2]!)
     await list(lists.context, { all: true, user: 'me' })
     expect((only(lists.documents) as JobList).jobs).toMatchObject([{ id, name: 'far', state: 'failed', exitCode: 4 }])
@@ -200,7 +200,7 @@ describe("reading a job from any node", () => {
     expect((only(others.documents) as JobList).jobs).toEqual([])
   })
 
-  test("a listing names the unreachable nodes", async () => {
+  test('a listing names the unreachable nodes', async () => {
     await grid.remove(nodes[0]!)
     const terminal = terminalAt(nodes[1]!)
     await list(terminal.context, { all: true, user: USER })
@@ -220,11 +220,11 @@ describe("reading a job from any node", () => {
   })
 })
 
-describe("following a job on a remote controller", () => {
+describe('following a job on a remote controller', () => {
   test.each([
     ['through pub/sub', true],
     ['from the log if pub/sub drops everything', false],
-  ])("delivers every event once and in order %s", async (_name, hasPubSub) => {
+  ])('delivers every event once and in order %s', async (_name, hasPubSub) => {
     grid.hasPubSub = hasPubSub
     const gate = join(temporaryDirectory(), 'gate')
     const id = await submitText(terminalAt(nodes[0]!), `run: while [ ! -e '${gate}' ]; do sleep 0.05; done`)
@@ -242,7 +242,7 @@ describe("following a job on a remote controller", () => {
 })
 
 describe('cancel', () => {
-  test("is allowed only for the owner", async () => {
+  test('is allowed only for the owner', async () => {
     const id = await submitText(terminalAt(nodes[0]!), 'run: sleep 60')
     await expect(cancel(terminalAt(nodes[1]!, STRANGER).context, [id], {})).rejects.toMatchObject({ code: 'DENIED' })
     const owner = terminalAt(nodes[1]!)
@@ -257,7 +257,7 @@ describe('cancel', () => {
 })
 
 describe('submit', () => {
-  test("rejects and discards input files that differ from the signed hashes", async () => {
+  test('rejects and discards input files that differ from the signed hashes', async () => {
     const terminal = terminalAt({
       fetch: async (input, init) => {
         const form = init?.body instanceof FormData ? init.body : undefined
@@ -272,7 +272,7 @@ describe('submit', () => {
     expect(existsSync(inputs) ? readdirSync(inputs) : []).toEqual([])
   })
 
-  test("never creates a second job from a replayed request", async () => {
+  test('never creates a second job from a replayed request', async () => {
     const posts: RequestInit[] = []
     const terminal = terminalAt({
       fetch: async (input, init) => {
@@ -290,7 +290,7 @@ describe('submit', () => {
     ['nothing', undefined, 'MESSAGE_MALFORMED'],
     ['a form without a signed request', new FormData(), 'SIGNATURE_REQUIRED'],
     ['JSON', '{}', 'MESSAGE_MALFORMED'],
-  ])("rejects %s with a typed error", async (_name, body, code) => {
+  ])('rejects %s with a typed error', async (_name, body, code) => {
     await expect(
       nodes[0]!.fetch('http://node/jobs', { method: 'POST', ...(body !== undefined && { body }) }),
     ).rejects.toMatchObject({ code })
@@ -301,7 +301,7 @@ describe('submit', () => {
     ['a value of the wrong type', Uint8Array.of(0x80)],
     ['a deeply nested list', new Uint8Array(100_000).fill(0x81)],
     ['an oversized value', new Uint8Array(200_000)],
-  ])("rejects %s in place of the signed request with a typed error", async (_name, bytes) => {
+  ])('rejects %s in place of the signed request with a typed error', async (_name, bytes) => {
     const body = new FormData()
     body.set('statement', new Blob([bytes]))
     await expect(nodes[0]!.fetch('http://node/jobs', { method: 'POST', body })).rejects.toMatchObject({
@@ -310,7 +310,7 @@ describe('submit', () => {
   })
 })
 
-describe("routes", () => {
+describe('routes', () => {
   test.each([
     ['/jobs/zzz', 'JOB_NOT_FOUND'],
     ['/jobs/not-an-id', 'JOB_NOT_FOUND'],
@@ -324,7 +324,7 @@ describe("routes", () => {
     await expect(nodes[0]!.fetch(`http://node${path}`)).rejects.toMatchObject({ code })
   })
 
-  test("files that the job does not declare as output are not served", async () => {
+  test('files that the job does not declare as output are not served', async () => {
     const terminal = terminalAt(nodes[0]!)
     const id = await submitText(
       terminal,
@@ -342,7 +342,7 @@ describe("routes", () => {
       await expect(nodes[1]!.fetch(`${path}/${name}`, { headers })).rejects.toMatchObject({ code: 'RECORD_NOT_FOUND' })
   })
 
-  test("output can be read from any offset", async () => {
+  test('output can be read from any offset', async () => {
     const terminal = terminalAt(nodes[0]!)
     const id = await submitText(terminal, 'run: printf 0123456789')
     await wait(terminal.context, [id]).catch(() => {})
@@ -352,7 +352,7 @@ describe("routes", () => {
     expect(await (await nodes[2]!.fetch(`${path}?from=99&follow=true`, { headers })).text()).toBe('')
   })
 
-  test("the OpenAPI description is generated from the code", () => {
+  test('the OpenAPI description is generated from the code', () => {
     const { paths, schemas } = nodes[0]!.describe()
     expect(Object.keys(paths)).toEqual(
       expect.arrayContaining(['/jobs', '/jobs/{id}/cancel', '/jobs/{id}/units/{index}/output']),
@@ -361,7 +361,7 @@ describe("routes", () => {
   })
 })
 
-test("jobs, output and exit codes survive a node restart", async () => {
+test('jobs, output and exit codes survive a node restart', async () => {
   const gate = join(temporaryDirectory(), 'gate')
   const alone = new Grid()
   const first = await alone.add(0)

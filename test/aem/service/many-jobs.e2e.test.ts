@@ -27,7 +27,7 @@ async function shown(terminal: Terminal, id: string): Promise<Job> {
   return terminal.documents.at(-1) as Job
 }
 
-test("dependencies order jobs within a file and across submit nodes", async () => {
+test('dependencies order jobs within a file and across submit nodes', async () => {
   const grid = new Grid()
   const [one, other] = [terminalAt(await grid.add(0)), terminalAt(await grid.add(1))]
   const gate = join(temporaryDirectory(), 'gate')
@@ -56,7 +56,7 @@ run: exit 3
   expect(await statusOf(wait(other.context, [cleaning]))).toBe(6)
 })
 
-test("if one job in a file is invalid, none is submitted", async () => {
+test('if one job in a file is invalid, none is submitted', async () => {
   const grid = new Grid()
   const terminal = terminalAt(await grid.add(0))
   const none = 'z'.repeat(26)
@@ -71,7 +71,7 @@ test("if one job in a file is invalid, none is submitted", async () => {
   expect(terminal.context.last.get('job')).toBe(undefined)
 })
 
-test("submission with a key is idempotent across restarts and rejects a different job", async () => {
+test('submission with a key is idempotent across restarts and rejects a different job', async () => {
   const grid = new Grid()
   const directory = temporaryDirectory()
   let node = await grid.add(0, directory)
@@ -102,13 +102,13 @@ function takingOnly(count: number, node: MemberNode): Terminal {
 
 const TWO_THAT_WAIT = '{ run: "true", where: "false" }\n---\n{ run: "false", where: "false" }'
 
-test("if submission fails partway through a file, the accepted jobs are cancelled", async () => {
+test('if submission fails partway through a file, the accepted jobs are cancelled', async () => {
   const terminal = takingOnly(1, await new Grid().add(0))
   await expect(submit(terminal.context, jobFile(TWO_THAT_WAIT))).rejects.toMatchObject({ code: 'BUSY' })
   expect(await statusOf(wait(terminal.context, ['@last']))).toBe(130)
 })
 
-test("with a key, a partial submission is kept and repeating the command submits the rest", async () => {
+test('with a key, a partial submission is kept and repeating the command submits the rest', async () => {
   const node = await new Grid().add(0)
   const file = jobFile(TWO_THAT_WAIT)
   for (const { context, progress } of [takingOnly(1, node), takingOnly(1, node)]) {
@@ -124,7 +124,7 @@ test("with a key, a partial submission is kept and repeating the command submits
   for (const id of ids) await expect.poll(async () => (await shown(terminal, id)).state).toBe('queued')
 })
 
-test("a held job starts when released, and a running job cannot be held", async () => {
+test('a held job starts when released, and a running job cannot be held', async () => {
   const grid = new Grid()
   const terminal = terminalAt(await grid.add(0))
   const first = join(temporaryDirectory(), 'gate')
@@ -143,7 +143,7 @@ test("a held job starts when released, and a running job cannot be held", async 
   expect(await statusOf(wait(terminal.context, [waiting]))).toBe(0)
 })
 
-test("a running job can be suspended, resumed and signalled", async () => {
+test('a running job can be suspended, resumed and signalled', async () => {
   const grid = new Grid()
   const terminal = terminalAt(await grid.add(0))
   const trace = join(temporaryDirectory(), 'trace')
@@ -174,7 +174,7 @@ test("a running job can be suspended, resumed and signalled", async () => {
   await expect(suspend(terminal.context, [id], {})).rejects.toMatchObject({ code: 'CONFLICT' })
 })
 
-test("an existing process can be attached as a job and is killed on cancellation", async () => {
+test('an existing process can be attached as a job and is killed on cancellation', async () => {
   const grid = new Grid()
   const terminal = terminalAt(await grid.add(0))
   const child = spawn('sleep', ['600'])

@@ -45,23 +45,19 @@ async function counting(tool: string, before = '') {
 }
 
 for (const tool of tools)
-  test.runIf(found.includes(tool))(
-    `${tool} migrates an unmodified program with its memory`,
-    OPTIONAL,
-    async () => {
-      const { id, at, steps, goesOn, end } = await counting(tool)
-      await migrate(at.context, id, {})
-      await goesOn()
-      expect(await end()).toBe(3)
-      const all = await steps()
-      expect(all).toEqual(all.map((_, index) => index + 1))
-      await logs(at.context, id, { attempt: 2 })
-      expect(Number.parseInt(at.stdout(), 10)).toBeGreaterThan(5)
-    },
-  )
+  test.runIf(found.includes(tool))(`${tool} migrates an unmodified program with its memory`, OPTIONAL, async () => {
+    const { id, at, steps, goesOn, end } = await counting(tool)
+    await migrate(at.context, id, {})
+    await goesOn()
+    expect(await end()).toBe(3)
+    const all = await steps()
+    expect(all).toEqual(all.map((_, index) => index + 1))
+    await logs(at.context, id, { attempt: 2 })
+    expect(Number.parseInt(at.stdout(), 10)).toBeGreaterThan(5)
+  })
 
 test.runIf(found.includes('criu'))(
-  "a failed checkpoint is reported immediately and the program keeps running",
+  'a failed checkpoint is reported immediately and the program keeps running',
   OPTIONAL,
   async () => {
     // CRIU cannot save a deleted file larger than 1 MiB.
@@ -72,7 +68,7 @@ test.runIf(found.includes('criu'))(
   },
 )
 
-test("an isolated unit cannot use a checkpoint tool that needs root", () => {
+test('an isolated unit cannot use a checkpoint tool that needs root', () => {
   const confinements = new Confinements(
     { isolator: { name: 'unshare', wrap: () => [] } },
     { units: () => [], unloaded: () => [] },

@@ -7,7 +7,7 @@ import type { Job } from '../../../aem/service/index.ts'
 import type { Caller } from '../../../overlay/contract/index.ts'
 import { Grid, terminalAt, type MemberNode } from './grid.ts'
 
-test("units receive events from each other and from the owner on another node", async () => {
+test('units receive events from each other and from the owner on another node', async () => {
   const grid = new Grid()
   const nodes = [await grid.add(0), await grid.add(1), await grid.add(2)]
   const terminal = terminalAt(nodes[0]!)

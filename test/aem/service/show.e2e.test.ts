@@ -30,7 +30,7 @@ async function submitted(terminal: Terminal, text: string): Promise<string> {
   return (terminal.documents.at(-1) as { id: string }).id
 }
 
-test("show lists every attempt and event with its time since submission", async () => {
+test('show lists every attempt and event with its time since submission', async () => {
   const terminal = terminalAt(nodes[0]!)
   const id = await submitted(terminal, 'run: exit 3\nlabels: { team: film }')
   await statusOf(wait(terminal.context, [id]))
@@ -54,7 +54,7 @@ test("show lists every attempt and event with its time since submission", async 
   expect(far.rows.filter((row) => 'attempt' in row)).toMatchObject([{ attempt: 1, detail: 'exited with 3' }])
 })
 
-test("workers download input URLs, and show reports a failed download", async () => {
+test('workers download input URLs, and show reports a failed download', async () => {
   const { url, asked } = await serveFile((request, response) =>
     request.url === '/data.bin' ? response.end('some words') : response.writeHead(404).end(),
   )
@@ -76,7 +76,7 @@ test("workers download input URLs, and show reports a failed download", async ()
   expect(JSON.stringify((stranger.documents[0] as Record<string, unknown>)['events'])).not.toContain('sesame')
 })
 
-test("a retried job keeps separate output per attempt, and following it prints both", async () => {
+test('a retried job keeps separate output per attempt, and following it prints both', async () => {
   const terminal = terminalAt(nodes[0]!)
   const script = 'echo attempt $ROOST_ATTEMPT | tee out.txt; [ $ROOST_ATTEMPT = 2 ]'
   const id = await submitted(terminal, `run: '${script}'\nretry: { exit: 1 }\nstage: { out: [out.txt] }`)
@@ -101,7 +101,7 @@ test("a retried job keeps separate output per attempt, and following it prints b
   await expect(logs(terminal.context, id, { attempt: 7 })).rejects.toMatchObject({ code: 'UNIT_NOT_FOUND' })
 })
 
-test("show --watch prints new events and exits when the job ends", async () => {
+test('show --watch prints new events and exits when the job ends', async () => {
   const terminal = terminalAt(nodes[0]!)
   await submitted(terminal, 'run: sleep 0.5')
   await show(terminal.context, '@last', { watch: true })
@@ -110,7 +110,7 @@ test("show --watch prints new events and exits when the job ends", async () => {
   expect(eventLines.at(-1)).toMatch(/ended +done, exit status 0/)
 })
 
-test("show --watch --json prints the job on every change and exits when it ends", async () => {
+test('show --watch --json prints the job on every change and exits when it ends', async () => {
   const terminal = terminalAt(nodes[0]!)
   await submitted(terminal, 'run: sleep 0.5')
   const context: CommandContext = { ...terminal.context, output: { ...terminal.context.output, json: true } }
@@ -123,7 +123,7 @@ test("show --watch --json prints the job on every change and exits when it ends"
 describe('ps', () => {
   const idsOf = (terminal: Terminal): string[] => (terminal.documents.at(-1) as JobList).jobs.map(({ id }) => id)
 
-  test("filters by label, state and time from any node", async () => {
+  test('filters by label, state and time from any node', async () => {
     const terminal = terminalAt(nodes[0]!)
     const film = await submitted(terminal, 'run: "true"\nlabels: { team: "film, noir" }')
     const radio = await submitted(terminal, 'run: "true"\nlabels: { team: radio }\nwhere: "false"')
@@ -141,7 +141,7 @@ describe('ps', () => {
     expect(idsOf(far)).toEqual([])
   })
 
-  test("--watch prints changes until ctrl-c", async () => {
+  test('--watch prints changes until ctrl-c', async () => {
     const terminal = terminalAt(nodes[0]!)
     const id = await submitted(terminal, 'run: "true"\nwhere: "false"')
     const { context } = terminal
@@ -161,7 +161,7 @@ describe('ps', () => {
   })
 })
 
-describe("@last and id prefixes are accepted", () => {
+describe('@last and id prefixes are accepted', () => {
   const commands: [string, (context: CommandContext, name: string) => Promise<unknown>][] = [
     ['show', (context, name) => show(context, name)],
     ['why', (context, name) => why(context, name, {})],

@@ -10,7 +10,7 @@ import { quiet, temporaryDirectory } from '../execution/fixture.ts'
 const ended = (index: number, changes: Partial<UsageRecord> = {}): UsageRecord =>
   usageRecordOf({ unitId: `${JOB}.1.${index}`, endedAtMs: 1_000 * index, ...changes })
 
-test("a new replica fetches earlier usage records once from each of the other replicas", async () => {
+test('a new replica fetches earlier usage records once from each of the other replicas', async () => {
   const database = await openDatabase(join(temporaryDirectory(), 'database'))
   onTestFinished(() => database.close())
   const ledger = await UsageLedger.open(database)
@@ -62,7 +62,7 @@ test("a new replica fetches earlier usage records once from each of the other re
   expect(asked.slice(3)).toEqual(['home', 'other'].map((node) => `${node} ${23 * 86_400_000}`))
 })
 
-test("a new replica syncs immediately and waits before retrying a failure", async () => {
+test('a new replica syncs immediately and waits before retrying a failure', async () => {
   const database = await openDatabase(join(temporaryDirectory(), 'database'))
   onTestFinished(() => database.close())
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] })

@@ -8,7 +8,7 @@ const JOB = '7m2k4qz0abcdefghjkmnpqrstv'
 const content = (text: string) => ({ bytes: text.length, sha256: text.repeat(64).slice(0, 64) })
 const write = (text: string) => (path: string) => writeFile(path, text)
 
-test("stores checkpoints separately per job and array element, and removes older ones", async () => {
+test('stores checkpoints separately per job and array element, and removes older ones', async () => {
   const files = new CheckpointFiles(temporaryDirectory())
   for (const jobId of [JOB, `${JOB}_1`, `${JOB}_11`])
     for (const checkpoint of [1, 2, 10]) await files.keep({ jobId, checkpoint, place: 0 }, content('a'), write('a'))
@@ -29,7 +29,7 @@ test("stores checkpoints separately per job and array element, and removes older
   await expect(files.find({ jobId: JOB, checkpoint: 10, place: 0 })).rejects.toMatchObject({ code: 'RECORD_NOT_FOUND' })
 })
 
-test("enforces the size limit and leaves no partial files", async () => {
+test('enforces the size limit and leaves no partial files', async () => {
   const root = temporaryDirectory()
   const files = new CheckpointFiles(root, 10)
   const unit = { jobId: JOB, checkpoint: 1, place: 0 }
@@ -48,7 +48,7 @@ test("enforces the size limit and leaves no partial files", async () => {
   expect(await readdir(directory)).toHaveLength(1)
 })
 
-test("transfers in progress count towards the size limit", async () => {
+test('transfers in progress count towards the size limit', async () => {
   const files = new CheckpointFiles(temporaryDirectory(), 10)
   const keep = (place: number, meanwhile?: () => Promise<void>): Promise<void> =>
     files.keep({ jobId: JOB, checkpoint: 1, place }, content('123456'), async (path) => {

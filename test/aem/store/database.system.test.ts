@@ -44,7 +44,7 @@ async function writeUntilFull(database: Database, disk: SmallDisk): Promise<stri
   throw new Error('the disk never filled up')
 }
 
-test("writes acknowledged before and after the disk was full survive a crash", async (context) => {
+test('writes acknowledged before and after the disk was full survive a crash', async (context) => {
   const disk = smallDisk()
   if (disk === undefined) return context.skip(NO_MOUNT)
   const path = join(disk.path, 'database')
@@ -62,7 +62,7 @@ test("writes acknowledged before and after the disk was full survive a crash", a
   expect(await afterCrash(path)).toEqual(expect.arrayContaining(acknowledged))
 })
 
-test("concurrent writers lose no acknowledged write while the disk fills and empties", async (context) => {
+test('concurrent writers lose no acknowledged write while the disk fills and empties', async (context) => {
   const disk = smallDisk()
   if (disk === undefined) return context.skip(NO_MOUNT)
   const path = join(disk.path, 'database')
@@ -87,7 +87,7 @@ test("concurrent writers lose no acknowledged write while the disk fills and emp
   expect(await afterCrash(path)).toEqual(expect.arrayContaining(acknowledged))
 })
 
-test("concurrent writes are applied in call order", async () => {
+test('concurrent writes are applied in call order', async () => {
   const path = join(temporaryDirectory(), 'database')
   const database = await openDatabase(path)
   onTestFinished(() => database.close())

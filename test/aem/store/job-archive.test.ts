@@ -29,7 +29,7 @@ async function open({ path = join(temporaryDirectory(), 'database'), bytesMax = 
   return { archive, path, close }
 }
 
-test("an archived log is readable immediately and after a restart, and an unfinished log is ignored", async () => {
+test('an archived log is readable immediately and after a restart, and an unfinished log is ignored', async () => {
   const { archive, path, close } = await open()
   void archive.put(idOf(12), logOf(5))
   void archive.put(idOf(13), logOf(5).slice(0, 1))
@@ -42,7 +42,7 @@ test("an archived log is readable immediately and after a restart, and an unfini
   expect(await later.ids('1', 5)).toEqual([])
 })
 
-test("expired logs are removed regardless of insertion order", async () => {
+test('expired logs are removed regardless of insertion order', async () => {
   const { archive } = await open({ wallMs: 1_250 })
   const times = Array.from({ length: 300 }, (_, index) => (index * 7) % 300)
   await Promise.all(times.map((atMs) => archive.put(idOf(atMs), logOf(atMs))))
@@ -51,7 +51,7 @@ test("expired logs are removed regardless of insertion order", async () => {
   expect(await archive.ids('0', 300)).toEqual(Array.from({ length: 49 }, (_, index) => idOf(251 + index)))
 })
 
-test("the archive evicts the oldest logs to stay within its size limit", async () => {
+test('the archive evicts the oldest logs to stay within its size limit', async () => {
   const { archive } = await open({ bytesMax: 10 * encode(logOf(300)).length })
   await Promise.all(Array.from({ length: 200 }, (_, index) => archive.put(idOf(300 + index), logOf(300 + index))))
   await archive.close()

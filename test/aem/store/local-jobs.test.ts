@@ -6,7 +6,7 @@ import { temporaryDirectory } from '../execution/fixture.ts'
 
 const event = (number: number): JobEvent => ({ type: 'queued', reason: 'no room', number, atMs: 1 })
 
-test("after migration to a replicated log, the local store finishes pending writes and stays read-only", async () => {
+test('after migration to a replicated log, the local store finishes pending writes and stays read-only', async () => {
   const path = join(temporaryDirectory(), 'database')
   const database = await openDatabase(path)
   const jobs = new LocalJobStore(openJobLogs(database), await openReplicationMarker(database))

@@ -35,7 +35,7 @@ const queued = (number: number, reason = `for the ${number}th time`): JobEvent =
 })
 
 describe('a job store', () => {
-  test("reads events in order from any number after being reopened", async () => {
+  test('reads events in order from any number after being reopened', async () => {
     const { database, path, inputs } = await open()
     const store = withInputs(openJobLogs(database), inputs)
     await store.append(JOB, [queued(1), queued(2)])
@@ -50,7 +50,7 @@ describe('a job store', () => {
     expect(await reopened.list()).toEqual([JOB, OTHER_JOB])
   })
 
-  test("removes a job and its input files without affecting other jobs", async () => {
+  test('removes a job and its input files without affecting other jobs', async () => {
     const { database, inputs } = await open()
     const store = withInputs(openJobLogs(database), inputs)
     await store.append(JOB, [queued(1)])
@@ -64,7 +64,7 @@ describe('a job store', () => {
     await expect(inputs.read(JOB, input)).rejects.toMatchObject({ code: 'RECORD_NOT_FOUND' })
   })
 
-  test("shares its database with the unit store", async () => {
+  test('shares its database with the unit store', async () => {
     const { database, inputs } = await open()
     const units = openUnitStore(database)
     await withInputs(openJobLogs(database), inputs).append(JOB, [queued(1)])
@@ -74,7 +74,7 @@ describe('a job store', () => {
     expect(await units.read(`${JOB}.1.0`, 1)).toMatchObject([{ type: 'starting' }])
   })
 
-  test("sorts event numbers numerically", async () => {
+  test('sorts event numbers numerically', async () => {
     const { database, inputs } = await open()
     const store = withInputs(openJobLogs(database), inputs)
     const events = Array.from({ length: 1_200 }, (_, index) => queued(index + 1))
@@ -88,13 +88,13 @@ describe('a job store', () => {
     ['invalid CBOR', Uint8Array.of(0xff)],
     ['a malformed event', encode({ type: 'queued' })],
     ['an event with the wrong number', encode(queued(7))],
-  ])("fails with STORE_FAILED on %s", async (_name, bytes) => {
+  ])('fails with STORE_FAILED on %s', async (_name, bytes) => {
     const { database, inputs } = await open()
     await database.write([{ type: 'put', key: `job!${JOB}!${'1'.padStart(16, '0')}`, value: bytes }])
     await expect(withInputs(openJobLogs(database), inputs).read(JOB, 1)).rejects.toMatchObject({ code: 'STORE_FAILED' })
   })
 
-  test("fails with STORE_FAILED on a gap in a log", async () => {
+  test('fails with STORE_FAILED on a gap in a log', async () => {
     const { database, inputs } = await open()
     const store = withInputs(openJobLogs(database), inputs)
     await store.append(JOB, [queued(1)])
@@ -102,7 +102,7 @@ describe('a job store', () => {
     await expect(store.read(JOB, 1)).rejects.toMatchObject({ code: 'STORE_FAILED' })
   })
 
-  test("fails with STORE_FAILED once the database is closed", async () => {
+  test('fails with STORE_FAILED once the database is closed', async () => {
     const { database, inputs } = await open()
     const store = withInputs(openJobLogs(database), inputs)
     await database.close()
@@ -112,7 +112,7 @@ describe('a job store', () => {
   })
 })
 
-test("opening a locked or invalid database gives a typed error", async () => {
+test('opening a locked or invalid database gives a typed error', async () => {
   const { path } = await open()
   await expect(openDatabase(path)).rejects.toMatchObject({ code: 'STORE_FAILED' })
   const file = join(temporaryDirectory(), 'file')
@@ -124,7 +124,7 @@ describe('input files', () => {
   const bytes = new TextEncoder().encode('content')
   const sha256 = createHash('sha256').update(bytes).digest('hex')
 
-  test("round-trip and are stored by hash instead of by name", async () => {
+  test('round-trip and are stored by hash instead of by name', async () => {
     const root = temporaryDirectory()
     const inputs = new InputFiles(root)
     const input = { name: '../../outside', bytes: bytes.length, sha256 }
@@ -137,7 +137,7 @@ describe('input files', () => {
     ['are missing', undefined],
     ['have the wrong length', bytes.subarray(1)],
     ['have the wrong content', new Uint8Array(bytes.length)],
-  ])("that %s are rejected and not stored", async (_name, given) => {
+  ])('that %s are rejected and not stored', async (_name, given) => {
     const root = temporaryDirectory()
     const input = { name: 'a', bytes: bytes.length, sha256 }
     const files = new Map(given ? [['a', given]] : [])
@@ -145,7 +145,7 @@ describe('input files', () => {
     expect(readdirSync(root)).toEqual([])
   })
 
-  test("are garbage-collected only if their job is unknown", async () => {
+  test('are garbage-collected only if their job is unknown', async () => {
     const root = temporaryDirectory()
     for (const name of [JOB, OTHER_JOB, 'not-a-job']) mkdirSync(join(root, name))
     await new InputFiles(root).sweep(new Set([JOB]))
@@ -157,7 +157,7 @@ describe('input files', () => {
 describe('retention', () => {
   const endings = fc.array(fc.nat(1_000)).map((times) => times.map((endedAtMs, id) => ({ id, endedAtMs })))
 
-  test("property: keeps the newest jobs within the count and age limits", () => {
+  test('property: keeps the newest jobs within the count and age limits', () => {
     fc.assert(
       fc.property(endings, fc.nat(20), fc.nat(1_000), (ended, countMax, ageMaxMs) => {
         const gone = new Set(expired(ended, { countMax, ageMaxMs }, 1_000))
@@ -170,7 +170,7 @@ describe('retention', () => {
     )
   })
 
-  test("keeps a job that is exactly at both limits", () => {
+  test('keeps a job that is exactly at both limits', () => {
     expect(expired([{ id: 'a', endedAtMs: 5 }], { countMax: 1, ageMaxMs: 10 }, 15)).toEqual([])
   })
 })

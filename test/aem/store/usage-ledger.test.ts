@@ -13,7 +13,7 @@ async function read(ledger: UsageLedger, fromMs = 0, untilMs = Number.MAX_SAFE_I
   return records
 }
 
-test("records are deduplicated across restarts, and periods are half-open", async () => {
+test('records are deduplicated across restarts, and periods are half-open', async () => {
   const path = join(temporaryDirectory(), 'database')
   const database = await openDatabase(path)
   const ledger = await UsageLedger.open(database)
@@ -28,7 +28,7 @@ test("records are deduplicated across restarts, and periods are half-open", asyn
   expect(await read(reopened, 2_000, 3_000)).toEqual([ended(2)])
 })
 
-test("a full ledger evicts the oldest records", async () => {
+test('a full ledger evicts the oldest records', async () => {
   const database = await openDatabase(join(temporaryDirectory(), 'database'))
   onTestFinished(() => database.close())
   const ledger = await UsageLedger.open(database, 6_000)

@@ -124,7 +124,10 @@ describe('readAttributes', () => {
     ['a long string', { x: 'y'.repeat(257) }],
     ['a long name', { ['n'.repeat(65)]: 1 }],
     ['a large set', { x: Array(ATTRIBUTE_SET_COUNT_MAX + 1).fill('') }],
-    ['too many attributes', Object.fromEntries(Array.from({ length: ATTRIBUTE_COUNT_MAX + 1 }, (_, i) => [`a${i}`, 1]))],
+    [
+      'too many attributes',
+      Object.fromEntries(Array.from({ length: ATTRIBUTE_COUNT_MAX + 1 }, (_, i) => [`a${i}`, 1])),
+    ],
     ['an excessive total size', { a: Array(ATTRIBUTES_CHARS_MAX / 128).fill('x'.repeat(128)) }],
   ])('rejects %s', (_, entries) => {
     expect(refused(entries)).toBe('MESSAGE_MALFORMED')

@@ -108,13 +108,18 @@ test('an answer with a bad signature is rejected and another node is asked', asy
     isForged: true,
   })
   expect(await ask(20)).toEqual(Array(20).fill(MATCH_COUNT))
-  expect(new Set(refusals.map(({ peer, reason }) => `${attackers.has(peer)} ${reason}`))).toEqual(new Set(['true forged']))
+  expect(new Set(refusals.map(({ peer, reason }) => `${attackers.has(peer)} ${reason}`))).toEqual(
+    new Set(['true forged']),
+  )
 })
 
 test('a cell too large for one answer is queried in halves without blaming any node', async () => {
   const attributes = { Software: Array.from({ length: 29 }, (_, index) => String(index).padEnd(200, 'x')) }
   let cutCount = 0
-  const counting = ({ descriptors, matchCount }: CellAnswer): object => (descriptors.length < matchCount && cutCount++, {})
+  const counting = ({ descriptors, matchCount }: CellAnswer): object => (
+    descriptors.length < matchCount && cutCount++,
+    {}
+  )
   const { refusals, ask } = await gridWith(counting, { attributes, cellCountMax: 380, nodesCount: 400 })
   expect(await ask(30)).toEqual(Array(30).fill(375))
   expect(cutCount).toBeGreaterThan(0)

@@ -47,7 +47,8 @@ export async function runWithFaults(seed: number, hooks: Hooks = {}): Promise<Fa
   const { sim } = run
   await sim.run(200 + run.rng.below(400))
   const operating = Promise.all(run.clients.map((client, index) => operate(run, client, index)))
-  for (let left = profile.faultsCount; left > 0; left--) sim.act(run.rng.below(FAULTS_MS), () => injectRandomFault(run, profile))
+  for (let left = profile.faultsCount; left > 0; left--)
+    sim.act(run.rng.below(FAULTS_MS), () => injectRandomFault(run, profile))
   await sim.run(FAULTS_MS)
   isRecovering = true
   clearFaults(run)

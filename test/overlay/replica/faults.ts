@@ -200,7 +200,12 @@ export function injectRandomFault(run: GroupRun, profile: Profile): void {
 const SOON_MS = { leader: 40, candidate: 8, voter: 2 } as const
 
 /** Schedules a fault shortly after a role change: always for a voter, and half of the time for other roles. */
-export function injectAfterRoleChange(run: GroupRun, profile: Profile, victim: Machine, as: 'leader' | 'candidate' | 'voter'): void {
+export function injectAfterRoleChange(
+  run: GroupRun,
+  profile: Profile,
+  victim: Machine,
+  as: 'leader' | 'candidate' | 'voter',
+): void {
   const { rng, sim } = run
   const faults = profile[`${as}Faults`]
   if (faults === undefined || (as !== 'voter' && rng.below(2) === 0)) return

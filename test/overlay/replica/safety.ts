@@ -30,12 +30,15 @@ export class Safety {
   led(peer: PeerId, replica: Replica): void {
     const { term, log } = replica.core
     const other = this.#leaders.get(term)
-    if (other !== undefined && other !== peer) this.#recordViolation(`election safety: ${peer} and ${other} lead term ${term}`)
+    if (other !== undefined && other !== peer)
+      this.#recordViolation(`election safety: ${peer} and ${other} lead term ${term}`)
     this.#leaders.set(term, peer)
     for (const [index, committed] of this.#committed.entries()) {
       if (committed === undefined || committed.inTerm >= term || index < log.baseIndex) continue
       if (log.termAt(index) !== committed.term)
-        this.#recordViolation(`leader completeness: ${peer} leads term ${term} without entry ${index} of term ${committed.term}`)
+        this.#recordViolation(
+          `leader completeness: ${peer} leads term ${term} without entry ${index} of term ${committed.term}`,
+        )
     }
   }
 
@@ -71,7 +74,9 @@ export class Safety {
         this.#committed[index] = { term: entry.term, content, inTerm: core.term }
         this.#commitsCount++
       } else if (known.content !== content)
-        this.#recordViolation(`state machine safety: at ${index} ${peer} has committed ${content}, another ${known.content}`)
+        this.#recordViolation(
+          `state machine safety: at ${index} ${peer} has committed ${content}, another ${known.content}`,
+        )
     }
   }
 

@@ -22,7 +22,13 @@ function askedOf(views: readonly (readonly Descriptor[])[]): number[][] {
 }
 
 test('probes new peers immediately, then the least recently heard peer in each cycle', () => {
-  expect(askedOf([registrants, registrants, registrants, registrants, registrants])).toEqual([[0, 1, 2], [2], [1], [0], [2]])
+  expect(askedOf([registrants, registrants, registrants, registrants, registrants])).toEqual([
+    [0, 1, 2],
+    [2],
+    [1],
+    [0],
+    [2],
+  ])
 })
 
 test('stops probing a peer that leaves the view, and treats it as new if it returns', () => {

@@ -200,7 +200,10 @@ describe('validation', () => {
   test('rejects an old registration relabelled with the current term', () => {
     const harness = new Harness()
     const [registrant] = registrants
-    harness.say(members[3]!, { type: 'push', visits: [{ ...registrationOf(registrant!, 7), term: termOf(registrant!) }] })
+    harness.say(members[3]!, {
+      type: 'push',
+      visits: [{ ...registrationOf(registrant!, 7), term: termOf(registrant!) }],
+    })
     expect(harness.refusals).toEqual(['forged'])
   })
 

@@ -82,13 +82,16 @@ describe('a node looking for its cell', () => {
       if (reply === 'elsewhere') gossip.onGiven(to, 0, env)
       else gossip.onFound(to, { type: 'found', ...HOME, ...reply }, env)
     }
-    const announcers = (): string[] => env.takeSent().flatMap(({ to, message }) => (message.type === 'push' ? [to] : []))
+    const announcers = (): string[] =>
+      env.takeSent().flatMap(({ to, message }) => (message.type === 'push' ? [to] : []))
     return { depth: gossip.isSettled ? grouping.depth : undefined, announcers, env, gossip }
   }
 
   test('uses the lowest of five reported depths, even from a new node, since the rest may be false', () => {
     const falseReply = { depth: 32 }
-    expect(afterReplies(ownHalf, [falseReply, falseReply, { depth: 1, isNew: true }, falseReply, falseReply]).depth).toBe(1)
+    expect(
+      afterReplies(ownHalf, [falseReply, falseReply, { depth: 1, isNew: true }, falseReply, falseReply]).depth,
+    ).toBe(1)
   })
 
   test('does not widen its cell to include peers that are in other cells', () => {
@@ -321,11 +324,11 @@ test('a lone node is announced once, only while it is new, and at most one is an
     gossip.announceLone(lone, env)
     return env.takeSent().length > 0
   }
-  expect([isAnnounced(one!, 0), isAnnounced(other!, 500), isAnnounced(one!, 2_000), isAnnounced(other!, 2_000)]).toEqual([
-    true,
-    false,
-    false,
-    true,
-  ])
+  expect([
+    isAnnounced(one!, 0),
+    isAnnounced(other!, 500),
+    isAnnounced(one!, 2_000),
+    isAnnounced(other!, 2_000),
+  ]).toEqual([true, false, false, true])
   expect(isAnnounced(third!, 61_000)).toBe(false)
 })

@@ -26,11 +26,21 @@ test.each([
     { awayMs: awayFor(11), reachableCount: 1 },
     { fresh: [], leaving: 'a' },
   ],
-  ['keeps a member that is restarting', ['a', 'b'], { awayMs: awayFor(0.9), spares: ['c'], reachableCount: 3 }, { fresh: [] }],
+  [
+    'keeps a member that is restarting',
+    ['a', 'b'],
+    { awayMs: awayFor(0.9), spares: ['c'], reachableCount: 3 },
+    { fresh: [] },
+  ],
   ['waits longer if there is no replacement', ['a', 'b'], { awayMs: awayFor(9), reachableCount: 1 }, { fresh: [] }],
   ['shrinks a two-member group, which tolerates no failure', ['b'], { reachableCount: 1 }, { fresh: [], leaving: 'b' }],
   ['keeps a single member on a two-node grid', [], { spares: ['a'], reachableCount: 1 }, { fresh: [] }],
-  ['grows from one member on a three-node grid', [], { spares: ['a', 'b', 'c'], reachableCount: 3 }, { fresh: ['a', 'b'] }],
+  [
+    'grows from one member on a three-node grid',
+    [],
+    { spares: ['a', 'b', 'c'], reachableCount: 3 },
+    { fresh: ['a', 'b'] },
+  ],
   ['grows from two members to three', ['a'], { spares: ['b', 'c'], reachableCount: 3 }, { fresh: ['b'] }],
   [
     'does not exceed the configured size',

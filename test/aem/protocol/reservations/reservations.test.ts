@@ -117,7 +117,10 @@ describe('a reservation', () => {
     const reservedJob = grid.submit(at, { run: 'exit 0 in 1000', reservation })
     await grid.sim.run(5_000)
     expect(grid.view(reservation)!.state).toBe('running')
-    expect(grid.view(reservedJob)).toMatchObject({ state: 'cancelled', reason: 'its reservation belongs to another member' })
+    expect(grid.view(reservedJob)).toMatchObject({
+      state: 'cancelled',
+      reason: 'its reservation belongs to another member',
+    })
   })
 
   test('is modified on all nodes or none, without interrupting its jobs', async () => {
@@ -255,7 +258,9 @@ const REPORTED_MS = 15_000
 async function faultRun(seed: number, options: { bugs?: Bugs; isReplicated?: boolean } = {}): Promise<JobGrid> {
   const grid = faultyGrid(seed, options)
   const { rng } = grid.sim
-  grid.sim.invariant('the owner is notified immediately if a reserved node dies', () => unreportedLoss(grid), { everyMs: 500 })
+  grid.sim.invariant('the owner is notified immediately if a reserved node dies', () => unreportedLoss(grid), {
+    everyMs: 500,
+  })
   for (let count = 0; count < 12; count++) {
     const at = grid.ids[rng.below(grid.ids.length)]!
     grid.sim.act(rng.below(40_000), () => {

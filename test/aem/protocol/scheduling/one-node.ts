@@ -88,9 +88,9 @@ export function play(list: readonly Arrival[], factorOf: (owner: string) => numb
       nowMs,
       Array.from(running.values(), ({ request }) => occupied(request, nowMs)),
     )
-    if (taken.free.cores < 0 || taken.free.memoryBytes < 0)
-      throw new Error(`the node is overcommitted at ${nowMs}`)
-    if (running.size === 0 && queue.count > 0) throw new Error(`the node is idle at ${nowMs} with ${queue.count} units queued`)
+    if (taken.free.cores < 0 || taken.free.memoryBytes < 0) throw new Error(`the node is overcommitted at ${nowMs}`)
+    if (running.size === 0 && queue.count > 0)
+      throw new Error(`the node is idle at ${nowMs} with ${queue.count} units queued`)
   }
   return ran
 }

@@ -342,7 +342,12 @@ describe('the headline', () => {
       [node({ Site: 'oslo' }), node({ Site: 'oslo' }), node({ Site: 'rome', FreeCores: 0 })],
       '2 nodes requested, 2 available; no 2 of them have at least 2 different values of Site (2 in oslo)',
     ],
-    ['reports that nothing blocks the job', {}, [node({})], 'nothing is blocking it: 1 node available, 1 node requested'],
+    [
+      'reports that nothing blocks the job',
+      {},
+      [node({})],
+      'nothing is blocking it: 1 node available, 1 node requested',
+    ],
     ['reports an empty grid', {}, [], 'no known node could run it'],
   ])('%s', (_what, job, nodes, headline) => {
     expect(why(job, nodes).headline).toBe(headline)

@@ -28,7 +28,12 @@ function begun(...elements: number[]): JobEventPayload {
 
 test.each<readonly [string, Readonly<Record<string, unknown>>, JobEventPayload[], string | undefined]>([
   ['is held', {}, [HELD], 'it is held by its owner: not now'],
-  ['is waiting for dependencies', { after: OTHER }, [WAITS], 'it is waiting for other jobs: to run after job zzzzzzzzzz is done'],
+  [
+    'is waiting for dependencies',
+    { after: OTHER },
+    [WAITS],
+    'it is waiting for other jobs: to run after job zzzzzzzzzz is done',
+  ],
   ['has waited for dependencies', { after: OTHER }, [WAITS, AWAITED], undefined],
   ['is waiting for nodes', {}, [], undefined],
   ['has elements waiting for nodes', { array: '1-9%3' }, [begun(1, 2)], undefined],

@@ -6,7 +6,7 @@ import { RoostError } from '../../../../overlay/index.ts'
 beforeEach(() => void vi.useFakeTimers())
 afterEach(() => void vi.useRealTimers())
 
-test("a followed event stream detects a takeover without being notified", async () => {
+test('a followed event stream detects a takeover without being notified', async () => {
   const first: JobEvent = { type: 'queued', number: 1, atMs: 1, reason: 'no room' }
   let isHere = true
   const read = async (from: number): Promise<readonly JobEvent[]> => {

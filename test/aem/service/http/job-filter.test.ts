@@ -11,7 +11,7 @@ const view = (state: JobState, labels: Record<string, string> = {}, submittedAtM
     description: readDescription({ run: 'true', labels }),
   }) as unknown as JobView
 
-test("finished jobs are listed only on request", () => {
+test('finished jobs are listed only on request', () => {
   expect(filterJobs({ all: false })(view('queued'))).toBe(true)
   expect(filterJobs({ all: false })(view('done'))).toBe(false)
   expect(filterJobs({ all: true })(view('done'))).toBe(true)
@@ -19,7 +19,7 @@ test("finished jobs are listed only on request", () => {
   expect(filterJobs({ all: true, state: 'done,failed' })(view('queued'))).toBe(false)
 })
 
-test("reservations can be included, excluded or listed alone", () => {
+test('reservations can be included, excluded or listed alone', () => {
   const reservation = { ...view('running'), reserved: { fromMs: 1, untilMs: 2 } }
   const listed = (reserved?: boolean): boolean[] =>
     [view('running'), reservation].map(filterJobs({ all: false, reserved }))
@@ -30,14 +30,14 @@ test("reservations can be included, excluded or listed alone", () => {
   ])
 })
 
-test("a job must match every filter", () => {
+test('a job must match every filter', () => {
   const job = view('queued', { team: 'a,b', take: '7' })
   expect(filterJobs({ all: false, user: 'me', label: 'team=a%2Cb,take=7', sinceMs: 1_000 })(job)).toBe(true)
   for (const other of [{ user: 'you' }, { label: 'team=a%2Cb,take=8' }, { label: 'crew=x' }, { sinceMs: 1_001 }])
     expect(filterJobs({ all: false, ...other })(job)).toBe(false)
 })
 
-test("a label filter is a list of name=value pairs", () => {
+test('a label filter is a list of name=value pairs', () => {
   expect(readLabelFilter('a=1,b=')).toEqual([
     ['a', '1'],
     ['b', ''],

@@ -74,19 +74,20 @@ async function everythingAt(
 const leaksSecret = (texts: readonly string[]): boolean =>
   texts.some((text) => text.replaceAll(`${SECRET}.in`, '').includes(SECRET))
 
-describe("a caller other than the owner", () => {
+describe('a caller other than the owner', () => {
   const callers: Record<string, () => Promise<Record<string, string>>> = {
     'does not sign': async () => ({}),
     'signs as another member': () => readingHeaders(terminalAt(nodes[1]!, STRANGER).context, id),
     "presents the owner's signature for another job": () => readingHeaders(owner.context, '0'.repeat(26)),
   }
-  test.each(Object.keys(callers))("who %s gets no command, input or output from any node", async (who) => {
+  test.each(Object.keys(callers))('who %s gets no command, input or output from any node', async (who) => {
     const headers = await callers[who]!()
     for (const node of nodes)
-      for (const via of ['socket', 'peer'] as const) expect(leaksSecret(await everythingAt(node, via, headers))).toBe(false)
+      for (const via of ['socket', 'peer'] as const)
+        expect(leaksSecret(await everythingAt(node, via, headers))).toBe(false)
   })
 
-  test("can see the job, its owner and its state", async () => {
+  test('can see the job, its owner and its state', async () => {
     const stranger = terminalAt(nodes[1]!, STRANGER)
     await show(stranger.context, id)
     const job = stranger.documents[0] as Job
@@ -101,14 +102,14 @@ describe("a caller other than the owner", () => {
     expect(await statusOf(wait(stranger.context, [id]))).toBe(3)
   })
 
-  test("is denied output, files and placement reasons", async () => {
+  test('is denied output, files and placement reasons', async () => {
     const { context } = terminalAt(nodes[1]!, STRANGER)
     await expect(logs(context, id, { unit: 0 })).rejects.toMatchObject({ code: 'DENIED' })
     await expect(get(context, id, [], { to: temporaryDirectory() })).rejects.toMatchObject({ code: 'DENIED' })
     await expect(why(context, id, {})).rejects.toMatchObject({ code: 'DENIED' })
   })
 
-  test("sees the same public fields without being a member", async () => {
+  test('sees the same public fields without being a member', async () => {
     const nonMember = terminalAt(nodes[1]!, STRANGER)
     const sign = async (): Promise<never> => {
       throw new RoostError('NOT_MEMBER', 'no certificate')
@@ -118,7 +119,7 @@ describe("a caller other than the owner", () => {
   })
 })
 
-test("the owner can read everything from any node", async () => {
+test('the owner can read everything from any node', async () => {
   for (const node of nodes) {
     const there = terminalAt(node)
     await show(there.context, id)
@@ -143,7 +144,7 @@ test("a node cannot replay the owner's signed read request to another node", asy
   }
 })
 
-test("a worker cannot choose the names of the files that the owner downloads", async () => {
+test('a worker cannot choose the names of the files that the owner downloads', async () => {
   const surface = nodes[1]!.surface.bind(nodes[1])
   nodes[1]!.surface = async (request, caller) => {
     if (request.url.endsWith('/files')) return Response.json({ files: [{ name: '.bashrc', bytes: 1 }], isWhole: true })
@@ -166,7 +167,7 @@ test("a worker cannot exhaust the memory of the owner's node with an endless fil
   })
 })
 
-test("a controller cannot trick the owner into signing for a different job", async () => {
+test('a controller cannot trick the owner into signing for a different job', async () => {
   const surface = nodes[0]!.surface.bind(nodes[0])
   nodes[0]!.surface = async (request, caller) => {
     const response = await surface(request, caller)
@@ -176,7 +177,7 @@ test("a controller cannot trick the owner into signing for a different job", asy
   await expect(show(terminalAt(nodes[1]!).context, id)).rejects.toMatchObject({ code: 'MESSAGE_MALFORMED' })
 })
 
-test("a signed read request is reusable until it expires", async () => {
+test('a signed read request is reusable until it expires', async () => {
   const statement = await owner.context.sign('job.read', { jobId: id, via: nodes[1]!.id })
   const headersAt = (atMs: number): Record<string, string> => {
     const dated = { ...statement, statement: { ...statement.statement, atMs } }
@@ -190,7 +191,7 @@ test("a signed read request is reusable until it expires", async () => {
     await expect(read(headersAt(Date.now() - agoMs))).rejects.toMatchObject({ code: 'STATEMENT_STALE' })
 })
 
-test("a malformed signature header, or one for another action, gives a typed error", async () => {
+test('a malformed signature header, or one for another action, gives a typed error', async () => {
   const cancelling = await owner.context.sign('job.cancel', { jobId: id })
   const forAnyNode = await owner.context.sign('job.read', { jobId: id })
   const wrong: [string, string][] = [

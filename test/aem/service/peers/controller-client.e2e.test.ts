@@ -4,7 +4,7 @@ import { JobResolver } from '../../../../aem/service/api/job-resolver.ts'
 import { JobApi } from '../../../../aem/service/api/jobs.ts'
 import { jobListQuerySchema } from '../../../../aem/service/http/schemas.ts'
 import { ControllerClient } from '../../../../aem/service/peers/controller-client.ts'
-import { peerIds } from '../../../overlay/descriptor/hand-env.ts'
+import { peerIds } from '../../../overlay/descriptor/manual-env.ts'
 import { USER } from '../grid.ts'
 
 const description = readDescription({ run: 'true' })
@@ -52,7 +52,7 @@ function among(...others: readonly Other[]): ControllerClient {
   return controllers
 }
 
-test("a prefix finds a remote job however many newer jobs exist", async () => {
+test('a prefix finds a remote job however many newer jobs exist', async () => {
   const found = await among({ jobs: ['ac'] }, { jobs: ['ab', ...MANY_IDS] }).resolve('ab')
   expect(found).toEqual({ id: idOf('ab'), controller: IDS[1] })
 })
@@ -62,12 +62,12 @@ test("in a grid too large to search, a prefix finds a job through the user's dir
   expect(await among(...others, { jobs: ['ab'] }).resolve('ab')).toMatchObject({ id: idOf('ab') })
 })
 
-test("a prefix finds a job during a takeover", async () => {
+test('a prefix finds a job during a takeover', async () => {
   const replica = { jobs: [], kept: ['ab', 'b'] }
   expect(await among({}, replica, replica).resolve('a')).toEqual({ id: idOf('ab'), controller: SUCCESSOR })
 })
 
-test("a prefix prefers a job with a controller to one that is only replicated", async () => {
+test('a prefix prefers a job with a controller to one that is only replicated', async () => {
   const found = await among({ jobs: [], kept: ['ac'] }, { jobs: ['ab'] }).resolve('a', [idOf('ad')])
   expect(found).toEqual({ id: idOf('ab'), controller: IDS[1] })
 })
@@ -82,12 +82,12 @@ test.each([
   ],
   ['two jobs on one node', [{ jobs: ['ab', ...MANY_IDS, 'ac'] }]],
   ['jobs on two nodes', [{ jobs: ['ab'] }, { jobs: ['ac'] }]],
-])("a prefix that matches %s is ambiguous", async (_name, others) => {
+])('a prefix that matches %s is ambiguous', async (_name, others) => {
   const refusal = { code: 'ID_AMBIGUOUS', data: { ids: expect.arrayContaining([idOf('ab'), idOf('ac')]) } }
   await expect(among(...others).resolve('a')).rejects.toMatchObject(refusal)
 })
 
-test("JOB_NOT_FOUND is returned only if every node was searched", async () => {
+test('JOB_NOT_FOUND is returned only if every node was searched', async () => {
   await expect(among({ jobs: ['b', ...MANY_IDS] }).resolve('a')).rejects.toMatchObject({ code: 'JOB_NOT_FOUND' })
   for (const other of [{}, { jobs: ['ab', ...MANY_IDS], isOld: true }])
     await expect(among({ jobs: ['b'] }, other).resolve('a')).rejects.toMatchObject({

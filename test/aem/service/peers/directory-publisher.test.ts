@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { DirectoryPublisher } from '../../../../aem/service/peers/directory-publisher.ts'
 
-test("a burst of jobs is published one at a time, unfinished jobs first", async () => {
+test('a burst of jobs is published one at a time, unfinished jobs first', async () => {
   const published: string[] = []
   const announced = Promise.withResolvers<void>()
   const directory = {
@@ -31,7 +31,7 @@ test("a burst of jobs is published one at a time, unfinished jobs first", async 
   expect(published).toEqual(['first', 'long', 'longer', 'short'])
 })
 
-test("a failed publication is retried only after a delay", async () => {
+test('a failed publication is retried only after a delay', async () => {
   let triesCount = 0
   const directory = {
     announceUser: async () => {},
@@ -56,7 +56,7 @@ test("a failed publication is retried only after a delay", async () => {
   expect(triesCount).toBe(2)
 })
 
-test("a small grid publishes only long-running jobs, and the rest once it grows", async () => {
+test('a small grid publishes only long-running jobs, and the rest once it grows', async () => {
   const published: string[] = []
   const directory = {
     announceUser: async () => {},

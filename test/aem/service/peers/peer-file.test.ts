@@ -41,7 +41,7 @@ async function broken(response: Response, bytes: number): Promise<Response> {
   return new Response(body, { headers: response.headers })
 }
 
-test("an interrupted download resumes at its offset", async () => {
+test('an interrupted download resumes at its offset', async () => {
   const give = async ({ headers }: Init): Promise<Response> => fileAnswer(await open(place.there), headers)
   expect(await fetched(async (init, count) => (count === 1 ? broken(await give(init), 6) : give(init)))).toEqual([
     undefined,
@@ -50,7 +50,7 @@ test("an interrupted download resumes at its offset", async () => {
   expect(await readFile(place.here, 'utf8')).toBe(TEXT)
 })
 
-test("a download restarts if the file has changed", async () => {
+test('a download restarts if the file has changed', async () => {
   await fetched(async ({ headers }, count) => {
     if (count === 2) await writeFile(place.there, 'something else')
     const answer = await fileAnswer(await open(place.there), headers)
@@ -59,7 +59,7 @@ test("a download restarts if the file has changed", async () => {
   expect(await readFile(place.here, 'utf8')).toBe('something else')
 })
 
-test("an unreachable node is retried, but a denial is final", async () => {
+test('an unreachable node is retried, but a denial is final', async () => {
   const codes = ['PEER_UNREACHABLE', 'DENIED'] as const
   const asked: number[] = []
   const fetching = fetched(async (_, count) => {

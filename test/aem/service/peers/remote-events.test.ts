@@ -3,7 +3,7 @@ import type { JobEvent } from '../../../../aem/protocol/index.ts'
 import { remoteEvents } from '../../../../aem/service/peers/remote-events.ts'
 import { seededRng } from '../../../../overlay/index.ts'
 
-test("a slow reader receives thousands of events from a single fetch", async () => {
+test('a slow reader receives thousands of events from a single fetch', async () => {
   const log = Array.from({ length: 3_000 }, (_, index): JobEvent => {
     const event = { number: index + 1, atMs: 0 }
     if (index === 2_999) return { ...event, type: 'ended', state: 'done', exitCode: 0, reason: '' }

@@ -41,7 +41,7 @@ async function hasWritten(terminal: Terminal, id: string, story: string): Promis
   await expect.poll(() => fetched(terminal, id, 'story').catch(() => ''), { timeout: 20_000 }).toBe(story)
 }
 
-test("a running job can be checkpointed, migrated and restarted from an earlier checkpoint", async () => {
+test('a running job can be checkpointed, migrated and restarted from an earlier checkpoint', async () => {
   const grid = new Grid()
   const [origin, other] = [await grid.add(0), await grid.add(1)]
   const terminal = terminalAt(other)
@@ -74,7 +74,7 @@ test("a running job can be checkpointed, migrated and restarted from an earlier 
   })
 })
 
-test("a worker can upload a checkpoint only for its own unit and up to the declared size", async () => {
+test('a worker can upload a checkpoint only for its own unit and up to the declared size', async () => {
   const grid = new Grid()
   const [origin, other] = [await grid.add(0), await grid.add(1)]
   const terminal = terminalAt(origin)
@@ -99,7 +99,7 @@ test("a worker can upload a checkpoint only for its own unit and up to the decla
   await cancel(terminal.context, [id], {})
 })
 
-test("exit status 85 restarts a program in its sandbox, or fails a job without `checkpoint`", async () => {
+test('exit status 85 restarts a program in its sandbox, or fails a job without `checkpoint`', async () => {
   const grid = new Grid()
   const terminal = terminalAt(await grid.add(0))
   const run = 'echo >>steps; [ $(wc -l <steps) -ge 3 ] || exit 85'
@@ -109,7 +109,7 @@ test("exit status 85 restarts a program in its sandbox, or fails a job without `
   expect(await statusOf(wait(terminal.context, [await submitted(terminal, { run })]))).toBe(85)
 })
 
-test("only the owner can resume a failed job from its checkpoint as a new job", async () => {
+test('only the owner can resume a failed job from its checkpoint as a new job', async () => {
   const grid = new Grid()
   const [origin, other] = [await grid.add(0), await grid.add(1)]
   const terminal = terminalAt(other)

@@ -48,7 +48,7 @@ stage: { from: { first: "job:prepare.1/parts/part one", ./second: { url: "job:pr
   expect(await failed(terminalAt(origin, STRANGER), `"${url}"`)).toContain("only to its owner's jobs")
 })
 
-test("a node without volumes rejects a job that uses one", async () => {
+test('a node without volumes rejects a job that uses one', async () => {
   const terminal = terminalAt(await new Grid().add(0))
   const refused = submitted(terminal, 'run: "true"\nstage: { from: { data: "home:/data" } }')
   await expect(refused).rejects.toMatchObject({
