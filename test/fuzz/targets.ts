@@ -26,7 +26,7 @@ import { readStoredState } from '../../overlay/discovery/stored-state.ts'
 import { readPassiveView } from '../../overlay/sampling/passive-views.ts'
 import { jobWire } from '../../aem/protocol/index.ts'
 import { decode, encode } from '../../node/codec/index.ts'
-import { dialBackWire } from '../../node/net/nat/dial-back.ts'
+import { dialBackWire } from '../../node/net/dial-back.ts'
 import { CREDENTIALS_BYTES_MAX } from '../../node/net/admission/handshake.ts'
 import { validateJobValue } from '../../node/net/dht/directory.ts'
 import {

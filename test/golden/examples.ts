@@ -39,7 +39,7 @@ import {
   type SignedApplicationRecord,
   type TunnelRequest,
 } from '../../overlay/index.ts'
-import { dialBackWire, type DialBackReply, type DialBackRequest } from '../../node/net/nat/dial-back.ts'
+import { dialBackWire, type DialBackReply, type DialBackRequest } from '../../node/net/dial-back.ts'
 import type { SignedStatement } from '../../overlay/contract/index.ts'
 import {
   jobWire,

@@ -1,7 +1,7 @@
 import type { PeerId } from '../../../overlay/index.ts'
 import type { Log } from '../../../overlay/contract/index.ts'
 import { isPrivate, type Reach, type DialBackResult } from '../base/index.ts'
-import type { DialBackReply } from './dial-back.ts'
+import type { DialBackReply } from '../dial-back.ts'
 
 /**
  * Determines whether this node is reachable. An inbound connection proves it at no cost. Otherwise two peers are asked

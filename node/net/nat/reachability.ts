@@ -13,8 +13,8 @@ import {
   type Reach,
   type Subnets,
 } from '../base/index.ts'
-import { DIAL_BACK_MS, DIAL_BACK_PORTS_COUNT_MAX, DialBack, dialBackWire } from './dial-back.ts'
-import type { DialBackReply, DialBackRequest } from './dial-back.ts'
+import { DIAL_BACK_MS, DIAL_BACK_PORTS_COUNT_MAX, DialBack, dialBackWire } from '../dial-back.ts'
+import type { DialBackReply, DialBackRequest } from '../dial-back.ts'
 import type { Dialer } from '../connections/index.ts'
 import type { Driver } from '../messaging/index.ts'
 import type { Gate } from '../admission/index.ts'

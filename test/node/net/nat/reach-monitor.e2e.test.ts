@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
-import type { DialBackReply } from '../../../../node/net/nat/dial-back.ts'
+import type { DialBackReply } from '../../../../node/net/dial-back.ts'
 import { ReachMonitor } from '../../../../node/net/nat/reach-monitor.ts'
 import type { DirectPeer } from '../../../../node/net/nat/reach-monitor.ts'
 import { MemoryLog } from '../grid.ts'

@@ -5,7 +5,7 @@ import {
   DIAL_BACK_PORTS_COUNT_MAX,
   DialBack,
   dialBackWire,
-} from '../../../../node/net/nat/dial-back.ts'
+} from '../../../node/net/dial-back.ts'
 
 function made(hostOf: (peer: string) => string | undefined = () => '192.0.2.7') {
   const dialed: string[] = []

@@ -1,5 +1,5 @@
-import { RoostError, shape } from '../../../overlay/index.ts'
-import type { CallWire, PeerId, Service } from '../../../overlay/index.ts'
+import { RoostError, shape } from '../../overlay/index.ts'
+import type { CallWire, PeerId, Service } from '../../overlay/index.ts'
 
 /**
  * The dial-back protocol. A node asks a peer to open a new connection to it, and learns whether it is reachable and
