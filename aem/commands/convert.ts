@@ -11,10 +11,11 @@ export async function convert(context: CommandContext, file: string, { to }: { r
   orderJobs(jobs)
   const { text, beyond } = formatJobs(jobs, format)
   const { output } = context
-  for (const { notes } of jobs) for (const note of notes) output.progress(note)
+  for (const { notes } of jobs) for (const note of notes) output.progress(note, 'warning')
   if (beyond.length > 0)
     output.progress(
       `${format} cannot express ${beyond.join(', ')}; written as roost extensions, which other tools ignore`,
+      'warning',
     )
   output.document({ format, text, beyond })
   output.line(text.trimEnd())

@@ -14,8 +14,9 @@ export function reportEmpty({ output }: CommandContext, { unreached, isDegraded 
 /** Warns on stderr about the nodes that are missing from a result. */
 export function warnUnreached({ output }: CommandContext, { unreached }: Coverage): void {
   for (const { node, name = shortId(node), reason } of unreached.slice(0, NAMED_COUNT_MAX))
-    output.progress(`no data from ${name}: ${reason}`)
-  if (unreached.length > NAMED_COUNT_MAX) output.progress(`no data from ${unreached.length - NAMED_COUNT_MAX} more`)
+    output.progress(`no data from ${name}: ${reason}`, 'warning')
+  if (unreached.length > NAMED_COUNT_MAX)
+    output.progress(`no data from ${unreached.length - NAMED_COUNT_MAX} more`, 'warning')
 }
 
 /** Throws if a result is degraded, and otherwise warns about missing nodes. `subject` names it: "the job list". */

@@ -25,7 +25,7 @@ async function matchesOf(context: CommandContext, { raw }: JobText): Promise<Why
   try {
     return await whyNot(context, raw)
   } catch (thrown) {
-    context.output.progress(`cannot check for matching nodes: ${asRoostError(thrown).message}`)
+    context.output.progress(`cannot check for matching nodes: ${asRoostError(thrown).message}`, 'warning')
     return undefined
   }
 }

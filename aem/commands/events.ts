@@ -51,7 +51,10 @@ async function runHook(context: CommandContext, command: string, event: JobEvent
   })
   const [status] = (await once(child, 'close')) as [number | null]
   if (status !== 0)
-    context.output.progress(`the --exec command for event ${event.number} exited with ${status ?? 'a signal'}`)
+    context.output.progress(
+      `the --exec command for event ${event.number} exited with ${status ?? 'a signal'}`,
+      'warning',
+    )
 }
 
 function formatEventLine(event: JobEvent, nodeName: NodeNamer): string {

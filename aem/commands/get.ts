@@ -49,7 +49,7 @@ export async function get(
     for (const { name: entry, reason, isError } of listing.skipped ?? []) {
       if (names.length > 0 && !names.includes(entry)) continue
       const message = `skipped ${JSON.stringify(join(directory, entry))}: ${reason}`
-      context.output.progress(message)
+      context.output.progress(message, 'warning')
       skipped.push({ ...unit, name: entry, reason })
       if (isError) failures.push(message)
     }
@@ -88,7 +88,8 @@ export async function get(
 function reportUnwritten({ output }: CommandContext, job: Job, found: readonly { readonly name: string }[]): void {
   const names = new Set(found.map(({ name }) => name))
   for (const name of job.description?.stage.out ?? [])
-    if (!/[*?[{\\]/.test(name) && !names.has(name)) output.progress(`output file ${JSON.stringify(name)} was not found`)
+    if (!/[*?[{\\]/.test(name) && !names.has(name))
+      output.progress(`output file ${JSON.stringify(name)} was not found`, 'warning')
 }
 
 interface UnitPlace {

@@ -143,7 +143,10 @@ export async function* unitOutput(
       const { code, data } = asRoostError(thrown)
       const goneBytes = Number(data?.['from']) - cursor.offset
       if (code !== 'OUTPUT_ROTATED' || !(goneBytes > 0)) throw thrown
-      context.output.progress(`unit ${index}: ${goneBytes} bytes of ${stream} were discarded by log rotation`)
+      context.output.progress(
+        `unit ${index}: ${goneBytes} bytes of ${stream} were discarded by log rotation`,
+        'warning',
+      )
       cursor.offset += goneBytes
     }
 }

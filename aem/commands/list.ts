@@ -131,7 +131,7 @@ function emptyText({ all, state }: ListOptions): string {
 function showList(context: CommandContext, reply: JobList, options: ListOptions): void {
   if (reply.jobs.length === 0) reportEmpty(context, reply, emptyText(options))
   else show(context, reply.jobs)
-  if (!reply.isWhole) context.output.progress('the list is truncated; showing the newest jobs')
+  if (!reply.isWhole) context.output.progress('the list is truncated; showing the newest jobs', 'warning')
 }
 
 /** Returns the user's key id, by signing a request that is never sent. */

@@ -38,7 +38,7 @@ export async function logs(context: CommandContext, name: string, options: LogsO
     for (const { index, state, reason, unitId } of placed.units) {
       if (unit !== undefined && unit !== index) continue
       const isWaiting = attempt === undefined && (state === 'starting' || unitId === undefined)
-      if (isWaiting) context.output.progress(`unit ${unitName(index, element)} has not started: ${reason}`)
+      if (isWaiting) context.output.progress(`unit ${unitName(index, element)} has not started: ${reason}`, 'warning')
       else await printUnit(context, { id: placed.id, index, attempt }, { element, label, mayFail: isSeveral })
     }
 }
@@ -59,7 +59,7 @@ async function printUnit(context: CommandContext, unit: UnitName, { mayFail, ...
     } catch (thrown) {
       // One unreachable node must not hide the output of the other units.
       if (!mayFail) throw thrown
-      context.output.progress(`unit ${unitName(unit.index, shown.element)}: ${asRoostError(thrown).message}`)
+      context.output.progress(`unit ${unitName(unit.index, shown.element)}: ${asRoostError(thrown).message}`, 'warning')
       return
     } finally {
       writer.end()

@@ -162,7 +162,7 @@ async function cancelAfterInterrupt(context: CommandContext, id: string): Promis
     return true
   } catch (thrown) {
     const error = asRoostError(thrown)
-    context.output.progress(`job ${id} was not cancelled: ${error.message}; try \`roost cancel ${id}\``)
+    context.output.progress(`job ${id} was not cancelled: ${error.message}; try \`roost cancel ${id}\``, 'warning')
     return false
   }
 }

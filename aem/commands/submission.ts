@@ -42,7 +42,7 @@ export async function submitDescription(
 ): Promise<Submitted> {
   const submitted = await submitJob(context, job)
   context.last.set(kind, submitted.id)
-  if (submitted.lacks !== undefined) context.output.progress(submitted.lacks)
+  if (submitted.lacks !== undefined) context.output.progress(submitted.lacks, 'warning')
   return submitted
 }
 
@@ -99,7 +99,7 @@ export function warnIfUnderReplicated({ output }: CommandContext, { copies, copi
     copies === 1
       ? 'the job log is stored only on this machine; if it goes down, the job waits and units on other machines are stopped'
       : `the job log is stored on ${copies} machines`
-  output.progress(`${now} (${copiesWanted} replicas once the grid has enough machines)`)
+  output.progress(`${now} (${copiesWanted} replicas once the grid has enough machines)`, 'warning')
 }
 
 /** Resolves a description's input files against `directory`. */

@@ -29,7 +29,7 @@ export async function submit(
   const jobs = await readJobs(file)
   const directory = file === '-' ? process.cwd() : dirname(resolve(file))
   const ordered = orderJobs(jobs)
-  for (const { notes } of jobs) for (const note of notes) context.output.progress(note)
+  for (const { notes } of jobs) for (const note of notes) context.output.progress(note, 'warning')
   for (const { description } of jobs) await checkInputs(inputsOf(description, directory))
   if (dryRun) return showJobs(context, jobs)
   const known = await findOthers(context, ordered)
@@ -56,7 +56,10 @@ export async function submit(
       if (key === undefined) await cancelSubmitted(context, ids)
       else
         for (const id of ids)
-          context.output.progress(`job ${id} was not cancelled; submitting again with the same key reuses it`)
+          context.output.progress(
+            `job ${id} was not cancelled; submitting again with the same key reuses it`,
+            'warning',
+          )
       throw thrown
     }
   const submitted = jobs.map((job) => ({ ...accepted.get(job)!, name: job.description.name }))
@@ -105,10 +108,11 @@ async function cancelSubmitted(context: CommandContext, ids: readonly string[]):
   for (const id of ids.toReversed())
     try {
       await sendJobAction(context, 'cancel', { id, reason: 'a later job in the same file could not be submitted' })
-      context.output.progress(`cancelled job ${id}`)
+      context.output.progress(`cancelled job ${id}`, 'warning')
     } catch (thrown) {
       context.output.progress(
         `job ${id} was not cancelled: ${asRoostError(thrown).message}; try \`roost cancel ${id}\``,
+        'warning',
       )
     }
 }

@@ -152,7 +152,10 @@ class UnitFollower {
       for await (const chunk of chunks) writer.write(chunk)
     } catch (thrown) {
       if (!signal.aborted)
-        output.progress(`unit ${unitName(index, element)}: cannot read ${stream}: ${asRoostError(thrown).message}`)
+        output.progress(
+          `unit ${unitName(index, element)}: cannot read ${stream}: ${asRoostError(thrown).message}`,
+          'warning',
+        )
     } finally {
       writer.end()
     }

@@ -24,7 +24,7 @@ export async function why(context: CommandContext, subject: string, options: { r
     if (options.all) showNodes(context, answer)
     else showGroups(context, answer)
   }
-  if (!answer.isWhole) output.progress(`based on a sample of ${answer.nodes.length} nodes`)
+  if (!answer.isWhole) output.progress(`based on a sample of ${answer.nodes.length} nodes`, 'warning')
 }
 
 /** Returns whether the argument is a path. A job id never contains a dot or a slash. */

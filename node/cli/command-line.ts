@@ -6,21 +6,27 @@ import { groupByTask } from './help-groups.ts'
 import { addPluginCommands, addPluginSummaries } from './plugin-commands.ts'
 import { createProgram, hasCommand } from './program.ts'
 import { createSession, type CommandLineHost, type Session } from './session.ts'
+import { Warnings } from './warnings.ts'
 
 export type { CommandLineHost } from './session.ts'
 
 /** Runs one command line and returns its exit status. Never rejects: errors are printed on stderr. */
 export async function runCommandLine(args: readonly string[], host: CommandLineHost): Promise<number> {
   let globals: Globals = { json: args.includes('--json'), verbose: args.includes('--verbose') }
+  const warnings = new Warnings()
+  let status: number = EXIT.ok
   try {
     const scan = scanGlobals(args)
     globals = scan.globals
     if (scan.word === 'sim') return await host.runSimulator(args.toSpliced(args.indexOf('sim'), 1))
-    await run(args, scan, createSession(host, globals))
-    return EXIT.ok
+    await run(args, scan, createSession(host, globals, warnings))
   } catch (error) {
-    return error instanceof QuietExit ? error.status : reportFailure(error, host.stderr, globals)
+    if (!(error instanceof QuietExit))
+      return reportFailure(error, host.stderr, { ...globals, warnings: warnings.list() })
+    status = error.status
   }
+  if (warnings.list().length > 0) host.stderr.write(`${JSON.stringify({ warnings: warnings.list() })}\n`)
+  return status
 }
 
 async function run(args: readonly string[], { word, words }: Scan, session: Session): Promise<void> {

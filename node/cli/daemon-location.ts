@@ -37,6 +37,9 @@ export async function locateDaemon(
   const daemon = await firstRunning(dir)
   if (!daemon) return chosen ? { ...own, dataDir: join(dir, '1'), userDir: join(dir, 'user'), dev: dir } : own
   if (!chosen)
-    output.progress(`your own daemon is not running; using daemon ${daemon.number} of the dev grid in ${dir}`)
+    output.progress(
+      `your own daemon is not running; using daemon ${daemon.number} of the dev grid in ${dir}`,
+      'warning',
+    )
   return { dataDir: daemon.dataDir, userDir: join(dir, 'user'), dev: dir }
 }

@@ -6,16 +6,22 @@ export interface FailureOptions {
   readonly json: boolean
   /** Also prints the stack trace and the causes. */
   readonly verbose: boolean
+  /** Warnings to include in the JSON record. */
+  readonly warnings?: readonly string[]
 }
 
 /**
  * Prints an error on stderr: one line for what failed and one for what to do, or a JSON record with `--json`. Returns
  * the exit status.
  */
-export function reportFailure(thrown: unknown, stderr: Writable, { json, verbose }: FailureOptions): number {
+export function reportFailure(
+  thrown: unknown,
+  stderr: Writable,
+  { json, verbose, warnings = [] }: FailureOptions,
+): number {
   if (thrown instanceof QuietExit) return thrown.status
   const error = isAbort(thrown) ? new RoostError('CANCELLED', 'interrupted', { cause: thrown }) : asRoostError(thrown)
-  if (json) stderr.write(`${JSON.stringify(error)}\n`)
+  if (json) stderr.write(`${JSON.stringify({ ...error.toJSON(), ...(warnings.length > 0 && { warnings }) })}\n`)
   else stderr.write(`${printable(describeFailure(error))}\n`)
   if (verbose && !json) stderr.write(`${printable(stackOf(error))}\n`)
   return error.exitCode

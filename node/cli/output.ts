@@ -1,6 +1,7 @@
 import type { Writable } from 'node:stream'
 import type { Output } from '../../overlay/contract/index.ts'
 import { printable } from './printable.ts'
+import type { Warnings } from './warnings.ts'
 import { formatTable } from './table.ts'
 
 export interface Streams {
@@ -10,9 +11,13 @@ export interface Streams {
 
 /**
  * Creates a command's output: results go to stdout and everything else to stderr. With `--json`, stdout has only JSON
- * and stderr only an error record, so that programs can parse both.
+ * and nothing is written to stderr; warnings are added to `warnings` instead.
  */
-export function createOutput({ stdout, stderr }: Streams, { json }: { readonly json: boolean }): Output {
+export function createOutput(
+  { stdout, stderr }: Streams,
+  { json }: { readonly json: boolean },
+  warnings?: Warnings,
+): Output {
   return {
     json,
     document(value) {
@@ -30,8 +35,9 @@ export function createOutput({ stdout, stderr }: Streams, { json }: { readonly j
     write(stream, bytes) {
       if (!json) (stream === 'stdout' ? stdout : stderr).write(bytes)
     },
-    progress(text) {
+    progress(text, level) {
       if (!json) stderr.write(`${printable(text)}\n`)
+      else if (level === 'warning') warnings?.add(text)
     },
   }
 }

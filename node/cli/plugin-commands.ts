@@ -10,14 +10,14 @@ type Loaded = { readonly name: string; readonly plugin: Plugin } | { readonly na
 export async function addPluginSummaries(program: Command, session: Session): Promise<void> {
   for (const loaded of await loadPlugins(session))
     if ('plugin' in loaded) addSummaries(program, loaded.plugin)
-    else session.output.progress(`plugin ${loaded.name}: ${loaded.error.message}`)
+    else session.output.progress(`plugin ${loaded.name}: ${loaded.error.message}`, 'warning')
 }
 
 /** Loads and registers every plugin's commands, including their flags. */
 export async function addAllPluginCommands(program: Command, session: Session): Promise<void> {
   for (const loaded of await loadPlugins(session))
     if ('plugin' in loaded) (await loaded.plugin.commands?.load())?.register(program, session)
-    else session.output.progress(`plugin ${loaded.name}: ${loaded.error.message}`)
+    else session.output.progress(`plugin ${loaded.name}: ${loaded.error.message}`, 'warning')
 }
 
 /**

@@ -11,6 +11,7 @@ import { interruptSignal } from './interrupt.ts'
 import { lastIds, type Last } from './last.ts'
 import { createOutput, type Streams } from './output.ts'
 import { locateDaemon, type DaemonLocation } from './daemon-location.ts'
+import type { Warnings } from './warnings.ts'
 
 /** Dependencies injected by the executable, so that the CLI imports neither the plugins nor the daemon. */
 export interface CommandLineHost extends Streams {
@@ -36,8 +37,8 @@ export interface Session extends CommandContext {
 }
 
 /** Creates a session. Settings, the daemon's location and the Ctrl-C handler are all set up on first use. */
-export function createSession(host: CommandLineHost, globals: Globals): Session {
-  const output = createOutput(host, globals)
+export function createSession(host: CommandLineHost, globals: Globals, warnings?: Warnings): Session {
+  const output = createOutput(host, globals, warnings)
   const settingsWith = (flags: SettingTexts): Promise<Settings> =>
     loadSettings({
       flags: { ...flags, ...(globals.data !== undefined && { data: globals.data }) },

@@ -27,7 +27,7 @@ export interface DevTools {
   readonly settings?: Readonly<Record<string, unknown>>
   /** Aborts the operation and stops the daemons that it started. */
   readonly signal: AbortSignal
-  progress(text: string): void
+  progress(text: string, level?: 'warning'): void
 }
 
 /** The largest dev grid. Each daemon needs about 120 MB, so use the simulator for more. */
@@ -145,7 +145,7 @@ async function start(dir: string, number: number, args: readonly string[], tools
     signal: tools.signal,
   })
   const warnings = [...status.plugins.flatMap((plugin) => plugin.warnings ?? []), ...describeFailedPlugins(status)]
-  for (const warning of warnings) tools.progress(`warning: ${name}: ${warning}`)
+  for (const warning of warnings) tools.progress(`warning: ${name}: ${warning}`, 'warning')
   const identity: ProcessIdentity = describeProcess(pid) ?? { pid, started: 'ended' }
   return { number, id: status.id, name, address: status.addresses[0] ?? '', dataDir, process: identity }
 }

@@ -51,6 +51,9 @@ export interface Output {
   table(rows: readonly Readonly<Record<string, string | number>>[], columns: readonly string[]): void
   /** Writes raw job output. */
   write(stream: 'stdout' | 'stderr', bytes: Uint8Array): void
-  /** Prints a progress line to stderr. */
-  progress(text: string): void
+  /**
+   * Prints a line to stderr. Use the level `warning` for anything that was skipped, ignored or left at risk. With
+   * `--json`, warnings are reported when the command ends, and other lines are dropped.
+   */
+  progress(text: string, level?: 'warning'): void
 }

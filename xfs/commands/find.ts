@@ -43,6 +43,6 @@ export async function find(context: CommandContext, paths: readonly string[], wh
     })
   line.end()
   if (closedCount > 0)
-    output.progress(`skipped ${countText(closedCount, 'directory', 'directories')}: permission denied`)
+    output.progress(`skipped ${countText(closedCount, 'directory', 'directories')}: permission denied`, 'warning')
   reportUnreachable(output, listing)
 }

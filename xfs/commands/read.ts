@@ -67,7 +67,8 @@ async function followFile(
     await sleep(FOLLOW_MS, undefined, { signal })
     const found = await grid.find(place)
     if (!found || found.version === seen.version) continue
-    if (found.sizeBytes < seen.sizeBytes) output.progress(`${textOf(place)} was truncated; printing it from the start`)
+    if (found.sizeBytes < seen.sizeBytes)
+      output.progress(`${textOf(place)} was truncated; printing it from the start`, 'warning')
     const from = found.sizeBytes < seen.sizeBytes ? 0 : seen.sizeBytes
     if (found.sizeBytes > from)
       await write(context, (await grid.readPart(place, { from, until: found.sizeBytes })).body, from)

@@ -52,7 +52,7 @@ export class Tally {
   skip(path: string): void {
     this.#skippedCount++
     this.#line.end()
-    this.#output.progress(`skipped ${path}: it is a socket, pipe or device`)
+    this.#output.progress(`skipped ${path}: it is a socket, pipe or device`, 'warning')
   }
 
   /** Clears the progress line and prints the totals if `--json` is set. */

@@ -66,7 +66,7 @@ export async function waitForTransfer(
   } finally {
     line.end()
   }
-  if (transfer.passed) output.progress(`skipped ${skippedText(transfer.passed)}`)
+  if (transfer.passed) output.progress(`skipped ${skippedText(transfer.passed)}`, 'warning')
   if (transfer.state === 'done') return transfer
   throw transfer.error
     ? errorFromRecord(transfer.error)

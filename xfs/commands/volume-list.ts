@@ -23,5 +23,5 @@ export function reportUnreachable(output: Output, { volumes, unreachable = [], d
   const down = describeDownNodes(downNodes)
   if (volumes.length === 0)
     throw new RoostError('GROUP_UNREACHABLE', `found no volumes on the reachable nodes, but ${down}`, options)
-  output.progress(`${down}; any volumes stored only there are not included`)
+  output.progress(`${down}; any volumes stored only there are not included`, 'warning')
 }

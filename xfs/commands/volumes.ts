@@ -39,9 +39,10 @@ export async function makeVolume(context: CommandContext, name: string, options:
   if (options.encrypted)
     context.output.progress(
       `back up the output of \`roost fs key ${name}\`; without the key, the data cannot be recovered`,
+      'warning',
     )
   if (copiesCount === 1)
-    context.output.progress('warning: with only one copy, losing a node loses the files stored on it')
+    context.output.progress('warning: with only one copy, losing a node loses the files stored on it', 'warning')
 }
 
 /** Implements `roost fs policy`. */

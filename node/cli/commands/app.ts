@@ -72,7 +72,7 @@ export async function findApplications(session: Session, [where]: readonly strin
       hint: 'raise --timeout, or see `roost nodes` for machines that are down',
     })
   if (sorted.length === 0) session.output.progress(nothingFound(where))
-  if (!reply.isComplete) session.output.progress('there may be more results; increase --count or --timeout')
+  if (!reply.isComplete) session.output.progress('there may be more results; increase --count or --timeout', 'warning')
 }
 
 /**

@@ -100,5 +100,8 @@ async function warnUnknownAttributes(session: Session, query: Expression): Promi
   const { nodes } = await get<{ nodes: readonly NodeReport[] }>(session, '/nodes')
   const machines = nodes.map(({ attributes }) => attributes)
   for (const { name, guess } of unknownNames(query, machines))
-    session.output.progress(`no node has an attribute ${name}${guess === undefined ? '' : `: did you mean ${guess}?`}`)
+    session.output.progress(
+      `no node has an attribute ${name}${guess === undefined ? '' : `: did you mean ${guess}?`}`,
+      'warning',
+    )
 }

@@ -1,0 +1,17 @@
+/** The most warnings that one command keeps. Further ones are only counted. */
+const WARNINGS_COUNT_MAX = 1_000
+
+/** Collects the distinct warnings of a `--json` command, so that stderr holds a single JSON object even if it fails. */
+export class Warnings {
+  readonly #texts = new Set<string>()
+  #omittedCount = 0
+
+  add(text: string): void {
+    if (this.#texts.size < WARNINGS_COUNT_MAX) this.#texts.add(text)
+    else if (!this.#texts.has(text)) this.#omittedCount++
+  }
+
+  list(): readonly string[] {
+    return [...this.#texts, ...(this.#omittedCount > 0 ? [`and ${this.#omittedCount} more`] : [])]
+  }
+}
