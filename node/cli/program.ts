@@ -276,7 +276,11 @@ export function createProgram(session: Session): Command {
  */
 function termOf(command: Command): string {
   const args = command.parent?.parent ? command.registeredArguments : []
-  return [command.name(), ...args.map((arg) => `<${arg.name()}${arg.variadic ? '...' : ''}>`)].join(' ')
+  const terms = args.map((arg) => {
+    const name = `${arg.name()}${arg.variadic ? '...' : ''}`
+    return arg.required ? `<${name}>` : `[${name}]`
+  })
+  return [command.name(), ...terms].join(' ')
 }
 
 /** Collects the values of a repeatable flag. */

@@ -58,6 +58,12 @@ test('groups commands by task, with the daily ones first', async () => {
   expect(text).toMatch(/^Other commands:\n {2}help .*\n\n/m)
 })
 
+test('distinguishes optional from required arguments', async () => {
+  const text = await help('fs')
+  expect(text).toContain('  ls [path] ')
+  expect(text).toContain('  find <words...> ')
+})
+
 // The simulator has its own parser and help.
 const paths = subcommands(await loadProgram()).flatMap(([path]) => (path === 'sim' ? [] : [path]))
 
