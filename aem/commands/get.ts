@@ -7,7 +7,7 @@ import { pipeline } from 'node:stream/promises'
 import type { ReadableStream as WebStream } from 'node:stream/web'
 import { asRoostError, RoostError } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
-import { diskError, isSafeName } from '../disk/index.ts'
+import { diskError, isSafeName, missingOutputs } from '../disk/index.ts'
 import type { Job, OutputFiles } from '../service/index.ts'
 import { requestJson, findJob } from './job-api.ts'
 import { placedOf } from './elements.ts'
@@ -79,17 +79,15 @@ export async function get(
       hint: "only files listed in the job's `stage: { out: [...] }` can be fetched",
     })
   if (fetched.length === 0) context.output.progress('the job has no output files')
-  else if (names.length === 0)
+  if (names.length === 0)
     reportUnwritten(context, await requestJson<Job>(context, `/jobs/${job.id}`, { headers }), [...fetched, ...skipped])
   context.output.document({ files: fetched, ...(skipped.length > 0 && { skipped }) })
 }
 
 /** Warns about plain names in `stage.out` that no unit has written. */
 function reportUnwritten({ output }: CommandContext, job: Job, found: readonly { readonly name: string }[]): void {
-  const names = new Set(found.map(({ name }) => name))
-  for (const name of job.description?.stage.out ?? [])
-    if (!/[*?[{\\]/.test(name) && !names.has(name))
-      output.progress(`output file ${JSON.stringify(name)} was not found`, 'warning')
+  for (const name of missingOutputs(job.description?.stage.out ?? [], found))
+    output.progress(`output file ${JSON.stringify(name)} was not found`, 'warning')
 }
 
 interface UnitPlace {

@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import { mkdir } from 'node:fs/promises'
+import { appendFile, mkdir } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { RoostError, type PeerId } from '../../overlay/index.ts'
 import type { GridFiles, JobSocket, Log } from '../../overlay/contract/index.ts'
@@ -110,7 +110,9 @@ export class UnitSetup {
     }
     const { sandboxSource: sourceOf, files } = this.#dependencies
     const sources = { sourceOf, files, hasNetwork: unit.confinement?.hasNetwork ?? true }
-    await fetchRemoteInputs(order, staging, sources, unit.preparation.signal)
+    const warnings = await fetchRemoteInputs(order, staging, sources, unit.preparation.signal)
+    if (warnings.length > 0)
+      await appendFile(unit.directory!.stream('stderr'), warnings.map((text) => `roost: ${text}\n`).join(''))
     unit.staging = undefined
   }
 

@@ -10,9 +10,13 @@ export interface GridFiles {
 export interface BorrowedVolume {
   /**
    * Lists a path recursively, with relative names and each directory before its contents. A file yields one entry with
-   * an empty name. Follows symbolic links to files; skips dangling links and links to directories.
+   * an empty name. Follows symbolic links to files; skips dangling links and links to directories, and calls
+   * `onSkipped` for each of them.
    */
-  below(path: string): AsyncIterable<{ readonly name: string; readonly isDirectory: boolean }>
+  below(
+    path: string,
+    onSkipped?: (name: string, reason: string) => void,
+  ): AsyncIterable<{ readonly name: string; readonly isDirectory: boolean }>
   open(path: string): Promise<BorrowedFile>
   /** Opens a file for reading and writing. A missing file is created with `mode` on the first `sync`. */
   edit(path: string, options: { readonly mode?: number; readonly signal: AbortSignal }): Promise<EditedFile>

@@ -43,6 +43,8 @@ interface Below {
   readonly isDirectory: boolean
 }
 
+type OnSkipped = (name: string, reason: string) => void
+
 class GrantedVolume implements BorrowedVolume {
   readonly #volume: VolumeSession
   readonly #dependencies: GrantedVolumeDependencies
@@ -52,17 +54,18 @@ class GrantedVolume implements BorrowedVolume {
     this.#dependencies = dependencies
   }
 
-  async *below(path: string): AsyncGenerator<Below, void, void> {
-    if ((await this.#lookup(path)).type === 'directory') yield* this.#inside(path, '')
+  async *below(path: string, onSkipped?: OnSkipped): AsyncGenerator<Below, void, void> {
+    if ((await this.#lookup(path)).type === 'directory') yield* this.#inside(path, '', onSkipped)
     else yield { name: '', isDirectory: false }
   }
 
-  async *#inside(root: string, directory: string): AsyncGenerator<Below, void, void> {
+  async *#inside(root: string, directory: string, onSkipped?: OnSkipped): AsyncGenerator<Below, void, void> {
     for await (const [name, { type }] of this.#entries(`${root}/${directory}`)) {
       const below = directory + name
-      const isFile = type === 'file' || (type === 'link' && (await this.#leadsToFile(`${root}/${below}`)))
-      if (type === 'directory' || isFile) yield { name: below, isDirectory: !isFile }
-      if (type === 'directory') yield* this.#inside(root, `${below}/`)
+      const problem = type === 'link' ? await this.#checkLink(`${root}/${below}`) : undefined
+      if (problem === undefined) yield { name: below, isDirectory: type === 'directory' }
+      else onSkipped?.(below, problem)
+      if (type === 'directory') yield* this.#inside(root, `${below}/`, onSkipped)
     }
   }
 
@@ -75,11 +78,12 @@ class GrantedVolume implements BorrowedVolume {
     }
   }
 
-  async #leadsToFile(path: string): Promise<boolean> {
+  /** Returns why a link cannot be read as a file, or undefined if it can. */
+  async #checkLink(path: string): Promise<string | undefined> {
     try {
-      return (await this.#lookup(path)).type === 'file'
+      return (await this.#lookup(path)).type === 'file' ? undefined : 'it is a link to a directory'
     } catch (thrown) {
-      if (['ENOENT', 'ENOTDIR', 'ELOOP'].includes(asRoostError(thrown).code)) return false
+      if (['ENOENT', 'ENOTDIR', 'ELOOP'].includes(asRoostError(thrown).code)) return 'it is a broken link'
       throw thrown
     }
   }

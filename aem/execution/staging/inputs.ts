@@ -78,19 +78,21 @@ interface RemoteSources {
 
 /**
  * Fetches a unit's `stage.from` inputs, with no overall timeout. A unit without network access cannot download from
- * this machine.
+ * this machine. Returns a warning for each entry that was skipped.
  */
 export async function fetchRemoteInputs(
   order: UnitOrder,
   staging: Staging,
   { sourceOf, files, hasNetwork }: RemoteSources,
   signal: AbortSignal,
-): Promise<void> {
+): Promise<string[]> {
+  const warnings: string[] = []
   const options = { ...DOWNLOAD_OPTIONS, isOutsideOnly: !hasNetwork }
   for (const remote of order.remoteInputs ?? []) {
     if (volumePathOf(remote.url)) {
       if (!files) throw refused(remote, 'this node has no volumes')
-      await fetchFromVolume(files, { order, remote, preparePath: (name) => staging.preparePath(name), signal })
+      const preparePath = (name: string): Promise<string> => staging.preparePath(name)
+      warnings.push(...(await fetchFromVolume(files, { order, remote, preparePath, signal })))
       continue
     }
     const file = await staging.preparePath(remote.name)
@@ -98,6 +100,7 @@ export async function fetchRemoteInputs(
     else if (sourceOf) await downloadFrom(sourceOf(order, remote), file, signal)
     else throw refused(remote, 'this node cannot fetch from the sandboxes of other jobs')
   }
+  return warnings
 }
 
 async function writeVerified(input: InputFile, file: string, bytes: ReadableStream<Uint8Array>): Promise<void> {

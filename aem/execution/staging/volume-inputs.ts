@@ -6,7 +6,7 @@ import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import { Backoff, isTransient, volumePathOf, type RemoteFile, type UnitOrder } from '../../protocol/index.ts'
 import { DOWNLOAD_OPTIONS, downloadFrom, type FileSource } from './download.ts'
 
-/** Maximum number of entries staged from one volume directory. */
+/** Maximum number of entries staged from one volume directory, and of skipped entries reported. */
 const VOLUME_FILES_COUNT_MAX = 10_000
 /** How many files are fetched concurrently. */
 const CONCURRENCY = 8
@@ -26,11 +26,17 @@ export function openVolumeFor({ owner, loans = [] }: UnitOrder, volume: string, 
   throw new RoostError('UNIT_FAILED', `this job has no grant for volume ${volume}`)
 }
 
-/** Fetches a file or directory tree from a volume with the permissions of the unit's owner. */
-export async function fetchFromVolume(files: GridFiles, { order, remote, preparePath, signal }: Wanted): Promise<void> {
+/**
+ * Fetches a file or directory tree from a volume with the permissions of the unit's owner. Returns a warning for each
+ * entry that was skipped.
+ */
+export async function fetchFromVolume(
+  files: GridFiles,
+  { order, remote, preparePath, signal }: Wanted,
+): Promise<string[]> {
   const { volume: name, path } = volumePathOf(remote.url)!
   const volume = openVolumeFor(order, name, files)
-  const found = await withRetries(remote.url, () => allBelow(volume, path), signal)
+  const { found, skipped } = await withRetries(remote.url, () => allBelow(volume, path), signal)
   const isFile = found.length === 1 && found[0]!.name === ''
   if (!isFile && remote.sha256 !== undefined) throw failed(remote.url, 'a SHA-256 was given, but it is a directory')
   if (!isFile) await mkdir(await preparePath(remote.name), { recursive: true, mode: 0o700 })
@@ -49,6 +55,7 @@ export async function fetchFromVolume(files: GridFiles, { order, remote, prepare
   } finally {
     ended.abort()
   }
+  return skipped.map((entry) => `skipped input ${JSON.stringify(within(remote.url, entry.name))}: ${entry.reason}`)
 }
 
 /** Joins paths without normalising them, so that `..` is detected later. */
@@ -56,14 +63,22 @@ function within(path: string, below: string): string {
   return below === '' ? path : `${path.replace(/\/+$/, '')}/${below}`
 }
 
-async function allBelow(volume: BorrowedVolume, path: string): Promise<{ name: string; isDirectory: boolean }[]> {
-  const found = []
-  for await (const one of volume.below(path)) {
+interface Listing {
+  readonly found: { readonly name: string; readonly isDirectory: boolean }[]
+  readonly skipped: { readonly name: string; readonly reason: string }[]
+}
+
+async function allBelow(volume: BorrowedVolume, path: string): Promise<Listing> {
+  const { found, skipped }: Listing = { found: [], skipped: [] }
+  const onSkipped = (name: string, reason: string): void => {
+    if (skipped.length < VOLUME_FILES_COUNT_MAX) skipped.push({ name, reason })
+  }
+  for await (const one of volume.below(path, onSkipped)) {
     if (found.length === VOLUME_FILES_COUNT_MAX)
       throw new RoostError('UNIT_FAILED', `it has more than ${VOLUME_FILES_COUNT_MAX} files; pack them into an archive`)
     found.push(one)
   }
-  return found
+  return { found, skipped }
 }
 
 /** Retries a volume request while its replicas are temporarily unavailable. */

@@ -1,6 +1,7 @@
 import { appendFile } from 'node:fs/promises'
 import type { GridFiles, PublishedFile } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
+import { missingOutputs } from '../../disk/index.ts'
 import { openVolumeFor, listOutputs, openOutput, OUTPUT_FILES_MAX, type BackEnd } from '../../execution/index.ts'
 import { parseUnitId, volumePathOf, type Publisher, type UnitId, type UnitOrder } from '../../protocol/index.ts'
 
@@ -56,6 +57,8 @@ async function* filesIn(
     if (isError) throw new RoostError('UNIT_FAILED', message)
     await appendFile(stderr, `roost: ${message}\n`)
   }
+  for (const name of missingOutputs(patterns, [...files, ...skipped]))
+    await appendFile(stderr, `roost: output file ${JSON.stringify(name)} was not found\n`)
   for (const { name } of files) {
     const handle = await openOutput(sandbox, patterns, name)
     try {
