@@ -1,7 +1,10 @@
-import { asRoostError } from '../../overlay/index.ts'
+import { asRoostError, type Plain } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { formatJobs, type JobText } from '../description/index.ts'
+import { REPLICATED_STATEMENT_BYTES_MAX, requireSizeLimit } from '../protocol/index.ts'
 import type { Why } from '../service/index.ts'
+import { requestJson } from './job-api.ts'
+import { signJob, type Submittable } from './submission.ts'
 import { whyNot } from './why.ts'
 
 /**
@@ -19,6 +22,19 @@ export async function showJobs(context: CommandContext, jobs: readonly JobText[]
     if (headline !== undefined) output.line(`# ${headline}`)
     output.line(formatJobs([job], 'yaml').text.trimEnd())
   }
+}
+
+/**
+ * Throws if the daemon would refuse a job as too large. Without a daemon, the job cannot be signed, so its description
+ * alone is compared with the default limit.
+ */
+export async function checkSize(context: CommandContext, job: Submittable): Promise<void> {
+  const limits = await requestJson<{ statementBytesMax: number }>(context, '/limits').catch(() => undefined)
+  const signed = await signJob(context, job).catch((thrown: unknown) => {
+    if (asRoostError(thrown).code === 'FILE_UNREADABLE') throw thrown
+    return undefined
+  })
+  requireSizeLimit((signed?.statement ?? job.raw) as Plain, limits?.statementBytesMax ?? REPLICATED_STATEMENT_BYTES_MAX)
 }
 
 async function matchesOf(context: CommandContext, { raw }: JobText): Promise<Why | undefined> {

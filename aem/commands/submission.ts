@@ -8,7 +8,7 @@ import {
   type KeyedVolumeGrant,
   type Plain,
 } from '../../overlay/index.ts'
-import type { CommandContext } from '../../overlay/contract/index.ts'
+import type { CommandContext, SignedStatement } from '../../overlay/contract/index.ts'
 import { readDescription, SUBMIT_ACTION, volumesOf, type JobDescription } from '../protocol/index.ts'
 import type { Submitted } from '../service/index.ts'
 import { requestJson } from './job-api.ts'
@@ -24,7 +24,9 @@ export interface InputSource {
   readonly file: string
 }
 
-interface Submittable {
+type SubmitContext = Pick<CommandContext, 'fetch' | 'node' | 'sign' | 'keys'>
+
+export interface Submittable {
   readonly raw: Plain
   readonly inputs: readonly InputSource[]
   /** An idempotency key: the same job with the same key is only created once. */
@@ -47,10 +49,16 @@ export async function submitDescription(
 }
 
 /** Signs and sends a job with its input files and volume grants. Both the CLI and the client library submit through this. */
-export async function submitJob(
-  context: Pick<CommandContext, 'fetch' | 'node' | 'sign' | 'keys'>,
-  { raw, inputs, key, volumes }: Omit<Submittable, 'kind'>,
-): Promise<Submitted> {
+export async function submitJob(context: SubmitContext, job: Omit<Submittable, 'kind'>): Promise<Submitted> {
+  const { statement, files } = await signJob(context, job)
+  return requestJson<Submitted>(context, '/jobs', { method: 'POST', ...contentOf(encodeStatement(statement), files) })
+}
+
+/** Reads a job's input files and signs its submission, without sending it. */
+export async function signJob(
+  context: SubmitContext,
+  { raw, inputs, key, volumes }: Submittable,
+): Promise<{ readonly statement: SignedStatement; readonly files: readonly ReadInput[] }> {
   const files = await readInputs(inputs)
   const grants = await grantVolumes(context, volumes ?? volumesOf(readDescription(raw)))
   const body = {
@@ -61,8 +69,7 @@ export async function submitJob(
     ...(key !== undefined && { key }),
     ...(grants.length > 0 && { loans: grants }),
   }
-  const statement = encodeStatement(await context.sign(SUBMIT_ACTION, body))
-  return requestJson<Submitted>(context, '/jobs', { method: 'POST', ...contentOf(statement, files) })
+  return { statement: await context.sign(SUBMIT_ACTION, body), files }
 }
 
 /**

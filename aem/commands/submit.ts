@@ -2,14 +2,17 @@ import { dirname, resolve } from 'node:path'
 import { asRoostError, type Plain } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { orderJobs, type JobText, type Link, type OrderedJob } from '../description/index.ts'
-import { malformedJob, sandboxUrl } from '../protocol/index.ts'
+import { JOB_ID_CHARS, malformedJob, sandboxUrl } from '../protocol/index.ts'
 import { findJob } from './job-api.ts'
-import { showJobs } from './dry-run.ts'
+import { checkSize, showJobs } from './dry-run.ts'
 import { readJobs } from './job-file.ts'
 import { withReservation } from './reservation-name.ts'
 import type { Submitted } from '../service/index.ts'
-import { checkInputs, inputsOf, submitDescription, warnIfUnderReplicated } from './submission.ts'
+import { checkInputs, inputsOf, submitDescription, warnIfUnderReplicated, type Submittable } from './submission.ts'
 import { sendJobAction } from './job-action.ts'
+
+/** Stands in for the id of another job when a dry run measures a submission. */
+const PLACEHOLDER_ID = 'a'.repeat(JOB_ID_CHARS)
 
 export interface SubmitOptions {
   readonly key?: string
@@ -31,22 +34,28 @@ export async function submit(
   const ordered = orderJobs(jobs)
   for (const { notes } of jobs) for (const note of notes) context.output.progress(note, 'warning')
   for (const { description } of jobs) await checkInputs(inputsOf(description, directory))
-  if (dryRun) return showJobs(context, jobs)
+  const submissionOf = (text: JobText, raw: Plain): Submittable => ({
+    raw,
+    inputs: inputsOf(text.description, directory),
+    ...(key !== undefined && { key: jobs.length === 1 ? key : `${key}/${jobs.indexOf(text) + 1}` }),
+  })
+  if (dryRun) {
+    for (const job of ordered) {
+      const raw = withLinks(job.text.raw, job, () => PLACEHOLDER_ID)
+      await checkSize(context, submissionOf(job.text, raw))
+    }
+    return showJobs(context, jobs)
+  }
   const known = await findOthers(context, ordered)
   const raws = new Map<JobText, Plain>()
   for (const { text } of ordered) raws.set(text, await withReservation(context, text.raw))
   const accepted = new Map<JobText, Submitted>()
   for (const job of ordered)
     try {
-      const { description } = job.text
       const raw = raws.get(job.text)!
       const idOf = ({ job: other }: Link): string =>
         typeof other === 'string' ? known.get(other)! : accepted.get(other)!.id
-      const submitted = await submitDescription(context, {
-        raw: withLinks(raw, job, idOf),
-        inputs: inputsOf(description, directory),
-        ...(key !== undefined && { key: jobs.length === 1 ? key : `${key}/${jobs.indexOf(job.text) + 1}` }),
-      })
+      const submitted = await submitDescription(context, submissionOf(job.text, withLinks(raw, job, idOf)))
       if (accepted.size === 0) warnIfUnderReplicated(context, submitted)
       accepted.set(job.text, submitted)
     } catch (thrown) {

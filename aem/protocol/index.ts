@@ -26,6 +26,7 @@ export {
   parseElementId,
   parseUnitId,
   REPLICATED_STATEMENT_BYTES_MAX,
+  requireSizeLimit,
   SIGNAL_NUMBERS,
   splitElement,
   STATEMENT_BYTES_MAX,

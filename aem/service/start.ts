@@ -5,6 +5,7 @@ import { hostIn, type BackEnd, type FetchInput } from '../execution/index.ts'
 import { Notifier } from '../notices/index.ts'
 import {
   REPLICATED_STATEMENT_BYTES_MAX,
+  STATEMENT_BYTES_MAX,
   LogGroups,
   REPLICAS_COUNT_MAX,
   isFinal,
@@ -159,10 +160,8 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     onError: ({ about, error }) => log.warn({ about, error }, 'background job task failed'),
   }
   // Apply the replicated size limit even while this node is alone, because its jobs move to a replicated log later.
-  const agent = new JobAgent(ports, {
-    ...leaseOf(host),
-    ...(copiesCount > 1 && { statementBytesMax: REPLICATED_STATEMENT_BYTES_MAX }),
-  })
+  const statementBytesMax = copiesCount > 1 ? REPLICATED_STATEMENT_BYTES_MAX : STATEMENT_BYTES_MAX
+  const agent = new JobAgent(ports, { ...leaseOf(host), statementBytesMax })
   const records = new DirectoryPublisher(host, agent, controllers)
   const notifier = new Notifier({ host, service: agent, store: cursorStore, mailCommand })
   const env: CallEnv<JobRequest, JobReply> = host.serve(jobWire, agent)
@@ -226,6 +225,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   return {
     routes: asRoutes(
       jobRoutes({
+        limits: { statementBytesMax },
         submissions: new SubmitApi(api),
         jobs,
         events: new EventApi(api, resolver),

@@ -1,5 +1,11 @@
-import { RoostError, type Plain, type Runtime } from '../../../overlay/index.ts'
-import { REPLICATED_STATEMENT_BYTES_MAX, jobIdOf, plainBytes, STATEMENT_BYTES_MAX, type JobId } from '../base/index.ts'
+import type { Runtime } from '../../../overlay/index.ts'
+import {
+  REPLICATED_STATEMENT_BYTES_MAX,
+  jobIdOf,
+  requireSizeLimit,
+  STATEMENT_BYTES_MAX,
+  type JobId,
+} from '../base/index.ts'
 import type { JobOptions } from '../controller/index.ts'
 import { keyOf, type ArchivedJobs } from '../log/index.ts'
 import type { JobView, VerifiedSubmission } from '../model/index.ts'
@@ -59,14 +65,6 @@ export class SubmissionIntake {
     const held = this.#controllers.get(verified.submission.controller)
     return held?.isReady ? held.controller.jobs.keyed(verified) : undefined
   }
-}
-
-function requireSizeLimit(statement: NonNullable<Plain>, bytesMax: number): void {
-  if (plainBytes(statement, bytesMax) > bytesMax)
-    throw new RoostError('JOB_MALFORMED', `the signed job exceeds the limit of ${bytesMax} bytes`, {
-      data: { path: [] },
-      hint: 'move the script into a file and list it under `stage.in`',
-    })
 }
 
 /** How many failed submissions stay retryable. Beyond this the oldest is dropped, and must be signed again. */

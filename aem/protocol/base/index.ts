@@ -95,3 +95,4 @@ export { OUTPUT_STREAMS, unitEndFields, unitExit, type OutputStream, type UnitEn
 export { cpuMsOf, mostOf, unitUsage, type UnitUsage } from './unit-usage.ts'
 export { parseUtc, utcText } from './utc.ts'
 export { RecentRequests, Waker, type Sleep } from './waiting.ts'
+export { requireSizeLimit } from './size-limit.ts'

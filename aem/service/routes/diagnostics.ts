@@ -34,6 +34,12 @@ const routes = {
     request: { body: { required: true, content: { 'application/json': { schema: whyBodySchema } } } },
     responses: json(whySchema, 'A summary, and details by reason and by node'),
   }),
+  limits: createRoute({
+    method: 'get',
+    path: '/limits',
+    summary: "Show this node's limits on submissions",
+    responses: json(z.object({ statementBytesMax: z.int() }), 'The maximum size of a signed job'),
+  }),
   avoided: createRoute({
     method: 'get',
     path: '/avoided',
@@ -86,7 +92,7 @@ const routes = {
 }
 
 /** Returns the routes that explain scheduling and report load and usage. */
-export function diagnosticRoutes({ explainer, accounts, watch }: RouteHandlers) {
+export function diagnosticRoutes({ explainer, accounts, watch, limits }: RouteHandlers) {
   return createRouter()
     .openapi(routes.why, async (context) =>
       context.json(await explainer.ofJob(jobPrefix(context.req.valid('param').id), requestOf(context)), 200),
@@ -94,6 +100,7 @@ export function diagnosticRoutes({ explainer, accounts, watch }: RouteHandlers) 
     .openapi(routes.explainer, async (context) =>
       context.json(await explainer.ofDescription(context.req.valid('json').description, requestOf(context)), 200),
     )
+    .openapi(routes.limits, (context) => context.json(limits, 200))
     .openapi(routes.avoided, async (context) => context.json(await explainer.avoided(requestOf(context)), 200))
     .openapi(routes.forgive, async (context) =>
       context.json({ wasAvoided: await explainer.forgive(context.req.valid('param').node, requestOf(context)) }, 200),

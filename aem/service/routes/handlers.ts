@@ -19,6 +19,7 @@ import type { Checkpoints, SandboxCopies, SandboxFiles } from '../staging/index.
 
 /** The services that handle the job routes. */
 export interface RouteHandlers {
+  readonly limits: { readonly statementBytesMax: number }
   readonly submissions: SubmitApi
   readonly jobs: JobApi
   readonly events: EventApi
