@@ -78,7 +78,7 @@ export class DaemonGroups {
       },
       create: (kind, name, options) => this.#create({ kind, name }, options?.members ?? []),
       client: (kind, name, reply) => this.#client({ kind: checkName(kind), name: checkName(name) }, reply),
-      find: (kind, { timeoutMs }) => this.#find(checkName(kind), timeoutMs),
+      find: (kind, { timeoutMs, onIncomplete }) => this.#find(checkName(kind), timeoutMs, onIncomplete),
       list: () => this.list(),
     }
   }
@@ -126,11 +126,12 @@ export class DaemonGroups {
     })
   }
 
-  async #find(kind: string, timeoutMs: number): Promise<readonly string[]> {
-    const { applications } = await this.#parts.applications.find(`regexp("^${kind}[.]", Name)`, {
+  async #find(kind: string, timeoutMs: number, onIncomplete?: () => void): Promise<readonly string[]> {
+    const { applications, isComplete } = await this.#parts.applications.find(`regexp("^${kind}[.]", Name)`, {
       count: FOUND_COUNT_MAX,
       timeoutMs,
     })
+    if (!isComplete) onIncomplete?.()
     const ids = applications.map(({ attributes }) => parseGroupId(String(attributes[GROUP_ATTRIBUTE])))
     return [...new Set(ids.flatMap((id) => (id?.kind === kind ? [id.name] : [])))].sort()
   }

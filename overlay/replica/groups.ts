@@ -34,8 +34,14 @@ export interface Groups {
     name: string,
     reply: (value: unknown, path: string) => Reply,
   ): GroupAsker<Command, Reply, Query>
-  /** Returns the sorted names of the groups of a kind that have a leader and are found before the timeout. */
-  find(kind: string, options: { readonly timeoutMs: number }): Promise<readonly string[]>
+  /**
+   * Returns the sorted names of the groups of a kind that have a leader and are found before the timeout. Calls
+   * `onIncomplete` first if part of the directory was not read, in which case other groups may exist.
+   */
+  find(
+    kind: string,
+    options: { readonly timeoutMs: number; readonly onIncomplete?: () => void },
+  ): Promise<readonly string[]>
   /** The replicas that this node has open. */
   list(): readonly GroupState[]
 }

@@ -27,7 +27,9 @@ export async function list(
     output.document(listing)
     for (const name of listing.volumes) output.line(reachable.includes(name) ? `${name}:` : `${name}: (unreachable)`)
     reportUnreachable(output, listing)
-    if (listing.volumes.length === 0) output.progress('there are no volumes yet; create one with `roost fs mk NAME`')
+    // Dead nodes are eventually forgotten, so an empty listing never proves that no volume exists.
+    if (listing.volumes.length === 0)
+      output.progress('found no volumes on the reachable nodes; create one with `roost fs mk NAME`')
     return
   }
   const places = await expand(grid, [path])

@@ -9,9 +9,13 @@ export function reachableVolumes({ volumes, unreachable = [] }: VolumeList): rea
 
 /**
  * Finishes a command that covers all volumes, after it has printed its results. Throws `GROUP_UNREACHABLE` if a volume
- * did not answer, or if no volume was found while nodes are down. Otherwise only mentions any nodes that are down.
+ * or part of the directory did not answer, or if no volume was found while nodes are down. Otherwise only
+ * mentions any nodes that are down.
  */
-export function reportUnreachable(output: Output, { volumes, unreachable = [], downNodes = [] }: VolumeList): void {
+export function reportUnreachable(
+  output: Output,
+  { volumes, unreachable = [], downNodes = [], isIncomplete }: VolumeList,
+): void {
   const options = {
     certain: true,
     data: { unreachable: unreachable.map(({ name }) => name), downNodes },
@@ -19,6 +23,14 @@ export function reportUnreachable(output: Output, { volumes, unreachable = [], d
   }
   if (unreachable.length > 0)
     throw new RoostError('GROUP_UNREACHABLE', unreachable.map(({ reason }) => reason).join('; '), options)
+  if (isIncomplete) {
+    const details = downNodes.length > 0 ? `; ${describeDownNodes(downNodes)}` : ''
+    throw new RoostError(
+      'GROUP_UNREACHABLE',
+      `volumes may be missing because the search did not finish${details}`,
+      options,
+    )
+  }
   if (downNodes.length === 0) return
   const down = describeDownNodes(downNodes)
   if (volumes.length === 0)

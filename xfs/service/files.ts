@@ -62,8 +62,13 @@ export class Files {
   }
 
   async volumes(): Promise<VolumeList> {
-    const { volumes, unreachable, downNodes } = await this.#dependencies.volumes.probeAll()
-    return { volumes, ...(unreachable.length > 0 && { unreachable }), ...(downNodes.length > 0 && { downNodes }) }
+    const { volumes, unreachable, downNodes, isIncomplete } = await this.#dependencies.volumes.probeAll()
+    return {
+      volumes,
+      ...(unreachable.length > 0 && { unreachable }),
+      ...(downNodes.length > 0 && { downNodes }),
+      ...(isIncomplete && { isIncomplete }),
+    }
   }
 
   async volume(name: string): Promise<VolumeReport> {

@@ -82,6 +82,10 @@ export const volumesSchema = z.object({
     .array(z.object({ name: text, reason: text }))
     .optional()
     .openapi({ description: 'Volumes whose catalog did not answer. Absent if there are none.' }),
+  isIncomplete: z
+    .boolean()
+    .optional()
+    .openapi({ description: 'True if the directory search did not finish, so volumes may be missing.' }),
   downNodes: z
     .array(text)
     .optional()

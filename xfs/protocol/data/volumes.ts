@@ -63,6 +63,8 @@ export interface VolumeListing {
   readonly unreachable: { readonly name: string; readonly reason: string }[]
   /** A volume whose catalog replicas are all on these nodes may be missing from the listing. */
   readonly downNodes: string[]
+  /** Whether part of the directory was not read, so that any volume may be missing. */
+  readonly isIncomplete: boolean
 }
 
 /** Creates and finds the grid's volumes, and hosts this node's catalog replicas. */
@@ -115,8 +117,9 @@ export class Volumes {
 
   /** Lists every volume that there is a trace of, with or without a leader, and checks whether its catalog answers. */
   async probeAll(): Promise<VolumeListing> {
+    let isIncomplete = false
     const found = await Promise.all([
-      this.#host.groups.find(VOLUMES_KIND, { timeoutMs: FIND_MS }),
+      this.#host.groups.find(VOLUMES_KIND, { timeoutMs: FIND_MS, onIncomplete: () => (isIncomplete = true) }),
       findLeaderless(this.#host),
     ])
     const local = [...this.localReplicas(), ...[...this.#known.values()].filter(({ wasSeen }) => wasSeen)]
@@ -130,6 +133,7 @@ export class Volumes {
         error && error.code !== 'CONFLICT' ? [{ name, reason: error.message }] : [],
       ),
       downNodes: listDownNodes(this.#host),
+      isIncomplete,
     }
   }
 
