@@ -5,7 +5,7 @@ import type { CommandContext } from '../../overlay/contract/index.ts'
 import { bytesText, timesText, type JobEvent } from '../protocol/index.ts'
 import { jobEvents, jobName } from './job-api.ts'
 import { shortId, time, usageText } from './format.ts'
-import { loadNodeNamer, type NodeNamer } from './nodes.ts'
+import { loadNames, type Names } from './nodes.ts'
 
 export interface EventsOptions {
   readonly follow?: true
@@ -20,18 +20,18 @@ export interface EventsOptions {
 export async function events(context: CommandContext, job: string, options: EventsOptions): Promise<void> {
   const { follow, from, name, exec } = options
   if (!(from >= 1)) throw new RoostError('USAGE', '--from must be a whole number of at least 1')
-  const names = name?.split(',')
+  const eventNames = name?.split(',')
   const isSelected = (event: JobEvent): boolean =>
-    names === undefined || (event.type === 'sent' && names.includes(event.name))
+    eventNames === undefined || (event.type === 'sent' && eventNames.includes(event.name))
   const id = jobName(context, job)
-  const nodeName = await loadNodeNamer(context)
+  const names = await loadNames(context)
   for await (const event of jobEvents(context, id, { from, follow: follow === true })) {
     const parts = event.type === 'elements' ? event.events : [{ event, element: undefined }]
     const selected = parts.filter((one) => isSelected(one.event))
     if (selected.length > 0) context.output.record(event)
     for (const one of selected) {
       const ofElement = one.element === undefined ? '' : `  (element ${one.element})`
-      context.output.line(`${String(event.number).padStart(4)}  ${formatEventLine(one.event, nodeName)}${ofElement}`)
+      context.output.line(`${String(event.number).padStart(4)}  ${formatEventLine(one.event, names)}${ofElement}`)
       if (exec !== undefined) await runHook(context, exec, one.event)
     }
   }
@@ -57,40 +57,40 @@ async function runHook(context: CommandContext, command: string, event: JobEvent
     )
 }
 
-function formatEventLine(event: JobEvent, nodeName: NodeNamer): string {
-  return `${time(event.atMs)}  ${event.type.padEnd(12)}  ${describeEvent(event, nodeName)}`
+function formatEventLine(event: JobEvent, names: Names): string {
+  return `${time(event.atMs)}  ${event.type.padEnd(12)}  ${describeEvent(event, names)}`
 }
 
 /** Describes an event in one line. */
-export function describeEvent(event: JobEvent, nodeName: NodeNamer): string {
+export function describeEvent(event: JobEvent, names: Names): string {
   switch (event.type) {
     case 'submitted':
-      return `by ${shortId(event.owner)} at ${nodeName(event.controller)}`
+      return `by ${names.members.short(event.owner)} at ${names.node(event.controller)}`
     case 'queued':
       return event.reason
     case 'matched':
-      return `attempt ${event.attempt}: ${event.nodes.map(nodeName).join(' ')}`
+      return `attempt ${event.attempt}: ${event.nodes.map(names.node).join(' ')}`
     case 'placed':
       return `attempt ${event.attempt}: confirmed by all nodes`
     case 'unit-started':
-      return `unit ${event.unit} on ${nodeName(event.node)}`
+      return `unit ${event.unit} on ${names.node(event.node)}`
     case 'unit-exited':
-      return `unit ${event.unit} on ${nodeName(event.node)}: ${exitText(event.exit)}${event.usage ? `; ${usageText(event.usage)}` : ''}`
+      return `unit ${event.unit} on ${names.node(event.node)}: ${exitText(event.exit)}${event.usage ? `; ${usageText(event.usage)}` : ''}`
     case 'sampled':
-      return `unit ${event.unit} on ${nodeName(event.node)}: ${usageText(event.usage)}`
+      return `unit ${event.unit} on ${names.node(event.node)}: ${usageText(event.usage)}`
     case 'unit-lost':
     case 'unit-found':
-      return `unit ${event.unit} on ${nodeName(event.node)}: ${event.reason}`
+      return `unit ${event.unit} on ${names.node(event.node)}: ${event.reason}`
     case 'resized':
       return resizeText(event)
     case 'joining':
-      return `requested more units from ${event.nodes.map(nodeName).join(' ')}`
+      return `requested more units from ${event.nodes.map(names.node).join(' ')}`
     case 'joined':
       return `unit ${event.units.join(', ')}`
     case 'awaited':
       return `job ${shortId(event.job)} has ended: ${event.state}`
     case 'taken-over':
-      return `by ${nodeName(event.controller)} from ${nodeName(event.from)}`
+      return `by ${names.node(event.controller)} from ${names.node(event.from)}`
     case 'released':
     case 'resumed':
       return 'by its owner'

@@ -1,4 +1,5 @@
 import type { CommandContext } from '../../overlay/contract/index.ts'
+import { loadMemberNames, type MemberNames } from '../../overlay/index.ts'
 import { shortId } from './format.ts'
 
 interface NamedNode {
@@ -7,7 +8,7 @@ interface NamedNode {
 }
 
 /** Returns the text by which a node is shown. */
-export type NodeNamer = (id: string) => string
+type NodeNamer = (id: string) => string
 
 /** Finds a node by name, id or id prefix. */
 export async function fetchNode(context: CommandContext, name: string): Promise<NamedNode> {
@@ -25,4 +26,15 @@ export async function loadNodeNamer(context: CommandContext): Promise<NodeNamer>
   } catch {
     return shortId
   }
+}
+
+export interface Names {
+  readonly node: NodeNamer
+  readonly members: MemberNames
+}
+
+/** Fetches the names of nodes and members for text output. */
+export async function loadNames(context: CommandContext): Promise<Names> {
+  const [node, members] = await Promise.all([loadNodeNamer(context), loadMemberNames(context)])
+  return { node, members }
 }

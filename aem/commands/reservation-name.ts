@@ -1,4 +1,4 @@
-import { RoostError, type Plain } from '../../overlay/index.ts'
+import { RoostError, type Plain, loadMemberNames } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { isJobId } from '../protocol/index.ts'
 import type { Job, JobList } from '../service/index.ts'
@@ -22,7 +22,8 @@ export async function findReservation(context: CommandContext, text: string): Pr
 async function findOwnReservation(context: CommandContext, text: string): Promise<Job> {
   const job = await findReservation(context, text)
   if (job.description) return job
-  throw new RoostError('DENIED', `reservation ${shortId(job.id)} belongs to ${shortId(job.owner)}`, {
+  const members = await loadMemberNames(context)
+  throw new RoostError('DENIED', `reservation ${shortId(job.id)} belongs to ${members.short(job.owner)}`, {
     hint: 'only the owner of a reservation can run jobs in it',
   })
 }

@@ -1,4 +1,4 @@
-import { parseDurationMs, RoostError, type Plain } from '../../overlay/index.ts'
+import { parseDurationMs, RoostError, type Plain, loadMemberNames } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { isFinal, readDescription } from '../protocol/index.ts'
 import type { Job, JobList, JobSummary } from '../service/index.ts'
@@ -50,6 +50,7 @@ export async function listReservations(context: CommandContext, { all }: { reado
   const reply = await requestJson<JobList>(context, `/jobs?reserved=true&all=${all === true}`)
   const { jobs: reservations, ...coverage } = reply
   output.document({ reservations, ...coverage })
+  const members = await loadMemberNames(context)
   const rows = reservations.map((one) => ({
     id: shortId(one.id),
     name: one.name,
@@ -57,7 +58,7 @@ export async function listReservations(context: CommandContext, { all }: { reado
     nodes: one.unitsCount,
     from: isoText(one.reserved!.fromMs),
     until: isoText(one.reserved!.untilMs),
-    owner: shortId(one.owner),
+    owner: members.short(one.owner),
   }))
   if (rows.length === 0) reportEmpty(context, coverage, 'no reservations')
   else output.table(rows, ['id', 'name', 'state', 'nodes', 'from', 'until', 'owner'])

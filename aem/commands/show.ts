@@ -13,7 +13,7 @@ import type { Job } from '../service/index.ts'
 import { allEvents, jobEvents, pause, showJob } from './job-api.ts'
 import { describeEvent } from './events.ts'
 import { after, commandText, duration, time, usageText } from './format.ts'
-import { loadNodeNamer, type NodeNamer } from './nodes.ts'
+import { loadNames, type Names } from './nodes.ts'
 import { Screen } from './screen.ts'
 import { whyJob } from './why.ts'
 
@@ -41,7 +41,7 @@ export async function show(
   if (options.watch) return watch(context, name)
   const details = await fetchDetails(context, name)
   context.output.document(details)
-  print(context, details, await loadNodeNamer(context))
+  print(context, details, await loadNames(context))
 }
 
 async function fetchDetails(context: CommandContext, name: string): Promise<JobDetails> {
@@ -65,9 +65,9 @@ async function watch(context: CommandContext, name: string): Promise<void> {
     const details = await fetchDetails(context, last?.id ?? name)
     if (details.lastNumber !== last?.lastNumber) context.output.record(details)
     last = details
-    const nodeName = await loadNodeNamer(context)
+    const names = await loadNames(context)
     screen.begin()
-    print(context, details, nodeName)
+    print(context, details, names)
     if (isFinal(details.state)) return
     await pause(WATCH_MS, context.signal)
   }
@@ -76,17 +76,17 @@ async function watch(context: CommandContext, name: string): Promise<void> {
 async function append(context: CommandContext, name: string): Promise<void> {
   const { output } = context
   const job = await showJob(context, name)
-  const nodeName = await loadNodeNamer(context)
-  for (const line of summaryLines(job, nodeName)) output.line(line)
+  const names = await loadNames(context)
+  for (const line of summaryLines(job, names)) output.line(line)
   output.line('')
   for await (const event of jobEvents(context, job.id, { from: 1, follow: true })) {
-    const { time: at, event: type, detail } = eventRow(event, job.submittedAtMs, nodeName)
+    const { time: at, event: type, detail } = eventRow(event, job.submittedAtMs, names)
     output.line(`${at.padStart(10)}  ${type.padEnd(12)}  ${detail}`)
   }
 }
 
-function print({ output }: CommandContext, details: JobDetails, nodeName: NodeNamer): void {
-  for (const line of summaryLines(details, nodeName)) output.line(line)
+function print({ output }: CommandContext, details: JobDetails, names: Names): void {
+  for (const line of summaryLines(details, names)) output.line(line)
   output.line('')
   if (details.array) {
     const rows = details.array.groups.map(({ state, count, indexes }) => ({ state, count, elements: indexes }))
@@ -96,7 +96,7 @@ function print({ output }: CommandContext, details: JobDetails, nodeName: NodeNa
     details.units.map((unit) => ({
       unit: unit.index,
       state: unit.state,
-      node: unit.node === undefined ? '' : nodeName(unit.node),
+      node: unit.node === undefined ? '' : names.node(unit.node),
       time: unit.startedAtMs === undefined ? '' : duration((unit.endedAtMs ?? Date.now()) - unit.startedAtMs),
       used: unit.usage ? usageText(unit.usage) : '',
       reason: unit.reason,
@@ -106,19 +106,19 @@ function print({ output }: CommandContext, details: JobDetails, nodeName: NodeNa
   if (details.attempts.length > 0) {
     output.line('')
     output.table(
-      details.attempts.map((attempt) => attemptRow(attempt, details.submittedAtMs, nodeName)),
+      details.attempts.map((attempt) => attemptRow(attempt, details.submittedAtMs, names)),
       ['attempt', 'time', 'nodes', 'detail'],
     )
   }
   if (details.events.length === 0) return
   output.line('')
   output.table(
-    details.events.map((event) => eventRow(event, details.submittedAtMs, nodeName)),
+    details.events.map((event) => eventRow(event, details.submittedAtMs, names)),
     ['time', 'event', 'detail'],
   )
 }
 
-function attemptRow({ attempt, atMs, outcome, reason, units }: Attempt, submittedAtMs: number, nodeName: NodeNamer) {
+function attemptRow({ attempt, atMs, outcome, reason, units }: Attempt, submittedAtMs: number, names: Names) {
   const ends = new Map<string, number>()
   for (const { end, startedAtMs } of units) {
     const status = end ?? (startedAtMs === undefined ? 'not started' : 'running')
@@ -135,7 +135,7 @@ function attemptRow({ attempt, atMs, outcome, reason, units }: Attempt, submitte
   return {
     attempt,
     time: after(atMs - submittedAtMs),
-    nodes: units.map(({ node }) => nodeName(node)).join(' '),
+    nodes: units.map(({ node }) => names.node(node)).join(' '),
     detail,
   }
 }
@@ -143,9 +143,9 @@ function attemptRow({ attempt, atMs, outcome, reason, units }: Attempt, submitte
 function eventRow(
   event: JobEvent,
   submittedAtMs: number,
-  nodeName: NodeNamer,
+  names: Names,
 ): { time: string; event: string; detail: string } {
-  return { time: after(event.atMs - submittedAtMs), event: event.type, detail: describeEvent(event, nodeName) }
+  return { time: after(event.atMs - submittedAtMs), event: event.type, detail: describeEvent(event, names) }
 }
 
 function arrayText({ indexes, atOnce }: NonNullable<NonNullable<Job['description']>['array']>): string {
@@ -157,7 +157,7 @@ function checkpointsText({ kept, making }: NonNullable<Job['checkpoints']>): str
   return [...parts, ...(making ? [`in progress: ${making.reason}`] : [])].join(', ') || 'none yet'
 }
 
-function summaryLines(job: Job & Pick<JobDetails, 'why'>, nodeName: NodeNamer): string[] {
+function summaryLines(job: Job & Pick<JobDetails, 'why'>, names: Names): string[] {
   const { description, inputs = [] } = job
   const labels = Object.entries(job.labels).map(([name, value]) => `${name}=${value}`)
   const parts: [string, string | undefined][] = [
@@ -175,8 +175,8 @@ function summaryLines(job: Job & Pick<JobDetails, 'why'>, nodeName: NodeNamer): 
     ['run', description && !job.reserved ? commandText(description.run) : undefined],
     ['reservation', description?.reservation],
     ['where', description?.where],
-    ['owner', job.owner],
-    ['controller', `${job.controller} (${nodeName(job.controller)})`],
+    ['owner', names.members.full(job.owner)],
+    ['controller', `${job.controller} (${names.node(job.controller)})`],
     ['submitted', time(job.submittedAtMs)],
     ['started', job.startedAtMs === undefined ? undefined : time(job.startedAtMs)],
     ['ended', job.endedAtMs === undefined ? undefined : time(job.endedAtMs)],

@@ -1,5 +1,5 @@
 import type { CommandContext } from '../../overlay/contract/index.ts'
-import { parseDurationMs, RoostError } from '../../overlay/index.ts'
+import { parseDurationMs, RoostError, loadMemberNames, type MemberNames } from '../../overlay/index.ts'
 import { cpuMsOf } from '../protocol/index.ts'
 import type { Top } from '../service/index.ts'
 import { requireCoverage, warnUnreached } from './coverage.ts'
@@ -22,15 +22,16 @@ export async function top(context: CommandContext, { every, once }: TopOptions):
   if (once || (!screen.isTerminal && every === undefined)) {
     const seen = await requestJson<Top>(context, '/top')
     output.document(seen)
-    show(context, seen)
+    show(context, seen, await loadMemberNames(context))
     return requireCoverage(context, seen, 'the machine list')
   }
   const { body } = await context.fetch(`http://roost/aem/top/stream?everyMs=${everyMs}`, { signal: context.signal })
   for await (const line of linesOf(body)) {
     const seen = JSON.parse(line) as Top
     output.record(seen)
+    const members = await loadMemberNames(context)
     screen.begin()
-    show(context, seen)
+    show(context, seen, members)
     warnUnreached(context, seen)
   }
 }
@@ -38,7 +39,7 @@ export async function top(context: CommandContext, { every, once }: TopOptions):
 const EVERY_MS = 2_000
 
 /** Prints the machines, then their units in order of CPU usage. */
-function show({ output }: CommandContext, { nodes }: Top): void {
+function show({ output }: CommandContext, { nodes }: Top, members: MemberNames): void {
   const machines = nodes.map(({ id, name, cores, busyCores, load, memoryBytes, freeMemoryBytes, units }) => ({
     node: name || shortId(id),
     cores,
@@ -57,7 +58,7 @@ function show({ output }: CommandContext, { nodes }: Top): void {
     unit: index,
     name,
     node,
-    user: shortId(owner),
+    user: members.short(owner),
     cores,
     busy: reading?.cores.toFixed(2) ?? '',
     memory: reading ? sizeText(reading.memoryBytes) : '',

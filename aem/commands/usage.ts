@@ -1,5 +1,5 @@
 import type { CommandContext } from '../../overlay/contract/index.ts'
-import { RoostError } from '../../overlay/index.ts'
+import { RoostError, loadMemberNames } from '../../overlay/index.ts'
 import { FORMAT_NAMES, GROUPINGS } from '../accounting/index.ts'
 import type { UsageSums } from '../service/index.ts'
 import { reportEmpty, requireCoverage } from './coverage.ts'
@@ -28,6 +28,7 @@ export async function usage(context: CommandContext, options: UsageOptions): Pro
   const sums = await requestJson<UsageSums>(context, `/usage?by=${by}&${query}`)
   output.document(sums)
   if (sums.totals.length === 0) reportEmpty(context, sums, 'no matching units have finished')
+  else if (by === 'user') show(context, by, sums.totals, (await loadMemberNames(context)).short)
   else show(context, by, sums.totals, by === 'node' ? await loadNodeNamer(context) : shortId)
   requireCoverage(context, sums, 'the usage report')
 }

@@ -1,5 +1,5 @@
 import { checkAttributes, errorFromRecord, EXIT, parseSignedStatement, RoostError } from '../../overlay/index.ts'
-import type { Candidate, NodeInfo } from '../../overlay/contract/index.ts'
+import type { Candidate, Member, NodeInfo } from '../../overlay/contract/index.ts'
 import { steadyClock } from '../clock/index.ts'
 import { decode } from '../codec/index.ts'
 import type { GridPolicy } from '../policy/index.ts'
@@ -156,6 +156,10 @@ export class DaemonCore implements Core {
 
   doctor(): Promise<DoctorReply> {
     return checkHealth(this.#parts)
+  }
+
+  members(): Member[] {
+    return this.#parts.vo.knownMembers()
   }
 
   async netCheck(): Promise<NetCheck> {

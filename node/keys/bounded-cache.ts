@@ -11,6 +11,11 @@ export class BoundedCache<Key, Value> {
     return this.#entries.size
   }
 
+  /** Returns the values, least recently used first. */
+  values(): Value[] {
+    return [...this.#entries.values()]
+  }
+
   get(key: Key): Value | undefined {
     const value = this.#entries.get(key)
     if (value === undefined) return undefined

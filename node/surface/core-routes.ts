@@ -35,6 +35,7 @@ import { findLines, JSON_LINES } from './find-lines.ts'
 export interface Core {
   status(): Status
   nodes(): readonly NodeReport[]
+  members(): { readonly id: string; readonly name: string }[]
   /** Returns a node by name, id or unique id prefix, with its dynamic attributes if it responds. */
   node(id: string): Promise<NodeReport>
   /** Finds nodes. `onNode` receives each as soon as it responds or, for a ranked query, at the end in rank order. */
@@ -90,6 +91,12 @@ const routes = {
     path: '/nodes',
     summary: 'List the nodes that this node knows',
     responses: json(z.object({ nodes: z.array(nodeSchema) }), 'Nodes'),
+  }),
+  members: createRoute({
+    method: 'get',
+    path: '/members',
+    summary: 'List the members whose certificates this daemon has seen since it started',
+    responses: json(z.object({ members: z.array(z.object({ id: z.string(), name: z.string() })) }), 'Members'),
   }),
   node: createRoute({
     method: 'get',
@@ -178,6 +185,7 @@ export function coreRoutes(core: Core) {
   return new OpenAPIHono<RouteBindings>({ defaultHook: refuseInvalid })
     .openapi(routes.status, (context) => context.json(core.status(), 200))
     .openapi(routes.nodes, (context) => context.json({ nodes: [...core.nodes()] }, 200))
+    .openapi(routes.members, (context) => context.json({ members: core.members() }, 200))
     .openapi(routes.node, async (context) => context.json(await core.node(context.req.valid('param').id), 200))
     .openapi(routes.find, async (context) => {
       const request = context.req.valid('json')

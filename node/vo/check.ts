@@ -44,6 +44,12 @@ export class CertificateChecker {
     this.authority = authority
   }
 
+  /** Returns the holders of the recently verified member certificates. */
+  members(): Pick<Certified, 'id' | 'name'>[] {
+    const members = this.#checked.values().filter(({ role }) => role === 'member')
+    return [...new Map(members.map(({ id, name }) => [id, { id, name }])).values()]
+  }
+
   /**
    * Verifies a certificate's issuer, role, key and validity period, and returns its contents. For any input, it throws
    * only `CREDENTIAL_INVALID` or, if expiry is the only problem, `CREDENTIAL_EXPIRED`.

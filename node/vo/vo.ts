@@ -153,6 +153,11 @@ export class Vo {
     return this.#member && { id: this.#member.id, name: this.#member.name }
   }
 
+  /** Returns the members whose certificates this daemon has verified since it started. */
+  knownMembers(): Member[] {
+    return this.#checker.members()
+  }
+
   /**
    * Issues a single-use ticket with the authority's `addresses`, which must end in this node's peer id. Throws
    * `AUTHORITY_UNREACHABLE` if this node is not the authority, `USAGE` for an invalid lifetime or no addresses, or

@@ -1,9 +1,9 @@
 import { posix } from 'node:path'
 import type { CommandContext } from '../../overlay/contract/index.ts'
-import { asRoostError } from '../../overlay/index.ts'
+import { asRoostError, loadMemberNames, type MemberNames } from '../../overlay/index.ts'
 import type { FileEntry, StoreList, VolumeReport } from '../service/index.ts'
 import { expand, expandOne } from './expand.ts'
-import { countText, durationText, modeText, shortId, sizeText, timeText } from './format.ts'
+import { countText, durationText, modeText, sizeText, timeText } from './format.ts'
 import { GridFiles } from './grid-files.ts'
 import { gridPath, nameOf, physicalTextOf, textOf, within, type GridPath } from './grid-path.ts'
 import { loadNodeNames } from './node-names.ts'
@@ -49,19 +49,25 @@ export async function list(
   output.document({ entries })
   if (entries.length === 0) return
   const directory = found.type === 'directory' ? place : { ...place, path: posix.dirname(place.path) }
-  if (long) output.table(await Promise.all(entries.map((entry) => row(grid, directory, entry))), COLUMNS)
-  else output.line(entries.map(({ name }) => name).join('\n'))
+  if (!long) return output.line(entries.map(({ name }) => name).join('\n'))
+  const members = await loadMemberNames(context)
+  output.table(await Promise.all(entries.map((entry) => row(grid, directory, entry, members))), COLUMNS)
 }
 
 const COLUMNS = ['mode', 'links', 'owner', 'group', 'size', 'modified', 'name']
 
-async function row(grid: GridFiles, directory: GridPath, entry: Named): Promise<Record<string, string | number>> {
+async function row(
+  grid: GridFiles,
+  directory: GridPath,
+  entry: Named,
+  members: MemberNames,
+): Promise<Record<string, string | number>> {
   const linkTarget =
     entry.type === 'link' ? (await grid.lookup(within(directory, entry.name), { isLink: true })).target : undefined
   return {
     mode: modeText(entry),
     links: entry.linksCount,
-    owner: shortId(entry.owner),
+    owner: members.short(entry.owner),
     group: entry.group ?? '-',
     size: entry.sizeBytes,
     modified: timeText(entry.modifiedMs),
@@ -76,17 +82,19 @@ export async function show(context: CommandContext, path: string): Promise<void>
   const entry = await grid.lookup(place, { isLink: true })
   const { output } = context
   output.document(entry)
+  const members = await loadMemberNames(context)
   output.line(`${textOf(place)}: ${entry.type}${entry.target === undefined ? '' : ` to ${entry.target}`}`)
   output.line(`size      ${entry.sizeBytes} (${sizeText(entry.sizeBytes)})`)
   output.line(`mode      ${(entry.mode & 0o7777).toString(8).padStart(4, '0')} ${modeText(entry)}`)
-  output.line(`owner     ${entry.owner}`)
+  output.line(`owner     ${members.full(entry.owner)}`)
   if (entry.group !== undefined) output.line(`group     ${entry.group}`)
   output.line(`links     ${entry.linksCount}`)
   output.line(`inode     ${entry.inode}, version ${entry.version}`)
   output.line(`modified  ${new Date(entry.modifiedMs).toISOString()}`)
   output.line(`changed   ${new Date(entry.changedMs).toISOString()}`)
   if (entry.lifetimeMs !== undefined) output.line(`expires   in ${durationText(entry.lifetimeMs)}`)
-  for (const { member, leftMs } of entry.pins ?? []) output.line(`pinned    for ${durationText(leftMs)} by ${member}`)
+  for (const { member, leftMs } of entry.pins ?? [])
+    output.line(`pinned    for ${durationText(leftMs)} by ${members.full(member)}`)
   for (const [name, value] of Object.entries(entry.attributes ?? {})) output.line(`${name}=${value}`)
 }
 
@@ -122,11 +130,12 @@ export async function showSpace(context: CommandContext): Promise<void> {
     copies: `${copiesCount} (quorum ${quorumCount})`,
   }))
   if (volumes.length > 0) output.table(volumeRows, ['volume', 'used', 'quota', 'files', 'copies'])
+  const members = await loadMemberNames(context)
   const reserved = volumes.flatMap(({ name: volume, reservations = [] }) =>
     reservations.map(({ member, bytes, leftMs }) => ({
       volume,
       reserved: sizeText(bytes),
-      by: shortId(member),
+      by: members.short(member),
       for: durationText(leftMs),
     })),
   )

@@ -2,10 +2,9 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { constants } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { asRoostError, RoostError } from '../../overlay/index.ts'
+import { asRoostError, RoostError, loadMemberNames } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import type { HeldLocks, LockedFile } from '../service/index.ts'
-import { shortId } from './format.ts'
 import { GridFiles } from './grid-files.ts'
 import { gridPath, textOf, type GridPath } from './grid-path.ts'
 import { loadNodeNames } from './node-names.ts'
@@ -65,9 +64,10 @@ export async function listLocks(context: CommandContext, path: string): Promise<
   const { locks } = await new GridFiles(context).send<HeldLocks>(volume, 'GET', `/volumes/${volume}/locks?${query}`)
   context.output.document({ locks })
   const nodeName = await loadNodeNames(context)
+  const members = await loadMemberNames(context)
   const rows = locks.map(({ node, member, from, until, isExclusive }) => ({
     node: nodeName(node),
-    member: shortId(member),
+    member: members.short(member),
     bytes: `${from}-${until === undefined ? '' : until - 1}`,
     kind: isExclusive ? 'exclusive' : 'shared',
   }))
