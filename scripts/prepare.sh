@@ -2,6 +2,8 @@
 # npm's `prepare` step: builds dist/ after `npm ci`, before `npm pack` and during an install from a git URL.
 set -e
 # With `npm install --global GIT_URL`, npm applies --global to the build as well, and so installs no build tools.
+# Installing them here would not help: npm has also replaced the destination with a link to its temporary clone, which
+# it later deletes. Failing is better than leaving a broken installation.
 if [ ! -d node_modules/rolldown ]; then
   echo 'roost: cannot build, because the development dependencies are not installed
 in a checkout, run: npm ci --include=dev
