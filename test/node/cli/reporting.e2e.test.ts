@@ -1,0 +1,95 @@
+import type { ChildProcess } from 'node:child_process'
+import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import { Machine, until } from '../../support/machine.ts'
+
+// Two real daemons with different users. Volume `home` is created before m2 joins.
+
+const m1 = new Machine({ ROOST_NAME: 'm1', ROOST_USER_NAME: 'admin' })
+const m2 = new Machine({ ROOST_NAME: 'm2', ROOST_USER_NAME: 'guest' })
+let firstDaemon: ChildProcess
+
+beforeAll(async () => {
+  firstDaemon = await m1.up()
+  await m1.json('fs', 'mk', 'home', '--copies', '1')
+  m2.configure('plugins: { aem: { copies: 1 } }')
+  await m2.up('--join', (await m1.json('invite')).ticket)
+  await until('both machines are up', async () => (await m2.ask('/status')).nodes.alive === 2)
+})
+afterAll(() => Promise.all([m1.end(), m2.end()]))
+
+function writeJob(text: string, name = 'job.yaml'): string {
+  writeFileSync(join(m1.home, name), text)
+  return join(m1.home, name)
+}
+
+async function runJob(fields: object): Promise<string> {
+  const { id } = await m1.json('submit', writeJob(JSON.stringify({ where: 'Name == "m1"', ...fields })))
+  expect(await m1.run('wait', id)).toMatchObject({ status: 0 })
+  return id
+}
+
+test('--json reports warnings as one object on stderr, whether the command succeeds or fails', async () => {
+  const warnings = expect.arrayContaining([expect.stringContaining('#PBS')])
+  const script = (line: string): string => writeJob(`#!/bin/sh\n#PBS -l nodes=2\n${line}\ntrue\n`, 'job.sh')
+  const accepted = await m1.run('--json', 'submit', script(''))
+  expect(JSON.parse(accepted.stdout)).toHaveProperty('id')
+  expect(JSON.parse(accepted.stderr)).toEqual({ warnings })
+  const refused = await m1.run('--json', 'submit', script('#ROOST stage: { in: [absent] }'))
+  expect(JSON.parse(refused.stderr)).toMatchObject({ code: 'FILE_UNREADABLE', warnings })
+  expect(await m1.run('--json', 'invite')).toMatchObject({ status: 0, stderr: '' })
+})
+
+test('get names a missing output even if the job wrote no other', async () => {
+  const id = await runJob({ run: 'true', stage: { out: ['absent', '*.log'] } })
+  const { stderr } = await m1.run('--json', 'get', id)
+  expect(JSON.parse(stderr)).toEqual({ warnings: ['output file "absent" was not found'] })
+})
+
+test("staging from and to a volume reports what it skips on the unit's stderr", async () => {
+  mkdirSync(join(m1.home, 'tree/sub'), { recursive: true })
+  writeFileSync(join(m1.home, 'tree/file'), 'data\n')
+  for (const [name, target] of Object.entries({ good: 'file', dir: 'sub', 'sub/broken': 'nowhere' }))
+    symlinkSync(target, join(m1.home, 'tree', name))
+  await m1.json('fs', 'put', '-r', 'tree', 'home:/')
+  const stage = { from: { in: 'home:/tree' }, out: ['out/**', 'absent'], to: 'home:/results' }
+  const id = await runJob({ run: 'cat in/good; mkdir out; ln -s nowhere out/broken; ln -s ../in out/dir', stage })
+  const { stdout, stderr } = await m1.run('logs', id)
+  expect(stdout).toBe('data\n')
+  expect(stderr).toContain('skipped input "home:/tree/dir": it is a link to a directory')
+  expect(stderr).toContain('skipped input "home:/tree/sub/broken": it is a broken link')
+  expect(stderr).toContain('output "out/broken" cannot be copied')
+  expect(stderr).toContain('output "out/dir" cannot be copied')
+  expect(stderr).toContain('output file "absent" was not found')
+})
+
+test("a dry run applies the daemon's size limit to the signed job", async () => {
+  // The description alone is within the limit.
+  const file = writeJob(`run: echo ${'x'.repeat(28 * 1024 - 200)}`)
+  const refused = await m1.run('submit', file)
+  expect(refused.stderr).toContain('exceeds the limit of 28672 bytes')
+  expect(await m1.run('submit', '--dry-run', file)).toEqual(refused)
+  expect((await m2.run('submit', '--dry-run', file)).status).toBe(0)
+})
+
+test('shows another member by name in text, and by id in JSON', async () => {
+  const id = await runJob({ run: 'true', where: 'Name == "m2"' })
+  const { owner } = await m2.json('show', id)
+  expect(owner).toMatch(/^12D3\w+$/)
+  const { stdout } = await m2.run('show', id)
+  expect(stdout).toContain(`${owner} (admin)`)
+  expect(stdout).toContain('by admin at m1')
+  expect((await m2.run('usage')).stdout).toMatch(/^admin /m)
+  await m1.run('fs', 'touch', 'home:/owned')
+  expect((await m1.run('fs', 'ls', '-l', 'home:/owned')).stdout).toContain(' admin ')
+  expect((await m1.run('fs', 'stat', 'home:/owned')).stdout).toContain(`${owner} (admin)`)
+})
+
+test("fs ls fails when a volume's only catalog replica is down", async () => {
+  await m1.kill(firstDaemon)
+  await until('m2 notices the failure', async () => (await m2.ask('/status')).nodes.alive === 1)
+  const { status, stderr } = await m2.run('fs', 'ls')
+  expect(stderr).toContain('m1 is down (GROUP_UNREACHABLE')
+  expect(status).not.toBe(0)
+})
