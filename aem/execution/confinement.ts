@@ -46,7 +46,7 @@ export class Confinements {
   }
 
   /** Returns the reason why this node cannot run the unit, if there is one. */
-  objectionTo(order: UnitOrder): string | undefined {
+  refusalFor(order: UnitOrder): string | undefined {
     const { isolator, isolationProblem, images, containersProblem, users } = this.#capabilities
     const because = (missing: string | undefined): string => (missing === undefined ? '' : `: ${missing}`)
     if (order.container !== undefined) {
@@ -67,8 +67,8 @@ export class Confinements {
 
   /** Returns the unit's confinement, or undefined if it needs none. Throws `UNIT_FAILED` if the node cannot run it. */
   confine(order: UnitOrder): Confinement | undefined {
-    const objection = this.objectionTo(order)
-    if (objection !== undefined) throw new RoostError('UNIT_FAILED', objection)
+    const refusal = this.refusalFor(order)
+    if (refusal !== undefined) throw new RoostError('UNIT_FAILED', refusal)
     if (!this.#isConfined(order)) return undefined
     const user = this.#userFor(order)
     return { hasNetwork: order.isolate?.network ?? true, ...(user && { user }) }

@@ -117,8 +117,8 @@ export class LocalLauncher implements BackEnd {
     if (unit.state === 'running') unit.directory!.lease(untilMs)
   }
 
-  objectionTo(order: UnitOrder): string | undefined {
-    return this.#setup.objectionTo(order)
+  refusalFor(order: UnitOrder): string | undefined {
+    return this.#setup.refusalFor(order)
   }
 
   async start(order: UnitOrder, leasedUntilMs?: number): Promise<void> {

@@ -64,11 +64,11 @@ export class UnitSetup {
   }
 
   /** Returns the reason why this node cannot run the unit, if there is one. */
-  objectionTo(order: UnitOrder): string | undefined {
+  refusalFor(order: UnitOrder): string | undefined {
     const { tool } = order.checkpoint ?? {}
     if (tool !== undefined && !this.#dependencies.capabilities?.checkpointers?.includes(tool))
       return `this node has no ${tool}`
-    return this.#confinements.objectionTo(order)
+    return this.#confinements.refusalFor(order)
   }
 
   /** Creates the sandbox from input files or a checkpoint. Returns the working directory. */

@@ -29,7 +29,7 @@ export class CheckpointFiles {
   readonly #root: string
   readonly #bytesMax: number
   /** Total size of the archives that are being written. */
-  #comingBytes = 0
+  #incomingBytes = 0
 
   constructor(root: string, bytesMax = CHECKPOINTS_BYTES_MAX) {
     this.#root = root
@@ -48,14 +48,14 @@ export class CheckpointFiles {
     const directory = this.#directory(unit.jobId)
     const file = join(directory, `${nameOf(unit)}${sha256}`)
     if (await stat(file).catch(() => undefined)) return
-    const keptBytes = (await this.#bytes()) + this.#comingBytes
+    const keptBytes = (await this.#bytes()) + this.#incomingBytes
     if (keptBytes + bytes > this.#bytesMax)
       throw new RoostError(
         'DISK_FULL',
         `not enough checkpoint space: ${keptBytes} of ${this.#bytesMax} bytes are in use (plugins.aem.checkpoints)`,
       )
     const unfinished = join(directory, `${UNFINISHED}${randomBytes(8).toString('hex')}`)
-    this.#comingBytes += bytes
+    this.#incomingBytes += bytes
     try {
       await mkdir(directory, { recursive: true, mode: 0o700 })
       await write(unfinished)
@@ -66,7 +66,7 @@ export class CheckpointFiles {
       await rm(unfinished, { force: true })
       throw diskError(thrown, 'cannot store the checkpoint', 'STORE_FAILED')
     } finally {
-      this.#comingBytes -= bytes
+      this.#incomingBytes -= bytes
     }
   }
 

@@ -150,6 +150,6 @@ export async function openDatabase(path: string): Promise<Database> {
 }
 
 /** Converts a database error to `DISK_FULL`, `DIRECTORY_UNWRITABLE` or `STORE_FAILED`. */
-export function storeError(thrown: unknown, doing: string): RoostError {
-  return diskError(thrown, doing, 'STORE_FAILED')
+export function storeError(thrown: unknown, operation: string): RoostError {
+  return diskError(thrown, operation, 'STORE_FAILED')
 }

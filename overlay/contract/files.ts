@@ -4,7 +4,7 @@ import type { KeyedVolumeGrant } from '../vo/index.ts'
 /** The `files` service, which lets plugins access volumes on behalf of members. */
 export interface GridFiles {
   /** Opens a volume with a member's grant. The member's permissions apply, and errors use POSIX codes. */
-  borrow(member: PeerId, lent: KeyedVolumeGrant): BorrowedVolume
+  borrow(member: PeerId, grant: KeyedVolumeGrant): BorrowedVolume
 }
 
 export interface BorrowedVolume {

@@ -237,18 +237,18 @@ class CellStream implements CandidateStream {
   #dispatch(step: number): void {
     const overshoot = OVERSHOOT[Math.min(step, OVERSHOOT.length - 1)]!
     const atOnceCount = Math.min(PARALLEL_COUNT_MAX, PARALLEL_COUNT + 2 * this.#answeredCount)
-    const needs = { effort: this.#lackingEffort * overshoot, freeCount: atOnceCount - this.#inFlightCount }
+    const needs = { effort: this.#remainingEffort * overshoot, freeCount: atOnceCount - this.#inFlightCount }
     for (const subquery of this.#subqueries.take(needs)) void this.#run(subquery, Math.max(step, subquery.step))
     if (this.#isDone) this.#resume()
   }
 
-  get #lackingEffort(): number {
+  get #remainingEffort(): number {
     const foundCount = this.#given.size
     const missingCount = this.#target - foundCount
     if (missingCount <= 0 || this.#options.signal.aborted) return 0
     // Use only half the reserve here: it costs extra contacts, whereas in a reply it costs only bytes.
     const reserveCount = this.#reserveCount / 2
-    return this.#forecast?.lackingEffort({ foundCount, missingCount, reserveCount }) ?? 0
+    return this.#forecast?.remainingEffort({ foundCount, missingCount, reserveCount }) ?? 0
   }
 
   async #run(subquery: Subquery, step: number): Promise<void> {

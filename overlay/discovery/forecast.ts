@@ -33,7 +33,7 @@ export class Forecast {
    * 0 if the requests in flight may be enough. It is more optimistic while many replies are pending, because the
    * estimate fluctuates and requests sent at a low point cannot be recalled.
    */
-  lackingEffort({ foundCount, missingCount, reserveCount }: Progress): number {
+  remainingEffort({ foundCount, missingCount, reserveCount }: Progress): number {
     const leftCount = this.#matchCount(foundCount) * Math.exp(-this.#spentEffort)
     const effortFor = (count: number): number => (count < leftCount ? -Math.log1p(-count / leftCount) : Infinity)
     const optimism = 1 + (OPTIMISM * this.#openEffort) / (this.#openEffort + this.#spentEffort)

@@ -68,7 +68,7 @@ export class MemberTable {
   }
 
   /** Returns whether the peer is alive or suspect with exactly this sequence number. */
-  isLivingAs(peer: PeerId, sequence: number): boolean {
+  isLiveAs(peer: PeerId, sequence: number): boolean {
     const row = this.#rowNamed(peer)
     return row >= 0 && row < this.#livingCount && this.#rows.at(row)!.sequence === sequence
   }

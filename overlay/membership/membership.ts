@@ -308,7 +308,7 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
 
   /** Reconciles the sequence number in a peer's ping or ack with the table, updating whichever side is behind. */
   #reconcileSequence(peer: PeerId, sequence: number, env: MembershipEnv): void {
-    if (this.#table.isLivingAs(peer, sequence)) return
+    if (this.#table.isLiveAs(peer, sequence)) return
     const member = this.#table.get(peer)
     // The peer may watch this node without being watched in return. It gets an ack and nothing else.
     if (member === undefined && !this.#mayWatch(peer)) return

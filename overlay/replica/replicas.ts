@@ -201,9 +201,9 @@ export class Replicas
     this.#env.emit({ type: 'failed', group, error })
   }
 
-  #receiveHeartbeats(from: PeerId, beats: readonly Heartbeat[]): void {
+  #receiveHeartbeats(from: PeerId, batch: readonly Heartbeat[]): void {
     const acks: Ack[] = []
-    for (const heartbeat of beats) {
+    for (const heartbeat of batch) {
       const ack = this.#replicaFor(heartbeat.group, from, true)?.receiveHeartbeat(from, heartbeat)
       if (ack) acks.push(ack)
     }
@@ -232,12 +232,12 @@ export class Replicas
     this.#isHeartbeatTimerSet = false
     const heartbeatsByPeer = new Map<PeerId, Heartbeat[]>()
     const add = (to: PeerId, heartbeat: Heartbeat): void => {
-      const beats = heartbeatsByPeer.get(to)
-      if (beats) beats.push(heartbeat)
+      const batch = heartbeatsByPeer.get(to)
+      if (batch) batch.push(heartbeat)
       else heartbeatsByPeer.set(to, [heartbeat])
     }
     for (const replica of this.#replicas.values()) replica?.heartbeat(add)
-    for (const [peer, beats] of heartbeatsByPeer) this.#env.send(peer, { type: 'beats', beats })
+    for (const [peer, batch] of heartbeatsByPeer) this.#env.send(peer, { type: 'beats', beats: batch })
     if ([...this.#replicas.values()].some((replica) => replica?.leadership)) this.#setHeartbeatTimer()
   }
 

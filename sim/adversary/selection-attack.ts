@@ -33,7 +33,7 @@ export class SelectionAttack implements Tampering<SelectionMessage> {
       case 'contacts':
         return { ...message, descriptors: attackers, ages: attackers.map(() => 0) }
       case 'found':
-        return { ...message, depth: DEPTH_SAID }
+        return { ...message, depth: CLAIMED_DEPTH }
       case 'forward':
         return undefined
       default:
@@ -69,4 +69,4 @@ export function omitting(
 }
 
 const NAMED_COUNT = 8
-const DEPTH_SAID = 32
+const CLAIMED_DEPTH = 32

@@ -262,7 +262,7 @@ export class Kernel {
   /** Prefetches the state that batched protocols need for upcoming events. */
   #prefetch(upcoming: PrefetchList): number {
     let sum = 0
-    for (const { batch } of this.channels) if (batch !== undefined) sum ^= batch.foresee(upcoming)
+    for (const { batch } of this.channels) if (batch !== undefined) sum ^= batch.prefetch(upcoming)
     return sum
   }
 

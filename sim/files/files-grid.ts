@@ -123,7 +123,7 @@ export class FilesGrid {
         .map((store) => catalog.peerOf(store))
         .filter((id) => !this.machines.get(id)!.isLeaving)
       const name = { volume, hash: extent.hash }
-      const sound = stores.filter((id) => this.#simulation.isUp(id) && this.machines.get(id)!.disk.hasSound(name))
+      const sound = stores.filter((id) => this.#simulation.isUp(id) && this.machines.get(id)!.disk.hasIntact(name))
       if (sound.length < copiesCount) return `object ${extent.hash.slice(0, 8)} has ${sound.length} copies`
     }
     return undefined
@@ -213,7 +213,7 @@ export class FilesGrid {
   #requireCopyLeft(catalog: Catalog, command: CatalogCommand): void {
     if (command.type !== 'drop-copy' && command.type !== 'add-copy') return
     const { hash, stores } = catalog.maps.block(command.map, command.block)[command.at]!
-    const isSound = (id: PeerId): boolean => this.machines.get(id)!.disk.hasSound({ volume: catalog.volume!.id, hash })
+    const isSound = (id: PeerId): boolean => this.machines.get(id)!.disk.hasIntact({ volume: catalog.volume!.id, hash })
     const left = stores.map((store) => catalog.peerOf(store))
     const gone = command.type === 'drop-copy' ? command.store : command.lost
     if (gone === undefined || left.includes(gone) || !isSound(gone)) return

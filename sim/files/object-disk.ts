@@ -43,7 +43,7 @@ export class ObjectDisk {
   }
 
   /** Reports whether an object is present and intact. */
-  hasSound(name: ObjectName): boolean {
+  hasIntact(name: ObjectName): boolean {
     return this.#written.get(keyOf(name))?.isSound === true
   }
 
@@ -98,7 +98,7 @@ export class ObjectDisk {
       if (this.isFull) throw new RoostError('STORE_FULL', 'this store is full')
       const key = keyOf(name)
       const fresh = { name, bytes: bytes.slice(), putMs: machine.wallMs(), isSound: true }
-      if (!this.hasSound(name)) this.#unsynced.set(key, fresh)
+      if (!this.hasIntact(name)) this.#unsynced.set(key, fresh)
       await synced()
       written.set(key, fresh)
       if (!this.isLying) this.#unsynced.delete(key)

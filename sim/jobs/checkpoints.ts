@@ -6,7 +6,7 @@ export class SavedWork {
   /** The checkpoints stored here, for units on any machine. */
   readonly kept = new Map<string, number>()
   /** The least work that this machine acknowledged for each checkpoint of its own units. */
-  readonly promised = new Map<string, number>()
+  readonly saved = new Map<string, number>()
 }
 
 /** Returns a machine if it is reachable now. */
@@ -52,7 +52,7 @@ export function saverOf(env: Time, { work, reach, doneMs, jobOf, isForgetful }: 
           'PEER_UNREACHABLE',
           `only ${copiesCount} of ${replicas.length} replicas stored the checkpoint`,
         )
-      work.promised.set(key, Math.min(done, work.promised.get(key) ?? Infinity))
+      work.saved.set(key, Math.min(done, work.saved.get(key) ?? Infinity))
     },
   }
 }

@@ -217,7 +217,7 @@ export const FINALLY: Readonly<Record<string, Check>> = {
     return undefined
   },
   'peer lists match the job log': (grid) => {
-    for (const { order, lineup: peerList } of startedOn(grid)) {
+    for (const { order, peerList } of startedOn(grid)) {
       const view = peerList && viewOf(logOf(grid, order.jobId).slice(0, peerList.asOf))
       const known = peerList && peerListText(peerList)
       const reported = view && peerListText(peerListOf(view)!)
@@ -246,8 +246,8 @@ export const FINALLY: Readonly<Record<string, Check>> = {
       const before = order.checkpoint ? lastCheckpoint(grid, order) : undefined
       if (before === undefined || order.index >= before.unitsCount) continue
       const key = workKey(order.jobId, before.checkpoint, order.index)
-      const allocated = [...grid.machines.values()].map(({ work }) => work.promised.get(key) ?? Infinity)
-      const savedMs = Math.min(...allocated)
+      const saved = [...grid.machines.values()].map(({ work }) => work.saved.get(key) ?? Infinity)
+      const savedMs = Math.min(...saved)
       if (!(doneMs >= savedMs))
         return `${order.unitId} began with ${doneMs} ms of its work, and ${savedMs} ms were saved`
     }

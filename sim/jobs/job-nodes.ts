@@ -35,7 +35,7 @@ export interface Running {
 
 /** The state of one incarnation of a daemon, apart from its job service. */
 interface Daemon {
-  readonly boards: LogGroups
+  readonly logGroups: LogGroups
   readonly groups: MachineGroups
   isOpen: boolean
   /** Process exits buffered while the daemon is paused. */
@@ -94,13 +94,13 @@ export class JobNodes implements JobsGrid {
       nodes,
       check: trustRequest,
       capacity: { cores, memoryBytes: MEMORY_BYTES },
-      replicasOf: (origin) => boards.replicasOf(origin),
+      replicasOf: (origin) => logGroups.replicasOf(origin),
       onError: ({ about, error }) => this.#noteFailure(about, error),
       onJobEvent: (_event, { controller: origin }) =>
-        this.#submitNodeAt(origin).noteWritten(self, boards.replicasOf(origin)),
+        this.#submitNodeAt(origin).noteWritten(self, logGroups.replicasOf(origin)),
     })
     const groups = this.#mountGroups(host)
-    const boards: LogGroups = new LogGroups({
+    const logGroups: LogGroups = new LogGroups({
       host: { self, nodes, groups, runtime, log: SILENT },
       agent: service,
       copiesCount: COPIES_COUNT,
@@ -111,12 +111,12 @@ export class JobNodes implements JobsGrid {
       archive: async () => {},
       expired: () => [],
     })
-    const daemon: Daemon = { boards, groups, isOpen: false }
+    const daemon: Daemon = { logGroups, groups, isOpen: false }
     this.services.set(self, service)
     this.#daemons.set(self, daemon)
     void (async () => {
       await service.start(env)
-      await boards.start(env)
+      await logGroups.start(env)
       nodes.offer('aem', () => service.attributes())
       daemon.isOpen = true
     })()
@@ -235,13 +235,13 @@ export class JobNodes implements JobsGrid {
     const daemon = this.#daemons.get(at)
     if (!daemon?.isOpen || daemon.bufferedExits)
       throw new RoostError('PEER_UNREACHABLE', 'the submit node is unavailable')
-    const holder = await daemon.boards.ownLeader()
+    const leader = await daemon.logGroups.ownLeader()
     const requireReachable = (): void => {
-      if (this.#daemons.get(at) !== daemon || !this.#reaches(at, holder))
+      if (this.#daemons.get(at) !== daemon || !this.#reaches(at, leader))
         throw new RoostError('PEER_UNREACHABLE', 'the controller is unreachable')
     }
     requireReachable()
-    const service = this.services.get(holder)!
+    const service = this.services.get(leader)!
     const { id } = await service.submit(service.verify(statement))
     requireReachable()
     return id

@@ -56,7 +56,7 @@ export interface Process {
   /** The work restored from a checkpoint at the start. */
   readonly doneMs: number
   /** The last peer list delivered to the unit, if it has changed since the start. */
-  lineup?: PeerList
+  peerList?: PeerList
 }
 
 /** The parts of a machine that survive daemon restarts: its stores and its processes. */
@@ -240,7 +240,7 @@ export class Machine {
       get uptimeMs() {
         return uptimeMs()
       },
-      objectionTo: () => this.objection,
+      refusalFor: () => this.objection,
       start: async (order, leasedUntilMs) => {
         if (leasedUntilMs !== undefined) this.#lease(order.unitId, leasedUntilMs)
         await env.sleep(env.rng.below(30))
@@ -258,7 +258,7 @@ export class Machine {
       regroup: async (unitId, peerList) => {
         await env.sleep(env.rng.below(10))
         const process = this.processes.get(unitId)
-        if (process && (process.lineup?.asOf ?? 0) < peerList.asOf) process.lineup = peerList
+        if (process && (process.peerList?.asOf ?? 0) < peerList.asOf) process.peerList = peerList
       },
       signal: async (unitId, signal) => {
         await env.sleep(1)

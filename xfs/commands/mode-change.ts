@@ -1,13 +1,13 @@
 import { RoostError } from '../../overlay/index.ts'
 import type { FileEntry } from '../service/index.ts'
 
-type Moded = Pick<FileEntry, 'type' | 'mode'>
+type EntryMode = Pick<FileEntry, 'type' | 'mode'>
 
 const OCTAL = /^[0-7]{3,4}$/
 const CLAUSE = /^([ugoa]*)([-+=])([rwxXt]*)$/
 
 /** The mode bits selected by each letter before the operator. */
-const WHOSE: Readonly<Record<string, number>> = { u: 0o700, g: 0o070, o: 0o1007, a: 0o1777 }
+const CLASS_BITS: Readonly<Record<string, number>> = { u: 0o700, g: 0o070, o: 0o1007, a: 0o1777 }
 const RIGHTS: Readonly<Record<string, number>> = { r: 0o444, w: 0o222, x: 0o111, t: 0o1000 }
 /** The bits that a clause without `u`, `g`, `o` or `a` does not affect. */
 const UMASK = 0o022
@@ -17,7 +17,7 @@ const UMASK = 0o022
  * POSIX.1-2024 (chmod, Extended Description), but allows only one operator per clause and supports neither `s` nor
  * copying permissions. Throws `USAGE` for anything else.
  */
-export function modeChange(text: string): (thing: Moded) => number {
+export function modeChange(text: string): (entry: EntryMode) => number {
   if (OCTAL.test(text)) return () => Number.parseInt(text, 8)
   const clauses = text.split(',').map((clause) => {
     const [, whose, sign, rights] = CLAUSE.exec(clause) ?? []
@@ -29,7 +29,7 @@ export function modeChange(text: string): (thing: Moded) => number {
   return ({ type, mode: before }) =>
     clauses.reduce((mode, { whose, sign, rights }) => {
       const isSearched = type === 'directory' || (mode & 0o111) !== 0
-      const meant = bitsOf(whose || 'a', WHOSE)
+      const meant = bitsOf(whose || 'a', CLASS_BITS)
       const bits = bitsOf(rights.replaceAll('X', isSearched ? 'x' : ''), RIGHTS) & meant & ~(whose ? 0 : UMASK)
       return sign === '-' ? mode & ~bits : (sign === '=' ? mode & ~meant : mode) | bits
     }, before)

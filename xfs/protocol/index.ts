@@ -24,7 +24,7 @@ export {
   type ObjectName,
   type VolumeId,
 } from './objects.ts'
-export { placesFor, type StoreOffer } from './placement.ts'
+export { rankStores, type StoreOffer } from './placement.ts'
 export { Batches, runConcurrently } from './concurrency/index.ts'
 export { copiedDirectoryMode, TreeWriter, type Destination, type DestinationEntry } from './tree-writer.ts'
 export { escapeName, UndecodableNames } from './undecodable-names.ts'

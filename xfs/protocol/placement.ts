@@ -16,7 +16,7 @@ export interface StoreOffer {
  * This is rendezvous hashing (Thaler and Ravishankar, "Using Name-Based Mappings to Increase Hit Rates", 1998) with
  * weights (Schindelhauer and Schomaker, "Weighted Distributed Hash Tables", 2005).
  */
-export function placesFor(hash: string, stores: readonly StoreOffer[], zones: readonly string[] = []): PeerId[] {
+export function rankStores(hash: string, stores: readonly StoreOffer[], zones: readonly string[] = []): PeerId[] {
   const ranked = stores
     .map((store) => ({ store, score: -store.freeBytes / Math.log(drawn(`${hash} ${store.id}`)) }))
     .sort((one, other) => other.score - one.score || (one.store.id < other.store.id ? -1 : 1))
@@ -50,14 +50,14 @@ export function zoneByZone(
 /**
  * Ranks stores for a chunk of a striped file. The path selects `count` preferred stores, and the rest are fallbacks.
  */
-export function stripedPlacesFor(
+export function rankStripedStores(
   hash: string,
   stores: readonly StoreOffer[],
   { path, count }: { readonly path: string; readonly count: number },
 ): PeerId[] {
-  const ofFile = placesFor(path, stores)
+  const ofFile = rankStores(path, stores)
   const stripe = stores.filter(({ id }) => ofFile.indexOf(id) < count)
-  return [...placesFor(hash, stripe), ...ofFile.slice(count)]
+  return [...rankStores(hash, stripe), ...ofFile.slice(count)]
 }
 
 /**

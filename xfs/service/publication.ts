@@ -119,10 +119,10 @@ async function removeEarlier(
 async function removeAll(volume: VolumeSession, path: string): Promise<void> {
   const type = (await lookup(volume, path))?.type
   if (type === undefined) return
-  for (let isWhole = type !== 'directory'; !isWhole;) {
+  for (let isComplete = type !== 'directory'; !isComplete;) {
     const page = await volume.query('entries', { type: 'list', place: { path }, after: '' })
     for (const { name } of page.entries) await removeAll(volume, posix.join(path, name))
-    isWhole = page.isWhole
+    isComplete = page.isWhole
   }
   await volume
     .execute('done', { type: 'remove', place: { path }, isDirectory: type === 'directory' })

@@ -109,9 +109,9 @@ export class BatchLauncher implements BackEnd {
 
   async lease(): Promise<void> {}
 
-  objectionTo(order: UnitOrder): string | undefined {
+  refusalFor(order: UnitOrder): string | undefined {
     if (order.attached) return NO_ATTACHING
-    return this.#setup.objectionTo(order)
+    return this.#setup.refusalFor(order)
   }
 
   /** Resolves when the batch system has started the unit, which may take days. */

@@ -6,7 +6,7 @@ import {
   isActive,
   isRunning,
   ownUnits,
-  type CheckpointSequel,
+  type AfterCheckpoint,
   type JobEventPayload,
   type JobView,
 } from '../model/index.ts'
@@ -21,7 +21,7 @@ export const readRestart = (value: unknown): { readonly checkpoint?: number } =>
 export interface CheckpointRequest {
   readonly reason: string
   readonly by?: string
-  readonly sequel?: CheckpointSequel
+  readonly sequel?: AfterCheckpoint
   readonly to?: PeerId
 }
 

@@ -11,14 +11,14 @@ import {
 } from '../model/index.ts'
 
 /** The user or unit that requested a resize. `wish` is the request id. */
-export type Asker = { readonly wish: JobId } & ({ readonly by: string } | { readonly fromUnit: number })
+export type Requester = { readonly wish: JobId } & ({ readonly by: string } | { readonly fromUnit: number })
 
 /**
  * Returns the event that resizes a job, or undefined if nothing changes. Shrinking removes pending units first, then
  * those with the highest indexes. Throws `CONFLICT` if the size is invalid or the job cannot be resized now.
  */
-export function resized(view: JobView, size: Size, asker: Asker): JobEventPayload | undefined {
-  if (view.resizes?.includes(asker.wish)) return undefined
+export function resized(view: JobView, size: Size, requester: Requester): JobEventPayload | undefined {
+  if (view.resizes?.includes(requester.wish)) return undefined
   if (!isActive(view))
     throw refusal(
       `job ${view.id} is not running: it is ${view.state}`,
@@ -37,7 +37,7 @@ export function resized(view: JobView, size: Size, asker: Asker): JobEventPayloa
   if (view.units.length + missing > NODES_MAX)
     throw refusal(`a job can have at most ${NODES_MAX} units, including removed ones`, 'submit a second job')
   if (missing === missingBefore && surplus.length === 0) return undefined
-  return { type: 'resized', missing, units: surplus.map(({ index }) => index), ...asker }
+  return { type: 'resized', missing, units: surplus.map(({ index }) => index), ...requester }
 }
 
 /** Returns how many units to add, and which to remove, to reach `count`. */

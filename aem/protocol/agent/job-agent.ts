@@ -72,7 +72,7 @@ export class JobAgent implements Service<JobRequest, JobReply> {
       context,
       here: (jobId) => this.view(jobId),
       elsewhere:
-        this.#ports.endElsewhere ??
+        this.#ports.remoteEnd ??
         (async (jobId) => {
           throw jobNotFound(jobId)
         }),
@@ -170,7 +170,7 @@ export class JobAgent implements Service<JobRequest, JobReply> {
    * not reply, the event may or may not have been recorded.
    */
   async sendFrom(unitId: UnitId, event: { readonly name: string; readonly data: string }): Promise<void> {
-    await this.#askFor(unitId, (asker) => ({ type: 'unit-event', ...asker, ...event }))
+    await this.#askFor(unitId, (requester) => ({ type: 'unit-event', ...requester, ...event }))
   }
 
   /** Merges the metrics that a local unit reports into its earlier ones. */
@@ -182,13 +182,13 @@ export class JobAgent implements Service<JobRequest, JobReply> {
 
   /** Resizes a job at the request of one of its local units. Fails like `sendFrom`. */
   async resizeFrom(unitId: UnitId, size: Size): Promise<void> {
-    await this.#askFor(unitId, (asker) => ({ type: 'unit-resize', ...asker, size }))
+    await this.#askFor(unitId, (requester) => ({ type: 'unit-resize', ...requester, size }))
   }
 
   /** Sends a request to the controller on behalf of a local unit. */
   async #askFor(
     unitId: UnitId,
-    requestOf: (asker: { readonly unitId: UnitId; readonly home: PeerId; readonly wish: JobId }) => JobRequest,
+    requestOf: (requester: { readonly unitId: UnitId; readonly home: PeerId; readonly wish: JobId }) => JobRequest,
   ): Promise<void> {
     const order = this.#openHost().get(unitId)?.order
     if (!order) throw new RoostError('UNIT_NOT_FOUND', `unit ${unitId} is not running on this node`)
@@ -313,7 +313,7 @@ export class JobAgent implements Service<JobRequest, JobReply> {
       jobs,
       ends: this.#ends!,
       blocklist: this.#blocklist!,
-      reservationOf: async (jobId: JobId) => this.view(jobId) ?? this.#reservationElsewhere(jobId),
+      reservationOf: async (jobId: JobId) => this.view(jobId) ?? this.#remoteReservation(jobId),
     }
     const controller = new JobController(context, ports, leadership, this.#options)
     const held: HostedController = { leadership, context, controller, isReady: false }
@@ -321,9 +321,9 @@ export class JobAgent implements Service<JobRequest, JobReply> {
     return held
   }
 
-  async #reservationElsewhere(jobId: JobId): Promise<ReservationView> {
-    if (!this.#ports.reservationElsewhere) throw jobNotFound(jobId)
-    return this.#ports.reservationElsewhere(jobId)
+  async #remoteReservation(jobId: JobId): Promise<ReservationView> {
+    if (!this.#ports.remoteReservation) throw jobNotFound(jobId)
+    return this.#ports.remoteReservation(jobId)
   }
 
   #controllerOf(jobId: JobId): JobController {

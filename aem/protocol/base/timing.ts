@@ -90,7 +90,7 @@ export const BAD_NODE_MS = 600_000
 export const REPEAT_BACKOFF = { firstMs: 250, lastMs: 10_000 } as const
 
 /** How long placement waits to learn which nodes store a job's input. */
-export const INPUT_PLACES_MS_MAX = 100
+export const INPUT_LOOKUP_MS_MAX = 100
 
 /** How long a successful unit keeps trying to copy its outputs to a volume. It covers a restart of all replicas. */
 export const PUBLISH_MS_MAX = 3_600_000

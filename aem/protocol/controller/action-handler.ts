@@ -31,7 +31,7 @@ import { appendSentEvent, resizeJob } from './job-changes.ts'
 import type { JobTable } from './job-table.ts'
 
 /** A request whose signature and ownership have been checked. */
-interface AuthorisedAction {
+interface AuthorizedAction {
   /** The job or array element that the request names. */
   readonly jobId: JobId
   /** The submitted job: for an element, its array. */
@@ -60,7 +60,7 @@ export class ActionHandler {
 
   /** Authorises a signed request and applies it. The change is durable when the promise resolves. */
   perform(action: JobAction, jobId: JobId, statement: NonNullable<Plain>): Promise<JobView> {
-    return this[action](this.#authorise(action, jobId, statement))
+    return this[action](this.#authorize(action, jobId, statement))
   }
 
   protected async cancel({
@@ -68,7 +68,7 @@ export class ActionHandler {
     owned: job,
     by,
     reason = 'cancelled by its owner',
-  }: AuthorisedAction): Promise<JobView> {
+  }: AuthorizedAction): Promise<JobView> {
     if (jobId !== job.id)
       return (await this.#table.arrayRun(job.id)?.cancel(jobId, { by, reason })) ?? this.#table.pastElement(jobId)
     await job.append((view) =>
@@ -78,7 +78,7 @@ export class ActionHandler {
     return job.view
   }
 
-  protected async hold({ jobId, owned: job, by, reason = 'by its owner' }: AuthorisedAction): Promise<JobView> {
+  protected async hold({ jobId, owned: job, by, reason = 'by its owner' }: AuthorizedAction): Promise<JobView> {
     if (jobId !== job.id) throw new RoostError('CONFLICT', 'cannot hold a single array element; hold the whole array')
     await job.append((view) => (isHoldable(view) ? { type: 'held', by, reason } : undefined))
     if (!job.view.held) throw new RoostError('CONFLICT', `job ${jobId} is not waiting: it is ${job.view.state}`)
@@ -86,7 +86,7 @@ export class ActionHandler {
     return job.view
   }
 
-  protected async release({ jobId, owned: job, by }: AuthorisedAction): Promise<JobView> {
+  protected async release({ jobId, owned: job, by }: AuthorizedAction): Promise<JobView> {
     if (jobId !== job.id)
       throw new RoostError('CONFLICT', 'cannot release a single array element; release the whole array')
     await job.append((view) => (view.held && !isFinal(view.state) ? { type: 'released', by } : undefined))
@@ -95,7 +95,7 @@ export class ActionHandler {
   }
 
   /** Suspends a job, or the running elements of an array. */
-  protected async suspend({ jobId, owned, by, reason = 'by its owner' }: AuthorisedAction): Promise<JobView> {
+  protected async suspend({ jobId, owned, by, reason = 'by its owner' }: AuthorizedAction): Promise<JobView> {
     for (const job of this.#requireRunning(owned, jobId)) {
       const isNew = await job.append((view) =>
         isRunning(view) && !view.suspension?.isOn ? { type: 'suspended', by, reason } : undefined,
@@ -105,7 +105,7 @@ export class ActionHandler {
     return this.#table.find(jobId)
   }
 
-  protected async resume({ jobId, owned, by }: AuthorisedAction): Promise<JobView> {
+  protected async resume({ jobId, owned, by }: AuthorizedAction): Promise<JobView> {
     for (const job of this.#table.targetsOf(owned, jobId)) {
       const isNew = await job.append((view) =>
         isRunning(view) && view.suspension?.isOn ? { type: 'resumed', by } : undefined,
@@ -119,7 +119,7 @@ export class ActionHandler {
    * Delivers a signal to all or some running units. Throws `PEER_UNREACHABLE` if a node does not reply; the other units
    * still get the signal.
    */
-  protected async signal({ jobId, requestId, owned, by, body }: AuthorisedAction): Promise<JobView> {
+  protected async signal({ jobId, requestId, owned, by, body }: AuthorizedAction): Promise<JobView> {
     const { signal, units: wanted } = readSignal(body)
     const silent: PeerId[] = []
     const isSelected = ({ index, state }: UnitView): boolean =>
@@ -156,7 +156,7 @@ export class ActionHandler {
   }
 
   /** Appends the owner's event to the log of a job, or of each active element of an array. */
-  protected async event({ jobId, owned, by, body }: AuthorisedAction): Promise<JobView> {
+  protected async event({ jobId, owned, by, body }: AuthorizedAction): Promise<JobView> {
     const payload = { type: 'sent', by, ...readEvent(body) } as const
     const jobs = this.#table.targetsOf(owned, jobId).filter(({ view }) => !isFinal(view.state))
     if (jobs.length === 0)
@@ -169,13 +169,13 @@ export class ActionHandler {
   }
 
   /** Records a new size for a running job. Repeating the request has no effect. */
-  protected async resize({ requestId, owned, by, body }: AuthorisedAction): Promise<JobView> {
+  protected async resize({ requestId, owned, by, body }: AuthorizedAction): Promise<JobView> {
     await resizeJob(owned, readSize(body), { by, wish: requestId })
     return owned.view
   }
 
   /** Moves a reservation to a new period on all of its nodes, or throws `CONFLICT` and leaves it unchanged. */
-  protected async modify({ jobId, statement, owned: job, body }: AuthorisedAction): Promise<JobView> {
+  protected async modify({ jobId, statement, owned: job, body }: AuthorizedAction): Promise<JobView> {
     const { reserved } = readModification(body)
     if (!job.view.reserved || !isActive(job.view))
       throw new RoostError('CONFLICT', `${jobId} is not a confirmed reservation: it is ${job.view.state}`)
@@ -191,7 +191,7 @@ export class ActionHandler {
     owned,
     by,
     reason = 'requested by the owner',
-  }: AuthorisedAction): Promise<JobView> {
+  }: AuthorizedAction): Promise<JobView> {
     return this.#change(owned, jobId, (view) => nextCheckpoint(view, { reason, by }))
   }
 
@@ -202,18 +202,18 @@ export class ActionHandler {
     by,
     body,
     reason = 'migration requested by the owner',
-  }: AuthorisedAction): Promise<JobView> {
+  }: AuthorizedAction): Promise<JobView> {
     const request = { ...readMigration(body), reason, by, sequel: 'elsewhere' } as const
     return this.#change(owned, jobId, (view) => nextCheckpoint(view, request))
   }
 
   /** Restarts a running job from one of its checkpoints. */
-  protected async restart({ jobId, owned, body }: AuthorisedAction): Promise<JobView> {
+  protected async restart({ jobId, owned, body }: AuthorizedAction): Promise<JobView> {
     const { checkpoint } = readRestart(body)
     return this.#change(owned, jobId, (view) => restarted(view, checkpoint))
   }
 
-  #authorise(action: JobAction, jobId: JobId, statement: NonNullable<Plain>): AuthorisedAction {
+  #authorize(action: JobAction, jobId: JobId, statement: NonNullable<Plain>): AuthorizedAction {
     const { appliesToReservations, isApplied } = JOB_ACTIONS[action]
     const owned = this.#table.get(submittedIdOf(jobId))
     if (!owned) throw jobNotFound(jobId)

@@ -136,7 +136,7 @@ export class ArrayRun {
       if (type === 'ended') this.#active.delete(id)
       if (type === 'ended' || type === 'placed') this.#array.placing.wake()
     }
-    const store = { append: (_id: JobId, said: readonly JobEvent[]) => this.#log.append(element, said) }
+    const store = { append: (_id: JobId, appended: readonly JobEvent[]) => this.#log.append(element, appended) }
     const atMs = events[0]?.atMs ?? Math.floor(runtime.wallMs)
     const submitted = submissionOf(this.#first, { element, atMs })
     const record = new ControlledJob([submitted, ...events], { store, runtime, sleep, onEvent })

@@ -66,7 +66,7 @@ export class Checkpointer {
     const bytes = await Promise.all(units.map((unit, place) => this.#save(job, unit, { place, round })))
     await retryForever(this.#context, job.id, () =>
       job.append((view) => {
-        if (!isMaking(view, checkpoint)) return undefined
+        if (!isPendingCheckpoint(view, checkpoint)) return undefined
         if (round.failure !== undefined) return failed(view, round.failure)
         const { keepers: replicas } = round
         const sum = bytes.reduce((one, other) => one + other, 0)
@@ -90,7 +90,7 @@ export class Checkpointer {
       return 0
     }
     let heardMs = runtime.nowMs
-    while (round.failure === undefined && isMaking(job.view, checkpoint)) {
+    while (round.failure === undefined && isPendingCheckpoint(job.view, checkpoint)) {
       try {
         const reply = await this.#context.ask(node!, {
           type: 'save',
@@ -120,7 +120,7 @@ interface Round {
   failure: string | undefined
 }
 
-function isMaking(view: JobView, checkpoint: number): boolean {
+function isPendingCheckpoint(view: JobView, checkpoint: number): boolean {
   return isActive(view) && view.checkpoints?.making !== undefined && view.checkpoints.lastNumber === checkpoint
 }
 

@@ -1,5 +1,5 @@
 import { RoostError } from '../../../overlay/index.ts'
-import { resized, type Asker } from '../actions/index.ts'
+import { resized, type Requester } from '../actions/index.ts'
 import type { ControlledJob } from '../log/index.ts'
 import { isFinal, type JobEventPayload, type Size } from '../model/index.ts'
 
@@ -7,9 +7,9 @@ import { isFinal, type JobEventPayload, type Size } from '../model/index.ts'
 const SENT_COUNT_MAX = 10_000
 
 /** Records a new size, requested by the owner or by a program in the job. */
-export async function resizeJob(job: ControlledJob, size: Size, asker: Asker): Promise<void> {
+export async function resizeJob(job: ControlledJob, size: Size, requester: Requester): Promise<void> {
   if (job.view.description.array) throw new RoostError('CONFLICT', 'array elements cannot be resized')
-  if (await job.append((view) => resized(view, size, asker))) job.wakeAll()
+  if (await job.append((view) => resized(view, size, requester))) job.wakeAll()
 }
 
 /** Appends a user event to the job log. Returns the reason if the job does not accept it. */

@@ -251,9 +251,9 @@ export function likelyToStay(
   rng: Rng,
 ): readonly PeerId[] {
   const byAge = sample(nodes, nodes.length, rng).toSorted((one, other) => one.sinceMs - other.sinceMs)
-  const eldersCount = Math.ceil(byAge.length / 2)
-  const elders = sample(byAge.slice(0, eldersCount), count, rng)
-  return [...elders, ...sample(byAge.slice(eldersCount), count - elders.length, rng)].map(({ id }) => id)
+  const olderCount = Math.ceil(byAge.length / 2)
+  const older = sample(byAge.slice(0, olderCount), count, rng)
+  return [...older, ...sample(byAge.slice(olderCount), count - older.length, rng)].map(({ id }) => id)
 }
 
 /** Rounds down to an odd number. A group of 4 tolerates no more failures than a group of 3. */

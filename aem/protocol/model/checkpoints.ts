@@ -20,7 +20,7 @@ export interface Checkpoint {
  * sequel the job keeps running.
  */
 export const CHECKPOINT_SEQUELS = ['anew', 'elsewhere'] as const
-export type CheckpointSequel = (typeof CHECKPOINT_SEQUELS)[number]
+export type AfterCheckpoint = (typeof CHECKPOINT_SEQUELS)[number]
 
 /** The checkpoint state of a job. */
 export interface Checkpoints {
@@ -28,7 +28,7 @@ export interface Checkpoints {
   readonly lastNumber: number
   readonly lastAtMs: number
   /** The checkpoint in progress. */
-  readonly making?: { readonly reason: string; readonly sequel?: CheckpointSequel; readonly to?: PeerId }
+  readonly making?: { readonly reason: string; readonly sequel?: AfterCheckpoint; readonly to?: PeerId }
   /** The retained checkpoints, oldest first. */
   readonly kept: readonly Checkpoint[]
   /** The checkpoint that the owner chose to restart from. Default: the newest. */

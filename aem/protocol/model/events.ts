@@ -20,7 +20,7 @@ import {
   type UnitUsage,
 } from '../base/index.ts'
 import { spanShape, type Span } from '../jobspec/index.ts'
-import { CHECKPOINT_SEQUELS, checkpointNumber, replicas, type CheckpointSequel } from './checkpoints.ts'
+import { CHECKPOINT_SEQUELS, checkpointNumber, replicas, type AfterCheckpoint } from './checkpoints.ts'
 
 /**
  * An entry in a job's log. Every change to a job is logged durably before it takes effect, and the job's state is
@@ -106,7 +106,7 @@ export type JobEventPayload =
       readonly type: 'checkpointing'
       readonly checkpoint: number
       readonly reason: string
-      readonly sequel?: CheckpointSequel
+      readonly sequel?: AfterCheckpoint
       readonly to?: PeerId
       readonly by?: string
     }

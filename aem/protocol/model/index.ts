@@ -2,7 +2,7 @@ export { applyEvent, viewOf } from './apply-event.ts'
 export { countOf, groupsOf, positionOf, runningCountOf, stateAt, type ArrayProgress } from './array-progress.ts'
 export { attemptsOf, type Attempt } from './attempts.ts'
 export { hasSavedItself, savedStateOf } from './checkpoint-events.ts'
-export { checkpointNumber, type CheckpointSequel, type SavedState } from './checkpoints.ts'
+export { checkpointNumber, type AfterCheckpoint, type SavedState } from './checkpoints.ts'
 export { allows, delegationShape, REPLICAS_COUNT_MAX, signDelegation, type Delegation } from './delegation.ts'
 export {
   ELEMENT_EVENTS_COUNT_MAX,

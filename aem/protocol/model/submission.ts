@@ -87,9 +87,9 @@ export function readSubmission(value: unknown): Submission {
   const given = new Set(inputs.map((input) => input.name))
   if (given.size !== inputs.length || named.size !== given.size || !inputs.every((input) => named.has(input.name)))
     throw malformedJob(['stage', 'in'], 'the uploaded files do not match the files listed here')
-  const unlent = volumesOf(description).find((name) => !loans?.some(({ volume }) => volume === name))
-  if (unlent !== undefined)
-    throw malformedJob(['stage'], `the job has no access grant for volume ${unlent} (\`${VOLUME_GRANT_ACTION}\`)`)
+  const ungranted = volumesOf(description).find((name) => !loans?.some(({ volume }) => volume === name))
+  if (ungranted !== undefined)
+    throw malformedJob(['stage'], `the job has no access grant for volume ${ungranted} (\`${VOLUME_GRANT_ACTION}\`)`)
   return { controller, description, inputs, ...(key !== undefined && { key }), ...(loans && { loans }) }
 }
 
@@ -120,7 +120,7 @@ export function orderOf(submission: Submission, owner: string, assignment: Assig
     ...(description.container !== undefined && { container: description.container }),
     inputs,
     ...(description.stage.from && { remoteInputs: description.stage.from }),
-    ...(isTakingFromOthers(description) && { statement: assignment.statement }),
+    ...(usesOtherJobsFiles(description) && { statement: assignment.statement }),
     outputs: description.stage.out,
     ...(to !== undefined && { publishTo: destinationOf(to, unitId) }),
     ...(loans && { loans }),
@@ -141,7 +141,7 @@ export function orderOf(submission: Submission, owner: string, assignment: Assig
 }
 
 /** Returns whether the job starts from another job's checkpoint or sandbox files. */
-function isTakingFromOthers({ stage, checkpoint }: JobDescription): boolean {
+function usesOtherJobsFiles({ stage, checkpoint }: JobDescription): boolean {
   return checkpoint?.from !== undefined || stage.from?.some(({ url }) => sandboxFileOf(url)) === true
 }
 

@@ -1,5 +1,5 @@
 import { parseExpression, rankOf, referencedNames, type PeerId, type Runtime } from '../../../overlay/index.ts'
-import { INPUT_PLACES_MS_MAX, submittedIdOf, type JobId } from '../base/index.ts'
+import { INPUT_LOOKUP_MS_MAX, submittedIdOf, type JobId } from '../base/index.ts'
 import type { ControlledJob } from '../log/index.ts'
 import type { FindAnswer, InputBytes, JobInputs, JobContext } from '../ports/index.ts'
 import { volumeInputsOf } from '../jobspec/index.ts'
@@ -9,7 +9,7 @@ const INPUT_ATTRIBUTE = 'InputBytes'
 /** How many jobs' input locations are cached. The oldest is evicted first. */
 const KNOWN_COUNT_MAX = 1_000
 /** How many jobs' inputs are prefetched at once. Other jobs fetch theirs when they start. */
-const BRINGING_COUNT_MAX = 2
+const PREFETCH_COUNT_MAX = 2
 
 const NOTHING: InputBytes = new Map()
 
@@ -21,8 +21,8 @@ export class InputLocality {
   readonly #context: JobContext
   readonly #inputs: JobInputs | undefined
   readonly #known = new Map<JobId, Promise<InputBytes>>()
-  readonly #bringing = new Set<JobId>()
-  readonly #brought = new WeakSet<ControlledJob>()
+  readonly #prefetching = new Set<JobId>()
+  readonly #prefetched = new WeakSet<ControlledJob>()
 
   constructor(context: JobContext, inputs: JobInputs | undefined) {
     this.#context = context
@@ -35,7 +35,7 @@ export class InputLocality {
     const known = this.#known.get(submitted) ?? this.#inputs.find(statement).catch(() => NOTHING)
     this.#known.set(submitted, known)
     if (this.#known.size > KNOWN_COUNT_MAX) this.#known.delete(this.#known.keys().next().value!)
-    const late = this.#context.sleep(INPUT_PLACES_MS_MAX).then(
+    const late = this.#context.sleep(INPUT_LOOKUP_MS_MAX).then(
       () => NOTHING,
       () => NOTHING,
     )
@@ -45,12 +45,12 @@ export class InputLocality {
   /** Prefetches a job's input, at most once. It never fails, and callers need not wait for it. */
   async bring(job: ControlledJob, nodes: readonly PeerId[]): Promise<void> {
     const submitted = submittedIdOf(job.id)
-    if (!this.#inputs || volumeInputsOf(job.view.description).length === 0 || this.#brought.has(job)) return
-    if (this.#bringing.has(submitted) || this.#bringing.size === BRINGING_COUNT_MAX) return
-    this.#brought.add(job)
-    this.#bringing.add(submitted)
+    if (!this.#inputs || volumeInputsOf(job.view.description).length === 0 || this.#prefetched.has(job)) return
+    if (this.#prefetching.has(submitted) || this.#prefetching.size === PREFETCH_COUNT_MAX) return
+    this.#prefetched.add(job)
+    this.#prefetching.add(submitted)
     for (const node of nodes) await this.#inputs.bring(job.statement, node).catch(() => {})
-    this.#bringing.delete(submitted)
+    this.#prefetching.delete(submitted)
     this.#known.delete(submitted)
   }
 }

@@ -36,7 +36,7 @@ const ARRANGED_COUNT = 200
 /** Extra candidates for a job that should be near its volume inputs, or whose best-ranked nodes may keep refusing. */
 const CHOSEN_COUNT = 50
 /** How many nodes with the same name are checked when looking for a migration target. */
-const NAMESAKES_COUNT_MAX = 16
+const SAME_NAME_COUNT_MAX = 16
 
 export interface PlacerPorts extends ReservedNodesPorts {
   readonly blocklist: Pick<NodeBlocklist, 'avoided'>
@@ -183,7 +183,7 @@ export class NodeFinder {
   async #isFit(node: PeerId, { where }: { readonly where: string }): Promise<boolean> {
     const name = this.#ports.nodes.get(node)?.attributes?.['Name']
     if (typeof name !== 'string') return false
-    const query = { where: `(${where}) && Name == ${JSON.stringify(name)}`, count: NAMESAKES_COUNT_MAX }
+    const query = { where: `(${where}) && Name == ${JSON.stringify(name)}`, count: SAME_NAME_COUNT_MAX }
     const { candidates } = await this.#ports.nodes.find(query, { timeoutMs: FIND_MS })
     return candidates.some(({ id }) => id === node)
   }

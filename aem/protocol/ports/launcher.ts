@@ -27,7 +27,7 @@ export interface Launcher {
    */
   readonly uptimeMs: number
   /** Returns a reason, other than capacity, why this unit cannot run here. Called before the unit is confirmed. */
-  objectionTo?(order: UnitOrder): string | undefined
+  refusalFor?(order: UnitOrder): string | undefined
   /**
    * Prepares the sandbox and starts the process. Resolves once it runs; a rejection guarantees that this call starts
    * nothing. Starting a unit that has ever run does nothing, even across restarts. With `leasedUntilMs`, the unit stops

@@ -33,9 +33,9 @@ export interface JobPorts {
   /** Returns the replicas of an origin's job log, if this node is one of them. */
   readonly replicasOf?: (origin: PeerId) => readonly PeerId[]
   /** Waits for the final state of a remote job. It may reject if the controller is unreachable, and is then retried. */
-  readonly endElsewhere?: (jobId: JobId) => Promise<FinalState>
+  readonly remoteEnd?: (jobId: JobId) => Promise<FinalState>
   /** Looks up a remote reservation. Rejects if its controller is unreachable. */
-  readonly reservationElsewhere?: (jobId: JobId) => Promise<ReservationView>
+  readonly remoteReservation?: (jobId: JobId) => Promise<ReservationView>
   /** The resources that this node offers to jobs. */
   readonly capacity: Capacity
   /** Whether this node preempts units for jobs of higher priority. */

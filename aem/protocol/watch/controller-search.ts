@@ -55,7 +55,7 @@ export async function findController(jobId: JobId, context: JobContext, ports: S
 class Search {
   readonly #jobId: JobId
   readonly #context: JobContext
-  readonly #unknowing = new Set<PeerId>()
+  readonly #withoutJob = new Set<PeerId>()
   isKept = false
   /** Whether the directory names a node that has not denied having the job. */
   isPointedTo = false
@@ -67,14 +67,14 @@ class Search {
 
   async pointedTo(nodes: readonly PeerId[]): Promise<PeerId | undefined> {
     const controller = await this.among(nodes)
-    this.isPointedTo = nodes.some((node) => !this.#unknowing.has(node))
+    this.isPointedTo = nodes.some((node) => !this.#withoutJob.has(node))
     return controller
   }
 
   among(nodes: readonly PeerId[]): Promise<PeerId | undefined> {
     const asking = nodes.map(async (node) => {
       const reply = await this.#context.ask(node, { type: 'who-has', jobId: this.#jobId })
-      if (reply.type !== 'has') this.#unknowing.add(node)
+      if (reply.type !== 'has') this.#withoutJob.add(node)
       else if (reply.isController) return node
       else this.isKept = true
       return Promise.reject()

@@ -128,14 +128,14 @@ export class JobFeed {
       this.#missingCount = 0
       return this.#next > before
     } catch (thrown) {
-      if (isStopping(thrown) || this.#isLasting(asRoostError(thrown).code)) throw thrown
+      if (isStopping(thrown) || this.#isPermanent(asRoostError(thrown).code)) throw thrown
       await this.#env.sleep(this.#backoff.next())
       return true
     }
   }
 
   /** Returns whether a read error is final. A known job may be briefly missing during a failover. */
-  #isLasting(code: string): boolean {
+  #isPermanent(code: string): boolean {
     if (code === 'JOB_NOT_FOUND') return this.#next === 1 || ++this.#missingCount >= MISSING_COUNT_MAX
     return PERMANENT_CODES.has(code)
   }

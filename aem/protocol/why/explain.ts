@@ -46,7 +46,7 @@ export interface ExplainedNode {
  */
 export function explain(
   description: JobDescription,
-  everybody: readonly NodeFacts[],
+  allNodes: readonly NodeFacts[],
   {
     coverage,
     runtime,
@@ -59,8 +59,8 @@ export function explain(
   },
 ): Explained {
   const { count = description.nodes, taken } = shortfall ?? {}
-  const nodes = everybody.filter(({ id }) => !taken?.has(id))
-  const beside = everybody.filter(({ id }) => taken?.has(id))
+  const nodes = allNodes.filter(({ id }) => !taken?.has(id))
+  const beside = allNodes.filter(({ id }) => taken?.has(id))
   const wanted = { ...wantedOf(description), nodes: count, beside }
   const conditions = conditionsOf(wanted)
   const verdicts = nodes.map((node) => verdictOf(node, { conditions, wanted }, runtime))

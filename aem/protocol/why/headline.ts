@@ -136,8 +136,8 @@ const UNMET_SHOWN_MAX = 3
 /** Describes a condition that every node fails: `no node has Memory >= 512GiB; the largest has 64GiB`. */
 function unmetText(verdicts: readonly Verdict[], { text, names, comparison }: Condition, coverage: Coverage): string {
   const subject = coverage.isWhole ? 'no node' : `none of the ${coverage.nodesCount} sampled nodes`
-  const unheard = names.filter((name) => verdicts.every(({ node }) => attributeOf(node.attributes, name) === undefined))
-  const [unknown] = unheard.filter((name) => knownAttribute(resolvedName(name)) === undefined)
+  const unknownNames = names.filter((name) => verdicts.every(({ node }) => attributeOf(node.attributes, name) === undefined))
+  const [unknown] = unknownNames.filter((name) => knownAttribute(resolvedName(name)) === undefined)
   if (unknown !== undefined) {
     const guess = nearest(unknown, [...KNOWN_ATTRIBUTES.map(({ name }) => name), ...labelsOf(verdicts)])
     return `${subject} satisfies \`${text}\` or has the attribute ${unknown}${guess === undefined ? '' : ` (did you mean ${guess}?)`}`

@@ -50,8 +50,8 @@ export class Maintenance {
   /** Returns why this unit should not even queue here, if it should not. */
   queueBlocker(unit: Limited): string | undefined {
     const { nowMs, ahead } = this.#look()
-    const isVain = isOn(ahead[0], nowMs) || openFrom(unit, nowMs, ahead) === Infinity
-    return isVain ? describeClosure(unit, ahead[0]!, nowMs) : undefined
+    const isWaitFutile = isOn(ahead[0], nowMs) || openFrom(unit, nowMs, ahead) === Infinity
+    return isWaitFutile ? describeClosure(unit, ahead[0]!, nowMs) : undefined
   }
 
   /** Returns the reason for a window that overlaps this period, if any. */

@@ -46,7 +46,7 @@ export class NodeQueue {
    * nodes are ready.
    */
   #offered: ReadonlySet<Entry> = new Set()
-  #lent: ReadonlySet<Entry> = new Set()
+  #backfilled: ReadonlySet<Entry> = new Set()
   #estimates: { readonly madeMs: number; readonly byId: ReadonlyMap<string, Estimate> } | undefined
   #isPolling = false
   #isToSettle = false
@@ -60,7 +60,7 @@ export class NodeQueue {
   /** Subtracts the resources offered to queued jobs from the given free resources. */
   beside({ cores, memoryBytes }: Capacity): Capacity {
     for (const entry of this.#offered) {
-      const request = this.#lent.has(entry) ? undefined : this.#queue.get(entry.id)
+      const request = this.#backfilled.has(entry) ? undefined : this.#queue.get(entry.id)
       if (!request) continue
       cores -= request.cores
       memoryBytes -= request.memoryBytes
@@ -127,8 +127,8 @@ export class NodeQueue {
       plan?.starts.map(({ unitId }) => this.#entries.get(unitId)!) ?? []
     const node = this.#node.state()
     const next = entriesOf(this.#queue.plan(node))
-    this.#lent = new Set(entriesOf(this.#queue.planIfReady(node)).filter((entry) => !next.includes(entry)))
-    this.#offered = new Set([...next, ...this.#lent])
+    this.#backfilled = new Set(entriesOf(this.#queue.planIfReady(node)).filter((entry) => !next.includes(entry)))
+    this.#offered = new Set([...next, ...this.#backfilled])
     for (const entry of before) if (!next.includes(entry)) delete entry.keptSinceMs
     for (const entry of next) entry.keptSinceMs ??= node.nowMs
     for (const entry of this.#offered) {

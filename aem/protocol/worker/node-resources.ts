@@ -153,7 +153,7 @@ export class NodeResources {
     const { unitId } = order
     return order.reserved
       ? this.reserved.calendar.confirm(unitId, reservedBy(order))
-      : (this.#ports.launcher.objectionTo?.(order) ??
+      : (this.#ports.launcher.refusalFor?.(order) ??
           this.#confirmBlocker(order) ??
           this.#allocations.confirm(unitId, needOf(order), this.#context.runtime.nowMs, order.reservation))
   }

@@ -11,7 +11,7 @@ const LEADER_RETRY_MS = 250
 /** Timeout for a forwarded submission. The leader has to write the job to several disks. */
 const LEADER_REQUEST_MS = 15_000
 /** Errors that indicate a replaced, dead or unresponsive leader. Retrying is safe because submission is idempotent. */
-const AGAIN_CODES: ReadonlySet<string> = new Set([
+const RETRYABLE_CODES: ReadonlySet<string> = new Set([
   'CONTROLLER_SUPERSEDED',
   'PEER_UNREACHABLE',
   'CONNECTION_LOST',
@@ -57,8 +57,8 @@ export class SubmitApi {
         return submitted((await boundedJson(response, JOB_BYTES_MAX)) as { id: JobId })
       } catch (thrown) {
         const { code, certain } = asRoostError(thrown)
-        const isWorthAnother = AGAIN_CODES.has(code) || (code === 'GROUP_UNREACHABLE' && !certain)
-        if (late.aborted || signal.aborted || !isWorthAnother) throw thrown
+        const isRetryable = RETRYABLE_CODES.has(code) || (code === 'GROUP_UNREACHABLE' && !certain)
+        if (late.aborted || signal.aborted || !isRetryable) throw thrown
         await pause(LEADER_RETRY_MS, undefined, { signal })
       }
   }

@@ -13,8 +13,8 @@ export function jobInputs(files: GridFiles, check: CheckStatement): JobInputs {
     return volumeInputsOf(description)
       .slice(0, INPUTS_COUNT_MAX)
       .map(({ volume, path }) => {
-        const loan = loans.find((one) => one.volume === volume)!
-        return { volume: files.borrow(owner, loan), path }
+        const grant = loans.find((one) => one.volume === volume)!
+        return { volume: files.borrow(owner, grant), path }
       })
   }
   return {

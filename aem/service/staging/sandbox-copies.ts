@@ -68,15 +68,15 @@ export class SandboxCopies implements Saver {
     const offer = this.#offers.get(key)!
     offer.keepers = replicas
     const { path, bytes, sha256 } = offer
-    const giving = replicas.map((replica) => this.#giveTo(replica, path, { unitId, checkpoint, place, bytes, sha256 }))
-    void Promise.allSettled(giving).then(async () => {
+    const uploads = replicas.map((replica) => this.#uploadTo(replica, path, { unitId, checkpoint, place, bytes, sha256 }))
+    void Promise.allSettled(uploads).then(async () => {
       this.#offers.delete(key)
       await rm(path, { force: true })
     })
-    await mostOf(giving)
+    await mostOf(uploads)
   }
 
-  async #giveTo(replica: PeerId, path: string, saved: SavedSandbox): Promise<void> {
+  async #uploadTo(replica: PeerId, path: string, saved: SavedSandbox): Promise<void> {
     const { launcher, self, controllers, keep } = this.#dependencies
     const { jobId } = launcher.orderOf(saved.unitId)!
     if (replica === self) return keep(jobId, saved, (file) => copyFile(path, file, constants.COPYFILE_FICLONE))

@@ -163,16 +163,16 @@ export class ReachMonitor {
     this.#askedMs = nowMs()
     this.#decidedIn = this.#circumstances(selected)
     const place = this.#dependencies.place()
-    const witnesses: DialBackResult[] = []
+    const dialBacks: DialBackResult[] = []
     for (const asked of [selected.slice(0, 2), selected.slice(2, 3), selected.slice(3, 4)]) {
-      if (Math.abs(balance(witnesses)) >= 2) break
-      witnesses.push(...(await Promise.all(asked.map(({ peer }) => this.#requestDialBack(peer, ports())))))
+      if (Math.abs(balance(dialBacks)) >= 2) break
+      dialBacks.push(...(await Promise.all(asked.map(({ peer }) => this.#requestDialBack(peer, ports())))))
     }
-    const answered = witnesses.filter(({ answer }) => answer !== 'silent')
+    const answered = dialBacks.filter(({ answer }) => answer !== 'silent')
     if (answered.length === 0) return
-    this.#results = witnesses
+    this.#results = dialBacks
     this.#checkedIn = place
-    this.#decide(balance(witnesses) > 0)
+    this.#decide(balance(dialBacks) > 0)
   }
 
   async #requestDialBack(peer: PeerId, ports: readonly number[]): Promise<DialBackResult> {
@@ -197,8 +197,8 @@ export class ReachMonitor {
 }
 
 /** Returns the number of successful dial-backs minus the number of failed ones. */
-function balance(witnesses: readonly DialBackResult[]): number {
-  return witnesses.reduce((sum, { answer }) => sum + (answer === 'reached' ? 1 : answer === 'not-reached' ? -1 : 0), 0)
+function balance(dialBacks: readonly DialBackResult[]): number {
+  return dialBacks.reduce((sum, { answer }) => sum + (answer === 'reached' ? 1 : answer === 'not-reached' ? -1 : 0), 0)
 }
 
 /** Returns the IPv4 /24 or IPv6 /48 prefix. Hosts that share it usually share their route to us. */

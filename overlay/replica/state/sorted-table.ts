@@ -131,10 +131,10 @@ export class SortedTable<Value> {
    * Splits an overfull node in half. After an append it splits off only the new key, so that sequential inserts leave
    * nodes full.
    */
-  #split(node: Node<Value>, came: number): Node<Value> | undefined {
+  #split(node: Node<Value>, insertedAt: number): Node<Value> | undefined {
     const last = node.keys.length - 1
     if (last < NODE_COUNT_MAX) return undefined
-    const at = came === last ? last : node.keys.length >> 1
+    const at = insertedAt === last ? last : node.keys.length >> 1
     const keys = node.keys.splice(at)
     return node.children
       ? branchOf(this.#age, keys, node.children.splice(at))

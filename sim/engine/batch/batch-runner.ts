@@ -116,7 +116,7 @@ export class BatchRunner {
    * Prefetches the memory that upcoming events need. Events of other protocols are not filtered out: they are so much
    * slower that the wasted reads do not matter.
    */
-  foresee({ targets, payloads, count }: PrefetchList): number {
+  prefetch({ targets, payloads, count }: PrefetchList): number {
     const { incarnations } = this.#kernel
     const places = this.#placesNear
     let sum = 0

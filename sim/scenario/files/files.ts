@@ -36,7 +36,7 @@ const POLICY = { copiesCount: 3, quorumCount: 2, quotaBytes: 1_048_576 + 100 } a
 /** In a strict volume, one operation in this many uses a long-lived file handle. */
 const HANDLE_EVERY = 4
 /** Before trimming to one copy, one object in this many is corrupted on the faulty disk. */
-const ROTTEN_EVERY = 2
+const CORRUPT_EVERY = 2
 /** The users' key, if the volume is encrypted. */
 const KEY = new Uint8Array(32).fill(0xa5)
 /** How often restarted daemons are given a user. */
@@ -258,7 +258,7 @@ class FilesRun {
       const pin = { type: 'pin', place: { path: `${pinned}/${name}` }, forMs: REPAIR_MS } as const
       await simulation.runTask(() => volume.execute('entry', pin).catch(() => {}), OPERATION_MS)
     }
-    this.#grid.machines.get(unlucky)!.disk.rot(simulation.rng, ROTTEN_EVERY)
+    this.#grid.machines.get(unlucky)!.disk.rot(simulation.rng, CORRUPT_EVERY)
     await this.#wantCopies(1)
     await this.#waitFor('surplus replicas are removed', () => this.#grid.surplus, REPAIR_MS)
   }

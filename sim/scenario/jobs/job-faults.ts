@@ -101,8 +101,8 @@ export class JobFaults {
   async end(): Promise<void> {
     this.#isOver = true
     await this.#simulation.run(Math.max(0, this.#overMs - this.#simulation.nowMs))
-    for (const home of this.#nodes.submitNodes.values())
-      for (const id of home.needed) this.#departed.delete(this.#grid.indexOf(id))
+    for (const origin of this.#nodes.submitNodes.values())
+      for (const id of origin.needed) this.#departed.delete(this.#grid.indexOf(id))
     for (let index = 0; index < this.#grid.nodesCount; index++) this.#bringBack(index)
   }
 

@@ -33,7 +33,7 @@ const CORES = 8
 /** The share of a user's jobs that are submitted at a random node instead of the usual one. */
 const ELSEWHERE_SHARE = 0.03
 /** The number of jobs per node that run longer than a lease. */
-const LASTING_SHARE = 0.01
+const LONG_JOB_SHARE = 0.01
 /** After the faults stop, all jobs must end within this time plus `CALM_FACTOR` times the submission period. */
 const CALM_MS = 600_000
 const CALM_FACTOR = 4
@@ -83,7 +83,7 @@ export async function playJobs(context: ScenarioContext, bugs: MachineBugs = {})
   const series = new Series()
   const faults = new JobFaults(simulation, grid, nodes)
   const submitNodeOf = submitNodePicker(simulation, grid, faults)
-  const all = [...workload, ...lastingJobs(nodesCount, cycles * CYCLE_MS)]
+  const all = [...workload, ...longJobs(nodesCount, cycles * CYCLE_MS)]
   for (const job of all) simulation.act(job.submitMs, () => submit(job, submitNodeOf(job.user), nodes))
   const churnDriver = beginChurn(context, faults.churned, cycles)
   await runCycles(context, {
@@ -99,16 +99,16 @@ export async function playJobs(context: ScenarioContext, bugs: MachineBugs = {})
   })
   await faults.end()
   const hasEnded = (id: JobId): boolean => nodes.logOf(id)?.at(-1)?.type === 'ended'
-  const unendedCount = (): number => all.length - [...nodes.acknowledged.keys()].filter(hasEnded).length
-  await passUntilNone(context, unendedCount, {
+  const unfinishedCount = (): number => all.length - [...nodes.acknowledged.keys()].filter(hasEnded).length
+  await passUntilNone(context, unfinishedCount, {
     what: 'jobs have not ended',
     boundMs: CALM_MS + CALM_FACTOR * cycles * CYCLE_MS,
   })
   const openCount = all.length - nodes.acknowledged.size
   simulation.require('every submission is acknowledged', openCount === 0, `${openCount} jobs were never acknowledged`)
   await simulation.run(SETTLE_MS)
-  const unrun = [...nodes.acknowledged.keys()].find((id) => !hasRun(id, nodes))
-  simulation.require('every job runs to completion', unrun === undefined, `${unrun} did not`)
+  const neverRun = [...nodes.acknowledged.keys()].find((id) => !hasRun(id, nodes))
+  simulation.require('every job runs to completion', neverRun === undefined, `${neverRun} did not`)
   simulation.require('no internal error occurs', nodes.internalError === undefined, nodes.internalError ?? '')
   const submitNodes = [...nodes.submitNodes.values()]
   const degradedCount = (): number => submitNodes.filter(({ isDegraded }) => isDegraded).length
@@ -171,9 +171,9 @@ async function buildGrid(context: ScenarioContext, jobNodes: JobNodes): Promise<
  * Returns a few single-core jobs that outlast a lease. The scaled workload's jobs are too short to test whether a unit
  * is fenced before it restarts elsewhere. These jobs are excluded from the wait time comparison.
  */
-function lastingJobs(nodesCount: number, durationMs: number): Submitted[] {
+function longJobs(nodesCount: number, durationMs: number): Submitted[] {
   const runMs = durationMs + LEASE_MS + LEASE_STOP_MS
-  const count = 1 + Math.ceil(nodesCount * LASTING_SHARE)
+  const count = 1 + Math.ceil(nodesCount * LONG_JOB_SHARE)
   return Array.from({ length: count }, (_, user) => ({ id: -1 - user, user, cores: 1, submitMs: 0, runMs }))
 }
 

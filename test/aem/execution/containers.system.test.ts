@@ -169,11 +169,11 @@ describe.each(isolators.filter((one) => !one.containersProblem))('in a $name con
 
   test('is rejected before allocation if its image is missing', () => {
     const { launcher } = start()
-    expect(launcher.objectionTo(contained('true'))).toBeUndefined()
-    expect(launcher.objectionTo(contained('true', { container: 'large' }))).toBe('this node has no image large')
+    expect(launcher.refusalFor(contained('true'))).toBeUndefined()
+    expect(launcher.refusalFor(contained('true', { container: 'large' }))).toBe('this node has no image large')
     expect(launcher.attributes()).toMatchObject({ Containers: true, Images: expect.arrayContaining(['little']) })
     const other = startLauncher({ capabilities: { containersProblem: 'this is not there' } }).launcher
-    expect(other.objectionTo(contained('true'))).toBe('this node cannot run containers: this is not there')
+    expect(other.refusalFor(contained('true'))).toBe('this node cannot run containers: this is not there')
     expect(existsSync(join(place, 'images'))).toBe(true)
   })
 })

@@ -16,8 +16,8 @@ describe.runIf(existsSync('/usr/bin/time'))("a unit's usage", () => {
     const started = startLauncher()
     const order = orderFor(['/usr/bin/time', '-f', '%U %S %e %M %O', process.execPath, '-e', BUSY])
     expect(await run(started, order)).toEqual({ kind: 'exited', code: 0 })
-    const told = text(started, order.unitId, 'stderr').trim().split(' ').map(Number)
-    const [userS, systemS, wallS, memoryKiB, blocks] = told as [number, number, number, number, number]
+    const reported = text(started, order.unitId, 'stderr').trim().split(' ').map(Number)
+    const [userS, systemS, wallS, memoryKiB, blocks] = reported as [number, number, number, number, number]
     const usage = started.launcher.usageOf(order.unitId) as Required<UnitUsage>
     const shares = {
       cpu: cpuMsOf(usage)! / (1_000 * (userS + systemS)),

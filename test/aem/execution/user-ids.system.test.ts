@@ -71,7 +71,7 @@ describe.runIf(isRoot && isolator)('on a node that runs as root', () => {
     )
     await run(started, first)
     const next = orderFor(`id -u; cat ${places.map((place) => `${place}/left`).join(' ')}`, { owner: 'bell' })
-    expect(started.launcher.objectionTo(next)).toMatch(/^all user ids of this node are in use/)
+    expect(started.launcher.refusalFor(next)).toMatch(/^all user ids of this node are in use/)
     await expect(started.launcher.start(next)).rejects.toMatchObject({ code: 'UNIT_FAILED' })
     await started.launcher.forget(first.unitId)
     const left = `ps -o pid= -u 300000; find ${places.slice(1).join(' ')} -maxdepth 2 -user 300000`
@@ -107,19 +107,19 @@ describe.runIf(isRoot && isolator)('on a node that runs as root', () => {
       const { launcher } = isRestarted ? startLauncher({ capabilities: scarce, root: first.root }) : first
       if (isRestarted) await launcher.recover(() => true)
       else for (const { unitId } of orders) launcher.unload(unitId)
-      expect(launcher.objectionTo(orderFor('true', { owner: 'ada' }))).toBeUndefined()
+      expect(launcher.refusalFor(orderFor('true', { owner: 'ada' }))).toBeUndefined()
       for (const { unitId } of orders) {
-        expect(launcher.objectionTo(orderFor('true', { owner: 'bell' }))).toMatch(/^all user ids/)
+        expect(launcher.refusalFor(orderFor('true', { owner: 'bell' }))).toMatch(/^all user ids/)
         await launcher.forget(unitId)
       }
-      expect(launcher.objectionTo(orderFor('true', { owner: 'bell' }))).toBeUndefined()
+      expect(launcher.refusalFor(orderFor('true', { owner: 'bell' }))).toBeUndefined()
     },
   )
 
   test("other members' units are rejected without isolation", () => {
     const { launcher } = startLauncher({ capabilities: { users: capabilities.users, isolationProblem: 'no tools' } })
-    expect(launcher.objectionTo(orderFor('true', { owner: 'me' }))).toBeUndefined()
-    expect(launcher.objectionTo(orderFor('true', { owner: 'ada' }))).toBe(
+    expect(launcher.refusalFor(orderFor('true', { owner: 'me' }))).toBeUndefined()
+    expect(launcher.refusalFor(orderFor('true', { owner: 'ada' }))).toBe(
       "this node runs as root and cannot isolate other members' units: no tools",
     )
   })

@@ -8,7 +8,7 @@ import { wait } from '../../../aem/commands/wait.ts'
 import { messageFor } from '../../../aem/notices/mail.ts'
 import { serveFile } from '../../support/web-server.ts'
 import { temporaryDirectory } from '../execution/fixture.ts'
-import { Grid, statusOf, STRANGER, terminalAt, type Terminal } from '../service/grid.ts'
+import { Grid, statusOf, OUTSIDER, terminalAt, type Terminal } from '../service/grid.ts'
 
 async function submitted(terminal: Terminal, description: object): Promise<string> {
   const file = join(temporaryDirectory(), 'job.yaml')
@@ -53,7 +53,7 @@ test("blocks another member's webhook to this machine, and warns if mail is not 
   const hook = await serveFile((_request, response) => void response.end())
   const grid = new Grid()
   const node = await grid.add(0)
-  const terminal = terminalAt(node, STRANGER)
+  const terminal = terminalAt(node, OUTSIDER)
   const id = await submitted(terminal, { run: 'true', notify: { web: hook.url, mail: 'ada' } })
   expect(terminal.progress).toContainEqual(expect.stringContaining('this node is not set up to send mail'))
   expect(await statusOf(wait(terminal.context, [id]))).toBe(0)

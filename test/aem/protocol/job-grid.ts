@@ -102,7 +102,7 @@ export interface Watching {
 export const USER = '12D3KooWJ2sZ9LSRm3Hnkuser11111111111111111111111111'
 
 /** A grant for the volume used by jobs that stage files. */
-const LOAN = { volume: 'home', atMs: 0, nonce: new Uint8Array(16), signature: new Uint8Array(64) }
+const GRANT = { volume: 'home', atMs: 0, nonce: new Uint8Array(16), signature: new Uint8Array(64) }
 
 /** A simulated grid for job tests. Daemons can crash while their processes keep running and their disks survive. */
 export class JobGrid {
@@ -229,7 +229,7 @@ export class JobGrid {
 
   /** Submits a job at a node and returns its future id. The job appears in `acknowledged` if it is accepted. */
   submit(at: PeerId, description: Plain, { watched = false, ...how }: Watching & { watched?: boolean } = {}): JobId {
-    const loans = (description as { stage?: Plain }).stage && [LOAN]
+    const loans = (description as { stage?: Plain }).stage && [GRANT]
     const body = { controller: at, description, inputs: [], key: how.key, ...(loans && { loans }) }
     const statement = this.statement(SUBMIT_ACTION, body, how.user)
     const jobId = jobIdOf(statement, this.#watcherEnv.crypto)
@@ -369,8 +369,8 @@ export class JobGrid {
       nodes: this.#nodesFor(self, env),
       check: this.#check,
       ...(this.#options.publish && { publisher: { publish: this.#options.publish, stop: () => {} } }),
-      endElsewhere: (jobId) => this.#endOf(jobId, env),
-      reservationElsewhere: (jobId) => this.#reservationOf(jobId, env),
+      remoteEnd: (jobId) => this.#endOf(jobId, env),
+      remoteReservation: (jobId) => this.#reservationOf(jobId, env),
       capacity: { cores: this.#options.cores * (this.#bugs.overcommitFactor ?? 1), memoryBytes: 2 ** 34 },
       preempts: this.ids.indexOf(self) >= this.#options.machineCount - (this.#options.preemptingCount ?? 0),
       ...(this.#options.keepMs !== undefined && { keepMs: this.#options.keepMs }),

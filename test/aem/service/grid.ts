@@ -300,7 +300,7 @@ const SPEEDUP = 10
 
 export const peerIdOf = (number: number): PeerId => `12D3KooW${'Node'.repeat(10)}${'ABCDEFGH'[number]!.repeat(4)}`
 export const USER = `12D3KooW${'User'.repeat(11)}`
-export const STRANGER = `12D3KooW${'Quux'.repeat(11)}`
+export const OUTSIDER = `12D3KooW${'Quux'.repeat(11)}`
 
 function signed(signer: string, action: string, body: Plain): SignedStatement {
   return {

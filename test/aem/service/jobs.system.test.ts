@@ -17,7 +17,7 @@ import { findCgroups } from '../../../aem/execution/cgroup/index.ts'
 import { findIsolation } from '../../../aem/execution/isolation/index.ts'
 import type { Job, JobList } from '../../../aem/service/index.ts'
 import { temporaryDirectory } from '../execution/fixture.ts'
-import { Grid, peerIdOf, statusOf, STRANGER, terminalAt, USER, type MemberNode, type Terminal } from './grid.ts'
+import { Grid, peerIdOf, statusOf, OUTSIDER, terminalAt, USER, type MemberNode, type Terminal } from './grid.ts'
 
 const { isolator } = await findIsolation(tmpdir())
 const { driver: cgroups } = await findCgroups()
@@ -196,7 +196,7 @@ describe('reading a job from any node', () => {
     expect(only(waiting.documents)).toMatchObject({ jobs: [], unreached: [] })
     expect(only(waiting.lines)).toContain('no jobs')
     const others = terminalAt(nodes[2]!)
-    await list(others.context, { all: true, user: STRANGER })
+    await list(others.context, { all: true, user: OUTSIDER })
     expect((only(others.documents) as JobList).jobs).toEqual([])
   })
 
@@ -244,7 +244,7 @@ describe('following a job on a remote controller', () => {
 describe('cancel', () => {
   test('is allowed only for the owner', async () => {
     const id = await submitText(terminalAt(nodes[0]!), 'run: sleep 60')
-    await expect(cancel(terminalAt(nodes[1]!, STRANGER).context, [id], {})).rejects.toMatchObject({ code: 'DENIED' })
+    await expect(cancel(terminalAt(nodes[1]!, OUTSIDER).context, [id], {})).rejects.toMatchObject({ code: 'DENIED' })
     const owner = terminalAt(nodes[1]!)
     await cancel(owner.context, [id], { reason: 'wrong parameters' })
     expect(await statusOf(wait(owner.context, [id]))).not.toBe(0)

@@ -74,6 +74,6 @@ test('an isolated unit cannot use a checkpoint tool that needs root', () => {
     { units: () => [], unloaded: () => [] },
   )
   const isolated = (tool: string) => orderFor('true', { isolate: { network: false }, checkpoint: { tool } })
-  expect(confinements.objectionTo(isolated('criu'))).toContain('run as root')
-  expect(confinements.objectionTo(isolated('dmtcp'))).toBeUndefined()
+  expect(confinements.refusalFor(isolated('criu'))).toContain('run as root')
+  expect(confinements.refusalFor(isolated('dmtcp'))).toBeUndefined()
 })

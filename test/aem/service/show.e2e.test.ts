@@ -67,13 +67,13 @@ test('workers download input URLs, and show reports a failed download', async ()
 
   const id = await submitted(terminal, job(`${url}x?key=sesame`))
   await statusOf(wait(terminal.context, [id]))
-  const stranger = terminalAt(nodes[1]!)
-  await show(stranger.context, id)
-  expect(stranger.documents[0]).toMatchObject({
+  const outsider = terminalAt(nodes[1]!)
+  await show(outsider.context, id)
+  expect(outsider.documents[0]).toMatchObject({
     state: 'failed',
     reason: expect.stringContaining(`${url}x could not be fetched: the server answered 404`),
   })
-  expect(JSON.stringify((stranger.documents[0] as Record<string, unknown>)['events'])).not.toContain('sesame')
+  expect(JSON.stringify((outsider.documents[0] as Record<string, unknown>)['events'])).not.toContain('sesame')
 })
 
 test('a retried job keeps separate output per attempt, and following it prints both', async () => {

@@ -80,7 +80,7 @@ const nodeNames = (events: readonly FindEvent[]): string[] =>
 /** Runs a search over the socket and records when each line arrived, in milliseconds from the start. */
 async function searched(
   query: Parameters<typeof findStream>[1],
-): Promise<{ news: FindEvent[]; atMs: number[]; end: Extract<FindEvent, { type: 'end' }> }> {
+): Promise<{ events: FindEvent[]; atMs: number[]; end: Extract<FindEvent, { type: 'end' }> }> {
   const startedMs = performance.now()
   const events: FindEvent[] = []
   const atMs: number[] = []
@@ -88,7 +88,7 @@ async function searched(
     events.push(line)
     atMs.push(performance.now() - startedMs)
   }
-  return { news: events, atMs, end: events.at(-1) as Extract<FindEvent, { type: 'end' }> }
+  return { events, atMs, end: events.at(-1) as Extract<FindEvent, { type: 'end' }> }
 }
 
 /** A running CLI process that talks to daemon 1. */
@@ -157,7 +157,7 @@ async function hangOnConnect(numbers: readonly number[]): Promise<string> {
 describe('a search over the socket', () => {
   test('streams each node as it responds, followed by a summary', async () => {
     hang(from(13, 20))
-    const { news: events, atMs, end } = await searched({ where: 'Cores >= 1', count: 20, timeoutMs: 1_500 })
+    const { events, atMs, end } = await searched({ where: 'Cores >= 1', count: 20, timeoutMs: 1_500 })
     expect(nodeNames(events)).toEqual(namesOf(from(1, 12)))
     expect(atMs.at(-1)! - atMs[0]!).toBeGreaterThan(400)
     expect(end.rejected).toEqual({ static: 0, dynamic: 0, silent: 8 })
@@ -173,13 +173,13 @@ describe('a search over the socket', () => {
   })
 
   test('finds a node by its name', async () => {
-    const { news: events } = await searched({ where: 'Name == "dev-7"', count: 20, timeoutMs: 20_000 })
+    const { events } = await searched({ where: 'Name == "dev-7"', count: 20, timeoutMs: 20_000 })
     expect(nodeNames(events)).toEqual(['dev-7'])
   })
 
   test('replaces unresponsive nodes if there are enough others', async () => {
     hang(from(11, 20))
-    const { news: events, end } = await searched({ where: 'true', count: 10, timeoutMs: 20_000 })
+    const { events, end } = await searched({ where: 'true', count: 10, timeoutMs: 20_000 })
     expect(nodeNames(events)).toEqual(namesOf(from(1, 10)))
     expect(end.explanation.reason).toBe('enough')
   })
@@ -214,7 +214,7 @@ describe('a search over the socket', () => {
   })
 
   test('returns ranked results best first, after querying all nodes', async () => {
-    const { news: events, end } = await searched({ where: 'true', rank: 'size(Name)', count: 5, timeoutMs: 20_000 })
+    const { events, end } = await searched({ where: 'true', rank: 'size(Name)', count: 5, timeoutMs: 20_000 })
     const ranks = events.flatMap((line) => (line.type === 'node' ? [line.rank] : []))
     expect(ranks.length).toBe(5)
     expect(ranks).toEqual(ranks.toSorted((one, other) => other - one))
@@ -233,7 +233,7 @@ describe('a label', () => {
       const headers = { 'content-type': 'application/json' }
       await fetchOf(daemon(17))('/labels', { method: 'PUT', headers, body: JSON.stringify({ set, remove }) })
     }
-    const painted = async (): Promise<string[]> => nodeNames((await searched({ where: 'colour == "teal"' })).news)
+    const painted = async (): Promise<string[]> => nodeNames((await searched({ where: 'colour == "teal"' })).events)
     expect(await painted()).toEqual([])
     await put({ colour: 'teal' }, [])
     await until('the label is found', async () => (await painted()).join() === 'dev-17')

@@ -14,8 +14,8 @@ test('a job is grown by its owner and shrunk by its own program, even after its 
   const dir = join(first.machine.home, 'told')
   mkdirSync(dir)
   // Each unit repeatedly writes out its peer list.
-  const tell = `cut -d' ' -f1 "$ROOST_PEERS" | xargs >${dir}/new$ROOST_INDEX && mv ${dir}/new$ROOST_INDEX ${dir}/peers$ROOST_INDEX`
-  const run = `printf %s "$ROOST_SOCKET" >${dir}/socket$ROOST_INDEX; while [ ! -e ${dir}/gate ]; do ${tell}; sleep 0.2; done`
+  const writePeers = `cut -d' ' -f1 "$ROOST_PEERS" | xargs >${dir}/new$ROOST_INDEX && mv ${dir}/new$ROOST_INDEX ${dir}/peers$ROOST_INDEX`
+  const run = `printf %s "$ROOST_SOCKET" >${dir}/socket$ROOST_INDEX; while [ ! -e ${dir}/gate ]; do ${writePeers}; sleep 0.2; done`
   writeFileSync(join(first.machine.home, 'job.json'), JSON.stringify({ name: 'worker', run }))
   const allKnow = (...indexes: number[]): Promise<void> =>
     until(

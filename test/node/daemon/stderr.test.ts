@@ -7,16 +7,16 @@ function failing(code: string): never {
 
 test('drops lines on a full disk without failing, and resumes on a new line', () => {
   let disk = ''
-  let room = 12
+  let freeBytes = 12
   const stream = lossyStderr((bytes) => {
-    const count = Math.min(room, bytes.length)
+    const count = Math.min(freeBytes, bytes.length)
     if (count === 0) failing('ENOSPC')
-    room -= count
+    freeBytes -= count
     disk += Buffer.from(bytes.subarray(0, count)).toString()
     return count
   })
   for (const line of ['one\n', 'two\n', 'three\n', 'four\n']) stream.write(line)
-  room = 100
+  freeBytes = 100
   stream.write('five\n')
   expect(disk).toBe('one\ntwo\nthre\nfive\n')
   expect(stream.destroyed).toBe(false)

@@ -213,9 +213,9 @@ describe('tunnel access control', () => {
     await publish(second, 'till', [await program((socket) => socket.end('mine'))])
     const implicit = await open(first, 'till')
     const explicit = await open(first, 'till', { owner: second.id })
-    await publish(third, 'till', [await program((socket) => socket.end('stranger'))])
+    await publish(third, 'till', [await program((socket) => socket.end('outsider'))])
     const foreign = await open(first, 'till', { owner: third.id })
-    await until('the other publisher is known', async () => (await received(foreign.port)) === 'stranger')
+    await until('the other publisher is known', async () => (await received(foreign.port)) === 'outsider')
     for (let count = 0; count < 5; count++)
       for (const { port } of [implicit, explicit]) expect(await received(port)).toBe('mine')
     const refused = await askRaw(socketOf(first.machine.dataDir), '/applications/till/tunnel', {

@@ -38,7 +38,7 @@ beforeAll(async () => {
   fingerprint = status.grid.fingerprint
   controllerId = status.id
   strange = (await new DaemonClient(nonMember).status()).grid.fingerprint
-  fingerprints = { first: fingerprint, stranger: strange }
+  fingerprints = { first: fingerprint, outsider: strange }
   await until(
     'both nodes know each other',
     async () => (await one.names('alive')).length + (await two.names('alive')).length === 4,
@@ -126,7 +126,7 @@ describe('a cancellation', () => {
     const id = await submit(one, await signedBy(first, fingerprint, submission('sleep 600')))
     await until('it runs', async () => (await one.job(id)).state === 'running')
     const cancel = async (by: Machine, at: DaemonClient, jobId = id): Promise<string> => {
-      const statement = await signedBy(by, fingerprints[by === nonMember ? 'stranger' : 'first']!, {
+      const statement = await signedBy(by, fingerprints[by === nonMember ? 'outsider' : 'first']!, {
         action: 'job.cancel',
         body: { jobId },
       })

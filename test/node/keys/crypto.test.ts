@@ -103,10 +103,10 @@ test('a bounded cache evicts the least recently used entry', () => {
 
 test('the real runtime provides clocks and random numbers', () => {
   const key = generateKey()
-  const world = createRuntime(key)
-  expect(world.self).toBe(key.id)
-  expect(world.wallMs).toBeGreaterThan(1_700_000_000_000)
-  expect(world.nowMs).toBeLessThanOrEqual(world.nowMs)
+  const runtime = createRuntime(key)
+  expect(runtime.self).toBe(key.id)
+  expect(runtime.wallMs).toBeGreaterThan(1_700_000_000_000)
+  expect(runtime.nowMs).toBeLessThanOrEqual(runtime.nowMs)
   const rng = systemRng()
   const drawn = Array.from({ length: 3_000 }, () => rng.below(6))
   expect(new Set(drawn)).toEqual(new Set([0, 1, 2, 3, 4, 5]))

@@ -1,4 +1,4 @@
 import { envSuite } from '../../suite/env.ts'
-import { makeNetworkWorld } from './env-world.ts'
+import { makeNetworkHarness } from './env-harness.ts'
 
-envSuite('libp2p and real time', makeNetworkWorld)
+envSuite('libp2p and real time', makeNetworkHarness)

@@ -124,9 +124,9 @@ describe('a group of three daemons', () => {
     }
     await restart(victim)
     await until('it is a voter again, with a new member id', async () => {
-      const seatOf = (voters: typeof before) => voters.find(({ peer }) => peer === victim.id)
-      const seat = seatOf((await stateAt(leader, 'lost'))?.configuration.voters ?? [])
-      return seat !== undefined && seat.incarnation !== seatOf(before)!.incarnation
+      const voterOf = (voters: typeof before) => voters.find(({ peer }) => peer === victim.id)
+      const voter = voterOf((await stateAt(leader, 'lost'))?.configuration.voters ?? [])
+      return voter !== undefined && voter.incarnation !== voterOf(before)!.incarnation
     })
     expect(readdirSync(victim.machine.dataDir).some((name) => name.startsWith('groups.damaged'))).toBe(true)
     expect(await append(victim, 'lost', 'b')).toEqual({ text: 'ab' })

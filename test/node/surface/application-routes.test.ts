@@ -195,11 +195,11 @@ describe('a job', () => {
 
 describe('a tunnel over HTTP', () => {
   test('streams its port and connections, and closes when the reader disconnects', async () => {
-    let news: Parameters<ApplicationSurface['openTunnel']>[1] | undefined
+    let tunnelOptions: Parameters<ApplicationSurface['openTunnel']>[1] | undefined
     serve({
       openTunnel: async (name, options) => {
         expect(name).toBe('web')
-        news = options
+        tunnelOptions = options
         return { port: 4_242 }
       },
     })
@@ -208,14 +208,14 @@ describe('a tunnel over HTTP', () => {
     const reader = response.body!.getReader()
     const line = async (): Promise<unknown> => JSON.parse(new TextDecoder().decode((await reader.read()).value))
     expect(await line()).toEqual({ type: 'listening', port: 4_242 })
-    expect(news).toMatchObject({ port: 7, owner: 'me' })
-    news!.onEvent({ type: 'connected', node: 'n', instance: 'main' })
+    expect(tunnelOptions).toMatchObject({ port: 7, owner: 'me' })
+    tunnelOptions!.onEvent({ type: 'connected', node: 'n', instance: 'main' })
     expect(await line()).toEqual({ type: 'connected', node: 'n', instance: 'main' })
-    expect(news!.signal.aborted).toBe(false)
+    expect(tunnelOptions!.signal.aborted).toBe(false)
     await reader.cancel()
-    expect(news!.signal.aborted).toBe(true)
+    expect(tunnelOptions!.signal.aborted).toBe(true)
     // Late connection events must be ignored.
-    news!.onEvent({ type: 'failed', code: 'BUSY', message: 'x' })
+    tunnelOptions!.onEvent({ type: 'failed', code: 'BUSY', message: 'x' })
   })
 
   test('gets an error response if it cannot be opened', async () => {

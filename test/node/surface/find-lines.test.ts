@@ -123,9 +123,9 @@ describe('POST /find', () => {
 describe('the client', () => {
   const fetchOf = (text: string) => async (): Promise<Response> => new Response(text)
   const read = async (text: string): Promise<FindEvent[]> => {
-    const news: FindEvent[] = []
-    for await (const line of findStream(fetchOf(text), { where: 'true' })) news.push(line)
-    return news
+    const events: FindEvent[] = []
+    for await (const line of findStream(fetchOf(text), { where: 'true' })) events.push(line)
+    return events
   }
   const node = JSON.stringify({ type: 'node', ...nodeOf('a') })
 

@@ -21,7 +21,7 @@ function foundCountOf(grid: { matchCount: number; guessedCount: number }, seed: 
     ask()
     forecast.close({ effort: EFFORT, spentEffort: EFFORT })
   }
-  const effort = Math.min(forecast.lackingEffort(forFifty(found.size)), 3)
+  const effort = Math.min(forecast.remainingEffort(forFifty(found.size)), 3)
   for (let count = Math.round(effort / EFFORT); count > 0; count--) ask()
   return found.size
 }
@@ -39,29 +39,29 @@ test.each([
 
 test('having no local match is consistent with 100 matches in the grid, but not with 1,000', () => {
   const effortWith = (guessedCount: number): number =>
-    new Forecast({ guessedCount, ownEffort: 0.02 }).lackingEffort(forFifty(0))
+    new Forecast({ guessedCount, ownEffort: 0.02 }).remainingEffort(forFifty(0))
   expect(effortWith(100)).toBeLessThan(1.1)
   expect(effortWith(1_000)).toBe(Infinity)
 })
 
 test.each([[0], [30]])('no effort is enough to find 50 of %i matches', (guessedCount) => {
-  expect(new Forecast({ guessedCount, ownEffort: 0.02 }).lackingEffort(forFifty(0))).toBe(Infinity)
+  expect(new Forecast({ guessedCount, ownEffort: 0.02 }).remainingEffort(forFifty(0))).toBe(Infinity)
 })
 
 test('one poor answer does not trigger more subqueries, but many do', () => {
   const forecast = new Forecast({ guessedCount: 100, ownEffort: EFFORT })
-  const askedCount = Math.ceil(forecast.lackingEffort(forFifty(3)) / EFFORT)
+  const askedCount = Math.ceil(forecast.remainingEffort(forFifty(3)) / EFFORT)
   for (let count = 0; count < askedCount; count++) forecast.open(EFFORT)
   forecast.close({ effort: EFFORT, spentEffort: EFFORT })
-  expect(forecast.lackingEffort(forFifty(3))).toBe(0)
+  expect(forecast.remainingEffort(forFifty(3))).toBe(0)
   for (let count = 2; count < askedCount; count++) forecast.close({ effort: EFFORT, spentEffort: EFFORT })
-  expect(forecast.lackingEffort(forFifty(42))).toBeGreaterThan(5 * EFFORT)
+  expect(forecast.remainingEffort(forFifty(42))).toBeGreaterThan(5 * EFFORT)
 })
 
 test('an unanswered subquery does not change the estimate', () => {
   const forecast = new Forecast({ guessedCount: 100, ownEffort: EFFORT })
-  const before = forecast.lackingEffort(forFifty(3))
+  const before = forecast.remainingEffort(forFifty(3))
   forecast.open(before)
   forecast.close({ effort: before, spentEffort: 0 })
-  expect(forecast.lackingEffort(forFifty(3))).toBe(before)
+  expect(forecast.remainingEffort(forFifty(3))).toBe(before)
 })

@@ -4,13 +4,13 @@ import { envSuite, type EnvHarness } from '../../suite/env.ts'
 
 const VIRTUAL_BOUND_MS = 120_000
 
-envSuite('the simulator, strict', async () => simulatedWorld({ seed: 1, codecMode: 'strict' }))
-envSuite('the simulator, through the codec', async () => simulatedWorld({ seed: 2, codecMode: { encode, decode } }))
+envSuite('the simulator, strict', async () => simulatedHarness({ seed: 1, codecMode: 'strict' }))
+envSuite('the simulator, through the codec', async () => simulatedHarness({ seed: 2, codecMode: { encode, decode } }))
 envSuite('the simulator, on a network that duplicates and delays', async () =>
-  simulatedWorld({ seed: 3, codecMode: { encode, decode }, duplicateShare: 0.3 }),
+  simulatedHarness({ seed: 3, codecMode: { encode, decode }, duplicateShare: 0.3 }),
 )
 
-function simulatedWorld(options: SimulationOptions): EnvHarness {
+function simulatedHarness(options: SimulationOptions): EnvHarness {
   const simulation = new Simulation(options)
   return {
     addNode: async (mount) => {

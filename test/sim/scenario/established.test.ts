@@ -10,9 +10,9 @@ test('an established grid starts with unbiased samples and as many registrations
   const grid = new DiscoveryGrid(simulation, { population: uniformPopulation(4, 1) })
   const context = { simulation, nodesCount: 600, settings: {}, samples: drawsFor(1, 'story'), progress: () => {} }
   await establish(context, grid, 600)
-  const guestStates = () => grid.up.map((index) => grid.discoveryAt(index).secureSamplingState)
-  const meanCount = (): number => guestStates().reduce((sum, { registrationCount }) => sum + registrationCount, 0) / 600
-  expect(guestStates().filter(({ isFair }) => !isFair)).toEqual([])
+  const samplingStates = () => grid.up.map((index) => grid.discoveryAt(index).secureSamplingState)
+  const meanCount = (): number => samplingStates().reduce((sum, { registrationCount }) => sum + registrationCount, 0) / 600
+  expect(samplingStates().filter(({ isFair }) => !isFair)).toEqual([])
   const begunWith = meanCount()
   await simulation.run(10 * CYCLE_MS)
   expect(Math.abs(meanCount() / begunWith - 1)).toBeLessThan(0.1)

@@ -6,12 +6,12 @@ import { CatalogFixture, MIB, OTHER, OWNER, STORE } from '../protocol/catalog/ca
 
 /** The file service for other plugins, backed by a real catalog. */
 
-const loan = { volume: 'home', atMs: 0, nonce: new Uint8Array(16), signature: new Uint8Array(64) }
+const grant = { volume: 'home', atMs: 0, nonce: new Uint8Array(16), signature: new Uint8Array(64) }
 
 function openGranted(fixture: CatalogFixture, member = OWNER): BorrowedVolume {
   const volume = { query: async (_type: string, query: CatalogQuery) => fixture.query(query) }
   const parts = { host: { runtime: { wallMs: 0 } }, volumes: { of: () => volume } }
-  return gridFiles(parts as unknown as GrantedVolumeDependencies).borrow(member, loan)
+  return gridFiles(parts as unknown as GrantedVolumeDependencies).borrow(member, grant)
 }
 
 async function namesBelow(volume: BorrowedVolume, path: string): Promise<string[]> {

@@ -58,7 +58,7 @@ export class Collector {
     await host.sleep(SOON_MS)
     for (;;) {
       await this.collect()
-      for (let restedMs = 0; restedMs < COLLECT_MS; restedMs += RETRY_MS) {
+      for (let waitedMs = 0; waitedMs < COLLECT_MS; waitedMs += RETRY_MS) {
         await host.sleep(RETRY_MS)
         if (losses.takeHasReports()) break
       }

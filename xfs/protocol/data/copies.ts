@@ -1,7 +1,7 @@
 import { asRoostError, RoostError, type PeerId, type Plain } from '../../../overlay/index.ts'
 import { BLOCK_BYTES, type Catalog, type ExtentPlace } from '../catalog/index.ts'
 import type { Acknowledgement } from '../objects.ts'
-import { placesFor } from '../placement.ts'
+import { rankStores } from '../placement.ts'
 import type { DataHost } from './data-host.ts'
 import { fetchFromAny, type Objects } from './objects.ts'
 import type { Stores } from './stores.ts'
@@ -85,7 +85,7 @@ export class Copies {
       const { chunks, next } = surplusIn(catalog, from)
       for (const chunk of chunks) {
         const { copiesCount, id } = catalog.volume
-        const inOrder = placesFor(chunk.hash, offers).filter((store) => chunk.stores.includes(store))
+        const inOrder = rankStores(chunk.hash, offers).filter((store) => chunk.stores.includes(store))
         const staying = [...new Set([...inOrder, ...chunk.stores])].slice(0, copiesCount)
         try {
           const capability = await volume.capability('write', host.self)

@@ -1,7 +1,7 @@
 import { asRoostError, RoostError, Semaphore, type AbortSignalLike, type PeerId } from '../../../overlay/index.ts'
 import { ATTESTED_COUNT_MAX, BLOCK_BYTES, type Attested, type Entry } from '../catalog/index.ts'
 import { OBJECT_BYTES_MAX, SMALL_OBJECT_BYTES_MAX, volumeNameOf, type VolumeId } from '../objects.ts'
-import { placesFor, stripedPlacesFor, type StoreOffer } from '../placement.ts'
+import { rankStores, rankStripedStores, type StoreOffer } from '../placement.ts'
 import { ORPHAN_MS } from './collector.ts'
 import { splitIntoChunks } from './chunking.ts'
 import type { DataHost } from './data-host.ts'
@@ -192,8 +192,8 @@ export class FileWriter {
     const hash = host.hash(object)
     const places = stores.sortHealthyFirst(
       stripeCount
-        ? stripedPlacesFor(hash, offers, { path, count: stripeCount * copiesCount })
-        : placesFor(hash, offers),
+        ? rankStripedStores(hash, offers, { path, count: stripeCount * copiesCount })
+        : rankStores(hash, offers),
     )
     const kept = new Map<PeerId, Uint8Array>()
     const { promise: enough, resolve, reject } = Promise.withResolvers<void>()

@@ -1,7 +1,7 @@
 import { asRoostError, type PeerId } from '../../../overlay/index.ts'
 import { COPIES_COUNT_MAX, REPLACED_COUNT_MAX, type Catalog, type Health } from '../catalog/index.ts'
 import type { VolumeId } from '../objects.ts'
-import { placesFor, type StoreOffer } from '../placement.ts'
+import { rankStores, type StoreOffer } from '../placement.ts'
 import type { DataHost } from './data-host.ts'
 import { findDrainingStores } from './draining.ts'
 import { fetchFromAny, type Objects } from './objects.ts'
@@ -194,7 +194,7 @@ export class Repair {
       ({ id }) => survey.isAvailable(id) && !available.includes(id),
     )
     const zones = available.filter((store) => !leaving.includes(store)).map((store) => zoneOf(host, store))
-    return stores.sortHealthyFirst(placesFor(hash, offers, zones))
+    return stores.sortHealthyFirst(rankStores(hash, offers, zones))
   }
 
   /** Discards the damage reports from before a round that found nothing to repair. */

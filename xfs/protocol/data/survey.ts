@@ -1,6 +1,6 @@
 import type { PeerId } from '../../../overlay/index.ts'
 import type { Catalog, Extent, ExtentPlace } from '../catalog/index.ts'
-import { placesFor, type StoreOffer } from '../placement.ts'
+import { rankStores, type StoreOffer } from '../placement.ts'
 import type { DataHost } from './data-host.ts'
 import { STORES_COUNT_MAX } from './stores.ts'
 
@@ -79,17 +79,17 @@ export class Survey {
     const mayMove = available.length === stores.length && stores.length === copiesCount
     const misplaced = mayMove ? this.#misplaced(hash, place, available) : []
     const leaving = available.filter((store) => draining.has(store) || misplaced.includes(store))
-    const lackingCount = copiesCount - (stores.length - lost.length - leaving.length)
+    const shortfall = copiesCount - (stores.length - lost.length - leaving.length)
     // Do not drop a readable replica on the strength of one that is only expected to come back.
     const movingCount = Math.min(leaving.length, copiesCount - (available.length - leaving.length))
-    const missingCount = Math.max(0, lackingCount, movingCount)
+    const missingCount = Math.max(0, shortfall, movingCount)
     return { hash, bytes, place, available, lost, leaving, missingCount }
   }
 
   #misplaced(hash: string, { map }: ExtentPlace, stores: readonly PeerId[]): readonly PeerId[] {
     const { balance = [] } = this.#options
     if (balance.length < stores.length || this.#catalog.isPinned(map)) return []
-    const best = placesFor(hash, balance).slice(0, stores.length)
+    const best = rankStores(hash, balance).slice(0, stores.length)
     // A store without an offer is full, except in a large grid, where it may simply not be among the candidates.
     const wasConsidered = (store: PeerId): boolean =>
       balance.length < STORES_COUNT_MAX || balance.some(({ id }) => id === store)

@@ -58,7 +58,7 @@ test('added units get the next indexes, and all units receive the new peer list'
   expect(new Set(units.map(({ node }) => node)).size).toBe(4)
   const processes = units.map(({ node, unitId }) => grid.machines.get(node!)!.processes.get(unitId!)!)
   expect(processes.map(({ order }) => order.index)).toEqual([0, 1, 2, 3])
-  for (const { lineup: peerList } of processes) expect(peerList?.peers).toEqual(units.map(({ node }) => node))
+  for (const { peerList } of processes) expect(peerList?.peers).toEqual(units.map(({ node }) => node))
   await reached(grid, () => grid.view(id)?.state === 'done', 120_000)
 })
 

@@ -36,7 +36,7 @@ test('a submission waits while local jobs are moved to the replicated log', asyn
 })
 
 test("removing a job from one node's log does not touch a job of another submit node", async () => {
-  const [self, origin, stranger] = peerIds(3) as [string, string, string]
+  const [self, origin, outsider] = peerIds(3) as [string, string, string]
   const runtime = new ManualEnv(self)
   let makeLog!: () => ReplicatedJobLog
   const groups = {
@@ -66,8 +66,8 @@ test("removing a job from one node's log does not touch a job of another submit 
     apply({ type: 'append', epoch: 1, serial: 1, jobId, events: [first] })
     apply({ type: 'remove', epoch: 1, jobId })
   }
-  passOver(stranger, statement)
-  passOver(stranger, { statement: { body: { controller: stranger } } })
+  passOver(outsider, statement)
+  passOver(outsider, { statement: { body: { controller: outsider } } })
   expect(touched).toEqual([])
   passOver(origin, statement)
   expect(touched).toEqual([jobId, jobId])

@@ -5,13 +5,13 @@ import { ReplicatedJobStore } from '../../../../aem/protocol/log/replicated-stor
 
 const ORIGIN = '12D3KooWJ2sZ9LSRm3Hnkhome11111111111111111111111111'
 const OTHER = '12D3KooWJ2sZ9LSRm3Hnkother1111111111111111111111111'
-const STRANGER = '12D3KooWJ2sZ9LSRm3Hnkstranger1111111111111111111111'
+const OUTSIDER = '12D3KooWJ2sZ9LSRm3Hnkstranger1111111111111111111111'
 const JOB = '0123456789abcdefghjkmnpqrs'
 
 const delegation = { home: ORIGIN, holders: [ORIGIN, OTHER], signature: new Uint8Array(64) }
 
 /** Creates a job log and a function that applies commands to it at consecutive indexes. */
-function founded(): { jobLog: ReplicatedJobLog; apply: (peer: string, command: LogCommand) => number } {
+function createdLog(): { jobLog: ReplicatedJobLog; apply: (peer: string, command: LogCommand) => number } {
   const jobLog = new ReplicatedJobLog()
   let index = 0
   const apply = (peer: string, command: LogCommand): number =>
@@ -29,20 +29,20 @@ function append(epoch: number, serial: number, ...events: JobEvent[]): LogComman
 }
 
 test('only the submit node can create its log, and only delegated nodes can lead it', () => {
-  const { jobLog, apply } = founded()
-  expect(() => apply(STRANGER, { type: 'found', mandate: { ...delegation, home: STRANGER } })).toThrow(
+  const { jobLog, apply } = createdLog()
+  expect(() => apply(OUTSIDER, { type: 'found', mandate: { ...delegation, home: OUTSIDER } })).toThrow(
     'may change the replicas',
   )
   expect(() =>
     new ReplicatedJobLog().apply({ type: 'found', mandate: delegation }, { peer: OTHER, index: 1, atMs: 0 }),
   ).toThrow('may create its job log')
-  expect(() => apply(STRANGER, { type: 'lead' })).toThrow('may not lead')
+  expect(() => apply(OUTSIDER, { type: 'lead' })).toThrow('may not lead')
   apply(OTHER, { type: 'lead' })
   expect(jobLog.head).toMatchObject({ holder: OTHER, mandate: { home: ORIGIN } })
 })
 
 test('a replaced leader cannot write', () => {
-  const { jobLog, apply } = founded()
+  const { jobLog, apply } = createdLog()
   const first = apply(ORIGIN, { type: 'lead' })
   apply(ORIGIN, append(first, 1, event(1)))
   const second = apply(OTHER, { type: 'lead' })
@@ -56,7 +56,7 @@ test('a replaced leader cannot write', () => {
 })
 
 test('a leader can overwrite an unacknowledged append, which then cannot be replayed', () => {
-  const { jobLog, apply } = founded()
+  const { jobLog, apply } = createdLog()
   const epoch = apply(ORIGIN, { type: 'lead' })
   apply(ORIGIN, append(epoch, 1, event(1)))
   apply(ORIGIN, append(epoch, 2, event(2, 'committed but not acknowledged')))
@@ -71,7 +71,7 @@ test('a leader can overwrite an unacknowledged append, which then cannot be repl
 })
 
 test('an overwrite must replace exactly the last append', () => {
-  const { jobLog, apply } = founded()
+  const { jobLog, apply } = createdLog()
   const epoch = apply(ORIGIN, { type: 'lead' })
   apply(ORIGIN, append(epoch, 1, event(1), event(2)))
   apply(ORIGIN, append(epoch, 2, event(3), event(4), event(5)))
@@ -84,7 +84,7 @@ test('an overwrite must replace exactly the last append', () => {
 })
 
 test('a log restored from a snapshot behaves like the original', () => {
-  const { jobLog, apply } = founded()
+  const { jobLog, apply } = createdLog()
   const epoch = apply(ORIGIN, { type: 'lead' })
   for (let number = 1; number <= 12; number++) apply(ORIGIN, append(epoch, number, event(number)))
   const origins: string[] = []
@@ -105,7 +105,7 @@ test('a log restored from a snapshot behaves like the original', () => {
 })
 
 test('a long log is split into a few appends that each fit in one command', () => {
-  const { jobLog, apply } = founded()
+  const { jobLog, apply } = createdLog()
   const epoch = apply(ORIGIN, { type: 'lead' })
   const events = Array.from({ length: 40 }, (_, element) => ({ element, event: event(1, 'x'.repeat(500)) }))
   const long = (number: number): JobEvent => ({ type: 'elements', number, atMs: 1, events }) as JobEvent
@@ -118,7 +118,7 @@ test('a long log is split into a few appends that each fit in one command', () =
 })
 
 test('removals are batched, and a job that is re-added in the meantime survives', async () => {
-  const { jobLog, apply } = founded()
+  const { jobLog, apply } = createdLog()
   const epoch = apply(ORIGIN, { type: 'lead' })
   let removalsCount = 0
   const execute = async (command: LogCommand): Promise<{ epoch: number }> => {

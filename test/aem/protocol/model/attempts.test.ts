@@ -9,10 +9,10 @@ const log = (...payloads: JobEventPayload[]): JobEvent[] =>
 test('reports why an attempt was abandoned, and the units of the next one', () => {
   const attempts = attemptsOf(
     log(
-      { type: 'queued', reason: 'nobody is free' },
+      { type: 'queued', reason: 'no node is free' },
       { type: 'matched', attempt: 1, nodes: ['a', 'b'] },
       { type: 'queued', reason: 'b did not confirm' },
-      { type: 'queued', reason: 'nobody is free' },
+      { type: 'queued', reason: 'no node is free' },
       { type: 'matched', attempt: 2, nodes: ['a', 'c'] },
       { type: 'placed', attempt: 2 },
       { type: 'unit-started', unit: 0, node: 'a', attempt: 2 },

@@ -129,7 +129,7 @@ describe('the verdict for one node', () => {
       '2 units ahead in its queue; starts in about 12 min',
     ],
     [
-      'that it is next in the queue where nobody knows when',
+      'that it is next in the queue if the start time is unknown',
       { cores: 3 },
       node({ FreeCores: 1 }, { queued: { aheadCount: 0 } }),
       'busy',

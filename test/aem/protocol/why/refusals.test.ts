@@ -17,7 +17,7 @@ const hold = (job: string): JobRequest => ({
   memoryBytes: 0,
   holdMs: 1_000,
 })
-const refused: JobReply = { type: 'refused', reason: 'no room' }
+const refused: JobReply = { type: 'refused', reason: 'no capacity' }
 const reasons = (refusals: Refusals, job: string): Record<string, string> =>
   Object.fromEntries([...refusals.of(job)].map(([node, { reason }]) => [node, reason]))
 
@@ -29,10 +29,10 @@ test('a refusal is kept until the node accepts a unit or the entry expires', asy
   await ask('a', hold(jobOf(1)))
   await ask('b', hold(jobOf(1)))
   await ask('c', hold(jobOf(2)))
-  expect(reasons(refusals, jobOf(1))).toEqual({ a: 'no room', b: 'no room' })
+  expect(reasons(refusals, jobOf(1))).toEqual({ a: 'no capacity', b: 'no capacity' })
   reply = { type: 'held' }
   await ask('a', hold(jobOf(1)))
-  expect(reasons(refusals, jobOf(1))).toEqual({ b: 'no room' })
+  expect(reasons(refusals, jobOf(1))).toEqual({ b: 'no capacity' })
   nowMs = REFUSAL_KEPT_MS + 1
   expect(reasons(refusals, jobOf(1))).toEqual({})
 })

@@ -14,7 +14,7 @@ import { why } from '../../../../aem/commands/why.ts'
 import type { Job } from '../../../../aem/service/index.ts'
 import { RoostError, STATEMENT_AGE_MS_MAX } from '../../../../overlay/index.ts'
 import { temporaryDirectory } from '../../execution/fixture.ts'
-import { Grid, statusOf, STRANGER, terminalAt, type MemberNode, type Terminal } from '../grid.ts'
+import { Grid, statusOf, OUTSIDER, terminalAt, type MemberNode, type Terminal } from '../grid.ts'
 
 /** Appears in every part of the job that only its owner may read. */
 const SECRET = 'sesame'
@@ -77,7 +77,7 @@ const leaksSecret = (texts: readonly string[]): boolean =>
 describe('a caller other than the owner', () => {
   const callers: Record<string, () => Promise<Record<string, string>>> = {
     'does not sign': async () => ({}),
-    'signs as another member': () => readingHeaders(terminalAt(nodes[1]!, STRANGER).context, id),
+    'signs as another member': () => readingHeaders(terminalAt(nodes[1]!, OUTSIDER).context, id),
     "presents the owner's signature for another job": () => readingHeaders(owner.context, '0'.repeat(26)),
   }
   test.each(Object.keys(callers))('who %s gets no command, input or output from any node', async (who) => {
@@ -88,29 +88,29 @@ describe('a caller other than the owner', () => {
   })
 
   test('can see the job, its owner and its state', async () => {
-    const stranger = terminalAt(nodes[1]!, STRANGER)
-    await show(stranger.context, id)
-    const job = stranger.documents[0] as Job
+    const outsider = terminalAt(nodes[1]!, OUTSIDER)
+    await show(outsider.context, id)
+    const job = outsider.documents[0] as Job
     expect(job).toMatchObject({ id, name: 'open', labels: { team: 'film' }, state: 'failed', exitCode: 3 })
     expect(job).not.toHaveProperty('description')
     expect(job).not.toHaveProperty('inputs')
-    expect(stranger.lines).toContain("details     only the job's owner can see its command and output")
-    await list(stranger.context, { all: true })
-    expect(stranger.rows.some((row) => row['name'] === 'open')).toBe(true)
-    await events(stranger.context, id, { from: 1 })
-    expect(stranger.records[0]).toMatchObject({ type: 'submitted', body: {} })
-    expect(await statusOf(wait(stranger.context, [id]))).toBe(3)
+    expect(outsider.lines).toContain("details     only the job's owner can see its command and output")
+    await list(outsider.context, { all: true })
+    expect(outsider.rows.some((row) => row['name'] === 'open')).toBe(true)
+    await events(outsider.context, id, { from: 1 })
+    expect(outsider.records[0]).toMatchObject({ type: 'submitted', body: {} })
+    expect(await statusOf(wait(outsider.context, [id]))).toBe(3)
   })
 
   test('is denied output, files and placement reasons', async () => {
-    const { context } = terminalAt(nodes[1]!, STRANGER)
+    const { context } = terminalAt(nodes[1]!, OUTSIDER)
     await expect(logs(context, id, { unit: 0 })).rejects.toMatchObject({ code: 'DENIED' })
     await expect(get(context, id, [], { to: temporaryDirectory() })).rejects.toMatchObject({ code: 'DENIED' })
     await expect(why(context, id, {})).rejects.toMatchObject({ code: 'DENIED' })
   })
 
   test('sees the same public fields without being a member', async () => {
-    const nonMember = terminalAt(nodes[1]!, STRANGER)
+    const nonMember = terminalAt(nodes[1]!, OUTSIDER)
     const sign = async (): Promise<never> => {
       throw new RoostError('NOT_MEMBER', 'no certificate')
     }

@@ -10,7 +10,7 @@ import { submit } from '../../../../aem/commands/submit.ts'
 import { wait } from '../../../../aem/commands/wait.ts'
 import type { Job } from '../../../../aem/service/index.ts'
 import { temporaryDirectory } from '../../execution/fixture.ts'
-import { Grid, peerIdOf, statusOf, STRANGER, terminalAt, type Terminal } from '../grid.ts'
+import { Grid, peerIdOf, statusOf, OUTSIDER, terminalAt, type Terminal } from '../grid.ts'
 
 async function submitted(terminal: Terminal, description: object): Promise<string> {
   const file = join(temporaryDirectory(), 'job.json')
@@ -62,7 +62,7 @@ test('a running job can be checkpointed, migrated and restarted from an earlier 
   await hasWritten(terminal, id, 'began with nothing\nbegan with 2\n')
   const kept = `http://roost/aem/jobs/${id}/checkpoints/1/0`
   const ask = (peer: string): Promise<Response> => origin.surface(new Request(kept), { via: 'peer', peer })
-  expect([(await ask(other.id)).status, (await ask(STRANGER)).status]).toEqual([200, 403])
+  expect([(await ask(other.id)).status, (await ask(OUTSIDER)).status]).toEqual([200, 403])
 
   await restart(terminal.context, id, { from: 1 })
   await expect.poll(async () => (await shown(terminal, id)).attempt, { timeout: 20_000 }).toBe(3)
@@ -130,7 +130,7 @@ test('only the owner can resume a failed job from its checkpoint as a new job', 
   const [next] = terminal.lines
   expect(await statusOf(wait(terminal.context, [next!]))).toBe(0)
   expect(await fetched(terminal, next!, 'story')).toBe('\n\n')
-  const stolen = await submitted(terminalAt(origin, STRANGER), { run: 'true', checkpoint: { from: `${id}/1` } })
+  const stolen = await submitted(terminalAt(origin, OUTSIDER), { run: 'true', checkpoint: { from: `${id}/1` } })
   expect(await statusOf(wait(terminal.context, [stolen]))).toBe(126)
   expect((await shown(terminal, stolen)).reason).toContain("only to its owner's jobs")
 })

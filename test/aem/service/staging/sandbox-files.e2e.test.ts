@@ -7,7 +7,7 @@ import { wait } from '../../../../aem/commands/wait.ts'
 import { show } from '../../../../aem/commands/show.ts'
 import type { Job } from '../../../../aem/service/index.ts'
 import { temporaryDirectory } from '../../execution/fixture.ts'
-import { Grid, statusOf, STRANGER, terminalAt, type Terminal } from '../grid.ts'
+import { Grid, statusOf, OUTSIDER, terminalAt, type Terminal } from '../grid.ts'
 
 async function submitted(terminal: Terminal, text: string): Promise<string[]> {
   const file = join(temporaryDirectory(), 'jobs.yaml')
@@ -45,7 +45,7 @@ stage: { from: { first: "job:prepare.1/parts/part one", ./second: { url: "job:pr
   const url = `job:${prepare}/parts/part one`
   expect(await failed(other, `{ url: "${url}", sha256: ${'a'.repeat(64)} }`)).toContain('its SHA-256 is')
   expect(await failed(other, `"job:${prepare}/nothing"`)).toContain('no file "nothing"')
-  expect(await failed(terminalAt(origin, STRANGER), `"${url}"`)).toContain("only to its owner's jobs")
+  expect(await failed(terminalAt(origin, OUTSIDER), `"${url}"`)).toContain("only to its owner's jobs")
 })
 
 test('a node without volumes rejects a job that uses one', async () => {

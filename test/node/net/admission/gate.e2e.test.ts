@@ -189,50 +189,50 @@ describe('a member', () => {
   test('is disconnected when its credentials expire', async () => {
     const untilMs = Date.now() + 1_500
     const host = await grid.add({ admission: passwordAdmission('friend', { untilMs: () => untilMs }) })
-    const guest = await grid.add()
-    await guest.network.connect(host.network.self)
-    await until('admission', () => host.network.connected().includes(guest.network.self))
-    await until('the end', () => guest.network.connected().length === 0)
+    const joiner = await grid.add()
+    await joiner.network.connect(host.network.self)
+    await until('admission', () => host.network.connected().includes(joiner.network.self))
+    await until('the end', () => joiner.network.connected().length === 0)
     expect(Date.now()).toBeGreaterThanOrEqual(untilMs)
     expect(host.network.metrics()['gate_expired_connections']).toBe(1)
-    await expect(guest.network.connect(host.network.self)).rejects.toMatchObject({ code: 'CREDENTIAL_EXPIRED' })
+    await expect(joiner.network.connect(host.network.self)).rejects.toMatchObject({ code: 'CREDENTIAL_EXPIRED' })
   })
 
   test('is reported as lost once, when its last connection closes', async () => {
-    const [host, guest] = [await grid.add(), await grid.add()]
+    const [host, joiner] = [await grid.add(), await grid.add()]
     const lost: string[] = []
     host.network.onLost((peer) => lost.push(peer))
-    await guest.network.connect(host.network.self)
+    await joiner.network.connect(host.network.self)
     await until('both admitted', () => host.network.connected().length === 1)
     expect(lost).toEqual([])
-    await guest.network.stop()
+    await joiner.network.stop()
     await until('the loss is reported', () => lost.length > 0)
-    expect(lost).toEqual([guest.network.self])
+    expect(lost).toEqual([joiner.network.self])
   })
 
   test('is reported as admitted once, and again after reconnecting', async () => {
     const host = await grid.add()
     const seen: string[] = []
     const stop = host.network.onAdmitted((peer) => seen.push(peer))
-    const guest = await grid.add()
-    await guest.network.connect(host.network.self)
-    await guest.network.connect(host.network.self)
+    const joiner = await grid.add()
+    await joiner.network.connect(host.network.self)
+    await joiner.network.connect(host.network.self)
     await until('the first', () => seen.length === 1)
-    host.network.disconnect(guest.network.self, 'test')
-    await until('gone', () => guest.network.connected().length === 0)
-    await guest.network.connect(host.network.self)
+    host.network.disconnect(joiner.network.self, 'test')
+    await until('gone', () => joiner.network.connected().length === 0)
+    await joiner.network.connect(host.network.self)
     await until('the second', () => seen.length === 2)
     stop()
-    expect(seen).toEqual([guest.network.self, guest.network.self])
+    expect(seen).toEqual([joiner.network.self, joiner.network.self])
   })
 })
 
 describe('joining', () => {
   test('uses the first reachable address and returns the reply and the peer', async () => {
     const host = await hostThatAnswers((request) => ({ got: request as string }))
-    const guest = await grid.add({ admission: passwordAdmission(undefined) })
+    const joiner = await grid.add({ admission: passwordAdmission(undefined) })
     const addresses = ['/ip4/127.0.0.1/tcp/1', ...host.network.addresses()]
-    const { peer, reply } = await guest.network.requestJoin(addresses, 'ticket')
+    const { peer, reply } = await joiner.network.requestJoin(addresses, 'ticket')
     expect(peer).toBe(host.network.self)
     expect(reply).toEqual({ got: 'ticket' })
     expect(host.network.connected()).toEqual([])
@@ -242,8 +242,8 @@ describe('joining', () => {
     const host = await hostThatAnswers(() => {
       throw new RoostError('TICKET_USED', 'that one is spent')
     })
-    const guest = await grid.add({ admission: passwordAdmission(undefined) })
-    await expect(guest.network.requestJoin(host.network.addresses(), 'x')).rejects.toMatchObject({
+    const joiner = await grid.add({ admission: passwordAdmission(undefined) })
+    await expect(joiner.network.requestJoin(host.network.addresses(), 'x')).rejects.toMatchObject({
       code: 'TICKET_USED',
       message: 'that one is spent',
     })
@@ -253,8 +253,8 @@ describe('joining', () => {
     const host = await hostThatAnswers(() => {
       throw new TypeError('secret /etc/path')
     })
-    const guest = await grid.add({ admission: passwordAdmission(undefined) })
-    const failed = await guest.network.requestJoin(host.network.addresses(), 'x').catch((thrown: unknown) => thrown)
+    const joiner = await grid.add({ admission: passwordAdmission(undefined) })
+    const failed = await joiner.network.requestJoin(host.network.addresses(), 'x').catch((thrown: unknown) => thrown)
     expect(failed).toMatchObject({ code: 'INTERNAL' })
     expect(String(failed)).not.toContain('secret')
   })
@@ -262,16 +262,16 @@ describe('joining', () => {
   test('fails with PEER_UNREACHABLE if a different peer answers', async () => {
     const host = await hostThatAnswers(() => 'welcome')
     const other = await grid.add()
-    const guest = await grid.add({ admission: passwordAdmission(undefined) })
+    const joiner = await grid.add({ admission: passwordAdmission(undefined) })
     const address = host.network.addresses()[0]!.replace(host.network.self, other.network.self)
-    await expect(guest.network.requestJoin([address], 'x')).rejects.toMatchObject({ code: 'PEER_UNREACHABLE' })
+    await expect(joiner.network.requestJoin([address], 'x')).rejects.toMatchObject({ code: 'PEER_UNREACHABLE' })
   })
 
   test('works for a node whose credentials were rejected', async () => {
     const host = await hostThatAnswers(() => 'welcome back')
-    const guest = await grid.add({ admission: passwordAdmission('foe') })
+    const joiner = await grid.add({ admission: passwordAdmission('foe') })
     for (let attempt = 0; attempt < 5; attempt++) {
-      const { reply } = await guest.network.requestJoin(host.network.addresses(), 'x')
+      const { reply } = await joiner.network.requestJoin(host.network.addresses(), 'x')
       expect(reply).toBe('welcome back')
     }
   })
@@ -279,13 +279,13 @@ describe('joining', () => {
   test('lets the node connect as a member without restarting its network', async () => {
     let word: string | undefined
     const host = await hostThatAnswers(() => 'friend')
-    const guest = await grid.add({
+    const joiner = await grid.add({
       admission: { ...passwordAdmission('friend'), present: () => (word === undefined ? undefined : { word }) },
     })
-    word = (await guest.network.requestJoin(host.network.addresses(), 'x')).reply as string
-    introduce(guest.network, host.network)
-    await guest.network.connect(host.network.self)
-    await until('admitted', () => host.network.connected().includes(guest.network.self))
+    word = (await joiner.network.requestJoin(host.network.addresses(), 'x')).reply as string
+    introduce(joiner.network, host.network)
+    await joiner.network.connect(host.network.self)
+    await until('admitted', () => host.network.connected().includes(joiner.network.self))
   })
 
   async function hostThatAnswers(join: (request: unknown) => Plain): Promise<TestNode> {

@@ -12,18 +12,18 @@ const peer = (name: string, host: string, isInbound = false): DirectPeer => ({ p
 
 /** Creates a monitor whose peers answer dial-back requests from a table. */
 function watch(answers: Readonly<Record<string, boolean | 'silent'>>) {
-  const world = { peers: [] as DirectPeer[], place: 'here', ports: [7667] }
+  const conditions = { peers: [] as DirectPeer[], place: 'here', ports: [7667] }
   const asked: string[] = []
   const verdicts: boolean[] = []
   const kept: boolean[] = []
   const made = new ReachMonitor({
     nowMs: () => performance.now(),
     log: new MemoryLog(),
-    peers: () => world.peers,
-    isConnected: () => world.peers.length > 0,
+    peers: () => conditions.peers,
+    isConnected: () => conditions.peers.length > 0,
     isNear: (host) => host.startsWith(NEAR),
-    place: () => world.place,
-    ports: () => world.ports,
+    place: () => conditions.place,
+    ports: () => conditions.ports,
     ask: async (name): Promise<DialBackReply> => {
       asked.push(name)
       if (answers[name] === 'silent') throw new Error('no answer')
@@ -34,13 +34,13 @@ function watch(answers: Readonly<Record<string, boolean | 'silent'>>) {
     onTick: () => {},
   })
   made.start()
-  return { made, world, asked, verdicts, kept, pass: (ms: number) => vi.advanceTimersByTimeAsync(ms) }
+  return { made, conditions, asked, verdicts, kept, pass: (ms: number) => vi.advanceTimersByTimeAsync(ms) }
 }
 
 describe('reachability', () => {
   test('is checked after a grace period with two peers in different networks', async () => {
-    const { made, world, asked, verdicts, pass } = watch({ a: true, b: true, c: true })
-    world.peers = [peer('a', '198.51.100.1'), peer('b', '198.51.100.2'), peer('c', '203.0.113.1')]
+    const { made, conditions, asked, verdicts, pass } = watch({ a: true, b: true, c: true })
+    conditions.peers = [peer('a', '198.51.100.1'), peer('b', '198.51.100.2'), peer('c', '203.0.113.1')]
     await pass(2_000)
     expect(asked).toEqual([])
     await pass(3_000)
@@ -53,8 +53,8 @@ describe('reachability', () => {
   })
 
   test('is decided by a third peer on a tie, ignoring silent peers', async () => {
-    const { world, asked, verdicts, kept, pass } = watch({ a: true, b: 'silent', c: false, d: false })
-    world.peers = ['a', 'b', 'c', 'd'].map((name, index) => peer(name, `203.0.${index}.1`))
+    const { conditions, asked, verdicts, kept, pass } = watch({ a: true, b: 'silent', c: false, d: false })
+    conditions.peers = ['a', 'b', 'c', 'd'].map((name, index) => peer(name, `203.0.${index}.1`))
     await pass(5_000)
     expect(asked).toEqual(['a', 'b', 'c', 'd'])
     expect(verdicts).toEqual([false])
@@ -63,29 +63,29 @@ describe('reachability', () => {
   })
 
   test('is decided by the most distant peers, not by neighbours behind the same NAT', async () => {
-    const { world, asked, verdicts, pass } = watch({ far: false })
-    world.peers = [peer('neighbour', `${NEAR}0.7`, true), peer('far', '203.0.113.1')]
+    const { conditions, asked, verdicts, pass } = watch({ far: false })
+    conditions.peers = [peer('neighbour', `${NEAR}0.7`, true), peer('far', '203.0.113.1')]
     await pass(5_000)
     expect(asked).toEqual(['far'])
     expect(verdicts).toEqual([false])
   })
 
   test('is proved by an inbound connection, but checked again after a move', async () => {
-    const { world, asked, verdicts, pass } = watch({ a: false })
-    world.peers = [peer('a', '203.0.113.1', true)]
+    const { conditions, asked, verdicts, pass } = watch({ a: false })
+    conditions.peers = [peer('a', '203.0.113.1', true)]
     await pass(5_000)
     expect([asked, verdicts]).toEqual([[], [true]])
-    world.place = 'elsewhere'
+    conditions.place = 'elsewhere'
     await pass(2_000)
     expect([asked, verdicts]).toEqual([['a'], [true, false]])
   })
 
   test('includes the observed addresses, which are discarded after a move', async () => {
-    const { made, world, pass } = watch({ a: true })
-    world.peers = [peer('a', '203.0.113.1')]
+    const { made, conditions, pass } = watch({ a: true })
+    conditions.peers = [peer('a', '203.0.113.1')]
     await pass(5_000)
     expect(made.seenAt()).toEqual([{ host: '192.0.2.1', port: 7667 }])
-    world.place = 'elsewhere'
+    conditions.place = 'elsewhere'
     expect(made.seenAt()).toEqual([])
     await pass(2_000)
     expect(made.seenAt()).toHaveLength(1)
@@ -94,8 +94,8 @@ describe('reachability', () => {
 
   test('is checked every minute while the node is unreachable', async () => {
     const answers: Record<string, boolean> = { a: false }
-    const { world, asked, verdicts, pass } = watch(answers)
-    world.peers = [peer('a', '203.0.113.1')]
+    const { conditions, asked, verdicts, pass } = watch(answers)
+    conditions.peers = [peer('a', '203.0.113.1')]
     await pass(5_000)
     answers['a'] = true
     await pass(60_000)
@@ -104,9 +104,9 @@ describe('reachability', () => {
   })
 
   test('is false without a check if the node does not listen', async () => {
-    const { world, asked, verdicts, pass } = watch({ a: true })
-    world.ports = []
-    world.peers = [peer('a', '203.0.113.1')]
+    const { conditions, asked, verdicts, pass } = watch({ a: true })
+    conditions.ports = []
+    conditions.peers = [peer('a', '203.0.113.1')]
     await pass(1_000)
     expect([asked, verdicts]).toEqual([[], [false]])
   })

@@ -45,8 +45,8 @@ test('a grant lets any node act for its signer, and for no other member', () => 
 
 test('rejects a grant that was signed by another member, is for another volume, or was altered', () => {
   const fixture = new CatalogFixture()
-  for (const loan of [signGrant(OTHER), signGrant(OWNER, { volume: 'work' }), { ...signGrant(OWNER), atMs: 7 }])
-    expect(() => fixture.execute({ type: 'borrow', loan }, node)).toThrow('has not granted')
+  for (const grant of [signGrant(OTHER), signGrant(OWNER, { volume: 'work' }), { ...signGrant(OWNER), atMs: 7 }])
+    expect(() => fixture.execute({ type: 'borrow', loan: grant }, node)).toThrow('has not granted')
   expect(mayLook(fixture)).toBe(false)
 })
 

@@ -121,7 +121,7 @@ describe('a handle', () => {
     })
     await simulation.run(2 * 3_600_000)
     const name = { volume: grid.catalog!.volume!.id, hash: digestOf(whole) }
-    expect(daemons.some(({ self }) => grid.machines.get(self)!.disk.hasSound(name))).toBe(true)
+    expect(daemons.some(({ self }) => grid.machines.get(self)!.disk.hasIntact(name))).toBe(true)
     for (const { store } of daemons) await store.delete(name)
     await run(() => handle.sync())
     expect(await run(async () => (await open(2, '/idle')).read(0, MIB))).toEqual(whole)

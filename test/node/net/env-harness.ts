@@ -7,7 +7,7 @@ import { TestGrid } from './grid.ts'
 const UNTIL_MS = 60_000
 
 /** Runs the `Env` contract tests against the daemon's driver, with real nodes and real time. */
-export async function makeNetworkWorld(): Promise<EnvHarness> {
+export async function makeNetworkHarness(): Promise<EnvHarness> {
   const grid = new TestGrid()
   return {
     async addNode(mount: (node: ProtocolHost) => void): Promise<RunningNode> {
