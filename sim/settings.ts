@@ -202,7 +202,7 @@ function refuseUnused(scenario: Scenario, name: SettingName): void {
   if (scenario.settings[name] !== undefined) return
   const used = SETTING_NAMES.filter((other) => scenario.settings[other] !== undefined).map((other) => `--${other}`)
   throw new RoostError('USAGE', `--${name}: the scenario ${scenario.name} does not support this flag`, {
-    hint: `it takes --nodes, --seed${used.length === 0 ? '' : `, ${used.join(', ')}`}`,
+    hint: `this scenario accepts --nodes, --seed${used.length === 0 ? '' : `, ${used.join(', ')}`}`,
   })
 }
 

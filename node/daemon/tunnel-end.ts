@@ -42,7 +42,7 @@ export async function connectToEndpoint(
   )
   const address = signed?.record.endpoints[endpoint]
   if (signed === undefined || address === undefined)
-    throw new RoostError('APPLICATION_NOT_FOUND', `this node does not publish that endpoint of ${name}`)
+    throw new RoostError('APPLICATION_NOT_FOUND', `this node does not publish the requested endpoint of ${name}`)
   requireMayConnect({ peer, record: signed.record, vo })
   const { hostname, port } = new URL(address)
   const host = hostname.replace(/^\[|\]$/g, '')

@@ -19,7 +19,7 @@ export class BatchRing {
     const last = Math.max(0, ...numbers)
     const first = Math.min(...numbers)
     if (numbers.length > 0 && (last - first + 1 !== numbers.length || numbers.length !== Math.min(last, RING_COUNT)))
-      throw damaged(`found only ${numbers.length} of batches ${first} to ${last}`)
+      throw damaged(`the replica log has only ${numbers.length} of batches ${first} to ${last}`)
     this.#next = last + 1
   }
 

@@ -25,12 +25,13 @@ export interface Recovered {
 export async function recover(level: Readable, keys: RangeKeys): Promise<Recovered> {
   const checked = await level.get(keys.head)
   if (checked === undefined) {
-    for await (const key of level.keys(keys.all)) throw damaged(`${keys.head} is missing, but ${key} exists`)
+    for await (const key of level.keys(keys.all))
+      throw damaged(`replica log header ${keys.head} is missing, but record ${key} exists`)
     return { head: EMPTY_HEAD, lastIndex: 0, stored: undefined, garbage: [] }
   }
   const head = readHead(decodeChecked(keys.head, checked), 'head')
   const { hardState, snapshot } = head
-  if (hardState === undefined) throw damaged(`${keys.head} has no term`)
+  if (hardState === undefined) throw damaged(`replica log header ${keys.head} has no term`)
   const entries = await readEntries(level, keys, head)
   const staged =
     head.stagedId === undefined

@@ -51,8 +51,8 @@ function boundText(end: End, words: { readonly at: string; readonly beyond: stri
 
 function kindText(low: End, high: End): string {
   if (low === null) return high === undefined ? 'is anything' : 'is undefined'
-  if (low === false) return high === true ? '= false' : 'is a truth value or a number'
+  if (low === false) return high === true ? '= false' : 'is a boolean or a number'
   if (low === true) return '= true'
-  if (typeof low === 'string') return 'is a text'
+  if (typeof low === 'string') return 'is a string'
   return typeof low === 'number' ? 'is a number' : 'is defined'
 }

@@ -84,7 +84,7 @@ export function parseTicket(text: string): Ticket {
   if (!compact.startsWith(TICKET_PREFIX))
     throw /^roost\d+-/.test(compact)
       ? malformed('this ticket was created by another version of roost', 'use the version of roost that printed it')
-      : malformed(`a ticket begins with ${TICKET_PREFIX}`)
+      : malformed(`a ticket must start with ${TICKET_PREFIX}`)
   const bytes = decodeLetters(compact.slice(TICKET_PREFIX.length))
   const checked = bytes.subarray(0, -CHECKSUM_BYTES)
   if (crc32(checked) !== new Reader(bytes.subarray(-CHECKSUM_BYTES)).number(CHECKSUM_BYTES))

@@ -32,7 +32,7 @@ export function readChurn(text: string): Churn {
   if (/\.csv$/i.test(text)) return { kind: 'trace', nodes: readTrace(readInput('--churn', text), text) }
   const guess = nearest(text, SYSTEM_NAMES)
   throw new RoostError('USAGE', `--churn: "${text}" is not a share, a known system, or a .csv or .json file`, {
-    hint: guess === undefined ? `the systems are ${SYSTEM_NAMES.join(', ')}` : `did you mean ${guess}?`,
+    hint: guess === undefined ? `known systems: ${SYSTEM_NAMES.join(', ')}` : `did you mean ${guess}?`,
   })
 }
 

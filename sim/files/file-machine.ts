@@ -199,7 +199,7 @@ const bytes = shape.bytes(STORED_BYTES_MAX)
 const nameShape = shape.record({ volume: shape.text(64), hash: shape.text(64) })
 const methodShape = shape.oneOf('get', 'put')
 
-/** Carries the object requests that real daemons send through `xfs/transfer/`. */
+/** Carries the object requests that real daemons send through `xfs/transport/`. */
 const objectWire: CallWire<Asked, Uint8Array> = {
   id: '/sim/objects/1',
   messageBytesMax: STORED_BYTES_MAX + 10_000,

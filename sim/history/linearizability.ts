@@ -33,7 +33,7 @@ export function findNonlinearizable<State extends string | number, Input, Output
   const byKey = Map.groupBy(operations, ({ key }) => key)
   for (const [key, some] of byKey)
     if (!isLinearizable(some, model))
-      return `no order explains key ${key}:\n${some
+      return `no linearization exists for key ${key}:\n${some
         .map(({ call, return: end, input, output }) => `  [${call}, ${end}] ${JSON.stringify({ input, output })}`)
         .join('\n')}`
   return undefined

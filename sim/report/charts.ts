@@ -59,7 +59,7 @@ export const CHARTS: Readonly<Record<string, readonly Chart[]>> = {
       lines: { clustering: 'views', clusteringRandom: 'a random graph' },
     },
     { title: 'Shortest path length', unit: 'links', lines: { pathLength: 'mean' } },
-    { title: 'Attackers', unit: 'share of honest links', lines: { attackerShare: 'lead to attackers' } },
-    { title: 'Eclipsed nodes', unit: 'nodes', lines: { eclipsed: 'know attackers only' } },
+    { title: 'Attackers', unit: 'share of honest links', lines: { attackerShare: 'links to attackers' } },
+    { title: 'Eclipsed nodes', unit: 'nodes', lines: { eclipsed: 'nodes that know only attackers' } },
   ],
 }

@@ -351,7 +351,10 @@ export class BatchLauncher implements BackEnd {
     if (exit !== undefined) return this.#settle(unit, exit)
     const how = job ? `its batch job ended: ${job.reason}` : 'its batch job is gone'
     if (directory.claim())
-      return this.#failUnstarted(unit, new RoostError('UNIT_FAILED', `${how}; its host may not see ${directory.path}`))
+      return this.#failUnstarted(
+        unit,
+        new RoostError('UNIT_FAILED', `${how}; check that the batch host can access ${directory.path}`),
+      )
     // The batch system may have lost track of a job that is still running.
     if (job === undefined && (await this.#isResponding(unit))) {
       unit.submittedMs = performance.now()

@@ -90,7 +90,7 @@ export async function fetchRemoteInputs(
   const options = { ...DOWNLOAD_OPTIONS, isOutsideOnly: !hasNetwork }
   for (const remote of order.remoteInputs ?? []) {
     if (volumePathOf(remote.url)) {
-      if (!files) throw refused(remote, 'this node has no volumes')
+      if (!files) throw refused(remote, 'this node does not run the file plugin')
       const preparePath = (name: string): Promise<string> => staging.preparePath(name)
       warnings.push(...(await fetchFromVolume(files, { order, remote, preparePath, signal })))
       continue

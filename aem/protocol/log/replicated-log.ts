@@ -81,8 +81,8 @@ export class ReplicatedJobLog implements ReplicatedService<LogCommand, LogReply,
   #create({ mandate: delegation }: LogCommand & { type: 'found' }, peer: PeerId): LogReply {
     const head = this.head
     if (head && peer !== head.mandate.home)
-      throw new RoostError('DENIED', 'only the origin node may change the replicas of its job log')
-    if (peer !== delegation.home) throw new RoostError('DENIED', 'only the origin node may create its job log')
+      throw new RoostError('DENIED', 'only the submit node may change the replicas of its job log')
+    if (peer !== delegation.home) throw new RoostError('DENIED', 'only the submit node may create its job log')
     this.#setHead({ ...(head ?? { epoch: 0 }), mandate: delegation })
     this.#listeners.onOrigin?.(delegation.home, this)
     return this.read()

@@ -136,7 +136,9 @@ const UNMET_SHOWN_MAX = 3
 /** Describes a condition that every node fails: `no node has Memory >= 512GiB; the largest has 64GiB`. */
 function unmetText(verdicts: readonly Verdict[], { text, names, comparison }: Condition, coverage: Coverage): string {
   const subject = coverage.isWhole ? 'no node' : `none of the ${coverage.nodesCount} sampled nodes`
-  const unknownNames = names.filter((name) => verdicts.every(({ node }) => attributeOf(node.attributes, name) === undefined))
+  const unknownNames = names.filter((name) =>
+    verdicts.every(({ node }) => attributeOf(node.attributes, name) === undefined),
+  )
   const [unknown] = unknownNames.filter((name) => knownAttribute(resolvedName(name)) === undefined)
   if (unknown !== undefined) {
     const guess = nearest(unknown, [...KNOWN_ATTRIBUTES.map(({ name }) => name), ...labelsOf(verdicts)])

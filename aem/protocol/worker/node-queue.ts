@@ -42,7 +42,7 @@ export class NodeQueue {
   readonly #queue: UnitQueue
   readonly #entries = new Map<string, Entry>()
   /**
-   * The entries with an open offer. Those also in `#lent` are gangs whose resources are backfilled until their other
+   * The entries with an open offer. Those also in `#backfilled` are gangs whose resources are backfilled until their other
    * nodes are ready.
    */
   #offered: ReadonlySet<Entry> = new Set()

@@ -594,7 +594,7 @@ export const sentEventSchema = z.object({
   name: z
     .string()
     .refine(isEventName, 'expected up to 63 letters, digits, `.`, `_`, `/` and `-`, starting with a letter or digit'),
-  data: z.string().max(EVENT_DATA_CHARS_MAX).default('').openapi({ description: 'Any text.' }),
+  data: z.string().max(EVENT_DATA_CHARS_MAX).default('').openapi({ description: 'Text to send with the event.' }),
 })
 
 const unitIndex = z

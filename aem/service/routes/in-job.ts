@@ -16,7 +16,7 @@ const routes = {
     path: '/events',
     summary: 'Stream the events sent to the calling job as JSON lines (inside a job only)',
     request: { query: sentQuerySchema },
-    responses: bytes('application/x-ndjson', 'Each event once, in order'),
+    responses: bytes('application/x-ndjson', 'The events in order, without duplicates'),
   }),
   measure: createRoute({
     method: 'post',

@@ -57,7 +57,7 @@ const routes = {
     summary: "Read a job's events as JSON lines or server-sent events",
     description: PUSHED,
     request: { params: jobParamsSchema, query: eventsQuerySchema },
-    responses: bytes('application/x-ndjson', 'Each event once, in order'),
+    responses: bytes('application/x-ndjson', 'The events in order, without duplicates'),
   }),
   input: createRoute({
     method: 'get',

@@ -68,7 +68,9 @@ export class SandboxCopies implements Saver {
     const offer = this.#offers.get(key)!
     offer.keepers = replicas
     const { path, bytes, sha256 } = offer
-    const uploads = replicas.map((replica) => this.#uploadTo(replica, path, { unitId, checkpoint, place, bytes, sha256 }))
+    const uploads = replicas.map((replica) =>
+      this.#uploadTo(replica, path, { unitId, checkpoint, place, bytes, sha256 }),
+    )
     void Promise.allSettled(uploads).then(async () => {
       this.#offers.delete(key)
       await rm(path, { force: true })

@@ -85,5 +85,5 @@ test('names a file that the owner may not read', async () => {
 
 test('rejects an unsafe name, and reports a node without volumes', async () => {
   await expect(fetched(filesOf({ files: { '/d/../../x': 'out' } }), { url: 'home:/d' })).rejects.toThrow('leads out')
-  await expect(fetched(undefined, { url: 'home:/d' })).rejects.toThrow('this node has no volumes')
+  await expect(fetched(undefined, { url: 'home:/d' })).rejects.toThrow('this node does not run the file plugin')
 })

@@ -7,7 +7,7 @@ import { temporaryDirectory } from '../execution/fixture.ts'
 
 const idOf = (number: number): string => String(number).padStart(26, '0')
 const logOf = (atMs: number): JobEvent[] => [
-  { type: 'queued', reason: 'no room', number: 1, atMs },
+  { type: 'queued', reason: 'waiting', number: 1, atMs },
   { type: 'ended', state: 'done', exitCode: 0, reason: 'it is done', number: 2, atMs },
 ]
 

@@ -4,7 +4,7 @@ import { LocalJobStore, type JobEvent } from '../../../aem/protocol/index.ts'
 import { openReplicationMarker, openDatabase, openJobLogs } from '../../../aem/store/index.ts'
 import { temporaryDirectory } from '../execution/fixture.ts'
 
-const event = (number: number): JobEvent => ({ type: 'queued', reason: 'no room', number, atMs: 1 })
+const event = (number: number): JobEvent => ({ type: 'queued', reason: 'waiting', number, atMs: 1 })
 
 test('after migration to a replicated log, the local store finishes pending writes and stays read-only', async () => {
   const path = join(temporaryDirectory(), 'database')

@@ -11,7 +11,8 @@ test('an established grid starts with unbiased samples and as many registrations
   const context = { simulation, nodesCount: 600, settings: {}, samples: drawsFor(1, 'story'), progress: () => {} }
   await establish(context, grid, 600)
   const samplingStates = () => grid.up.map((index) => grid.discoveryAt(index).secureSamplingState)
-  const meanCount = (): number => samplingStates().reduce((sum, { registrationCount }) => sum + registrationCount, 0) / 600
+  const meanCount = (): number =>
+    samplingStates().reduce((sum, { registrationCount }) => sum + registrationCount, 0) / 600
   expect(samplingStates().filter(({ isFair }) => !isFair)).toEqual([])
   const begunWith = meanCount()
   await simulation.run(10 * CYCLE_MS)

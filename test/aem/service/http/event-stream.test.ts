@@ -7,7 +7,7 @@ beforeEach(() => void vi.useFakeTimers())
 afterEach(() => void vi.useRealTimers())
 
 test('a followed event stream detects a takeover without being notified', async () => {
-  const first: JobEvent = { type: 'queued', number: 1, atMs: 1, reason: 'no room' }
+  const first: JobEvent = { type: 'queued', number: 1, atMs: 1, reason: 'waiting' }
   let isHere = true
   const read = async (from: number): Promise<readonly JobEvent[]> => {
     if (!isHere) throw new RoostError('JOB_NOT_FOUND', 'it is not controlled here')
