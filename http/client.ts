@@ -16,7 +16,10 @@ export interface HttpClientOptions {
   readonly localAccess: 'allow' | 'deny' | 'if-first'
   /** Creates the error for a request that `localAccess` forbids. */
   readonly denied: (hostname: string) => RoostError
-  /** Default: `isLocalEndpoint`. Tests replace it, because all of their servers are local. */
+  /**
+   * Decides whether an endpoint is on this machine. Default: `isLocalEndpoint`. Tests replace it, because all of their
+   * servers are local.
+   */
   readonly isLocal?: (endpoint: Endpoint) => boolean
 }
 

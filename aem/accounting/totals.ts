@@ -14,7 +14,7 @@ export interface UsageTotal {
   readonly unitsCount: number
   /** Units that did not exit with 0. */
   readonly failedCount: number
-  /** Processor time. */
+  /** The total CPU time. */
   readonly cpuMs: number
   /** Allocated cores multiplied by the time for which they were allocated, whether or not they were busy. */
   readonly coreMs: number

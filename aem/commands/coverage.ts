@@ -3,7 +3,7 @@ import { RoostError } from '../../overlay/index.ts'
 import type { Coverage } from '../service/index.ts'
 import { shortId } from './format.ts'
 
-/** The most nodes that a warning or an error names. `--json` lists all of them. */
+/** The maximum number of nodes that a warning or an error names. `--json` lists all of them. */
 const NAMED_COUNT_MAX = 10
 
 /** Prints `text` for an empty result, unless the result may only be empty because nodes are unreachable. */

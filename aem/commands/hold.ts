@@ -11,7 +11,7 @@ export async function hold(
   await sendJobActionToAll(context, 'hold', { names, reason, describe: ({ id }) => `${shortId(id)} is held` })
 }
 
-/** `roost release JOB...` */
+/** Implements `roost release JOB...`. */
 export async function release(context: CommandContext, names: readonly string[]): Promise<void> {
   await sendJobActionToAll(context, 'release', {
     names,

@@ -106,7 +106,7 @@ export interface UnitName {
   /** The job id. */
   readonly id: string
   readonly index: number
-  /** Default: the latest attempt. */
+  /** The attempt number. Default: the latest. */
   readonly attempt?: number | undefined
 }
 

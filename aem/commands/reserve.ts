@@ -44,7 +44,7 @@ export async function createReservation(context: CommandContext, options: Reserv
   }
 }
 
-/** `roost reserve ls` */
+/** Implements `roost reserve ls`. */
 export async function listReservations(context: CommandContext, { all }: { readonly all?: true }): Promise<void> {
   const { output } = context
   const reply = await requestJson<JobList>(context, `/jobs?reserved=true&all=${all === true}`)
@@ -65,7 +65,7 @@ export async function listReservations(context: CommandContext, { all }: { reado
   requireCoverage(context, coverage, 'the reservation list')
 }
 
-/** `roost reserve show RESERVATION` */
+/** Implements `roost reserve show RESERVATION`. */
 export async function showReservation(context: CommandContext, name: string): Promise<void> {
   await show(context, (await findReservation(context, name)).id)
 }

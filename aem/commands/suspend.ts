@@ -11,7 +11,7 @@ export async function suspend(
   await sendJobActionToAll(context, 'suspend', { names, reason, describe: ({ id }) => `${shortId(id)} is suspended` })
 }
 
-/** `roost resume JOB...` */
+/** Implements `roost resume JOB...`. */
 export async function resume(context: CommandContext, names: readonly string[]): Promise<void> {
   await sendJobActionToAll(context, 'resume', {
     names,

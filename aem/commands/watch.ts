@@ -37,7 +37,9 @@ export async function watchJob(context: CommandContext, id: string, options: Wat
   throw new RoostError('CANCELLED', `stopped waiting before job ${id} ended`)
 }
 
-/** The most units whose output is streamed at once. The others wait, and their output stays on their nodes. */
+/**
+ * The maximum number of units whose output is streamed at once. The others wait, and their output stays on their nodes.
+ */
 const FOLLOWED_COUNT_MAX = 64
 
 /** Streams the output of all units of a job or array. */

@@ -6,7 +6,7 @@ import { shortId } from './format.ts'
 import { readJob } from './job-file.ts'
 import { readingHeaders } from './read-authorization.ts'
 
-/** The most nodes named for each reason. The rest are only counted. */
+/** The maximum number of nodes named for each reason. The rest are only counted. */
 const NAMED_COUNT_MAX = 3
 
 /**

@@ -51,7 +51,7 @@ async function run(args: readonly string[], { word, words }: Scan, session: Sess
   }
 }
 
-/** `roost help COMMAND...` */
+/** Implements `roost help COMMAND...`. */
 function explain(program: Command, words: readonly string[]): void {
   let command = program
   for (const word of words) {

@@ -1,4 +1,4 @@
-/** The most warnings that one command keeps. Further ones are only counted. */
+/** The maximum number of warnings that one command keeps. Further ones are only counted. */
 const WARNINGS_COUNT_MAX = 1_000
 
 /** Collects the distinct warnings of a `--json` command, so that stderr holds a single JSON object even if it fails. */

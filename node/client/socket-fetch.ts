@@ -17,7 +17,7 @@ export interface SocketFetchOptions {
   readonly unreachableHint: string
 }
 
-/** The most characters of an error body that are parsed. A longer body is reported as `INTERNAL`. */
+/** The maximum number of characters of an error body that are parsed. A longer body is reported as `INTERNAL`. */
 const ERROR_BODY_CHARS_MAX = 262_144
 
 /**

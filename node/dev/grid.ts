@@ -41,7 +41,7 @@ const START_CONCURRENCY = Math.min(4, availableParallelism())
  */
 const SOFTWARE = ['bash', 'awk', 'perl', 'python3']
 
-/** The most attempts to join, if attempts time out. */
+/** The maximum number of attempts to join, if attempts time out. */
 const JOIN_TRIES_COUNT = 5
 const RETRYABLE_CODES: readonly string[] = ['PEER_UNREACHABLE', 'CALL_TIMEOUT', 'CONNECTION_LOST']
 

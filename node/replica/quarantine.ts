@@ -4,7 +4,9 @@ import type { Log } from '../../overlay/contract/index.ts'
 
 /** The retention of corrupt data that was quarantined for manual recovery. */
 export interface QuarantineOptions {
-  /** How long to keep it. A longer time gives the operator more chance to notice, but a replica can take gigabytes. */
+  /**
+   * How long quarantined data is kept. A longer time helps the operator notice it, but a replica can take gigabytes.
+   */
   readonly keepMs: number
   /** How many of the newest whole databases to keep. For a single group, only the latest corrupt log is kept. */
   readonly databaseCountMax: number

@@ -18,7 +18,7 @@ export interface Frame {
 export interface EvaluationContext {
   /** Unix time, for `time()` and related functions. */
   readonly wallMs?: number
-  /** For `random`. */
+  /** The random source for the `random` function. */
   readonly rng?: Rng
   /** The step budget. The default and maximum is `EVALUATION_STEPS_MAX`. */
   readonly stepsMax?: number

@@ -8,7 +8,7 @@ export function isAcceptedBy(wanting: Ad, offered: Ad, context?: EvaluationConte
   return isTrue(evaluateAttribute(wanting, 'requirements', { target: offered }, context))
 }
 
-/** Whether each accepts the other. An ad without `Requirements` matches nothing. */
+/** Returns whether each ad meets the other's `Requirements`. An ad without `Requirements` matches nothing. */
 export function symmetricMatch(left: Ad, right: Ad, context?: EvaluationContext): boolean {
   return isAcceptedBy(left, right, context) && isAcceptedBy(right, left, context)
 }

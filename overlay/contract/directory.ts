@@ -50,7 +50,7 @@ export interface Application {
 export interface Publication {
   /** 1 to 64 characters from `a-z`, `0-9`, `.`, `_` and `-`. Must start and end with a letter or digit. */
   readonly name: string
-  /** Default: `main`. */
+  /** Distinguishes one node's publications of the same name. Default: `main`. */
   readonly instance?: string
   /** 1 to 8 URLs of the form `scheme://host:port`. Tunnels can reach only endpoints on this machine. */
   readonly endpoints: readonly string[]

@@ -33,7 +33,7 @@ export interface SignedStatement {
   readonly statement: Statement
   /** The user's key id: the peer id form of its ed25519 public key. */
   readonly signer: string
-  /** X.509, DER. */
+  /** The signer's X.509 certificate, DER-encoded. */
   readonly certificate: Uint8Array
   readonly signature: Uint8Array
 }

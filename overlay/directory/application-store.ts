@@ -50,7 +50,7 @@ class Shard {
   readonly byIdentity = new Map<string, Held>()
   #sorted: string[] | undefined
 
-  /** Identities in order. */
+  /** Returns the identities of the stored records, sorted. */
   get sorted(): readonly string[] {
     return (this.#sorted ??= [...this.byIdentity.keys()].sort())
   }

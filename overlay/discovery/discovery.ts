@@ -63,7 +63,7 @@ export interface DiscoveryDependencies {
   readonly onAddress: (peer: PeerId, addresses: readonly string[]) => void
   /** Persists state, to be passed as `kept` at the next start. Called at most every few seconds. */
   readonly store?: (kept: Plain) => void
-  /** For logs and counters. */
+  /** Receives discovery events, for logging and metrics. */
   readonly onEvent?: (event: DiscoveryEvent) => void
 }
 
@@ -73,7 +73,7 @@ export interface DiscoveryOptions {
   readonly addresses: readonly string[]
   /** Static attributes, labels included. */
   readonly attributes: Attributes
-  /** Nodes to join. */
+  /** The nodes to contact when joining the grid. */
   readonly seeds?: readonly Contact[]
   /** The state stored by a previous run. */
   readonly kept?: unknown
@@ -84,7 +84,7 @@ export interface DiscoveryOptions {
   readonly selection?: Partial<SelectionOptions>
   readonly secureSampling?: Partial<SecureSamplingOptions>
   readonly search?: Partial<SearchOptions>
-  /** Simulations may share these among their nodes. */
+  /** The descriptor checker. Simulated nodes may share it, as well as the caches below. */
   readonly checker?: DescriptorChecker
   readonly layouts?: LayoutChecker
   readonly expressions?: ExpressionCache

@@ -12,7 +12,7 @@ export interface NodeInfo {
   readonly state: NodeState
   /** When the node was first seen in this state, in `runtime.nowMs` time. */
   readonly sinceMs: number
-  /** Static attributes from its newest descriptor. */
+  /** The static attributes from the node's newest descriptor. */
   readonly attributes: Attributes
   readonly addresses: readonly string[]
   readonly sequence: number
@@ -32,7 +32,7 @@ export interface FindOptions {
   /** When the timeout expires, the nodes found so far are returned. */
   readonly timeoutMs: number
   readonly signal?: AbortSignalLike
-  /** Nodes not to ask. */
+  /** The nodes to exclude from the search. */
   readonly except?: ReadonlySet<PeerId>
   /** Restricts the search to these nodes, skipping those not known locally. */
   readonly among?: ReadonlySet<PeerId>
@@ -47,7 +47,7 @@ export interface FindOptions {
 export interface Candidate {
   readonly id: PeerId
   readonly name: string
-  /** Static attributes, and the dynamic ones as the node itself measured them just now. */
+  /** The node's static attributes, plus the dynamic ones that it measured when it replied. */
   readonly attributes: Attributes
   /** The value of `rank`. As in HTCondor, it is 0 if missing or not a number. */
   readonly rank: number
@@ -102,7 +102,7 @@ export interface FindResult {
   readonly explanation: Explanation
 }
 
-/** The nodes of the grid, as this one sees them. */
+/** The local node's view of the grid's nodes. */
 export interface Nodes {
   list(): readonly NodeInfo[]
   get(id: PeerId): NodeInfo | undefined

@@ -5,7 +5,7 @@ import { after, compareOrdered, type Bound, type Ordered } from './ordered.ts'
 /** Each attribute has 64 ranks, so a grouping of four attributes uses 24 of a key's 32 bits. */
 export const RANK_BITS = 6
 export const RANK_COUNT = 1 << RANK_BITS
-/** Borders between ranks. */
+/** The maximum number of borders per attribute: one between each pair of adjacent ranks. */
 export const BORDER_COUNT_MAX = RANK_COUNT - 1
 
 /**

@@ -13,7 +13,7 @@ export interface LayoutIndex {
   readonly tables: readonly RankTable[]
   /** The ranks of nodes that lack each attribute. */
   readonly absent: readonly RankRange[]
-  /** Indexes of tables, for each grouping. */
+  /** For each grouping, the table indexes of its attributes. */
   readonly groupings: readonly (readonly number[])[]
   /** Table indexes by lower-case attribute name. */
   readonly indexOf: ReadonlyMap<string, number>

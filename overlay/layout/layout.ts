@@ -16,7 +16,7 @@ export interface Layout {
   readonly madeAtMs: number
   /** The size of the sample from which the layout was learned. */
   readonly sampleCount: number
-  /** By name in lower case, aliases resolved. */
+  /** Each attribute's borders, keyed by its lower-case name with aliases resolved. */
   readonly borders: Readonly<Record<string, Borders>>
   /** Each grouping's lower-case attribute names, most significant first. All of them have borders. */
   readonly groupings: readonly (readonly string[])[]

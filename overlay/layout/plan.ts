@@ -22,7 +22,7 @@ interface Condition {
  * An attribute is dynamic if `KNOWN_ATTRIBUTES` says so or the node lists it in `Dynamic`.
  */
 export class Plan {
-  /** Every node whose attributes make the query true lies in one of these. */
+  /** The attribute ranges that the query allows. Every matching node lies in one of these boxes. */
   readonly boxes: readonly Box[]
   readonly #conditions: readonly Condition[]
 

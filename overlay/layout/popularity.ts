@@ -1,7 +1,7 @@
 import { ATTRIBUTE_NAME_CHARS_MAX } from '../attributes/index.ts'
 import { shape } from '../env/index.ts'
 
-/** Names that queries constrain together, sorted, and how often. */
+/** A sorted set of attribute names that queries constrain together, weighted by frequency. */
 export interface AskedSet {
   readonly names: readonly string[]
   readonly weight: number

@@ -78,5 +78,5 @@ export class PeerIndex {
   }
 }
 
-/** The most rows that a two-byte slot can address. */
+/** The maximum number of rows that a two-byte slot can address. */
 export const ROW_COUNT_MAX = 0xffff

@@ -281,7 +281,7 @@ export class SamplingBatch implements BatchedProtocol<SamplingMessage, SamplingT
     return end + 1
   }
 
-  /** The number of a node's newest descriptor. */
+  /** Returns the number that identifies a node's newest descriptor. */
   #ownOf(row: number): number {
     const words = this.#words
     const number = words[row + ROW.own]!
@@ -301,7 +301,7 @@ export class SamplingBatch implements BatchedProtocol<SamplingMessage, SamplingT
 const SPARE_COUNT = 2 * ENTRY_COUNT_MAX
 /** A node that knows the whole grid still shuffles at this interval, in cycles, so that partitions heal. */
 const REST_CYCLES = 6
-/** A view this small may be an isolated group. */
+/** The view size up to which a node suspects that it is in a small group cut off from the grid. */
 const ISLAND_COUNT_MAX = 4
 /** The interval, in cycles, at which a shuffle partner is added to the passive view. */
 const PASSIVE_EVERY_CYCLES = 4

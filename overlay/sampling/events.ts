@@ -5,7 +5,7 @@ import type { SamplingMessage } from './messages.ts'
 export const CYCLE = 'cycle'
 export const SEARCH = 'search'
 
-/** A number is a round whose reply is overdue. */
+/** A peer sampling timer. A numeric value identifies a shuffle round whose reply is overdue. */
 export type SamplingTimer = typeof CYCLE | typeof SEARCH | number
 
 export type SamplingEvent =

@@ -16,10 +16,10 @@ export type SamplingMessage =
   | ({ readonly type: 'shuffle'; readonly round: number } & Entries)
   | ({ readonly type: 'shuffle-reply'; readonly round: number } & Entries)
 
-/** The most descriptors that a message may carry; `shuffleSize` stays below it. */
+/** The maximum number of descriptors that a message may carry; `shuffleSize` stays below it. */
 export const ENTRY_COUNT_MAX = 16
 const AGE_MAX = 65_535
-/** At one shuffle per second, this lasts 68 years. */
+/** The highest round number. At one shuffle per second, it is reached after 68 years. */
 const ROUND_MAX = 2 ** 31 - 1
 const KEY_MIN = -(2 ** 31)
 const KEY_MAX = 2 ** 31 - 1

@@ -70,7 +70,7 @@ export class RateLimit {
 
 interface Lists {
   readonly peers: PeerId[]
-  /** When each one's bucket will be full again. */
+  /** When each peer's token bucket will be full again. */
   readonly fullAtMs: number[]
 }
 

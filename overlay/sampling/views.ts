@@ -210,7 +210,7 @@ const bloomFilter = new BloomFilter()
 /** A constant, because V8 rechecks a declared function on each call. `| 0` removes the overflow check. */
 const slotOf = (row: number, index: number): number => (row + ROW.entries + index) | 0
 
-/** Enough to tell the slots of a view apart. */
+/** The number of bits that hold a slot index within a view. */
 const SLOT_BITS = 20
 
 /** One 64-byte cache line. */

@@ -53,7 +53,7 @@ const AGE_KNOWN_MAX = 511
 /** The number that represents no peer. */
 export const NO_PEER = -2
 
-/** Whether two numbers are of the same peer. */
+/** Returns whether two descriptor numbers refer to the same peer. */
 export function isSamePeer(one: number, other: number): boolean {
   return (one ^ other) >>> 1 === 0
 }

@@ -29,7 +29,7 @@ export interface Ban {
   readonly peer: PeerId
   /** The protocol and reason with the highest penalty, for display. */
   readonly reason: string
-  /** Monotonic time. */
+  /** When the ban started, in monotonic time. */
   readonly sinceMs: number
   readonly untilMs: number
   /** The number of recent bans, including this one. */
@@ -37,7 +37,7 @@ export interface Ban {
 }
 
 interface PeerScore {
-  /** As of `atMs`. */
+  /** The peer's score as of `atMs`. */
   score: number
   atMs: number
   /** The score by protocol and reason, as of `atMs`. */

@@ -58,7 +58,7 @@ export class Lookups {
     }
   }
 
-  /** Starts another path. */
+  /** Starts an additional lookup path at the contact `first`. */
   begin(lookup: Lookup, first: Contact, env: SecureSamplingEnv): void {
     if (this.#paths.size >= PATH_COUNT_MAX) return
     lookup.starts.add(first.peer)

@@ -40,7 +40,7 @@ export type GuestsMessage =
   | { readonly type: 'check'; readonly round: number }
   | { readonly type: 'alive'; readonly round: number }
 
-/** Nodes in one referral. */
+/** The maximum number of nodes in one referral. */
 export const REFERRED_COUNT_MAX = 8
 /** The maximum number of registrations per message. More are split across messages. */
 export const REGISTRATION_COUNT_MAX = 16

@@ -17,7 +17,7 @@ export class Lowest {
     this.#count = count
   }
 
-  /** The lowest rank first. */
+  /** Returns the selected descriptors, lowest rank first. */
   get descriptors(): readonly Descriptor[] {
     return this.#descriptors
   }
@@ -58,7 +58,7 @@ export class Nearest {
     this.#rng = rng
   }
 
-  /** The nearest first. */
+  /** Returns the selected descriptors, nearest first. */
   get descriptors(): readonly Descriptor[] {
     return this.#lowest.descriptors
   }

@@ -39,7 +39,7 @@ export class VerifiedRegistration implements Registration {
     this.#checkedBy = checkedBy
   }
 
-  /** `keyOf` its descriptor. */
+  /** Returns the key of the registrant's descriptor (see `keyOf`). */
   get key(): number {
     return this.#key
   }
@@ -55,7 +55,7 @@ export class VerifiedRegistration implements Registration {
     checker: DescriptorChecker,
     runtime: Runtime,
   ): VerifiedRegistration | RegistrationFault {
-    // Only nodes of one process have a checker in common.
+    // Skip a registration that this checker has already verified. Only nodes in one process share a checker.
     if (#checkedBy in registration && (registration as VerifiedRegistration).#checkedBy === checker)
       return registration as VerifiedRegistration
     const checked = checker.check(registration.descriptor, runtime)

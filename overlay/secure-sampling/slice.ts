@@ -11,7 +11,7 @@ export type RegistrationFilter = (key: number, term: number) => boolean
  */
 export class Slice implements Interned {
   readonly registrations: readonly VerifiedRegistration[]
-  /** The exclusive-or of the hashes. */
+  /** The XOR of the registrations' hashes. */
   readonly digest: number
 
   constructor(

@@ -151,5 +151,5 @@ function charsOf({ name, addresses, attributes }: Descriptor): number {
   return chars
 }
 
-/** Peer, numbers, signature and field names of a descriptor. */
+/** The estimated fixed size of a descriptor: its peer id, numbers, signature and field names. */
 const FRAME_CHARS = 240

@@ -17,9 +17,9 @@ import { ALL_PARTS, isInRegion, keyOfPart, skipped } from './region.ts'
 
 /** A node's answer for a region, from its local tables. */
 export interface LocalAnswer {
-  /** Members of its cell in the region that the query may match. */
+  /** The members of the responder's cell that are in the region and may match the query. */
   readonly matches: readonly Descriptor[]
-  /** Members of its cell in the region. */
+  /** The number of members of the responder's cell that are in the region. */
   readonly memberCount: number
   /** The contacts for the rest of the region. */
   readonly referrals: readonly Referral[]
@@ -34,7 +34,7 @@ export interface LocalQuery {
   readonly members: () => readonly Descriptor[]
 }
 
-/** The whole space. */
+/** The region that covers the whole key space. */
 export const EVERYWHERE: Omit<Region, 'key'> = { depth: 0, skip: 0 }
 
 /** The regions that a plan touches in one grouping; `undefined` is the home grouping. */
@@ -154,7 +154,7 @@ function nearestTo(slots: number, level: number, grouping: Grouping): readonly D
   return []
 }
 
-/** The slots from `first` on whose keys share `depth` bits. */
+/** A range of slots that starts at `first` and whose keys share a prefix of `depth` bits. */
 interface Part {
   readonly first: number
   readonly depth: number

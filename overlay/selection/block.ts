@@ -6,7 +6,7 @@ export class Block implements Interned {
   static readonly EMPTY = new Block([])
 
   readonly held: readonly Descriptor[]
-  /** The exclusive-or of their hashes. */
+  /** The XOR of the descriptors' hashes. */
   readonly digest: number
 
   constructor(held: readonly Descriptor[], digest = held.reduce((sum, member) => sum ^ hashOf(member), 0)) {

@@ -133,7 +133,8 @@ export class CellGossip {
   }
 
   /**
-   * Records an update received by anti-entropy. Unless a relay head also sends it soon, this subgroup has missed it.
+   * Records an update that arrived by anti-entropy rather than through the cell's relays. If no relay delivers it
+   * within `overdueMs`, this node's subgroup is assumed to have missed it.
    */
   noteOverheard(descriptor: Descriptor, env: SelectionEnv): void {
     const { overdueMs } = this.#options
@@ -612,5 +613,5 @@ const LONE_REST_MS = 1_000
 const ANNOUNCER_COUNT = 2
 /** A repeated announcement picks among this many closest members, since some may have failed or be new. */
 const NEIGHBOUR_COUNT = 6
-/** The most nodes in the other half that one member is assigned to notify of a split. */
+/** The maximum number of nodes in the other half that one member is assigned to notify of a split. */
 const SPLIT_NOTIFIED_COUNT_MAX = 4

@@ -148,7 +148,7 @@ export class CellSearch {
   }
 }
 
-/** Nodes asked before any is asked again. */
+/** The number of distinct nodes that a lookup queries before it repeats any. */
 const ASKED_COUNT_MAX = 32
 /** Kademlia's alpha. Without parallel requests, each dead node would cost a round. */
 const AT_ONCE_COUNT = 3

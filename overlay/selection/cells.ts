@@ -14,7 +14,7 @@ export class Cells {
     this.#all = [home]
   }
 
-  /** The home cell first. */
+  /** Returns all of this node's cells, starting with the home cell. */
   get all(): readonly CellGossip[] {
     return this.#all
   }

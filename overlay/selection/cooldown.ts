@@ -28,5 +28,5 @@ export class Cooldown {
   }
 }
 
-/** About 1.5 hours. */
+/** The longest cooldown, about 1.5 hours. */
 const COOLDOWN_CYCLES_MAX = 1_024

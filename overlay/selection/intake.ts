@@ -25,9 +25,9 @@ interface Provenance {
   readonly from: PeerId
   readonly within: number
   readonly heardAt?: number
-  /** Whether it was pushed, in which case other members received it too. */
+  /** Whether the descriptor was pushed, in which case other members received it too. */
   readonly isPushed?: boolean
-  /** Whether its node is said to be alone in its cell. */
+  /** Whether the sender claims that the descriptor's node is alone in its cell. */
   readonly isLone?: boolean | undefined
 }
 

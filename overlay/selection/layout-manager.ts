@@ -38,7 +38,7 @@ export class LayoutManager {
   readonly #options: SelectionOptions
   readonly #sample: Sample
   readonly #popularity = new Popularity()
-  /** The newest first. */
+  /** The tables of the known layouts, newest first. */
   #tables: readonly Table[] = []
 
   constructor(checker: LayoutChecker, options: SelectionOptions, columns?: Columns) {

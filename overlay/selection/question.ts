@@ -35,9 +35,9 @@ export type Answer =
       readonly depth: number
       /** The number of matching cell members in the region, including those that were not returned. */
       readonly matchCount: number
-      /** Members of its cell in the region. */
+      /** The number of members of the responder's cell that are in the region. */
       readonly memberCount: number
-      /** The rest of the region. */
+      /** The contacts to query for the rest of the region. */
       readonly referrals: readonly Referral[]
       /**
        * Covers the query, the counts and each returned id and sequence number, under the context `selection-answer`.
@@ -84,7 +84,7 @@ const readAnswer = shape.union({
 
 export const questionWire: CallWire<Question, Answer> = {
   id: '/roost/selection-question/1',
-  // The transport's maximum.
+  // Allow the largest message that the transport supports.
   messageBytesMax: 1_048_576,
   parseRequest: (value) => readQuestion(value, 'question'),
   parseReply: (value) => readAnswer(value, 'answer'),

@@ -24,7 +24,7 @@ export function skipped(key: number, depth: number, region: Region, regions: Reg
   return skip
 }
 
-/** A key with this prefix, and the part's bits after it. */
+/** Returns `key` with the slot bits after its first `depth` bits set to `part`. */
 export function keyOfPart(key: number, depth: number, part: number): number {
   const shift = DEPTH_MAX - depth - SLOT_BITS
   if (shift < 0) return key

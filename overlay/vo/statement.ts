@@ -59,7 +59,7 @@ export function parseSignedStatement(value: unknown, path = 'signed statement'):
 export class NonceCache {
   readonly #sinceMs: number
   readonly #limits: { readonly countMax: number; readonly perSignerCountMax: number }
-  /** In the order of arrival. */
+  /** The signed requests already seen, in order of arrival. */
   readonly #seen = new Map<string, { readonly signer: string; readonly atMs: number }>()
   readonly #countOf = new Map<string, number>()
   /** The newest timestamp among evicted nonces. A request that is not newer could be a replay. */

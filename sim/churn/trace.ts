@@ -45,5 +45,5 @@ function readSeconds(cell: string, file: string, line: number): number {
   return seconds * 1_000
 }
 
-/** 100 years. */
+/** The largest time allowed in a trace: 100 years. */
 const SECONDS_MAX = 3_155_760_000

@@ -6,7 +6,7 @@ import { uniformLatency, type Latency, type LatencyByIndex } from './latency.ts'
 import type { Roster } from './roster.ts'
 
 export interface NetworkOptions {
-  /** Default: uniform from 20 to 100 ms, typical of a continent. */
+  /** The latency model. Default: uniform from 20 to 100 ms, typical of a continent. */
   readonly latency?: Latency
   /** The share of messages that are dropped. Default: 0. */
   readonly lossShare?: number

@@ -33,7 +33,7 @@ export interface SimulationOptions extends NetworkOptions {
 
 /** Options for `addNode`. */
 export interface NodeOptions {
-  /** Default: a random, well-formed peer id. */
+  /** The node's id. Default: a random, well-formed peer id. */
   readonly id?: PeerId
   /** Builds the node when it is added and at every restart. */
   readonly mount: Mount

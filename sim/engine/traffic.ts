@@ -60,7 +60,7 @@ export class Meter {
 /** Every message is measured up to this count, then about one in 64, and after the second count one in 4,096. */
 const MEASURED_FIRST_COUNT = 256
 const MEASURED_SECOND_COUNT = 262_144
-/** Yields 7-bit strides. */
+/** The shift that reduces a 32-bit value to a 7-bit stride. */
 const STRIDE_SHIFT = 25
-/** Yields 13-bit strides. */
+/** The shift that reduces a 32-bit value to a 13-bit stride. */
 const LONG_STRIDE_SHIFT = 19

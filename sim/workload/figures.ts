@@ -6,7 +6,7 @@ export interface ScheduleFigures {
   readonly jobs: number
   /** The time from becoming ready to starting. */
   readonly waitMs: { readonly mean: number; readonly p50: number; readonly p99: number }
-  /** See `boundedSlowdown`. */
+  /** The jobs' bounded slowdown (see `boundedSlowdown`). */
   readonly slowdown: { readonly mean: number; readonly p50: number; readonly p99: number }
   /** The share of cores that are busy, from the first arrival to the last completion. */
   readonly utilisation: number

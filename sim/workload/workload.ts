@@ -22,7 +22,7 @@ export interface WorkloadJob {
 
 export interface Workload {
   readonly header: SwfHeader
-  /** In the order of submission. */
+  /** The jobs, in order of submission. */
   readonly jobs: readonly WorkloadJob[]
   /** The cores of the logged machine or, if the log does not say, of the widest job. */
   readonly cores: number

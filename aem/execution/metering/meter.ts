@@ -82,7 +82,8 @@ function belowShim(shim: ProcessRow, table: readonly ProcessRow[]): ProcessRow[]
 /** Returns a process's live descendants and the members of their sessions. */
 function below(root: ProcessRow, table: readonly ProcessRow[]): ProcessRow[] {
   const found = new Set([root.pid])
-  // Repeat until stable: after ids wrap around, a child can precede its parent.
+  // Rescan the process table until no new descendant is found. After process ids wrap around, a child can be listed
+  // before its parent.
   for (let countBefore = 0; countBefore !== found.size;) {
     countBefore = found.size
     for (const { pid, parentId, sessionId } of table) if (found.has(parentId) || found.has(sessionId)) found.add(pid)

@@ -3,7 +3,9 @@ import { parseUnitId, submittedIdOf, USAGE_GAP_MS, type JobId } from '../base/in
 import { allows, isAuthenticRecord, KEPT_COUNT_MAX, type Delegation, type UsageRecord } from '../model/index.ts'
 import { inBackground, type JobContext, type LedgerStore, type Leadership } from '../ports/index.ts'
 
-/** The most records that may wait to be written. Further reports fail with `BUSY`, and their workers retry. */
+/**
+ * The maximum number of records that may wait to be written. Further reports fail with `BUSY`, and their workers retry.
+ */
 const WAITING_COUNT_MAX = 10_000
 
 /**

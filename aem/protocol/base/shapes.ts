@@ -3,7 +3,7 @@ import { isJobId, parseElementId, parseUnitId } from './ids.ts'
 
 /** Limits and schemas shared by job logs, unit logs and messages. */
 
-/** The most units in one job. One peer id per unit must fit in a message. */
+/** The maximum number of units in one job. One peer id per unit must fit in a message. */
 export const NODES_MAX = 1_000
 
 /** The highest array index. An element id has at most 7 digits for it. */
@@ -26,7 +26,7 @@ export const REPLICATED_STATEMENT_BYTES_MAX = 28 * 1024
 export const APPEND_BYTES_MAX = 32 * 1024
 const STATEMENT_DEPTH_MAX = 32
 
-/** The most placement attempts for one job. At over 1 s per attempt, this lasts for more than 3 months. */
+/** The maximum number of placement attempts for one job. At over 1 s per attempt, this lasts for more than 3 months. */
 const ATTEMPTS_MAX = 9_999_999
 
 /** The shortest lease. A lease is renewed several times per period, so a shorter one would cause constant renewals. */

@@ -3,7 +3,7 @@ import { resized, type Requester } from '../actions/index.ts'
 import type { ControlledJob } from '../log/index.ts'
 import { isFinal, type JobEventPayload, type Size } from '../model/index.ts'
 
-/** The most events that a job's owner and programs may send. The job log is never truncated. */
+/** The maximum number of events that a job's owner and programs may send. The job log is never truncated. */
 const SENT_COUNT_MAX = 10_000
 
 /** Records a new size, requested by the owner or by a program in the job. */

@@ -17,8 +17,8 @@ import type { ControllerPorts } from './controller-ports.ts'
 import { EndedJobs } from './ended-jobs.ts'
 
 /**
- * The most jobs that a controller keeps. At the limit it evicts the oldest finished job, or fails with `BUSY` if there
- * is none.
+ * The maximum number of jobs that a controller keeps. At the limit it evicts the oldest finished job, or fails with
+ * `BUSY` if there is none.
  */
 export const JOBS_COUNT_MAX = 10_000
 

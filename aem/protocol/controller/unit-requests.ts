@@ -7,7 +7,7 @@ import { appendSentEvent, resizeJob } from './job-changes.ts'
 import type { JobTable } from './job-table.ts'
 import { preempted } from './preemption.ts'
 
-/** The most usage samples in one job log. */
+/** The maximum number of usage samples in one job log. */
 const SAMPLES_COUNT_MAX = 10_000
 
 /**

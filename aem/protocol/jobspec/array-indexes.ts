@@ -1,4 +1,4 @@
-/** The most elements in one array. */
+/** The maximum number of elements in one array. */
 export const ELEMENTS_COUNT_MAX = 10_000
 /** The maximum length of an index expression. */
 const INDEXES_CHARS_MAX = 8_192
@@ -7,7 +7,7 @@ const INDEXES_CHARS_MAX = 8_192
 export interface ArrayDescription {
   /** Ascending, unique indexes, such as `1-100`, `0-99:2` or `1,5,9-12`. */
   readonly indexes: string
-  /** The most elements that may be running or being placed at once. Default: no limit. */
+  /** The maximum number of elements that may be running or being placed at once. Default: no limit. */
   readonly atOnce?: number
 }
 

@@ -16,7 +16,7 @@ export interface Retries extends RetryCounts {
  */
 export const RETRIES_DEFAULT: RetryCounts = { nodeLoss: 3, exit: 0 }
 
-/** The most retries for each cause. */
+/** The maximum number of retries for each cause. */
 export const RETRIES_COUNT_MAX = 1_000
 
 export const EXIT_CODE_MAX = 255

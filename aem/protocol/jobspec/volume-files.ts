@@ -17,7 +17,7 @@ interface Staging {
   }
 }
 
-/** The most volumes that one job may use. */
+/** The maximum number of volumes that one job may use. */
 export const VOLUMES_COUNT_MAX = 16
 
 /** Matches `VOLUME:/path`, using the catalog's rules for volume names. */

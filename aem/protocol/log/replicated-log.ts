@@ -174,10 +174,10 @@ export class ReplicatedJobLog implements ReplicatedService<LogCommand, LogReply,
   }
 }
 
-/** The most jobs that one command removes. */
+/** The maximum number of jobs that one command removes. */
 export const REMOVED_COUNT_MAX = 256
 
-/** The most events in one append. */
+/** The maximum number of events in one append. */
 const APPENDED_COUNT_MAX = 16
 
 /** Splits events into batches that each fit in one append command. */

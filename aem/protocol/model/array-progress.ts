@@ -5,7 +5,7 @@ import { isFinal, JOB_STATES, type FinalState, type JobEvent, type JobState } fr
 export interface ArrayProgress {
   /** The sorted element indexes. `states` uses the same positions. */
   readonly indexes: Uint32Array
-  /** Positions in `JOB_STATES`. */
+  /** Each element's state, as an index into `JOB_STATES`. */
   readonly states: Uint8Array
   /** The number of elements in each of `JOB_STATES`. */
   readonly counts: readonly number[]

@@ -16,8 +16,8 @@ export interface Checkpoint {
 }
 
 /**
- * What follows a checkpoint: `anew` restarts the job on any nodes, and `elsewhere` prefers different ones. Without a
- * sequel the job keeps running.
+ * The actions that can follow a checkpoint (`sequel` in the job log): `anew` restarts the job on any nodes, and
+ * `elsewhere` prefers different ones. By default the job keeps running.
  */
 export const CHECKPOINT_SEQUELS = ['anew', 'elsewhere'] as const
 export type AfterCheckpoint = (typeof CHECKPOINT_SEQUELS)[number]

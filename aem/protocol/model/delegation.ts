@@ -13,7 +13,7 @@ export interface Delegation {
   readonly signature: Uint8Array
 }
 
-/** The most voters that a Raft group can have. */
+/** The maximum number of voters that a Raft group can have. */
 export const REPLICAS_COUNT_MAX = 7
 
 const CONTEXT = 'roost/aem/mandate/1'

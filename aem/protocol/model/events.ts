@@ -187,7 +187,7 @@ export type JobEventPayload =
  */
 export type ElementEvent = { readonly element: number; readonly event: JobEvent }
 
-/** The most element events in one batch. */
+/** The maximum number of element events in one batch. */
 export const ELEMENT_EVENTS_COUNT_MAX = 100
 
 /**

@@ -39,7 +39,7 @@ export const HOLD_MS_MAX = 60_000
 /** The maximum message size. The largest message is an assignment, with 1,000 peer ids and a signed submission. */
 const MESSAGE_BYTES_MAX = 256 * 1024
 
-/** The most leases in one renewal. A worker with more units of one origin sends several requests. */
+/** The maximum number of leases in one renewal. A worker with more units of one origin sends several requests. */
 export const RENEWED_COUNT_MAX = 1_000
 
 /** The upper limit for a queue entry's lifetime without a refresh, and for `notBeforeInMs`. */

@@ -70,7 +70,7 @@ export interface UnitOrder {
   readonly env: Readonly<Record<string, string>>
   readonly cores: number
   readonly memoryBytes?: number
-  /** Default: 0. */
+  /** The unit's queue priority. Default: 0. */
   readonly priority?: number
   readonly limits: UnitLimits
   /** If set, the unit sees only a read-only system and its sandbox, and has network access only with `network`. */

@@ -72,5 +72,5 @@ export function isAuthenticRecord(record: UsageRecord, crypto: Pick<Crypto, 'ver
   return crypto.verify(record.node, CONTEXT, signed, record.signature)
 }
 
-/** The most records in one message. A record is typically 400 bytes, and at most 3 kB. */
+/** The maximum number of records in one message. A record is typically 400 bytes, and at most 3 kB. */
 export const KEPT_COUNT_MAX = 64

@@ -8,7 +8,7 @@ import { allocatedBytes } from '../jobspec/index.ts'
 /** How many more queues a job joins than it needs nodes. More queues start it sooner, but cost more messages. */
 const SPARE_PLACES_COUNT = 3
 
-/** The most concurrent requests for one job. */
+/** The maximum number of concurrent requests for one job. */
 const ASKED_AT_ONCE = 32
 
 /** How many refresh intervals a queue entry lasts, so that one refresh may be late or lost. */

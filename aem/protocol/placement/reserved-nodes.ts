@@ -22,7 +22,9 @@ export interface ReservedNodesPorts {
   readonly reservationOf: (jobId: JobId) => Promise<ReservationView>
 }
 
-/** The most nodes whose calendars one reservation queries. In a larger grid, the first ones found are used. */
+/**
+ * The maximum number of nodes whose calendars one reservation queries. In a larger grid, the first ones found are used.
+ */
 const ASKED_COUNT_MAX = 500
 const ASKED_AT_ONCE = 32
 

@@ -8,7 +8,7 @@ import type { NodeFinder } from './node-finder.ts'
 import type { Confirmed, PlacementGroup } from './placement-events.ts'
 import { claimOf } from './remote-queues.ts'
 
-/** The most concurrent requests in one placement. */
+/** The maximum number of concurrent requests in one placement. */
 const ASKED_AT_ONCE = 32
 /** How many times a confirmation is sent before the attempt is aborted. */
 const CONFIRM_TRIES = 2

@@ -33,7 +33,7 @@ export interface ReservingNode {
   closures(): readonly Closure[]
 }
 
-/** The most reservations on one node. */
+/** The maximum number of reservations on one node. */
 export const RESERVED_COUNT_MAX = 100
 
 /** One member's quota on a node: all cores for this long, or fewer cores for proportionally longer. */

@@ -127,7 +127,7 @@ export interface FairShareOptions {
  */
 const USAGE_HALF_LIFE_MS = 7 * 24 * 3_600_000
 
-/** The most users that a node tracks. */
+/** The maximum number of users that a node tracks. */
 const USERS_COUNT_MAX = 10_000
 
 /** A baseline of one core-hour. Usage far below it has no effect on priority. */

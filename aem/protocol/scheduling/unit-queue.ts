@@ -143,7 +143,7 @@ export type Added =
     }
   | { readonly isAccepted: false; readonly reason: string }
 
-/** The most units in one node's queue. Each plan visits all of them. */
+/** The maximum number of units in one node's queue. Each plan visits all of them. */
 const QUEUE_COUNT_MAX = 10_000
 
 /** Returns whether one unit ranks behind another of the same user. */

@@ -3,8 +3,8 @@ import type { JobId } from '../base/index.ts'
 import type { JobContext } from '../ports/index.ts'
 
 /**
- * The most nodes queried for one request. In a grid up to this size all nodes are asked, at 10% of the cost of a
- * directory lookup.
+ * The maximum number of nodes queried for one request. In a grid up to this size all nodes are asked, at 10% of the
+ * cost of a directory lookup.
  */
 export const CONTROLLERS_ASKED_MAX = 64
 

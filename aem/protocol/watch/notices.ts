@@ -28,7 +28,9 @@ export interface NoticeCursor {
 
 export const INITIAL_CURSOR: NoticeCursor = { number: 0, hasBegun: false, count: 0 }
 
-/** The most notifications per job, so that a flapping alert cannot fill a mailbox. The job's end is exempt. */
+/**
+ * The maximum number of notifications per job, so that a flapping alert cannot fill a mailbox. The job's end is exempt.
+ */
 export const NOTICES_COUNT_MAX = 100
 
 /** Returns the notifications for the next log event, and the advanced cursor. */

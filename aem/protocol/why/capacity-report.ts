@@ -33,7 +33,7 @@ export interface ReportedAllocation extends Capacity {
   readonly untilMs?: number
 }
 
-/** The most allocations in a report. Any others count as having no known end. */
+/** The maximum number of allocations in a report. Any others count as having no known end. */
 export const REPORTED_ALLOCATIONS_MAX = 1_000
 
 const capacity = { cores: shape.integer(), memoryBytes: shape.integer() }

@@ -50,7 +50,7 @@ export interface Wanted {
   readonly limitMs?: number | undefined
 }
 
-/** The most conditions that are reported separately. The rest are merged into one. */
+/** The maximum number of conditions that are reported separately. The rest are merged into one. */
 const CONDITION_COUNT_MAX = 64
 
 /** Splits a job's requirements into conditions, keeping the order of `where`. */
@@ -76,7 +76,7 @@ export function valuesFor(condition: Condition, attributes: Attributes): { name:
   })
 }
 
-/** The most attribute values shown for one condition. */
+/** The maximum number of attribute values shown for one condition. */
 export const NAMES_SHOWN_MAX = 8
 
 function together(conditions: readonly Condition[]): Condition {

@@ -75,7 +75,7 @@ function spreadText(members: readonly Verdict[], name: string, isNamed: boolean)
   return `found ${prefix}${shown}${texts.length > VALUES_SHOWN_MAX ? ` and ${texts.length - VALUES_SHOWN_MAX} others` : ''}${rest}`
 }
 
-/** The most distinct values shown for a group. */
+/** The maximum number of distinct values shown for a group. */
 const VALUES_SHOWN_MAX = 3
 
 export function extremes(numbers: readonly number[]): [low: number, high: number] {

@@ -130,7 +130,7 @@ function shortfallOf(
   return parts.join('; ')
 }
 
-/** The most unsatisfiable conditions named in the headline. */
+/** The maximum number of unsatisfiable conditions named in the headline. */
 const UNMET_SHOWN_MAX = 3
 
 /** Describes a condition that every node fails: `no node has Memory >= 512GiB; the largest has 64GiB`. */

@@ -1,7 +1,7 @@
 import { countText, listText, parseElementId, utcText } from '../base/index.ts'
 import { countOf, isFinal, openConditions, runningCountOf, type JobView } from '../model/index.ts'
 
-/** The most nodes named in one sentence. */
+/** The maximum number of nodes named in one sentence. */
 const NODES_NAMED_MAX = 4
 
 /**

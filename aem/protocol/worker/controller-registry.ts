@@ -2,7 +2,7 @@ import { RoostError, type Crypto, type PeerId } from '../../../overlay/index.ts'
 import { allows, type Delegation } from '../model/index.ts'
 import type { ControllerEntry, ControllerStore } from '../ports/index.ts'
 
-/** The most origins in the registry. Beyond this, one with no units on this node is evicted. */
+/** The maximum number of origins in the registry. Beyond this, one with no units on this node is evicted. */
 export const REGISTRY_COUNT_MAX = 4_096
 
 /**

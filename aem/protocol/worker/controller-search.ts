@@ -16,7 +16,7 @@ export interface ControllerLookup {
   readonly registerController: RegisterController
 }
 
-/** The most nodes asked in one search: the replicas in the unit's order, plus those that they name. */
+/** The maximum number of nodes asked in one search: the replicas in the unit's order, plus those that they name. */
 const ASKED_COUNT_MAX = 3 * REPLICAS_COUNT_MAX
 
 /**

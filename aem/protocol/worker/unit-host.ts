@@ -10,7 +10,7 @@ import { UnitRetention } from './unit-retention.ts'
 import { UnitRunner } from './unit-runner.ts'
 import { matchesClaim, verifyOrder } from './verify-order.ts'
 
-/** The most units in memory, including recently finished ones. At the limit, no more are confirmed. */
+/** The maximum number of units in memory, including recently finished ones. At the limit, no more are confirmed. */
 const UNITS_COUNT_MAX = 10_000
 
 /**

@@ -53,7 +53,7 @@ export async function publishApplication(session: Session, [name]: readonly stri
   session.output.progress(`published ${name}; remove it with \`roost app rm ${name}\``)
 }
 
-/** `roost app find EXPR` */
+/** Implements `roost app find EXPR`. */
 export async function findApplications(session: Session, [where]: readonly string[], flags: Flags): Promise<void> {
   if (where !== undefined) checkExpression(where, { functions: functionNames() })
   const request: FindApplicationsRequest = {
@@ -84,7 +84,7 @@ function nothingFound(where = 'true'): string {
   return `no published application matches${hint}`
 }
 
-/** `roost app rm NAME` */
+/** Implements `roost app rm NAME`. */
 export async function removeApplication(session: Session, [name]: readonly string[]): Promise<void> {
   const { fetch } = await connectToDaemon(session)
   const response = await fetch(`/applications/${encodeURIComponent(name!)}`, { method: 'DELETE' })

@@ -14,7 +14,7 @@ import { parseCount } from '../quantity.ts'
 import type { Session } from '../session.ts'
 import { shortIds } from '../short-id.ts'
 
-/** `roost dev up -n N` */
+/** Implements `roost dev up -n N`. */
 export async function devUp(session: Session, _args: readonly string[], flags: Flags): Promise<void> {
   const dir = devDir(session.host.env)
   const count = parseCount(String(flags['count']), '--count', { min: 1, max: DAEMON_COUNT_MAX })
@@ -27,20 +27,20 @@ export async function devUp(session: Session, _args: readonly string[], flags: F
   )
 }
 
-/** `roost dev kill K` */
+/** Implements `roost dev kill K`. */
 export async function devKill(session: Session, [k]: readonly string[]): Promise<void> {
   const daemon = await killDaemon(devDir(session.host.env), daemonNumber(k!))
   session.output.document({ number: daemon.number, id: daemon.id, pid: daemon.process.pid })
   session.output.line(`killed daemon ${daemon.number} (${daemon.name}, process ${daemon.process.pid})`)
 }
 
-/** `roost dev restart K` */
+/** Implements `roost dev restart K`. */
 export async function devRestart(session: Session, [k]: readonly string[]): Promise<void> {
   const dir = devDir(session.host.env)
   printDaemons(session, dir, [await restartDaemon(dir, daemonNumber(k!), tools(session))])
 }
 
-/** `roost dev down` */
+/** Implements `roost dev down`. */
 export async function devDown(session: Session): Promise<void> {
   const dir = devDir(session.host.env)
   const count = await stopGrid(dir, tools(session))
@@ -48,7 +48,7 @@ export async function devDown(session: Session): Promise<void> {
   session.output.line(`stopped ${count} daemons and removed ${dir}`)
 }
 
-/** `roost dev demo [--keep]` */
+/** Implements `roost dev demo [--keep]`. */
 export async function devDemo(session: Session, _args: readonly string[], flags: Flags): Promise<void> {
   const keep = flags['keep'] === true
   await runDemo(tools(session), { keep, line: session.output.line })

@@ -12,7 +12,7 @@ interface DrainFlags {
   readonly checkpoint?: boolean
 }
 
-/** `roost node drain [NODE]` */
+/** Implements `roost node drain [NODE]`. */
 export async function drainNode(session: Session, [name]: readonly string[], flags: Flags): Promise<void> {
   const { at, for: length, reason, checkpoint } = flags as DrainFlags
   const request = {
@@ -30,7 +30,7 @@ export async function drainNode(session: Session, [name]: readonly string[], fla
     session.output.progress(`units still running on this node: ${attributes['RunningJobs']}`)
 }
 
-/** `roost node undrain [NODE]` */
+/** Implements `roost node undrain [NODE]`. */
 export async function undrainNode(session: Session, [name]: readonly string[]): Promise<void> {
   await requireLocalNode(session, name)
   const reply = await send<MaintenanceWindows>(session, 'DELETE', '/maintenance')

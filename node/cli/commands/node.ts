@@ -6,7 +6,7 @@ import { formatBytes, formatDuration } from '../quantity.ts'
 import { get, send } from '../request.ts'
 import type { Session } from '../session.ts'
 
-/** `roost node show ID` */
+/** Implements `roost node show ID`. */
 export async function showNode(session: Session, [id]: readonly string[]): Promise<void> {
   if (id === '')
     throw new RoostError('USAGE', 'the node id is empty', { hint: 'give a node name, an id or an id prefix' })

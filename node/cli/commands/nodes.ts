@@ -5,7 +5,7 @@ import { get } from '../request.ts'
 import type { Session } from '../session.ts'
 import { shortIds } from '../short-id.ts'
 
-/** `roost nodes` */
+/** Implements `roost nodes`. */
 export async function nodes(session: Session): Promise<void> {
   const reply = await get<{ nodes: readonly NodeReport[] }>(session, '/nodes')
   session.output.document(reply)

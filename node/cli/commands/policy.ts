@@ -15,7 +15,7 @@ export async function showPolicy(session: Session, _args: readonly string[], fla
   else for (const line of text.trimEnd().split('\n')) session.output.line(line)
 }
 
-/** `roost vo policy set FILE` */
+/** Implements `roost vo policy set FILE`. */
 export async function setPolicy(session: Session, [file]: readonly string[]): Promise<void> {
   const text = await (file === '-' ? textOf(process.stdin) : readFile(file!, 'utf8')).catch((cause: Error) => {
     throw new RoostError('USAGE', `${file} cannot be read: ${cause.message}`, { cause })
@@ -35,7 +35,7 @@ export async function setPolicy(session: Session, [file]: readonly string[]): Pr
   }
 }
 
-/** `roost vo policy clear` */
+/** Implements `roost vo policy clear`. */
 export function clearPolicy(session: Session): Promise<void> {
   return put(session, '')
 }

@@ -5,7 +5,7 @@ import { get } from '../request.ts'
 import type { Session } from '../session.ts'
 import { printMaintenance } from './maintenance.ts'
 
-/** `roost status` */
+/** Implements `roost status`. */
 export async function status(session: Session): Promise<void> {
   const { output } = session
   const report = await get<Status>(session, '/status')

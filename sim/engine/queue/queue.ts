@@ -226,6 +226,6 @@ const SLOT_MASK = SLOTS - 1
 /** One turn of the top wheel: 2^30 ticks, about 17 minutes. */
 const TURN_TICKS = 2 ** (3 * SLOT_BITS)
 
-/** Kind and channel share a word. */
+/** The number of bits for an event's kind, which is packed into one integer with its channel. */
 const KIND_BITS = 4
 const KIND_MASK = (1 << KIND_BITS) - 1

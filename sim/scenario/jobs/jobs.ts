@@ -24,7 +24,7 @@ import { Series } from '../measurements/series.ts'
 
 /** The offered load per core. It exceeds 1, so there is always a queue. */
 const LOAD = 1.2
-/** The most cores per unit, which most machines have. A wider job becomes a gang of several units. */
+/** The maximum number of cores per unit, which most machines have. A wider job becomes a gang of several units. */
 const UNIT_CORES_MAX = 4
 /** The largest share of all cores that one job may request. A job also never has more units than there are machines. */
 const WIDEST_SHARE = 0.1

@@ -54,7 +54,7 @@ export const attack: Scenario = {
 /** No node fails here, so probing once per cycle instead of once per second only speeds up the run. */
 const PROBED_SELDOM = { membership: { probeMs: CYCLE_MS } }
 /**
- * The same growth as in other scenarios. A new node trusts plain samples until it has found its cell and its
- * registrations.
+ * The growth parameters, which match those of the other scenarios. A new node trusts plain samples until it has found
+ * its cell and its registrations.
  */
 const GROWTH = { growthShare: 0.3, settleCycles: 12 }

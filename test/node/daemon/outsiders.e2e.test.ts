@@ -75,7 +75,7 @@ async function refusalOf(certificate: Uint8Array, key?: Uint8Array): Promise<unk
   )
 }
 
-/** Open to anybody, and why: see node/net/admission/gate.ts; how a relay serves strangers: node/net/admission/join-relay.ts. */
+/** The protocols that non-members may use. See gate.ts and join-relay.ts in node/net/admission/ for the reasons. */
 const OPEN = [
   '/ipfs/id/1.0.0',
   '/ipfs/id/push/1.0.0',

@@ -12,7 +12,7 @@ export const CONSISTENCIES = ['close-to-open', 'strict', 'sealed'] as const
 
 /** Optional volume settings besides replication and the quota. */
 export interface Tuning {
-  /** Default: `close-to-open`. */
+  /** The volume's consistency mode. Default: `close-to-open`. */
   readonly consistency?: (typeof CONSISTENCIES)[number]
   /** The number of stores that one copy of a file is striped across. Default: 0, which means all. */
   readonly stripeCount?: number

@@ -1,6 +1,6 @@
 /** The number of samples kept, which covers a few seconds of reading. */
 const KNOWN_COUNT_MAX = 128
-/** The median is computed after every this many samples. */
+/** The number of samples between recomputations of the median. */
 const SORT_EVERY = 16
 
 /** A sliding window of response times. */
