@@ -1,5 +1,5 @@
 import { spawn } from 'node:child_process'
-import { isRunningAttempt, POLICY, type Grid, type GridNode } from './grid.ts'
+import { CONFIG_FILE, isRunningAttempt, POLICY, type Grid, type GridNode } from './grid.ts'
 import { fieldsOfValue } from './json-fields.ts'
 
 /** Runs the commands of the release with `--json` on a new grid, and lists the fields that they print. */
@@ -40,7 +40,7 @@ class Tour {
 
   /** Runs `doctor`, whose exit status depends on the host. */
   async diagnose(): Promise<void> {
-    this.#note('doctor', (await this.node.run('--json', 'doctor')).stdout)
+    this.#note('doctor', (await this.node.run('--json', '--config', CONFIG_FILE, 'doctor')).stdout)
   }
 
   #note(line: string, output: string): any {

@@ -1,13 +1,32 @@
 import type { ChildProcess } from 'node:child_process'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { Machine, until } from '../support/machine.ts'
 import type { Build } from './release.ts'
 
 const WAIT_MS_MAX = 120_000
+/** The daemon's configuration, in the directory where commands run. */
+export const CONFIG_FILE = 'node.yaml'
+
+let nextPort = 10_000 + (process.pid % 2_000) * 10
+
+/** Returns a free port below the ephemeral range, so that the kernel cannot hand it out while a daemon restarts. */
+async function findFreePort(): Promise<number> {
+  const port = nextPort++
+  const server = createServer()
+  const isFree = await new Promise<boolean>((resolve) =>
+    server.once('error', () => resolve(false)).listen(port, '127.0.0.1', () => server.close(() => resolve(true))),
+  )
+  return isFree ? port : findFreePort()
+}
 
 /** Uses every released plugin setting except `aem.batch`, which needs a cluster. */
-const configuration = (home: string): string => `
+const configuration = ({ home, name }: GridNode, port: number): string => `
+name: ${name}
+user-name: user-${name}
+listen: 127.0.0.1
+port: ${port}
 plugins:
   aem:
     { checkpoints: 1GiB, copies: 3, cores: 8, disk: 1GiB, images: ${home}/images, keep: 7d, lease: 10m, mail: cat,
@@ -22,16 +41,15 @@ export class GridNode extends Machine {
   #daemon: ChildProcess | undefined
 
   constructor(name: string) {
-    super({ ROOST_NAME: name, ROOST_USER_NAME: `user-${name}` })
+    // Only the daemon gets settings. Commands start much faster if they have none to validate.
+    super({ ROOST_LISTEN: '', ROOST_PORT: '', ROOST_API_PORT: '' })
     this.name = name
-    this.configure(configuration(this.home))
   }
 
   async start(build: Build, ...flags: string[]): Promise<void> {
     this.install(build.entry)
-    this.#daemon = await this.up(...flags)
-    const { addresses } = await this.ask('/status')
-    this.env['ROOST_PORT'] = /\/tcp\/(\d+)/.exec(addresses[0])![1]
+    if (!this.#daemon) this.write(CONFIG_FILE, configuration(this, await findFreePort()))
+    this.#daemon = await this.up('--config', CONFIG_FILE, '--listen', '127.0.0.1', ...flags)
   }
 
   stop(signal: NodeJS.Signals = 'SIGTERM'): Promise<void> {
