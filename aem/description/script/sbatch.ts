@@ -4,7 +4,7 @@ import { exports, EMPTY_BATCH, type Batch } from './batch.ts'
 import type { Directive } from './directives.ts'
 import { readMail } from './mail.ts'
 import { readOptions, type OptionValue } from './sbatch-options.ts'
-import { slurmSeconds } from './time.ts'
+import { slurmSeconds } from '../batch-time.ts'
 
 /**
  * Translates `#SBATCH` lines. Slurm runs the script on the first node and leaves the others to `srun`. roost runs it on

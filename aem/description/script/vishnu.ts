@@ -4,7 +4,7 @@ import { quote, type Template } from '../shell.ts'
 import { exports, EMPTY_BATCH, type Batch } from './batch.ts'
 import type { Directive } from './directives.ts'
 import { readMail } from './mail.ts'
-import { vishnuSeconds } from './time.ts'
+import { vishnuSeconds } from '../batch-time.ts'
 
 interface Line {
   readonly value: string
