@@ -14,10 +14,10 @@ const COLUMNS = ['node', 'start_s', 'end_s']
  * line for an invalid time, a session that ends before it starts, or overlapping sessions of one node.
  */
 export function readTrace(text: string, file: string): Session[][] {
-  const { header, rows } = parseCsv(text, file)
+  const { header, headerLine, rows } = parseCsv(text, file)
   const places = COLUMNS.map((name) => {
     const place = header.indexOf(name)
-    if (place < 0) throw malformed(file, 1, `there is no column "${name}"; a trace needs ${COLUMNS.join(', ')}`)
+    if (place < 0) throw malformed(file, headerLine, `there is no column "${name}"; a trace needs ${COLUMNS.join(', ')}`)
     return place
   })
   const nodes = new Map<string, (Session & { readonly line: number })[]>()

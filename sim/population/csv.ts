@@ -8,30 +8,77 @@ export interface CsvRow {
 
 export interface CsvTable {
   readonly header: readonly string[]
+  readonly headerLine: number
   readonly rows: readonly CsvRow[]
 }
 
 /** Enough to list a million machines. */
 const ROW_COUNT_MAX = 1_000_000
 const CELL_CHARS_MAX = 4_096
+/** How far from the top of a file the header may be. */
+const HEADER_LINES_MAX = 10
+
+interface Source {
+  readonly file: string
+  readonly separator: string
+}
 
 /**
- * Parses CSV with a header (RFC 4180; bare LF is also accepted). Throws `USAGE` with file and line for a missing
- * header, a duplicate column, a wrong number of cells, an unterminated quote or a table without rows.
+ * Parses CSV with a header (RFC 4180). Also accepts semicolons, tabs, bare LF, a title row and Excel's `sep=`
+ * line. Throws `USAGE` with file and line for a missing header, a duplicate column, a wrong number of cells, a decimal
+ * comma, an unterminated quote or a table without rows.
  */
 export function parseCsv(text: string, file: string): CsvTable {
-  const records = splitRecords(text.replace(/^\uFEFF/, ''), file)
-  const header = records.shift()
+  const table = text.replace(/^\uFEFF/, '').replace(/^sep=[,;\t](?=\r?\n)/i, '')
+  if (!table.includes('\n') && table.trimEnd().includes('\r'))
+    throw malformed(file, 1, 'the file has CR line endings; convert it with `mac2unix`')
+  const separator = detectSeparator(table)
+  const records = splitRecords(table, { file, separator })
+  const header = takeHeader(records, file)
   if (header === undefined) throw malformed(file, 1, 'the file is empty; its first line must name the columns')
   for (const [index, name] of header.cells.entries()) {
-    if (name.trim() === '') throw malformed(file, 1, `column ${index + 1} has no name`)
-    if (header.cells.indexOf(name) !== index) throw malformed(file, 1, `duplicate column "${name}"`)
+    if (name.trim() === '') throw malformed(file, header.line, `column ${index + 1} has no name`)
+    if (header.cells.indexOf(name) !== index) throw malformed(file, header.line, `duplicate column "${name}"`)
   }
   for (const { line, cells } of records)
     if (cells.length !== header.cells.length)
       throw malformed(file, line, `expected ${header.cells.length} cells, found ${cells.length}`)
-  if (records.length === 0) throw malformed(file, 1, 'there are no rows below the header')
-  return { header: header.cells.map((name) => name.trim()), rows: records }
+  if (separator !== ',') refuseDecimalCommas(records, file)
+  if (records.length === 0) throw malformed(file, header.line, 'there are no rows below the header')
+  return { header: header.cells.map((name) => name.trim()), headerLine: header.line, rows: records }
+}
+
+/** Returns the first separator in the first line that looks like a list of column names. */
+function detectSeparator(text: string): string {
+  const lines = text.split('\n', HEADER_LINES_MAX)
+  for (const line of lines) {
+    const [, separator] = /^ *"?[\w.-]+"? *([,;\t]) *"?[A-Za-z_][\w.-]*"? *(?:\1|\r?$)/.exec(line) ?? []
+    if (separator !== undefined) return separator
+  }
+  return /[,;\t]/.exec(lines[0]!)?.[0] ?? ','
+}
+
+/** Removes and returns the header, skipping title rows and empty rows above it. */
+function takeHeader(records: CsvRow[], file: string): CsvRow | undefined {
+  const index = records.slice(0, HEADER_LINES_MAX).findIndex(({ cells }) => cells.filter(Boolean).length > 1)
+  if (index <= 0) return records.shift()
+  // A single word could also be the header of a one-column table with a stray separator further down.
+  const { line, cells } = records[0]!
+  if (/^[\w.-]+$/.test(cells.join('')))
+    throw malformed(
+      file,
+      line,
+      `this row names one column, but line ${records[index]!.line} has more; if it is a title row, remove it`,
+    )
+  return records.splice(0, index + 1).at(-1)
+}
+
+/** Rejects numbers such as `2,5`, which would otherwise be read as text. */
+function refuseDecimalCommas(rows: readonly CsvRow[], file: string): void {
+  for (const { line, cells } of rows) {
+    const number = cells.find((cell) => /^[-+]?\d+,\d+(e[-+]?\d+)?$/i.test(cell))
+    if (number) throw malformed(file, line, `"${number}" has a comma; use a decimal point and no thousands separators`)
+  }
 }
 
 /** Creates the error for an invalid line of an input file. */
@@ -43,7 +90,7 @@ export function malformed(file: string, line: number, what: string): RoostError 
   })
 }
 
-function splitRecords(text: string, file: string): CsvRow[] {
+function splitRecords(text: string, { file, separator }: Source): CsvRow[] {
   const records: CsvRow[] = []
   let line = 1
   let place = 0
@@ -52,13 +99,13 @@ function splitRecords(text: string, file: string): CsvRow[] {
     const cells: string[] = []
     let ends = false
     while (!ends) {
-      const cell = readCell(text, place, file, line)
+      const cell = readCell(text, place, { file, separator }, line)
       if (cell.text.length > CELL_CHARS_MAX)
         throw malformed(file, line, `a cell has more than ${CELL_CHARS_MAX} characters`)
       cells.push(cell.text)
       line += cell.lineCount
       place = cell.end
-      ends = text[place] !== ','
+      ends = text[place] !== separator
       place++
       if (ends && text[place - 1] === '\r') place++
     }
@@ -73,12 +120,12 @@ function splitRecords(text: string, file: string): CsvRow[] {
 function readCell(
   text: string,
   start: number,
-  file: string,
+  { file, separator }: Source,
   line: number,
 ): { readonly text: string; readonly end: number; readonly lineCount: number } {
   if (text[start] !== '"') {
     let end = start
-    while (end < text.length && !',\n'.includes(text[end]!) && !text.startsWith('\r\n', end)) end++
+    while (end < text.length && text[end] !== separator && text[end] !== '\n' && !text.startsWith('\r\n', end)) end++
     const cell = text.slice(start, end)
     if (cell.includes('"')) throw malformed(file, line, 'unexpected quote in an unquoted cell')
     return { text: cell.trim(), end, lineCount: 0 }
@@ -94,7 +141,7 @@ function readCell(
     cell += '"'
     end++
   }
-  if (end < text.length && !',\r\n'.includes(text[end]!))
+  if (end < text.length && !`${separator}\r\n`.includes(text[end]!))
     throw malformed(file, line, 'unexpected text after a closing quote')
   return { text: cell, end, lineCount: cell.split('\n').length - 1 }
 }

@@ -14,13 +14,16 @@ import type { Machine, Population } from './population.ts'
  * An empty cell means that the machine lacks the attribute. Throws `USAGE` with file and line for an invalid table.
  */
 export function machinesPopulation(text: string, file: string, seed: number): Population {
-  const { header, rows } = parseCsv(text, file)
+  const { header, headerLine, rows: allRows } = parseCsv(text, file)
+  // Spreadsheets save an empty row as a line of separators.
+  const rows = allRows.filter(({ cells }) => cells.some(Boolean))
+  if (rows.length === 0) throw malformed(file, headerLine, 'all rows below the header are empty')
   const columns = header.map((name) => {
     const column = columnOf(name)
-    if (column === undefined) throw malformed(file, 1, `"${name}" cannot be used as an attribute`)
+    if (column === undefined) throw malformed(file, headerLine, `"${name}" cannot be used as an attribute`)
     return column
   })
-  refuseTwice(columns, header, file)
+  refuseTwice(columns, header, file, headerLine)
   const nameOf = namer(header)
   const machines = rows.map(({ line, cells }): Machine => {
     const attributes = readRow(columns, cells, (what) => malformed(file, line, what))
@@ -69,11 +72,12 @@ function readRow(columns: readonly Column[], cells: readonly string[], fault: (w
   }
 }
 
-function refuseTwice(columns: readonly Column[], header: readonly string[], file: string): void {
+function refuseTwice(columns: readonly Column[], header: readonly string[], file: string, headerLine: number): void {
   const seen = new Map<string, string>()
   for (const [index, { attribute }] of columns.entries()) {
     const before = seen.get(attribute.toLowerCase())
-    if (before !== undefined) throw malformed(file, 1, `"${before}" and "${header[index]}" both map to ${attribute}`)
+    if (before !== undefined)
+      throw malformed(file, headerLine, `"${before}" and "${header[index]}" both map to ${attribute}`)
     seen.set(attribute.toLowerCase(), header[index]!)
   }
 }

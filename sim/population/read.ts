@@ -23,7 +23,9 @@ export function readPopulation(text: string, seed: number): Population {
 export function readInput(flag: string, file: string): string {
   let text: string
   try {
-    text = readFileSync(file, 'utf8')
+    const bytes = readFileSync(file)
+    // Spreadsheets save "Unicode text" as UTF-16 with a byte order mark.
+    text = bytes[0] === 0xff && bytes[1] === 0xfe ? bytes.toString('utf16le', 2) : bytes.toString('utf8')
   } catch (cause) {
     const { code } = cause as NodeJS.ErrnoException
     const what = code === 'ENOENT' ? 'there is no file' : `cannot read (${code})`

@@ -1,5 +1,8 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import fc from 'fast-check'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, onTestFinished, test } from 'vitest'
 import { checkAttributes, RoostError, type Attributes } from '../../../overlay/index.ts'
 import {
   machinesPopulation,
@@ -31,6 +34,25 @@ describe('machines from a table', () => {
     })
   })
 
+  test.each([
+    ['semicolons', MACHINES.replaceAll(',', ';')],
+    ['tabs and CRLF', MACHINES.replaceAll(',', '\t').replaceAll('\n', '\r\n')],
+    ['quoted cells', MACHINES.replaceAll(/[^,\n]+/g, '"$&"').replaceAll(',', ';')],
+    ['a sep= line', `sep=;\n${MACHINES.replaceAll(',', ';')}`],
+    ['a title', `Machines, May 2026\n\n${MACHINES.replaceAll(',', ';')}`],
+    ['a padded title and empty rows', `Our lab,,,,,,,\n,,,,,,,\n${MACHINES},,,,,,,\n`],
+  ])('are the same when saved with %s', (_, text) => {
+    const saved = machinesPopulation(text, 'machines.csv', 1)
+    for (const index of [0, 1, 2]) expect(saved.machine(index)).toEqual(population.machine(index))
+  })
+
+  test('can be saved as UTF-16', () => {
+    const directory = mkdtempSync(join(tmpdir(), 'roost-table-'))
+    onTestFinished(() => rmSync(directory, { recursive: true }))
+    writeFileSync(join(directory, 'a.csv'), `\uFEFF${MACHINES}`, 'utf16le')
+    expect(readPopulation(join(directory, 'a.csv'), 1).machine(0)).toEqual(population.machine(0))
+  })
+
   test('are resampled once the rows run out', () => {
     const names = new Set(Array.from({ length: 50 }, (_, index) => population.machine(2 + index).attributes['node']))
     expect(names).toEqual(new Set(['a-1', 'b-1']))
@@ -41,6 +63,11 @@ describe('machines from a table', () => {
     ['two columns of one name', 'cores,cores\n1,2\n', 1, 'duplicate column'],
     ['two columns for one attribute', 'cores,Cores\n1,2\n', 1, 'both map to Cores'],
     ['an invalid column name', 'a b\n1\n', 1, '"a b" cannot be used as an attribute'],
+    ['a decimal comma', 'site;price\nx;2,5\n', 2, 'use a decimal point'],
+    ['a one-word title', 'Machines\nsite;cores\nx;2\n', 1, 'title row'],
+    ['a bad column below a title', 'Our lab\ncores;Cores\n1;2\n', 2, 'both map to Cores'],
+    ['CR line endings', 'site,cores\rx,2\r', 1, 'CR line endings'],
+    ['only empty rows', 'site,cores\n,\n', 1, 'are empty'],
     ['half a core', 'cores\n8\n2.5\n', 3, 'is not a whole number'],
     ['a speed in words', 'clock_hz\nfast\n', 2, 'is not a number'],
     ['a row that is too long', 'cores,site\n8,x\n8,x,y\n', 3, 'expected 2 cells, found 3'],
@@ -57,6 +84,7 @@ describe('parseCsv', () => {
     const table = parseCsv('\uFEFFa,b\r\n"x, ""y""\nz",1\r\n\r\n2,"3"', 't.csv')
     expect(table).toEqual({
       header: ['a', 'b'],
+      headerLine: 1,
       rows: [
         { line: 2, cells: ['x, "y"\nz', '1'] },
         { line: 5, cells: ['2', '3'] },
