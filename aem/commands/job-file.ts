@@ -1,16 +1,41 @@
+import { readFileSync, statSync } from 'node:fs'
 import { open } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
 import { RoostError } from '../../overlay/index.ts'
-import { JOB_TEXT_BYTES_MAX, jobTextTooLong, parseJobText, parseJobTexts, type JobText } from '../description/index.ts'
+import {
+  JOB_TEXT_BYTES_MAX,
+  jobTextTooLong,
+  parseJobText,
+  parseJobTexts,
+  type JobText,
+  type ReadIncluded,
+} from '../description/index.ts'
 import { unreadable } from './submission.ts'
 
 /** Reads a file that contains one job. `-` is standard input. */
 export async function readJob(file: string): Promise<JobText> {
-  return parseJobText(await readText(file), nameOf(file))
+  return parseJobText(await readText(file), nameOf(file), readerBeside(file))
 }
 
 /** Reads a file that contains one or more jobs. `-` is standard input. */
 export async function readJobs(file: string): Promise<readonly JobText[]> {
-  return parseJobTexts(await readText(file), nameOf(file))
+  return parseJobTexts(await readText(file), nameOf(file), readerBeside(file))
+}
+
+/** Returns a reader for paths relative to a job file, or to the current directory for standard input. */
+function readerBeside(jobFile: string): ReadIncluded {
+  return (path) => {
+    const file = join(dirname(jobFile), path)
+    try {
+      const stats = statSync(file)
+      if (!stats.isFile()) throw new RoostError('FILE_UNREADABLE', `${file} is not a regular file`, { file })
+      if (stats.size > JOB_TEXT_BYTES_MAX) throw jobTextTooLong(file)
+      return { file, text: decode(readFileSync(file), file) }
+    } catch (thrown) {
+      if (thrown instanceof RoostError) throw thrown
+      return unreadable(file)(thrown as NodeJS.ErrnoException)
+    }
+  }
 }
 
 function readText(file: string): Promise<string> {
@@ -42,7 +67,10 @@ async function readBounded(chunks: AsyncIterable<Uint8Array>, file: string): Pro
     bytesCount += chunk.length
     if (bytesCount > JOB_TEXT_BYTES_MAX) throw jobTextTooLong(file)
   }
-  const bytes = Buffer.concat(parts)
+  return decode(Buffer.concat(parts), file)
+}
+
+function decode(bytes: Uint8Array, file: string): string {
   try {
     return new TextDecoder(encodingOf(bytes), { fatal: true }).decode(bytes)
   } catch (cause) {

@@ -8,6 +8,8 @@ import type { Position } from './position.ts'
 /** The name and position of a setting in a foreign job file, such as `--nodes` or `StdOutput`. */
 export interface Origin extends Position {
   readonly name: string
+  /** The file that contains the setting, for jobs that span several files. */
+  readonly source?: { readonly file: string; readonly text: string }
 }
 
 /** The longest list in the native format, apart from program arguments, which drafts do not build. */
@@ -119,7 +121,7 @@ export class Draft {
 
   /** Warns that a setting is ignored or handled differently. */
   note(origin: Origin, text: string): void {
-    this.#notes.push(where(this.#file, origin, `${origin.name}: ${text}`))
+    this.#notes.push(where(origin.source?.file ?? this.#file, origin, `${origin.name}: ${text}`))
   }
 
   fault(
@@ -127,11 +129,12 @@ export class Draft {
     message: string,
     { code = 'JOB_MALFORMED', hint }: { readonly code?: ErrorCode; readonly hint?: string } = {},
   ): RoostError {
-    return new RoostError(code, where(this.#file, origin, `${origin.name}: ${message}`), {
+    const { file, text } = origin.source ?? { file: this.#file, text: this.#text }
+    return new RoostError(code, where(file, origin, `${origin.name}: ${message}`), {
       line: origin.line,
       column: origin.column,
-      file: this.#file,
-      data: { source: this.#text },
+      file,
+      data: { source: text },
       ...(hint !== undefined && { hint }),
     })
   }

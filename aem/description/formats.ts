@@ -1,24 +1,38 @@
+import { asRoostError } from '../../overlay/index.ts'
 import { malformedJob } from '../protocol/index.ts'
+import { checkCalls, withWarnings } from './checks.ts'
+import { diagnose, maskPasswords } from './diagnose.ts'
 import { isJdl, parseJdlJobs } from './jdl/index.ts'
-import { JOB_TEXT_BYTES_MAX, jobTextTooLong, type JobText } from './job-text.ts'
+import { JOB_TEXT_BYTES_MAX, jobTextTooLong, type JobText, type ReadIncluded } from './job-text.ts'
 import { isXml, parseJsdl } from './jsdl/index.ts'
 import { parseNative } from './native.ts'
 import { hasForeignDirectives, isScript, parseScript } from './script/index.ts'
 
 /** Parses a file with exactly one job. Throws `JOB_MALFORMED` if it has several. */
-export function parseJobText(text: string, file: string): JobText {
-  const [job, another] = parseJobTexts(text, file)
+export function parseJobText(text: string, file: string, include?: ReadIncluded): JobText {
+  const [job, another] = parseJobTexts(text, file, include)
   if (another) throw another.placed(malformedJob([], 'expected one job in this file, but a second one starts here'))
   return job!
 }
 
 /** Parses a file with one or more jobs, detecting the format from its content. */
-export function parseJobTexts(text: string, file: string): readonly JobText[] {
+export function parseJobTexts(text: string, file: string, include?: ReadIncluded): readonly JobText[] {
   if (Buffer.byteLength(text) > JOB_TEXT_BYTES_MAX) throw jobTextTooLong(file)
-  if (isScript(text)) return parseScript(text, file)
+  try {
+    const jobs = parseByFormat(text, file, include)
+    for (const job of jobs) checkCalls(job)
+    return jobs
+  } catch (thrown) {
+    const parse = (repaired: string): void => parseByFormat(repaired, file, include).forEach(checkCalls)
+    throw maskPasswords(diagnose(asRoostError(thrown), { file, text }, parse))
+  }
+}
+
+function parseByFormat(text: string, file: string, include: ReadIncluded | undefined): readonly JobText[] {
+  if (isScript(text)) return parseScript(text, file).map(withWarnings)
   // LSF and PBS scripts often lack `#!`. In a YAML job, such lines are comments or part of `run`.
   if (text.startsWith('#') && hasForeignDirectives(text) && !/\brun["']?\s*:/.test(text)) return parseScript(text, file)
-  if (isJdl(text)) return parseJdlJobs(text, file)
+  if (isJdl(text)) return parseJdlJobs(text, file, include)
   if (isXml(text)) return parseJsdl(text, file)
-  return parseNative(text, file)
+  return parseNative(text, file).map(withWarnings)
 }

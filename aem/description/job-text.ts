@@ -16,6 +16,9 @@ export interface JobText {
   readonly placed: (error: RoostError) => RoostError
 }
 
+/** Reads a file that a job file refers to by relative path. Returns its display name and contents. */
+export type ReadIncluded = (path: string) => { readonly file: string; readonly text: string }
+
 export function jobTextTooLong(file: string): RoostError {
   return new RoostError('JOB_MALFORMED', `${file}: a job file can have at most ${JOB_TEXT_BYTES_MAX} bytes`, {
     file,

@@ -3,10 +3,9 @@ import { asRoostError, RoostError, type Plain } from '../../overlay/index.ts'
 import { malformedJob, readDescription, type FieldPath } from '../protocol/index.ts'
 import { where, type JobText } from './job-text.ts'
 import { positionIn, positionOf, type Position } from './position.ts'
+import { normalizeSpellings } from './spellings.ts'
 import { keepTypedText } from './typed-text.ts'
-
-/** Limits alias expansion: enough for shared blocks, too little for a YAML bomb. */
-const ALIAS_COUNT_MAX = 32
+import { NESTED_TOO_DEEPLY, resolveTrees } from './yaml-tree.ts'
 
 /**
  * Parses one or more jobs in the native format, YAML 1.2 or JSON. Several jobs are separate YAML documents or a list
@@ -32,7 +31,7 @@ export function parseFields(text: string, file: string): PlacedFields {
   if (isTable && Object.hasOwn(raw, 'run'))
     throw placed(malformedJob(['run'], 'not allowed in a script; the job runs the script itself'), [], source)
   readJob(isTable ? withPlaceholders(raw as PlacedFields['fields']) : raw, [], source)
-  return { fields: raw as PlacedFields['fields'], positionOf: (path) => positionOf(source, path) }
+  return { fields: normalizeSpellings(raw) as PlacedFields['fields'], positionOf: (path) => positionOf(source, path) }
 }
 
 /** Fills in what the rest of a script may supply, so that its `#ROOST` fields can be validated on their own. */
@@ -49,11 +48,18 @@ interface Parsed {
 
 function parsePlain(text: string, file: string): readonly Parsed[] {
   const lineCounter = new LineCounter()
-  return parse(text, { file, lineCounter }).map((document) => {
+  const documents = parse(text, { file, lineCounter })
+  for (const document of documents) {
     const [fault] = [...document.errors, ...document.warnings]
     if (fault) throw malformed(messageOf(fault), positionIn(lineCounter, fault.pos[0]), { file, text, fault })
-    return { raw: toPlain(document, { file, text }), source: { document, lineCounter, file, text } }
-  })
+  }
+  resolveTrees(documents, (node, message) =>
+    malformed(message, positionIn(lineCounter, node.range?.[0] ?? 0), { file, text }),
+  )
+  return documents.map((document) => ({
+    raw: toPlain(document, { file, text }),
+    source: { document, lineCounter, file, text },
+  }))
 }
 
 function jobsIn(raw: Plain, source: Source): readonly JobText[] {
@@ -69,9 +75,10 @@ function jobsIn(raw: Plain, source: Source): readonly JobText[] {
 }
 
 /** Validates the job found at the path `at` in its document. */
-function readJob(raw: Plain, at: FieldPath, source: Source): JobText {
+function readJob(written: Plain, at: FieldPath, source: Source): JobText {
   const place = (error: RoostError): RoostError => placed(error, at, source)
   try {
+    const raw = normalizeSpellings(written)
     return { raw, description: readDescription(raw), notes: [], placed: place }
   } catch (thrown) {
     throw place(asRoostError(thrown))
@@ -87,6 +94,7 @@ interface Source {
 
 /** Returns the first line of a parser error. The rest is meant for developers. */
 function messageOf(fault: YAMLError): string {
+  if (fault.code === 'RESOURCE_EXHAUSTION') return NESTED_TOO_DEEPLY
   return fault.message.split('\n')[0]!
 }
 
@@ -101,13 +109,14 @@ function parse(
       : [parseDocument(text, { ...YAML_OPTIONS, lineCounter })]
   } catch (fault) {
     // The parser's stack overflowed.
-    throw malformed(fault instanceof Error ? fault.message : String(fault), undefined, { file, text, fault })
+    throw malformed(fault instanceof RangeError ? NESTED_TOO_DEEPLY : String(fault), undefined, { file, text, fault })
   }
 }
 
 const YAML_OPTIONS = {
   prettyErrors: false,
-  uniqueKeys: true,
+  // `resolveTrees` finds duplicate keys.
+  uniqueKeys: false,
   stringKeys: true,
   merge: false,
   version: '1.2',
@@ -117,7 +126,7 @@ const YAML_OPTIONS = {
 
 function toPlain(document: Document.Parsed, source: { file: string; text: string }): Plain {
   try {
-    return keepTypedText(document.toJS({ maxAliasCount: ALIAS_COUNT_MAX }) as Plain, document)
+    return keepTypedText(document.toJS() as Plain, document)
   } catch (fault) {
     const message = fault instanceof Error ? fault.message : String(fault)
     throw malformed(message, undefined, { ...source, fault })
@@ -127,7 +136,7 @@ function toPlain(document: Document.Parsed, source: { file: string; text: string
 function malformed(
   message: string,
   position: Position | undefined,
-  { file, text, fault }: { file: string; text: string; fault: YAMLError | unknown },
+  { file, text, fault }: { file: string; text: string; fault?: unknown },
 ): RoostError {
   return new RoostError('JOB_MALFORMED', where(file, position, message), {
     ...position,

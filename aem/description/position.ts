@@ -13,6 +13,11 @@ interface Source {
   readonly text: string
 }
 
+export function positionAt(text: string, offset: number): Position {
+  const before = text.slice(0, offset)
+  return { line: before.split('\n').length, column: offset - before.lastIndexOf('\n') }
+}
+
 export function positionIn(lineCounter: LineCounter, offset: number): Position {
   const { line, col } = lineCounter.linePos(offset)
   return { line: Math.max(1, line), column: Math.max(1, col) }

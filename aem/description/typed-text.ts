@@ -1,4 +1,4 @@
-import { isAlias, isMap, isScalar, isSeq, type Document } from 'yaml'
+import { isMap, isScalar, isSeq, type Document } from 'yaml'
 import type { Plain } from '../../overlay/index.ts'
 
 /**
@@ -14,13 +14,12 @@ const TEXT_FIELDS: readonly (readonly string[])[] = [
 /** Tables in which `null` and `~` are values, as they are in lists. Elsewhere they mean that a field is not set. */
 const FREE_TEXT_TABLES: readonly (string | undefined)[] = ['env', 'labels']
 
-/** Returns `value`, the parsed contents of `document`, with every text field spelled as it was typed. */
+/** Returns `value`, the contents of the alias-free `document`, with every text field spelled as it was typed. */
 export function keepTypedText(value: Plain, document: Document): Plain {
-  const restore = (parsed: Plain, written: unknown, path: readonly string[], isNullText: boolean): Plain => {
+  const restore = (parsed: Plain, node: unknown, path: readonly string[], isNullText: boolean): Plain => {
     if (typeof parsed === 'string') return parsed
     const fields = TEXT_FIELDS.filter((field) => path.every((step, at) => field[at] === '*' || field[at] === step))
     if (fields.length === 0) return parsed
-    const node = isAlias(written) ? written.resolve(document) : written
     if (isSeq(node))
       return (parsed as readonly Plain[]).map((item, at) => restore(item, node.items[at], [...path, String(at)], true))
     if (isMap(node)) {

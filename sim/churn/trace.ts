@@ -17,7 +17,8 @@ export function readTrace(text: string, file: string): Session[][] {
   const { header, headerLine, rows } = parseCsv(text, file)
   const places = COLUMNS.map((name) => {
     const place = header.indexOf(name)
-    if (place < 0) throw malformed(file, headerLine, `there is no column "${name}"; a trace needs ${COLUMNS.join(', ')}`)
+    if (place < 0)
+      throw malformed(file, headerLine, `there is no column "${name}"; a trace needs ${COLUMNS.join(', ')}`)
     return place
   })
   const nodes = new Map<string, (Session & { readonly line: number })[]>()

@@ -78,7 +78,7 @@ function stageInputs(ad: JobAd, { draft, parameters }: Context): readonly string
 /** Returns the input files, resolving relative names against `InputSandboxBaseURI` if it is set. */
 function readInputs(ad: JobAd): readonly string[] {
   const base = ad.text('InputSandboxBaseURI')?.replace(/\/+$/, '')
-  const files = ad.texts('InputSandbox')
+  const files = ad.texts('InputSandbox').filter(Boolean)
   return base ? files.map((file) => (hasScheme(file) ? file : `${base}/${file}`)) : files
 }
 
@@ -99,7 +99,7 @@ function readStreams(ad: JobAd, parameters: Parameters): Streams {
 }
 
 export function readOutputs(ad: JobAd, { draft, parameters }: Context): void {
-  for (const file of ad.texts('OutputSandbox'))
+  for (const file of ad.texts('OutputSandbox').filter(Boolean))
     draft.append(['stage', 'out'], patternOf(parameters.template(file)), ad.origin('OutputSandbox'))
 }
 

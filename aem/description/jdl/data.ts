@@ -37,7 +37,8 @@ function namesIn(value: Value): readonly string[] {
 /** Reads the volume directory that receives the OutputSandbox. Each element of a parametric job gets a subdirectory. */
 export function readDestination(ad: JobAd, { draft, parameters }: Context): void {
   const uri = ad.text('OutputSandboxBaseDestURI')
-  if (uri === undefined) return
+  // In CREAM, `gsiftp://localhost` keeps the output for the user to fetch, which is roost's default.
+  if (uri === undefined || /^gsiftp:\/\/localhost\/?$/i.test(uri)) return
   const origin = ad.origin('OutputSandboxBaseDestURI')
   const url = /^https?:/i.test(uri) ? undefined : fetchedUrl(uri)
   if (url === undefined)

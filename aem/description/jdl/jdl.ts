@@ -1,23 +1,20 @@
-import { Ad, asRoostError, RoostError, type Expression } from '../../../overlay/index.ts'
+import type { Expression } from '../../../overlay/index.ts'
 import { Draft } from '../draft.ts'
-import { where, type JobText } from '../job-text.ts'
-import { JobAd, parseJdl, type JdlSource } from './job-ad.ts'
+import type { JobText, ReadIncluded } from '../job-text.ts'
+import { JobAd, readAd, skipComments, type JdlSource } from './job-ad.ts'
 import { noteIgnored, readJob } from './job.ts'
 import { readNodes } from './nodes.ts'
 
 /** Detects JDL: after any comments, the text starts with `name =`, optionally inside brackets. */
 export function isJdl(text: string): boolean {
-  const start = /^(?:\s|\/\/.*|#.*|\/\*[^]*?\*\/)*/.exec(text)![0].length
-  return /^(?:\[\s*)?[A-Za-z_]\w{0,99}\s{0,99}=/.test(text.slice(start, start + START_CHARS_MAX))
+  return /^[A-Za-z_]\w{0,99}\s{0,99}=/.test(skipComments(skipComments(text).replace(/^\[/, '')))
 }
-
-const START_CHARS_MAX = 400
 
 /**
  * Parses the Job Description Language of the European DataGrid and gLite (EGEE-JRA1-TEC-590869). Returns a single job,
  * or the jobs of a collection or DAG in file order.
  */
-export function parseJdlJobs(text: string, file: string): readonly JobText[] {
+export function parseJdlJobs(text: string, file: string, include?: ReadIncluded): readonly JobText[] {
   const source: JdlSource = { file, text, offsets: new WeakMap<Expression, number>() }
   const draft = new Draft(source)
   const ad = new JobAd(readAd(source), { draft, source })
@@ -29,30 +26,16 @@ export function parseJdlJobs(text: string, file: string): readonly JobText[] {
   }
   if (type !== 'collection' && type !== 'dag')
     throw draft.unsupported(ad.origin('Type'), 'supported types are `job`, `collection` and `dag`')
-  const jobs = readNodes(ad, draft, source).map((node) => {
+  const jobs = readNodes(ad, { draft, source, include }).map((node) => {
     const own = new Draft(source)
-    const job = new JobAd(node.ad, { draft: own, source, parent: ad })
+    const job = new JobAd(node.ad, { draft: own, source: node.source, parent: ad })
     readJob(job, own, node.name)
     noteIgnored(job, own)
+    if (node.wrapper) noteIgnored(node.wrapper, own)
     for (const name of node.after) own.append(['after'], name, ad.origin('Dependencies'))
     return { own, job }
   })
   // Unused attributes of the enclosing ad are known only after all jobs are read. Report them once.
   noteIgnored(ad, jobs[0]!.own)
   return jobs.map(({ own, job }) => own.finish(job.origin('Executable')))
-}
-
-function readAd({ file, text, offsets }: JdlSource): Ad {
-  try {
-    return parseJdl(text, offsets)
-  } catch (thrown) {
-    const error = asRoostError(thrown)
-    const position = error.line === undefined ? undefined : { line: error.line, column: error.column ?? 1 }
-    throw new RoostError('JOB_MALFORMED', where(file, position, error.message.replace(/^line \d+, column \d+: /, '')), {
-      ...position,
-      file,
-      data: { source: text },
-      cause: error,
-    })
-  }
 }

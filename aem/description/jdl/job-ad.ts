@@ -1,5 +1,6 @@
 import {
   Ad,
+  asRoostError,
   evaluateAttribute,
   formatExpression,
   isError,
@@ -7,10 +8,13 @@ import {
   parseAd,
   parseOldAd,
   referencedNames,
+  RoostError,
   type Expression,
   type Value,
 } from '../../../overlay/index.ts'
 import type { Draft, Origin } from '../draft.ts'
+import { where } from '../job-text.ts'
+import { positionAt } from '../position.ts'
 
 /** The text of a JDL file and the offset of each attribute in it. */
 export interface JdlSource {
@@ -19,13 +23,29 @@ export interface JdlSource {
   readonly offsets: WeakMap<Expression, number>
 }
 
+/** Parses a JDL file. Throws `JOB_MALFORMED` with the position of a syntax error. */
+export function readAd({ file, text, offsets }: JdlSource): Ad {
+  try {
+    return parseJdl(text, offsets)
+  } catch (thrown) {
+    const error = asRoostError(thrown)
+    const position = error.line === undefined ? undefined : { line: error.line, column: error.column ?? 1 }
+    throw new RoostError('JOB_MALFORMED', where(file, position, error.message.replace(/^line \d+, column \d+: /, '')), {
+      ...position,
+      file,
+      data: { source: text },
+      cause: error,
+    })
+  }
+}
+
 /**
  * Parses a ClassAd with or without brackets, or in the old syntax with one attribute per line. Unlike ClassAds, JDL
  * allows `#` comment lines.
  */
-export function parseJdl(text: string, offsets: WeakMap<Expression, number>): Ad {
+function parseJdl(text: string, offsets: WeakMap<Expression, number>): Ad {
   const uncommented = text.replaceAll(/^[ \t]*#.*$/gm, (line) => ' '.repeat(line.length))
-  const isOld = !/^\s*\[/.test(uncommented) && !uncommented.includes(';')
+  const isOld = !skipComments(uncommented).startsWith('[') && !uncommented.includes(';')
   return isOld ? parseOldAd(uncommented, { offsets }) : parseAd(uncommented, { brackets: 'optional', offsets })
 }
 
@@ -59,7 +79,7 @@ export class JobAd {
     if (!found && this.#parent?.has(name)) return this.#parent.origin(name)
     const entry = found ?? entries[0]
     const offset = entry ? this.#source.offsets.get(entry.expression) : undefined
-    return { ...positionAt(this.#source.text, offset ?? 0), name: found?.name ?? name }
+    return { ...positionAt(this.#source.text, offset ?? 0), name: found?.name ?? name, source: this.#source }
   }
 
   value(name: string): Value {
@@ -115,6 +135,7 @@ export class JobAd {
 
   /** Returns the source text of each item in a list of literals and names. */
   spellings(name: string): readonly string[] {
+    if (this.#parent && this.#ad.lookup(name.toLowerCase()) === undefined) return this.#parent.spellings(name)
     const expression = this.#take(name)
     const text = this.#source.text.slice(expression && this.#source.offsets.get(expression))
     const tokens = text.match(/"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'|\/\*[^]*?\*\/|(?:\/\/|#).*|[\w.+-]+/g) ?? []
@@ -148,7 +169,7 @@ export class JobAd {
   }
 }
 
-function positionAt(text: string, offset: number): { line: number; column: number } {
-  const before = text.slice(0, offset)
-  return { line: before.split('\n').length, column: offset - before.lastIndexOf('\n') }
+/** Removes leading whitespace and comments. */
+export function skipComments(text: string): string {
+  return text.replace(/^(?:\s|\/\/.*|#.*|\/\*[^]*?\*\/)*/, '')
 }

@@ -11,6 +11,7 @@ import {
 } from '../../../overlay/index.ts'
 import { EXTENSION_ATTRIBUTE, readExtensionFields } from '../extension-fields.ts'
 import type { Draft, Origin } from '../draft.ts'
+import { requireOneHost } from '../mpi.ts'
 import { readCommand, readOutputs } from './command.ts'
 import { readData, readDestination } from './data.ts'
 import type { JobAd } from './job-ad.ts'
@@ -84,6 +85,7 @@ export function readJob(ad: JobAd, draft: Draft, name?: string): void {
   if (ad.has(retries)) draft.set(['retry', 'node-loss'], ad.integer(retries), ad.origin(retries))
   const beyond = ad.text(EXTENSION_ATTRIBUTE)
   if (beyond !== undefined) readExtensionFields(beyond, draft, ad.origin(EXTENSION_ATTRIBUTE))
+  if (launcher !== undefined) requireOneHost(draft, ad.origin('JobType'))
 }
 
 function readTypes(ad: JobAd, draft: Draft): ReadonlySet<string> {
@@ -163,6 +165,8 @@ export function noteIgnored(ad: JobAd, draft: Draft): void {
     const known = Object.keys(NOTES).find((one) => one.toLowerCase() === name.toLowerCase())
     const guess = nearest(name, KNOWN)
     if (known !== undefined) draft.note(origin, NOTES[known]!)
+    else if (KNOWN.some((one) => one.toLowerCase() === name.toLowerCase()))
+      draft.note(origin, 'ignored; it is overridden or does not apply to this type of job')
     else draft.note(origin, `unknown attribute, ignored${guess === undefined ? '' : `; did you mean \`${guess}\`?`}`)
   }
 }

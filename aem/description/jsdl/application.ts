@@ -2,6 +2,7 @@ import type { Draft } from '../draft.ts'
 import { makeDirectories, redirections, shellWord, type Streams, type Template } from '../shell.ts'
 import type { Files } from './files.ts'
 import { countIn, HPC, IGNORE, POSIX, readChildren, SPMD } from './names.ts'
+import { readSpmdCounts } from './spmd.ts'
 import type { Sweep } from './sweep.ts'
 import type { Element } from './xml.ts'
 
@@ -48,7 +49,6 @@ export function readApplication(application: Element, { draft, sweep, files }: A
   const words: string[] = []
   const before: string[] = []
   const streams: { -readonly [Name in keyof Streams]: Streams[Name] } = {}
-  const counts: { processes?: number; perHost?: number; threads?: number } = {}
   let program: Template | undefined
   const limitReaders = Object.entries(SHELL_LIMITS).map(([name, [letter, unit]]) => [
     name,
@@ -77,11 +77,9 @@ export function readApplication(application: Element, { draft, sweep, files }: A
     GroupName: (element) => draft.note(element.origin, 'ignored; the node chooses the group that a job runs as'),
     ...Object.fromEntries(limitReaders),
     ...(application.namespace === SPMD && {
-      NumberOfProcesses: (element: Element) => void (counts.processes = countIn(element, draft)),
-      ProcessesPerHost: (element: Element) => void (counts.perHost = countIn(element, draft)),
-      ThreadsPerProcess: (element: Element) => {
-        if (element.text.trim() !== '') counts.threads = countIn(element, draft)
-      },
+      NumberOfProcesses: IGNORE,
+      ProcessesPerHost: IGNORE,
+      ThreadsPerProcess: IGNORE,
       SPMDVariation: IGNORE,
     }),
   })
@@ -93,10 +91,9 @@ export function readApplication(application: Element, { draft, sweep, files }: A
   const command = [shellWord(program), ...words].join(' ') + redirections(streams)
   const made = makeDirectories(streams)
   if (application.namespace !== SPMD) return { before, command: `${made}exec ${command}` }
-  const { processes = 1, perHost = processes, threads = 1 } = counts
-  if (perHost < processes) throw draft.unsupported(application.origin, 'all processes must run on one host')
+  const { processes, cores } = readSpmdCounts(application, draft)
   draft.require('member("mpi", Software)', application.origin)
-  return { before, command: `${made}exec mpirun -np ${processes} ${command}`, cores: processes * threads }
+  return { before, command: `${made}exec mpirun -np ${processes} ${command}`, cores }
 }
 
 function readVariable(element: Element, { draft, files }: ApplicationContext, before: string[]): void {

@@ -2,6 +2,7 @@ import { posix } from 'node:path'
 import { readExtensionFields } from '../extension-fields.ts'
 import { Draft } from '../draft.ts'
 import type { JobText } from '../job-text.ts'
+import { requireOneHost } from '../mpi.ts'
 import { isApplication, readApplication, type Application } from './application.ts'
 import { Files } from './files.ts'
 import { child, IGNORE, JSDL, readChildren } from './names.ts'
@@ -50,6 +51,7 @@ export function parseJsdl(text: string, file: string): readonly JobText[] {
   draft.set(['run'], run, origin)
   if (cores !== undefined) draft.set(['cores'], cores, origin)
   if (beyond) readExtensionFields(beyond.text, draft, beyond.origin)
+  if (cores !== undefined) requireOneHost(draft, origin)
   return [draft.finish(description.origin)]
 }
 

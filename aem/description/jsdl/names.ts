@@ -49,6 +49,12 @@ export function isTrue(element: Element, draft: Draft): boolean {
   return text === 'true' || text === '1'
 }
 
+/** Reads a boolean attribute, which defaults to false. Ignores the case of its name, on which implementations differ. */
+export function hasFlag(element: Element, name: string, draft: Draft): boolean {
+  const [, text] = Object.entries(element.attributes).find(([key]) => key.toLowerCase() === name.toLowerCase()) ?? []
+  return text !== undefined && isTrue({ ...element, text, origin: { ...element.origin, name } }, draft)
+}
+
 export function countIn(element: Element, draft: Draft): number {
   const text = element.text.trim()
   if (!/^\+?\d{1,15}$/.test(text)) throw draft.fault(element.origin, 'expected a whole number')

@@ -1,4 +1,5 @@
 import type { Draft } from '../draft.ts'
+import { hasFlag } from './names.ts'
 import type { Element } from './xml.ts'
 
 /** An interval whose bounds may be inclusive or exclusive. */
@@ -16,6 +17,13 @@ export class Range {
   constructor(element: Element, draft: Draft) {
     this.#intervals = element.children.map((part) => intervalOf(part, draft))
     if (this.#intervals.length === 0) throw draft.fault(element.origin, 'expected a range, such as `<Exact>2</Exact>`')
+    const upper = this.#intervals.find(({ least }) => least === -Infinity)
+    const lower = this.#intervals.find(({ most }) => most === Infinity)
+    if (lower && upper && lower.least <= upper.most)
+      draft.note(
+        element.origin,
+        'a value only has to meet one of these bounds; to require both, use `Range` with `LowerBound` and `UpperBound`',
+      )
   }
 
   /** Returns an expression that is true if `attribute` is in the range. */
@@ -57,10 +65,10 @@ function intervalOf(part: Element, draft: Draft): Interval {
     }
     case 'LowerBoundedRange':
     case 'LowerBound':
-      return { ...open, least: numberIn(part, part.text, draft), hasLeast: !isExclusive(part) }
+      return { ...open, least: numberIn(part, part.text, draft), hasLeast: !hasFlag(part, 'exclusiveBound', draft) }
     case 'UpperBoundedRange':
     case 'UpperBound':
-      return { ...open, most: numberIn(part, part.text, draft), hasMost: !isExclusive(part) }
+      return { ...open, most: numberIn(part, part.text, draft), hasMost: !hasFlag(part, 'exclusiveBound', draft) }
     case 'Range': {
       const [lower, upper] = ['LowerBound', 'UpperBound'].map((name) =>
         part.children.find((child) => child.name === name),
@@ -73,10 +81,6 @@ function intervalOf(part: Element, draft: Draft): Interval {
     }
   }
   throw draft.fault(part.origin, 'expected `Exact`, `Range`, `LowerBoundedRange` or `UpperBoundedRange`')
-}
-
-function isExclusive(part: Element): boolean {
-  return ['true', '1'].includes(part.attributes['exclusiveBound'] ?? '')
 }
 
 function numberIn(part: Element, text: string, draft: Draft): number {
