@@ -18,19 +18,28 @@ export interface RetryOptions {
   readonly isResumeOnly?: boolean
 }
 
-/** Gives up on a server that is down after about 10 s, and on a silent one after 5 min. That outlasts a restart. */
+/**
+ * The default retry policy. A download fails after about 10 s if the server is down, and after 5 min if it is silent.
+ * That outlasts a restart.
+ */
 export const RETRY_OPTIONS: RetryOptions = {
   silenceMs: 60_000,
   attemptsCountMax: 5,
   backoff: { firstMs: 1_000, lastMs: 30_000 },
 }
 
-/** A longer `Retry-After` fails the download, because a waiting unit keeps its cores allocated. */
+/**
+ * The longest `Retry-After` that is honoured. A longer one fails the download, because a waiting unit keeps its cores
+ * allocated.
+ */
 const RETRY_AFTER_MS_MAX = 5 * 60_000
 /** Statuses below 500 that are worth retrying: Request Timeout, Too Early, Too Many Requests. */
 const TRANSIENT_STATUSES: readonly number[] = [408, 425, 429]
 
-/** `start` comes first, and again if the download starts over; the reader must then discard what it has received. */
+/**
+ * An event in a download. `start` comes first, and again if the download starts over; the reader must then discard what
+ * it has received.
+ */
 export type DownloadEvent =
   | { readonly type: 'start'; readonly sizeBytes: number | undefined }
   | { readonly type: 'data'; readonly bytes: Uint8Array }
@@ -45,7 +54,7 @@ interface Progress {
 
 /**
  * Downloads a file for as long as it makes progress. After an interruption it resumes if the source confirms that the
- * file is unchanged, and starts over otherwise. Throws a `DownloadError` when it gives up.
+ * file is unchanged, and starts over otherwise. Throws a `DownloadError` once it stops retrying.
  */
 export async function* download(
   get: Get,

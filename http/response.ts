@@ -1,7 +1,7 @@
 /** A response with HTTP semantics (RFC 9110), from a web server, another node or a volume. */
 export interface HttpResponse {
   readonly statusCode: number
-  /** Names are in lower case. */
+  /** The response headers, with lower-case names. */
   readonly headers: Readonly<Record<string, string | string[] | undefined>>
   readonly body: AsyncIterable<Uint8Array>
   /** Discards the unread body. */

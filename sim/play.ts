@@ -79,5 +79,5 @@ function shellWord(text: string): string {
   return /^[\w@%+=:,./#-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`
 }
 
-/** `getrusage` counts the peak in KiB. */
+/** The unit of `maxRSS`: `getrusage` reports peak memory in KiB. */
 const RSS_UNIT_BYTES = 1_024

@@ -133,17 +133,17 @@ function isFile(queries: string): boolean {
   return Number.isNaN(Number(queries))
 }
 
-/** More than a year of virtual time. */
+/** The upper limit for `--cycles`: more than a year of virtual time. */
 const CYCLE_COUNT_MAX = 10_000_000
 const QUERY_COUNT_MAX = 100_000
 /** A file's queries are repeated from different nodes up to this count, to give meaningful statistics. */
 const FILE_QUERY_COUNT = 200
-/** Attackers may not outnumber honest nodes. */
+/** The upper limit for `--attackers`. Attackers may not outnumber honest nodes. */
 const ATTACKERS_SHARE_MAX = 0.5
 const LOSS_SHARE_MAX = 0.9
 /** Only this many jobs are read from a workload file. */
 const WORKLOAD_COUNT_MAX = 10_000
-/** Faults last a few cycles, so a higher rate would keep most nodes down. */
+/** The upper limit for `--faults`. Faults last a few cycles, so a higher rate would keep most nodes down. */
 const FAULTS_SHARE_MAX = 0.5
 
 /** Parses an integer within bounds. Throws `USAGE` for anything else. */
@@ -195,7 +195,7 @@ function readEither<const Word extends string>(flag: string, text: string, one: 
   throw usage(`${flag}: "${text}" is neither ${one} nor ${other}`)
 }
 
-/** Leaves some nodes to measure. */
+/** The largest share for `--kill`, which leaves some nodes to measure. */
 const KILL_SHARE_MAX = 0.99
 
 function refuseUnused(scenario: Scenario, name: SettingName): void {

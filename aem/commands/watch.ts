@@ -101,7 +101,7 @@ interface FollowedUnit extends UnitName {
 
 /** Streams a unit's stdout and stderr. A read error is reported, but ends neither the job nor the command. */
 class UnitFollower {
-  /** Resolves once all output is printed. `follow` replaces it. */
+  /** Resolves once all of the unit's output is printed. `follow` replaces this promise. */
   done: Promise<unknown> = Promise.resolve()
   readonly #context: CommandContext
   readonly #unit: FollowedUnit

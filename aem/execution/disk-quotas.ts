@@ -61,8 +61,8 @@ const SAMPLE_GAP_MS_MAX = 60_000
 /** The share of time spent measuring one sandbox. A million files take seconds. */
 const SAMPLE_SHARE_MAX = 0.05
 /**
- * After this time other units are measured too. The slow measurement continues, so that a huge sandbox cannot escape
- * its quota.
+ * How long one sandbox's measurement may delay those of other units. The slow measurement continues, so that a huge
+ * sandbox cannot escape its quota.
  */
 const TURN_MS = 60_000
 

@@ -103,7 +103,10 @@ export class LocalLauncher implements BackEnd {
     mkdirSync(dependencies.root, { recursive: true, mode: 0o700 })
   }
 
-  /** Leases need an uptime that includes sleep and that a shell can read, which only Linux provides. */
+  /**
+   * Whether this launcher can enforce leases. Leases need an uptime that includes sleep and that a shell can read,
+   * which only Linux provides.
+   */
   readonly holdsLeases = existsSync(UPTIME_FILE)
 
   get uptimeMs(): number {

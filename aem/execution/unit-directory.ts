@@ -386,7 +386,7 @@ const SIGNAL_BY_NUMBER: ReadonlyMap<number, string> = new Map(
 
 const ARCHIVE_PREFIX = 'checkpoint-'
 
-/** Enough digits for any uptime in seconds. */
+/** The fixed width of the expiry in a lease file, which fits any uptime in seconds. */
 const LEASE_CHARS = 12
 
 const PRIVATE = { mode: 0o600 } as const

@@ -4,7 +4,10 @@ import { dirname, join } from 'node:path'
 import type { JobSocket } from '../../overlay/contract/index.ts'
 import type { UnitDirectory } from './unit-directory.ts'
 
-/** `sun_path` holds 108 bytes on Linux and 104 on macOS, including the final NUL (unix(7)). */
+/**
+ * The maximum length of a Unix socket path. `sun_path` holds 108 bytes on Linux and 104 on macOS, including the final
+ * NUL (unix(7)).
+ */
 const PATH_BYTES_MAX = 103
 const NAME = 'socket'
 /** The prefix of a temporary socket directory, followed by six random characters. */

@@ -10,7 +10,7 @@ export class UnloadedUnits {
   /** The assignments by user id, each with its number of units. */
   readonly #assignments = new Map<number, UserAssignment & { count: number }>()
 
-  /** The user ids that these units still occupy. */
+  /** The user ids that unloaded units still occupy. */
   get assignments(): Iterable<UserAssignment> {
     return this.#assignments.values()
   }

@@ -27,7 +27,7 @@ const LOOK_MS = 30_000
  * are downloaded and verified a second time.
  */
 const NEW_ORIGIN_POLL_MS = 1_000
-/** After this much downtime, this node may have been replaced as a replica and missed records. */
+/** The downtime after which this node may have been replaced as a replica and missed records. */
 const AWAY_MS = 10 * 60_000
 /** How far back to fetch before the gap. A record can arrive long after its unit ended if its node was down. */
 const LATE_MS = 7 * 86_400_000

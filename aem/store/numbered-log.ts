@@ -4,7 +4,7 @@ import { RoostError } from '../../overlay/index.ts'
 import { storeError, type Database } from './database.ts'
 
 interface Numbered {
-  /** Consecutive, starting at 1. */
+  /** The entry's number in its log. Numbers are consecutive, starting at 1. */
   readonly number: number
 }
 

@@ -27,7 +27,7 @@ export async function fetchStatus(fetch: Fetch): Promise<Status> {
 }
 
 /**
- * The status request has a timeout instead of the Ctrl-C signal, because an interrupted command may still need to sign
- * a cancellation.
+ * The timeout for the status request. It ignores Ctrl-C, because an interrupted command may still need to sign a
+ * cancellation.
  */
 const STATUS_TIMEOUT_MS = 10_000

@@ -63,7 +63,10 @@ export interface SystemClocks {
 const SAMPLE_MS = 250
 /** How often the clock is polled on behalf of listeners if nothing else reads it. */
 const POLL_MS = 1_000
-/** Smaller differences between the two clocks are measurement noise. */
+/**
+ * The shortest suspend that is detected. Smaller differences between uptime and the monotonic clock are measurement
+ * noise.
+ */
 const SLEPT_MS_MIN = 1_000
 
 /** The process-wide clock. */

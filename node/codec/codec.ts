@@ -68,9 +68,9 @@ export function decode(bytes: Uint8Array, { bytesMax }: DecodeLimits): unknown {
 }
 
 /**
- * cborg sorts shorter keys first by default. For string keys, which start with their length, that equals bytewise
- * order. cborg's RFC 8949 preset gives the same result but takes twice as long, because it re-encodes keys to compare
- * them.
+ * The options for deterministic encoding. cborg sorts shorter keys first by default. For string keys, which start with
+ * their length, that equals bytewise order. cborg's RFC 8949 preset gives the same result but takes twice as long,
+ * because it re-encodes keys to compare them.
  */
 const ENCODE_OPTIONS = { ignoreUndefinedProperties: true }
 

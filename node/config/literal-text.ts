@@ -3,7 +3,10 @@ import { isTextAttribute } from './label.ts'
 
 const ALIAS_COUNT_MAX = 100
 
-/** Marks the text in a tree of settings: `true` for a text or a list of texts, a function for the keys of a map. */
+/**
+ * Describes which settings are strings: `true` for a string or a list of strings, or a function that describes each
+ * entry of a map.
+ */
 type TextShape = boolean | ((key: string, value: unknown) => TextShape)
 
 const fields =

@@ -23,7 +23,10 @@ const announceAddress = z.string().transform((text, context) => {
   return z.NEVER
 })
 
-/** Half of the 8 addresses in a ticket or descriptor, which leaves room for relayed and interface addresses. */
+/**
+ * The maximum number of `announce` addresses: half of the 8 addresses in a ticket or descriptor, which leaves room for
+ * relayed and interface addresses.
+ */
 const ANNOUNCE_COUNT_MAX = 4
 
 const asList = (value: unknown): unknown => (typeof value === 'string' ? [value] : value)
@@ -39,7 +42,7 @@ const sensor = z
   })
   .refine(({ run, module }) => (run === undefined) !== (module === undefined), 'expected either `run` or `module`')
 
-/** Each sensor runs a process periodically and enlarges every query response. */
+/** The maximum number of sensors. Each sensor runs a process periodically and enlarges every query response. */
 const SENSORS_COUNT_MAX = 32
 
 /** The schema of one source of settings: a file, the environment or the flags. All keys are optional. */

@@ -1,7 +1,10 @@
 import type { DoctorReply } from '../surface/index.ts'
 import type { Vo } from '../vo/index.ts'
 
-/** Renewal starts much earlier, so a certificate this close to expiry means that renewal is failing. */
+/**
+ * How long before a certificate expires the health check starts to warn. Renewal starts much earlier, so it must be
+ * failing by then.
+ */
 const WARN_BEFORE_MS = 3 * 86_400_000
 
 /** Reports when this node's certificate expires and, if that is soon or in the past, which commands renew it. */

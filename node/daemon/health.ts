@@ -25,12 +25,12 @@ export interface HealthDependencies {
 const CLOCK_PEERS_COUNT = 5
 const CLOCK_MS_MAX = 2_000
 
-/** Clock skew below this is harmless. Certificates and tickets tolerate 2 minutes. */
+/** The clock skew at which the health check warns. Less is harmless: certificates and tickets tolerate 2 minutes. */
 const CLOCK_OFF_MS_WARN = 30_000
 const CLOCK_OFF_MS_FAIL = 120_000
 
 const FREE_BYTES_WARN = 1024 ** 3
-/** Below this, the database cannot write and jobs cannot store output. */
+/** The free space below which the disk check fails, because the database cannot write and jobs cannot store output. */
 const FREE_BYTES_FAIL = 16 * 1024 ** 2
 
 /** Runs the daemon's read-only health checks for `roost doctor`. */

@@ -18,7 +18,10 @@ export const RELAXED_BYTES_MAX = 100 * 2 ** 20
 const BUSY_SHARE_MIN = 0.05
 export const CHECK_MS = 1_000
 
-/** V8 rereads these flags after each collection. `DAEMON_NODE_FLAGS` apply until the first check. */
+/**
+ * The V8 flags that keep the heap small. V8 rereads them after each collection. `DAEMON_NODE_FLAGS` apply until the
+ * first check.
+ */
 const TIGHT = '--heap-growing-percent=20 --memory-saver-mode'
 const RELAXED = '--heap-growing-percent=60 --no-memory-saver-mode'
 

@@ -86,7 +86,10 @@ export class Tunnels {
 class Listener {
   readonly #parts: TunnelParts
   readonly #name: string
-  /** Fixed when the port opens, so that another owner who publishes the same name later receives no connections. */
+  /**
+   * The owner of the target application. It is fixed when the port opens, so that another owner who publishes the same
+   * name later receives no connections.
+   */
   #owner: string | undefined
   readonly #onEvent: (event: TunnelEvent) => void
   readonly #server: Server

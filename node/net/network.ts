@@ -48,7 +48,7 @@ import { Reachability } from './nat/index.ts'
 
 /** The maximum number of grid streams per connection. One is in use, and a second exists while it is being replaced. */
 const GRID_STREAMS_COUNT_MAX = 4
-/** A join needs one stream, and another for a retry. */
+/** The maximum number of join streams per connection: one for the join and one for a retry. */
 const JOIN_STREAMS_COUNT_MAX = 2
 /**
  * The admitted peer counts at which kad-dht's routing table is refreshed. Without a refresh it stays almost empty for

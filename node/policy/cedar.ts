@@ -3,8 +3,8 @@ import type * as Engine from '@cedar-policy/cedar-wasm/nodejs'
 import { RoostError, type PolicyRequest } from '../../overlay/index.ts'
 
 /**
- * Cedar denies by default. roost permits by default and policies only forbid, so that an old policy does not block
- * actions added later.
+ * The rule added to every policy. Cedar denies by default. roost permits by default and policies only forbid, so that
+ * an old policy does not block actions added later.
  */
 const PERMIT_ALL = 'permit (principal, action, resource);'
 const POLICY_SET = 'vo'

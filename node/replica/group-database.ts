@@ -48,7 +48,7 @@ const readRecord = shape.record({
 /** The interval between purges of expired quarantined data. */
 const PURGE_MS = 86_400_000
 
-/** Group ids appear unescaped in database keys. */
+/** Matches a valid group id. The characters are restricted because ids appear unescaped in database keys. */
 const GROUP = /^[a-z0-9._~-]{1,64}$/
 
 /**

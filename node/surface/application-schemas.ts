@@ -70,7 +70,10 @@ export const publishRequestSchema = z
 
 export const resolveReplySchema = z.object({ applications: z.array(applicationSchema) }).openapi('ResolveReply')
 
-/** Hides replica groups by default. Every submit node publishes one, which would crowd out users' applications. */
+/**
+ * The default search filter, which hides replica groups. Every submit node publishes one, which would crowd out users'
+ * applications.
+ */
 const WHERE_DEFAULT = `${GROUP_ATTRIBUTE} =?= undefined`
 
 export const findApplicationsRequestSchema = z

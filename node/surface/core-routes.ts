@@ -73,7 +73,10 @@ export const json = <Schema extends z.ZodType>(schema: Schema, description: stri
 }
 
 const findReply = json(findReplySchema, 'The matching nodes, best rank first')
-/** The type shows only the JSON document. Clients read the streaming form with their own `find` function. */
+/**
+ * The responses of the node search route. The type shows only the JSON document. Clients read the streaming form with
+ * their own `find` function.
+ */
 const findResponses = {
   ...findReply,
   200: { ...findReply[200], content: { ...findReply[200].content, [JSON_LINES]: { schema: findLineSchema } } },

@@ -59,7 +59,10 @@ export const policySchema = z
   })
   .openapi('Policy')
 
-/** Ensures that a start time plus a duration is still a valid date. */
+/**
+ * The upper limit for a time or duration in a request. It ensures that a start time plus a duration is still a valid
+ * date.
+ */
 const TIME_MS_MAX = 4e15
 
 export const maintenanceRequestSchema = z

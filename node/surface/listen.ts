@@ -133,7 +133,10 @@ function answers(path: string): Promise<boolean> {
   })
 }
 
-/** `sun_path` holds 108 bytes on Linux and 104 on macOS, including the terminating NUL. */
+/**
+ * The maximum length of a Unix socket path. `sun_path` holds 108 bytes on Linux and 104 on macOS, including the
+ * terminating NUL.
+ */
 const SOCKET_PATH_BYTES_MAX = 103
 
 /**

@@ -86,8 +86,8 @@ export async function createAuthority(
 }
 
 /**
- * Leaves room for one level of intermediate authorities. Nodes currently accept only certificates issued directly by
- * the root.
+ * The path length constraint in the authority's certificate, which allows one level of intermediate authorities. Nodes
+ * currently accept only certificates issued directly by the root.
  */
 const DELEGATION_DEPTH_MAX = 1
 

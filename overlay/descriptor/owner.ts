@@ -9,7 +9,10 @@ import {
   type DescriptorFields,
 } from './descriptor.ts'
 
-/** Renewing at half the lifetime leaves every descriptor that is sent valid for at least as long again. */
+/**
+ * The age at which this node renews its descriptor. At half the lifetime, every descriptor that is sent stays valid for
+ * at least the other half.
+ */
 const RENEW_MS = DESCRIPTOR_TTL_MS / 2
 
 /**

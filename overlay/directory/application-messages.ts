@@ -14,7 +14,10 @@ import {
  * the DHT. Publishers write to those nodes, and readers query them by name or by expression.
  */
 
-/** More shards spread the load in a large grid, but a full scan has to contact more nodes. */
+/**
+ * The number of shards in the application directory. More shards spread the load in a large grid, but a full scan has
+ * to contact more nodes.
+ */
 export const SHARDS_COUNT = 16
 /** The maximum number of records in a put. A record is typically 1 KB and at most 16 KB. */
 export const PUT_RECORDS_COUNT_MAX = 16

@@ -24,5 +24,8 @@ export type ApplicationEnv = CallEnv<ApplicationRequest, ApplicationReply>
 /** The number of replicas per shard. If half of all nodes fail, about 7 of 8 shards keep at least three. */
 export const SHARD_REPLICA_COUNT = 8
 
-/** A live replica replies within milliseconds. After this timeout the next one is tried. */
+/**
+ * The timeout for a request to a directory replica, after which the next one is tried. A live replica replies within
+ * milliseconds.
+ */
 export const CALL_MS = 2_000

@@ -87,7 +87,7 @@ const publication = {
 
 const publicationShape = shape.record(publication)
 
-/** Fits a member, job or node id. */
+/** The maximum length of an application owner's id, which is a member, job or node id. */
 export const OWNER_CHARS_MAX = 64
 
 const recordShape = shape.record({
@@ -218,7 +218,7 @@ export function queriedAttributes(record: ApplicationRecordFields): Attributes {
   return { ...Object.fromEntries(free), ...own }
 }
 
-/** These attributes identify the publisher, so published values cannot override them. */
+/** The attribute names that identify a record's publisher. Published values cannot override them. */
 const RESERVED: ReadonlySet<string> = new Set(['name', 'owner', 'node', 'job', 'member'])
 
 function checkStatement(
@@ -246,9 +246,12 @@ export function recordBytesMax({ record, statement }: SignedApplicationRecord): 
 
 /** The most UTF-8 bytes per UTF-16 unit. */
 const UTF8_BYTES_MAX = 3
-/** Covers the CBOR headers of an attribute's name, value and a few list items, or a number. */
+/**
+ * The encoding overhead allowed per attribute. It covers the CBOR headers of an attribute's name, value and a few list
+ * items, or a number.
+ */
 const BYTES_PER_ATTRIBUTE = 32
-/** Covers field names, ids, a fingerprint, numbers and a signature. */
+/** The encoded size allowed for a record's fixed parts: field names, ids, a fingerprint, numbers and a signature. */
 const FIXED_BYTES = 640
 
 function plain(record: ApplicationRecordFields): Plain {

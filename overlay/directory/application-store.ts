@@ -27,7 +27,10 @@ export interface ApplicationStoreLimits {
   readonly perNameCountMax: number
 }
 
-/** At 1 to 2 KB per record, a full store takes about 30 MB. One publisher can use 5% of it. */
+/**
+ * The default limits of a replica's record store. At 1 to 2 KB per record, a full store takes about 30 MB. One
+ * publisher can use 5% of it.
+ */
 export const APPLICATION_STORE_LIMITS: ApplicationStoreLimits = {
   countMax: 20_000,
   perPublisherCountMax: 1_000,

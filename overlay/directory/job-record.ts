@@ -13,10 +13,16 @@ import { RoostError } from '../error/index.ts'
 
 const JOB_RECORD_CONTEXT = 'job-record'
 
-/** A job log group has at most five members, plus two during a membership change. */
+/**
+ * The maximum number of controllers in a job record. A job log group has at most five members, plus two during a
+ * membership change.
+ */
 export const CONTROLLERS_COUNT_MAX = 7
 const JOB_ID_CHARS_MAX = 64
-/** The signed record as CBOR: seven peer ids, a job id, an owner, a fingerprint and a signature are about 800 bytes. */
+/**
+ * The size limit for a signed job record in CBOR. Seven peer ids, a job id, an owner, a fingerprint and a signature are
+ * about 800 bytes.
+ */
 export const JOB_RECORD_BYTES_MAX = 2_048
 
 const jobIdShape: shape.Shape<string> = (value, path) => {

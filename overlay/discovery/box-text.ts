@@ -4,7 +4,7 @@ import type { Box } from '../layout/index.ts'
 type Interval = NonNullable<ReturnType<Box['get']>>[number]
 type End = Interval['high']
 
-/** A longer description is truncated. */
+/** The length at which the description of a query's attribute ranges is truncated. */
 const BOX_CHARS_MAX = 400
 
 /** Describes a box, as in `Cores >= 8, Os = "linux"`. A box that contains every node gives the empty string. */

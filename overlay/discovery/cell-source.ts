@@ -41,7 +41,7 @@ export interface CellSourceDependencies {
 /** Finds candidates in the local tables first, then in the other cells that the query overlaps, on demand. */
 export class CellSource implements CandidateSource {
   readonly #dependencies: CellSourceDependencies
-  /** Created lazily, because a simulation has 100,000 sources. */
+  /** The nodes that were caught omitting matches. Created lazily, because a simulation has 100,000 sources. */
   #distrust: Distrust | undefined
 
   constructor(dependencies: CellSourceDependencies) {
@@ -171,7 +171,10 @@ class CellStream implements CandidateStream {
     this.#add(referrals, 1)
   }
 
-  /** Returns the local matches and the members of this node's cells, whose failures it hears of, best yield first. */
+  /**
+   * Returns the local matches and the members of this node's cells, ordered by expected matches. This node is notified
+   * if a cell member fails.
+   */
   #neighbours(): Descriptor[] {
     const { selection, callEnv } = this.#dependencies
     const known = [...new Set([...this.#localMatches, ...shuffle(selection.cells.members(), callEnv.rng)])]
@@ -458,6 +461,9 @@ const OVERSHOOT = [1, 1, 2, 12]
 /** One in this many replies is audited. Empty replies are audited more often. */
 const AUDIT_ONE_OF = 32
 const AUDIT_EMPTY_ONE_OF = 8
-/** A descriptor of this age is known to its whole cell, so omitting `OMITTED_COUNT_MIN` of them is deliberate. */
+/**
+ * The age at which a descriptor is known to its whole cell. A reply that omits `OMITTED_COUNT_MIN` such descriptors
+ * counts as dishonest.
+ */
 const SETTLED_MS = 60_000
 const OMITTED_COUNT_MIN = 2

@@ -173,7 +173,7 @@ class MountedDiscovery implements Discovery {
   readonly #membershipEnv: Env<MembershipMessage, MembershipTimer, MembershipEvent>
   readonly #selectionEnv: Env<SelectionMessage, SelectionTimer, SelectionEvent>
   readonly #secureSamplingEnv: Env<GuestsMessage, SecureSamplingTimer, SecureSamplingEvent>
-  /** Created lazily, because most simulated nodes never run a query. */
+  /** Runs node searches. Created lazily, because most simulated nodes never run a query. */
   #finder: Finder | undefined
   readonly #createFinder: () => Finder
   #listeners: Set<(node: NodeInfo) => void> | undefined

@@ -1,6 +1,9 @@
 import type { PeerId } from '../env/index.ts'
 
-/** A longer penalty makes the rare audits more effective, but hurts an honest node whose cell had just changed. */
+/**
+ * How long a node that omitted matches is not queried. A longer penalty makes the rare audits more effective, but hurts
+ * an honest node whose cell had just changed.
+ */
 const DISTRUST_MS = 600_000
 /** The maximum number of distrusted nodes. The oldest is evicted first. */
 const DISTRUSTED_COUNT_MAX = 256

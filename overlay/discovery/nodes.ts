@@ -81,7 +81,10 @@ export interface Explanation {
   readonly failedCount: number
   /** The number of cells that the query was expected to overlap, if estimated. */
   readonly estimatedCells?: number
-  /** The number of nodes examined, either ruled out or candidates. Each one asked is confirmed, unfit or silent. */
+  /**
+   * The number of nodes examined, either ruled out or candidates. A candidate that is asked either matches
+   * (`confirmedCount`), does not match (`unfitCount`) or does not reply (`silentCount`).
+   */
   readonly consideredCount: number
   readonly ruledOutCount: number
   readonly askedCount: number

@@ -101,7 +101,13 @@ function independentShare(box: Box, drawn: readonly Descriptor[]): number {
   }, 1)
 }
 
-/** Attributes are correlated, even those in no grouping, so a matching node's cell tends to hold more matches. */
+/**
+ * Scales up the matches expected from a node that itself matches. Attributes are correlated, even those in no grouping,
+ * so a matching node's cell tends to hold more matches.
+ */
 const MATCH_FACTOR = 1.25
-/** If a cell's known member is outside the query, the query probably overlaps only the cell's edge. */
+/**
+ * Scales down the matches expected from a cell whose known member is outside the query, which then probably overlaps
+ * only the cell's edge.
+ */
 const EDGE_FACTOR = 0.75

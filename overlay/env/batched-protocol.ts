@@ -2,7 +2,7 @@ import type { Env, PeerId, Protocol } from './env.ts'
 
 /**
  * One state machine that runs a protocol for many nodes in one process, for large simulations. Each node has a
- * zero-based index, its `place`. Messages between them are a few 32-bit words, so delivery needs no allocation or
+ * zero-based index, its `batchIndex`. Messages between them are a few 32-bit words, so delivery needs no allocation or
  * lookup by name. A daemon runs the same code with a single node. Only protocols simulated on 100,000 nodes or more
  * need this interface.
  */
@@ -21,8 +21,8 @@ export interface BatchedProtocol<Message, Timer, Event> {
   receiveAt(place: number, words: Int32Array, at: number, env: BatchEnv<Timer, Event>): void
   wakeAt(place: number, timer: Timer, env: BatchEnv<Timer, Event>): void
   /**
-   * Loads the state of the first `count` nodes in `places` into the CPU cache, so that the cache misses of upcoming
-   * events overlap. Has no side effects; the return value is meaningless.
+   * Loads the state of the first `count` nodes in `batchIndexes` into the CPU cache, so that the cache misses of
+   * upcoming events overlap. Has no side effects; the return value is meaningless.
    */
   prefetch(places: Int32Array, count: number): number
   peerAt(place: number): PeerId

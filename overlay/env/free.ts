@@ -1,6 +1,6 @@
 /// <reference lib="esnext.disposable" />
 
-/** Smaller buffers are cheaper to leave to the garbage collector. */
+/** The smallest buffer that is freed explicitly. Smaller buffers are cheaper to leave to the garbage collector. */
 const FREED_BYTES_MIN = 4_096
 
 /**

@@ -43,5 +43,8 @@ export class Interning<Value extends Interned> {
   }
 }
 
-/** About twice the distinct values of one type held by 100,000 nodes. Eviction does not undo existing sharing. */
+/**
+ * The size of the interning cache: about twice the distinct values of one type held by 100,000 nodes. Eviction does not
+ * undo existing sharing.
+ */
 const SLOT_COUNT = 1 << 17

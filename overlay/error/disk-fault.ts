@@ -16,7 +16,7 @@ const CODE_BY_ERRNO: Readonly<Record<string, DiskFault['code']>> = {
   EROFS: 'DIRECTORY_UNWRITABLE',
 }
 
-/** LevelDB reports only the strerror(3) text, without an errno. */
+/** Maps strerror(3) texts to errno names, because LevelDB reports only the text. */
 const ERRNO_BY_WORDS: readonly (readonly [string, string])[] = [
   ['no space left on device', 'ENOSPC'],
   ['disk quota exceeded', 'EDQUOT'],

@@ -10,7 +10,10 @@ export function nearest(name: string, known: readonly string[]): string | undefi
   return best
 }
 
-/** Longer input is unlikely to be a typo. The limit also bounds the work. */
+/**
+ * The longest name for which a correction is suggested. Longer input is unlikely to be a typo. The limit also bounds
+ * the work.
+ */
 const NAME_CHARS_MAX = 40
 
 /** Insertions, deletions, substitutions and swaps of neighbours (optimal string alignment). */

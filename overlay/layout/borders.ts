@@ -2,7 +2,10 @@ import type { Intervals } from './intervals.ts'
 import { coverOf } from './intervals.ts'
 import { after, compareOrdered, type Bound, type Ordered } from './ordered.ts'
 
-/** Each attribute has 64 ranks, so a grouping of four attributes uses 24 of a key's 32 bits. */
+/**
+ * The number of bits in an attribute's rank (its quantile). Each attribute has 64 ranks, so a grouping of four
+ * attributes uses 24 of a key's 32 bits.
+ */
 export const RANK_BITS = 6
 export const RANK_COUNT = 1 << RANK_BITS
 /** The maximum number of borders per attribute: one between each pair of adjacent ranks. */
@@ -18,7 +21,7 @@ export interface Borders {
   readonly counts: readonly number[]
 }
 
-/** Ranks from `first` to `last`. */
+/** An inclusive range of an attribute's ranks (quantiles). */
 export interface RankRange {
   readonly first: number
   readonly last: number

@@ -21,7 +21,10 @@ export interface ChoiceOptions {
   readonly sampled?: readonly Descriptor[]
 }
 
-/** A smaller sample is less reliable than the ranks alone. */
+/**
+ * The smallest node sample from which a query's overlap is estimated. A smaller one is less reliable than the layout's
+ * quantiles alone.
+ */
 const SAMPLED_COUNT_MIN = 32
 
 /** Returns a layout's groupings, sorted by how little of them the query overlaps. */

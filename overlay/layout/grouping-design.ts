@@ -16,14 +16,20 @@ export interface GroupingLimits {
   readonly attributesPerGrouping: number
 }
 
-/** Each grouping costs every node another cell. More attributes in one leave fewer prefix bits for each. */
+/**
+ * The default limits on groupings. Each grouping costs every node another cell. More attributes in one leave fewer
+ * prefix bits for each.
+ */
 export const GROUPING_DEFAULTS: GroupingLimits = { groupingCount: 4, attributesPerGrouping: 4 }
 
-/** Below this entropy, an attribute has the same value on practically all nodes. */
+/** The entropy below which an attribute is left out of groupings, because practically all nodes have the same value. */
 const BITS_MIN = 0.05
-/** Above this entropy, an attribute is worth including even if no query uses it. */
+/** The entropy above which an attribute is worth including in a grouping even if no query uses it. */
 const BITS_FIT = 0.25
-/** A string attribute with a higher fraction of distinct values is an identifier, which is not queried by range. */
+/**
+ * The fraction of distinct values above which a string attribute counts as an identifier, which is not queried by
+ * range.
+ */
 const NAME_LIKE_SHARE = 0.5
 
 /** Returns the sampled attributes that are eligible for a grouping, best first. */
@@ -56,7 +62,10 @@ const EXPECTED: readonly AskedSet[] = [
   ['bandwidth', 'disk'],
 ].map((names) => ({ names, weight: 0.1 }))
 
-/** An attribute that gains less than this fraction of a grouping's first attribute only dilutes the others. */
+/**
+ * The minimum gain for adding an attribute to a grouping, as a fraction of the first attribute's gain. A weaker
+ * attribute only dilutes the others.
+ */
 const GAIN_SHARE_MIN = 0.05
 
 /**
@@ -106,7 +115,10 @@ function growGrouping(candidates: readonly Candidate[], open: readonly AskedSet[
   return grouping
 }
 
-/** Ignores the rounding residue of fully served queries. */
+/**
+ * The smallest gain that counts when choosing an attribute. Anything less is rounding residue from fully served
+ * queries.
+ */
 const GAIN_MIN = 1e-6
 
 /** Returns a query's weight, scaled by the fraction of its attributes already in the grouping. */

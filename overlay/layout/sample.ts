@@ -10,7 +10,7 @@ import {
 } from '../descriptor/index.ts'
 import type { PeerId } from '../env/index.ts'
 
-/** Enough nodes to estimate 64 quantiles roughly, at 2 KiB per sample. */
+/** The maximum number of nodes in a sample. It is enough to estimate 64 quantiles roughly, at 2 KiB per sample. */
 export const SAMPLE_COUNT_MAX = 256
 
 /**
@@ -18,7 +18,7 @@ export const SAMPLE_COUNT_MAX = 256
  * peer maps there. Each peer thus appears at most once however often it is gossiped, and dead nodes are soon replaced.
  */
 export class Sample {
-  /** Allocated on first use. */
+  /** The sampled descriptors, by slot. The rows are allocated on first use. */
   readonly #slots: Column
   #count = 0
 
@@ -52,7 +52,7 @@ export class Sample {
   }
 }
 
-/** Uses the key's low bits, which are still uniform within a home cell. */
+/** Returns a node's slot in the sample. Uses the key's low bits, which are still uniform within a home cell. */
 function placeOf(key: number): number {
   return key & (SAMPLE_COUNT_MAX - 1)
 }

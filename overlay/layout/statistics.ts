@@ -8,7 +8,7 @@ export interface Statistics {
   readonly nodeCount: number
   /** One value per node for each lower-case name, ascending, with missing values first. */
   readonly values: ReadonlyMap<string, readonly Ordered[]>
-  /** See `Layout.unsure`. */
+  /** The attribute names that are ambiguous across nodes. See `Layout.unsure`. */
   readonly unsure: ReadonlySet<string>
 }
 

@@ -15,7 +15,7 @@ export interface LiveAttributes {
 export interface LiveDependencies {
   readonly runtime: Runtime
   readonly expressions: ExpressionCache
-  /** Measures this node, now. */
+  /** Returns this node's current attributes. */
   readonly measure: () => LiveAttributes
 }
 

@@ -265,7 +265,7 @@ const DRAWS_PER_PEER = 4
 const STATES: readonly MemberState[] = ['alive', 'suspect', 'dead', 'left']
 const STATE_BITS = 2
 const SINCE_UNIT_MS = 125
-/** Timestamps saturate after about four years of uptime. */
+/** The largest timestamp that fits in a row. Timestamps saturate after about four years of uptime. */
 const SINCE_UNITS_MAX = 2 ** (32 - STATE_BITS) - 1
 
 function noteOf(state: MemberState, nowMs: number): number {

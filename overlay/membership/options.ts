@@ -35,7 +35,10 @@ export interface MembershipOptions {
   readonly reviveMsMax: number
 }
 
-/** With one probe per second, a crash is detected in about 5 s among a few dozen nodes and 7 s among 500. */
+/**
+ * The default failure detector settings. With one probe per second, a crash is detected in about 5 s among a few dozen
+ * nodes and 7 s among 500.
+ */
 export const MEMBERSHIP_DEFAULTS: MembershipOptions = {
   probeMs: 1_000,
   probeTimeoutMs: 400,

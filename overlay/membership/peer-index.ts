@@ -1,7 +1,10 @@
 import { keyOf, type Column, type Descriptor } from '../descriptor/index.ts'
 import type { PeerId } from '../env/index.ts'
 
-/** Keeps the load factor at or below 2/3, so that a lookup inspects two or three slots. */
+/**
+ * The number of hash slots per row. It keeps the load factor at or below 2/3, so that a lookup inspects two or three
+ * slots.
+ */
 const SLOTS_PER_ROW = 1.5
 
 /**

@@ -8,8 +8,8 @@ import type { Disseminator } from './disseminator.ts'
 import { NO_UPDATES } from './updates.ts'
 
 /**
- * Concurrent probes beyond these limits are skipped. The limits are separate so that a flood of ping-reqs cannot starve
- * this node's own probes.
+ * The limit on this node's own concurrent probes; further ones are skipped. Probes for other nodes have a separate
+ * limit, so that a flood of ping-reqs cannot starve these.
  */
 const OWN_PROBE_COUNT_MAX = 256
 const PROBE_FOR_OTHERS_COUNT_MAX = 64

@@ -7,7 +7,7 @@ import { DESCRIPTOR_COUNT_MAX, UPDATE_COUNT_MAX, type Update } from './messages.
  */
 export class UpdateQueue {
   readonly #countMax: number
-  /** Sorted by transmission count; ties are in FIFO order. */
+  /** The queued updates, sorted by transmission count; ties are in FIFO order. */
   #waiting: Waiting[] = EMPTY_QUEUE
 
   constructor(options: { readonly countMax: number }) {

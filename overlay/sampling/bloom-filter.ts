@@ -20,5 +20,5 @@ export class BloomFilter {
   }
 }
 
-/** With 20 entries, the false positive rate is about 1%. */
+/** Masks a peer index to one of the filter's 2,048 slots. With 20 entries, the false positive rate is about 1%. */
 const SLOT_MASK = 2_047

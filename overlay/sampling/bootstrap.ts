@@ -9,8 +9,9 @@ import * as layout from './words.ts'
 const { entryOf, GREETED_COUNT, isSamePeer, MESSAGE, NO_PEER, ROW, SHUFFLE } = layout
 
 /**
- * Connects a node with an empty view to the grid, by greeting seeds and past peers with backoff until one replies. A
- * connected node also greets one occasionally. A greeting is a shuffle that contains only the sender's descriptor.
+ * Connects a node with an empty view to the grid, by sending hellos to seeds and past peers with backoff until one
+ * replies. A connected node also sends one occasionally. A hello is a shuffle that contains only the sender's
+ * descriptor.
  */
 export class Bootstrap {
   readonly #views: Views
@@ -36,7 +37,7 @@ export class Bootstrap {
     this.#options = options
   }
 
-  /** Clears a node's seeds and pending greetings. */
+  /** Clears a node's seeds and pending hello messages. */
   open(place: number): void {
     this.#seeds.delete(place)
     const greeted = this.#views.rowOf(place) + ROW.greeted
@@ -81,7 +82,7 @@ export class Bootstrap {
     words[row + ROW.searchMs] = Math.min(delayMs * 1.5, searchMsMax)
   }
 
-  /** Greets a past peer or seed that is not in the view. */
+  /** Sends a hello message to a past peer or seed that is not in the view. */
   greetForgotten(place: number, env: SamplingBatchEnv): void {
     const seeds = this.#seedsOf(place)
     let number = this.#passiveViews.draw(place, env.rng)
@@ -89,7 +90,7 @@ export class Bootstrap {
     if (number !== NO_PEER && !this.#views.has(this.#views.rowOf(place), number)) this.#greet(place, number, env)
   }
 
-  /** Returns whether a reply matches a pending greeting, and consumes the greeting if so. */
+  /** Returns whether a reply matches a pending hello message, and clears that entry if so. */
   isAnswered(place: number, round: number, from: number): boolean {
     const { words } = this.#views
     const row = this.#views.rowOf(place)
@@ -120,7 +121,7 @@ export class Bootstrap {
   }
 }
 
-/** Returns the slot for the peer greeted in a round. A shuffle that uses the round clears it. */
+/** Returns the slot for the peer that was sent a hello message in a round. A shuffle that uses the round clears it. */
 export function greetedAt(row: number, round: number): number {
   return row + ROW.greeted + (round % GREETED_COUNT)
 }

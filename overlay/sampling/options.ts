@@ -28,7 +28,7 @@ export interface SamplingOptions {
   readonly searchContactCount: number
 }
 
-/** The published benchmarks use these view and shuffle sizes. */
+/** The default peer sampling settings. The published benchmarks use these view and shuffle sizes. */
 export const SAMPLING_DEFAULTS: SamplingOptions = {
   viewSize: 20,
   shuffleSize: 8,

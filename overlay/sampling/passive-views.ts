@@ -174,7 +174,7 @@ function sinceMs(thenMs: number, nowMs: number): number {
 /** A time earlier than any clock reading. */
 const NEVER_MS = -(2 ** 30)
 
-/** Up to this size, every new peer triggers a write. */
+/** The passive view size up to which every new peer is persisted immediately. */
 export const PASSIVE_FEW_COUNT = 16
 /**
  * Up to this size the passive view accepts any peer, and after that only shuffle partners. If 90% of nodes fail, 1

@@ -6,8 +6,8 @@ import { NO_PEER } from './words.ts'
 /**
  * Numbers peers and their verified descriptors, so that views and in-process messages are plain integer arrays.
  *
- * A peer at index `place` has the numbers `2 * place` and `2 * place + 1`. They alternate between its newest descriptor
- * and the previous one. Anything older resolves to the newest, as in `DescriptorChecker`.
+ * A peer at index `i` has the numbers `2 * i` and `2 * i + 1`. They alternate between its newest descriptor and the
+ * previous one. Anything older resolves to the newest, as in `DescriptorChecker`.
  */
 export class PeerTable {
   readonly #countMax: number

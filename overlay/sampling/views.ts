@@ -204,16 +204,22 @@ export class Views {
   }
 }
 
-/** Most incoming entries are not in the view. The filter is rebuilt for each merge, so all views share it. */
+/**
+ * Skips the search for incoming entries that are not in the view, which is most of them. The filter is rebuilt for each
+ * merge, so all views share it.
+ */
 const bloomFilter = new BloomFilter()
 
-/** A constant, because V8 rechecks a declared function on each call. `| 0` removes the overflow check. */
+/**
+ * Returns the offset of a view entry. It is an arrow function in a constant, because V8 rechecks a declared function on
+ * each call. `| 0` removes the overflow check.
+ */
 const slotOf = (row: number, index: number): number => (row + ROW.entries + index) | 0
 
 /** The number of bits that hold a slot index within a view. */
 const SLOT_BITS = 20
 
-/** One 64-byte cache line. */
+/** The number of 32-bit words in a 64-byte cache line. */
 const LINE_WORDS = 16
 
 /** Slots that may be empty briefly: the shuffle partner's, and one for an offer that brought nothing back. */

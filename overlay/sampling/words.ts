@@ -28,14 +28,14 @@ export const ROW = {
   isPassiveDirty: 12,
   /** The current bootstrap backoff, or 0 if not bootstrapping. */
   searchMs: 13,
-  /** The peers with a pending greeting, indexed by round modulo `GREETED_COUNT`. */
+  /** The peers with an unanswered bootstrap hello, indexed by round modulo `HELLO_COUNT`. */
   greeted: 14,
   /** The words reserved for the host; see `BatchedProtocol`. */
   host: 20,
   entries: 24,
 } as const
 
-/** The limit on pending greetings, equal to the number sent in one bootstrap attempt. */
+/** The limit on unanswered hello messages, equal to the number sent in one bootstrap attempt. */
 export const GREETED_COUNT = ROW.host - ROW.greeted
 
 /** The layout of a packed message. Each entry holds a descriptor number (low bits) and its age in cycles. */

@@ -14,7 +14,7 @@ export interface FairViewDependencies {
   readonly terms: Terms
   readonly clock: GridClock
   readonly checks: LivenessChecks
-  /** Called when the view becomes fair. */
+  /** Called when the view becomes fair: enough nodes are known that attackers cannot bias it. */
   readonly onFair: () => void
 }
 
@@ -62,13 +62,13 @@ export class FairView {
     return this.#descriptors
   }
 
-  /** Returns whether the view is currently fair. */
+  /** Returns whether enough nodes are known that attackers cannot bias the view. */
   isFair(runtime: Runtime): boolean {
     this.#updateFairness(runtime)
     return this.#isFair
   }
 
-  /** Returns a random node from the pool behind the view, or undefined if the view is not fair. */
+  /** Returns a random node from the pool behind the view, or undefined if attackers could bias that pool. */
   draw(runtime: Runtime): Descriptor | undefined {
     if (!this.isFair(runtime)) return undefined
     const { home, table, clock } = this.#dependencies
@@ -170,10 +170,14 @@ export class FairView {
 }
 
 /**
- * A cell of 100 rarely falls below this ratio by chance. If only attackers arrive, it equals their share of the grid.
+ * The lowest ratio of registrants to cell members at which the view counts as unbiased. A cell of 100 rarely falls
+ * below this ratio by chance. If only attackers arrive, it equals their share of the grid.
  */
 const REGISTRANTS_PER_MEMBER_MIN = 0.5
 /** The largest factor by which a view exceeds `viewSize`. */
 const VIEW_FACTOR_MAX = 1.5
-/** If each draw fails with probability 0.5, all of them fail once in 65,000 times. */
+/**
+ * The maximum number of draws when picking a node other than this one. If each draw fails with probability 0.5, all of
+ * them fail once in 65,000 times.
+ */
 const DRAW_TRIES = 16

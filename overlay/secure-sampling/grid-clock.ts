@@ -32,7 +32,10 @@ export class GridClock {
   }
 }
 
-/** If 10% of nodes lie, they are the majority in one of 30,000 samples of this size. */
+/**
+ * The maximum number of peer clocks in the median. If 10% of nodes lie, they are the majority in one of 30,000 samples
+ * of this size.
+ */
 const SAMPLE_COUNT_MAX = 15
-/** With fewer samples, the local clock is used. */
+/** The minimum number of peer clocks for a median. With fewer, the local clock is used. */
 const SAMPLE_COUNT_MIN = 5

@@ -93,7 +93,10 @@ export class LivenessChecks {
   }
 }
 
-/** Each failure adds this to a counter that halves every cycle. More nodes are checked until it reaches 0. */
+/**
+ * The amount that a failed liveness check adds to a counter that halves every cycle. Extra nodes are checked until the
+ * counter reaches 0.
+ */
 const ALARM_CYCLES = 4
 /** The limit on excluded nodes. The oldest is evicted, and checked again if it re-enters the view. */
 const SILENT_COUNT_MAX = 4_096

@@ -133,7 +133,7 @@ export class Lookups {
   }
 }
 
-/** How many bits shorter than this node's the prefix of another cell may be. */
+/** How many bits shorter another cell's prefix may be than that of this node's cell. */
 const DEPTH_DIFFERENCE = 2
 /** The limit on concurrent paths. Further ones are not started. */
 const PATH_COUNT_MAX = 64

@@ -32,7 +32,10 @@ export interface SecureSamplingOptions {
   readonly registrationCountMax: number
 }
 
-/** A term is 60 cycles. A cell of 500 then receives two or three registrations per second, each about twice. */
+/**
+ * The default secure sampling settings. A term is 60 cycles. A cell of 500 then receives two or three registrations per
+ * second, each about twice.
+ */
 export const SECURE_SAMPLING_DEFAULTS: SecureSamplingOptions = {
   viewSize: 20,
   termMs: 300_000,

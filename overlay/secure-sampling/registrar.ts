@@ -219,5 +219,8 @@ function drawOther(home: HomeCell, self: PeerId, rng: Rng): Descriptor | undefin
 const PUSH = { type: 'push' } as const
 /** A registration more than this many terms away counts against its sender. */
 const UNTIMELY_TERMS = 2
-/** If each draw fails with probability 0.5, all of them fail once in 65,000 times. */
+/**
+ * The maximum number of draws when picking a random cell member. If each draw fails with probability 0.5, all of them
+ * fail once in 65,000 times.
+ */
 const DRAW_TRIES = 16

@@ -201,6 +201,6 @@ function bucketOf(hash: number): number {
 }
 
 const EMPTY = new Slice([])
-/** With this many slices, a change copies about 5% of the registrations. */
+/** The number of time slices into which a term's registrations are divided. A change then copies about 5% of them. */
 const SLICES_PER_TERM = 16
 const BUCKET_SHIFT = 32 - Math.log2(BUCKET_COUNT)

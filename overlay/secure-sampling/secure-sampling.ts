@@ -72,12 +72,15 @@ export class SecureSampling implements Protocol<GuestsMessage, SecureSamplingTim
     return view.length === 0 ? undefined : view
   }
 
-  /** Returns a random node from the pool behind the view, or undefined if the view is not fair. */
+  /** Returns a random node from the pool behind the view, or undefined if attackers could bias that pool. */
   draw(runtime: Runtime): Descriptor | undefined {
     return this.#fairView.draw(runtime)
   }
 
-  /** Returns whether the view is fair, and the number of registrations, including those for the next term. */
+  /**
+   * Returns whether the view is fair (attackers cannot bias it), and the number of registrations, including those for
+   * the next term.
+   */
   state(runtime: Runtime): SecureSamplingState {
     return { isFair: this.#fairView.isFair(runtime), registrationCount: this.#table.count }
   }
@@ -171,7 +174,10 @@ export class SecureSampling implements Protocol<GuestsMessage, SecureSamplingTim
     if (!isFair || this.#cycleCount % this.#options.exchangeCycleCount === 0) this.#registrar.exchange(env)
   }
 
-  /** Returns whether to look up this node's own key: often after start-up or while unfair, else once per term. */
+  /**
+   * Returns whether to look up this node's own key: often after start-up or while the view may be biased, else once per
+   * term.
+   */
   #isSelfLookupDue(isFair: boolean): boolean {
     const cycle = this.#cycleCount
     const isPower = (cycle & (cycle - 1)) === 0
@@ -187,9 +193,12 @@ export class SecureSampling implements Protocol<GuestsMessage, SecureSamplingTim
 const CYCLE = { type: 'cycle' } as const
 /** The per-peer rate limit. A large exchange takes about 12 messages. */
 const RATE = { intervalMs: 100, burstCount: 32 }
-/** The first cycle comes early, so that a new node looks up its cell before it trusts unsolicited contacts. */
+/**
+ * The longest delay before the first cycle. It is short, so that a new node looks up its cell before it trusts
+ * unsolicited contacts.
+ */
 const FIRST_CYCLE_MS = 1_000
-/** Without a fair view, a node registers again and looks up its own key at this interval, in cycles. */
+/** The interval, in cycles, at which a node whose view may be biased registers again and looks up its own key. */
 const SELF_LOOKUP_CYCLES = 4
 /**
  * Extra lookups per cycle while possibly eclipsed. A path ends at its first attacker, and with 20% attackers most do.

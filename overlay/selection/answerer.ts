@@ -37,7 +37,7 @@ export class Answerer implements Service<Question, Answer> {
     this.#densityOf = dependencies.densityOf
   }
 
-  /** Questions answered so far. */
+  /** The number of queries answered so far. */
   get answeredCount(): number {
     return this.#answeredCount
   }

@@ -30,14 +30,16 @@ export interface LocalQuery {
   readonly plan: Plan
   readonly regions: Regions
   readonly density: Density
-  /** Returns the members of all of the node's cells. Unlike contacts, their failures are reported to it. */
+  /**
+   * Returns the members of all of this node's cells. The node is notified if a member fails, but not if a contact does.
+   */
   readonly members: () => readonly Descriptor[]
 }
 
 /** The region that covers the whole key space. */
 export const EVERYWHERE: Omit<Region, 'key'> = { depth: 0, skip: 0 }
 
-/** The regions that a plan touches in one grouping; `undefined` is the home grouping. */
+/** Returns the regions of a grouping that a query plan overlaps. Without a layout, uses the grouping of home cells. */
 export function touchedRegions(layout: Layout | undefined, grouping: number, plan: Plan): Regions {
   return regionsOf(layout ?? EMPTY_LAYOUT, layout === undefined ? undefined : grouping - 1, plan.boxes)
 }

@@ -70,9 +70,12 @@ export class CellGossip {
   /** The contact checked most recently. */
   #asking: Descriptor | undefined
   #exchangeCount = 0
-  /** The last lone node announced, and the time before which no other is announced. */
+  /** The last node announced as the sole member of its cell, and the time before which no other is announced. */
   #lone: { readonly hash: number; readonly untilMs: number } | undefined
-  /** The depth at which this node knows both halves of the cell, the other one from one of its members. */
+  /**
+   * The cell depth at which this node knows both halves of the cell, having learned the other half from one of that
+   * half's members.
+   */
   #knownDepth = NOT_KNOWN
   /** The time from which this node is assumed to know all members. */
   #readyAtMs = Number.POSITIVE_INFINITY
@@ -465,7 +468,7 @@ export class CellGossip {
 
   /**
    * Spreads a new node that is alone in its cell. Contacts are not monitored, so a level whose nodes have all died does
-   * not look empty, and `addContact` starts no rumour. The lone node therefore notifies its closest contacts, and each
+   * not look empty, and `addContact` starts no rumour. The new node therefore notifies its closest contacts, and each
    * recipient forwards that once.
    */
   announceLone(lone: Descriptor, env: SelectionEnv): void {
@@ -597,7 +600,10 @@ const BEHIND_SHARE = 1 / 8
 /** The jitter of the exchange interval, so that nodes that caught up together do not stay in lockstep. */
 const JITTER = 1 / 5
 const NOT_KNOWN = -1
-/** The other half has just been merged. The merge is not reconsidered until that half is known. */
+/**
+ * The value of `#knownDepth` just after a merge with the cell's other half. The merge is not reconsidered until that
+ * half is known.
+ */
 const AWAITED = -2
 /** The number of differing buckets tolerated under churn when estimating the other half's size. */
 const NEARLY_IN_SYNC_COUNT = 8
@@ -605,13 +611,22 @@ const NEARLY_IN_SYNC_COUNT = 8
 const IN_SYNC_COUNT = 2
 /** The fan-out of a rumour about a level's first contact: this many members and as many contacts. */
 const RUMOUR_COUNT = 3
-/** The fan-out of a rumour about a lone node, which has no other repair. Fan-out k misses about 1 node in e^k. */
+/**
+ * The fan-out of a rumour about a cell's sole member, which no other mechanism spreads. Fan-out k misses about 1 node
+ * in e^k.
+ */
 const LONE_RUMOUR_COUNT = 5
-/** Rate-limits rumours about lone nodes, since any node can start one that reaches many cells. */
+/**
+ * The minimum interval between rumours about a cell's sole member, since any node can start one that reaches many
+ * cells.
+ */
 const LONE_REST_MS = 1_000
 /** The number of members asked to announce a departure, or an arrival whose first announcement failed. */
 const ANNOUNCER_COUNT = 2
-/** A repeated announcement picks among this many closest members, since some may have failed or be new. */
+/**
+ * The number of closest members among which a repeated announcement picks its recipients, since some may have failed or
+ * be new.
+ */
 const NEIGHBOUR_COUNT = 6
 /** The maximum number of nodes in the other half that one member is assigned to notify of a split. */
 const SPLIT_NOTIFIED_COUNT_MAX = 4

@@ -1,10 +1,13 @@
 import { descriptorsIn, isNewer, isSameNode, plainColumns, type Column, type Descriptor } from '../descriptor/index.ts'
 import type { PeerId, Rng } from '../env/index.ts'
 
-/** A contact's slot within a level is the three key bits after the first one that differs from this node's. */
+/**
+ * The number of key bits that select a contact's slot within a level. They follow the first bit that differs from this
+ * node's key.
+ */
 export const SLOT_BITS = 3
 export const SLOT_COUNT = 1 << SLOT_BITS
-/** Each slot holds a contact and a fallback. */
+/** The number of contacts per slot: a preferred one and a fallback. */
 export const SLOT_SIZE = 2
 
 /** Contacts, each with the cycle in which it was last known to be alive. */
@@ -27,7 +30,8 @@ const ALL_SLOTS: Slots = { first: 0, slotCount: SLOT_COUNT }
  */
 export class Contacts {
   /**
-   * Each note is the last-seen cycle relative to `#firstCycle`. It has two bytes, since a simulation holds 100 million.
+   * The contacts, each with its last-seen cycle relative to `#firstCycle`. That number has two bytes, since a
+   * simulation holds 100 million.
    */
   readonly #held: Column
   #firstCycle = -CYCLES_KEPT
@@ -171,7 +175,7 @@ export class Contacts {
     return this.#firstCycle + this.#held.noteAt(index)
   }
 
-  /** Rebases the notes on `cycle`, clamping older ones to it. */
+  /** Makes the contacts' last-seen cycles relative to `cycle`, clamping older ones to it. */
   #countFrom(cycle: number): void {
     for (let index = 0; index < this.#held.length; index++)
       this.#held.setNote(index, Math.max(this.#cycleAt(index) - cycle, 0))

@@ -47,7 +47,7 @@ export class Grouping {
   #depth = 0
   #completeDepth = 0
   #parted: readonly Descriptor[] = NO_MEMBERS
-  /** Created lazily, because most cells never merge. */
+  /** The cooldowns between merges. Created lazily, because most cells never merge. */
   #cooldowns: Cooldowns | undefined
 
   constructor(

@@ -22,9 +22,12 @@ export interface SelectionOptions {
   readonly pushMs: number
   readonly groupingPushMs: number
   readonly pushCountMax: number
-  /** How long to wait for a relay head to deliver an update: two batching delays and three network hops. */
+  /**
+   * How long to wait for the member that relays for this node's subgroup to deliver an update: two batching delays and
+   * three network hops.
+   */
   readonly overdueMs: number
-  /** The interval at which relay heads rotate. */
+  /** The interval at which each subgroup of a cell switches to another member for relaying updates. */
   readonly headTurnMs: number
   /** The number of contacts sent per exchange. They must have been seen within `contactAgeMax` cycles. */
   readonly contactCount: number
@@ -45,7 +48,7 @@ export interface SelectionOptions {
   readonly attributesPerGrouping: number
 }
 
-/** Tuned on a model with 390 members per cell and four groupings of four attributes. */
+/** The default selection settings, tuned on a model with 390 members per cell and four groupings of four attributes. */
 export const SELECTION_DEFAULTS: SelectionOptions = {
   cellCountMax: 512,
   cellCountMin: 128,

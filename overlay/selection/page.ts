@@ -9,7 +9,7 @@ import {
   type SelectionMessage,
 } from './messages.ts'
 
-/** Where a page comes from. */
+/** The cell that a message's descriptors come from, and what is already known about them. */
 export interface PageSource extends CellName {
   /** The checker that verified the page's descriptors. */
   readonly checkedBy: object

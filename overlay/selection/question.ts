@@ -48,7 +48,7 @@ export type Answer =
   | { readonly type: 'not-ready' }
 
 const QUESTION_WHERE_CHARS_MAX = 16_384
-/** A request for more than this returns all matches in the cell. */
+/** The requested count above which a query returns all matches in the cell. */
 export const ALL_COUNT = 1_024
 /** The limit on descriptors per answer, which exceeds the size of any cell. */
 export const ANSWER_COUNT_MAX = 1_024

@@ -24,11 +24,13 @@ export interface RelayBatch {
 export class Relay {
   readonly #cell: Cell
   readonly #countMax: number
-  /** The updates that originate here; `#asHead` holds those to forward as a head. Both are usually empty. */
+  /**
+   * The updates that originate here; `#asHead` holds those to forward to this node's subgroup. Both are usually empty.
+   */
   #first: Updates | undefined
   #asHead: Updates | undefined
   #within = NO_RELAY
-  /** Updates received by anti-entropy but not yet from a head, by hash and in deadline order. */
+  /** Updates received by anti-entropy but not yet from the subgroup's relay, by hash and in deadline order. */
   #expected: Map<number, { readonly descriptor: Descriptor; readonly dueMs: number }> | undefined
 
   constructor(cell: Cell, options: { readonly countMax: number }) {
@@ -47,7 +49,7 @@ export class Relay {
     if (gone.length < this.#countMax) gone.push(claim)
   }
 
-  /** Returns and clears the pending batches. `turn` selects the current heads. */
+  /** Returns and clears the pending batches. `turn` selects the member that relays for each subgroup. */
   take(own: Descriptor, turn: number): RelayBatch[] {
     const batch: RelayBatch[] = []
     if (this.#first !== undefined) batch.push(this.#toHeads(own, this.#first, turn))
@@ -141,6 +143,6 @@ function toEach(members: readonly Descriptor[], own: Descriptor, updates: Update
 
 /** Up to this cell size, the origin sends updates directly to all members. */
 const DIRECT_COUNT = 24
-/** The limit on updates expected from heads. */
+/** The maximum number of updates that this node awaits from its subgroup's relay. */
 const EXPECTED_COUNT_MAX = 16
 const YOUNG_MS = 60_000

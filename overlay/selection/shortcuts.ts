@@ -75,7 +75,10 @@ export class Shortcuts {
       .filter((half) => half.skip !== ALL_PARTS && !isExcepted(half, whole.except))
   }
 
-  /** Prefers nodes inside the query. If the part turns out to be several cells, theirs must be asked anyway. */
+  /**
+   * Picks the contacts for a region, preferring nodes whose keys lie inside the query. If the region turns out to be
+   * several cells, their cells must be asked anyway.
+   */
   #touchedFirst(known: readonly Placed[]): Descriptor[] {
     const isTouched = ({ key }: Placed): boolean => this.#dependencies.regions.overlaps(key, DEPTH_MAX) !== 'none'
     return [...known.filter(isTouched), ...known.filter((one) => !isTouched(one))]

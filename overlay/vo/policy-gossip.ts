@@ -96,6 +96,9 @@ export class PolicyGossip implements Protocol<PolicyGossipMessage, 'remind', Pol
   }
 }
 
-/** A request is tiny and a policy is large, so each peer gets a burst of this many, then one per `GIVE_MS`. */
+/**
+ * How many copies of the policy a peer may get in a burst, before it is limited to one per `GIVE_MS`. A request is tiny
+ * and a policy is large.
+ */
 const GIVE_BURST_COUNT = 8
 const GIVE_MS = 1_000

@@ -25,7 +25,10 @@ export const STATEMENT_AGE_MS_MAX = 5 * 60 * 1000
 /** How far a user's clock may be ahead of this node's. */
 export const STATEMENT_AHEAD_MS_MAX = 2 * 60 * 1000
 export const NONCE_BYTES = 16
-/** The nonce cache's limits allow about 200 requests per second in total and 13 per signer. Further ones get `BUSY`. */
+/**
+ * The size of the nonce cache. With the per-signer limit, it allows about 200 requests per second in total and 13 per
+ * signer. Further ones get `BUSY`.
+ */
 const NONCE_COUNT_MAX = 65_536
 const NONCE_PER_SIGNER_COUNT_MAX = 4_096
 

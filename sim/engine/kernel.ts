@@ -60,7 +60,7 @@ export class Kernel {
   readonly counts: Counts = { events: 0, sent: 0, lost: 0, late: 0, refused: 0, bytesSent: 0 }
   readonly codecMode: CodecMode | undefined
   readonly seed: number
-  /** Assigned right after construction, like `rpc`, because of a circular reference. */
+  /** The simulated network. Assigned right after construction, like `rpc`, because of a circular reference. */
   network!: Network
   rpc!: RpcDispatcher
   /**

@@ -86,7 +86,9 @@ function mixed(word: number): number {
   return word ^ (word >>> 16)
 }
 
-/** (2 + sqrt 2 + 5 asinh 1) / 15 (square line picking). */
+/**
+ * The mean distance between two random points in a unit square: (2 + sqrt 2 + 5 asinh 1) / 15 (square line picking).
+ */
 const MEAN_DISTANCE_IN_UNIT_SQUARE = 0.521_405_433
 
 /**

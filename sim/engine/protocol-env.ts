@@ -113,7 +113,9 @@ export class ProtocolEnv extends RngStream implements Env<unknown, unknown, unkn
   }
 }
 
-/** Leaves room for about a million distinct incarnations in a random stream's number. */
+/**
+ * The bit offset of the channel in a random stream's number. The lower bits hold about a million distinct incarnations.
+ */
 const CHANNEL_SHIFT = 20
 
 /** A sentinel meaning that the start time is not cached. */

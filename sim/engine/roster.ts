@@ -70,5 +70,8 @@ function wordOf(id: PeerId): number {
 
 const EMPTY = -1
 const SLOTS_START = 64
-/** At 50% load, this many probes means that the ids differ only outside the hashed characters. */
+/**
+ * The number of probes after which the table is replaced by a `Map`. At 50% load, so many mean that the ids differ only
+ * outside the hashed characters.
+ */
 const PROBES_MAX = 256

@@ -346,10 +346,10 @@ export const AWAY = -1
 /** If fewer than one node in this many is up, listing them is faster than rejection sampling. */
 const SPARSE_FACTOR = 16
 
-/** 2^24, enough for over a million nodes with 10 pending events each. */
+/** The default limit on pending events: 2^24, enough for over a million nodes with 10 pending events each. */
 const EVENTS_PENDING_MAX = 16_777_216
 
-/** A Tuesday: 2030-01-01T00:00Z. */
+/** The default Unix time at which a simulation starts: Tuesday, 2030-01-01T00:00Z. */
 const WALL_START_MS = 1_893_456_000_000
 
 /** The codes of node faults in trace hashes. */

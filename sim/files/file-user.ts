@@ -27,7 +27,7 @@ const ASIDE_EVERY = 24
 const NESTED = ['x', 'y', 'x/y', 'y/x'] as const
 const LINKED = 'linked'
 const RETAINED_MS_MAX = 2_000
-/** Large enough that two reservations exceed the quota. */
+/** The size of a user's space reservation. Two of them exceed the quota. */
 const RESERVED_BYTES = 600_000
 const WRITE_MS_MAX = 200
 

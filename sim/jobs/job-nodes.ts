@@ -289,7 +289,7 @@ export class JobNodes implements JobsGrid {
 /** The disk key that marks a node's jobs as moved to its job log group. */
 const REPLICATED_KEY = 'on-board'
 const COPIES_COUNT = 3
-/** Ample, so that cores are the only scarce resource. */
+/** Each machine's memory. It is ample, so that cores are the only scarce resource. */
 const MEMORY_BYTES = 2 ** 40
 /** How long a user waits before retrying a submission. */
 const ASK_AGAIN_MS = 10_000

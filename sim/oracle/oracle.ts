@@ -26,8 +26,8 @@ interface Subject {
   readonly index: number
   readonly attributes: Attributes
   /**
-   * The node's side of the network (or `AWAY`) as others see it. It has held since `sinceMs` and was last true at
-   * `seenMs`.
+   * The node's side of the partition (or `AWAY`) as other nodes see it. The value was set at `sinceMs` and last matched
+   * the real side at `seenMs`.
    */
   side: number
   sinceMs: number

@@ -12,7 +12,7 @@ export interface CsvTable {
   readonly rows: readonly CsvRow[]
 }
 
-/** Enough to list a million machines. */
+/** The maximum number of rows in a CSV file, enough to list a million machines. */
 const ROW_COUNT_MAX = 1_000_000
 const CELL_CHARS_MAX = 4_096
 /** How far from the top of a file the header may be. */

@@ -52,7 +52,10 @@ export function machinesPopulation(text: string, file: string, seed: number): Po
   }
 }
 
-/** 2%: about how much disks of one nominal size differ, and too little to pass for another size. */
+/**
+ * The relative standard deviation of the noise on resampled machines. 2% is about how much disks of one nominal size
+ * differ, and too little to pass for another size.
+ */
 const NOISE_DEVIATION = 0.02
 /** A column with more distinct numbers than this is treated as continuous. */
 const CATALOGUE_COUNT_MAX = 50

@@ -36,5 +36,5 @@ export function readInput(flag: string, file: string): string {
   return text
 }
 
-/** Enough for an inventory of a million machines. */
+/** The size limit for an input file, enough for an inventory of a million machines. */
 const INPUT_CHARS_MAX = 268_435_456

@@ -37,7 +37,7 @@ const GIB = 1_073_741_824
 const SITE_COUNT = 200
 const COUNTRIES = ['DE', 'FR', 'US', 'NL', 'GB', 'IT', 'ES', 'PL', 'CH', 'SE', 'JP', 'CZ', 'FI', 'AT', 'PT', 'NO']
 
-/** Value and weight, from weak to strong machines. */
+/** Core counts with their weights, from weak to strong machines. */
 const CORES = [
   [1, 1],
   [2, 6],

@@ -14,5 +14,8 @@ export function uniformPopulation(dimensionCount: number, seed: number): Populat
   }
 }
 
-/** Stays below a descriptor's attribute limit, leaving space for the attributes that a node adds itself. */
+/**
+ * The maximum number of generated attributes. It stays below a descriptor's attribute limit, leaving space for the
+ * attributes that a node adds itself.
+ */
 export const DIMENSION_COUNT_MAX = 64

@@ -3,8 +3,9 @@ import { diskFault, free, RoostError } from '../../overlay/index.ts'
 import type { OpenFile } from '../protocol/index.ts'
 
 /**
- * Linux sizes page cache allocations to match each write. In a VM, large free pages have usually been reclaimed by the
- * host, and faulting them in takes three times as long as the rest of the write.
+ * The largest single write to the local file. Linux sizes page cache allocations to match each write. In a VM, large
+ * free pages have usually been reclaimed by the host, and faulting them in takes three times as long as the rest of the
+ * write.
  */
 const WRITE_BYTES_MAX = 262_144
 

@@ -16,7 +16,10 @@ import type { FilePlace } from './parts.ts'
 export const URL_LIFETIME_MS_MAX = 24 * 3_600_000
 const NAMES_COUNT_MAX = 10_000
 const TOKEN_BYTES = 24
-/** Each reader uses a few MiB. Further connections are closed immediately, and idle ones after `IDLE_MS`. */
+/**
+ * The maximum number of download connections, each of which uses a few MiB. Further connections are closed immediately,
+ * and idle ones after `IDLE_MS`.
+ */
 const CONNECTIONS_COUNT_MAX = 32
 const IDLE_MS = 60_000
 

@@ -33,7 +33,7 @@ const DUE_COUNT_MAX = 1_000
  */
 const LOOKUPS = { concurrency: 4, countMax: 256 }
 
-/** Sorts after all letters and digits. */
+/** The suffix that turns a key prefix into the upper bound of its range. It sorts after all letters and digits. */
 const BEHIND = '~'
 
 /**

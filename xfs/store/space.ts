@@ -1,6 +1,9 @@
 import { RoostError } from '../../overlay/index.ts'
 
-/** File systems allocate whole blocks, even for small files. */
+/**
+ * The size to which files are rounded up for space accounting. File systems allocate whole blocks, even for small
+ * files.
+ */
 const BLOCK_BYTES = 4_096
 
 /**

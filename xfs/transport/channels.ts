@@ -33,7 +33,7 @@ export interface ChannelsDependencies {
 /** A pool of direct connections to other nodes' object listeners. */
 export class Channels {
   readonly #dependencies: ChannelsDependencies
-  /** Bounded by the number of nodes in the grid. */
+  /** The connections to each peer. The map is bounded by the number of nodes in the grid. */
   readonly #channels = new Map<PeerId, Channel>()
 
   constructor(dependencies: ChannelsDependencies) {

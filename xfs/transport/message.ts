@@ -8,7 +8,7 @@ const requestShape = shape.record({
   method: shape.oneOf('get', 'put'),
   volume: shape.text(64),
   hash: shape.text(64),
-  /** CBOR in unpadded base64url. */
+  /** The capability, as CBOR in unpadded base64url. */
   capability: shape.text(Math.ceil((CAPABILITY_BYTES_MAX * 4) / 3)),
   isUnchecked: shape.optional(shape.boolean),
 })

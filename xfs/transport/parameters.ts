@@ -1,8 +1,8 @@
 /** Parameters that both ends of an object connection share. */
 
 /**
- * This cipher is fast on CPUs with AES instructions. Each connection gets fresh keys; the pre-shared key authenticates
- * it.
+ * The TLS options for object connections. This cipher is fast on CPUs with AES instructions. Each connection gets fresh
+ * keys; the pre-shared key authenticates it.
  */
 export const TLS = { ciphers: 'TLS_AES_128_GCM_SHA256', minVersion: 'TLSv1.3' } as const
 

@@ -16,7 +16,7 @@ export interface TransportDependencies {
 
 export interface Transport {
   readonly objects: Objects
-  /** Must be mounted at the plugin's root, `/xfs`. */
+  /** The object routes. They must be mounted at the plugin's root, `/xfs`. */
   readonly routes: Hono<RouteBindings>
   close(): Promise<void>
 }

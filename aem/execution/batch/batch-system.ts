@@ -15,7 +15,7 @@ export interface BatchSystem {
   /** The environment variable that holds an array task's number. If absent, units are submitted one by one. */
   readonly taskVariable?: string
   cancel(ids: readonly string[]): Command
-  /** Absent if the system cannot run a command inside a running job. */
+  /** How to run a command inside a running batch job. Absent if the system cannot do that. */
   readonly join?: Join
   /** Lists this user's jobs, including recently finished ones if the system keeps them. */
   readonly jobs: Command

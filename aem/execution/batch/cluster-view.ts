@@ -4,7 +4,7 @@ import type { Capacity, UnitWait } from '../../protocol/index.ts'
 import type { BatchQueue, Listing } from './batch-queue.ts'
 import type { Cluster } from './batch-system.ts'
 
-/** Reasons are truncated because Slurm may list every unavailable host. */
+/** The length at which a queued job's wait reason is truncated, because Slurm may list every unavailable host. */
 const REASON_CHARS_MAX = 500
 
 /** The last known state of a cluster. While the batch system is unreachable, no resources are reported as free. */

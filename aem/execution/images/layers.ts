@@ -13,7 +13,7 @@ export interface Layers {
 
 /** The manifest size that registries are expected to accept (OCI distribution specification 1.1). */
 const DOCUMENT_BYTES_MAX = 4 * 1024 ** 2
-/** More layers than any tool creates, since overlay file systems limit them too. */
+/** The maximum number of layers in an image. No tool creates this many, since overlay file systems limit them too. */
 const LAYERS_COUNT_MAX = 500
 /** How deeply indexes may be nested. */
 const INDEX_DEPTH_MAX = 3

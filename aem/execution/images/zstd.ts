@@ -8,7 +8,7 @@ import { createZstdDecompress } from 'node:zlib'
  */
 
 const FRAME_MAGIC = 0xfd2fb528
-/** The low four bits may have any value. */
+/** The magic number of a skippable zstd frame. The low four bits may have any value. */
 const SKIPPABLE_MAGIC = 0x184d2a50
 const SINGLE_SEGMENT_FLAG = 0x20
 const CHECKSUM_FLAG = 0x04

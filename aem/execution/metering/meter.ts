@@ -24,7 +24,10 @@ export class Meter {
   #beganMs: number | undefined
   #sampledMs = -Infinity
 
-  /** `isShim`: `root` is not part of the unit. `earlier`: the usage that it inherited from previous units. */
+  /**
+   * Meters the process tree under `root`. If `isShim` is set, `root` itself is not part of the unit. `earlier` is the
+   * usage that a reused shim inherited from its previous units.
+   */
   constructor(root: ProcessMark, { isShim = true, earlier = {} }: { isShim?: boolean; earlier?: UnitUsage } = {}) {
     this.#earlier = earlier
     this.#root = root

@@ -5,7 +5,7 @@ import { RoostError } from '../../../overlay/index.ts'
 import { diskError, resolveWithin } from '../../disk/index.ts'
 import { Patterns } from './patterns.ts'
 
-/** O_NONBLOCK keeps a named pipe from blocking the open. */
+/** The flags for opening a sandbox file. O_NONBLOCK keeps a named pipe from blocking the open. */
 const READ = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK
 
 /** Maximum number of files listed for one unit. */

@@ -38,7 +38,7 @@ export class Waker {
 
 /** Remembers recent request ids in order to drop duplicates. */
 export class RecentRequests {
-  /** Allocated lazily, because most jobs never receive a request. */
+  /** The recent request ids. Allocated lazily, because most jobs never receive a request. */
   #known: Set<string> | undefined
 
   /** Records a request id and returns whether it is new. */

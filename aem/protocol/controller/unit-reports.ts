@@ -126,7 +126,7 @@ export class UnitReports {
 
   /**
    * Ends the attempt or the job if its finished units require it. `isFurther` means that the caller has already logged
-   * a first step.
+   * an event, so the job's tasks and the waiting jobs are woken first.
    */
   async advance(job: ControlledJob, isFurther = false): Promise<void> {
     for (let isOn = isFurther; ; isOn = true) {

@@ -43,8 +43,8 @@ export class WaitingJobs {
   }
 
   /**
-   * Returns the next job of this kind. If none is left, returns two of other kinds, so that one failed search does not
-   * end the chain.
+   * Returns the jobs to wake next: the first waiting job with these requirements (`kind`). If none is left, returns two
+   * with other requirements, so that one failed search does not stop the wake-ups.
    */
   after(kind: string): ControlledJob[] {
     const jobs = this.#kinds.get(kind)?.jobs

@@ -7,7 +7,10 @@ export interface Arrangement {
   /** The attribute over whose values the nodes are spread. `pack` uses as few values as possible instead. */
   readonly spread?: string
   readonly pack?: string
-  /** A hard limit on the number of places, like `placesMax`. The job waits until it can be met. */
+  /**
+   * The minimum number of distinct attribute values, such as sites, among the job's nodes. Like `placesMax`, it is a
+   * hard limit: the job waits until it can be met.
+   */
   readonly placesMin?: number
   readonly placesMax?: number
 }
@@ -43,10 +46,9 @@ function readPlaces(
 }
 
 /**
- * Orders candidates for a job that needs `count` nodes in addition to `beside`. The sort is stable.
- *
- * Any `count` nodes of the result satisfy the limit on places; if that is impossible, fewer are returned. Nodes without
- * the attribute form one place of their own, and are excluded if there is a limit.
+ * Orders candidates for a job that needs `count` nodes in addition to `beside`. The sort is stable. Any `count` nodes
+ * of the result satisfy the limit on distinct values of the `spread` or `pack` attribute; if that is impossible, fewer
+ * are returned. Nodes without the attribute count as one more value, and are excluded if there is a limit.
  */
 export function arranged<Node extends Placed>(
   nodes: readonly Node[],
@@ -74,8 +76,8 @@ export function arranged<Node extends Placed>(
 type Place = AttributeValue | undefined
 
 /**
- * Prefers the job's current places, then the smallest place that is large enough, which leaves large ones to other
- * jobs.
+ * Orders nodes for `pack`, given their groups by attribute value. Prefers the groups that the job already uses, then
+ * the smallest group that is large enough, which leaves large ones to other jobs.
  */
 function packed<Node>(
   places: readonly (readonly [Place, readonly Node[]])[],

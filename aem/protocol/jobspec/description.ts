@@ -93,7 +93,7 @@ export const STAGE_COUNT_MAX = 1_000
 export const PATH_CHARS_MAX = 1_024
 export const CORES_MAX = 65_536
 export const PRIORITY_MAX = 1_000
-/** Linux's `PID_MAX_LIMIT`. */
+/** The highest value of `limits.processes`, which is Linux's `PID_MAX_LIMIT`. */
 export const PROCESSES_MAX = 4_194_304
 export const TIME_LIMIT_MS_MAX = 366 * 86_400_000
 /** The shortest sampling interval. Each sample is written to every job log replica. */

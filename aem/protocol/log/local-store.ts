@@ -5,7 +5,7 @@ import type { JobStore } from '../ports/index.ts'
 
 /** A persistent flag that says that this node's jobs have moved to the replicated log. */
 export interface ReplicationMarker {
-  /** The value when the daemon started. */
+  /** Whether the flag was set when the daemon started. */
   readonly isSet: boolean
   /** Sets the flag durably. */
   set(): Promise<void>

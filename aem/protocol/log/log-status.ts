@@ -1,6 +1,6 @@
 import type { Nodes, PeerId } from '../../../overlay/index.ts'
 
-/** One node's view of the log of the jobs that were submitted at `home`. */
+/** One node's view of a job log. `home` is the node at which the log's jobs were submitted. */
 export interface JobLogStatus {
   readonly home: PeerId
   /** The voting members of the log's Raft group. */

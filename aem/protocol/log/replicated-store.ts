@@ -23,7 +23,7 @@ export class ReplicatedJobStore implements JobStore {
   readonly #epoch: number
   readonly #onSuperseded: () => void
   #serial = 0
-  /** The latest removal. `#gathered` holds its jobs while more can still be added. */
+  /** The latest batch of job removals. `#gathered` holds its job ids while more can still be added. */
   #removal: Promise<void> = Promise.resolve()
   #gathered: JobId[] | undefined
   readonly #removing = new Set<JobId>()

@@ -125,7 +125,7 @@ const STATES_ENDED_FIRST: readonly JobState[] = [
   ...JOB_STATES.filter(isFinal),
   ...JOB_STATES.filter((state) => !isFinal(state)).toReversed(),
 ]
-/** The states that do not count as the start of the array. */
+/** The element states that do not make an array count as running. */
 const BEFORE_START: ReadonlySet<JobState> = new Set(['submitted', 'queued', 'held', 'matched', 'cancelled'])
 const WAITING = JOB_STATES.indexOf('queued')
 const CANCELLED = JOB_STATES.indexOf('cancelled')

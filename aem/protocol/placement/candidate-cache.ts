@@ -9,7 +9,7 @@ interface Found {
   /** Why the search found no nodes. */
   readonly shortage: string | undefined
   readonly atMs: number
-  /** Whether a job has been sent to refresh this entry. */
+  /** Whether a caller has already been given a cache miss so that it refreshes this entry. */
   isRenewed: boolean
 }
 

@@ -174,7 +174,7 @@ export class NodeFinder {
     const { arrangement } = job.view.description
     if (!arrangement) return candidates
     const beside = placedAmong(this.#ports.nodes, shortfallOf(job.view).taken)
-    // The job may have shrunk below its minimum number of places.
+    // The job may now have fewer nodes than the minimum number of values that it must be spread over.
     const placesMin = Math.min(arrangement.placesMin ?? 0, beside.length + count)
     return arranged(candidates, count, { ...arrangement, ...(placesMin > 0 && { placesMin }) }, beside)
   }

@@ -221,7 +221,10 @@ export function claimOf({ view }: ControlledJob, { runtime }: Pick<JobContext, '
 
 export interface Place {
   isOffered: boolean
-  /** When the node expects to be free. `notBeforeMs` is what it was last told about the others. Both are monotonic. */
+  /**
+   * When the node expects to be free. `notBeforeMs` is the last estimate sent to it of when the gang's other nodes will
+   * be ready. Both are monotonic times.
+   */
   roomAtMs?: number
   notBeforeMs?: number
   /** When the node first offered to preempt, and when that offer expires. */

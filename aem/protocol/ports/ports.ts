@@ -17,9 +17,9 @@ export interface JobPorts {
   readonly nodes: NodesPort
   readonly launcher: Launcher & Suspender
   readonly saver: Saver
-  /** Absent if this node does not run the file plugin. */
+  /** Copies units' outputs to volumes. Absent if this node does not run the file plugin. */
   readonly publisher?: Publisher | undefined
-  /** Absent if this node does not run the file plugin. */
+  /** Locates and prefetches jobs' volume inputs. Absent if this node does not run the file plugin. */
   readonly inputs?: JobInputs | undefined
   /** The store for this node's own jobs if they are not replicated. The node then controls them from start-up. */
   readonly jobs?: JobStore

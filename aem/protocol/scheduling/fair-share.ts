@@ -135,5 +135,8 @@ export const QUIET_CORE_SECONDS = 3_600
 
 const NEGLIGIBLE_CORE_SECONDS = 1
 
-/** Weights grow by about 2^8 before the amounts are rebased. */
+/**
+ * The number of half-lives after which stored usage is rescaled to the current time. Weights grow by about 2^8 until
+ * then.
+ */
 const REBASE_HALF_LIVES = 8

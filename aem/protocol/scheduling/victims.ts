@@ -37,7 +37,7 @@ export interface Preemptible extends Occupied {
 
 export interface Preemption {
   readonly request: UnitRequest
-  /** Empty if the preemptions for earlier requests free enough. */
+  /** The units to preempt. Empty if the preemptions for earlier requests free enough. */
   readonly victims: readonly Preemptible[]
 }
 

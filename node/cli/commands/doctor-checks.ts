@@ -14,7 +14,7 @@ export interface LocalChecksOptions {
   readonly daemonRuns: boolean
 }
 
-/** With less free space than this, the database may fail at any moment. */
+/** The free space below which the disk check fails, because the database may then fail at any moment. */
 const FREE_BYTES_FAIL = 64 * 1024 ** 2
 const FREE_BYTES_WARN = 1024 ** 3
 

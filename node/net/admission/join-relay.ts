@@ -25,8 +25,8 @@ export class JoinRelay {
   }
 
   /**
-   * Wraps the relay's stream handler. Members' streams wait for admission, and other streams pass within the limits
-   * above.
+   * Wraps the relay's stream handler. Members' streams wait for admission, and other streams pass within the limits on
+   * concurrency and bytes for non-members.
    */
   handler(inner: StreamHandler): StreamHandler {
     const forMembers = this.#gate.handler(inner)

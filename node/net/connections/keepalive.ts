@@ -25,7 +25,9 @@ export const SUSPECT_TIMEOUT_MS = 8_000
 export const MOVED_TIMEOUT_MS = 2_000
 /** A timeout that fires later than this means that the local machine is overloaded, not that the peer is silent. */
 const LATE_MS_MAX = 500
-/** Every libp2p node supports this protocol. Negotiating it is proof enough of liveness. */
+/**
+ * The protocol that is opened to test a connection. Every libp2p node supports it, and negotiating it proves liveness.
+ */
 const PING_PROTOCOL = '/ipfs/ping/1.0.0'
 
 export class Keepalive {

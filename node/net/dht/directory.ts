@@ -36,7 +36,9 @@ const OWN_USERS_COUNT_MAX = 10_000
 const RENEW_MS = 4 * 3_600_000
 /** The retry interval for failed puts. */
 const RETRY_MS = 30_000
-/** The concurrency of republishing. With the pause below, 10,000 records take about 20 minutes at negligible load. */
+/**
+ * The concurrency of republishing. With `RENEWAL_PAUSE_MS`, 10,000 records take about 20 minutes at negligible load.
+ */
 const RENEWAL_CONCURRENCY = 4
 const RENEWAL_PAUSE_MS = 500
 const PUT_MS = 20_000

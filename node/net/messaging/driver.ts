@@ -427,7 +427,7 @@ export class Driver {
   }
 }
 
-/** No request uses this id, so an error that carries it refers to a one-way message. */
+/** The envelope id of an error that refers to a one-way message. No request uses this id. */
 const MESSAGE_REFUSED_ID = 0
 
 /** Service errors that count against the caller, because honest nodes rarely or never cause them. */

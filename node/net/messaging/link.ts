@@ -57,7 +57,7 @@ interface Lane {
 
 interface OpenCall {
   /**
-   * The lane that carried the request, or undefined while it is queued. `between` means that this lane closed
+   * The stream (lane) that carried the request, or undefined while it is queued. `between` means that this lane closed
    * gracefully while ours is still opening. The peer already has our new lane and will reply on it.
    */
   lane: Lane | 'between' | undefined

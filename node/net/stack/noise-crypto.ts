@@ -21,7 +21,10 @@ export const noiseCrypto: ICryptoInterface = {
       : nodeCrypto.chaCha20Poly1305Decrypt(ciphertext, nonce, associated, ready(key)),
 }
 
-/** Caching by identity is safe because Noise never mutates a key. Each handshake step derives new ones. */
+/**
+ * The cached `KeyObject` for each raw key. Caching by identity is safe because Noise never mutates a key. Each
+ * handshake step derives new ones.
+ */
 const readyKeys = new WeakMap<Uint8Array, KeyObject>()
 
 /** Returns the cached `KeyObject` for a key. Despite its types, Noise passes it to `node:crypto` untouched. */

@@ -63,7 +63,10 @@ export interface SnapshotMeta {
   readonly weight: number
 }
 
-/** Seven voters tolerate three failures. More would slow every commit for little gain. */
+/**
+ * The maximum number of voters in a group. Seven voters tolerate three failures. More would slow every commit for
+ * little gain.
+ */
 export const VOTERS_MAX = 7
 export const LEARNERS_MAX = 4
 /** The maximum weight (approximate encoded bytes) of a command or reply. */

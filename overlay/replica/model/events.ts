@@ -5,7 +5,10 @@ import type { ReplicaMessage } from './messages.ts'
 
 export type ReplicaTimer =
   | { readonly type: 'beat' }
-  /** `generation` distinguishes this replica's timers from those of an earlier replica of the same group. */
+  /**
+   * The election timer. `generation` distinguishes this replica's timers from those of an earlier replica of the same
+   * group.
+   */
   | { readonly type: 'election'; readonly group: string; readonly generation: number }
   | { readonly type: 'apply'; readonly group: string; readonly generation: number }
   /** Sends, as one batch, the commands that the leader received in this event-loop turn. */

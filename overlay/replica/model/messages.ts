@@ -103,7 +103,10 @@ export const GROUP_CHARS_MAX = 64
 export const APPEND_COUNT_MAX = 1_024
 /** The maximum weight of a snapshot chunk, including the envelope around the service's data. */
 const CHUNK_WEIGHT_MAX = 262_144
-/** Stays within the codec's limits of 1 MiB and 200,000 values, since each value weighs at least 2. */
+/**
+ * The size limit for a Raft message. It stays within the codec's limits of 1 MiB and 200,000 values, since each value
+ * weighs at least 2.
+ */
 const MESSAGE_BYTES_MAX = 393_216
 
 const group = shape.text(GROUP_CHARS_MAX)

@@ -36,9 +36,9 @@ export interface ReplicaOptions {
 }
 
 /**
- * A crashed leader is replaced within 1.6 s plus three round trips, longer after a split vote, and within 13 s on
- * machines that stall for seconds. An idle group costs its leader 10 small messages per second, shared among all groups
- * with the same peers.
+ * The default Raft settings. A crashed leader is replaced within 1.6 s plus three round trips, longer after a split
+ * vote, and within 13 s on machines that stall for seconds. An idle group costs its leader 10 small messages per
+ * second, shared among all groups with the same peers.
  */
 export const REPLICA_DEFAULTS: ReplicaOptions = {
   electionMsMin: 800,

@@ -72,7 +72,7 @@ function define(target: Record<string, Plain>, key: string, value: Plain): void 
   else Object.defineProperty(target, key, { value, enumerable: true, configurable: true, writable: true })
 }
 
-/** Core deterministic CBOR (RFC 8949, 4.2.1): the shorter first, then bytewise. */
+/** Compares map keys in the order of deterministic CBOR (RFC 8949, 4.2.1): shorter keys first, then bytewise. */
 function byCodecOrder(one: string, other: string): number {
   return textBytes(one) - textBytes(other) || compareByCodePoints(one, other)
 }

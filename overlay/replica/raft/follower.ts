@@ -11,7 +11,10 @@ export class Follower {
   readonly #core: ReplicaCore
   readonly #leader: PeerId
   readonly #receiver: SnapshotReceiver
-  /** Starts at the commit index, since committed entries match every later leader's log (paper 5.4.3). */
+  /**
+   * The last index known to match the leader's log. It starts at the commit index, since committed entries match every
+   * later leader's log (paper 5.4.3).
+   */
   #verified: number
   #round = 0
   #reportedMatch = -1

@@ -14,7 +14,7 @@ interface WaitingRead {
  * its leadership with a heartbeat round started after the read arrived, and answers once that index is applied.
  */
 export class ReadQueue {
-  /** In arrival order, and therefore sorted by round and index. */
+  /** The pending reads in arrival order, and therefore sorted by round and index. */
   readonly #waiting: WaitingRead[] = []
 
   get isEmpty(): boolean {

@@ -12,7 +12,10 @@ const PARTIAL_WINDOW = 2
  * delays one commit more when a faster follower fails.
  */
 export const SPARE_GAP_MS = 25
-/** A larger backlog is sent immediately, usually in the same message that the other followers get. */
+/**
+ * The backlog at which entries are sent immediately even to a follower that the last commit did not need. They usually
+ * go in the same message that the other followers get.
+ */
 const SPARE_COUNT_MAX = 12
 /** The limit on snapshot chunks in flight to one follower: at most 2 MiB of memory on each side. */
 export const CHUNK_WINDOW = 8
@@ -79,7 +82,7 @@ export class Replication {
     }
   }
 
-  /** How much longer to accumulate entries for a spare follower. */
+  /** How much longer to accumulate entries for a follower that the last commit did not need. */
   get #batchDelayMs(): number {
     const { isProbing, next } = this.progress
     const { sendableIndex, env } = this.#core

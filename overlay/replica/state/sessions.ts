@@ -71,7 +71,7 @@ export const SESSION_IDLE_MS = 60_000
  * sequence number, starting at the lowest outstanding one.
  */
 export class Sessions {
-  /** Least recently used first. */
+  /** The sessions by id, least recently used first. */
   readonly #sessions = new Map<number, Session>()
   #weight = 0
 

@@ -11,7 +11,7 @@ import { typeWord } from '../trace.ts'
 const { KIND } = layout
 
 /**
- * Drives a batched protocol: one state machine that runs many nodes over typed arrays. Each node has a place in the
+ * Drives a batched protocol: one state machine that runs many nodes over typed arrays. Each node has an index in the
  * batch, and messages between such nodes are compact rows of integers. Nodes without an event listener share one env,
  * which is switched to the current node for each event.
  */
@@ -26,7 +26,7 @@ export class BatchRunner {
   /** The trace hash contribution of each message type. */
   readonly #typeWords: readonly number[]
   readonly #words: Int32Array
-  /** The current node's place in the batch. `#hostAt` is the offset of its random state in the batch's words. */
+  /** The current node's index in the batch. `#hostAt` is the offset of its random state in the batch's words. */
   #place = 0
   #hostAt = 0
 
@@ -86,7 +86,7 @@ export class BatchRunner {
     this.#messages.release(compact)
   }
 
-  /** Sends a compact message to a place in the batch, even if this runner does not drive the node there. */
+  /** Sends a compact message to a batch index, even if this runner does not drive the node there. */
   send(from: number, place: number, words: Int32Array, count: number): void {
     const kernel = this.#kernel
     const { meter, number } = this.#channel
@@ -127,7 +127,10 @@ export class BatchRunner {
     return sum ^ this.batch.prefetch(places, count)
   }
 
-  /** Returns the index of the node at a place, or -1. A node outside the batch is looked up by id once. */
+  /**
+   * Returns the simulation's index of the node at a batch index, or -1. A node outside the batch is looked up by id
+   * once.
+   */
   #nodeAt(place: number): number {
     const known = this.#placeMap.nodeAt(place)
     if (known >= 0) return known

@@ -1,14 +1,15 @@
 /**
- * Maps node indexes to places in a batched protocol and back. Almost every event needs both, so the tables are packed
- * to stay in the CPU cache.
+ * Maps the simulation's node indexes to indexes in a batched protocol and back. Almost every event needs both, so the
+ * tables are packed to stay in the CPU cache.
  */
 export class PlaceMap {
-  /** Per node: `2 * place + 2`, plus 1 if the node has an event listener. 0 means no place. */
+  /** Per node: `2 * batchIndex + 2`, plus 1 if the node has an event listener. 0 if the node is not in the batch. */
   #places = new Int32Array(START)
-  /** Per place: the node index plus 1, or 0 if unknown. */
+  /** Per batch index: the node index plus 1, or 0 if unknown. */
   #nodes = new Int32Array(START)
   /**
-   * The number of leading places that equal their node's index and need no lookup. In most grids that is all of them.
+   * The number of leading batch indexes that equal their node's index and need no lookup. In most grids that is all of
+   * them.
    */
   #inOrderCount = 0
 
@@ -22,7 +23,7 @@ export class PlaceMap {
     if (index < this.#places.length) this.#places[index] = 0
   }
 
-  /** Returns a node's place, or -1. */
+  /** Returns a node's batch index, or -1. */
   placeOf(index: number): number {
     return index < this.#places.length ? (this.#places[index]! >> 1) - 1 : -1
   }
@@ -31,7 +32,7 @@ export class PlaceMap {
     return (this.#places[index]! & 1) !== 0
   }
 
-  /** Returns the node at a place, or -1 if unknown. */
+  /** Returns the node at a batch index, or -1 if unknown. */
   nodeAt(place: number): number {
     if (place < this.#inOrderCount) return place
     return place < this.#nodes.length ? this.#nodes[place]! - 1 : -1

@@ -4,7 +4,7 @@
  * more than twice as large as its live data.
  */
 
-/** Lists up to this length fit the gaps and stay on the heap. */
+/** The longest hash list that stays on the heap. Such lists fit the free gaps in V8's old generation. */
 const LOOSE_COUNT_MAX = 32
 
 class PackedHashes {

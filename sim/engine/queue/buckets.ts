@@ -119,6 +119,6 @@ export class Buckets {
   }
 }
 
-/** A block takes 384 bytes, or six cache lines. */
+/** The number of event rows per block. A block takes 384 bytes, or six cache lines. */
 const BLOCK_ROWS = 16
 const BLOCKS_START = 64

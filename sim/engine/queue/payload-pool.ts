@@ -61,10 +61,10 @@ export class PayloadPool {
 const EMPTY = -1
 const UNDEFINED = -1
 const NULL = -2
-/** The integer n is encoded as `NUMBERS - n`. */
+/** The base for handles that encode an integer: the integer n is encoded as `NUMBERS - n`. */
 const NUMBERS = -2
 const NUMBER_MAX = 2 ** 30
-/** The string with index i is encoded as `TEXTS - i`. */
+/** The base for handles that encode a string: the string with index i is encoded as `TEXTS - i`. */
 const TEXTS = NUMBERS - NUMBER_MAX
 const TEXTS_MAX = 8
 const LINKS_START = 256

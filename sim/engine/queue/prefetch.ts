@@ -34,5 +34,8 @@ export class PrefetchList {
 /** Reads the memory that events will need, without side effects. The result is meaningless. */
 export type Prefetch = (upcoming: PrefetchList) => number
 
-/** Exceeds the number of cache misses that a CPU can have outstanding. */
+/**
+ * The maximum number of events prefetched together. It exceeds the number of cache misses that a CPU can have
+ * outstanding.
+ */
 export const PREFETCH_COUNT_MAX = 128

@@ -12,7 +12,7 @@ const PAUSE_MS_MAX = 8_000
 const JUMP_MS_MAX = 48 * 3_600_000
 const SLOW_FACTOR = 20
 const CATALOG_REPLICAS_COUNT_MIN = 3
-/** With fewer copies, a volume would not survive the one faulty disk. */
+/** The number of copies to which a fault lowers the volume. With fewer, it would not survive the one faulty disk. */
 const COPIES_COUNT_MIN = 2
 
 type Counts = Record<

@@ -31,7 +31,7 @@ const OPERATION_MS = 120_000
 const REPAIR_MS = 10 * 60_000
 /** The deadline for restoring all replicas after a machine is lost, including its 15-minute grace period. */
 const REPLACE_MS = 40 * 60_000
-/** The quota barely fits one file of more than one object. */
+/** The simulated volume's settings. The quota barely fits one file of more than one object. */
 const POLICY = { copiesCount: 3, quorumCount: 2, quotaBytes: 1_048_576 + 100 } as const
 /** In a strict volume, one operation in this many uses a long-lived file handle. */
 const HANDLE_EVERY = 4
@@ -50,9 +50,12 @@ const COLLECT_MS = 10_000
 const GRACE_MS = 60_000
 /** The clock jump that simulates suspending all machines together. */
 const SLEPT_MS = 2 * 86_400_000
-/** Exceeds all earlier clock jumps, so that objects stamped by a fast clock no longer count as recent. */
+/**
+ * A forward jump for all wall clocks. It exceeds all earlier clock jumps, so that objects stamped by a fast clock no
+ * longer count as recent.
+ */
 const LATER_MS = 60 * 86_400_000
-/** Long enough for the catalog's leader to recheck the volume, and for data retained for readers to expire. */
+/** How long to wait for the catalog's leader to recheck the volume, and for data retained for readers to expire. */
 const CHECK_MS = 70 * 60_000
 /** The length of the phase in which all clocks keep jumping, with a garbage collection every `AWAKE_COLLECT_MS`. */
 const AWAKE_MS = 10_000

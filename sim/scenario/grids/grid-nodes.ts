@@ -17,7 +17,7 @@ export abstract class GridNodes {
   readonly #up: number[] = []
   readonly #placeInUp: number[] = []
   readonly #sinceMs: number[] = []
-  /** Shared by all nodes, because a million closures would take 100 MB. */
+  /** Mounts a node's protocols. Shared by all nodes, because a million closures would take 100 MB. */
   readonly #mountAny = (host: NodeHost): void => this.mount(this.indexOf(host.self), host, () => this.#drawSeeds())
 
   constructor(simulation: Simulation) {

@@ -18,7 +18,7 @@ export function numberedColumns(): Columns {
 }
 
 const NUMBER_BYTES = 3
-/** More descriptors than would fit in the heap of `roost sim`. */
+/** The limit on numbered descriptors, which is more than would fit in the heap of `roost sim`. */
 const NUMBER_COUNT_MAX = 2 ** (8 * NUMBER_BYTES)
 const EMPTY = 0
 const SLOTS_START = 64

@@ -55,5 +55,8 @@ export class ViewGrid extends GridNodes {
 }
 
 const CHECKED_COUNT_MAX = 1 << 20
-/** Exceeds the number of nodes ever added, even with churn. Unused capacity takes no memory. */
+/**
+ * The capacity of the sampling batch. It exceeds the number of nodes ever added, even with churn. Unused capacity takes
+ * no memory.
+ */
 const NODES_COUNT_MAX = 1 << 21

@@ -7,16 +7,16 @@ import { CYCLE_MS } from '../phases/cycles.ts'
 import type { GridNodes } from '../grids/grid-nodes.ts'
 
 /**
- * Most faults end within a grace period or lease. Long faults may outlast the lease and the time needed to stop its
- * units.
+ * The longest duration of an ordinary fault, which ends within a grace period or lease. Faults of up to `LONG_MS_MAX`
+ * may outlast the lease and the time needed to stop its units.
  */
 const SHORT_MS_MAX = 20_000
 const LONG_MS_MAX = 90_000
 const LONG_SHARE = 0.25
 const JUMP_MS_MAX = 3_600_000
 /**
- * Larger grids get no more partitions than one of this size. A partition affects all nodes, so a grid of 1,000 would
- * otherwise always be split.
+ * The grid size beyond which partitions stop becoming more frequent. A partition affects all nodes, so a grid of 1,000
+ * would otherwise always be split.
  */
 const SPLIT_NODES_COUNT = 50
 

@@ -38,7 +38,7 @@ export class MembershipFigures {
     })
   }
 
-  /** Starts collecting membership figures for a grid. */
+  /** Starts collecting membership metrics for a grid. */
   begin(grid: DiscoveryGrid): void {
     this.#grid = grid
     this.#gauge = new TrafficGauge(this.#simulation, 'membership')

@@ -51,7 +51,10 @@ export const attack: Scenario = {
   },
 }
 
-/** No node fails here, so probing once per cycle instead of once per second only speeds up the run. */
+/**
+ * Discovery options that probe once per cycle instead of once per second. No node fails in this scenario, so that only
+ * speeds up the run.
+ */
 const PROBED_SELDOM = { membership: { probeMs: CYCLE_MS } }
 /**
  * The growth parameters, which match those of the other scenarios. A new node trusts plain samples until it has found

@@ -109,7 +109,7 @@ export class DiscoveryRun {
   }
 }
 
-/** Models a grid that people join at their own pace. */
+/** Growth parameters that model a grid that people join at their own pace. */
 const GROWTH = { growthShare: 0.3, settleCycles: 12 }
 
 /** The tables sampled to detect convergence. Their median size may change by `TABLE_CHANGE_MAX` over `TABLE_CYCLES`. */

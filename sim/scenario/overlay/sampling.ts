@@ -31,6 +31,7 @@ export const sampling: Scenario = {
 }
 
 /**
- * Views converge fast enough for the grid to double every cycle. Settling covers the last nodes' fast start-up cycles.
+ * The grid's growth parameters. Views converge fast enough for the grid to double every cycle. Settling covers the last
+ * nodes' fast start-up cycles.
  */
 const GROWTH = { growthShare: 1, settleCycles: 10 }

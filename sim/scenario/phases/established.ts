@@ -94,9 +94,9 @@ function draw(everyone: readonly Descriptor[], rng: Rng): Descriptor[] {
   return Array.from({ length: SAMPLE_COUNT_MAX }, () => everyone[rng.below(everyone.length)]!)
 }
 
-/** Enough descriptors to fill almost every slot of a sample. */
+/** The number of descriptors drawn to build the layout, enough to fill almost every slot of a sample. */
 const LAYOUT_SAMPLE_COUNT = 4 * SAMPLE_COUNT_MAX
-/** Enough cycles for gossip to correct the precomputed state. */
+/** The number of cycles that gossip gets to correct the precomputed state. */
 const SETTLE_CYCLES = 3
-/** Old enough for queries to use the layout. */
+/** The age given to the precomputed layout, so that queries use it at once. */
 const LAYOUT_AGE_MS = 3_600_000

@@ -10,7 +10,8 @@ export const UPLOAD_MS = 24 * 3_600_000
 /** How long the map of a deleted or overwritten file is kept, so that open readers can finish. */
 export const RETIRED_MS = 3_600_000
 /**
- * Blocks that every command garbage-collects on the side. The limit keeps commands fast however much garbage there is.
+ * The maximum number of blocks that each command garbage-collects in addition to its own work. The limit keeps commands
+ * fast however much garbage there is.
  */
 const SWEPT_COUNT_MAX = 8
 

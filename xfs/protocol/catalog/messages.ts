@@ -36,7 +36,10 @@ const number = shape.integer()
 const text = shape.text(TARGET_CHARS_MAX)
 const mode = shape.integer(0, 0o7777)
 
-/** Larger than the real path limit, so that a long path gets `ENAMETOOLONG` rather than a decoding error. */
+/**
+ * The maximum length of a path in a message. It is larger than the real path limit, so that a long path gets
+ * `ENAMETOOLONG` rather than a decoding error.
+ */
 export const PATH_CHARS_MAX = 8_192
 
 /**
@@ -138,7 +141,7 @@ export const catalogCommand = shape.union({
     place,
     mode: shape.optional(mode),
     owner: shape.optional(shape.peerId),
-    /** An empty string removes the group. */
+    /** The file's new group. An empty string removes the group. */
     group: shape.optional(groupName),
     modifiedMs: shape.optional(number),
     sizeBytes: shape.optional(number),

@@ -16,7 +16,7 @@ import { authorizationShape, type Authorization } from './node-authorizations.ts
 /** A volume's settings and counters. */
 export interface Volume extends Tuning {
   readonly id: string
-  /** Known only to the catalog replicas. The keys to maps are derived from it. */
+  /** A secret known only to the catalog replicas. The keys that grant access to file maps are derived from it. */
   readonly secret: Uint8Array
   readonly owner: number
   /** The number of replicas of each object. `quorumCount` of them must exist before a write succeeds. */
@@ -174,12 +174,12 @@ const snapshot = shape.record({ name: text, atMs: number, usedBytes: number })
 
 /** All tables of a catalog. Numbers in keys are written in decimal. */
 export class Rows {
-  /** Has a single row, with the empty key. */
+  /** The volume's settings and counters, in a single row with the empty key. */
   readonly volume = new SortedTable<Volume>(volume)
   readonly inodes = new SortedTable<Inode>(inodeShape)
   /** Maps `directory/name` to an inode number. */
   readonly entries = new SortedTable<number>(number)
-  /** Keyed by `map/block`, so that a map's blocks are in order. */
+  /** The extents of all file maps, keyed by `map/block`, so that a map's blocks are in order. */
   readonly blocks = new SortedTable<readonly Extent[]>(extents)
   readonly uploads = new SortedTable<Upload>(upload)
   /** Maps that no file uses any more, keyed by `time/map`. */
@@ -189,7 +189,7 @@ export class Rows {
   readonly authorizations = new SortedTable<Authorization>(authorizationShape)
   /** The ids of removed volumes that had this name. Stores check them before deleting leftover objects. */
   readonly removed = new SortedTable<number>(number)
-  /** Keyed by `snapshotKey`, so the newest comes first. */
+  /** Snapshot metadata, keyed by `snapshotKey`, so the newest comes first. */
   readonly snapshots = new SortedTable<Snapshot>(snapshot)
   /** Maps that only snapshots use, keyed by `snapshot/map` under the newest snapshot that refers to them. */
   readonly kept = new SortedTable<number>(number)
@@ -198,13 +198,13 @@ export class Rows {
   /** The trees of snapshots, keyed by `snapshotKey`. */
   readonly past = new SnapshotTrees()
 
-  /** Keyed by `inode/node/member/handle`. */
+  /** Byte-range locks, keyed by `inode/node/member/handle`. */
   readonly locks = new SortedTable<HeldLocks>(heldLocksShape)
-  /** Keyed by `map/member`. */
+  /** The expiry of each pin, keyed by `map/member`. */
   readonly pins = new Deadlines()
   /** The expiry of names, with the same keys as `entries`. */
   readonly lifetimes = new Deadlines()
-  /** Keyed by member number. */
+  /** Space reservations, keyed by member number. */
   readonly reservations = new SortedTable<Reservation>(shape.record({ bytes: number, untilMs: shape.real }))
   /** The members of each group, keyed by group name. */
   readonly groups = new SortedTable<readonly number[]>(shape.list(number, GROUP_MEMBERS_COUNT_MAX))
@@ -249,5 +249,5 @@ export function blockKey(map: number, block: number): string {
   return `${map}/${String(block).padStart(BLOCK_DIGITS, '0')}`
 }
 
-/** Enough for very large files: 1 PB has about 4 million blocks. */
+/** The width of a block number in a key. It is enough for very large files: 1 PB has about 4 million blocks. */
 const BLOCK_DIGITS = 8

@@ -5,7 +5,10 @@ import type { CatalogReply, Place } from './messages.ts'
 import { inodeShape, type Inode, type Rows, type Snapshot } from './rows.ts'
 import { ROOT, Tree } from './tree.ts'
 
-/** Allows hourly snapshots for a month plus weekly ones for several years. */
+/**
+ * The maximum number of snapshots per volume. It allows hourly snapshots for a month plus weekly ones for several
+ * years.
+ */
 export const SNAPSHOTS_COUNT_MAX = 1_000
 /** Snapshots per reply. A page stays within the reply size limit even with the longest names. */
 const LISTED_COUNT_MAX = 100

@@ -10,7 +10,7 @@ const LATE_FACTOR = 3
 const LATE_MS_MIN = 20
 /** The hedging delay until enough response times have been measured. */
 const LATE_MS_UNKNOWN = 500
-/** The budget of hedged requests per ordinary request. Unused budget accumulates up to the burst size below. */
+/** The budget of hedged requests per ordinary request. Unused budget accumulates up to `HEDGE_BURST_MAX`. */
 const HEDGE_SHARE = 0.05
 const HEDGE_BURST_MAX = 10
 /** How long a late store is tried last. */

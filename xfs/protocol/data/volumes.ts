@@ -207,7 +207,7 @@ export class Volume {
   readonly keys: VolumeKeys
   readonly #host: DataHost
   readonly #catalog: GroupAsker<CatalogCommand, CatalogReply, CatalogQuery>
-  /** Keyed by right and member, so that one member's permissions never apply to another. */
+  /** Cached capabilities, keyed by right and member, so that one member's permissions never apply to another. */
   readonly #capabilities = new Map<
     string,
     { readonly given: Promise<Capability>; readonly atMs: number; readonly wallMs: number }

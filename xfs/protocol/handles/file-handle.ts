@@ -92,7 +92,7 @@ export class FileHandle {
   #keptBytes = Infinity
   #reachBytes = 0
   readonly #changed = new Map<number, DirtyChunk>()
-  /** The dirty chunks that are in memory. The next set has those that are uploaded but not yet registered. */
+  /** The dirty chunks that are in memory. `#unregistered` has those that are uploaded but not yet registered. */
   readonly #buffered = new Set<number>()
   readonly #unregistered = new Set<number>()
   #draft: number | undefined
@@ -102,7 +102,7 @@ export class FileHandle {
   #locked: readonly LockedRange[] = []
   #isRenewing = false
 
-  /** Use `FileHandles.open`. */
+  /** Use `FileHandles.open` to create a handle. */
   constructor(
     dependencies: HandleDependencies,
     volume: VolumeSession,

@@ -2,7 +2,7 @@ import { asRoostError, type AbortSignalLike } from '../../../overlay/index.ts'
 import { LOCK_MS, type Entry, type Place } from '../catalog/index.ts'
 import type { DataHost, VolumeSession } from '../data/index.ts'
 
-/** The first delay before retrying a contended lock. It doubles up to the maximum below. */
+/** The first delay before retrying a contended lock. It doubles up to `RETRY_MS_MAX`. */
 const RETRY_MS = 50
 const RETRY_MS_MAX = 1_000
 /** How often lock holders renew their leases. */

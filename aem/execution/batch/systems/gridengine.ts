@@ -35,7 +35,7 @@ export const gridengine: BatchSystem = {
   readCluster: ([hosts = '', waiting = ''], place) => readCluster(hosts, waiting, place),
 }
 
-/** Grid Engine has no default queue, but its installer creates this one. */
+/** The queue to use if none is configured. Grid Engine has no default queue, but its installer creates this one. */
 const FIRST_QUEUE = 'all.q'
 
 /**
@@ -75,7 +75,7 @@ function readAccounts(output: string): BatchJob[] {
   })
 }
 
-/** Failure code 37 means that h_rt, h_cpu or h_vmem was exceeded. roost sets only h_rt. */
+/** Matches the qacct failure code for an exceeded limit: h_rt, h_cpu or h_vmem. roost sets only h_rt. */
 const LIMIT = /^37\b/
 
 function readCluster(hosts: string, waiting: string, { partition = FIRST_QUEUE }: BatchTarget): Cluster {

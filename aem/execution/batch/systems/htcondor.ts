@@ -88,7 +88,7 @@ function readJob(ad: Ad): BatchJob {
   return { ...job, state: 'ended', reason, ...(end && { end }) }
 }
 
-/** HTCondor has no partitions, so the whole pool is advertised as one. */
+/** The partition name under which the whole pool is advertised, since HTCondor has no partitions. */
 const POOL = 'pool'
 
 function readCluster(slots: string, schedulers: string, wanted = POOL): Cluster {

@@ -60,9 +60,12 @@ function readJob([id = '', name = '', state = '']: readonly string[]): BatchJob 
   return ENDED.has(state) ? { ...job, state: 'ended', reason: `state ${state}` } : { ...job, state: 'running' }
 }
 
-/** Idle, not queued, deferred, held, or requeued after a host vacated or rejected the job. */
+/**
+ * The state codes of a waiting job: idle, not queued, deferred, held, or requeued after a host vacated or rejected the
+ * job.
+ */
 const WAITING: ReadonlySet<string> = new Set(['I', 'NQ', 'D', 'H', 'S', 'HS', 'V', 'X'])
-/** Completed, cancelled, removed, terminated, submission error, and not run. */
+/** The state codes of a finished job: completed, cancelled, removed, terminated, submission error, and not run. */
 const ENDED: ReadonlySet<string> = new Set(['C', 'CA', 'RM', 'TX', 'SX', 'NR'])
 
 /**

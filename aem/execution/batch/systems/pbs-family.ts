@@ -82,9 +82,9 @@ function readJob({ name: id, attributes }: PbsRecord, ends: PbsKind['ends']): Ba
   return { ...job, state: 'ended', reason: `exit status ${status}`, ...(end && { end }) }
 }
 
-/** Queued, held, in transit, or waiting for a start time. */
+/** The state codes of a waiting job: queued, held, in transit, or waiting for a start time. */
 const WAITING: ReadonlySet<string> = new Set(['Q', 'H', 'T', 'W'])
-/** Completed in Torque, finished in PBS Pro. */
+/** The state codes of a finished job: completed (Torque) and finished (PBS Pro). */
 const ENDED: ReadonlySet<string> = new Set(['C', 'F'])
 /** The prefix of PBS Pro's comment on a job that requests more than the cluster has. */
 const IMPOSSIBLE = 'Can Never Run'

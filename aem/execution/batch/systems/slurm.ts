@@ -85,7 +85,10 @@ function readJob([id, state, name, start, ...words]: readonly string[]): BatchJo
   return { ...job, state: 'ended', reason: state!, ...(end && { end }) }
 }
 
-/** From "JOB STATE CODES" in squeue(1). A state that is neither waiting nor active counts as ended. */
+/**
+ * The states of a queued job, from "JOB STATE CODES" in squeue(1). A state that is neither waiting nor active counts as
+ * ended.
+ */
 const WAITING: ReadonlySet<string> = new Set(['PENDING', 'REQUEUED', 'REQUEUE_HOLD', 'REQUEUE_FED', 'RESV_DEL_HOLD'])
 const ACTIVE: ReadonlySet<string> = new Set(
   'RUNNING COMPLETING CONFIGURING RESIZING SIGNALING STAGE_OUT STOPPED SUSPENDED'.split(' '),

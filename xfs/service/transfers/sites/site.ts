@@ -23,8 +23,8 @@ export interface WriteOptions {
 }
 
 /**
- * A place that a transfer reads or writes: a volume, the local disk or a remote host. Paths are specific to the site.
- * Every failure is a `RoostError` that names the location.
+ * A storage back end that a transfer reads or writes: a volume, the local disk or a remote host. Paths are specific to
+ * the site. Every failure is a `RoostError` that names the location.
  */
 export interface Site extends Destination {
   /** The number of files that can be written concurrently. */

@@ -5,7 +5,7 @@ import type { OpenedFile, Site, SiteEntry, WriteOptions } from './site.ts'
 
 /** A volume, accessed on behalf of one member. */
 export class VolumeSite implements Site {
-  /** Each concurrent file uses a few MiB of memory and makes its own catalog requests. */
+  /** The number of files written concurrently. Each uses a few MiB of memory and makes its own catalog requests. */
   readonly concurrency = 8
   readonly #files: Files
   readonly #volume: string

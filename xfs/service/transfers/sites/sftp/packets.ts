@@ -29,7 +29,10 @@ export const PACKET = {
 
 export const STATUS = { ok: 0, endOfFile: 1, noSuchFile: 2, permissionDenied: 3 } as const
 
-/** Real servers send smaller packets. A larger length means that the stream is not SFTP. */
+/**
+ * The size limit for an incoming packet. Real servers send smaller packets. A larger length means that the stream is
+ * not SFTP.
+ */
 const PACKET_BYTES_MAX = 1_048_576
 
 const ATTRIBUTE = { size: 0x1, owner: 0x2, permissions: 0x4, times: 0x8, extended: 0x8000_0000 } as const

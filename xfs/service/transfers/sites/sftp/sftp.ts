@@ -14,7 +14,10 @@ import {
 } from './packets.ts'
 import type { SshProcess } from './ssh.ts'
 
-/** A request size that every server accepts. With the pipeline depth below, it fills a fast intercontinental link. */
+/**
+ * A request size that every server accepts. With `IN_FLIGHT_COUNT_MAX` requests in flight, it fills a fast
+ * intercontinental link.
+ */
 const CHUNK_BYTES = 32_768
 const IN_FLIGHT_COUNT_MAX = 64
 /** How much of the end of ssh's stderr is kept. The last line explains a failure. */
