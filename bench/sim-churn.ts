@@ -54,31 +54,31 @@ const { settings, network } = readSettings(
   { seed, nodesCount },
 )
 const ofFile = queries === undefined ? [] : readQueries(readInput('--queries', queries), queries, WANTED)
-const asked = [...ofFile, ...settings.questions!]
+const asked = [...ofFile, ...settings.queries!]
 const forSome = Array.from({ length: Number(values.times) }, () => asked).flat()
 const forAll = values['but-all'] ? [] : asked.map((question) => ({ ...question, count: WANT_ALL }))
 const run = await DiscoveryRun.begin({
   simulation: new Simulation({ seed, ...network }),
   nodesCount,
-  settings: { ...settings, questions: [] },
+  settings: { ...settings, queries: [] },
   samples: drawsFor(seed, 'story'),
   progress: (line) => void process.stderr.write(`${line}\n`),
 })
 await run.play({
   onStart(cycle) {
     for (const [index, question] of [...forSome, ...forAll].entries())
-      if (cycle === 1 + STALE_CYCLES + (index % (Number(cycles) - STALE_CYCLES))) run.questions.ask(question, cycle)
+      if (cycle === 1 + STALE_CYCLES + (index % (Number(cycles) - STALE_CYCLES))) run.queries.ask(question, cycle)
   },
 })
 
 printResults(`${WANTED} wanted (targets: satisfied 0.999, wrong 0, steps p99 ${STEP_COUNT_MAX})`, forSome)
 if (forAll.length > 0) printResults('all wanted (targets: settled recall 0.999, wrong 0)', forAll)
-console.log(`${run.questions.lostCount} querying nodes died before their query finished`)
+console.log(`${run.queries.lostCount} querying nodes died before their query finished`)
 const { userCPUTime, systemCPUTime, maxRSS } = process.resourceUsage()
 console.log(`${((userCPUTime + systemCPUTime) / 1e6).toFixed(0)} s of CPU, ${(maxRSS / 2 ** 20).toFixed(2)} GiB`)
 
-function printResults(title: string, questions: readonly SimulatedQuery[]): void {
-  const outcomes = run.questions.outcomes.filter(({ question }) => questions.includes(question))
+function printResults(title: string, queries: readonly SimulatedQuery[]): void {
+  const outcomes = run.queries.outcomes.filter(({ question }) => queries.includes(question))
   console.log(title)
   for (const [name, figure] of Object.entries(summariseQueries(outcomes)))
     if (figure !== null) console.log(`  ${name.padEnd(16)}${JSON.stringify(figure)}`)

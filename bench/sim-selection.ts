@@ -98,7 +98,7 @@ function isSettled(): boolean {
 }
 
 function ask(share: number): Promise<FindResult[]> {
-  const questions = generateQueries({
+  const queries = generateQueries({
     population,
     nodesCount: grid.nodesCount,
     seed,
@@ -110,5 +110,5 @@ function ask(share: number): Promise<FindResult[]> {
   const askers = grid.draw(queriesCount).map((index) => grid.discoveryAt(index))
   const find = ({ where, count }: SimulatedQuery, index: number): Promise<FindResult> =>
     askers[index % askers.length]!.find({ where, count }, { timeoutMs: FIND_MS })
-  return simulation.runTask(() => Promise.all(questions.map(find)), 2 * FIND_MS)
+  return simulation.runTask(() => Promise.all(queries.map(find)), 2 * FIND_MS)
 }

@@ -74,14 +74,14 @@ export function readSettings(
     churn: read('churn', readChurn),
     kill: read('kill', (text) => readKill(text, cycles ?? CYCLE_COUNT_MAX)),
     population,
-    questions: read('queries', (text): readonly SimulatedQuery[] => {
+    queries: read('queries', (text): readonly SimulatedQuery[] => {
       const want = readNamed('--want', () => readWant(textOf('want')))
       if (isFile(text)) {
         for (const name of GENERATED_QUERY_SETTINGS)
           if (given[name] !== undefined)
             throw usage(`--${name} applies only to generated queries, but --queries names a file`)
-        const questions = readQueries(readInput('--queries', text), text, want)
-        return Array.from({ length: Math.ceil(FILE_QUERY_COUNT / questions.length) }, () => questions).flat()
+        const queries = readQueries(readInput('--queries', text), text, want)
+        return Array.from({ length: Math.ceil(FILE_QUERY_COUNT / queries.length) }, () => queries).flat()
       }
       return generateQueries({
         population: population!,

@@ -90,7 +90,7 @@ function reportUnwritten({ output }: CommandContext, job: Job, found: readonly {
     output.progress(`output file ${JSON.stringify(name)} was not found`, 'warning')
 }
 
-interface UnitPlace {
+interface UnitLocation {
   readonly id: string
   readonly index: number
   readonly element: number | undefined
@@ -102,7 +102,11 @@ interface UnitPlace {
  * Yields the selected units. Skips a unit that was never placed if it belongs to an array or was released before it
  * joined the job.
  */
-async function* unitsOf(context: CommandContext, job: Job, { unit, to }: GetOptions): AsyncGenerator<UnitPlace, void> {
+async function* unitsOf(
+  context: CommandContext,
+  job: Job,
+  { unit, to }: GetOptions,
+): AsyncGenerator<UnitLocation, void> {
   for await (const { job: placed, element } of placedOf(context, job)) {
     const isSeveral = placed.units.length > 1 && unit === undefined
     for (const { index, unitId, isGivenBack } of placed.units) {

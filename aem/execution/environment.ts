@@ -6,7 +6,7 @@ import type { UnitDirectory } from './unit-directory.ts'
 /** The conventional PATH for images that do not set one. */
 const CONTAINER_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
 
-export interface UnitPlace {
+export interface UnitLocation {
   readonly node: PeerId
   readonly directory: UnitDirectory
   readonly socketPath: string | undefined
@@ -19,7 +19,7 @@ export interface UnitPlace {
  */
 export function unitEnvironment(
   order: UnitOrder,
-  { node, directory, socketPath, confinement }: UnitPlace,
+  { node, directory, socketPath, confinement }: UnitLocation,
 ): Record<string, string> {
   const { image, user } = confinement ?? {}
   const saved = savedNumberOf(order)

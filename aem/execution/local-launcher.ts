@@ -270,8 +270,8 @@ export class LocalLauncher implements BackEnd {
 
   runningUnit(unitId: UnitId): RunningUnit {
     const { order, directory, cgroup, confinement, socket } = requireRunning(this.#units, unitId)
-    const place = { node: this.#dependencies.self, directory: directory!, socketPath: socket?.path, confinement }
-    return { order, directory: directory!, cgroup, confinement, env: unitEnvironment(order, place) }
+    const location = { node: this.#dependencies.self, directory: directory!, socketPath: socket?.path, confinement }
+    return { order, directory: directory!, cgroup, confinement, env: unitEnvironment(order, location) }
   }
 
   orderOf(unitId: UnitId): UnitOrder | undefined {

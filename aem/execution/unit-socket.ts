@@ -64,6 +64,6 @@ async function choosePath(directory: UnitDirectory, isSeparate: boolean): Promis
 
 /** Returns the temporary directory, or /tmp if its path is too long for a socket. */
 function shortPlace(): string {
-  const place = tmpdir()
-  return Buffer.byteLength(join(place, `${FALLBACK_PREFIX}xxxxxx`, NAME)) <= PATH_BYTES_MAX ? place : '/tmp'
+  const location = tmpdir()
+  return Buffer.byteLength(join(location, `${FALLBACK_PREFIX}xxxxxx`, NAME)) <= PATH_BYTES_MAX ? location : '/tmp'
 }

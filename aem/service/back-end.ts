@@ -27,8 +27,8 @@ type Dependencies = Pick<
 export async function openBackEnd(host: Host, dependencies: Dependencies): Promise<BackEnd> {
   const { self, log, dataDir, config } = host
   if (config['batch'] !== undefined) {
-    const { system, directory, ...place } = readBatch(config['batch'])
-    const queue = new BatchQueue(batchSystem(system), place)
+    const { system, directory, ...target } = readBatch(config['batch'])
+    const queue = new BatchQueue(batchSystem(system), target)
     const root = directory ?? join(dataDir, 'batch')
     const isolationProblem = `${queue.name} runs all units as the daemon's user, on hosts that the daemon cannot inspect`
     const capabilities = { users: usersOf(host), isolationProblem }

@@ -69,7 +69,7 @@ export class DaemonApplications {
           }),
         isGone: (peer) => isGone(discovery.get(peer)?.state),
         checkMember: (statement) => trust.check(statement, PUBLISH_ACTION, { fresh: false }),
-        onRefused: (peer, reason) => network.blame(peer, { protocol: 'applications', reason }),
+        onRefused: (peer, reason) => network.penalize(peer, { protocol: 'applications', reason }),
       },
       network.runtime,
     )

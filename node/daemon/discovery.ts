@@ -24,7 +24,7 @@ export async function startDiscovery(parts: {
       onAddress: (peer, addresses) => network.know(peer, addresses),
       store: (kept) => void stateStore.saveDiscovery(kept),
       onEvent: (event) => {
-        if (event.type === 'refused') network.blame(event.peer, event)
+        if (event.type === 'refused') network.penalize(event.peer, event)
         logEvent(log, event)
       },
     },
@@ -39,9 +39,9 @@ export async function startDiscovery(parts: {
     },
   )
   // A lost connection is the first sign of a killed daemon. Conversely, a silent peer may have a dead connection.
-  network.onLost((peer) => discovery.doubt(peer))
+  network.onLost((peer) => discovery.requestProbe(peer))
   discovery.watch(({ id, state }) => {
-    if (state === 'suspect' || state === 'dead') network.doubt(id)
+    if (state === 'suspect' || state === 'dead') network.requestProbe(id)
   })
   return discovery
 }

@@ -84,9 +84,9 @@ function dataDirectory(path: string, db: RecoveringLevel): DataDirectory {
 }
 
 async function openDatabase(path: string, pidFile: string): Promise<RecoveringLevel> {
-  const place = join(path, DATABASE)
+  const location = join(path, DATABASE)
   try {
-    return await openLevel(place, SMALL_MEMORY)
+    return await openLevel(location, SMALL_MEMORY)
   } catch (error) {
     if (isLocked(error)) throw await daemonRunning(path, pidFile)
     throw mapDiskError(error, path)

@@ -146,7 +146,7 @@ class Libp2pNetwork implements Network {
     { admission, runtime, vo, log, peerName = (peer) => peer }: NetworkDependencies,
   ) {
     const { gate, scorer, counters, versions, subnets } = parts
-    const blame = (peer: PeerId, protocol: string, reason: string): void => scorer.blame(peer, protocol, reason)
+    const penalize = (peer: PeerId, protocol: string, reason: string): void => scorer.penalize(peer, protocol, reason)
     const { libp2p, records } = node
     const { dht, pubsub } = libp2p.services
     const { self, crypto } = runtime
@@ -172,20 +172,20 @@ class Libp2pNetwork implements Network {
       counters,
       versions,
       open: (peer) => this.#dialer.open(peer, GRID_PROTOCOL, GRID_STREAMS_COUNT_MAX),
-      blame,
+      penalize,
     })
     this.#directory = new DhtDirectory({ self, crypto, vo, dht, records, counters, log })
-    this.#events = new GossipEvents({ self, pubsub, counters, log, connect: (peer) => this.connect(peer), blame })
-    const guarding = { counters, blame, nowMs: () => runtime.nowMs }
+    this.#events = new GossipEvents({ self, pubsub, counters, log, connect: (peer) => this.connect(peer), penalize })
+    const guarding = { counters, penalize, nowMs: () => runtime.nowMs }
     guardPubsub(pubsub, guarding)
     libp2p.addEventListener('connection:open', ({ detail }) => guardStreams(detail, guarding))
-    this.#httpServer = new HttpServer(counters, blame)
+    this.#httpServer = new HttpServer(counters, penalize)
     this.#httpClient = new HttpClient({
       peerName,
       counters,
       open: (peer) => this.#dialer.open(peer, HTTP_PROTOCOL, SOCKETS_PER_PEER_MAX),
     })
-    this.#tunnels = new TunnelServer(counters, blame)
+    this.#tunnels = new TunnelServer(counters, penalize)
     this.#closest = new ClosestPeers(dht, () => runtime.nowMs)
     this.#joinServer = new JoinServer({ admission, counters, log })
     this.#reachability = new Reachability({
@@ -296,12 +296,12 @@ class Libp2pNetwork implements Network {
     for (const connection of this.#connectionsWith(peer)) abortConnection(connection, new Error(reason))
   }
 
-  doubt(peer: PeerId): void {
+  requestProbe(peer: PeerId): void {
     void this.#keepalive.ping(this.#connectionsWith(peer), SUSPECT_TIMEOUT_MS)
   }
 
-  blame(peer: PeerId, refusal: { readonly protocol: string; readonly reason: string }): void {
-    if (peer !== this.self) this.#scorer.blame(peer, refusal.protocol, refusal.reason)
+  penalize(peer: PeerId, refusal: { readonly protocol: string; readonly reason: string }): void {
+    if (peer !== this.self) this.#scorer.penalize(peer, refusal.protocol, refusal.reason)
   }
 
   cutOffs(): readonly Ban[] {

@@ -23,7 +23,7 @@ const DECIDED_COUNT_MAX = 1_024
 
 export interface GridPolicyDependencies {
   readonly vo: Pick<Vo, 'authorityId' | 'signPolicy'>
-  readonly network: Pick<Network, 'mount' | 'runtime' | 'connected' | 'onAdmitted' | 'blame'>
+  readonly network: Pick<Network, 'mount' | 'runtime' | 'connected' | 'onAdmitted' | 'penalize'>
   /** Saves the signed policy durably. */
   readonly keep: (signedPolicy: SignedPolicy) => Promise<void>
   readonly log: Log
@@ -52,7 +52,7 @@ export class GridPolicy implements Omit<Policy, 'demand'> {
       this.#signedPolicy,
     )
     this.#env = network.mount(charterWire, this.#gossip, (event) => this.#onEvent(event))
-    network.onAdmitted((peer) => this.#gossip.greet(peer, this.#env))
+    network.onAdmitted((peer) => this.#gossip.announceVersion(peer, this.#env))
   }
 
   /**
@@ -100,7 +100,7 @@ export class GridPolicy implements Omit<Policy, 'demand'> {
 
   #onEvent(event: PolicyGossipEvent): void {
     const { network, keep, log } = this.#dependencies
-    if (event.type === 'refused') return network.blame(event.peer, { protocol: 'charter', reason: event.reason })
+    if (event.type === 'refused') return network.penalize(event.peer, { protocol: 'charter', reason: event.reason })
     this.#apply(event.charter)
     this.#mutex
       .run(() => keep(event.charter))

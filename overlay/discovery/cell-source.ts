@@ -326,7 +326,7 @@ class CellStream implements CandidateStream {
       // A node that cannot answer for its cell yet is still a candidate, and may be its only member.
       if (answer.type === 'not-ready') this.#emitCandidates(peer, [contact])
       else if (!isSignedAnswer(peer, question, answer, callEnv)) onRefused(peer, 'forged')
-      else if (isShort({ question, answer }) && !isFull(answer.descriptors)) this.#blameOmission(peer)
+      else if (isShort({ question, answer }) && !isFull(answer.descriptors)) this.#penalizeOmission(peer)
       else {
         this.#noteNamed(answer.referrals)
         return { contact, question, answer }
@@ -370,7 +370,7 @@ class CellStream implements CandidateStream {
   }
 
   /** Penalises a node for omitting matches, only once even if it was asked about several regions. */
-  #blameOmission(peer: PeerId): void {
+  #penalizeOmission(peer: PeerId): void {
     const { callEnv, onRefused } = this.#dependencies
     if (!this.#distrust.at(callEnv.nowMs).includes(peer)) onRefused(peer, 'omission')
     this.#distrust.add(peer, callEnv.nowMs)
@@ -418,7 +418,7 @@ class CellStream implements CandidateStream {
         (descriptor) => !known.has(descriptor.peer) && isNear(descriptor) && descriptor.expiresMs < settledMs,
       )
       this.#emitCandidates(second.peer, other.answer.descriptors)
-      if (omitted.length >= OMITTED_COUNT_MIN) this.#blameOmission(first.peer)
+      if (omitted.length >= OMITTED_COUNT_MIN) this.#penalizeOmission(first.peer)
       const isAccountedFor = (one: Descriptor): boolean =>
         isNear(one) || answer.referrals.some((referral) => isInRegion(grouping.keyOf(one), referral))
       const dropped = other.answer.referrals.filter(

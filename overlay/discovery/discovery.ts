@@ -117,7 +117,7 @@ export interface Discovery extends Nodes {
   settle(known: KnownGrid, registrations: RegistrationTable): void
   registrationsDue(): readonly VerifiedRegistration[]
   /** Has a peer probed immediately, after a lost connection or a failed request. */
-  doubt(peer: PeerId): void
+  requestProbe(peer: PeerId): void
   /** Returns the secure sample, or the Cyclon view until there is one. */
   sampled(): readonly Descriptor[]
   /** Returns the Cyclon view, which adapts quickly to failures but can be captured by colluding nodes. */
@@ -279,12 +279,12 @@ class MountedDiscovery implements Discovery {
             checker,
             callEnv: questionEnv,
             onAddress,
-            onSilent: (peer) => this.doubt(peer),
+            onSilent: (peer) => this.requestProbe(peer),
             onRefused: (peer, reason) => this.#onEvent({ type: 'refused', protocol: 'selection', peer, reason }),
           }),
           descriptorOf: (peer) => this.#descriptorOf(peer),
           onAddress,
-          onSilent: (peer) => this.doubt(peer),
+          onSilent: (peer) => this.requestProbe(peer),
           onAsked: (plan) => this.#selection.notePopular(plan.askedNames),
         },
         search,
@@ -332,9 +332,9 @@ class MountedDiscovery implements Discovery {
   }
 
   /** Probes a peer if this node watches it, and otherwise asks the peer's home cell to do so. */
-  doubt(peer: PeerId): void {
-    if (this.#membership.isWatched(peer)) this.#membership.doubt(peer, this.#membershipEnv)
-    else this.#selection.doubt(peer, this.#selectionEnv)
+  requestProbe(peer: PeerId): void {
+    if (this.#membership.isWatched(peer)) this.#membership.requestProbe(peer, this.#membershipEnv)
+    else this.#selection.requestProbe(peer, this.#selectionEnv)
   }
 
   get selectionState(): SelectionState {
@@ -429,7 +429,7 @@ class MountedDiscovery implements Discovery {
 
   #onSampling(event: SamplingEvent): void {
     if (event.type === 'reserve-changed') this.#store(this.kept())
-    else if (event.type === 'silent') this.doubt(event.peer)
+    else if (event.type === 'silent') this.requestProbe(event.peer)
     else if (event.type === 'refused') this.#onEvent({ ...event, protocol: 'sampling' })
     else this.#onShuffled(event.descriptors)
   }
@@ -456,7 +456,7 @@ class MountedDiscovery implements Discovery {
     if (event.type === 'came') this.#routeDescriptor(event.descriptor)
     else if (event.type === 'met') this.#onMet(event.descriptor)
     else if (event.type === 'alive') this.#sampling.remember(event.descriptor, this.#samplingEnv)
-    else if (event.type === 'silent') this.doubt(event.peer)
+    else if (event.type === 'silent') this.requestProbe(event.peer)
     else this.#onEvent({ ...event, protocol: 'guests' })
   }
 
@@ -470,8 +470,8 @@ class MountedDiscovery implements Discovery {
 
   #onSelection(event: SelectionEvent): void {
     if (event.type === 'heard') this.#routeDescriptor(event.descriptor)
-    else if (event.type === 'silent') this.doubt(event.peer)
-    else if (event.type === 'doubted') this.#onDoubted(event.peer)
+    else if (event.type === 'silent') this.requestProbe(event.peer)
+    else if (event.type === 'doubted') this.#onProbeRequested(event.peer)
     else if (event.type === 'declared-dead') this.#owner.renewAbove(event.sequence)
     else if (event.type === 'rehomed') this.#watchHome()
     else if (event.type === 'refused') this.#onEvent({ ...event, protocol: 'selection' })
@@ -484,11 +484,11 @@ class MountedDiscovery implements Discovery {
   }
 
   /** Handles another node's request to check a home cell member. */
-  #onDoubted(peer: PeerId): void {
+  #onProbeRequested(peer: PeerId): void {
     const member = this.#membership.get(peer)
     if (member === undefined) return
     if (isGone(member.state)) this.#selection.sendDeathNotice(member.descriptor, this.#selectionEnv)
-    else this.#membership.doubt(peer, this.#membershipEnv)
+    else this.#membership.requestProbe(peer, this.#membershipEnv)
   }
 
   #watchHome(): void {

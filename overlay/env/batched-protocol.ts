@@ -16,16 +16,16 @@ export interface BatchedProtocol<Message, Timer, Event> {
    * that both share a cache line.
    */
   readonly words: Int32Array
-  hostWordsAt(place: number): number
+  hostWordsAt(batchIndex: number): number
   /** Delivers the message at `words[at]` to a node. The words are valid only during the call. */
-  receiveAt(place: number, words: Int32Array, at: number, env: BatchEnv<Timer, Event>): void
-  wakeAt(place: number, timer: Timer, env: BatchEnv<Timer, Event>): void
+  receiveAt(batchIndex: number, words: Int32Array, at: number, env: BatchEnv<Timer, Event>): void
+  wakeAt(batchIndex: number, timer: Timer, env: BatchEnv<Timer, Event>): void
   /**
    * Loads the state of the first `count` nodes in `batchIndexes` into the CPU cache, so that the cache misses of
    * upcoming events overlap. Has no side effects; the return value is meaningless.
    */
-  prefetch(places: Int32Array, count: number): number
-  peerAt(place: number): PeerId
+  prefetch(batchIndexes: Int32Array, count: number): number
+  peerAt(batchIndex: number): PeerId
   /** Converts a packed message to its wire form, for a node outside the batch. */
   messageOf(words: Int32Array, at: number): Message
 }
@@ -33,13 +33,13 @@ export interface BatchedProtocol<Message, Timer, Event> {
 /** A single node's protocol, which a host may drive through its batch instead. */
 export interface BatchMember<Message, Timer, Event> extends Protocol<Message, Timer, Event> {
   readonly batch: BatchedProtocol<Message, Timer, Event> | undefined
-  readonly place: number
+  readonly batchIndex: number
 }
 
 /** The environment of the node being run. Valid only until the handler returns. */
 export interface BatchEnv<Timer, Event> extends Pick<Env<never, Timer, Event>, 'nowMs' | 'rng' | 'wakeAfter' | 'emit'> {
   /** Whether the host listens for events. If not, the protocol can skip emitting them. */
-  readonly isHeard: boolean
+  readonly hasListener: boolean
   /** Sends a copy of the first `count` words to another node in the batch. */
-  sendPacked(place: number, words: Int32Array, count: number): void
+  sendPacked(batchIndex: number, words: Int32Array, count: number): void
 }

@@ -113,7 +113,7 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
   }
 
   /** Probes a peer immediately, for example after a failed request or a lost connection. */
-  doubt(peer: PeerId, env: MembershipEnv): void {
+  requestProbe(peer: PeerId, env: MembershipEnv): void {
     if (this.#left || !this.#table.isLiving(peer) || this.#prober.isProbed(peer)) return
     env.wakeAfter(0, { type: 'doubted', peer })
   }
@@ -268,7 +268,8 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
     if (suspicion === undefined) return
     if (state !== 'suspect') {
       this.#set(descriptor, 'suspect', env)
-      if (from !== env.self && env.rng.below(livingCount) < 2 * this.#options.confirmationCount) this.doubt(peer, env)
+      if (from !== env.self && env.rng.below(livingCount) < 2 * this.#options.confirmationCount)
+        this.requestProbe(peer, env)
     }
     env.wakeAfter(Math.max(0, suspicion.deadlineMs - nowMs), { type: 'suspicion', peer })
     const update: Update = { type: 'suspect', peer, sequence, from }

@@ -5,11 +5,11 @@ import { CYCLE, type SamplingBatchEnv, type SamplingEvent, type SamplingTimer } 
 import { ENTRY_COUNT_MAX, type SamplingMessage } from './messages.ts'
 import { SAMPLING_DEFAULTS, type SamplingOptions } from './options.ts'
 import { PASSIVE_FEW_COUNT, PASSIVE_QUICK_COUNT, PassiveViews } from './passive-views.ts'
-import { greetedAt, Bootstrap, SEED_COUNT_MAX } from './bootstrap.ts'
+import { helloSlotOf, Bootstrap, SEED_COUNT_MAX } from './bootstrap.ts'
 import { Views } from './views.ts'
 import * as layout from './words.ts'
 
-const { ageIn, entryOf, GREETED_COUNT, isSamePeer, MESSAGE, NO_PEER, NUMBER_MASK, REPLY, ROW, SHUFFLE } = layout
+const { ageIn, entryOf, HELLO_COUNT, isSamePeer, MESSAGE, NO_PEER, NUMBER_MASK, REPLY, ROW, SHUFFLE } = layout
 
 /**
  * Peer sampling gives each node a small view of random live nodes, whatever the grid's size. Once per cycle a node
@@ -64,11 +64,11 @@ export class SamplingBatch implements BatchedProtocol<SamplingMessage, SamplingT
     this.options = { ...SAMPLING_DEFAULTS, ...others }
     const { viewSize, shuffleSize, passiveCountMax } = this.options
     this.isSingleNode = count === 1
-    const heldCountMax = viewSize + passiveCountMax + 2 * SEED_COUNT_MAX + GREETED_COUNT + SPARE_COUNT
+    const heldCountMax = viewSize + passiveCountMax + 2 * SEED_COUNT_MAX + HELLO_COUNT + SPARE_COUNT
     this.peerTable = new PeerTable({ countMax: this.isSingleNode ? heldCountMax : count })
     this.views = new Views(this.peerTable, { size: viewSize, count })
     this.passiveViews = new PassiveViews(this.views, { ...this.options, count })
-    const ownOf = (place: number): number => this.#ownOf(this.views.rowOf(place))
+    const ownOf = (batchIndex: number): number => this.#ownOf(this.views.rowOf(batchIndex))
     this.bootstrap = new Bootstrap({ views: this.views, passiveViews: this.passiveViews, ownOf }, this.options)
     this.#words = this.views.words
     this.wordCountMax = MESSAGE.entries + shuffleSize
@@ -79,39 +79,39 @@ export class SamplingBatch implements BatchedProtocol<SamplingMessage, SamplingT
   open(own: Descriptor | (() => Descriptor), knowsAll?: () => boolean): number {
     const isRead = typeof own === 'function'
     const number = this.peerTable.numberOf(isRead ? own() : own)
-    const place = number >> 1
-    const row = this.views.open(place)
+    const batchIndex = number >> 1
+    const row = this.views.open(batchIndex)
     this.#words[row + ROW.own] = number
     this.#words[row + ROW.isOwnRead] = isRead ? 1 : 0
     this.#words[row + ROW.asked] = NO_PEER
-    if (isRead) this.#readers.set(place, own)
-    else this.#readers.delete(place)
-    if (knowsAll) this.#knowing.set(place, knowsAll)
-    else this.#knowing.delete(place)
-    this.passiveViews.open(place)
-    this.bootstrap.open(place)
-    return place
+    if (isRead) this.#readers.set(batchIndex, own)
+    else this.#readers.delete(batchIndex)
+    if (knowsAll) this.#knowing.set(batchIndex, knowsAll)
+    else this.#knowing.delete(batchIndex)
+    this.passiveViews.open(batchIndex)
+    this.bootstrap.open(batchIndex)
+    return batchIndex
   }
 
-  startAt(place: number, env: SamplingBatchEnv): void {
+  startAt(batchIndex: number, env: SamplingBatchEnv): void {
     env.wakeAfter(env.rng.below(Math.max(1, this.options.firstCycleMs)), CYCLE)
-    this.bootstrap.start(place, env)
+    this.bootstrap.start(batchIndex, env)
   }
 
-  wakeAt(place: number, timer: SamplingTimer, env: SamplingBatchEnv): void {
-    if (typeof timer === 'number') this.#onShuffleTimeout(place, timer, env)
-    else if (timer === CYCLE) this.#runCycle(place, env)
-    else this.bootstrap.retry(place, env)
+  wakeAt(batchIndex: number, timer: SamplingTimer, env: SamplingBatchEnv): void {
+    if (typeof timer === 'number') this.#onShuffleTimeout(batchIndex, timer, env)
+    else if (timer === CYCLE) this.#runCycle(batchIndex, env)
+    else this.bootstrap.retry(batchIndex, env)
   }
 
-  receiveAt(place: number, message: Int32Array, at: number, env: SamplingBatchEnv): void {
+  receiveAt(batchIndex: number, message: Int32Array, at: number, env: SamplingBatchEnv): void {
     const from = message[at + MESSAGE.from]!
     const round = message[at + MESSAGE.round]!
     const isTaken =
       message[at + MESSAGE.type] === SHUFFLE
-        ? this.answer(place, round, from, message[at + MESSAGE.count]!, env)
-        : this.acceptReply(place, round, from, env)
-    if (isTaken) this.take(place, message, at, env)
+        ? this.answer(batchIndex, round, from, message[at + MESSAGE.count]!, env)
+        : this.acceptReply(batchIndex, round, from, env)
+    if (isTaken) this.take(batchIndex, message, at, env)
   }
 
   /**
@@ -120,11 +120,11 @@ export class SamplingBatch implements BatchedProtocol<SamplingMessage, SamplingT
    * one entry to replace the link that the sender used up, and more only if the sender offered few. Otherwise a popular
    * node would make its view's entries equally popular.
    */
-  answer(place: number, round: number, from: number, offeredCount: number, env: SamplingBatchEnv): boolean {
+  answer(batchIndex: number, round: number, from: number, offeredCount: number, env: SamplingBatchEnv): boolean {
     const { views } = this
     const { shuffleSize } = this.options
     const words = this.#words
-    const row = views.rowOf(place)
+    const row = views.rowOf(batchIndex)
     const isUnderfilled = views.isUnderfilled(row)
     const isTaken = isUnderfilled || ++words[row + ROW.takenCount]! <= TAKEN_COUNT_MAX
     const keptBackCount = isUnderfilled ? 1 : isTaken ? 0 : Math.min(Math.max(offeredCount, 1), shuffleSize) - 1
@@ -136,39 +136,39 @@ export class SamplingBatch implements BatchedProtocol<SamplingMessage, SamplingT
   }
 
   /** Returns whether a reply was expected and should be merged. */
-  acceptReply(place: number, round: number, from: number, env: SamplingBatchEnv): boolean {
+  acceptReply(batchIndex: number, round: number, from: number, env: SamplingBatchEnv): boolean {
     this.#givenStart = 0
     this.#givenEnd = 0
-    return this.#completeShuffle(place, round, from, env) || this.bootstrap.isAnswered(place, round, from)
+    return this.#completeShuffle(batchIndex, round, from, env) || this.bootstrap.isAnswered(batchIndex, round, from)
   }
 
   /** Merges the current partner's entries, first into empty slots and then over the entries sent to it. */
-  take(place: number, message: Int32Array, at: number, env: SamplingBatchEnv): void {
+  take(batchIndex: number, message: Int32Array, at: number, env: SamplingBatchEnv): void {
     const words = this.#words
-    const row = this.views.rowOf(place)
+    const row = this.views.rowOf(batchIndex)
     const taken = this.views.merge(row, message, at, this.#givenStart, this.#givenEnd)
-    if (words[row + ROW.passiveCount]! < PASSIVE_QUICK_COUNT) this.passiveViews.learnAll(place, message, at, env)
-    if (taken !== 0 && env.isHeard) {
+    if (words[row + ROW.passiveCount]! < PASSIVE_QUICK_COUNT) this.passiveViews.learnAll(batchIndex, message, at, env)
+    if (taken !== 0 && env.hasListener) {
       const descriptors = this.#describe(message, at).filter((_, index) => (taken >> index) & 1)
       env.emit({ type: 'heard', descriptors, from: this.peerTable.peerAt(message[at + MESSAGE.from]!) })
     }
-    if (words[row + ROW.passiveCount]! <= PASSIVE_FEW_COUNT) this.passiveViews.store(place, env)
+    if (words[row + ROW.passiveCount]! <= PASSIVE_FEW_COUNT) this.passiveViews.store(batchIndex, env)
   }
 
   get words(): Int32Array {
     return this.#words
   }
 
-  hostWordsAt(place: number): number {
-    return this.views.rowOf(place) + ROW.host
+  hostWordsAt(batchIndex: number): number {
+    return this.views.rowOf(batchIndex) + ROW.host
   }
 
-  prefetch(places: Int32Array, count: number): number {
-    return this.views.touch(places, count)
+  prefetch(batchIndexes: Int32Array, count: number): number {
+    return this.views.touch(batchIndexes, count)
   }
 
-  peerAt(place: number): PeerId {
-    return this.peerTable.peerAt(2 * place)
+  peerAt(batchIndex: number): PeerId {
+    return this.peerTable.peerAt(2 * batchIndex)
   }
 
   messageOf(message: Int32Array, at: number): SamplingMessage {
@@ -196,18 +196,18 @@ export class SamplingBatch implements BatchedProtocol<SamplingMessage, SamplingT
     ])
   }
 
-  #runCycle(place: number, env: SamplingBatchEnv): void {
+  #runCycle(batchIndex: number, env: SamplingBatchEnv): void {
     const { cycleMs, firstCycleMs, firstCycleCount, passiveCycleCount, retryCount } = this.options
     const words = this.#words
-    const row = this.views.rowOf(place)
+    const row = this.views.rowOf(batchIndex)
     const cycle = ++words[row + ROW.cycle]!
     words[row + ROW.takenCount] = 0
     env.wakeAfter(cycle < firstCycleCount ? firstCycleMs : cycleMs, CYCLE)
-    if (words[row + ROW.isPassiveDirty] !== 0) this.passiveViews.store(place, env)
-    if (words[row + ROW.count] === 0) return this.bootstrap.start(place, env)
-    if (!this.#isResting(place, cycle)) this.#shuffleWithOldest(place, retryCount, env)
+    if (words[row + ROW.isPassiveDirty] !== 0) this.passiveViews.store(batchIndex, env)
+    if (words[row + ROW.count] === 0) return this.bootstrap.start(batchIndex, env)
+    if (!this.#isResting(batchIndex, cycle)) this.#shuffleWithOldest(batchIndex, retryCount, env)
     // Randomised, so that nodes that started together do not all do this in the same cycle.
-    if (this.#isStranded(row) || env.rng.below(passiveCycleCount) === 0) this.bootstrap.greetForgotten(place, env)
+    if (this.#isStranded(row) || env.rng.below(passiveCycleCount) === 0) this.bootstrap.contactPastPeer(batchIndex, env)
   }
 
   /** Returns whether the view has collapsed. If 90% of a large grid fails, some survivors know only each other. */
@@ -218,51 +218,51 @@ export class SamplingBatch implements BatchedProtocol<SamplingMessage, SamplingT
   }
 
   /** Returns whether to skip this shuffle. In a small grid, shuffles add nothing but would be most of the traffic. */
-  #isResting(place: number, cycle: number): boolean {
-    return cycle % REST_CYCLES !== 0 && this.#knowing.get(place)?.() === true
+  #isResting(batchIndex: number, cycle: number): boolean {
+    return cycle % REST_CYCLES !== 0 && this.#knowing.get(batchIndex)?.() === true
   }
 
-  #shuffleWithOldest(place: number, retriesLeft: number, env: SamplingBatchEnv): void {
+  #shuffleWithOldest(batchIndex: number, retriesLeft: number, env: SamplingBatchEnv): void {
     const { views } = this
     const words = this.#words
-    const row = views.rowOf(place)
+    const row = views.rowOf(batchIndex)
     views.settle(row)
     words[row + ROW.asked] = NO_PEER
-    if (words[row + ROW.count] === 0) return this.bootstrap.start(place, env)
+    if (words[row + ROW.count] === 0) return this.bootstrap.start(batchIndex, env)
     const asked = views.takeOldest(row)
     const end = views.drawOffer(row, this.options.shuffleSize - 1, env.rng, this.#draft, MESSAGE.entries)
     const round = ++words[row + ROW.round]!
     words[row + ROW.asked] = asked
     words[row + ROW.askedRound] = round
-    words[greetedAt(row, round)] = NO_PEER
+    words[helloSlotOf(row, round)] = NO_PEER
     words[row + ROW.retriesLeft] = retriesLeft
     this.#send(row, SHUFFLE, round, asked, this.#addOwn(row, end), env)
     env.wakeAfter(this.options.replyTimeoutMs, round)
   }
 
   /** Handles a shuffle's timeout. The peer left the view when it was asked; later shuffles have their own timers. */
-  #onShuffleTimeout(place: number, round: number, env: SamplingBatchEnv): void {
+  #onShuffleTimeout(batchIndex: number, round: number, env: SamplingBatchEnv): void {
     const words = this.#words
-    const row = this.views.rowOf(place)
+    const row = this.views.rowOf(batchIndex)
     const asked = words[row + ROW.asked]!
     if (asked === NO_PEER || round !== words[row + ROW.askedRound]) return
     words[row + ROW.asked] = NO_PEER
     this.views.settle(row)
-    if (env.isHeard) env.emit({ type: 'silent', peer: this.peerTable.peerAt(asked) })
+    if (env.hasListener) env.emit({ type: 'silent', peer: this.peerTable.peerAt(asked) })
     const retriesLeft = words[row + ROW.retriesLeft]!
-    if (retriesLeft > 0) this.#shuffleWithOldest(place, retriesLeft - 1, env)
+    if (retriesLeft > 0) this.#shuffleWithOldest(batchIndex, retriesLeft - 1, env)
   }
 
   /** Completes the pending shuffle if this reply belongs to it, and returns whether it did. */
-  #completeShuffle(place: number, round: number, from: number, env: SamplingBatchEnv): boolean {
+  #completeShuffle(batchIndex: number, round: number, from: number, env: SamplingBatchEnv): boolean {
     const words = this.#words
-    const row = this.views.rowOf(place)
+    const row = this.views.rowOf(batchIndex)
     const asked = words[row + ROW.asked]!
     if (asked === NO_PEER || words[row + ROW.askedRound] !== round || !isSamePeer(asked, from)) return false
     words[row + ROW.asked] = NO_PEER
     this.#givenEnd = this.views.settle(row)
     // Update the passive view only occasionally: it changes slowly, and each update scans it.
-    if (words[row + ROW.cycle]! % PASSIVE_EVERY_CYCLES === 0) this.passiveViews.learn(place, asked, env)
+    if (words[row + ROW.cycle]! % PASSIVE_EVERY_CYCLES === 0) this.passiveViews.learn(batchIndex, asked, env)
     return true
   }
 

@@ -6,7 +6,7 @@ import type { PassiveViews } from './passive-views.ts'
 import type { Views } from './views.ts'
 import * as layout from './words.ts'
 
-const { entryOf, GREETED_COUNT, isSamePeer, MESSAGE, NO_PEER, ROW, SHUFFLE } = layout
+const { entryOf, HELLO_COUNT, isSamePeer, MESSAGE, NO_PEER, ROW, SHUFFLE } = layout
 
 /**
  * Connects a node with an empty view to the grid, by sending hellos to seeds and past peers with backoff until one
@@ -17,17 +17,17 @@ export class Bootstrap {
   readonly #views: Views
   readonly #passiveViews: PassiveViews
   readonly #options: SamplingOptions
-  readonly #ownOf: (place: number) => number
+  readonly #ownOf: (batchIndex: number) => number
   /** The seeds of each node that has any, by node index. */
   readonly #seeds = new Map<number, readonly number[]>()
-  readonly #greeting = new Int32Array(MESSAGE.entries + 1)
+  readonly #hello = new Int32Array(MESSAGE.entries + 1)
 
   /** `ownOf` gives the number of a node's newest descriptor. */
   constructor(
     dependencies: {
       readonly views: Views
       readonly passiveViews: PassiveViews
-      readonly ownOf: (place: number) => number
+      readonly ownOf: (batchIndex: number) => number
     },
     options: SamplingOptions,
   ) {
@@ -38,92 +38,93 @@ export class Bootstrap {
   }
 
   /** Clears a node's seeds and pending hello messages. */
-  open(place: number): void {
-    this.#seeds.delete(place)
-    const greeted = this.#views.rowOf(place) + ROW.greeted
-    this.#views.words.fill(NO_PEER, greeted, greeted + GREETED_COUNT)
+  open(batchIndex: number): void {
+    this.#seeds.delete(batchIndex)
+    const pendingHellos = this.#views.rowOf(batchIndex) + ROW.pendingHellos
+    this.#views.words.fill(NO_PEER, pendingHellos, pendingHellos + HELLO_COUNT)
   }
 
   /** Adds seeds, dropping the oldest beyond `SEED_COUNT_MAX`. */
-  seed(place: number, contacts: readonly Contact[]): void {
+  seed(batchIndex: number, contacts: readonly Contact[]): void {
     const numbers = contacts.slice(-SEED_COUNT_MAX).map((contact) => this.#views.peerTable.meet(contact))
     if (numbers.length > 0)
-      this.#seeds.set(place, [...this.#seedsOf(place), ...numbers].filter(isPeer).slice(-SEED_COUNT_MAX))
+      this.#seeds.set(batchIndex, [...this.#seedsOf(batchIndex), ...numbers].filter(isPeer).slice(-SEED_COUNT_MAX))
   }
 
   /** Returns a node's seeds and the peers whose replies it awaits. */
-  numbers(place: number): readonly number[] {
-    const greeted = this.#views.rowOf(place) + ROW.greeted
-    return [...this.#seedsOf(place), ...this.#views.words.subarray(greeted, greeted + GREETED_COUNT)]
+  numbers(batchIndex: number): readonly number[] {
+    const pendingHellos = this.#views.rowOf(batchIndex) + ROW.pendingHellos
+    return [...this.#seedsOf(batchIndex), ...this.#views.words.subarray(pendingHellos, pendingHellos + HELLO_COUNT)]
   }
 
   /** Starts bootstrapping unless it is in progress. `resetBackoff` returns to the shortest delay. */
-  start(place: number, env: SamplingBatchEnv, { resetBackoff = false } = {}): void {
+  start(batchIndex: number, env: SamplingBatchEnv, { resetBackoff = false } = {}): void {
     const { words } = this.#views
-    const row = this.#views.rowOf(place)
+    const row = this.#views.rowOf(batchIndex)
     const isUnderWay = words[row + ROW.searchMs] !== 0
     if (!isUnderWay || resetBackoff) words[row + ROW.searchMs] = this.#options.searchMsMin
-    if (!isUnderWay) this.retry(place, env)
+    if (!isUnderWay) this.retry(batchIndex, env)
   }
 
-  retry(place: number, env: SamplingBatchEnv): void {
+  retry(batchIndex: number, env: SamplingBatchEnv): void {
     const { searchMsMax, searchContactCount } = this.#options
     const { words } = this.#views
-    const row = this.#views.rowOf(place)
+    const row = this.#views.rowOf(batchIndex)
     if (words[row + ROW.count]! > 0) {
       words[row + ROW.searchMs] = 0
       return
     }
-    const seeds = sample(this.#seedsOf(place), searchContactCount, env.rng)
-    const past = this.#passiveViews.next(place, 2 * searchContactCount - seeds.length)
-    for (const number of [...seeds, ...past]) this.#greet(place, number, env)
+    const seeds = sample(this.#seedsOf(batchIndex), searchContactCount, env.rng)
+    const past = this.#passiveViews.next(batchIndex, 2 * searchContactCount - seeds.length)
+    for (const number of [...seeds, ...past]) this.#sendHello(batchIndex, number, env)
     const delayMs = words[row + ROW.searchMs]!
     env.wakeAfter(delayMs / 2 + env.rng.below(delayMs), SEARCH)
     words[row + ROW.searchMs] = Math.min(delayMs * 1.5, searchMsMax)
   }
 
   /** Sends a hello message to a past peer or seed that is not in the view. */
-  greetForgotten(place: number, env: SamplingBatchEnv): void {
-    const seeds = this.#seedsOf(place)
-    let number = this.#passiveViews.draw(place, env.rng)
+  contactPastPeer(batchIndex: number, env: SamplingBatchEnv): void {
+    const seeds = this.#seedsOf(batchIndex)
+    let number = this.#passiveViews.draw(batchIndex, env.rng)
     if (number === NO_PEER) number = seeds[env.rng.below(Math.max(1, seeds.length))] ?? NO_PEER
-    if (number !== NO_PEER && !this.#views.has(this.#views.rowOf(place), number)) this.#greet(place, number, env)
+    if (number !== NO_PEER && !this.#views.has(this.#views.rowOf(batchIndex), number))
+      this.#sendHello(batchIndex, number, env)
   }
 
   /** Returns whether a reply matches a pending hello message, and clears that entry if so. */
-  isAnswered(place: number, round: number, from: number): boolean {
+  isAnswered(batchIndex: number, round: number, from: number): boolean {
     const { words } = this.#views
-    const row = this.#views.rowOf(place)
-    const greeted = greetedAt(row, round)
-    if (words[row + ROW.round]! - round >= GREETED_COUNT || !isSamePeer(words[greeted]!, from)) return false
-    words[greeted] = NO_PEER
+    const row = this.#views.rowOf(batchIndex)
+    const slot = helloSlotOf(row, round)
+    if (words[row + ROW.round]! - round >= HELLO_COUNT || !isSamePeer(words[slot]!, from)) return false
+    words[slot] = NO_PEER
     return true
   }
 
-  #greet(place: number, number: number, env: SamplingBatchEnv): void {
-    const own = this.#ownOf(place)
+  #sendHello(batchIndex: number, number: number, env: SamplingBatchEnv): void {
+    const own = this.#ownOf(batchIndex)
     if (isSamePeer(number, own)) return
     const { words } = this.#views
-    const row = this.#views.rowOf(place)
+    const row = this.#views.rowOf(batchIndex)
     const round = ++words[row + ROW.round]!
-    words[greetedAt(row, round)] = number
-    const greeting = this.#greeting
-    greeting[MESSAGE.type] = SHUFFLE
-    greeting[MESSAGE.round] = round
-    greeting[MESSAGE.from] = own
-    greeting[MESSAGE.count] = 1
-    greeting[MESSAGE.entries] = entryOf(own, 0)
-    env.sendPacked(number >> 1, greeting, greeting.length)
+    words[helloSlotOf(row, round)] = number
+    const hello = this.#hello
+    hello[MESSAGE.type] = SHUFFLE
+    hello[MESSAGE.round] = round
+    hello[MESSAGE.from] = own
+    hello[MESSAGE.count] = 1
+    hello[MESSAGE.entries] = entryOf(own, 0)
+    env.sendPacked(number >> 1, hello, hello.length)
   }
 
-  #seedsOf(place: number): readonly number[] {
-    return this.#seeds.get(place) ?? NONE
+  #seedsOf(batchIndex: number): readonly number[] {
+    return this.#seeds.get(batchIndex) ?? NONE
   }
 }
 
 /** Returns the slot for the peer that was sent a hello message in a round. A shuffle that uses the round clears it. */
-export function greetedAt(row: number, round: number): number {
-  return row + ROW.greeted + (round % GREETED_COUNT)
+export function helloSlotOf(row: number, round: number): number {
+  return row + ROW.pendingHellos + (round % HELLO_COUNT)
 }
 
 function isPeer(number: number): boolean {

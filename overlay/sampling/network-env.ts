@@ -6,7 +6,7 @@ import { MESSAGE, SHUFFLE } from './words.ts'
 
 /** Adapts a node's `Env` to the batch interface, converting numbers to peer ids and descriptors when sending. */
 export class NetworkEnv implements SamplingBatchEnv {
-  readonly isHeard = true
+  readonly hasListener = true
   readonly #env: SamplingEnv
   readonly #batch: SamplingBatch
   readonly #onAddress: SamplingDependencies['onAddress']
@@ -32,9 +32,9 @@ export class NetworkEnv implements SamplingBatchEnv {
     this.#env.emit(event)
   }
 
-  sendPacked(place: number, words: Int32Array): void {
+  sendPacked(batchIndex: number, words: Int32Array): void {
     const { peerTable } = this.#batch
-    const peer = peerTable.peerAt(2 * place)
+    const peer = peerTable.peerAt(2 * batchIndex)
     if (words[MESSAGE.type] === SHUFFLE) this.#onAddress?.(peer, peerTable.contactAt(peerTable.find(peer)).addresses)
     this.#env.send(peer, this.#batch.messageOf(words, 0))
   }

@@ -38,71 +38,71 @@ export class PassiveViews {
   }
 
   /** Clears a node's passive view. */
-  open(place: number): void {
-    this.#words[place * this.#rowWords] = 0
-    this.#words[place * this.#rowWords + STORED_AT_MS] = NEVER_MS
-    this.#words[place * this.#rowWords + TURN] = 0
+  open(batchIndex: number): void {
+    this.#words[batchIndex * this.#rowWords] = 0
+    this.#words[batchIndex * this.#rowWords + STORED_AT_MS] = NEVER_MS
+    this.#words[batchIndex * this.#rowWords + TURN] = 0
   }
 
-  numbers(place: number): Int32Array {
-    const row = place * this.#rowWords
+  numbers(batchIndex: number): Int32Array {
+    const row = batchIndex * this.#rowWords
     return this.#words.subarray(row + FIRST, row + FIRST + this.#words[row]!)
   }
 
-  snapshot(place: number): Plain {
-    return Array.from(this.numbers(place), (number) => {
+  snapshot(batchIndex: number): Plain {
+    return Array.from(this.numbers(batchIndex), (number) => {
       const { peer, addresses } = this.#views.peerTable.contactAt(number)
       return { peer, addresses: [...addresses] }
     })
   }
 
   /** Adds or refreshes a peer. Returns whether the persistent contents changed. */
-  keep(place: number, number: number): boolean {
+  keep(batchIndex: number, number: number): boolean {
     const words = this.#words
-    const row = place * this.#rowWords
+    const row = batchIndex * this.#rowWords
     const at = this.#find(row, number)
     const known = at < 0 ? NO_PEER : words[at]!
     if (at >= 0) this.#removeAt(row, at)
     else if (words[row]! >= this.#options.passiveCountMax) this.#removeAt(row, row + FIRST)
     words[row + FIRST + words[row]!++] = number
-    this.#views.words[this.#views.rowOf(place) + ROW.passiveCount] = words[row]!
+    this.#views.words[this.#views.rowOf(batchIndex) + ROW.passiveCount] = words[row]!
     return known !== number && (known === NO_PEER || !this.#haveSameAddresses(known, number))
   }
 
   /** Adds or refreshes a peer, and marks the view as dirty if its persistent contents changed. */
-  learn(place: number, number: number, env: SamplingBatchEnv): boolean {
-    if (!this.keep(place, number)) return false
-    const changed = this.#views.rowOf(place) + ROW.isPassiveDirty
-    if (env.isHeard && this.#views.words[changed] === 0) {
+  learn(batchIndex: number, number: number, env: SamplingBatchEnv): boolean {
+    if (!this.keep(batchIndex, number)) return false
+    const changed = this.#views.rowOf(batchIndex) + ROW.isPassiveDirty
+    if (env.hasListener && this.#views.words[changed] === 0) {
       this.#views.words[changed] = 1
-      this.#words[place * this.#rowWords + CHANGED_AT_MS] = Math.floor(env.nowMs)
+      this.#words[batchIndex * this.#rowWords + CHANGED_AT_MS] = Math.floor(env.nowMs)
     }
     return true
   }
 
   /** Adds a message's entries until the passive view reaches `PASSIVE_QUICK_COUNT`. */
-  learnAll(place: number, message: Int32Array, at: number, env: SamplingBatchEnv): void {
+  learnAll(batchIndex: number, message: Int32Array, at: number, env: SamplingBatchEnv): void {
     const { words } = this.#views
-    const row = this.#views.rowOf(place)
+    const row = this.#views.rowOf(batchIndex)
     const countMax = Math.min(PASSIVE_QUICK_COUNT, this.#options.passiveCountMax)
     const end = at + MESSAGE.entries + message[at + MESSAGE.count]!
     for (let given = at + MESSAGE.entries; given < end && words[row + ROW.passiveCount]! < countMax; given++) {
       const number = message[given]! & NUMBER_MASK
-      if (!isSamePeer(number, words[row + ROW.own]!)) this.learn(place, number, env)
+      if (!isSamePeer(number, words[row + ROW.own]!)) this.learn(batchIndex, number, env)
     }
   }
 
   /** Removes a peer that has left the grid. */
-  drop(place: number, number: number): void {
-    const row = place * this.#rowWords
+  drop(batchIndex: number, number: number): void {
+    const row = batchIndex * this.#rowWords
     const at = this.#find(row, number)
     if (at >= 0) this.#removeAt(row, at)
-    this.#views.words[this.#views.rowOf(place) + ROW.passiveCount] = this.#words[row]!
+    this.#views.words[this.#views.rowOf(batchIndex) + ROW.passiveCount] = this.#words[row]!
   }
 
   /** Returns a random past peer, or `NO_PEER`. */
-  draw(place: number, rng: Rng): number {
-    const row = place * this.#rowWords
+  draw(batchIndex: number, rng: Rng): number {
+    const row = batchIndex * this.#rowWords
     const count = this.#words[row]!
     return count === 0 ? NO_PEER : this.#words[row + FIRST + rng.below(count)]!
   }
@@ -110,9 +110,9 @@ export class PassiveViews {
   /**
    * Returns up to `count` peers in rotation, newest first. Random draws could miss the only live one for a long time.
    */
-  next(place: number, count: number): number[] {
-    const numbers = this.numbers(place)
-    const turn = place * this.#rowWords + TURN
+  next(batchIndex: number, count: number): number[] {
+    const numbers = this.numbers(batchIndex)
+    const turn = batchIndex * this.#rowWords + TURN
     return Array.from({ length: Math.min(count, numbers.length) }, () => {
       this.#words[turn] = (this.#words[turn]! % numbers.length) + 1
       return numbers[numbers.length - this.#words[turn]]!
@@ -123,14 +123,14 @@ export class PassiveViews {
    * Asks the host to persist changes, subject to a rate limit. A small view is written without delay, so that a node
    * that crashes soon after joining can rejoin.
    */
-  store(place: number, env: SamplingBatchEnv): void {
+  store(batchIndex: number, env: SamplingBatchEnv): void {
     const { words } = this.#views
-    const row = this.#views.rowOf(place)
+    const row = this.#views.rowOf(batchIndex)
     if (words[row + ROW.isPassiveDirty] === 0) return
     const { passiveStoreMs, passiveRestMs, passiveFewRestMs } = this.#options
     const isFew = words[row + ROW.passiveCount]! <= PASSIVE_FEW_COUNT
     const nowMs = Math.floor(env.nowMs)
-    const times = place * this.#rowWords
+    const times = batchIndex * this.#rowWords
     if (!isFew && sinceMs(this.#words[times + CHANGED_AT_MS]!, nowMs) < passiveStoreMs) return
     if (sinceMs(this.#words[times + STORED_AT_MS]!, nowMs) < (isFew ? passiveFewRestMs : passiveRestMs)) return
     words[row + ROW.isPassiveDirty] = 0

@@ -11,7 +11,7 @@ import { NO_PEER } from './words.ts'
  */
 export class PeerTable {
   readonly #countMax: number
-  readonly #places = new Map<PeerId, number>()
+  readonly #batchIndexes = new Map<PeerId, number>()
   /** Each peer's newest descriptor, or just its addresses. `#turns` holds the low bit of its number. */
   readonly #newest: Contact[] = []
   readonly #turns: number[] = []
@@ -25,21 +25,21 @@ export class PeerTable {
 
   /** The number of peers that can still be added. */
   get capacityLeft(): number {
-    return this.#countMax - this.#places.size
+    return this.#countMax - this.#batchIndexes.size
   }
 
   /** Adds a verified descriptor and returns the number of its peer's newest one, or `NO_PEER` if the table is full. */
   numberOf(descriptor: Descriptor): number {
-    const place = this.#places.get(descriptor.peer)
-    if (place === undefined) return this.#add(descriptor)
-    const newest = this.#newest[place]!
+    const batchIndex = this.#batchIndexes.get(descriptor.peer)
+    if (batchIndex === undefined) return this.#add(descriptor)
+    const newest = this.#newest[batchIndex]!
     if (!isDescriptor(newest) || isNewer(descriptor, newest)) {
-      this.#before.set(this.#newestNumber(place), newest)
-      this.#turns[place]! ^= 1
-      this.#newest[place] = descriptor
-      this.#before.delete(this.#newestNumber(place))
+      this.#before.set(this.#newestNumber(batchIndex), newest)
+      this.#turns[batchIndex]! ^= 1
+      this.#newest[batchIndex] = descriptor
+      this.#before.delete(this.#newestNumber(batchIndex))
     }
-    return this.#newestNumber(place)
+    return this.#newestNumber(batchIndex)
   }
 
   /** Returns a number for a peer that may have no descriptor yet, or `NO_PEER` if the table is full. */
@@ -50,8 +50,8 @@ export class PeerTable {
 
   /** Returns a peer's number, or `NO_PEER`. */
   find(peer: PeerId): number {
-    const place = this.#places.get(peer)
-    return place === undefined ? NO_PEER : this.#newestNumber(place)
+    const batchIndex = this.#batchIndexes.get(peer)
+    return batchIndex === undefined ? NO_PEER : this.#newestNumber(batchIndex)
   }
 
   /** Returns the descriptor for a number from `numberOf`. */
@@ -60,9 +60,9 @@ export class PeerTable {
   }
 
   contactAt(number: number): Contact {
-    const place = number >> 1
-    const newest = this.#newest[place]!
-    return this.#turns[place] === (number & 1) ? newest : (this.#before.get(number) ?? newest)
+    const batchIndex = number >> 1
+    const newest = this.#newest[batchIndex]!
+    return this.#turns[batchIndex] === (number & 1) ? newest : (this.#before.get(number) ?? newest)
   }
 
   peerAt(number: number): PeerId {
@@ -76,28 +76,28 @@ export class PeerTable {
 
   /** Removes all other peers and frees their indexes. */
   keepOnly(numbers: Iterable<number>): void {
-    const places = new Set<number>()
-    for (const number of numbers) places.add(number >> 1)
-    for (const [peer, place] of this.#places) {
-      if (places.has(place)) continue
-      this.#places.delete(peer)
-      this.#before.delete(2 * place)
-      this.#before.delete(2 * place + 1)
-      this.#free.push(place)
+    const batchIndexes = new Set<number>()
+    for (const number of numbers) batchIndexes.add(number >> 1)
+    for (const [peer, batchIndex] of this.#batchIndexes) {
+      if (batchIndexes.has(batchIndex)) continue
+      this.#batchIndexes.delete(peer)
+      this.#before.delete(2 * batchIndex)
+      this.#before.delete(2 * batchIndex + 1)
+      this.#free.push(batchIndex)
     }
   }
 
   #add(contact: Contact): number {
     if (this.capacityLeft <= 0) return NO_PEER
-    const place = this.#free.pop() ?? this.#newest.length
-    this.#places.set(contact.peer, place)
-    this.#newest[place] = contact
-    this.#turns[place] = 0
-    return 2 * place
+    const batchIndex = this.#free.pop() ?? this.#newest.length
+    this.#batchIndexes.set(contact.peer, batchIndex)
+    this.#newest[batchIndex] = contact
+    this.#turns[batchIndex] = 0
+    return 2 * batchIndex
   }
 
-  #newestNumber(place: number): number {
-    return 2 * place + this.#turns[place]!
+  #newestNumber(batchIndex: number): number {
+    return 2 * batchIndex + this.#turns[batchIndex]!
   }
 }
 

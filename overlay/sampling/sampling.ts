@@ -15,7 +15,7 @@ import { entryOf, MESSAGE, NO_PEER, REPLY, ROW } from './words.ts'
  * from the integer form used by `SamplingBatch`, which implements the protocol.
  */
 export class Sampling implements BatchMember<SamplingMessage, SamplingTimer, SamplingEvent> {
-  readonly place: number
+  readonly batchIndex: number
   readonly #batch: SamplingBatch
   readonly #checker: DescriptorChecker
   readonly #onAddress: SamplingDependencies['onAddress']
@@ -28,9 +28,9 @@ export class Sampling implements BatchMember<SamplingMessage, SamplingTimer, Sam
     this.#checker = checker
     this.#onAddress = onAddress
     this.#batch = batch ?? new SamplingBatch({ ...others, nodesCountMax: 1 })
-    this.place = this.#batch.open(own, knowsAll)
+    this.batchIndex = this.#batch.open(own, knowsAll)
     if (reserve !== undefined) this.#restore(readPassiveView(reserve))
-    if (seeds !== undefined) this.#batch.bootstrap.seed(this.place, seeds)
+    if (seeds !== undefined) this.#batch.bootstrap.seed(this.batchIndex, seeds)
   }
 
   get batch(): SamplingBatch | undefined {
@@ -40,26 +40,26 @@ export class Sampling implements BatchMember<SamplingMessage, SamplingTimer, Sam
   /** Random nodes, believed to be alive. */
   view(): readonly Descriptor[] {
     const { views } = this.#batch
-    return views.descriptors(views.rowOf(this.place))
+    return views.descriptors(views.rowOf(this.batchIndex))
   }
 
   /** The number of leading view entries that were offered in the pending shuffle. */
   get lentCount(): number {
     const { views } = this.#batch
-    return views.words[views.rowOf(this.place) + ROW.onOffer]!
+    return views.words[views.rowOf(this.batchIndex) + ROW.onOffer]!
   }
 
   /** Returns the passive view for the host to persist and pass as `reserve` at the next start. */
   snapshot(): Plain {
-    return this.#batch.passiveViews.snapshot(this.place)
+    return this.#batch.passiveViews.snapshot(this.batchIndex)
   }
 
   /** Adds bootstrap contacts, and tries them immediately if the view is empty. */
   seed(seeds: readonly Contact[], env: SamplingEnv): void {
     const { bootstrap } = this.#batch
     this.#batch.ensureCapacity(seeds.length)
-    bootstrap.seed(this.place, seeds)
-    bootstrap.start(this.place, this.#networkEnvFor(env), { resetBackoff: true })
+    bootstrap.seed(this.batchIndex, seeds)
+    bootstrap.start(this.batchIndex, this.#networkEnvFor(env), { resetBackoff: true })
   }
 
   /** Adds a peer found by another protocol to the passive view. */
@@ -67,14 +67,15 @@ export class Sampling implements BatchMember<SamplingMessage, SamplingTimer, Sam
     const { passiveViews } = this.#batch
     const networkEnv = this.#networkEnvFor(env)
     const number = this.#numberOf(descriptor)
-    if (number === NO_PEER || !passiveViews.learn(this.place, number, networkEnv)) return
-    if (passiveViews.numbers(this.place).length <= PASSIVE_FEW_COUNT) passiveViews.store(this.place, networkEnv)
+    if (number === NO_PEER || !passiveViews.learn(this.batchIndex, number, networkEnv)) return
+    if (passiveViews.numbers(this.batchIndex).length <= PASSIVE_FEW_COUNT)
+      passiveViews.store(this.batchIndex, networkEnv)
   }
 
   /** Fills empty view slots with verified descriptors of recently live nodes. */
   know(descriptors: readonly Descriptor[]): void {
     const { views } = this.#batch
-    const row = views.rowOf(this.place)
+    const row = views.rowOf(this.batchIndex)
     for (const descriptor of descriptors) {
       const number = this.#numberOf(descriptor)
       if (number !== NO_PEER) views.merge(row, Int32Array.of(REPLY, 0, number, 1, entryOf(number, 0)), 0, 0, 0)
@@ -85,16 +86,16 @@ export class Sampling implements BatchMember<SamplingMessage, SamplingTimer, Sam
   forget(peer: PeerId, reason: 'dead' | 'left'): void {
     const { peerTable, views, passiveViews } = this.#batch
     const number = peerTable.find(peer)
-    views.remove(views.rowOf(this.place), number)
-    if (reason === 'left') passiveViews.drop(this.place, number)
+    views.remove(views.rowOf(this.batchIndex), number)
+    if (reason === 'left') passiveViews.drop(this.batchIndex, number)
   }
 
   start(env: SamplingEnv): void {
-    this.#batch.startAt(this.place, this.#networkEnvFor(env))
+    this.#batch.startAt(this.batchIndex, this.#networkEnvFor(env))
   }
 
   wake(timer: SamplingTimer, env: SamplingEnv): void {
-    this.#batch.wakeAt(this.place, timer, this.#networkEnvFor(env))
+    this.#batch.wakeAt(this.batchIndex, timer, this.#networkEnvFor(env))
   }
 
   receive(from: PeerId, message: SamplingMessage, env: SamplingEnv): void {
@@ -106,10 +107,10 @@ export class Sampling implements BatchMember<SamplingMessage, SamplingTimer, Sam
     const number = peerTable.meet({ peer: from, addresses: [] })
     if (number === NO_PEER) return
     const isTaken = isShuffle
-      ? this.#batch.answer(this.place, message.round, number, message.descriptors.length, networkEnv)
-      : this.#batch.acceptReply(this.place, message.round, number, networkEnv)
+      ? this.#batch.answer(this.batchIndex, message.round, number, message.descriptors.length, networkEnv)
+      : this.#batch.acceptReply(this.batchIndex, message.round, number, networkEnv)
     // Verify only entries that will be merged, since signatures dominate the cost.
-    if (isTaken) this.#batch.take(this.place, this.#admit(from, number, message, env), 0, networkEnv)
+    if (isTaken) this.#batch.take(this.batchIndex, this.#admit(from, number, message, env), 0, networkEnv)
     // A late reply, or one for a previous run, looks like a replay. Report only those above the rate limit.
     else if (!isShuffle && !this.#allows(from, env.nowMs)) env.emit({ type: 'refused', peer: from, reason: 'unasked' })
   }
@@ -151,7 +152,7 @@ export class Sampling implements BatchMember<SamplingMessage, SamplingTimer, Sam
     for (const contact of contacts) {
       this.#batch.ensureCapacity(1)
       const number = this.#batch.peerTable.meet(contact)
-      if (number !== NO_PEER) this.#batch.passiveViews.keep(this.place, number)
+      if (number !== NO_PEER) this.#batch.passiveViews.keep(this.batchIndex, number)
     }
   }
 

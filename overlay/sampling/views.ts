@@ -28,25 +28,26 @@ export class Views {
   }
 
   /** Returns the row offset for a node index. */
-  rowOf(place: number): number {
-    return place * this.#rowWords
+  rowOf(batchIndex: number): number {
+    return batchIndex * this.#rowWords
   }
 
   /** Clears a node's row and returns its offset. Throws a `RangeError` beyond the allocated count. */
-  open(place: number): number {
-    const row = this.rowOf(place)
-    if (row < 0 || row >= this.words.length) throw new RangeError(`view ${place} exceeds the capacity of the batch`)
+  open(batchIndex: number): number {
+    const row = this.rowOf(batchIndex)
+    if (row < 0 || row >= this.words.length)
+      throw new RangeError(`view ${batchIndex} exceeds the capacity of the batch`)
     this.words.fill(0, row, row + this.#rowWords)
     return row
   }
 
   /** Prefetches the rows of the first `count` nodes. A 20-entry row spans three cache lines. */
-  touch(places: Int32Array, count: number): number {
+  touch(batchIndexes: Int32Array, count: number): number {
     const { words } = this
     const last = slotOf(0, this.#size - 1)
     let sum = 0
     for (let index = 0; index < count; index++) {
-      const row = this.rowOf(places[index]!)
+      const row = this.rowOf(batchIndexes[index]!)
       sum ^= words[row]! ^ words[row + (last >> 1)]! ^ words[row + last]!
     }
     return sum

@@ -29,14 +29,14 @@ export const ROW = {
   /** The current bootstrap backoff, or 0 if not bootstrapping. */
   searchMs: 13,
   /** The peers with an unanswered bootstrap hello, indexed by round modulo `HELLO_COUNT`. */
-  greeted: 14,
+  pendingHellos: 14,
   /** The words reserved for the host; see `BatchedProtocol`. */
   host: 20,
   entries: 24,
 } as const
 
 /** The limit on unanswered hello messages, equal to the number sent in one bootstrap attempt. */
-export const GREETED_COUNT = ROW.host - ROW.greeted
+export const HELLO_COUNT = ROW.host - ROW.pendingHellos
 
 /** The layout of a packed message. Each entry holds a descriptor number (low bits) and its age in cycles. */
 export const MESSAGE = { type: 0, round: 1, from: 2, count: 3, entries: 4 } as const

@@ -163,8 +163,8 @@ export class SecureSampling implements Protocol<GuestsMessage, SecureSamplingTim
     const isFair = this.#fairView.isFair(env)
     const isSelfLookupDue = this.#isSelfLookupDue(isFair)
     // A node eclipsed by attackers sees too few members or too few registrants.
-    const isDoubtful = this.#home.depth > 0 && (this.#home.isSmall || !isFair)
-    if (isSelfLookupDue || isDoubtful) this.#registrant.lookUpSelf(env)
+    const mayBeEclipsed = this.#home.depth > 0 && (this.#home.isSmall || !isFair)
+    if (isSelfLookupDue || mayBeEclipsed) this.#registrant.lookUpSelf(env)
     if (this.#home.isSmall && !isFair)
       for (let look = 0; look < EXTRA_LOOKUP_COUNT; look++) this.#registrant.lookUpSelf(env)
     if (isSelfLookupDue && !isFair) this.#registrant.restart()

@@ -71,7 +71,7 @@ export class CellGossip {
   #asking: Descriptor | undefined
   #exchangeCount = 0
   /** The last node announced as the sole member of its cell, and the time before which no other is announced. */
-  #lone: { readonly hash: number; readonly untilMs: number } | undefined
+  #lastSoleMember: { readonly hash: number; readonly untilMs: number } | undefined
   /**
    * The cell depth at which this node knows both halves of the cell, having learned the other half from one of that
    * half's members.
@@ -175,7 +175,7 @@ export class CellGossip {
     const partner = this.#pickOther(env)
     if (partner !== undefined) this.#sendSummary(partner.peer, false, env)
     if (this.#exchangeCount++ % CONTACT_EVERY === 0) this.#askContact(env)
-    if (this.grouping.isAlone) this.announceLone(this.#dependencies.own(), env)
+    if (this.grouping.isAlone) this.announceSoleMember(this.#dependencies.own(), env)
     // Every cell looks small to a new node. Merging too early would make it advertise a nonexistent cell to later ones.
     const mayGrow = this.isReady(env.nowMs) || this.grouping.isAlone
     if (mayGrow && this.grouping.grow(this.#dependencies.cycle(env))) this.#onMerged()
@@ -471,17 +471,22 @@ export class CellGossip {
    * not look empty, and `addContact` starts no rumour. The new node therefore notifies its closest contacts, and each
    * recipient forwards that once.
    */
-  announceLone(lone: Descriptor, env: SelectionEnv): void {
+  announceSoleMember(soleMember: Descriptor, env: SelectionEnv): void {
     const { contacts, keyOf, ownKey } = this.grouping
-    const hash = hashOf(lone)
-    if (!isYoung(lone, env.wallMs) || hash === this.#lone?.hash || env.nowMs < (this.#lone?.untilMs ?? 0)) return
-    this.#lone = { hash, untilMs: env.nowMs + LONE_REST_MS }
+    const hash = hashOf(soleMember)
+    if (
+      !isYoung(soleMember, env.wallMs) ||
+      hash === this.#lastSoleMember?.hash ||
+      env.nowMs < (this.#lastSoleMember?.untilMs ?? 0)
+    )
+      return
+    this.#lastSoleMember = { hash, untilMs: env.nowMs + SOLE_MEMBER_INTERVAL_MS }
     const recipients =
-      lone.peer === env.self
-        ? contacts.nearest(2 * LONE_RUMOUR_COUNT).map(({ peer }) => peer)
-        : this.#pickNearer(commonPrefix(keyOf(lone), ownKey), LONE_RUMOUR_COUNT, env)
+      soleMember.peer === env.self
+        ? contacts.nearest(2 * SOLE_MEMBER_RUMOUR_COUNT).map(({ peer }) => peer)
+        : this.#pickNearer(commonPrefix(keyOf(soleMember), ownKey), SOLE_MEMBER_RUMOUR_COUNT, env)
     for (const peer of recipients)
-      env.send(peer, { type: 'contacts', ...this.name, descriptors: [lone], ages: [0], isLone: true })
+      env.send(peer, { type: 'contacts', ...this.name, descriptors: [soleMember], ages: [0], isLone: true })
   }
 
   /** Picks members and contacts that see a node at the same level as this node does. */
@@ -615,12 +620,12 @@ const RUMOUR_COUNT = 3
  * The fan-out of a rumour about a cell's sole member, which no other mechanism spreads. Fan-out k misses about 1 node
  * in e^k.
  */
-const LONE_RUMOUR_COUNT = 5
+const SOLE_MEMBER_RUMOUR_COUNT = 5
 /**
  * The minimum interval between rumours about a cell's sole member, since any node can start one that reaches many
  * cells.
  */
-const LONE_REST_MS = 1_000
+const SOLE_MEMBER_INTERVAL_MS = 1_000
 /** The number of members asked to announce a departure, or an arrival whose first announcement failed. */
 const ANNOUNCER_COUNT = 2
 /**

@@ -51,7 +51,7 @@ export class DeathNotices {
   }
 
   /** Asks a node's home cell to probe it. */
-  doubt(peer: PeerId, env: SelectionEnv): void {
+  requestProbe(peer: PeerId, env: SelectionEnv): void {
     this.#forward(this.#cells.home, 'doubt', peerKey(peer), { peer, sequence: 0 }, HOP_COUNT_MAX, env)
   }
 

@@ -120,7 +120,7 @@ export class Intake {
     if (grouping.encloses(key)) return this.#takeMember(known, cell, how, env)
     if (!this.#isWelcome(known)) return false
     cell.addContact(known, key, how.heardAt ?? this.#cycle(env), env)
-    if (how.isLone) cell.announceLone(known, env)
+    if (how.isLone) cell.announceSoleMember(known, env)
     return false
   }
 

@@ -179,8 +179,8 @@ export class Selection implements Protocol<SelectionMessage, SelectionTimer, Sel
   }
 
   /** Asks an unresponsive node's home cell to probe it. */
-  doubt(peer: PeerId, env: SelectionEnv): void {
-    this.#deathNotices.doubt(peer, env)
+  requestProbe(peer: PeerId, env: SelectionEnv): void {
+    this.#deathNotices.requestProbe(peer, env)
   }
 
   // The protocol.

@@ -61,11 +61,11 @@ export class PolicyGossip implements Protocol<PolicyGossipMessage, 'remind', Pol
   wake(_timer: 'remind', env: PolicyGossipEnv): void {
     env.wakeAfter(ANTI_ENTROPY_MS, 'remind')
     const neighbour = pick(this.#dependencies.neighbours(), env.rng)
-    if (neighbour !== undefined) this.greet(neighbour, env)
+    if (neighbour !== undefined) this.announceVersion(neighbour, env)
   }
 
   /** Announces this node's policy version to a neighbour. */
-  greet(peer: PeerId, env: PolicyGossipEnv): void {
+  announceVersion(peer: PeerId, env: PolicyGossipEnv): void {
     this.#announce([peer], env)
   }
 

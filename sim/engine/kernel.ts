@@ -221,10 +221,10 @@ export class Kernel {
 
   /** Hands a node to the batch runner if its protocol is batched and the mode is `plain`. A channel has one batch. */
   #joinBatch(env: ProtocolEnv, channel: Channel, protocol: Protocol<unknown, unknown, unknown>): void {
-    const { batch, place } = protocol as Partial<BatchMember<unknown, unknown, unknown>>
-    if (batch === undefined || place === undefined || this.codecMode !== undefined) return
+    const { batch, batchIndex } = protocol as Partial<BatchMember<unknown, unknown, unknown>>
+    if (batch === undefined || batchIndex === undefined || this.codecMode !== undefined) return
     channel.batch ??= new BatchRunner(this, channel, batch, env)
-    if (channel.batch.batch === batch) channel.batch.add(place, env)
+    if (channel.batch.batch === batch) channel.batch.add(batchIndex, env)
   }
 
   #deliver(target: number, origin: number, channel: number, payload: unknown): void {

@@ -51,7 +51,7 @@ export class ProtocolEnv extends RngStream implements Env<unknown, unknown, unkn
   get self(): PeerId {
     return this.#kernel.roster.ids[this.#index]!
   }
-  get isHeard(): boolean {
+  get hasListener(): boolean {
     return this.onEvent !== ignoreEvents
   }
   get isAlive(): boolean {
@@ -91,8 +91,8 @@ export class ProtocolEnv extends RngStream implements Env<unknown, unknown, unkn
     }
   }
 
-  sendPacked(place: number, words: Int32Array, count: number): void {
-    this.#channel.batch!.send(this.#index, place, words, count)
+  sendPacked(batchIndex: number, words: Int32Array, count: number): void {
+    this.#channel.batch!.send(this.#index, batchIndex, words, count)
   }
 
   wakeAfter(delayMs: number, timer: unknown): void {
@@ -100,7 +100,7 @@ export class ProtocolEnv extends RngStream implements Env<unknown, unknown, unkn
   }
 
   emit(event: unknown): void {
-    if (this.isHeard && this.isAlive) this.#kernel.emit(this, event)
+    if (this.hasListener && this.isAlive) this.#kernel.emit(this, event)
   }
 
   #pack(codecMode: CodecMode, message: unknown): Packet | typeof TOO_LARGE {

@@ -5,7 +5,7 @@ import { graphOf, undirected, type Graph, type Views } from './graph.ts'
 import { pathLength } from './path-length.ts'
 
 /** Metrics of the live nodes' views that are cheap enough to compute every cycle. */
-export interface ViewFigures {
+export interface ViewMetrics {
   /** The standard deviation of the in-degree. */
   readonly inDegreeSd: number
   /** Share of links to nodes that are down. */
@@ -23,7 +23,7 @@ export interface ViewFigures {
 }
 
 /** Expensive graph metrics, which are sampled in large grids. */
-export interface ShapeFigures {
+export interface ShapeMetrics {
   readonly clustering: number
   /** The clustering coefficient of a random graph with the same numbers of nodes and links. */
   readonly clusteringRandom: number
@@ -35,7 +35,7 @@ export interface AttackedViews extends Views {
 }
 
 /** Computes the cheap metrics. Pass `all` to reuse a graph already built from `views`. */
-export function measureViews(views: AttackedViews, all = graphOf(views)): ViewFigures {
+export function measureViews(views: AttackedViews, all = graphOf(views)): ViewMetrics {
   const inDegrees = new Uint32Array(views.nodesCount)
   let [upCount, deadCount, degreeSum] = [0, 0, 0]
   for (const target of all.targets) {
@@ -67,7 +67,7 @@ export function measureViews(views: AttackedViews, all = graphOf(views)): ViewFi
  * shuffle hold those while the reply is in flight. Their triangles would add 0.0003 to the clustering of any grid,
  * almost as much as a random graph of 100,000 nodes has.
  */
-export function measureShape(views: Views, rng: Rng, all: Graph = graphOf(views)): ShapeFigures {
+export function measureShape(views: Views, rng: Rng, all: Graph = graphOf(views)): ShapeMetrics {
   const { isUp, lentCountOf = () => 0 } = views
   const graph = undirected(all, (node, target, index) => isUp(target) && index >= lentCountOf(node))
   const upNodes: number[] = []

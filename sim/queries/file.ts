@@ -14,21 +14,21 @@ const QUERY_COUNT_MAX = 10_000
  * override `want` with a number or `"all"`. Other fields are ignored. Throws `USAGE` with file and line.
  */
 export function readQueries(text: string, file: string, want: number): SimulatedQuery[] {
-  const questions: SimulatedQuery[] = []
+  const queries: SimulatedQuery[] = []
   for (const [index, line] of text
     .replace(/^\uFEFF/, '')
     .split('\n')
     .entries()) {
     if (line.trim() === '') continue
-    if (questions.length === QUERY_COUNT_MAX) throw malformed(file, index + 1, `more than ${QUERY_COUNT_MAX} queries`)
+    if (queries.length === QUERY_COUNT_MAX) throw malformed(file, index + 1, `more than ${QUERY_COUNT_MAX} queries`)
     try {
-      questions.push(readLine(line, want))
+      queries.push(readLine(line, want))
     } catch (thrown) {
       throw malformed(file, index + 1, asRoostError(thrown).message)
     }
   }
-  if (questions.length === 0) throw malformed(file, 1, 'the file contains no query')
-  return questions
+  if (queries.length === 0) throw malformed(file, 1, 'the file contains no query')
+  return queries
 }
 
 /** Creates a query whose ground truth comes from evaluating the expression on each machine. */

@@ -1,1 +1,1 @@
-export { documentOf, figuresOf, linesOf } from './text.ts'
+export { documentOf, metricsOf, linesOf } from './text.ts'

@@ -3,7 +3,7 @@ import type { Scenario, Section } from '../scenario/index.ts'
 import { CHARTS } from './charts.ts'
 import { escapeHtml } from './minimal-dom.ts'
 import { plotOf, type SeriesLists } from './plot.ts'
-import { figuresOf, SERIES, shown } from './text.ts'
+import { metricsOf, SERIES, shown } from './text.ts'
 
 /**
  * Renders a run as a self-contained HTML page without scripts or external resources. It shows the settings, the replay
@@ -13,7 +13,7 @@ export function pageOf(report: Report, { name, summary }: Scenario): string {
   const { sections, settings, replay, ...run } = report
   const title = `roost sim: ${name}, ${report.nodes} nodes, seed ${report.seed}`
   const set = Object.entries(settings).map(([flag, text]): Row => [`--${flag}`, text])
-  const took = Object.entries(run).map(([figure, value]): Row => [figure, shown(value)])
+  const took = Object.entries(run).map(([metric, value]): Row => [metric, shown(value)])
   const parts = Object.entries(sections).map(([part, section]) => sectionOf(part, section))
   return `<!doctype html>
 <html lang="en">
@@ -46,7 +46,7 @@ ${parts.join('\n')}
 type Row = readonly [name: string, value: string]
 
 function sectionOf(name: string, section: Section): string {
-  const rows = figuresOf(section).map(([figure, value]): Row => [figure, shown(value)])
+  const rows = metricsOf(section).map(([metric, value]): Row => [metric, shown(value)])
   const series = section[SERIES] as SeriesLists | undefined
   const plots = (series === undefined ? [] : (CHARTS[name] ?? [])).flatMap((chart) => {
     const svg = plotOf(chart, series!)

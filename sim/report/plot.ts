@@ -15,14 +15,14 @@ const COLOURS = ['#3b7ddd', '#e08214', '#4d9f6f', '#b04a9c']
 export function plotOf({ title, unit, lines }: Chart, series: SeriesLists): string | undefined {
   const cycles = series['cycle'] ?? []
   const step = Math.ceil(cycles.length / POINT_COUNT_MAX)
-  const points = Object.entries(lines).flatMap(([figure, name]) =>
-    (series[figure] ?? []).flatMap((value, at) =>
+  const points = Object.entries(lines).flatMap(([metric, name]) =>
+    (series[metric] ?? []).flatMap((value, at) =>
       value === null || at % step !== 0 ? [] : [{ cycle: cycles[at]!, value, name }],
     ),
   )
   if (points.every(({ value }) => value === 0)) return undefined
   const names = Object.values(lines).filter((name) => points.some((point) => point.name === name))
-  const figure = Plot.plot({
+  const metric = Plot.plot({
     document: new MinimalDocument() as unknown as NonNullable<Plot.PlotOptions['document']>,
     width: WIDTH_PX,
     height: HEIGHT_PX,
@@ -37,7 +37,7 @@ export function plotOf({ title, unit, lines }: Chart, series: SeriesLists): stri
     ],
     ariaLabel: title,
   })
-  return String(figure)
+  return String(metric)
 }
 
 /** Chooses the y range. It starts at 0, except for shares near 1 such as 0.9987, which need a zoomed axis. */

@@ -10,20 +10,20 @@ export function documentOf({ sections, ...run }: Report): object {
 export function linesOf({ sections, settings, ...run }: Report, { summary }: Scenario): string {
   const set = Object.entries(settings).map(([name, text]): [string, string] => [`--${name}`, text])
   const parts = Object.entries(sections).map(
-    ([name, section]) => `${name}\n${lines(figuresOf(section).map(([figure, value]) => [figure, shown(value)]))}`,
+    ([name, section]) => `${name}\n${lines(metricsOf(section).map(([metric, value]) => [metric, shown(value)]))}`,
   )
   const all = Object.entries(run).map(([name, value]): [string, string] => [name, shown(value)])
   return `${summary}\n${lines([...all, ...set])}${parts.join('')}`
 }
 
 /** Lists a section's scalar metrics, naming quantiles like `name p99`. Lists and series are omitted. */
-export function figuresOf(section: Section): [name: string, value: number | string | null][] {
+export function metricsOf(section: Section): [name: string, value: number | string | null][] {
   return Object.entries(section).flatMap(([name, value]): [string, number | string | null][] => {
     if (name === SERIES || Array.isArray(value)) return []
     if (value === null || typeof value !== 'object') return [[name, value]]
     return Object.entries(value as Readonly<Record<string, Figure>>)
       .filter(([, part]) => part === null || typeof part !== 'object')
-      .map(([part, figure]) => [`${name} ${part}`, figure as number | string | null])
+      .map(([part, metric]) => [`${name} ${part}`, metric as number | string | null])
   })
 }
 

@@ -42,7 +42,7 @@ export interface Settings {
   readonly churn?: Churn
   readonly kill?: { readonly share: number; readonly cycle: number }
   readonly population?: Population
-  readonly questions?: readonly SimulatedQuery[]
+  readonly queries?: readonly SimulatedQuery[]
   readonly attackers?: { readonly share: number; readonly attack: AttackName }
   readonly workload?: readonly WorkloadJob[]
   readonly faults?: number

@@ -27,11 +27,11 @@ export async function access(
     ...words.map(changeOf),
   ]
   const files: { readonly path: string; readonly entries: readonly string[] }[] = []
-  for (const place of await expand(grid, [path])) {
+  for (const location of await expand(grid, [path])) {
     const entry = await (changes.length === 0
-      ? grid.lookup(place)
-      : grid.change(place.volume, { type: 'set-access', path: place.path, changes }))
-    files.push({ path: textOf(place), entries: accessText(entry!) })
+      ? grid.lookup(location)
+      : grid.change(location.volume, { type: 'set-access', path: location.path, changes }))
+    files.push({ path: textOf(location), entries: accessText(entry!) })
   }
   output.document({ files })
   for (const file of files) for (const line of [`# file: ${file.path}`, ...file.entries]) output.line(line)

@@ -11,11 +11,11 @@ export async function attributes(context: CommandContext, path: string, changes:
   const grid = new GridFiles(context)
   const change = { type: 'set-attributes', ...changesOf(changes) } as const
   const files: { readonly path: string; readonly attributes: Readonly<Record<string, string>> }[] = []
-  for (const place of await expand(grid, [path])) {
+  for (const location of await expand(grid, [path])) {
     const entry = await (changes.length === 0
-      ? grid.lookup(place)
-      : grid.change(place.volume, { ...change, path: place.path }))
-    files.push({ path: textOf(place), attributes: entry?.attributes ?? {} })
+      ? grid.lookup(location)
+      : grid.change(location.volume, { ...change, path: location.path }))
+    files.push({ path: textOf(location), attributes: entry?.attributes ?? {} })
   }
   output.document({ files })
   for (const { path: file, attributes: found } of files)

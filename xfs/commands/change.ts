@@ -37,28 +37,29 @@ export async function remove(
   const grid = new GridFiles(context)
   using line = new ProgressLine(context.output)
   let removedCount = 0
-  const removals = async function* (place: GridPath, isDirectory: boolean): AsyncGenerator<NameChange, void, void> {
+  const removals = async function* (location: GridPath, isDirectory: boolean): AsyncGenerator<NameChange, void, void> {
     if (isDirectory)
-      for await (const { name, type } of grid.list(place)) yield* removals(within(place, name), type === 'directory')
-    yield { type: 'remove', path: place.path, isDirectory }
+      for await (const { name, type } of grid.list(location))
+        yield* removals(within(location, name), type === 'directory')
+    yield { type: 'remove', path: location.path, isDirectory }
     removedCount++
     line.update(() => `${removedCount} removed so far`)
   }
-  const places = await expand(grid, paths, { keepsUnmatched: force === true })
+  const locations = await expand(grid, paths, { keepsUnmatched: force === true })
   // The catalog would reject such a path too, but only after its contents had been deleted.
-  const nameless = places.find(isNameless)
+  const nameless = locations.find(isNameless)
   if (nameless) {
     const what = nameOf(nameless) === '' ? 'is the root of the volume' : 'ends in "." or ".."'
     throw new RoostError('EINVAL', `${textOf(nameless)} ${what}`, {
       hint: 'give the name of the file or directory to remove',
     })
   }
-  for (const place of places)
+  for (const location of locations)
     try {
       // With a trailing slash, a link would be resolved to the directory that it points to.
-      const name = { ...place, path: withoutSlash(place.path) }
+      const name = { ...location, path: withoutSlash(location.path) }
       const isDirectory = (await grid.lookup(name, { isLink: true })).type === 'directory'
-      await grid.changeAll(place.volume, removals(place, isDirectory && recursive === true))
+      await grid.changeAll(location.volume, removals(location, isDirectory && recursive === true))
     } catch (thrown) {
       if (!force || asRoostError(thrown).code !== 'ENOENT') throw thrown
     }
@@ -92,10 +93,10 @@ export async function link(
 /** Implements `roost fs touch`: creates empty files or updates modification times. */
 export async function touch(context: CommandContext, paths: readonly string[]): Promise<void> {
   const grid = new GridFiles(context)
-  for (const place of await expand(grid, paths, { keepsUnmatched: true }))
-    if (await grid.find(place))
-      await grid.change(place.volume, { type: 'set', path: place.path, modifiedMs: Date.now() })
-    else await grid.write(place, new Uint8Array(0), { headers: { 'if-none-match': '*' } })
+  for (const location of await expand(grid, paths, { keepsUnmatched: true }))
+    if (await grid.find(location))
+      await grid.change(location.volume, { type: 'set', path: location.path, modifiedMs: Date.now() })
+    else await grid.write(location, new Uint8Array(0), { headers: { 'if-none-match': '*' } })
 }
 
 function requireSameVolume(one: GridPath, other: GridPath): void {

@@ -5,7 +5,7 @@ import { lstat, readdir, readlink, rm, stat, symlink } from 'node:fs/promises'
 import { basename, join, posix, resolve } from 'node:path'
 import { disposable, RoostError } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
-import type { FileEntry, TransferPlace, TransferReport } from '../service/index.ts'
+import type { FileEntry, TransferLocation, TransferReport } from '../service/index.ts'
 import {
   copiedDirectoryMode,
   escapeName,
@@ -28,7 +28,7 @@ import {
   writeError,
 } from './local-file.ts'
 import { Tally } from './tally.ts'
-import { asDirectory, placeOf, printStarted, startTransfer, waitForTransfer } from './transfers.ts'
+import { asDirectory, locationOf, printStarted, startTransfer, waitForTransfer } from './transfers.ts'
 import { walkTree } from './tree.ts'
 import { volumeDestination } from './volume-destination.ts'
 
@@ -50,11 +50,11 @@ export async function put(
   const tally = new Tally(context.output)
   const to = gridPath(target)
   const undecodable = new UndecodableNames()
-  const place = destinationResolver(grid, to, sources.length)
+  const location = destinationResolver(grid, to, sources.length)
   for (const source of sources) {
     const upload = { grid, tally, options, undecodable, writer: newTreeWriter(grid, to, options) }
-    if (source === STDIN) await putPiped(upload, openStandardInput(), await place(undefined))
-    else await putTree(upload, source, await place(basename(join(source, '.')).replace(/^\.\.$/, '.')))
+    if (source === STDIN) await putPiped(upload, openStandardInput(), await location(undefined))
+    else await putTree(upload, source, await location(basename(join(source, '.')).replace(/^\.\.$/, '.')))
   }
   tally.end()
   undecodable.requireNone()
@@ -126,11 +126,11 @@ async function copyOrMove(
 ): Promise<void> {
   const grid = new GridFiles(context)
   const tally = new Tally(context.output)
-  const to = placeOf(target)
-  const matches: TransferPlace[] = []
+  const to = locationOf(target)
+  const matches: TransferLocation[] = []
   for (const source of sources) {
-    const place = placeOf(source)
-    matches.push(...('url' in place ? [place] : await expand(grid, [source])))
+    const location = locationOf(source)
+    matches.push(...('url' in location ? [location] : await expand(grid, [source])))
   }
   const started: TransferReport[] = []
   for (const from of matches)
@@ -279,10 +279,10 @@ async function putPiped(
 async function getTree(operation: Download, source: GridPath, entry: FileEntry, target: string): Promise<void> {
   if (entry.type === 'directory') requireRecursive(operation.options, textOf(source))
   const walk = async function* (): AsyncGenerator<() => Promise<void>, void, void> {
-    for await (const { place, entry: found, names } of walkTree(operation.grid, source, entry)) {
+    for await (const { location, entry: found, names } of walkTree(operation.grid, source, entry)) {
       const path = join(target, ...names)
       if (found.type === 'directory') await getDirectory(operation, found, path)
-      else yield () => getFile(operation, place, found, path)
+      else yield () => getFile(operation, location, found, path)
     }
   }
   await runConcurrently(walk())
@@ -334,10 +334,10 @@ async function copyWithin(operation: VolumeCopy, source: GridPath, target: GridP
   if (entry.type === 'directory' && !isSnapshot && (await isBelow(grid, target, entry.inode)))
     throw new RoostError('EINVAL', `${textOf(source)} cannot be copied into itself`)
   const walk = async function* (): AsyncGenerator<() => Promise<void>, void, void> {
-    for await (const { place, entry: found, names } of walkTree(grid, source, entry)) {
+    for await (const { location, entry: found, names } of walkTree(grid, source, entry)) {
       const to = names.reduce(within, target)
       if (found.type === 'directory') await operation.writer.writeDirectory(to.path, found.mode)
-      else yield () => copyFile(operation, place, found, to)
+      else yield () => copyFile(operation, location, found, to)
     }
   }
   await runConcurrently(walk())
@@ -347,8 +347,8 @@ async function copyWithin(operation: VolumeCopy, source: GridPath, target: GridP
  * Reports whether a path, which need not exist, is the given directory or lies inside it. Compares inodes, because `..`
  * and links give a directory many paths.
  */
-async function isBelow(grid: GridFiles, place: GridPath, directory: number): Promise<boolean> {
-  let at = (await grid.find(place)) ? place : { ...place, path: posix.dirname(place.path) }
+async function isBelow(grid: GridFiles, location: GridPath, directory: number): Promise<boolean> {
+  let at = (await grid.find(location)) ? location : { ...location, path: posix.dirname(location.path) }
   for (let below: number | undefined; ; at = within(at, '..')) {
     const { inode, type } = await grid.lookup(at)
     if (inode === directory) return true

@@ -14,14 +14,14 @@ export async function expand(
   { keepsUnmatched = false } = {},
 ): Promise<GridPath[]> {
   const expanded: GridPath[] = []
-  for (const place of paths.map(gridPath)) {
-    const isLiteral = !isGlob(place.path) || (await typeOf(grid, place, { isLink: true })) !== undefined
-    const places = isLiteral ? [place] : await matching(grid, place)
-    if (places.length === 0 && !keepsUnmatched)
-      throw new RoostError('ENOENT', `no files match ${textOf(place)}`, {
+  for (const location of paths.map(gridPath)) {
+    const isLiteral = !isGlob(location.path) || (await typeOf(grid, location, { isLink: true })) !== undefined
+    const locations = isLiteral ? [location] : await matching(grid, location)
+    if (locations.length === 0 && !keepsUnmatched)
+      throw new RoostError('ENOENT', `no files match ${textOf(location)}`, {
         hint: 'to match *, ? or [ literally, put a backslash before it',
       })
-    for (const one of places.length > 0 ? places : [place]) expanded.push(one)
+    for (const one of locations.length > 0 ? locations : [location]) expanded.push(one)
   }
   return expanded
 }
@@ -35,20 +35,20 @@ export async function expandOne(grid: GridFiles, path: string): Promise<GridPath
 
 /** Matches a pattern one component at a time. Lists a directory only if the next component is a glob. */
 async function matching(grid: GridFiles, pattern: GridPath): Promise<readonly GridPath[]> {
-  let places: GridPath[] = [{ volume: pattern.volume, path: '/' }]
+  let locations: GridPath[] = [{ volume: pattern.volume, path: '/' }]
   for (const name of pattern.path.split('/').filter((part) => part !== '')) {
     const next: GridPath[] = []
-    for (const place of places)
-      if (!isGlob(name)) next.push(within(place, name))
-      else if ((await typeOf(grid, place, { isLink: false })) === 'directory')
-        for await (const entry of grid.list(place))
-          if (matchesGlob(entry.name, name)) next.push(within(place, entry.name))
-    places = next
+    for (const location of locations)
+      if (!isGlob(name)) next.push(within(location, name))
+      else if ((await typeOf(grid, location, { isLink: false })) === 'directory')
+        for await (const entry of grid.list(location))
+          if (matchesGlob(entry.name, name)) next.push(within(location, entry.name))
+    locations = next
   }
   const there: GridPath[] = []
-  for (const place of places) {
-    const type = await typeOf(grid, place, { isLink: true })
-    if (pattern.path.endsWith('/') ? type === 'directory' : type !== undefined) there.push(place)
+  for (const location of locations) {
+    const type = await typeOf(grid, location, { isLink: true })
+    if (pattern.path.endsWith('/') ? type === 'directory' : type !== undefined) there.push(location)
   }
   return there
 }
@@ -56,11 +56,11 @@ async function matching(grid: GridFiles, pattern: GridPath): Promise<readonly Gr
 /** Returns the type of an entry, or undefined if the path cannot be resolved. A shell ignores the same errors. */
 async function typeOf(
   grid: GridFiles,
-  place: GridPath,
+  location: GridPath,
   options: { readonly isLink: boolean },
 ): Promise<FileEntry['type'] | undefined> {
   try {
-    return (await grid.lookup(place, options)).type
+    return (await grid.lookup(location, options)).type
   } catch (thrown) {
     if (['ENOENT', 'ENOTDIR', 'EACCES', 'ELOOP'].includes(asRoostError(thrown).code)) return undefined
     throw thrown

@@ -54,9 +54,9 @@ export class GridFiles {
   }
 
   /** Returns an entry's metadata, or undefined if the path does not exist. */
-  async find(place: GridPath, options?: { readonly isLink: boolean }): Promise<FileEntry | undefined> {
+  async find(location: GridPath, options?: { readonly isLink: boolean }): Promise<FileEntry | undefined> {
     try {
-      return await this.lookup(place, options)
+      return await this.lookup(location, options)
     } catch (thrown) {
       if (asRoostError(thrown).code === 'ENOENT') return undefined
       throw thrown
@@ -122,19 +122,19 @@ export class GridFiles {
   }
 
   /** Reads a file, or the part selected by a `Range` header. */
-  read(place: GridPath, headers: Headers = {}): Promise<Response> {
-    return this.#fetch(place.volume, urlOf(place), { headers })
+  read(location: GridPath, headers: Headers = {}): Promise<Response> {
+    return this.#fetch(location.volume, urlOf(location), { headers })
   }
 
   /**
    * Reads as much of a range as exists. Also handles empty ranges and ranges past the end, which HTTP does not allow.
    */
-  async readPart(place: GridPath, { from, until = Infinity }: Part): Promise<Response> {
-    if (until <= from) return this.lookup(place).then(() => new Response())
+  async readPart(location: GridPath, { from, until = Infinity }: Part): Promise<Response> {
+    if (until <= from) return this.lookup(location).then(() => new Response())
     try {
-      return await this.read(place, { range: `bytes=${from}-${until === Infinity ? '' : until - 1}` })
+      return await this.read(location, { range: `bytes=${from}-${until === Infinity ? '' : until - 1}` })
     } catch (thrown) {
-      if (asRoostError(thrown).code === 'INTERNAL' && (await this.lookup(place)).sizeBytes <= from)
+      if (asRoostError(thrown).code === 'INTERNAL' && (await this.lookup(location)).sizeBytes <= from)
         return new Response()
       throw thrown
     }
@@ -145,7 +145,7 @@ export class GridFiles {
   }
 
   async write(
-    place: GridPath,
+    location: GridPath,
     bytes: AsyncIterable<Uint8Array> | Uint8Array<ArrayBuffer>,
     {
       method = 'PUT',
@@ -159,10 +159,10 @@ export class GridFiles {
       readonly headers?: Headers
     } = {},
   ): Promise<FileEntry> {
-    const url = `${urlOf(place)}?mode=${(mode & 0o777).toString(8).padStart(3, '0')}${sizeBytes === undefined ? '' : `&sizeBytes=${sizeBytes}`}`
+    const url = `${urlOf(location)}?mode=${(mode & 0o777).toString(8).padStart(3, '0')}${sizeBytes === undefined ? '' : `&sizeBytes=${sizeBytes}`}`
     const body = bytes instanceof Uint8Array ? bytes : ReadableStream.from(bytes)
     const init = { method, body, headers, duplex: 'half' }
-    return (await (await this.#fetch(place.volume, url, init as RequestInit)).json()) as FileEntry
+    return (await (await this.#fetch(location.volume, url, init as RequestInit)).json()) as FileEntry
   }
 
   /** Sends an unsigned GET request and returns the JSON reply. */

@@ -43,8 +43,8 @@ export function nameOf({ path }: GridPath): string {
 }
 
 /** Reports whether a path is the root or ends in `.` or `..`. */
-export function isNameless(place: GridPath): boolean {
-  return /^\.{0,2}$/.test(nameOf(place))
+export function isNameless(location: GridPath): boolean {
+  return /^\.{0,2}$/.test(nameOf(location))
 }
 
 export function textOf({ volume, path }: GridPath): string {

@@ -32,23 +32,24 @@ export async function list(
       output.progress('found no volumes on the reachable nodes; create one with `roost fs mk NAME`')
     return
   }
-  const places = await expand(grid, [path])
+  const locations = await expand(grid, [path])
   // Multiple matches may be in different directories, so show their paths from the root.
-  const place = places.length === 1 ? places[0]! : { ...places[0]!, path: '/' }
-  const found = await grid.lookup(place).catch((thrown: unknown) => {
+  const location = locations.length === 1 ? locations[0]! : { ...locations[0]!, path: '/' }
+  const found = await grid.lookup(location).catch((thrown: unknown) => {
     // A dangling or circular link is still listed.
     if (!['ENOENT', 'ELOOP'].includes(asRoostError(thrown).code)) throw thrown
-    return grid.lookup(place, { isLink: true })
+    return grid.lookup(location, { isLink: true })
   })
   const entries: Named[] = []
-  if (places.length > 1)
-    for (const one of places) entries.push({ name: one.path.slice(1), ...(await grid.lookup(one, { isLink: true })) })
-  else if (found.type !== 'directory') entries.push({ name: nameOf(place), ...found })
-  else if (long || output.json) for await (const entry of grid.list(place)) entries.push(entry)
-  else for await (const names of grid.names(place)) output.line(names.join('\n'))
+  if (locations.length > 1)
+    for (const one of locations)
+      entries.push({ name: one.path.slice(1), ...(await grid.lookup(one, { isLink: true })) })
+  else if (found.type !== 'directory') entries.push({ name: nameOf(location), ...found })
+  else if (long || output.json) for await (const entry of grid.list(location)) entries.push(entry)
+  else for await (const names of grid.names(location)) output.line(names.join('\n'))
   output.document({ entries })
   if (entries.length === 0) return
-  const directory = found.type === 'directory' ? place : { ...place, path: posix.dirname(place.path) }
+  const directory = found.type === 'directory' ? location : { ...location, path: posix.dirname(location.path) }
   if (!long) return output.line(entries.map(({ name }) => name).join('\n'))
   const members = await loadMemberNames(context)
   output.table(await Promise.all(entries.map((entry) => row(grid, directory, entry, members))), COLUMNS)
@@ -78,12 +79,12 @@ async function row(
 /** Implements `roost fs stat`. Does not follow a final symbolic link. */
 export async function show(context: CommandContext, path: string): Promise<void> {
   const grid = new GridFiles(context)
-  const place = await expandOne(grid, path)
-  const entry = await grid.lookup(place, { isLink: true })
+  const location = await expandOne(grid, path)
+  const entry = await grid.lookup(location, { isLink: true })
   const { output } = context
   output.document(entry)
   const members = await loadMemberNames(context)
-  output.line(`${textOf(place)}: ${entry.type}${entry.target === undefined ? '' : ` to ${entry.target}`}`)
+  output.line(`${textOf(location)}: ${entry.type}${entry.target === undefined ? '' : ` to ${entry.target}`}`)
   output.line(`size      ${entry.sizeBytes} (${sizeText(entry.sizeBytes)})`)
   output.line(`mode      ${(entry.mode & 0o7777).toString(8).padStart(4, '0')} ${modeText(entry)}`)
   output.line(`owner     ${members.full(entry.owner)}`)
@@ -103,8 +104,8 @@ export async function usage(context: CommandContext, path: string): Promise<void
   const grid = new GridFiles(context)
   using line = new ProgressLine(context.output)
   let [bytes, filesCount] = [0, 0]
-  for (const place of await expand(grid, [path]))
-    for await (const { entry } of walkTree(grid, place, await grid.lookup(place))) {
+  for (const location of await expand(grid, [path]))
+    for await (const { entry } of walkTree(grid, location, await grid.lookup(location))) {
       if (entry.type === 'directory') continue
       bytes += entry.sizeBytes
       filesCount++
@@ -155,10 +156,10 @@ export async function where(
   { pfn }: { readonly pfn?: true } = {},
 ): Promise<void> {
   const grid = new GridFiles(context)
-  const place = await expandOne(grid, path)
-  const { pieces } = await grid.where(place)
+  const location = await expandOne(grid, path)
+  const { pieces } = await grid.where(location)
   const names =
-    pfn && pieces.flatMap(({ hash, stores }) => stores.map((store) => physicalTextOf({ ...place, store, hash })))
+    pfn && pieces.flatMap(({ hash, stores }) => stores.map((store) => physicalTextOf({ ...location, store, hash })))
   context.output.document({ pieces, names })
   const nodeName = await loadNodeNames(context)
   if (pieces.length === 0) context.output.progress('the file is empty, so no node stores data for it')

@@ -30,13 +30,13 @@ export async function lock(
   options: LockCommandOptions,
 ): Promise<void> {
   const grid = new GridFiles(context)
-  const place = gridPath(path)
-  const held = await acquireLock(grid, place, options)
-  const address = `/volumes/${place.volume}/locks/${held.inode}/${held.handle}`
+  const location = gridPath(path)
+  const held = await acquireLock(grid, location, options)
+  const address = `/volumes/${location.volume}/locks/${held.inode}/${held.handle}`
   const over = new AbortController()
   const child = spawn(command[0]!, command.slice(1), { stdio: 'inherit' })
   const ended = once(child, 'close') as Promise<[status: number | null, signal: NodeJS.Signals | null]>
-  const lost = renewLock(grid, place, { address, renewMs: held.renewMs, signal: over.signal }).catch(
+  const lost = renewLock(grid, location, { address, renewMs: held.renewMs, signal: over.signal }).catch(
     (thrown: unknown) => {
       child.kill()
       throw thrown
@@ -53,7 +53,7 @@ export async function lock(
     context.exit(status ?? SIGNAL_STATUS + constants.signals[signal!])
   } finally {
     over.abort()
-    await grid.send(place.volume, 'DELETE', address, undefined, AbortSignal.timeout(UNLOCK_MS)).catch(() => {})
+    await grid.send(location.volume, 'DELETE', address, undefined, AbortSignal.timeout(UNLOCK_MS)).catch(() => {})
   }
 }
 
@@ -77,27 +77,27 @@ export async function listLocks(context: CommandContext, path: string): Promise<
 /** Waits for the lock and acquires it. Creates the file if it does not exist. */
 async function acquireLock(
   grid: GridFiles,
-  place: GridPath,
+  location: GridPath,
   { shared, wait }: LockCommandOptions,
 ): Promise<LockedFile> {
   if (Number.isNaN(wait)) throw new RoostError('USAGE', '--wait must be a whole number of seconds')
   const untilMs = performance.now() + (wait ?? Infinity) * 1_000
   for (;;) {
     const waitMs = Math.floor(Math.max(0, Math.min(WAIT_MS, untilMs - performance.now())))
-    const wanted = { path: place.path, isExclusive: !shared, waitMs }
+    const wanted = { path: location.path, isExclusive: !shared, waitMs }
     try {
-      return await grid.send(place.volume, 'POST', `/volumes/${place.volume}/locks`, wanted)
+      return await grid.send(location.volume, 'POST', `/volumes/${location.volume}/locks`, wanted)
     } catch (thrown) {
       const { code } = asRoostError(thrown)
-      if (code === 'ENOENT') await makeEmpty(grid, place)
+      if (code === 'ENOENT') await makeEmpty(grid, location)
       else if (code !== 'EAGAIN' || performance.now() >= untilMs) throw thrown
     }
   }
 }
 
-async function makeEmpty(grid: GridFiles, place: GridPath): Promise<void> {
+async function makeEmpty(grid: GridFiles, location: GridPath): Promise<void> {
   const onlyNew = { mode: 0o666, headers: { 'if-none-match': '*' } }
-  await grid.write(place, new Uint8Array(0), onlyNew).catch((thrown: unknown) => {
+  await grid.write(location, new Uint8Array(0), onlyNew).catch((thrown: unknown) => {
     if (asRoostError(thrown).code !== 'EEXIST') throw thrown
   })
 }
@@ -114,13 +114,13 @@ interface RenewalOptions {
  */
 async function renewLock(
   grid: GridFiles,
-  place: GridPath,
+  location: GridPath,
   { address, renewMs, signal }: RenewalOptions,
 ): Promise<void> {
   while (await sleep(renewMs, true, { signal }).catch(() => false))
-    await grid.send(place.volume, 'PUT', address).catch((thrown: unknown) => {
+    await grid.send(location.volume, 'PUT', address).catch((thrown: unknown) => {
       if (asRoostError(thrown).code !== 'ENOLCK') return
-      throw new RoostError('ENOLCK', `lost the lock on ${textOf(place)}; the command was terminated`, {
+      throw new RoostError('ENOLCK', `lost the lock on ${textOf(location)}; the command was terminated`, {
         cause: thrown,
       })
     })

@@ -77,9 +77,9 @@ async function changePermissions(
   let changedCount = 0
   const changes = async function* (): AsyncGenerator<() => Promise<void>, void, void> {
     for (const named of await expand(grid, paths))
-      for await (const { place, entry } of walkTree(grid, named, await grid.lookup(named))) {
+      for await (const { location, entry } of walkTree(grid, named, await grid.lookup(named))) {
         const change = async (): Promise<void> => {
-          await grid.change(place.volume, { type: 'set', path: place.path, ...rightsOf(entry) })
+          await grid.change(location.volume, { type: 'set', path: location.path, ...rightsOf(entry) })
           changedCount++
           line.update(() => `${changedCount} changed so far`)
         }

@@ -31,9 +31,9 @@ export async function cat(context: CommandContext, paths: readonly string[]): Pr
 export async function head(context: CommandContext, path: string, { lines, bytes }: EndOptions): Promise<void> {
   requireCounts({ lines, bytes })
   const grid = new GridFiles(context)
-  const place = await expandOne(grid, path)
-  if (bytes !== undefined) return write(context, (await grid.readPart(place, { from: 0, until: bytes })).body)
-  await write(context, firstLines((await grid.read(place)).body, lines))
+  const location = await expandOne(grid, path)
+  if (bytes !== undefined) return write(context, (await grid.readPart(location, { from: 0, until: bytes })).body)
+  await write(context, firstLines((await grid.read(location)).body, lines))
 }
 
 /** Implements `roost fs tail`. Reads only the end of the file. */
@@ -44,54 +44,54 @@ export async function tail(
 ): Promise<void> {
   requireCounts(options)
   const grid = new GridFiles(context)
-  const place = await expandOne(grid, path)
-  const { sizeBytes, version } = await grid.lookup(place)
-  await writeEnd(context, { grid, place, sizeBytes }, options)
-  if (follow) await followFile(context, { grid, place, sizeBytes, version })
+  const location = await expandOne(grid, path)
+  const { sizeBytes, version } = await grid.lookup(location)
+  await writeEnd(context, { grid, location, sizeBytes }, options)
+  if (follow) await followFile(context, { grid, location, sizeBytes, version })
 }
 
 interface Seen {
   readonly grid: GridFiles
-  readonly place: GridPath
+  readonly location: GridPath
   readonly sizeBytes: number
 }
 
 /** Prints appended data until the command is interrupted. If the file shrinks, prints it again from the start. */
 async function followFile(
   context: CommandContext,
-  { grid, place, sizeBytes, version }: Seen & { readonly version: number },
+  { grid, location, sizeBytes, version }: Seen & { readonly version: number },
 ): Promise<void> {
   let seen = { sizeBytes, version }
   const { signal, output } = context
   for (;;) {
     await sleep(FOLLOW_MS, undefined, { signal })
-    const found = await grid.find(place)
+    const found = await grid.find(location)
     if (!found || found.version === seen.version) continue
     if (found.sizeBytes < seen.sizeBytes)
-      output.progress(`${textOf(place)} was truncated; printing it from the start`, 'warning')
+      output.progress(`${textOf(location)} was truncated; printing it from the start`, 'warning')
     const from = found.sizeBytes < seen.sizeBytes ? 0 : seen.sizeBytes
     if (found.sizeBytes > from)
-      await write(context, (await grid.readPart(place, { from, until: found.sizeBytes })).body, from)
+      await write(context, (await grid.readPart(location, { from, until: found.sizeBytes })).body, from)
     seen = found
   }
 }
 
 async function writeEnd(
   context: CommandContext,
-  { grid, place, sizeBytes }: Seen,
+  { grid, location, sizeBytes }: Seen,
   { lines, bytes }: EndOptions,
 ): Promise<void> {
-  if (bytes !== undefined) return write(context, (await grid.readPart(place, lastOf(sizeBytes, bytes))).body)
-  await write(context, [await lastLines(grid, place, { lines, sizeBytes })])
+  if (bytes !== undefined) return write(context, (await grid.readPart(location, lastOf(sizeBytes, bytes))).body)
+  await write(context, [await lastLines(grid, location, { lines, sizeBytes })])
 }
 
 async function lastLines(
   grid: GridFiles,
-  place: GridPath,
+  location: GridPath,
   { lines, sizeBytes }: { readonly lines: number; readonly sizeBytes: number },
 ): Promise<Uint8Array> {
   for (let length = TAIL_BYTES; ; length *= 2) {
-    const end = new Uint8Array(await (await grid.readPart(place, lastOf(sizeBytes, length))).arrayBuffer())
+    const end = new Uint8Array(await (await grid.readPart(location, lastOf(sizeBytes, length))).arrayBuffer())
     // A trailing newline belongs to the last line and does not start a new one.
     let at = end.length - 1
     for (let left = lines; left > 0 && at >= 0; left--) at = at === 0 ? -1 : end.lastIndexOf(NEWLINE, at - 1)

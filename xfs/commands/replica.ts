@@ -15,17 +15,17 @@ export async function changeReplica(
   const response = await context.fetch(`http://roost/nodes/${encodeURIComponent(node)}`)
   const { id: store, name } = (await response.json()) as { id: string; name: string }
   const files: { readonly path: string; readonly piecesCount: number }[] = []
-  for (const place of await expand(grid, [path])) {
-    const body = { path: place.path, store, action }
+  for (const location of await expand(grid, [path])) {
+    const body = { path: location.path, store, action }
     const { piecesCount } = await grid.send<{ piecesCount: number }>(
-      place.volume,
+      location.volume,
       'POST',
-      `/volumes/${place.volume}/replicas`,
+      `/volumes/${location.volume}/replicas`,
       body,
     )
-    files.push({ path: textOf(place), piecesCount })
+    files.push({ path: textOf(location), piecesCount })
     const done = action === 'add' ? `added a copy on ${name}` : `released the copy on ${name}`
-    context.output.line(`${textOf(place)}: ${done} (${countText(piecesCount, 'chunk')})`)
+    context.output.line(`${textOf(location)}: ${done} (${countText(piecesCount, 'chunk')})`)
   }
   context.output.document({ store, files })
 }

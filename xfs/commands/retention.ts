@@ -67,10 +67,10 @@ async function changeEach(
 ): Promise<void> {
   const grid = new GridFiles(context)
   const files: (FileEntry & { readonly path: string })[] = []
-  for (const place of await expand(grid, paths)) {
-    const entry = (await grid.change(place.volume, changeOf(place.path)))!
-    files.push({ path: textOf(place), ...entry })
-    context.output.line(`${textOf(place)}: ${retentionText(entry)}`)
+  for (const location of await expand(grid, paths)) {
+    const entry = (await grid.change(location.volume, changeOf(location.path)))!
+    files.push({ path: textOf(location), ...entry })
+    context.output.line(`${textOf(location)}: ${retentionText(entry)}`)
   }
   context.output.document({ files })
 }

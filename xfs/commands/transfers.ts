@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { errorFromRecord, RoostError } from '../../overlay/index.ts'
 import type { CommandContext, Output } from '../../overlay/contract/index.ts'
-import type { NewTransfer, TransferPlace, TransferReport } from '../service/index.ts'
+import type { NewTransfer, TransferLocation, TransferReport } from '../service/index.ts'
 import { sizeText, timeText, completedText } from './format.ts'
 import { GridFiles } from './grid-files.ts'
 import { parseGridPath, textOf } from './grid-path.ts'
@@ -14,28 +14,28 @@ const POLL_MS_MAX = 500
 const CANCEL_MS = 10_000
 
 /** Parses an argument of `roost fs cp`: a volume path or a URL. */
-export function placeOf(text: string): TransferPlace {
+export function locationOf(text: string): TransferLocation {
   // A `file:` URL may also be written with a single slash (RFC 8089).
   if (/^([a-z]+:\/|file:)\//i.test(text)) return { url: text }
-  const place = parseGridPath(text)
-  if (place) return place
+  const location = parseGridPath(text)
+  if (location) return location
   throw new RoostError('USAGE', `${JSON.stringify(text)} is neither VOLUME:/PATH nor a URL`, {
     hint: 'for local files, use `roost fs put` or `roost fs get`',
   })
 }
 
 /** Marks a destination as a directory by giving its path a trailing slash. */
-export function asDirectory(place: TransferPlace): TransferPlace {
-  if ('volume' in place) return { ...place, path: `${place.path.replace(/\/+$/, '')}/` }
-  const [, path, query] = /^([^?#]*?)\/*([?#].*)?$/s.exec(place.url)!
+export function asDirectory(location: TransferLocation): TransferLocation {
+  if ('volume' in location) return { ...location, path: `${location.path.replace(/\/+$/, '')}/` }
+  const [, path, query] = /^([^?#]*?)\/*([?#].*)?$/s.exec(location.url)!
   return { url: `${path}/${query ?? ''}` }
 }
 
 /** Starts a transfer in the daemon without waiting for it. */
 export async function startTransfer(grid: GridFiles, transfer: NewTransfer): Promise<TransferReport> {
-  const volumes = [transfer.to, transfer.from].filter((place) => 'volume' in place)
+  const volumes = [transfer.to, transfer.from].filter((location) => 'volume' in location)
   // A signed request to each volume authorises the daemon to act for the user there.
-  for (const place of volumes) await grid.find(place)
+  for (const location of volumes) await grid.find(location)
   const [volume] = volumes
   if (!volume)
     throw new RoostError('USAGE', 'neither the source nor the destination is in a volume', {
@@ -116,7 +116,7 @@ function progressText({ state, bytes, sizeBytes, filesCount }: TransferReport, t
 function rowOf({ id, state, bytes, sizeBytes, from, to, createdMs }: TransferReport) {
   const copied =
     sizeBytes === undefined || state === 'done' ? sizeText(bytes) : `${sizeText(bytes)} of ${sizeText(sizeBytes)}`
-  return { id, state, copied, from: placeText(from), to: placeText(to), since: timeText(createdMs) }
+  return { id, state, copied, from: locationText(from), to: locationText(to), since: timeText(createdMs) }
 }
 
 function detailsOf(transfer: TransferReport): Record<string, string> {
@@ -143,6 +143,6 @@ function skippedText({ count, firstPath }: NonNullable<TransferReport['passed']>
     : `${firstPath} and ${count - 1} more: sockets, pipes or devices`
 }
 
-function placeText(place: TransferPlace): string {
-  return 'url' in place ? place.url : textOf(place)
+function locationText(location: TransferLocation): string {
+  return 'url' in location ? location.url : textOf(location)
 }

@@ -4,7 +4,7 @@ import { asRoostError, disposable, RoostError } from '../../overlay/index.ts'
 import { posixError, type OpenFile, type PartOptions } from '../protocol/index.ts'
 import { contentRangeOf, rangeOf } from './byte-range.ts'
 import type { Files } from './files.ts'
-import type { FilePlace, Parts } from './parts.ts'
+import type { FileLocation, Parts } from './parts.ts'
 
 type RouteContext = Context<RouteBindings>
 
@@ -47,9 +47,9 @@ export function sendFile({ entry, read }: OpenFile, path: string, context: Route
 /**
  * Writes a whole file of any size. `If-Match` requires a version, and `If-None-Match: *` requires that the file is new.
  */
-export async function putFile({ files }: Writers, place: FilePlace, context: RouteContext): Promise<Response> {
-  const { volume, path, member } = place
-  const options = await optionsOf(files, place, context)
+export async function putFile({ files }: Writers, location: FileLocation, context: RouteContext): Promise<Response> {
+  const { volume, path, member } = location
+  const options = await optionsOf(files, location, context)
   const expectedBytes = Number(context.req.header('content-length') ?? context.req.query('sizeBytes'))
   const entry = await files.write(volume, path, context.env.chunks ?? bodyOf(context), {
     ...options,
@@ -64,19 +64,23 @@ export async function putFile({ files }: Writers, place: FilePlace, context: Rou
  * 14.5), but a server that does not support it, such as an older daemon, replaces the whole file with the part. Such
  * servers reject `PATCH`, so our own commands use that.
  */
-export async function putPart({ files, parts }: Writers, place: FilePlace, context: RouteContext): Promise<Response> {
+export async function putPart(
+  { files, parts }: Writers,
+  location: FileLocation,
+  context: RouteContext,
+): Promise<Response> {
   const range = contentRangeOf(context.req.header('content-range'))
-  const entry = await parts.write(place, range, bodyOf(context), await optionsOf(files, place, context))
+  const entry = await parts.write(location, range, bodyOf(context), await optionsOf(files, location, context))
   return context.json(entry, 200, { etag: tagOf(entry.version) })
 }
 
 /** Appends the request body to a file, which is one of the uses of `POST` (RFC 9110, section 9.3.3). */
 export async function appendPart(
   { files, parts }: Writers,
-  place: FilePlace,
+  location: FileLocation,
   context: RouteContext,
 ): Promise<Response> {
-  const entry = await parts.append(place, bodyOf(context), await optionsOf(files, place, context))
+  const entry = await parts.append(location, bodyOf(context), await optionsOf(files, location, context))
   return context.json(entry, 200, { etag: tagOf(entry.version) })
 }
 
@@ -86,18 +90,18 @@ function bodyOf({ req }: RouteContext): AsyncIterable<Uint8Array> {
 
 async function optionsOf(
   files: Files,
-  place: FilePlace,
+  location: FileLocation,
   { req }: RouteContext,
 ): Promise<PartOptions & { readonly mode: number }> {
   const ifMatch = req.header('if-match')
   return {
     mode: modeOf(req.query('mode')),
-    ifVersion: ifMatch === '*' ? await versionNow(files, place) : versionOf(ifMatch, req.header('if-none-match')),
+    ifVersion: ifMatch === '*' ? await versionNow(files, location) : versionOf(ifMatch, req.header('if-none-match')),
     signal: req.raw.signal,
   }
 }
 
-async function versionNow(files: Files, { volume, path, member }: FilePlace): Promise<number> {
+async function versionNow(files: Files, { volume, path, member }: FileLocation): Promise<number> {
   try {
     return (await files.lookup(volume, path, { member, isLink: false })).version
   } catch (thrown) {

@@ -16,4 +16,4 @@ export type {
 export type { SnapshotList } from './snapshot-routes.ts'
 export { startFiles } from './start.ts'
 export type { Scrubbed } from './maintenance-schemas.ts'
-export type { NewTransfer, TransferPlace, TransferReport } from './transfers/index.ts'
+export type { NewTransfer, TransferLocation, TransferReport } from './transfers/index.ts'

@@ -12,7 +12,7 @@ export interface PartsDependencies {
 }
 
 /** The file that a request refers to, and the member that it acts for. */
-export interface FilePlace {
+export interface FileLocation {
   readonly volume: string
   readonly path: string
   readonly member: Member
@@ -28,21 +28,23 @@ export class Parts {
 
   /** Overwrites a byte range. Writes nothing if the body's length differs from the range's. */
   async write(
-    place: FilePlace,
+    location: FileLocation,
     range: ByteRange,
     body: AsyncIterable<Uint8Array>,
     options: PartOptions,
   ): Promise<FileEntry> {
     const { handles } = this.#dependencies
-    const { path } = place
-    return toFileEntry(await handles.write(this.#use(place), { path, from: range.from }, exactly(body, range), options))
+    const { path } = location
+    return toFileEntry(
+      await handles.write(this.#use(location), { path, from: range.from }, exactly(body, range), options),
+    )
   }
 
-  async append(place: FilePlace, body: AsyncIterable<Uint8Array>, options: PartOptions): Promise<FileEntry> {
-    return toFileEntry(await this.#dependencies.handles.append(this.#use(place), place.path, body, options))
+  async append(location: FileLocation, body: AsyncIterable<Uint8Array>, options: PartOptions): Promise<FileEntry> {
+    return toFileEntry(await this.#dependencies.handles.append(this.#use(location), location.path, body, options))
   }
 
-  #use({ volume, member }: FilePlace): VolumeSession {
+  #use({ volume, member }: FileLocation): VolumeSession {
     const { volumes, host } = this.#dependencies
     return new VolumeSession(volumes.of(volume), member, host)
   }

@@ -26,7 +26,7 @@ import {
   volumesSchema,
   whereSchema,
 } from './schemas.ts'
-import type { FilePlace, Parts } from './parts.ts'
+import type { FileLocation, Parts } from './parts.ts'
 
 const routes = {
   volumes: createRoute({
@@ -148,17 +148,17 @@ export interface FileRouteDependencies {
 export function fileRoutes({ files, parts, members }: FileRouteDependencies) {
   const app = new OpenAPIHono<RouteBindings>({ defaultHook: refuseInvalid })
   app.get('/files/:volume/*', async (context) => {
-    const { volume, path, member } = placeOf(context)
+    const { volume, path, member } = locationOf(context)
     return sendFile(await files.open(volume, path, member), path, context)
   })
   const writers = { files, parts }
   app.put('/files/:volume/*', (context) =>
     context.req.header('content-range') === undefined
-      ? putFile(writers, placeOf(context), context)
-      : putPart(writers, placeOf(context), context),
+      ? putFile(writers, locationOf(context), context)
+      : putPart(writers, locationOf(context), context),
   )
-  app.patch('/files/:volume/*', (context) => putPart(writers, placeOf(context), context))
-  app.post('/files/:volume/*', (context) => appendPart(writers, placeOf(context), context))
+  app.patch('/files/:volume/*', (context) => putPart(writers, locationOf(context), context))
+  app.post('/files/:volume/*', (context) => appendPart(writers, locationOf(context), context))
   app.openAPIRegistry.registerPath({
     method: 'get',
     path: filePath,
@@ -191,7 +191,7 @@ export function fileRoutes({ files, parts, members }: FileRouteDependencies) {
     request: { params: fileParams, body: { content: bytes } },
     responses: json(entrySchema, 'The data has reached the write quorum'),
   })
-  const placeOf = (context: Context<RouteBindings>): FilePlace => {
+  const locationOf = (context: Context<RouteBindings>): FileLocation => {
     const [, , volume = '', ...names] = new URL(context.req.url).pathname.split('/').map(decoded)
     return { volume, path: `/${names.join('/').replace(/^\/+/, '')}`, member: members.memberOf(volume, context) }
   }

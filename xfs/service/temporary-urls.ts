@@ -10,7 +10,7 @@ import { asRoostError, EXIT, RoostError } from '../../overlay/index.ts'
 import { posixError } from '../protocol/index.ts'
 import { sendFile } from './file-bytes.ts'
 import type { Files } from './files.ts'
-import type { FilePlace } from './parts.ts'
+import type { FileLocation } from './parts.ts'
 
 /** The maximum lifetime of a URL, which equals that of a member's authorisation for a node. */
 export const URL_LIFETIME_MS_MAX = 24 * 3_600_000
@@ -36,7 +36,7 @@ export interface TemporaryUrlsDependencies {
 export class TemporaryUrls {
   readonly #dependencies: TemporaryUrlsDependencies
   readonly #address: URL
-  readonly #issued = new Map<string, FilePlace & { readonly version: number; readonly untilMs: number }>()
+  readonly #issued = new Map<string, FileLocation & { readonly version: number; readonly untilMs: number }>()
   #listening: Promise<Server> | undefined
 
   constructor(dependencies: TemporaryUrlsDependencies) {
@@ -49,17 +49,17 @@ export class TemporaryUrls {
   }
 
   /** Issues a URL. Throws if the member cannot read the file, or `BUSY` if too many URLs are active. */
-  async issue(place: FilePlace, forMs: number): Promise<string> {
+  async issue(location: FileLocation, forMs: number): Promise<string> {
     const { files, host } = this.#dependencies
-    const { entry } = await files.open(place.volume, place.path, place.member)
+    const { entry } = await files.open(location.volume, location.path, location.member)
     await (this.#listening ??= this.#listen())
     const { nowMs } = host.runtime
     for (const [token, { untilMs }] of this.#issued) if (untilMs <= nowMs) this.#issued.delete(token)
     if (this.#issued.size >= NAMES_COUNT_MAX)
       throw new RoostError('BUSY', `this node already has ${NAMES_COUNT_MAX} active temporary URLs`)
     const token = randomBytes(TOKEN_BYTES).toString('base64url')
-    this.#issued.set(token, { ...place, version: entry.version, untilMs: nowMs + forMs })
-    return `${this.#address.origin}/${token}/${encodeURIComponent(posix.basename(place.path))}`
+    this.#issued.set(token, { ...location, version: entry.version, untilMs: nowMs + forMs })
+    return `${this.#address.origin}/${token}/${encodeURIComponent(posix.basename(location.path))}`
   }
 
   async close(): Promise<void> {

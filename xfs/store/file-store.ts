@@ -158,8 +158,8 @@ export class FileStore implements ObjectStore {
       for await (const [pack, { fileBytes, liveBytes, liveCount }] of index.packs())
         if (liveBytes + liveCount * LISTED_BYTES < fileBytes / 2) sparse.push(pack)
       for (const pack of sparse) {
-        const places = (await packs.list(pack)) ?? []
-        await Promise.all(places.map(({ name }) => this.#withLock(name, () => this.#move(name, pack))))
+        const locations = (await packs.list(pack)) ?? []
+        await Promise.all(locations.map(({ name }) => this.#withLock(name, () => this.#move(name, pack))))
       }
     } catch (thrown) {
       throw storeError(thrown, 'cannot compact packs')

@@ -4,7 +4,7 @@ import { nodeDisk, type Disk } from './disk.ts'
 import { FileStore } from './file-store.ts'
 import { Layout, type PackId } from './layout.ts'
 import { isDamage, ObjectIndex, type ObjectEntry } from './object-index.ts'
-import type { Place } from './pack.ts'
+import type { ObjectLocation } from './pack.ts'
 import { Packs } from './packs.ts'
 import { recover } from './recover.ts'
 import { maintainStore } from './maintenance.ts'
@@ -34,7 +34,7 @@ export async function openFileStore(options: StoreOptions, runtime: StoreRuntime
   const { disk, nowMs, random } = runtime
   const layout = new Layout(options.directory)
   const dueMs = (): number => Math.round(nowMs() + VERIFY_MS.min + random() * (VERIFY_MS.max - VERIFY_MS.min))
-  const entryOf = (pack: PackId, { from, bytesCount }: Place): ObjectEntry => {
+  const entryOf = (pack: PackId, { from, bytesCount }: ObjectLocation): ObjectEntry => {
     const putMs = nowMs()
     return { pack, from, bytesCount, putMs, verifiedMs: putMs, dueMs: dueMs() }
   }

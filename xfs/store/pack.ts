@@ -19,7 +19,7 @@ export interface NewObject {
 }
 
 /** An object's position in its pack. */
-export interface Place {
+export interface ObjectLocation {
   readonly name: ObjectName
   readonly from: number
   readonly bytesCount: number
@@ -33,27 +33,27 @@ const listShape = shape.list(
 /** Encodes a pack as a list of buffers, and returns the position of each object. */
 export function packObjects(objects: readonly NewObject[]): {
   readonly parts: Uint8Array[]
-  readonly places: Place[]
+  readonly locations: ObjectLocation[]
 } {
   const list = Buffer.from(JSON.stringify(objects.map(({ name, bytes }) => ({ ...name, bytesCount: bytes.length }))))
   const length = Buffer.alloc(LENGTH_BYTES)
   length.writeUInt32BE(list.length)
   const beginning = Buffer.concat([length, list])
-  return { parts: [beginning, ...objects.map(({ bytes }) => bytes)], places: readList(beginning) }
+  return { parts: [beginning, ...objects.map(({ bytes }) => bytes)], locations: readList(beginning) }
 }
 
 /** Parses a pack's header. Throws if it is malformed. */
-export function readList(beginning: Uint8Array): Place[] {
+export function readList(beginning: Uint8Array): ObjectLocation[] {
   const bytes = Buffer.from(beginning.buffer, beginning.byteOffset, beginning.length)
   const listEnd = LENGTH_BYTES + bytes.readUInt32BE()
-  const places: Place[] = []
+  const locations: ObjectLocation[] = []
   let from = listEnd
   for (const { volume, hash, bytesCount } of listShape(
     JSON.parse(bytes.toString('utf8', LENGTH_BYTES, listEnd)),
     'pack',
   )) {
-    places.push({ name: checkObjectName({ volume, hash }), from, bytesCount })
+    locations.push({ name: checkObjectName({ volume, hash }), from, bytesCount })
     from += bytesCount
   }
-  return places
+  return locations
 }

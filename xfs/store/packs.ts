@@ -4,7 +4,7 @@ import type { Allocate } from '../protocol/index.ts'
 import type { Disk } from './disk.ts'
 import type { Layout, PackId } from './layout.ts'
 import type { Change, ObjectEntry, ObjectIndex } from './object-index.ts'
-import { LIST_BYTES_MAX, packObjects, readList, type NewObject, type Place } from './pack.ts'
+import { LIST_BYTES_MAX, packObjects, readList, type NewObject, type ObjectLocation } from './pack.ts'
 import type { Space } from './space.ts'
 
 /** The maximum number of packs in one directory. */
@@ -16,7 +16,7 @@ export interface PacksDependencies {
   readonly index: ObjectIndex
   readonly space: Space
   /** Builds the index entry for a newly stored object. */
-  readonly entryOf: (pack: PackId, place: Place) => ObjectEntry
+  readonly entryOf: (pack: PackId, location: ObjectLocation) => ObjectEntry
 }
 
 /** Manages a store's pack files, and keeps the index and the space accounting in step with them. */
@@ -35,7 +35,7 @@ export class Packs {
    */
   async add(objects: readonly NewObject[]): Promise<void> {
     const { disk, layout, space, entryOf } = this.#dependencies
-    const { parts, places } = packObjects(objects)
+    const { parts, locations } = packObjects(objects)
     const fileBytes = parts.reduce((sum, { length }) => sum + length, 0)
     const pack = await this.#nextId()
     const incoming = join(layout.incoming, pack.replace('/', '-'))
@@ -44,7 +44,7 @@ export class Packs {
       await disk.write(incoming, parts)
       await disk.rename(incoming, layout.pack(pack))
       await disk.sync(layout.directoryOf(pack))
-      const changes = places.map((place): Change => [place.name, entryOf(pack, place)])
+      const changes = locations.map((location): Change => [location.name, entryOf(pack, location)])
       await this.change(changes, { added: { pack, fileBytes } })
     } catch (thrown) {
       const removed = await Promise.allSettled([disk.remove(incoming), disk.remove(layout.pack(pack))])
@@ -75,7 +75,7 @@ export class Packs {
   }
 
   /** Lists the objects written to a pack. Returns undefined if the header is malformed. */
-  async list(pack: PackId): Promise<readonly Place[] | undefined> {
+  async list(pack: PackId): Promise<readonly ObjectLocation[] | undefined> {
     const { disk, layout } = this.#dependencies
     const beginning = await disk.read(layout.pack(pack), 0, Buffer.alloc(LIST_BYTES_MAX))
     try {

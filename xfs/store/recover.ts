@@ -3,7 +3,7 @@ import type { Disk } from './disk.ts'
 import type { Layout, PackId } from './layout.ts'
 import type { Change, ObjectEntry, ObjectIndex } from './object-index.ts'
 import { objectHash } from './object-hash.ts'
-import type { Place } from './pack.ts'
+import type { ObjectLocation } from './pack.ts'
 import type { Packs } from './packs.ts'
 import type { Space } from './space.ts'
 
@@ -19,7 +19,7 @@ export interface RecoverDependencies {
   /** Returns the Unix time. */
   readonly nowMs: () => number
   /** Builds the index entry for a newly stored object. */
-  readonly entryOf: (pack: PackId, place: Place) => ObjectEntry
+  readonly entryOf: (pack: PackId, location: ObjectLocation) => ObjectEntry
 }
 
 /**
@@ -65,15 +65,15 @@ async function adopt(pack: PackId, dependencies: RecoverDependencies): Promise<v
   const { disk, layout, packs, space, nowMs, entryOf } = dependencies
   const fileBytes = await disk.sizeOf(layout.pack(pack))
   space.add(fileBytes)
-  const places = await packs.list(pack)
-  if (places === undefined) {
+  const locations = await packs.list(pack)
+  if (locations === undefined) {
     await disk.rename(layout.pack(pack), join(layout.damaged, `${nowMs()}.${pack.replace('/', '-')}`))
     return
   }
   const changes: Change[] = []
-  for (const place of places)
-    if (!(await hasIntactCopy(place, dependencies)))
-      changes.push([place.name, { ...entryOf(pack, place), verifiedMs: 0 }])
+  for (const location of locations)
+    if (!(await hasIntactCopy(location, dependencies)))
+      changes.push([location.name, { ...entryOf(pack, location), verifiedMs: 0 }])
   await packs.change(changes, { added: { pack, fileBytes } })
 }
 
@@ -81,7 +81,7 @@ async function adopt(pack: PackId, dependencies: RecoverDependencies): Promise<v
  * Reports whether another pack has an intact copy. An object can be in two packs if it was stored again after
  * corruption.
  */
-async function hasIntactCopy({ name }: Place, { index, packs }: RecoverDependencies): Promise<boolean> {
+async function hasIntactCopy({ name }: ObjectLocation, { index, packs }: RecoverDependencies): Promise<boolean> {
   const entry = await index.get(name)
   const bytes = entry && (await packs.read(entry))
   return bytes !== undefined && objectHash(bytes) === name.hash

@@ -27,13 +27,13 @@ const TASK_MARK = '#'
 /** Runs a batch system's commands. A failure becomes `UNIT_FAILED` with the command's own message. */
 export class BatchQueue {
   readonly #system: BatchSystem
-  readonly #place: BatchTarget
+  readonly #target: BatchTarget
   #isSpreadAbove = Infinity
   readonly #mutex = new Mutex()
 
-  constructor(system: BatchSystem, place: BatchTarget) {
+  constructor(system: BatchSystem, target: BatchTarget) {
     this.#system = system
-    this.#place = place
+    this.#target = target
   }
 
   get name(): string {
@@ -52,7 +52,7 @@ export class BatchQueue {
 
   async submit(request: Omit<BatchRequest, 'isSpread'>): Promise<void> {
     const isSpread = request.cores > this.#isSpreadAbove
-    await this.#run(this.#system.submit({ ...request, isSpread }, this.#place))
+    await this.#run(this.#system.submit({ ...request, isSpread }, this.#target))
   }
 
   async cancel(ids: readonly string[]): Promise<void> {
@@ -89,7 +89,7 @@ export class BatchQueue {
   async refresh(): Promise<Cluster> {
     const outputs: string[] = []
     for (const command of this.#system.cluster) outputs.push(await this.#run(command))
-    const cluster = this.#system.readCluster(outputs, this.#place)
+    const cluster = this.#system.readCluster(outputs, this.#target)
     this.#isSpreadAbove = cluster.hostCores
     const freeAtMs = cluster.partition !== undefined && cluster.freeCores === 0 ? await this.#forecast() : undefined
     return { ...cluster, ...(freeAtMs !== undefined && { freeAtMs }) }
@@ -99,7 +99,7 @@ export class BatchQueue {
   async #forecast(): Promise<number | undefined> {
     const { forecast } = this.#system
     try {
-      return forecast?.read(await this.#run(forecast.ask(this.#place)))
+      return forecast?.read(await this.#run(forecast.ask(this.#target)))
     } catch {
       return undefined
     }

@@ -11,7 +11,7 @@ export interface BatchSystem {
   /**
    * Builds the submit command. It must disable requeueing, because the controller decides whether a unit runs again.
    */
-  submit(job: BatchRequest, place: BatchTarget): Command
+  submit(job: BatchRequest, target: BatchTarget): Command
   /** The environment variable that holds an array task's number. If absent, units are submitted one by one. */
   readonly taskVariable?: string
   cancel(ids: readonly string[]): Command
@@ -25,7 +25,7 @@ export interface BatchSystem {
   /** Commands that report total and free resources. */
   readonly cluster: readonly Command[]
   /** Parses the outputs of the `cluster` commands, in the same order. */
-  readCluster(outputs: readonly string[], place: BatchTarget): Cluster
+  readCluster(outputs: readonly string[], target: BatchTarget): Cluster
   /** Estimates when a new one-core job would start. Used while no core is free. */
   readonly forecast?: Forecast
 }
@@ -43,7 +43,7 @@ export interface History {
 }
 
 export interface Forecast {
-  ask(place: BatchTarget): Command
+  ask(target: BatchTarget): Command
   /** Returns the start time in Unix milliseconds, or undefined if it is unknown. */
   read(output: string): number | undefined
 }

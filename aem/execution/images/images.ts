@@ -143,16 +143,16 @@ export class Images {
   async #unpack(key: string, { name, path, layers }: ImageSource): Promise<Image> {
     const { root: cacheDirectory, isolator } = this.#dependencies
     const { bytesMax, unpackMs } = this.#options
-    const place = await mkdtemp(join(cacheDirectory, UNFINISHED))
+    const workDirectory = await mkdtemp(join(cacheDirectory, UNFINISHED))
     try {
-      const unpacking = { place, isolator, bytesMax, image: name, signal: AbortSignal.timeout(unpackMs) }
+      const unpacking = { workDirectory, isolator, bytesMax, image: name, signal: AbortSignal.timeout(unpackMs) }
       let unpacked = await unpack(layers ?? { files: [path] }, unpacking)
       // An archive may contain a root file system, image layers or a bundle.
       const within = layers ? undefined : await readLayers(unpacked.root, name)
-      if (within) unpacked = await unpack(within, { ...unpacking, place: join(place, 'layers') })
+      if (within) unpacked = await unpack(within, { ...unpacking, workDirectory: join(workDirectory, 'layers') })
       const { root = unpacked.root, env }: Partial<Image> & Pick<Image, 'env'> =
         layers ?? within ?? (await readTree(unpacked.root, name))
-      const done = join(place, 'done')
+      const done = join(workDirectory, 'done')
       await mkdir(done)
       await rename(root, join(done, 'root'))
       await writeFile(join(done, RECORD), JSON.stringify({ bytes: unpacked.bytes, env } satisfies ImageRecord))
@@ -161,7 +161,7 @@ export class Images {
     } catch (thrown) {
       throw diskError(thrown, `image ${name} could not be unpacked`, 'UNIT_FAILED')
     } finally {
-      await new Remover().remove(place)
+      await new Remover().remove(workDirectory)
     }
   }
 

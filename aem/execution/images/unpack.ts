@@ -22,7 +22,7 @@ import { SCRIPTS } from '../scripts/index.ts'
 
 export interface Unpacking {
   /** A private directory in which `root` is created. */
-  readonly place: string
+  readonly workDirectory: string
   /** The maximum total size of the decompressed archives. */
   readonly bytesMax: number
   readonly isolator: Isolator
@@ -42,8 +42,8 @@ export async function unpack(
   { files, diffIds }: Pick<Layers, 'files' | 'diffIds'>,
   unpacking: Unpacking,
 ): Promise<{ readonly root: string; readonly bytes: number }> {
-  const { place, isolator, image, bytesMax } = unpacking
-  const [root, tmp, view] = ['root', 'tmp', 'view'].map((name) => join(place, name)) as [string, string, string]
+  const { workDirectory, isolator, image, bytesMax } = unpacking
+  const [root, tmp, view] = ['root', 'tmp', 'view'].map((name) => join(workDirectory, name)) as [string, string, string]
   for (const path of [root, tmp, view]) await mkdir(path, { recursive: true, mode: 0o755 })
   if (NOBODY) for (const path of [root, tmp]) await chown(path, NOBODY.uid, NOBODY.gid)
   const own = { work: root, cwd: root, tmp, root: view, user: NOBODY }

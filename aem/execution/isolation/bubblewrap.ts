@@ -55,8 +55,8 @@ function ownEntries({ work, tmp, peersDirectory, socketDirectory }: IsolatedView
 function imageEntries(imageRoot: string, view: IsolatedView): string[] {
   const { entries, links, hostPaths } = imageTreeOf(imageRoot, view)
   const inside = (kind: string, source: string, path: string): string[] => {
-    const place = `${CONTAINER_ROOT}${path}`
-    return [...above(place), kind, source, place]
+    const location = `${CONTAINER_ROOT}${path}`
+    return [...above(location), kind, source, location]
   }
   return [
     // Perl needs /dev/null.

@@ -32,8 +32,8 @@ const NOT_FOUND_STATUS = 127
 export async function findIsolation(root: string, only?: Isolator['name']): Promise<FoundIsolation> {
   const none = (missing: string): FoundIsolation => ({ isolator: undefined, missing, containersProblem: missing })
   if (process.platform !== 'linux') return none('isolation is only supported on Linux')
-  const place = await realpath(root)
-  const system = SYSTEM_PATHS.find((path) => isBelow(place, path))
+  const location = await realpath(root)
+  const system = SYSTEM_PATHS.find((path) => isBelow(location, path))
   if (system !== undefined) return none(`the data directory is in ${system}, which isolated units can read`)
   const tools = findTools(process.env['PATH'] ?? '')
   const isolators = [
@@ -41,8 +41,8 @@ export async function findIsolation(root: string, only?: Isolator['name']): Prom
     ...(tools?.unshare && tools.setpriv ? [new Unshare(tools)] : []),
   ].filter(({ name }) => only === undefined || name === only)
   for (const isolator of isolators)
-    if (await isolates(isolator, place))
-      return { isolator, missing: undefined, containersProblem: await probeContainers(isolator, tools!, place) }
+    if (await isolates(isolator, location))
+      return { isolator, missing: undefined, containersProblem: await probeContainers(isolator, tools!, location) }
   return none(
     isolators.length === 0
       ? "neither bubblewrap nor util-linux's unshare and setpriv are installed"
@@ -50,24 +50,24 @@ export async function findIsolation(root: string, only?: Isolator['name']): Prom
   )
 }
 
-async function isolates(isolator: Isolator, place: string): Promise<boolean> {
-  const { stdout } = await attempt(isolator, place, (hidden) => ({ command: ['sh', '-c', TRIAL, 'trial', hidden] }))
+async function isolates(isolator: Isolator, location: string): Promise<boolean> {
+  const { stdout } = await attempt(isolator, location, (hidden) => ({ command: ['sh', '-c', TRIAL, 'trial', hidden] }))
   return stdout === 'isolated\n'
 }
 
-async function probeContainers(isolator: Isolator, { perl }: Tools, place: string): Promise<string | undefined> {
+async function probeContainers(isolator: Isolator, { perl }: Tools, location: string): Promise<string | undefined> {
   if (perl === undefined) return 'containers need Perl'
-  const { status } = await attempt(isolator, place, (imageRoot) => ({ command: ['none'], imageRoot }))
+  const { status } = await attempt(isolator, location, (imageRoot) => ({ command: ['none'], imageRoot }))
   return status === NOT_FOUND_STATUS ? undefined : `${isolator.name} cannot start containers on this machine`
 }
 
 /** Runs a probe in isolation. `trialOf` receives an empty directory that is hidden from the probe. */
 async function attempt(
   isolator: Isolator,
-  place: string,
+  location: string,
   trialOf: (empty: string) => { readonly command: readonly string[]; readonly imageRoot?: string },
 ): Promise<{ readonly status: unknown; readonly stdout: string }> {
-  const directory = await mkdtemp(join(place, '.trial-'))
+  const directory = await mkdtemp(join(location, '.trial-'))
   try {
     const [work, tmp, root] = ['work', 'tmp', 'root'].map((name) => join(directory, name)) as [string, string, string]
     for (const path of [work, tmp, root]) await mkdir(path, { mode: 0o700 })

@@ -55,13 +55,13 @@ export async function unpackSandbox(file: string, sandbox: string, user: UnitUse
   }
 }
 
-interface Place {
+interface TarOptions {
   readonly sandbox: string
   readonly user: UnitUser | undefined
   readonly input: number | 'ignore'
 }
 
-function spawnTar(options: readonly string[], { sandbox, user, input }: Place): ChildProcess {
+function spawnTar(options: readonly string[], { sandbox, user, input }: TarOptions): ChildProcess {
   const env = { PATH: process.env['PATH'], LC_ALL: 'C' }
   return spawnClean('tar', options, { cwd: sandbox, ...user, env, stdio: [input, 'pipe', 'pipe'] })
 }

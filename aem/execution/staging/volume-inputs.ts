@@ -45,9 +45,9 @@ export async function fetchFromVolume(
   const left = found.values()
   const fetchNext = async (): Promise<void> => {
     for (const { name: below, isDirectory } of left) {
-      const place = await preparePath(within(remote.name, below))
-      if (isDirectory) await mkdir(place, { recursive: true, mode: 0o700 })
-      else await downloadFrom(sourceOf(volume, within(path, below), remote), place, both)
+      const location = await preparePath(within(remote.name, below))
+      if (isDirectory) await mkdir(location, { recursive: true, mode: 0o700 })
+      else await downloadFrom(sourceOf(volume, within(path, below), remote), location, both)
     }
   }
   try {

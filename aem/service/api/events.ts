@@ -19,15 +19,15 @@ export class EventApi {
 
   /** Streams a job's events as NDJSON. An array element's events are extracted from the array's log and renumbered. */
   async events(prefix: string, query: EventsQuery, call: ApiRequest): Promise<ReadableStream<Uint8Array>> {
-    const place = await this.#resolver.resolve(prefix, call)
-    const element = parseElementId(place.id)?.element
-    if (element === undefined) return jsonLines(await this.#events(place, query, call), call.signal)
-    if (place.controller !== undefined) {
-      const path = `/jobs/${place.id}/events?from=${query.from}&follow=${query.follow}`
-      return bodyOf(await this.#dependencies.remoteJobs.ask(place.id, path, { signal: call.signal }))
+    const location = await this.#resolver.resolve(prefix, call)
+    const element = parseElementId(location.id)?.element
+    if (element === undefined) return jsonLines(await this.#events(location, query, call), call.signal)
+    if (location.controller !== undefined) {
+      const path = `/jobs/${location.id}/events?from=${query.from}&follow=${query.follow}`
+      return bodyOf(await this.#dependencies.remoteJobs.ask(location.id, path, { signal: call.signal }))
     }
-    await this.#dependencies.agent.find(place.id)
-    const events = await this.#events({ id: submittedIdOf(place.id) }, { ...query, from: 1 }, call)
+    await this.#dependencies.agent.find(location.id)
+    const events = await this.#events({ id: submittedIdOf(location.id) }, { ...query, from: 1 }, call)
     return jsonLines((signal) => eventsOfElement(events(signal), element, query.from), call.signal)
   }
 
@@ -61,10 +61,10 @@ export class EventApi {
 
   /** Streams the custom events of the caller's job, optionally filtered by name, up to `count` or the job's end. */
   async sent({ from, name, count }: SentQuery, call: ApiRequest): Promise<ReadableStream<Uint8Array>> {
-    const place = await this.#resolver.resolve(jobOf(call.caller).id, call)
-    const element = parseElementId(place.id)?.element
+    const location = await this.#resolver.resolve(jobOf(call.caller).id, call)
+    const element = parseElementId(location.id)?.element
     const query = { from: element === undefined ? from : 1, follow: true }
-    const events = await this.#events({ ...place, id: submittedIdOf(place.id) }, query, call)
+    const events = await this.#events({ ...location, id: submittedIdOf(location.id) }, query, call)
     const own = (signal: AbortSignal): AsyncIterable<JobEvent> =>
       element === undefined ? events(signal) : eventsOfElement(events(signal), element, from)
     return jsonLines((signal) => sentIn(own(signal), { names: name?.split(','), count }), call.signal)

@@ -66,17 +66,17 @@ export class JobApi {
 
   async show(prefix: string, call: ApiRequest): Promise<Job> {
     const { agent, readers, logGroups } = this.#dependencies
-    const place = await this.#resolver.resolve(prefix, call)
-    if (place.controller === undefined) {
-      const view = await agent.find(place.id)
+    const location = await this.#resolver.resolve(prefix, call)
+    if (location.controller === undefined) {
+      const view = await agent.find(location.id)
       const job = readers.mayRead(view, call) ? ownJob(view) : publicJob(view)
       return { ...job, copies: logGroups.copiesOf(view.controller) }
     }
-    const response = await this.#dependencies.remoteJobs.ask(place.id, `/jobs/${place.id}`, forwardedInit(call))
+    const response = await this.#dependencies.remoteJobs.ask(location.id, `/jobs/${location.id}`, forwardedInit(call))
     const job = jobSchema.parse(await boundedJson(response, JOB_BYTES_MAX))
     // The client signs its next request for the returned id, so a peer must not be able to substitute another job.
-    if (job.id !== place.id)
-      throw new RoostError('MESSAGE_MALFORMED', `the controller returned a different job than ${place.id}`)
+    if (job.id !== location.id)
+      throw new RoostError('MESSAGE_MALFORMED', `the controller returned a different job than ${location.id}`)
     return job
   }
 
@@ -97,14 +97,15 @@ export class JobApi {
   /** Performs a job action signed by the job's owner, and returns the updated job. */
   async perform(action: JobAction, prefix: string, statement: Uint8Array, call: ApiRequest): Promise<Job> {
     const { agent } = this.#dependencies
-    const place = await this.#resolver.resolve(prefix, call)
-    if (place.controller === undefined && !agent.view(submittedIdOf(place.id))) {
-      const past = await agent.find(place.id)
-      if (!JOB_ACTIONS[action].isNoOpWhenArchived) throw new RoostError('CONFLICT', `job ${place.id} has ended`)
+    const location = await this.#resolver.resolve(prefix, call)
+    if (location.controller === undefined && !agent.view(submittedIdOf(location.id))) {
+      const past = await agent.find(location.id)
+      if (!JOB_ACTIONS[action].isNoOpWhenArchived) throw new RoostError('CONFLICT', `job ${location.id} has ended`)
       return publicJob(past)
     }
-    if (place.controller === undefined) return ownJob(await agent.perform(action, place.id, decodeStatement(statement)))
-    const response = await this.#dependencies.remoteJobs.ask(place.id, `/jobs/${place.id}/${action}`, {
+    if (location.controller === undefined)
+      return ownJob(await agent.perform(action, location.id, decodeStatement(statement)))
+    const response = await this.#dependencies.remoteJobs.ask(location.id, `/jobs/${location.id}/${action}`, {
       method: 'POST',
       headers: { 'content-type': 'application/cbor' },
       body: statement as Uint8Array<ArrayBuffer>,

@@ -33,7 +33,7 @@ export class PeerScorer {
   /**
    * Records a rejected message and bans the peer if necessary. `protocol` and `reason` must never come from the peer.
    */
-  blame(peer: PeerId, protocol: string, reason: string): void {
+  penalize(peer: PeerId, protocol: string, reason: string): void {
     const { nowMs, log, counters, disconnect } = this.#dependencies
     this.#count(`refused_${protocol}_${reason}_messages`)
     const ban = this.#scores.note(peer, { protocol, reason }, nowMs())

@@ -25,11 +25,11 @@ export interface StreamGuardDependencies {
   readonly counters: Counters
   readonly nowMs: () => number
   /** Counts a violation against a peer. */
-  readonly blame: (peer: PeerId, protocol: string, reason: string) => void
+  readonly penalize: (peer: PeerId, protocol: string, reason: string) => void
 }
 
 /** Enforces the stream limits for the lifetime of a new connection. */
-export function guardStreams(connection: Connection, { counters, nowMs, blame }: StreamGuardDependencies): void {
+export function guardStreams(connection: Connection, { counters, nowMs, penalize }: StreamGuardDependencies): void {
   let leftCount = STREAMS_BURST_COUNT
   let atMs = nowMs()
   const isExcess = (): boolean => {
@@ -42,7 +42,7 @@ export function guardStreams(connection: Connection, { counters, nowMs, blame }:
   }
   const refuse = (): void => {
     counters.add('gate_excess_streams')
-    blame(connection.remotePeer.toString(), 'connection', 'streams')
+    penalize(connection.remotePeer.toString(), 'connection', 'streams')
   }
   muxerOf(connection)?.addEventListener('stream', ({ detail: stream }: CustomEvent<Stream>) => {
     if (isExcess()) {

@@ -112,12 +112,12 @@ export interface Network extends ProtocolHost {
    * Probes the connections to a silent peer and closes those that do not respond within seconds, so that the next
    * message redials.
    */
-  doubt(peer: PeerId): void
+  requestProbe(peer: PeerId): void
   /**
    * Counts a rejected message against a peer. The strings must not come from the peer. After too many, the peer is
    * banned temporarily: disconnected, denied admission and not dialed.
    */
-  blame(peer: PeerId, refusal: { readonly protocol: string; readonly reason: string }): void
+  penalize(peer: PeerId, refusal: { readonly protocol: string; readonly reason: string }): void
   /** Returns the currently banned peers. Times are on the `runtime.nowMs` clock. */
   cutOffs(): readonly Ban[]
   /** Returns the recently seen protocols that have no version in common with a peer. */

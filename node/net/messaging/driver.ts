@@ -55,7 +55,7 @@ export interface DriverDependencies {
   /** Opens a grid stream to an admitted peer. Rejects with a `RoostError`. */
   readonly open: (peer: PeerId) => Promise<{ stream: Stream; connection: Connection }>
   /** Counts a rejected message against a peer. */
-  readonly blame: (peer: PeerId, protocol: string, reason: string) => void
+  readonly penalize: (peer: PeerId, protocol: string, reason: string) => void
 }
 
 interface Channel {
@@ -301,7 +301,7 @@ export class Driver {
       onUnreadable: (error) => this.#malformed(id, 'grid', reasonOf(error, 'unreadable')),
       onStalled: () => {
         counters.add('grid_stalled_streams')
-        this.#blame(id, 'grid', 'stalled')
+        this.#penalize(id, 'grid', 'stalled')
       },
       onIdle: () => this.#forgetIfIdle(id, peer),
     })
@@ -357,7 +357,7 @@ export class Driver {
     const { counters, log } = this.#dependencies
     if (peer.answersOpenCount >= ANSWERS_OPEN_MAX) {
       counters.add('grid_busy_answers')
-      this.#blame(from, 'grid', 'busy')
+      this.#penalize(from, 'grid', 'busy')
       const busy = new RoostError('BUSY', `more than ${ANSWERS_OPEN_MAX} concurrent requests`)
       peer.link.answer(encodeEnvelope({ channel, kind: 'error', id, body: encodeError(busy) }))
       return
@@ -372,14 +372,14 @@ export class Driver {
         log.error({ err: thrown, protocol: channel, peer: from }, 'RPC handler failed')
       } else {
         const reason = REFUSED_BY_SERVICE[thrown.code]
-        if (reason !== undefined) this.#blame(from, protocolName(channel), reason)
+        if (reason !== undefined) this.#penalize(from, protocolName(channel), reason)
       }
       answer = { kind: 'error', body: encodeError(asRoostError(thrown)) }
     }
     peer.answersOpenCount--
     if (!peer.link.answer(encodeEnvelope({ channel, id, ...answer }))) {
       counters.add('grid_dropped_answers')
-      if (peer.link.waitingBytes > 0) this.#blame(from, 'grid', 'unread')
+      if (peer.link.waitingBytes > 0) this.#penalize(from, 'grid', 'unread')
     }
     this.#forgetIfIdle(from, peer)
   }
@@ -418,12 +418,12 @@ export class Driver {
 
   #malformed(peer: PeerId, protocol: string, reason: string): void {
     this.#dependencies.counters.add('grid_malformed_frames')
-    this.#blame(peer, protocol, reason)
+    this.#penalize(peer, protocol, reason)
   }
 
-  #blame(peer: PeerId, protocol: string, reason: string): void {
-    const { runtime, blame } = this.#dependencies
-    if (peer !== runtime.self) blame(peer, protocol, reason)
+  #penalize(peer: PeerId, protocol: string, reason: string): void {
+    const { runtime, penalize } = this.#dependencies
+    if (peer !== runtime.self) penalize(peer, protocol, reason)
   }
 }
 

@@ -40,7 +40,7 @@ export interface ReachDependencies {
   readonly isConnected: () => boolean
   readonly isNear: (host: string) => boolean
   /** Returns a string that changes when this machine moves to another network. */
-  readonly place: () => string
+  readonly networkLocation: () => string
   /** Returns the TCP ports on which this node should be reachable. */
   readonly ports: () => readonly number[]
   readonly ask: (peer: PeerId, ports: readonly number[]) => Promise<DialBackReply>
@@ -87,7 +87,7 @@ export class ReachMonitor {
 
   /** Returns the external hosts and ports at which peers have reached this node. Empty once the machine has moved. */
   seenAt(): readonly { readonly host: string; readonly port: number }[] {
-    if (this.#checkedIn !== this.#dependencies.place()) return []
+    if (this.#checkedIn !== this.#dependencies.networkLocation()) return []
     return this.#results.flatMap(({ host, open }) => (host === undefined ? [] : open.map((port) => ({ host, port }))))
   }
 
@@ -138,7 +138,7 @@ export class ReachMonitor {
   }
 
   #circumstances(selected: readonly DirectPeer[]): string {
-    return `${this.#distanceOf(selected[0]!)} ${this.#dependencies.place()}`
+    return `${this.#distanceOf(selected[0]!)} ${this.#dependencies.networkLocation()}`
   }
 
   #distanceOf({ host }: DirectPeer): number {
@@ -162,7 +162,7 @@ export class ReachMonitor {
     if (selected.length === 0) return
     this.#askedMs = nowMs()
     this.#decidedIn = this.#circumstances(selected)
-    const place = this.#dependencies.place()
+    const networkLocation = this.#dependencies.networkLocation()
     const dialBacks: DialBackResult[] = []
     for (const asked of [selected.slice(0, 2), selected.slice(2, 3), selected.slice(3, 4)]) {
       if (Math.abs(balance(dialBacks)) >= 2) break
@@ -171,7 +171,7 @@ export class ReachMonitor {
     const answered = dialBacks.filter(({ answer }) => answer !== 'silent')
     if (answered.length === 0) return
     this.#results = dialBacks
-    this.#checkedIn = place
+    this.#checkedIn = networkLocation
     this.#decide(balance(dialBacks) > 0)
   }
 

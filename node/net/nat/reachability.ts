@@ -59,7 +59,7 @@ export class Reachability {
   #calls: CallEnv<DialBackRequest, DialBackReply> | undefined
   #announced: readonly string[] = []
   #advertised = ''
-  #place = ''
+  #networkLocation = ''
 
   constructor(parts: ReachabilityDependencies) {
     this.#parts = parts
@@ -81,7 +81,7 @@ export class Reachability {
       peers: () => this.#directPeers(),
       isConnected: () => gate.peers().length > 0,
       isNear: (host) => subnets.isNear(host),
-      place: () => subnets.own(),
+      networkLocation: () => subnets.own(),
       ports: () => this.#ports(),
       ask: (peer, ports) => this.#calls!.call(peer, { ports }, { timeoutMs: ASK_MS }),
       relays: this.#relays,
@@ -114,7 +114,7 @@ export class Reachability {
     })
     gate.onLost((peer) => node.libp2p.services.relay.reservations.delete(peerIdFromString(peer)))
     this.#advertised = this.addresses().join()
-    this.#place = this.#parts.subnets.own()
+    this.#networkLocation = this.#parts.subnets.own()
     this.#monitor.start()
   }
 
@@ -183,9 +183,9 @@ export class Reachability {
   }
 
   #refresh(): void {
-    const place = this.#parts.subnets.own()
-    if (place !== this.#place) {
-      this.#place = place
+    const networkLocation = this.#parts.subnets.own()
+    if (networkLocation !== this.#networkLocation) {
+      this.#networkLocation = networkLocation
       this.#parts.onMoved()
     }
     this.#advertiseAddresses()

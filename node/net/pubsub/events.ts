@@ -25,7 +25,7 @@ export interface PubsubDependencies {
   /** Connects to a publisher. Subscribing does not wait for it. */
   readonly connect: (peer: PeerId) => Promise<void>
   /** Counts a rejected event against its publisher. */
-  readonly blame: (peer: PeerId, protocol: string, reason: string) => void
+  readonly penalize: (peer: PeerId, protocol: string, reason: string) => void
 }
 
 export class GossipEvents implements Events {
@@ -158,7 +158,7 @@ export class GossipEvents implements Events {
   /** Counts an invalid event against its signer, not against the peer that forwarded it. */
   #refuse(from: PeerId, reason: string): void {
     this.#dependencies.counters.add('events_malformed')
-    this.#dependencies.blame(from, 'events', reason)
+    this.#dependencies.penalize(from, 'events', reason)
   }
 }
 

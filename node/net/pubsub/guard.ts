@@ -50,18 +50,18 @@ export interface PubsubGuardDependencies {
   readonly counters: Counters
   readonly nowMs: () => number
   /** Counts a rejected message against a peer. */
-  readonly blame: (peer: PeerId, protocol: string, reason: string) => void
+  readonly penalize: (peer: PeerId, protocol: string, reason: string) => void
 }
 
 /** Installs the guard for all streams opened from now on. */
-export function guardPubsub(pubsub: GossipSub, { counters, nowMs, blame }: PubsubGuardDependencies): void {
+export function guardPubsub(pubsub: GossipSub, { counters, nowMs, penalize }: PubsubGuardDependencies): void {
   const inside = pubsub as unknown as GossipSubInside
   for (const name of ['pipePeerReadStream', 'decodeRpc', 'handleReceivedRpc', 'handlePeerReadStreamError'] as const)
     assert.equal(typeof inside[name], 'function', `gossipsub no longer has ${name}`)
   const limit = new RateLimit({ intervalMs: RPC_MS, burstCount: RPC_BURST_COUNT })
   const refuse = (peer: PeerId, reason: string): void => {
     counters.add('events_refused_rpcs')
-    blame(peer, 'events', reason)
+    penalize(peer, 'events', reason)
   }
 
   const take = (from: Libp2pPeerId, bytes: Uint8Array): void => {

@@ -35,7 +35,7 @@ const IDLE_MS = 5_000
 const SERVER_IDLE_MS = 2 * IDLE_MS
 
 /** Counts a rejected request against a peer. */
-type Blame = (peer: PeerId, protocol: string, reason: string) => void
+type Penalize = (peer: PeerId, protocol: string, reason: string) => void
 
 export type HttpListener = (request: IncomingMessage, response: ServerResponse) => void
 
@@ -50,7 +50,7 @@ export class HttpServer {
   readonly #server: Server
   readonly #sockets = new Set<StreamSocket>()
   readonly #counters: Counters
-  readonly #blame: Blame
+  readonly #penalize: Penalize
   /** The newest response on each socket. */
   readonly #responses = new WeakMap<Socket, ServerResponse>()
   readonly #sweep: NodeJS.Timeout
@@ -58,15 +58,15 @@ export class HttpServer {
 
   constructor(
     counters: Counters,
-    blame: Blame,
+    penalize: Penalize,
     { stalledMs = STALLED_MS, sweepMs = SWEEP_MS, late = REQUEST_TIMEOUTS } = {},
   ) {
     this.#counters = counters
-    this.#blame = blame
+    this.#penalize = penalize
     this.#server = createServer(late, (request, response) => this.#answer(request, response))
     this.#server.keepAliveTimeout = SERVER_IDLE_MS
     this.#server.on('clientError', (error: NodeJS.ErrnoException, socket) => {
-      if (isParseError(error) && socket instanceof StreamSocket) this.#blame(socket.peer, 'http', 'unreadable')
+      if (isParseError(error) && socket instanceof StreamSocket) this.#penalize(socket.peer, 'http', 'unreadable')
       if (error.code === 'ERR_HTTP_REQUEST_TIMEOUT') this.#counters.add('http_late_requests')
       socket.destroy(error)
     })
@@ -123,7 +123,7 @@ export class HttpServer {
     if (request.socket.destroyed) return
     if (this.#isPipelined(request.socket)) {
       this.#counters.add('http_cut_off_sockets')
-      this.#blame(callerOf(request), 'http', 'ahead')
+      this.#penalize(callerOf(request), 'http', 'ahead')
       request.socket.destroy(new Error('HTTP pipelining is not allowed'))
       return
     }

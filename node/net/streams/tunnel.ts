@@ -38,13 +38,13 @@ export type ConnectTunnel = (peer: PeerId, request: unknown) => Promise<Duplex>
 
 export class TunnelServer {
   readonly #counters: Counters
-  readonly #blame: (peer: PeerId, protocol: string, reason: string) => void
+  readonly #penalize: (peer: PeerId, protocol: string, reason: string) => void
   readonly #sockets = new Set<StreamSocket>()
   #connect: ConnectTunnel | undefined
 
-  constructor(counters: Counters, blame: (peer: PeerId, protocol: string, reason: string) => void) {
+  constructor(counters: Counters, penalize: (peer: PeerId, protocol: string, reason: string) => void) {
     this.#counters = counters
-    this.#blame = blame
+    this.#penalize = penalize
   }
 
   get count(): number {
@@ -82,7 +82,7 @@ export class TunnelServer {
     } catch (thrown) {
       target?.destroy()
       const error = asRoostError(thrown)
-      if (error.code.startsWith('MESSAGE_')) this.#blame(socket.peer, 'tunnel', 'malformed')
+      if (error.code.startsWith('MESSAGE_')) this.#penalize(socket.peer, 'tunnel', 'malformed')
       this.#counters.add('tunnels_refused')
       if (!socket.destroyed) socket.end(frame([false, encodeError(error)]))
       // Discard anything else that the peer sends.

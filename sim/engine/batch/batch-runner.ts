@@ -5,7 +5,7 @@ import type { Kernel } from '../kernel.ts'
 import { MessagePool } from './message-pool.ts'
 import { ProtocolEnv, ignoreEvents } from '../protocol-env.ts'
 import * as layout from '../queue/rows.ts'
-import { PlaceMap } from './place-map.ts'
+import { BatchIndexMap } from './batch-index-map.ts'
 import { typeWord } from '../trace.ts'
 
 const { KIND } = layout
@@ -20,14 +20,14 @@ export class BatchRunner {
   readonly #kernel: Kernel
   readonly #channel: Channel
   readonly #env: ProtocolEnv
-  readonly #placeMap = new PlaceMap()
+  readonly #indexMap = new BatchIndexMap()
   readonly #messages: MessagePool
-  readonly #placesNear = new Int32Array(PREFETCH_COUNT_MAX)
+  readonly #upcomingIndexes = new Int32Array(PREFETCH_COUNT_MAX)
   /** The trace hash contribution of each message type. */
   readonly #typeWords: readonly number[]
   readonly #words: Int32Array
   /** The current node's index in the batch. `#hostAt` is the offset of its random state in the batch's words. */
-  #place = 0
+  #batchIndex = 0
   #hostAt = 0
 
   /** `first` is the env of any node in the batch. */
@@ -42,29 +42,29 @@ export class BatchRunner {
   }
 
   /** Adds a node whose protocol was started with `env`. */
-  add(place: number, env: ProtocolEnv): void {
+  add(batchIndex: number, env: ProtocolEnv): void {
     const { index } = env.node
-    this.#placeMap.take(index, place, env.isHeard)
-    if (env.isHeard) return
+    this.#indexMap.take(index, batchIndex, env.hasListener)
+    if (env.hasListener) return
     this.#channel.envs[index] = undefined
-    env.save(this.#words, this.batch.hostWordsAt(place))
+    env.save(this.#words, this.batch.hostWordsAt(batchIndex))
   }
 
   remove(index: number): void {
-    this.#placeMap.leave(index)
+    this.#indexMap.leave(index)
   }
 
   has(index: number): boolean {
-    return this.#placeMap.placeOf(index) >= 0
+    return this.#indexMap.batchIndexOf(index) >= 0
   }
 
   /** Returns a node's env, which is valid until `leave`. */
   enter(index: number): ProtocolEnv {
     const env = this.#env
-    this.#place = this.#placeMap.placeOf(index)
-    if (this.#placeMap.isHeard(index)) return this.#channel.envs[index]!
+    this.#batchIndex = this.#indexMap.batchIndexOf(index)
+    if (this.#indexMap.hasListener(index)) return this.#channel.envs[index]!
     env.switchTo(index)
-    this.#hostAt = this.batch.hostWordsAt(this.#place)
+    this.#hostAt = this.batch.hostWordsAt(this.#batchIndex)
     env.load(this.#words, this.#hostAt)
     return env
   }
@@ -75,23 +75,23 @@ export class BatchRunner {
 
   wake(index: number, timer: unknown): void {
     const env = this.enter(index)
-    this.batch.wakeAt(this.#place, timer, env)
+    this.batch.wakeAt(this.#batchIndex, timer, env)
     this.leave(env)
   }
 
   receive(index: number, compact: number): void {
     const env = this.enter(index)
-    this.batch.receiveAt(this.#place, this.#messages.words, this.#messages.atOf(compact), env)
+    this.batch.receiveAt(this.#batchIndex, this.#messages.words, this.#messages.atOf(compact), env)
     this.leave(env)
     this.#messages.release(compact)
   }
 
   /** Sends a compact message to a batch index, even if this runner does not drive the node there. */
-  send(from: number, place: number, words: Int32Array, count: number): void {
+  send(from: number, batchIndex: number, words: Int32Array, count: number): void {
     const kernel = this.#kernel
     const { meter, number } = this.#channel
     if (meter.isSampleDue()) meter.measure(this.batch.messageOf(words, 0))
-    const to = this.#nodeAt(place)
+    const to = this.#nodeAt(batchIndex)
     for (let copies = kernel.countSend(from, to); copies > 0; copies--)
       kernel.carry(KIND.compact, from, to, number, this.#messages.write(words, count))
   }
@@ -118,24 +118,24 @@ export class BatchRunner {
    */
   prefetch({ targets, payloads, count }: PrefetchList): number {
     const { incarnations } = this.#kernel
-    const places = this.#placesNear
+    const batchIndexes = this.#upcomingIndexes
     let sum = 0
     for (let index = 0; index < count; index++) {
-      places[index] = Math.max(this.#placeMap.placeOf(targets[index]!), 0)
+      batchIndexes[index] = Math.max(this.#indexMap.batchIndexOf(targets[index]!), 0)
       sum ^= incarnations.at(targets[index]!) ^ this.#messages.touch(payloads[index]!)
     }
-    return sum ^ this.batch.prefetch(places, count)
+    return sum ^ this.batch.prefetch(batchIndexes, count)
   }
 
   /**
    * Returns the simulation's index of the node at a batch index, or -1. A node outside the batch is looked up by id
    * once.
    */
-  #nodeAt(place: number): number {
-    const known = this.#placeMap.nodeAt(place)
+  #nodeAt(batchIndex: number): number {
+    const known = this.#indexMap.nodeAt(batchIndex)
     if (known >= 0) return known
-    const index = this.#kernel.indexOf(this.batch.peerAt(place))
-    if (index >= 0) this.#placeMap.note(place, index)
+    const index = this.#kernel.indexOf(this.batch.peerAt(batchIndex))
+    if (index >= 0) this.#indexMap.note(batchIndex, index)
     return index
   }
 }

@@ -49,8 +49,8 @@ export const slowStores: Scenario = {
     )
     return {
       files: { reads: readsCount, secondRequests: hedgedCount },
-      aloneMs: figuresOf(alone.waitedMs),
-      hedgedMs: figuresOf(hedged.waitedMs),
+      aloneMs: metricsOf(alone.waitedMs),
+      hedgedMs: metricsOf(hedged.waitedMs),
     }
   },
 }
@@ -77,7 +77,7 @@ async function read({ volume, runtime }: FileDaemon, reader: FileReader, path: s
   return runtime.nowMs - beganMs
 }
 
-function figuresOf(waitedMs: readonly number[]): Section {
+function metricsOf(waitedMs: readonly number[]): Section {
   const [p50, p95, p99, max] = [0.5, 0.95, 0.99, 1].map((share) => quantile(waitedMs, share)) as [
     number,
     number,

@@ -130,7 +130,7 @@ export async function playJobs(context: ScenarioContext, bugs: MachineBugs = {})
   }
   return {
     jobs: {
-      ...figuresOf(ranAs(workload, nodes, beganMs), cores),
+      ...metricsOf(ranAs(workload, nodes, beganMs), cores),
       submitted: workload.length,
       cores,
       ...faults.counts,
@@ -140,8 +140,8 @@ export async function playJobs(context: ScenarioContext, bugs: MachineBugs = {})
       takeovers: submitNodes.reduce((sum, { takeoverCount }) => sum + takeoverCount, 0),
       series: series.document,
     },
-    fcfs: figuresOf(centrally(workload, cores, 'fcfs'), cores),
-    easy: figuresOf(centrally(workload, cores, 'easy'), cores),
+    fcfs: metricsOf(centrally(workload, cores, 'fcfs'), cores),
+    easy: metricsOf(centrally(workload, cores, 'easy'), cores),
   }
 }
 
@@ -266,7 +266,7 @@ function centrally(workload: readonly WorkloadJob[], cores: number, policy: Poli
   return scheduleCentrally(workload, cores, policy)
 }
 
-function figuresOf(scheduled: readonly Scheduled[], cores: number): Section {
+function metricsOf(scheduled: readonly Scheduled[], cores: number): Section {
   const { jobs: ranCount, waitMs, slowdown, utilisation, makespanMs, fairness } = measureSchedule(scheduled, cores)
   return { ran: ranCount, waitMs, slowdown, utilisation, makespanMs, fairness }
 }

@@ -59,8 +59,8 @@ export class QueryRunner {
    * Spreads the configured queries evenly over `cycles`. Call the result at the start of each cycle, counting from 1.
    */
   planFor(cycles: number): (cycle: number) => void {
-    const { questions = [] } = this.#context.settings
-    const all = shuffle([...questions], this.#context.simulation.rng)
+    const { queries = [] } = this.#context.settings
+    const all = shuffle([...queries], this.#context.simulation.rng)
     return (cycle) => {
       const [first, end] = [cycle - 1, cycle].map((bound) => Math.round((bound * all.length) / cycles))
       for (const query of all.slice(first, end)) this.ask(query, cycle)

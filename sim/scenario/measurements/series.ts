@@ -6,8 +6,8 @@ export class Series {
   #length = 0
 
   /** Appends one cycle's values. */
-  add(cycle: number, figures: Readonly<Record<string, number | null>>): void {
-    for (const [name, value] of Object.entries({ cycle, ...figures })) {
+  add(cycle: number, metrics: Readonly<Record<string, number | null>>): void {
+    for (const [name, value] of Object.entries({ cycle, ...metrics })) {
       let list = this.#lists.get(name)
       if (list === undefined) this.#lists.set(name, (list = Array.from({ length: this.#length }, () => null)))
       list.push(value)

@@ -2,7 +2,7 @@ import { measureViews } from '../../metrics/index.ts'
 import { AttackedGrid } from '../grids/attacked-grid.ts'
 import { CYCLE_MS, runCycles } from '../phases/cycles.ts'
 import { grow } from '../phases/growth.ts'
-import { SamplingFigures } from '../measurements/sampling-figures.ts'
+import { SamplingMetrics } from '../measurements/sampling-metrics.ts'
 import type { Scenario } from '../scenario.ts'
 import { Series } from '../measurements/series.ts'
 
@@ -22,7 +22,7 @@ export const attack: Scenario = {
     const { share, attack: name } = settings.attackers!
     const grid = new AttackedGrid(simulation, { attackersShare: share, attack: name, discovery: PROBED_SELDOM })
     await grow(context, grid, nodesCount, GROWTH)
-    const sampling = new SamplingFigures(context, () => grid.views)
+    const sampling = new SamplingMetrics(context, () => grid.views)
     const shuffles = new Series()
     await runCycles(context, {
       count: settings.cycles!,

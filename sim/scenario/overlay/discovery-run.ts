@@ -5,12 +5,12 @@ import { runCycles } from '../phases/cycles.ts'
 import { establish } from '../phases/established.ts'
 import { DiscoveryGrid } from '../grids/discovery-grid.ts'
 import { grow } from '../phases/growth.ts'
-import { MembershipFigures } from '../measurements/membership-figures.ts'
+import { MembershipMetrics } from '../measurements/membership-metrics.ts'
 import { QueryRunner } from '../measurements/query-runner.ts'
 import { RECOVERY_CYCLES } from './recovery.ts'
-import { SamplingFigures } from '../measurements/sampling-figures.ts'
+import { SamplingMetrics } from '../measurements/sampling-metrics.ts'
 import type { Section, ScenarioContext } from '../scenario.ts'
-import { SelectionFigures } from '../measurements/selection-figures.ts'
+import { SelectionMetrics } from '../measurements/selection-metrics.ts'
 
 export interface RunHooks {
   /** Called before each cycle, numbered from 1. */
@@ -23,25 +23,25 @@ export interface RunHooks {
  */
 export class DiscoveryRun {
   readonly grid: DiscoveryGrid
-  readonly questions: QueryRunner
-  readonly sampling: SamplingFigures
-  readonly membership: MembershipFigures
-  selection: SelectionFigures | undefined
+  readonly queries: QueryRunner
+  readonly sampling: SamplingMetrics
+  readonly membership: MembershipMetrics
+  selection: SelectionMetrics | undefined
   readonly #context: ScenarioContext
   readonly #cycles: number
 
   private constructor(context: ScenarioContext, nodesCount: number) {
     this.#context = context
     this.#cycles = context.settings.cycles!
-    this.membership = new MembershipFigures(context.simulation, nodesCount)
+    this.membership = new MembershipMetrics(context.simulation, nodesCount)
     this.grid = new DiscoveryGrid(context.simulation, {
       population: context.settings.population!,
       keepsDisks: context.settings.churn !== undefined && context.settings.churn.kind !== 'share',
       infiltration: context.settings.attackers && new Infiltration(context.settings.attackers),
       onStart: (index, discovery) => this.membership.watch(index, discovery),
     })
-    this.questions = new QueryRunner(context, this.grid)
-    this.sampling = new SamplingFigures(context, () => this.grid.views)
+    this.queries = new QueryRunner(context, this.grid)
+    this.sampling = new SamplingMetrics(context, () => this.grid.views)
   }
 
   /** Builds a settled grid. Its size defaults to the number of nodes that are up when the run starts. */
@@ -57,8 +57,8 @@ export class DiscoveryRun {
     const { grid } = this
     const { simulation, settings } = this.#context
     const churnDriver: ChurnDriver = beginChurn(this.#context, grid, this.#cycles)
-    const askFor = this.questions.planFor(this.#cycles)
-    const selection = (this.selection = new SelectionFigures(simulation, grid, this.questions))
+    const askFor = this.queries.planFor(this.#cycles)
+    const selection = (this.selection = new SelectionMetrics(simulation, grid, this.queries))
     this.membership.begin(grid)
     await runCycles(this.#context, {
       count: this.#cycles,
@@ -73,10 +73,10 @@ export class DiscoveryRun {
         this.sampling.measure(cycle)
         this.membership.measure(cycle)
         selection.measure()
-        this.questions.requireSound()
+        this.queries.requireSound()
       },
     })
-    await this.questions.finish()
+    await this.queries.finish()
     this.#requireRecovered()
   }
 
@@ -101,7 +101,7 @@ export class DiscoveryRun {
     const recovered = (kill?.cycle ?? 0) + RECOVERY_CYCLES
     if (kill === undefined || kill.share > 0.5 || recovered > this.#cycles) return
     this.requireConnected()
-    const empty = this.questions.outcomes.find(
+    const empty = this.queries.outcomes.find(
       ({ cycle, rightCount, settledCount }) => cycle >= recovered && settledCount > 0 && rightCount === 0,
     )
     const words = `none of ${empty?.settledCount} matching nodes was found for ${empty?.question.where}`

@@ -2,7 +2,7 @@ import { shuffle } from '../../../overlay/env/index.ts'
 import { SamplingGrid } from '../../grid/index.ts'
 import { runCycles } from '../phases/cycles.ts'
 import { RECOVERY_CYCLES } from './recovery.ts'
-import { SamplingFigures } from '../measurements/sampling-figures.ts'
+import { SamplingMetrics } from '../measurements/sampling-metrics.ts'
 import type { Scenario } from '../scenario.ts'
 import { viewsOf } from '../measurements/sampling-views.ts'
 
@@ -19,7 +19,7 @@ export const massacre: Scenario = {
     const cycles = settings.cycles!
     const killedCount = Math.floor(share * nodesCount)
     const grid = new SamplingGrid(simulation, { nodesCount })
-    const figures = new SamplingFigures(context, () => viewsOf(grid, simulation))
+    const metrics = new SamplingMetrics(context, () => viewsOf(grid, simulation))
     await runCycles(context, {
       count: cycles,
       what: `${nodesCount} nodes`,
@@ -29,9 +29,9 @@ export const massacre: Scenario = {
         for (const index of doomed) grid.crash(index)
         progress(`killed ${killedCount} nodes, ${nodesCount - killedCount} remain`)
       },
-      onEnd: (cycle) => figures.measure(cycle),
+      onEnd: (cycle) => metrics.measure(cycle),
     })
-    const { series } = figures
+    const { series } = metrics
     if (share <= 0.5 && cycles >= killCycle + RECOVERY_CYCLES) {
       const components = series.last('components')!
       simulation.require('the survivors stay connected', components === 1, `they form ${components} components`)
@@ -46,7 +46,7 @@ export const massacre: Scenario = {
         connectedAfterCycles: cyclesUntil('components', (count) => count === 1),
         deadUnderPercentAfterCycles: cyclesUntil('deadLinkShare', (value) => value < 0.01),
       },
-      sampling: figures.section,
+      sampling: metrics.section,
     }
   },
 }

@@ -29,7 +29,7 @@ export const overlay: Scenario = {
 
     for (const index of doomed) grid.restart(index)
     const comeback = await agree(context, grid, 'saw the nodes return')
-    const figures = {
+    const metrics = {
       joinMs: join.tookMs,
       joinAgreement: join.agreement,
       killedCount: doomed.length,
@@ -41,7 +41,7 @@ export const overlay: Scenario = {
       refusedCount: [...grid.refusals.values()].reduce((sum, count) => sum + count, 0),
       messagesPerNodePerSecond: simulation.counts.sent / nodesCount / (simulation.nowMs / 1_000),
     }
-    return { overlay: figures }
+    return { overlay: metrics }
   },
 }
 

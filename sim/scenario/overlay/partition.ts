@@ -43,7 +43,7 @@ export function recoveryCycles(
   run: DiscoveryRun,
   fromCycle: number,
 ): { readonly connectedCycle: number | null; readonly foundCycle: number | null } {
-  const found = run.questions.outcomes
+  const found = run.queries.outcomes
     .filter(({ cycle }) => cycle >= fromCycle)
     .toSorted((one, other) => one.cycle - other.cycle)
   const lastIncomplete = found.findLast(

@@ -1,7 +1,7 @@
 import { beginChurn, startCount } from '../phases/churn.ts'
 import { runCycles } from '../phases/cycles.ts'
 import { grow } from '../phases/growth.ts'
-import { SamplingFigures } from '../measurements/sampling-figures.ts'
+import { SamplingMetrics } from '../measurements/sampling-metrics.ts'
 import type { Scenario } from '../scenario.ts'
 import { ViewGrid } from '../grids/view-grid.ts'
 
@@ -18,15 +18,15 @@ export const sampling: Scenario = {
     const keepsDisks = settings.churn !== undefined && settings.churn.kind !== 'share'
     const grid = new ViewGrid(simulation, { keepsDisks })
     await grow(context, grid, startCount(context), GROWTH)
-    const figures = new SamplingFigures(context, () => grid.views)
+    const metrics = new SamplingMetrics(context, () => grid.views)
     const churnDriver = beginChurn(context, grid, cycles)
     await runCycles(context, {
       count: cycles,
       what: `${grid.upCount} nodes`,
       onStep: () => churnDriver.onStep(),
-      onEnd: (cycle) => figures.measure(cycle),
+      onEnd: (cycle) => metrics.measure(cycle),
     })
-    return { sampling: figures.section }
+    return { sampling: metrics.section }
   },
 }
 

@@ -36,11 +36,11 @@ export const replica: Scenario = {
 
   async play({ simulation, nodesCount, settings, progress }) {
     const cycles = settings.cycles!
-    const figures = new ReplicaFigures()
+    const metrics = new ReplicaMetrics()
     const grid = new ReplicaGrid(simulation, { nodesCount, membersCount: MEMBERS_COUNT }, (at, event) => {
       if (event.type !== 'leading') return
-      figures.led(event.group, event.term, at, simulation.nowMs)
-      const { broken } = figures
+      metrics.led(event.group, event.term, at, simulation.nowMs)
+      const { broken } = metrics
       simulation.require('a term has one leader', broken === undefined, broken ?? '')
     })
     const { groups } = grid
@@ -64,13 +64,13 @@ export const replica: Scenario = {
     const rejoining = (bringBack: () => void): void => {
       const cutOff = groups.filter((group) => !hasMajority(group))
       bringBack()
-      for (const group of cutOff) if (hasMajority(group)) figures.canLead(group.name, simulation.nowMs)
+      for (const group of cutOff) if (hasMajority(group)) metrics.canLead(group.name, simulation.nowMs)
     }
     const crash = (id: PeerId): void => {
       if (!simulation.isUp(id)) return
-      for (const { name } of groups) if (grid.leads(id, name)) figures.lost(name, simulation.nowMs)
+      for (const { name } of groups) if (grid.leads(id, name)) metrics.lost(name, simulation.nowMs)
       grid.crash(id)
-      figures.crashCount++
+      metrics.crashCount++
       simulation.act(AWAY_MS, () => rejoining(() => grid.restart(id)))
     }
     const third = Math.max(1, Math.floor((cycles - CALM_CYCLES) / 3))
@@ -120,13 +120,13 @@ export const replica: Scenario = {
     return {
       replica: {
         groups: groups.length,
-        crashes: figures.crashCount,
+        crashes: metrics.crashCount,
         commits: groups.reduce((sum, group) => sum + grid.commitIndex(group), 0),
         operations: operations.length,
         answered: operations.filter(({ output }) => output !== undefined).length,
         linearizable: 'yes',
-        takeovers: figures.takeoverMs.length,
-        takeoverMs: { p50: quantile(figures.takeoverMs, 0.5), p99: quantile(figures.takeoverMs, 0.99) },
+        takeovers: metrics.takeoverMs.length,
+        takeoverMs: { p50: quantile(metrics.takeoverMs, 0.5), p99: quantile(metrics.takeoverMs, 0.99) },
         operationMs: { p50: quantile(tookMs, 0.5), p99: quantile(tookMs, 0.99) },
         unavailableShare: watches.reduce((sum, { awayMs }) => sum + awayMs, 0) / lastedMs,
       },
@@ -135,7 +135,7 @@ export const replica: Scenario = {
 }
 
 /** Tracks each term's leader, and how long groups with a quorum take to replace a lost leader. */
-class ReplicaFigures {
+class ReplicaMetrics {
   readonly takeoverMs: number[] = []
   crashCount = 0
   /** Describes two leaders in the same term, if that happened. */

@@ -134,7 +134,7 @@ describe('probing', () => {
 
   test('an indirect ack counts even after a nack', () => {
     const side = watcher([alice, bob], { probeMs: 100_000, probeTimeoutMs: 400 })
-    side.membership.doubt(alice, side.env)
+    side.membership.requestProbe(alice, side.env)
     side.pass(401)
     const { probe } = side.sentTo(bob).find(({ type }) => type === 'ping-for-me') as { probe: number }
     side.hear(bob, { type: 'nack', probe })
@@ -148,7 +148,7 @@ describe('probing', () => {
     for (let probe = 0; probe < 1_000; probe++)
       side.hear(alice, { type: 'ping-for-me', probe, target: ids[5 + (probe % 20)]!, updates: [] })
     expect(side.env.takeSent().length).toBe(64)
-    side.membership.doubt(bob, side.env)
+    side.membership.requestProbe(bob, side.env)
     side.pass(1)
     expect(side.sentTo(bob)).toMatchObject([{ type: 'ping' }])
   })
@@ -161,7 +161,7 @@ describe('probing', () => {
 
   test('an unresponsive member is pinged again during the indirect probes', () => {
     const side = watcher([alice, bob], { probeMs: 100_000, probeTimeoutMs: 400 })
-    side.membership.doubt(alice, side.env)
+    side.membership.requestProbe(alice, side.env)
     side.pass(401)
     const [first, second] = side.sentTo(alice)
     expect(second).toMatchObject({ type: 'ping', probe: (first as { probe: number }).probe })
@@ -172,7 +172,7 @@ describe('probing', () => {
 
   test('a lost connection triggers an immediate probe', () => {
     const side = watcher(ids.slice(1), { probeMs: 100_000, probeTimeoutMs: 400 })
-    side.membership.doubt(bob, side.env)
+    side.membership.requestProbe(bob, side.env)
     side.pass(0)
     expect(side.sentTo(bob)[0]).toMatchObject({ type: 'ping' })
   })
@@ -262,7 +262,7 @@ describe('suspicion', () => {
   test('is sent directly to the suspect by the node that raises it', () => {
     const side = watcher([alice, bob])
     passAnswering(side, 200, new Set([bob]))
-    side.membership.doubt(alice, side.env)
+    side.membership.requestProbe(alice, side.env)
     side.pass(1_100)
     expect(side.state(alice)).toBe('suspect')
     expect(side.sentTo(alice)).toContainEqual({ type: 'gossip', updates: [suspect(alice, 1, self)] })

@@ -14,7 +14,7 @@ const NODES_COUNT = 60
 
 /** Runs a grid with one bootstrap node, in which some nodes pause and others restart with new descriptors. */
 async function play(options: { among: boolean; codecMode?: SimulationOptions['codecMode'] & string; heard?: boolean }) {
-  const { among, codecMode = 'plain', heard: isHeard = true } = options
+  const { among, codecMode = 'plain', heard: hasListener = true } = options
   const simulation = new Simulation({ seed: 3, codecMode, lossShare: 0.05, duplicateShare: 0.05 })
   const batch = among ? new SamplingBatch({ nodesCountMax: NODES_COUNT }) : undefined
   const checker = new DescriptorChecker()
@@ -31,7 +31,7 @@ async function play(options: { among: boolean; codecMode?: SimulationOptions['co
         const seeds = index === 0 ? [] : [{ peer: simulation.ids[0]!, addresses: [] }]
         const sampling = new Sampling({ own, checker, ...(batch && { batch }) }, { seeds })
         samplings[index] = sampling
-        host.mount(samplingWire, sampling, isHeard ? onEvent : ignoreEvents)
+        host.mount(samplingWire, sampling, hasListener ? onEvent : ignoreEvents)
       },
     })
   await simulation.run(60_000)

@@ -321,7 +321,7 @@ test('a lone node is announced once, only while it is new, and at most one is an
   const isAnnounced = (lone: Descriptor, atMs: number): boolean => {
     env.wallMs += atMs - env.nowMs
     env.nowMs = atMs
-    gossip.announceLone(lone, env)
+    gossip.announceSoleMember(lone, env)
     return env.takeSent().length > 0
   }
   expect([

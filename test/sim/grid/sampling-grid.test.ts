@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { SAMPLING_ATTACKS } from '../../../sim/adversary/index.ts'
 import { Simulation } from '../../../sim/engine/index.ts'
 import { SamplingGrid, type SamplingGridOptions } from '../../../sim/grid/index.ts'
-import { measureShape, measureViews, type ViewFigures } from '../../../sim/metrics/index.ts'
+import { measureShape, measureViews, type ViewMetrics } from '../../../sim/metrics/index.ts'
 
 const CYCLES = 30
 
@@ -15,7 +15,7 @@ async function played(options: SamplingGridOptions, cycles = CYCLES) {
     viewOf: (index: number) => grid.viewOf(index),
     isAttacker: (index: number) => grid.isAttacker(index),
   }
-  const run = async (count: number): Promise<ViewFigures> => {
+  const run = async (count: number): Promise<ViewMetrics> => {
     await simulation.run(count * grid.cycleMs)
     return measureViews(views)
   }

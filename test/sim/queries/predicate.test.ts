@@ -70,13 +70,13 @@ describe('a file of queries', () => {
   test('accepts both query languages and a count per query', () => {
     const text =
       '{"where": "Cores >= 8", "want": 3}\n\n{"predicate": "cores >= 8", "count": 930}\n{"where": "true", "want": "all"}'
-    const questions = readQueries(text, 'q.jsonl', 50)
-    expect(questions.map(({ where, count }) => [where, count])).toEqual([
+    const queries = readQueries(text, 'q.jsonl', 50)
+    expect(queries.map(({ where, count }) => [where, count])).toEqual([
       ['Cores >= 8', 3],
       ['Cores >= 8', 50],
       ['true', WANT_ALL],
     ])
-    expect(questions.map(({ isMatch }) => isMatch(MACHINE))).toEqual([true, true, true])
+    expect(queries.map(({ isMatch }) => isMatch(MACHINE))).toEqual([true, true, true])
   })
 
   test.each([

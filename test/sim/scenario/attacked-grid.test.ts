@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { SAMPLING_ATTACKS, type AttackName } from '../../../sim/adversary/index.ts'
 import { Simulation, uniformLatency, type SimulationOptions } from '../../../sim/engine/index.ts'
-import { measureViews, type ViewFigures } from '../../../sim/metrics/index.ts'
+import { measureViews, type ViewMetrics } from '../../../sim/metrics/index.ts'
 import { AttackedGrid, type AttackedGridOptions } from '../../../sim/scenario/grids/attacked-grid.ts'
 
 /**
@@ -32,7 +32,7 @@ class Fixture {
     for (let added = 0; added < count; added++) this.grid.add()
   }
 
-  async cycles(count: number): Promise<ViewFigures> {
+  async cycles(count: number): Promise<ViewMetrics> {
     await this.simulation.run(count * CYCLE_MS)
     return measureViews(this.grid.views)
   }

@@ -35,7 +35,7 @@ describe('a violated invariant ends the run and reports the replay command', () 
   test('a result that does not match its query', async () => {
     const wrong = { ...queryOf('true', 5), isMatch: () => false }
     const played = playWith(async (context) => {
-      const run = await DiscoveryRun.begin({ ...context, settings: { ...context.settings, questions: [wrong] } })
+      const run = await DiscoveryRun.begin({ ...context, settings: { ...context.settings, queries: [wrong] } })
       await run.play()
     })
     await expect(played).rejects.toEqual(violation('query results are live and match'))
@@ -44,7 +44,7 @@ describe('a violated invariant ends the run and reports the replay command', () 
   test('a query that throws', async () => {
     const impossible = { ...queryOf('true', 5), count: -1 }
     const played = playWith(async (context) => {
-      const run = await DiscoveryRun.begin({ ...context, settings: { ...context.settings, questions: [impossible] } })
+      const run = await DiscoveryRun.begin({ ...context, settings: { ...context.settings, queries: [impossible] } })
       await run.play()
     })
     await expect(played).rejects.toEqual(violation('queries on live nodes do not fail'))

@@ -15,30 +15,30 @@ async function asked(progress: (line: string) => void = () => {}) {
   const { settings, network } = readSettings(churn, { start: 'established', queries: '1' }, size)
   const simulation = new Simulation({ seed: 1, ...network })
   const context = { simulation, ...size, settings, samples: drawsFor(1, 'story'), progress }
-  const { questions, grid } = await DiscoveryRun.begin(context)
+  const { queries, grid } = await DiscoveryRun.begin(context)
   for (let count = 0; count < ASKED_COUNT; count++)
-    questions.ask({ ...settings.questions![0]!, where: 'true', isMatch: () => true, count: WANT_ALL }, 1)
-  return { simulation, questions, grid }
+    queries.ask({ ...settings.queries![0]!, where: 'true', isMatch: () => true, count: WANT_ALL }, 1)
+  return { simulation, queries, grid }
 }
 
 test('reports progress while waiting for the last queries', async () => {
   const lines: string[] = []
-  const { simulation, questions } = await asked((line) => lines.push(line))
+  const { simulation, queries } = await asked((line) => lines.push(line))
   // Make real time follow virtual time, as it roughly does in a large grid.
   using _clock = vi.spyOn(performance, 'now').mockImplementation(() => simulation.nowMs)
-  await questions.finish()
+  await queries.finish()
   const counts = lines.flatMap((line) => /^waiting for queries: (\d+) finished/.exec(line)?.[1] ?? []).map(Number)
   expect(counts).toHaveLength(Math.floor(CYCLE_MS / PROGRESS_INTERVAL_MS))
   expect(counts[1]).toBeGreaterThan(counts[0]!)
 })
 
 test('does not wait for the queries of crashed nodes', async () => {
-  const { simulation, questions, grid } = await asked()
+  const { simulation, queries, grid } = await asked()
   await simulation.run(CYCLE_MS)
   grid.kill(0.9)
   const killedMs = simulation.nowMs
-  await questions.finish()
-  expect(questions.lostCount).toBeGreaterThan(0)
-  expect(questions.lostCount + questions.outcomes.length).toBe(ASKED_COUNT)
+  await queries.finish()
+  expect(queries.lostCount).toBeGreaterThan(0)
+  expect(queries.lostCount + queries.outcomes.length).toBe(ASKED_COUNT)
   expect(simulation.nowMs - killedMs).toBeLessThan(CYCLE_MS)
 })

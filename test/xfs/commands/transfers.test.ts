@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { placeOf } from '../../../xfs/commands/transfers.ts'
+import { locationOf } from '../../../xfs/commands/transfers.ts'
 
 test.each([
   ['home:/a.csv', { volume: 'home', path: '/a.csv' }],
@@ -7,10 +7,10 @@ test.each([
   ['file:/data/a.csv', { url: 'file:/data/a.csv' }],
   ['sftp://ada@host/a', { url: 'sftp://ada@host/a' }],
   ['https:/a', { volume: 'https', path: '/a' }],
-])('parses %s as %o', (text, place) => {
-  expect(placeOf(text)).toEqual(place)
+])('parses %s as %o', (text, location) => {
+  expect(locationOf(text)).toEqual(location)
 })
 
 test('cp rejects a plain local path', () => {
-  expect(() => placeOf('./a.csv')).toThrow('neither VOLUME:/PATH nor a URL')
+  expect(() => locationOf('./a.csv')).toThrow('neither VOLUME:/PATH nor a URL')
 })

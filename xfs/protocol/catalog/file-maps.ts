@@ -16,7 +16,7 @@ export const RETIRED_MS = 3_600_000
 const SWEPT_COUNT_MAX = 8
 
 /** The position of an extent in a map. */
-export interface ExtentPlace {
+export interface ExtentPosition {
   readonly map: number
   readonly block: number
   readonly at: number
@@ -104,7 +104,7 @@ export class FileMaps {
    * the object or has the maximum number of replicas.
    */
   addCopy(
-    { map, block, at }: ExtentPlace,
+    { map, block, at }: ExtentPosition,
     { hash, store, lost }: { readonly hash: string; readonly store: number; readonly lost: number | undefined },
   ): boolean {
     const extents = this.#rows.blocks.get(blockKey(map, block)) ?? []
@@ -120,7 +120,7 @@ export class FileMaps {
    * Removes a replica of an object. Returns false unless at least `keptCount` of the stores in `kept` still have it.
    */
   dropCopy(
-    { map, block, at }: ExtentPlace,
+    { map, block, at }: ExtentPosition,
     {
       hash,
       store,
@@ -143,7 +143,9 @@ export class FileMaps {
   }
 
   /** Yields every extent that has an object, starting at a block key. Includes uploads and retired maps. */
-  *extentsFrom(key: string): Generator<{ readonly key: string; readonly place: ExtentPlace; readonly extent: Extent }> {
+  *extentsFrom(
+    key: string,
+  ): Generator<{ readonly key: string; readonly place: ExtentPosition; readonly extent: Extent }> {
     for (const [blockAt, extents] of this.#rows.blocks.entriesFrom(key)) {
       const [map, block] = blockAt.split('/').map(Number) as [number, number]
       for (const [at, extent] of extents.entries())

@@ -1,5 +1,5 @@
 import { asRoostError, RoostError, type PeerId, type Plain } from '../../../overlay/index.ts'
-import { BLOCK_BYTES, type Catalog, type ExtentPlace } from '../catalog/index.ts'
+import { BLOCK_BYTES, type Catalog, type ExtentPosition } from '../catalog/index.ts'
 import type { Acknowledgement } from '../objects.ts'
 import { rankStores } from '../placement.ts'
 import type { DataHost } from './data-host.ts'
@@ -20,7 +20,7 @@ export interface CopiesDependencies {
 
 /** A chunk of a file and the stores that have it. */
 interface Chunk {
-  readonly place: ExtentPlace
+  readonly place: ExtentPosition
   readonly hash: string
   readonly stores: readonly PeerId[]
 }

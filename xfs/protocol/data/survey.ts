@@ -1,5 +1,5 @@
 import type { PeerId } from '../../../overlay/index.ts'
-import type { Catalog, Extent, ExtentPlace } from '../catalog/index.ts'
+import type { Catalog, Extent, ExtentPosition } from '../catalog/index.ts'
 import { rankStores, type StoreOffer } from '../placement.ts'
 import type { DataHost } from './data-host.ts'
 import { STORES_COUNT_MAX } from './stores.ts'
@@ -13,7 +13,7 @@ const SLICE_COUNT = 1_000
 export interface ObjectStatus {
   readonly hash: string
   readonly bytes: number
-  readonly place: ExtentPlace
+  readonly place: ExtentPosition
   /** The stores that can serve the object now. */
   readonly available: readonly PeerId[]
   /** The stores that have lost the object or are presumed permanently down. */
@@ -68,7 +68,7 @@ export class Survey {
     return store === self || state === 'alive' || state === 'suspect'
   }
 
-  #statusOf(place: ExtentPlace, { hash, bytes, stores: numbers }: Extent): ObjectStatus {
+  #statusOf(place: ExtentPosition, { hash, bytes, stores: numbers }: Extent): ObjectStatus {
     const { copiesCount, quorumCount } = this.#catalog.volume!
     const { draining, isDamaged } = this.#options
     const stores = numbers.map((store) => this.#catalog.peerOf(store))
@@ -86,7 +86,7 @@ export class Survey {
     return { hash, bytes, place, available, lost, leaving, missingCount }
   }
 
-  #misplaced(hash: string, { map }: ExtentPlace, stores: readonly PeerId[]): readonly PeerId[] {
+  #misplaced(hash: string, { map }: ExtentPosition, stores: readonly PeerId[]): readonly PeerId[] {
     const { balance = [] } = this.#options
     if (balance.length < stores.length || this.#catalog.isPinned(map)) return []
     const best = rankStores(hash, balance).slice(0, stores.length)

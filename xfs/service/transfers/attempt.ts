@@ -3,14 +3,22 @@ import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import { below } from '../../protocol/index.ts'
 import type { Files } from '../files.ts'
 import { copy, requireOrdinary, type Progress } from './copying.ts'
-import { hasTrailingSlash, nameOf, pathOf, schemeOf, formatPlace, within, type TransferPlace } from './place.ts'
+import {
+  hasTrailingSlash,
+  nameOf,
+  pathOf,
+  schemeOf,
+  formatLocation,
+  within,
+  type TransferLocation,
+} from './location.ts'
 import type { TransferRecord } from './schemas.ts'
 import { openSite, type Site } from './sites/index.ts'
 
 export interface Attempt {
   readonly files: Files
   /** Saves the resolved destination in the transfer's record. */
-  place(to: TransferPlace): Promise<void>
+  place(to: TransferLocation): Promise<void>
   readonly progress: Progress
   readonly signal: AbortSignal
 }
@@ -29,8 +37,8 @@ export async function attempt(record: Readonly<TransferRecord>, context: Attempt
     if (!record.isPlaced) await context.place(await resolveDestination(to, record))
     const temporaryPath = below(posix.dirname(pathOf(record.to)), `.roost-${record.id}.part`)
     const { isRecursive, isMove = false, isForced = false, beginningsCount } = record
-    const isThere = async (site: Site, place: TransferPlace) =>
-      (await site.lookup(pathOf(place), { isLink: true })) !== undefined
+    const isThere = async (site: Site, location: TransferLocation) =>
+      (await site.lookup(pathOf(location), { isLink: true })) !== undefined
     // The move had finished, but the daemon stopped before recording that.
     if (isMove && beginningsCount > 1 && !(await isThere(from, record.from)) && (await isThere(to, record.to))) return
     // A web server has no entries to inspect or replace: a PUT is all that it takes.
@@ -51,20 +59,20 @@ export async function attempt(record: Readonly<TransferRecord>, context: Attempt
   }
 }
 
-function toEndpoint(site: Site, place: TransferPlace) {
-  return { site, path: pathOf(place), displayName: formatPlace(place) }
+function toEndpoint(site: Site, location: TransferLocation) {
+  return { site, path: pathOf(location), displayName: formatLocation(location) }
 }
 
 /** Resolves the destination: a path inside `to` if that is a directory, and otherwise `to` itself. */
-async function resolveDestination(site: Site, { from, to }: Readonly<TransferRecord>): Promise<TransferPlace> {
+async function resolveDestination(site: Site, { from, to }: Readonly<TransferRecord>): Promise<TransferLocation> {
   if (!hasTrailingSlash(to)) {
     const there = await site.lookup(pathOf(to))
-    requireOrdinary(there, formatPlace(to))
+    requireOrdinary(there, formatLocation(to))
     if (there?.type !== 'directory') return to
   }
   const name = nameOf(from)
   if (name !== '') return within(to, name)
-  throw new RoostError('USAGE', `cannot derive a name in ${formatPlace(to)} from ${formatPlace(from)}`, {
+  throw new RoostError('USAGE', `cannot derive a name in ${formatLocation(to)} from ${formatLocation(from)}`, {
     hint: 'add a name to the destination',
   })
 }

@@ -1,4 +1,4 @@
-export type { TransferPlace } from './place.ts'
+export type { TransferLocation } from './location.ts'
 export { transferRoutes } from './routes.ts'
 export type { NewTransfer, TransferReport } from './schemas.ts'
 export { Transfers } from './transfers.ts'

@@ -46,7 +46,7 @@ export function transferRoutes({ transfers, members }: { readonly transfers: Tra
     .openapi(routes.start, async (context) => {
       requireUser(context.env.caller)
       const transfer = context.req.valid('json')
-      const volume = [transfer.to, transfer.from].find((place) => 'volume' in place)?.volume
+      const volume = [transfer.to, transfer.from].find((location) => 'volume' in location)?.volume
       if (volume === undefined)
         throw new RoostError('USAGE', 'neither the source nor the destination is in a volume', {
           hint: 'copy it to a volume first',

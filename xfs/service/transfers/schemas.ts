@@ -5,7 +5,7 @@ import { z } from '@hono/zod-openapi'
 const text = z.string()
 const count = z.int().min(0)
 
-const placeSchema = z
+const locationSchema = z
   .union([
     z.object({ volume: text.min(1).max(64), path: text.min(1).max(8_192) }),
     z.object({ url: text.min(1).max(8_192) }),
@@ -16,8 +16,8 @@ const placeSchema = z
   })
 
 export const newTransferSchema = z.object({
-  from: placeSchema,
-  to: placeSchema.openapi({ description: 'If this is an existing directory, the source is copied into it.' }),
+  from: locationSchema,
+  to: locationSchema.openapi({ description: 'If this is an existing directory, the source is copied into it.' }),
   isRecursive: z.boolean().optional().openapi({ description: 'Copy directories recursively.' }),
   isMove: z.boolean().optional().openapi({ description: 'Remove each source file once it has been copied.' }),
   isForced: z
@@ -29,8 +29,8 @@ export const newTransferSchema = z.object({
 export const transferSchema = z
   .object({
     id: text,
-    from: placeSchema,
-    to: placeSchema,
+    from: locationSchema,
+    to: locationSchema,
     isRecursive: z.boolean(),
     isMove: z.boolean().optional(),
     isForced: z.boolean().optional(),

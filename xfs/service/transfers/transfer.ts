@@ -5,7 +5,7 @@ import type { Files } from '../files.ts'
 import { attempt } from './attempt.ts'
 import type { Progress } from './copying.ts'
 import type { History } from './history.ts'
-import { formatPlace, type TransferPlace } from './place.ts'
+import { formatLocation, type TransferLocation } from './location.ts'
 import type { TransferRecord, TransferReport } from './schemas.ts'
 
 /** The maximum number of attempts for a transfer that loses a host or store partway. The delay doubles each time. */
@@ -106,7 +106,7 @@ export class Transfer {
       file: () => record.filesCount++,
       skip: (path) => (record.passed ??= { count: 0, firstPath: path }).count++,
     }
-    const place = async (to: TransferPlace): Promise<void> => {
+    const place = async (to: TransferLocation): Promise<void> => {
       Object.assign(record, { to, isPlaced: true, isNameDerived: to !== record.to })
       await history.save(record)
     }
@@ -116,8 +116,8 @@ export class Transfer {
   async #end(state: 'done' | 'failed' | 'cancelled', error?: RoostError): Promise<void> {
     const record = this.#record
     // Remove passwords from the stored record.
-    const places = { from: redact(record.from), to: redact(record.to) }
-    Object.assign(record, { ...places, state, endedMs: this.#nowMs, ...(error && { error: error.toJSON() }) })
+    const locations = { from: redact(record.from), to: redact(record.to) }
+    Object.assign(record, { ...locations, state, endedMs: this.#nowMs, ...(error && { error: error.toJSON() }) })
     await this.#dependencies.history.save(record)
   }
 
@@ -131,6 +131,6 @@ function isTransient({ code, exitCode }: RoostError): boolean {
   return exitCode === EXIT.unreachable || exitCode === EXIT.timeout || code === 'VOLUME_NOT_FOUND'
 }
 
-function redact(place: TransferPlace): TransferPlace {
-  return 'url' in place ? { url: formatPlace(place) } : place
+function redact(location: TransferLocation): TransferLocation {
+  return 'url' in location ? { url: formatLocation(location) } : location
 }

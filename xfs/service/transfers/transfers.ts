@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { RoostError } from '../../../overlay/index.ts'
 import { History } from './history.ts'
-import { requireMovable, schemeOf } from './place.ts'
+import { requireMovable, schemeOf } from './location.ts'
 import type { NewTransfer, TransferRecord, TransferReport } from './schemas.ts'
 import { Transfer, type TransferDependencies } from './transfer.ts'
 
@@ -39,7 +39,7 @@ export class Transfers {
     { from, to, isRecursive = false, isMove, isForced }: NewTransfer,
     member: string,
   ): Promise<TransferReport> {
-    for (const place of [from, to]) schemeOf(place)
+    for (const location of [from, to]) schemeOf(location)
     if ('volume' in from && 'volume' in to && from.volume === to.volume)
       throw new RoostError('USAGE', 'the source and destination of a transfer cannot be in the same volume', {
         hint: `use POST /xfs/volumes/${to.volume}/changes, which copies without moving data`,

@@ -32,7 +32,7 @@ export const gridengine: BatchSystem = {
     { program: 'qhost', arguments: ['-q', '-xml'] },
     { program: 'qstat', arguments: ['-u', '*', '-s', 'p'] },
   ],
-  readCluster: ([hosts = '', waiting = ''], place) => readCluster(hosts, waiting, place),
+  readCluster: ([hosts = '', waiting = ''], target) => readCluster(hosts, waiting, target),
 }
 
 /** The queue to use if none is configured. Grid Engine has no default queue, but its installer creates this one. */

@@ -11,9 +11,9 @@ export const htcondor: BatchSystem = {
   name: 'htcondor',
   mark: 'condor_submit',
   variables: ['CONDOR_', '_CONDOR_'],
-  submit: (request, place) => ({
+  submit: (request, target) => ({
     program: 'condor_submit',
-    arguments: [...descriptionOf(request, place), '-queue', '1'],
+    arguments: [...descriptionOf(request, target), '-queue', '1'],
   }),
   cancel: (ids) => ({ program: 'condor_rm', arguments: ids }),
   jobs: { program: 'condor_q', arguments: ['-json', '-attributes', JOB_FIELDS] },

@@ -13,9 +13,9 @@ export const loadleveler: BatchSystem = {
   mark: 'llsubmit',
   variables: ['LOADL'],
   // llsubmit reads the job command file from stdin.
-  submit: (request, place) => ({
+  submit: (request, target) => ({
     program: '/bin/sh',
-    arguments: ['-c', `printf '# @ %s\\n' "$@" | llsubmit -`, 'llsubmit', ...keywordsOf(request, place), 'queue'],
+    arguments: ['-c', `printf '# @ %s\\n' "$@" | llsubmit -`, 'llsubmit', ...keywordsOf(request, target), 'queue'],
   }),
   cancel: (ids) => ({ program: 'llcancel', arguments: ids }),
   jobs: { program: 'llq', arguments: ['-r', '%id', '%jn', '%st'], emptyMessage: NOTHING },

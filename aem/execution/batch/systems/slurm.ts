@@ -11,7 +11,7 @@ export const slurm: BatchSystem = {
   mark: 'sbatch',
   variables: ['SLURM_'],
   taskVariable: 'SLURM_ARRAY_TASK_ID',
-  submit: (request, place) => ({
+  submit: (request, target) => ({
     program: 'sbatch',
     arguments: [
       `--job-name=${request.name}`,
@@ -20,7 +20,7 @@ export const slurm: BatchSystem = {
       '--no-requeue',
       ...(request.tasksCount === undefined ? [] : [`--array=1-${request.tasksCount}`]),
       ...resourceOptions(request),
-      ...whereFor(place),
+      ...whereFor(target),
       request.script,
     ],
   }),
@@ -42,9 +42,9 @@ export const slurm: BatchSystem = {
   ],
   readCluster: ([hosts = '', waiting = ''], { partition }) => readCluster(hosts, waiting, partition),
   forecast: {
-    ask: (place) => ({
+    ask: (target) => ({
       program: 'sbatch',
-      arguments: ['--test-only', ...whereFor(place), '--wrap=true'],
+      arguments: ['--test-only', ...whereFor(target), '--wrap=true'],
       printsToStderr: true,
     }),
     read: (output) => readTime(/ to start at (\S+)/.exec(output)?.[1]),

@@ -144,7 +144,7 @@ describe('a member that sends invalid data', () => {
 describe('a banned peer', () => {
   const offend = (node: TestNode, peer: string): void => {
     for (let count = enoughOf('forged'); count > 0; count--)
-      node.network.blame(peer, { protocol: 'sampling', reason: 'forged' })
+      node.network.penalize(peer, { protocol: 'sampling', reason: 'forged' })
   }
 
   test('gets the reason on reconnecting, backs off, and is admitted once the ban expires', async () => {
@@ -200,7 +200,7 @@ test('rejections are counted under a bounded number of metric names', () => {
     counters: new Counters(),
     disconnect: () => {},
   })
-  for (let index = 0; index < 1_000; index++) scorer.blame('a', `protocol${index}`, 'expired')
+  for (let index = 0; index < 1_000; index++) scorer.penalize('a', `protocol${index}`, 'expired')
   const names = Object.keys(scorer.metrics()).filter((name) => name.startsWith('refused_'))
   expect(names.length).toBe(257)
   expect(scorer.metrics()['refused_other_messages']).toBe(744)

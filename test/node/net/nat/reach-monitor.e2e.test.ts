@@ -12,7 +12,7 @@ const peer = (name: string, host: string, isInbound = false): DirectPeer => ({ p
 
 /** Creates a monitor whose peers answer dial-back requests from a table. */
 function watch(answers: Readonly<Record<string, boolean | 'silent'>>) {
-  const conditions = { peers: [] as DirectPeer[], place: 'here', ports: [7667] }
+  const conditions = { peers: [] as DirectPeer[], networkLocation: 'here', ports: [7667] }
   const asked: string[] = []
   const verdicts: boolean[] = []
   const kept: boolean[] = []
@@ -22,7 +22,7 @@ function watch(answers: Readonly<Record<string, boolean | 'silent'>>) {
     peers: () => conditions.peers,
     isConnected: () => conditions.peers.length > 0,
     isNear: (host) => host.startsWith(NEAR),
-    place: () => conditions.place,
+    networkLocation: () => conditions.networkLocation,
     ports: () => conditions.ports,
     ask: async (name): Promise<DialBackReply> => {
       asked.push(name)
@@ -75,7 +75,7 @@ describe('reachability', () => {
     conditions.peers = [peer('a', '203.0.113.1', true)]
     await pass(5_000)
     expect([asked, verdicts]).toEqual([[], [true]])
-    conditions.place = 'elsewhere'
+    conditions.networkLocation = 'elsewhere'
     await pass(2_000)
     expect([asked, verdicts]).toEqual([['a'], [true, false]])
   })
@@ -85,7 +85,7 @@ describe('reachability', () => {
     conditions.peers = [peer('a', '203.0.113.1')]
     await pass(5_000)
     expect(made.seenAt()).toEqual([{ host: '192.0.2.1', port: 7667 }])
-    conditions.place = 'elsewhere'
+    conditions.networkLocation = 'elsewhere'
     expect(made.seenAt()).toEqual([])
     await pass(2_000)
     expect(made.seenAt()).toHaveLength(1)

@@ -8,7 +8,7 @@ import {
   type HttpResponse,
 } from '../../../../../http/index.ts'
 import { RoostError } from '../../../../../overlay/index.ts'
-import { formatPlace } from '../../place.ts'
+import { formatLocation } from '../../location.ts'
 import type { OpenedFile, Site, SiteEntry, WriteOptions } from '../site.ts'
 
 /** Matches the error codes that OpenSSL and Node.js use for a rejected certificate. */
@@ -96,7 +96,7 @@ async function* readBody(
       if (event.type === 'start')
         throw new RoostError(
           'ESTALE',
-          `${formatPlace({ url })} changed during the download, or the server cannot resume it`,
+          `${formatLocation({ url })} changed during the download, or the server cannot resume it`,
           { hint: 'run the copy again' },
         )
       yield event.bytes
@@ -116,12 +116,12 @@ function refused(
   { statusCode, headers }: HttpResponse,
   reason = `the server answered ${statusCode}`,
 ): RoostError {
-  const displayName = formatPlace({ url })
+  const displayName = formatLocation({ url })
   const { location } = headers
   if (statusCode >= 300 && statusCode < 400 && typeof location === 'string')
     return new RoostError(
       'TRANSFER_FAILED',
-      `${displayName}: the server redirects to ${formatPlace({ url: location })}`,
+      `${displayName}: the server redirects to ${formatLocation({ url: location })}`,
       {
         hint: 'use that URL instead',
       },
@@ -148,21 +148,25 @@ function failed(url: string, signal?: AbortSignal): (thrown: unknown) => never {
 }
 
 function unreachable(url: string, why: string, cause: unknown): RoostError {
-  return new RoostError('HOST_UNREACHABLE', `${formatPlace({ url })}: ${why}`, {
+  return new RoostError('HOST_UNREACHABLE', `${formatLocation({ url })}: ${why}`, {
     cause,
     hint: 'check the URL, and that the machine running the transfer can reach it',
   })
 }
 
 function untrusted(url: string, why: string, cause: unknown): RoostError {
-  return new RoostError('TRANSFER_FAILED', `${formatPlace({ url })}: the server's certificate is not trusted: ${why}`, {
-    cause,
-    hint: 'check the URL; to trust a private CA, start the daemon with NODE_EXTRA_CA_CERTS set to its certificate file',
-  })
+  return new RoostError(
+    'TRANSFER_FAILED',
+    `${formatLocation({ url })}: the server's certificate is not trusted: ${why}`,
+    {
+      cause,
+      hint: 'check the URL; to trust a private CA, start the daemon with NODE_EXTRA_CA_CERTS set to its certificate file',
+    },
+  )
 }
 
 function noDirectories(url: string): RoostError {
-  return new RoostError('EISDIR', `${formatPlace({ url })}: directories are not supported on web servers`, {
+  return new RoostError('EISDIR', `${formatLocation({ url })}: directories are not supported on web servers`, {
     hint: 'pack the directory into an archive, or copy to sftp: or file:',
   })
 }

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { nameOf, pathOf, schemeOf, formatPlace, within } from '../../../../xfs/service/transfers/place.ts'
+import { nameOf, pathOf, schemeOf, formatLocation, within } from '../../../../xfs/service/transfers/location.ts'
 
 test('appends a name with special characters to any kind of location', () => {
   const name = 'a b?#%.csv'
@@ -13,8 +13,8 @@ test('appends a name with special characters to any kind of location', () => {
 })
 
 test('hides passwords and query strings in messages', () => {
-  expect(formatPlace({ url: 'https://me:secret@host/x?key=secret#secret' })).toBe('https://me@host/x')
-  expect(formatPlace({ url: 'https://[?secret' })).not.toContain('secret')
+  expect(formatLocation({ url: 'https://me:secret@host/x?key=secret#secret' })).toBe('https://me@host/x')
+  expect(formatLocation({ url: 'https://[?secret' })).not.toContain('secret')
 })
 
 test('rejects unsupported and malformed URLs', () => {

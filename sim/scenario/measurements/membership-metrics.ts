@@ -12,7 +12,7 @@ import { TrafficGauge } from './traffic.ts'
 const WATCHER_COUNT_MAX = 5_000
 
 /** Measures membership: each observer's failure detection time, and the number of false positives. */
-export class MembershipFigures {
+export class MembershipMetrics {
   readonly series = new Series()
   readonly #simulation: Simulation
   readonly #stride: number

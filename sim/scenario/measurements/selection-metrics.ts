@@ -7,7 +7,7 @@ import { Series } from './series.ts'
 import { TrafficGauge } from './traffic.ts'
 
 /** Measures resource selection: the cost and quality of queries, and the traffic and state needed to serve them. */
-export class SelectionFigures {
+export class SelectionMetrics {
   readonly #grid: DiscoveryGrid
   readonly #queries: QueryRunner
   readonly #gauge: TrafficGauge
@@ -16,9 +16,9 @@ export class SelectionFigures {
   /** The measurements taken at the end of each cycle. */
   readonly #cycles: Readonly<Record<string, number>>[] = []
 
-  constructor(simulation: Simulation, grid: DiscoveryGrid, questions: QueryRunner) {
+  constructor(simulation: Simulation, grid: DiscoveryGrid, queries: QueryRunner) {
     this.#grid = grid
-    this.#queries = questions
+    this.#queries = queries
     this.#gauge = new TrafficGauge(simulation, 'selection')
     for (const index of grid.up) this.#answeredBefore.set(index, answeredBy(grid, index))
   }
@@ -75,7 +75,7 @@ export class SelectionFigures {
     for (const [at, seen] of this.#cycles.entries()) {
       const outcomes = this.#queries.outcomes.filter(({ cycle }) => cycle === at + 1)
       const { contacts, roundTrips, recall, recallSettled, satisfied, wrong } = summariseQueries(outcomes)
-      const ifAsked = (figure: number): number | null => (outcomes.length === 0 ? null : figure)
+      const ifAsked = (metric: number): number | null => (outcomes.length === 0 ? null : metric)
       series.add(at + 1, {
         ...seen,
         queries: outcomes.length,

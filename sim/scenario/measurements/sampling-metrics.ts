@@ -8,7 +8,7 @@ const SHAPE_COUNT = 20
 const SHAPE_NODES_MAX = 2_000
 
 /** Measures the graph of peer sampling views, per cycle and at the end. */
-export class SamplingFigures {
+export class SamplingMetrics {
   readonly series = new Series()
   readonly #context: ScenarioContext
   readonly #views: () => AttackedViews
@@ -26,7 +26,7 @@ export class SamplingFigures {
   measure(cycle: number): void {
     const views = this.#views()
     const graph = graphOf(views)
-    const { unknownPeers, ...figures } = measureViews(views, graph)
+    const { unknownPeers, ...metrics } = measureViews(views, graph)
     this.#context.simulation.require(
       'views contain only real nodes',
       unknownPeers === 0,
@@ -35,7 +35,7 @@ export class SamplingFigures {
     const everyCycles = views.nodesCount <= SHAPE_NODES_MAX ? 1 : Math.ceil(this.#cycles / SHAPE_COUNT)
     const isLast = cycle === this.#cycles
     const shape = isLast || cycle % everyCycles === 0 ? measureShape(views, this.#context.samples, graph) : {}
-    this.series.add(cycle, { ...figures, ...shape })
+    this.series.add(cycle, { ...metrics, ...shape })
   }
 
   get section(): Section {

@@ -2,7 +2,7 @@ import { mean, quantile } from '../metrics/index.ts'
 import type { Scheduled } from './central.ts'
 
 /** Quality metrics of a schedule. */
-export interface ScheduleFigures {
+export interface ScheduleMetrics {
   readonly jobs: number
   /** The time from becoming ready to starting. */
   readonly waitMs: { readonly mean: number; readonly p50: number; readonly p99: number }
@@ -18,7 +18,7 @@ export interface ScheduleFigures {
 /** The minimum run time used for slowdowns, so that tiny jobs do not dominate the mean. */
 const SLOWDOWN_BOUND_MS = 10_000
 
-export function measureSchedule(scheduled: readonly Scheduled[], cores: number): ScheduleFigures {
+export function measureSchedule(scheduled: readonly Scheduled[], cores: number): ScheduleMetrics {
   const waits = scheduled.map(({ readyMs, startMs }) => startMs - readyMs)
   const slowdowns = scheduled.map(boundedSlowdown)
   const firstMs = scheduled.reduce((least, { readyMs }) => Math.min(least, readyMs), Infinity)
