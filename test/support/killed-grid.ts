@@ -27,7 +27,7 @@ export interface KilledGridReport {
   readonly acknowledgedCount: number
   readonly unacknowledgedCount: number
   /** Number of jobs that were restarted because their node was down for longer than the lease. */
-  readonly restartedCount: number
+  readonly begunAnewCount: number
   /** Latency of the submissions that were acknowledged on the first attempt. */
   readonly acknowledgedMs: { readonly p50: number; readonly max: number }
   /** Violated guarantees. Empty if the run passed. */
@@ -128,7 +128,7 @@ class KilledGrid {
       longAbsencesCount: absencesMs.filter((awayMs) => awayMs > LEASE_MS).length,
       acknowledgedCount: this.#jobs.length,
       unacknowledgedCount: this.#unacknowledgedCount,
-      restartedCount: this.#jobs.filter(({ token }) => this.#read(token, 'begun').length > 1).length,
+      begunAnewCount: this.#jobs.filter(({ token }) => this.#read(token, 'begun').length > 1).length,
       acknowledgedMs: { p50: Math.round(times[times.length >> 1] ?? 0), max: Math.round(times.at(-1) ?? 0) },
       faults,
     }

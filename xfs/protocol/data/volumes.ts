@@ -173,7 +173,7 @@ export class Volumes {
     await this.#create(name)
     const volume = this.of(name)
     await volume.execute('entry', found)
-    log.info({ volume: name, replicasCount: volume.group?.configuration.voters.length }, 'created volume')
+    log.info({ volume: name, keepersCount: volume.group?.configuration.voters.length }, 'created volume')
     return volume.info()
   }
 
