@@ -50,7 +50,7 @@ run: exit 3
   expect(await statusOf(wait(one.context, [clean]))).toBe(3)
   await expect.poll(async () => (await shown(one, report)).awaited, { timeout: 20_000 }).toEqual({ [clean]: 'failed' })
   expect(await shown(one, report)).toMatchObject({ state: 'queued' })
-  expect((await shown(other, next)).reason).toBe(`to run after job ${report.slice(0, 10)} is done`)
+  expect((await shown(other, next)).reason).toBe(`starts after job ${report.slice(0, 10)} is done`)
   writeFileSync(gate, '')
   expect(await statusOf(wait(other.context, [prepare, report, next]))).toBe(0)
   expect(await statusOf(wait(other.context, [cleaning]))).toBe(6)

@@ -28,7 +28,7 @@ describe('module loading', () => {
   async function modulesOf(...args: string[]): Promise<string[]> {
     const file = join(home, `modules-${args[0]!.replaceAll('-', '')}`)
     writeFileSync(file, '')
-    await run(args, { nodeArgs: ['--import', recorder], env: { RECORD_MODULES_IN: file } })
+    await run(args, { isFromSource: true, nodeArgs: ['--import', recorder], env: { RECORD_MODULES_IN: file } })
     return readFileSync(file, 'utf8')
       .split('\n')
       .filter((url) => url.startsWith('file:'))

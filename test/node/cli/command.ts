@@ -1,5 +1,6 @@
 import { spawn } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
+import { ENTRY } from '../../support/entry.ts'
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url))
 
@@ -13,15 +14,17 @@ export interface CommandOptions {
   readonly env?: Readonly<Record<string, string>>
   readonly nodeArgs?: readonly string[]
   readonly input?: string
+  /** Runs the TypeScript sources even if the tests use the bundle. */
+  readonly isFromSource?: boolean
 }
 
 /** Runs the CLI with these arguments, without inheriting any roost settings from the environment. */
 export function roost(
   args: readonly string[],
-  { env = {}, nodeArgs = [], input = '' }: CommandOptions = {},
+  { env = {}, nodeArgs = [], input = '', isFromSource = false }: CommandOptions = {},
 ): Promise<Ended> {
   const inherited = Object.entries(process.env).filter(([name]) => !/^(ROOST_|XDG_|VITEST|NODE_)/.test(name))
-  const child = spawn(process.execPath, [...nodeArgs, `${ROOT}roost.ts`, ...args], {
+  const child = spawn(process.execPath, [...nodeArgs, isFromSource ? `${ROOT}roost.ts` : ENTRY, ...args], {
     cwd: ROOT,
     env: { ...Object.fromEntries(inherited), ...env },
     stdio: ['pipe', 'pipe', 'pipe'],

@@ -3,6 +3,7 @@ import { SAMPLING_ATTACKS, type AttackName } from '../../../sim/adversary/index.
 import { Simulation, uniformLatency, type SimulationOptions } from '../../../sim/engine/index.ts'
 import { measureViews, type ViewMetrics } from '../../../sim/metrics/index.ts'
 import { AttackedGrid, type AttackedGridOptions } from '../../../sim/scenario/grids/attacked-grid.ts'
+import { longTest } from '../../support/long-test.ts'
 
 /**
  * Cells small enough that a few hundred nodes form many, but large enough that random variation does not leave one with
@@ -55,7 +56,7 @@ describe('10% attackers in a grid of many cells', () => {
     return fixture
   }
 
-  test('get about 10% of the secure samples in every cycle, although they dominate plain sampling', async () => {
+  longTest('get about 10% of the secure samples in every cycle, although they dominate plain sampling', async () => {
     // Average over several grids, because the share of 30 attackers varies with the hashes of their ids.
     const fixtures = await Promise.all([1, 2, 3, 4].map((seed) => attacked('push', 300, seed)))
     for (let cycle = 0; cycle < 6; cycle++) {

@@ -8,6 +8,7 @@ import { playJobs } from '../../../sim/scenario/jobs/jobs.ts'
 import { SCENARIOS, type ScenarioContext } from '../../../sim/scenario/index.ts'
 import { settingsInForce, type GivenSettings } from '../../../sim/settings.ts'
 import { casePath } from '../cases.ts'
+import { longTest } from '../../support/long-test.ts'
 
 const [machines, queries, log] = [
   'machines/grid5000-2026.csv',
@@ -57,7 +58,7 @@ test('massacre: the survivors stay connected and drop dead links', async () => {
   expect(deadLinkShare!.at(-1)).toBeLessThan(0.01)
 })
 
-test('selection: attackers reduce recall slightly but cause no wrong results', async () => {
+longTest('selection: attackers reduce recall slightly but cause no wrong results', async () => {
   const given = { cycles: '2', share: '0.1', want: 'all', queries: '40', start: 'established' }
   const { selection, sampling } = (await run('selection', 1_200, { ...given, attackers: '0.1' })).sections
   expect(selection).toMatchObject({ wrong: 0 })
@@ -247,14 +248,14 @@ describe('a run is a function of its seed', () => {
   })
 })
 
-test('sampling: in-degrees even out soon after the grid grows 20-fold', async () => {
+longTest('sampling: in-degrees even out soon after the grid grows 20-fold', async () => {
   const { sections } = await run('sampling', 10_000, { cycles: '15' })
   const { inDegreeSd, clustering, clusteringRandom } = sections['sampling'] as Record<string, number>
   expect(inDegreeSd).toBeLessThan(4.5)
   expect(clustering! / clusteringRandom!).toBeLessThan(1.1)
 })
 
-test('massacre: isolated survivors rejoin after 90% of the nodes fail', async () => {
+longTest('massacre: isolated survivors rejoin after 90% of the nodes fail', async () => {
   const { sections } = await run('massacre', 20_000, { cycles: '30', kill: '0.9@10' })
   expect(sections['sampling']!['outsideLargest']).toBeLessThan(0.001)
 })
