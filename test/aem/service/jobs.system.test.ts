@@ -194,7 +194,7 @@ describe('reading a job from any node', () => {
     const waiting = terminalAt(nodes[2]!)
     await list(waiting.context, {})
     expect(only(waiting.documents)).toMatchObject({ jobs: [], unreached: [] })
-    expect(only(waiting.lines)).toContain('no jobs')
+    expect(only(waiting.lines)).toContain('no queued or running jobs')
     const others = terminalAt(nodes[2]!)
     await list(others.context, { all: true, user: OUTSIDER })
     expect((only(others.documents) as JobList).jobs).toEqual([])
@@ -336,6 +336,7 @@ describe('routes', () => {
     expect(await (await nodes[1]!.fetch(path, { headers })).json()).toEqual({
       files: [{ name: 'good.out', bytes: 5 }],
       isWhole: true,
+      skipped: [{ name: 'link.out', isError: false, reason: 'the link does not point to a file in the sandbox' }],
     })
     expect(await (await nodes[1]!.fetch(`${path}/good.out`, { headers })).text()).toBe('good\n')
     for (const name of ['secret.txt', 'link.out', '..%2f..%2forder', '%2fetc%2fpasswd'])

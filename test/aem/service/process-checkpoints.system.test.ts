@@ -74,6 +74,6 @@ test('an isolated unit cannot use a checkpoint tool that needs root', () => {
     { units: () => [], unloaded: () => [] },
   )
   const isolated = (tool: string) => orderFor('true', { isolate: { network: false }, checkpoint: { tool } })
-  expect(confinements.refusalFor(isolated('criu'))).toContain('run as root')
+  expect(confinements.refusalFor(isolated('criu'))).toContain('criu needs root')
   expect(confinements.refusalFor(isolated('dmtcp'))).toBeUndefined()
 })

@@ -47,7 +47,7 @@ describe('exec', () => {
     expect(bytes.stdout.length).toBe(3_000_000)
     await job.end()
     const late = await machine.run('exec', job.id, 'true')
-    expect([late.status, late.stderr]).toEqual([7, expect.stringContaining('does not run')])
+    expect([late.status, late.stderr]).toEqual([7, expect.stringContaining('is not running')])
   })
 
   test('has the same isolation as the unit', async () => {

@@ -50,7 +50,7 @@ describe.runIf(isPossible)("on another member's machine", () => {
     writeFileSync(file, 'run: "true"\ncontainer: large\n')
     const { stdout } = await here.run('why', file, '--all')
     expect(stdout).toContain('no node satisfies `container: large`')
-    expect(stdout).toContain('container: large: { "little" } here')
+    expect(stdout).toContain('container: large: found { "little" }')
   })
 
   test('a new image is announced without a restart or a query', async () => {
