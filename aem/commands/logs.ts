@@ -34,33 +34,42 @@ export async function logs(context: CommandContext, name: string, options: LogsO
     })
     return
   }
+  const failures: RoostError[] = []
   for await (const { job: placed, element } of placedOf(context, job))
     for (const { index, state, reason, unitId } of placed.units) {
       if (unit !== undefined && unit !== index) continue
       const isWaiting = attempt === undefined && (state === 'starting' || unitId === undefined)
       if (isWaiting) context.output.progress(`unit ${unitName(index, element)} has not started: ${reason}`, 'warning')
-      else await printUnit(context, { id: placed.id, index, attempt }, { element, label, mayFail: isSeveral })
+      else
+        await printUnit(context, { id: placed.id, index, attempt }, { element, label }).catch((thrown: unknown) => {
+          // One unreachable node must not hide the output of the other units.
+          if (!isSeveral) throw thrown
+          const error = asRoostError(thrown)
+          context.output.progress(`unit ${unitName(index, element)}: ${error.message}`, 'warning')
+          // A unit that never ran in this attempt has no output to miss.
+          if (error.code !== 'RECORD_NOT_FOUND') failures.push(error)
+        })
     }
+  const [failure] = failures
+  if (failure)
+    throw new RoostError(failure.code, `could not read the output of ${failures.length} of the job's units`, {
+      cause: failure,
+      hint: 'check their nodes with `roost nodes`, or select a unit with --unit',
+    })
 }
 
 interface PrintOptions {
   readonly element: number | undefined
   readonly label: boolean
-  readonly mayFail: boolean
 }
 
-async function printUnit(context: CommandContext, unit: UnitName, { mayFail, ...shown }: PrintOptions): Promise<void> {
+async function printUnit(context: CommandContext, unit: UnitName, shown: PrintOptions): Promise<void> {
   for (const stream of OUTPUT_STREAMS) {
     const writer = new OutputWriter(context.output, { ...shown, stream, unit: unit.index, record: true })
     try {
       for await (const chunk of unitOutput(context, unit, { stream, follow: false })) {
         writer.write(chunk)
       }
-    } catch (thrown) {
-      // One unreachable node must not hide the output of the other units.
-      if (!mayFail) throw thrown
-      context.output.progress(`unit ${unitName(unit.index, shown.element)}: ${asRoostError(thrown).message}`, 'warning')
-      return
     } finally {
       writer.end()
     }

@@ -1,0 +1,19 @@
+import { expect, test } from 'vitest'
+import { logs } from '../../../aem/commands/logs.ts'
+import { run } from '../../../aem/commands/run.ts'
+import { Grid, statusOf, terminalAt } from '../service/grid.ts'
+
+test('logs prints the output that it can reach, and fails if a node is down', async () => {
+  const grid = new Grid()
+  const [origin, other] = [await grid.add(0), await grid.add(1)]
+  const terminal = terminalAt(origin)
+  expect(await statusOf(run(terminal.context, ['echo hello'], { nodes: 2 }))).toBe(0)
+  await grid.remove(other)
+
+  const reader = terminalAt(origin)
+  await expect(logs({ ...reader.context, last: terminal.context.last }, '@last', {})).rejects.toMatchObject({
+    code: 'PEER_UNREACHABLE',
+    message: "could not read the output of 1 of the job's units",
+  })
+  expect(reader.stdout().match(/hello/g)).toHaveLength(1)
+})
