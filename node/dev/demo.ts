@@ -7,7 +7,7 @@ import { RoostError } from '../../overlay/index.ts'
 import type { NodeReport } from '../surface/index.ts'
 import { DemoShell } from './demo-shell.ts'
 import { devDir, isRunning, readGrid, type DevGrid } from './grid-file.ts'
-import { startGrid, stopGrid, type DevTools } from './grid.ts'
+import { killDaemon, startGrid, stopGrid, type DevTools } from './grid.ts'
 
 export interface DemoOptions {
   /** Leaves the grid running in the dev grid directory. */
@@ -43,11 +43,16 @@ export async function runDemo(tools: DevTools, options: DemoOptions): Promise<vo
     await showFind(shell)
     shell.step(`killing daemon ${VICTIM} with SIGKILL; the other four will run a job`)
     await shell.roost('dev', 'kill', String(VICTIM))
-    // Failure detection takes several seconds, and the job does not have to wait for it.
-    const [detectionMs] = await Promise.all([timeFailureDetection(shell), showJob(shell)])
+    // Failure detection takes several seconds, and neither jobs nor searches have to wait for it.
+    const [detectionMs] = await Promise.all([
+      timeFailureDetection(shell),
+      showJob(shell).then(() => showSurvivors(shell, grid)),
+    ])
     shell.step(`the grid marked daemon ${VICTIM} dead after ${(detectionMs / 1000).toFixed(1)} s`)
-    await showSurvivors(shell, grid)
+    await shell.roost('nodes')
     isKept = options.keep
+    // The data is about to be deleted, so there is no reason to wait for a graceful shutdown.
+    if (!isKept) await Promise.all(grid.daemons.filter(isRunning).map(({ number }) => killDaemon(dir, number)))
   } finally {
     // Clean up after a failure too.
     if (!isKept) await stopGrid(dir, { signal: AbortSignal.timeout(DEATH_MS_MAX) }).catch(() => 0)
@@ -100,7 +105,6 @@ async function timeFailureDetection(shell: DemoShell): Promise<number> {
 }
 
 async function showSurvivors(shell: DemoShell, grid: DevGrid): Promise<void> {
-  await shell.roost('nodes')
   const found = await shell.roost('find', QUERY)
   for (const { number, name } of grid.daemons)
     shell.check(found.includes(` ${name} `) === (number !== VICTIM), `find returns every daemon except ${VICTIM}`)
