@@ -7,9 +7,12 @@ const HANG_MS = 300_000
 
 /**
  * Tests of pure code. They share processes, because loading the modules for each file would take minutes in all. The
- * simulator's own tests do not, because its scenarios tune the garbage collector of their process.
+ * simulator's engine and scenarios do not, because they tune the garbage collector of their process.
  */
-const PURE = ['test/{overlay,fuzz,aem/protocol,aem/description,xfs/protocol}/**/*.test.ts']
+const PURE = [
+  'test/{overlay,fuzz,aem/protocol,aem/description,xfs/protocol}/**/*.test.ts',
+  'test/sim/{churn,history,metrics,population,queries,workload}/*.test.ts',
+]
 const WITH_DAEMONS = '**/*.{smoke,e2e,system}.test.ts'
 
 /** Simulations allocate heavily; a large young generation saves a fifth of their time. */

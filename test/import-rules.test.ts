@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process'
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 
 /** Checks each import rule by linting a file that violates it. */
 
@@ -92,6 +92,8 @@ test('the linter accepts permitted imports', () => {
 test('pure folders cannot use Node.js or browser types', () => {
   const folder = join(project, 'pure')
   mkdirSync(folder)
+  // Later tests lint the project, and would follow the link to node_modules.
+  onTestFinished(() => rmSync(folder, { recursive: true }))
   cpSync(join(root, 'tsconfig.base.json'), join(project, 'tsconfig.base.json'))
   writeFileSync(join(folder, 'a.ts'), 'export const id: number = process.pid\nexport const page = document\n')
   symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'))
