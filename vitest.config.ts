@@ -1,3 +1,5 @@
+import { globSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config'
 
 type ProjectOptions = NonNullable<TestProjectInlineConfiguration['test']>
@@ -6,13 +8,22 @@ type ProjectOptions = NonNullable<TestProjectInlineConfiguration['test']>
 const HANG_MS = 300_000
 
 /**
+ * Matches an import of a test helper that keeps state in its module, such as a stream of peer ids. In a shared process,
+ * a test's inputs would then depend on which files ran before it.
+ */
+const STATEFUL_HELPER = /\/(manual-env|nodes|column|support)\.ts'/
+
+/**
  * Tests of pure code. They share processes, because loading the modules for each file would take minutes in all. The
  * simulator's engine and scenarios do not, because they tune the garbage collector of their process.
  */
-const PURE = [
-  'test/{overlay,fuzz,aem/protocol,aem/description,xfs/protocol}/**/*.test.ts',
-  'test/sim/{churn,history,metrics,population,queries,workload}/*.test.ts',
-]
+const PURE = globSync(
+  [
+    'test/{overlay,fuzz,aem/protocol,aem/description,xfs/protocol}/**/*.test.ts',
+    'test/sim/{churn,history,metrics,population,queries,workload}/*.test.ts',
+  ],
+  { cwd: import.meta.dirname },
+).filter((file) => !STATEFUL_HELPER.test(readFileSync(join(import.meta.dirname, file), 'utf8')))
 const WITH_DAEMONS = '**/*.{smoke,e2e,system}.test.ts'
 
 /** Simulations allocate heavily; a large young generation saves a fifth of their time. */
