@@ -212,7 +212,7 @@ export function findScenario(scenarios: ReadonlyMap<string, Scenario>, name: str
   if (scenario !== undefined) return scenario
   const names = [...scenarios.keys()]
   const guess = nearest(name, names)
-  throw new RoostError('USAGE', `there is no scenario "${name}"`, {
+  throw new RoostError('USAGE', `unknown scenario "${name}"`, {
     hint: guess === undefined ? `the scenarios are ${names.join(', ')}` : `did you mean ${guess}?`,
   })
 }

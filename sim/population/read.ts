@@ -28,7 +28,7 @@ export function readInput(flag: string, file: string): string {
     text = bytes[0] === 0xff && bytes[1] === 0xfe ? bytes.toString('utf16le', 2) : bytes.toString('utf8')
   } catch (cause) {
     const { code } = cause as NodeJS.ErrnoException
-    const what = code === 'ENOENT' ? 'there is no file' : `cannot read (${code})`
+    const what = code === 'ENOENT' ? 'cannot find file' : `cannot read (${code})`
     throw new RoostError('USAGE', `${flag}: ${what} ${file}`, { cause, file })
   }
   if (text.length > INPUT_CHARS_MAX)

@@ -43,7 +43,7 @@ function attempt<Result>(flag: string, file: string, action: () => Result): Resu
     return action()
   } catch (cause) {
     const { code } = cause as NodeJS.ErrnoException
-    const what = code === 'ENOENT' ? 'there is no file' : `cannot read (${code})`
+    const what = code === 'ENOENT' ? 'cannot find file' : `cannot read (${code})`
     throw new RoostError('USAGE', `${flag}: ${what} ${file}`, { cause, file })
   }
 }

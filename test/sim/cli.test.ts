@@ -86,7 +86,7 @@ describe('invalid input fails with USAGE, exit status 2 and nothing on stdout', 
   const late = file('late.csv', 'node,start_s,end_s\na,5,10\n')
 
   test.each([
-    ['an unknown scenario', ['run', 'storm'], 'there is no scenario "storm"'],
+    ['an unknown scenario', ['run', 'storm'], 'unknown scenario "storm"'],
     ['a misspelt scenario', ['run', 'masacre'], 'did you mean massacre?'],
     ['too few nodes', ['run', 'smoke', '--nodes', '1'], '"1" is not a whole number from 2'],
     ['too many nodes', ['run', 'overlay', '--nodes', '1000000'], 'to 500'],
@@ -114,7 +114,7 @@ describe('invalid input fails with USAGE, exit status 2 and nothing on stdout', 
       [...SELECTION, '--population', machines],
       `${machines}, line 3: expected 2 cells, found 1`,
     ],
-    ['a missing inventory', [...SELECTION, '--population', 'none.csv'], '--population: there is no file none.csv'],
+    ['a missing inventory', [...SELECTION, '--population', 'none.csv'], '--population: cannot find file none.csv'],
     [
       'a uniform population without dimensions',
       [...SELECTION, '--population', 'uniform:'],

@@ -69,8 +69,8 @@ describe('--churn', () => {
     ['a share that is too large', '0.9', 'from 0 to'],
     ['a negative share', '-0.1', 'from 0 to'],
     ['an unknown system', 'skype', 'is not a share, a known system'],
-    ['a missing trace', 'none.csv', 'there is no file'],
-    ['a missing file of fits', 'none.json', 'there is no file'],
+    ['a missing trace', 'none.csv', 'cannot find file'],
+    ['a missing file of fits', 'none.json', 'cannot find file'],
   ])('rejects %s', (_, text, words) => {
     expect(refusal(() => readChurn(text)).message).toContain(words)
   })

@@ -162,7 +162,7 @@ describe('a file on disk', () => {
 
   test('is rejected if it is missing, is a directory or has an overlong line', () => {
     expect(refusal(() => readWorkload('--workload', join(folder, 'none.swf'))).message).toMatch(
-      /--workload: there is no file/,
+      /--workload: cannot find file/,
     )
     expect(refusal(() => readWorkload('--workload', folder)).message).toContain('cannot read (EISDIR)')
     const file = join(folder, 'line.swf')
