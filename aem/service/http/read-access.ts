@@ -15,7 +15,7 @@ import {
   type JobId,
   type JobView,
 } from '../../protocol/index.ts'
-import type { Job } from './schemas.ts'
+import type { Job } from './schemas/index.ts'
 import { STATEMENT_HEADER } from './statement-header.ts'
 import { decodeStatement } from './statement.ts'
 

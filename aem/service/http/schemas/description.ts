@@ -1,0 +1,65 @@
+import { z } from '@hono/zod-openapi'
+import { NODE_LOSS_CHOICES } from '../../../protocol/index.ts'
+import { jobId } from './common.ts'
+
+export const reservedSchema = z
+  .object({ fromMs: z.number(), untilMs: z.number() })
+  .openapi('Reserved', { description: 'The period of a reservation.' })
+
+const arrangementSchema = z.object({
+  spread: z.string().optional(),
+  pack: z.string().optional(),
+  placesMin: z.int().optional(),
+  placesMax: z.int().optional(),
+})
+
+export const descriptionSchema = z
+  .object({
+    name: z.string(),
+    run: z.union([z.string(), z.array(z.string())]),
+    where: z.string(),
+    rank: z.string().optional(),
+    nodes: z.int(),
+    arrangement: arrangementSchema.optional(),
+    cores: z.int(),
+    memoryBytes: z.number().optional(),
+    env: z.record(z.string(), z.string()),
+    labels: z.record(z.string(), z.string()).optional(),
+    limits: z.object({
+      timeMs: z.number().optional(),
+      memoryBytes: z.number().optional(),
+      processesCount: z.int().optional(),
+      diskBytes: z.number().optional(),
+    }),
+    isolate: z.object({ network: z.boolean() }).optional(),
+    container: z.string().optional(),
+    stage: z.object({
+      in: z.array(z.string()),
+      from: z.array(z.object({ name: z.string(), url: z.string(), sha256: z.string().optional() })).optional(),
+      out: z.array(z.string()),
+      to: z.string().optional(),
+    }),
+    workdir: z.string().optional(),
+    after: z.array(z.object({ job: jobId, on: z.enum(['done', 'failed', 'any']) })).optional(),
+    array: z.object({ indexes: z.string(), atOnce: z.int().optional() }).optional(),
+    retries: z.object({ nodeLoss: z.int(), exit: z.int(), codes: z.array(z.int()).readonly().optional() }).optional(),
+    onNodeLoss: z.enum(NODE_LOSS_CHOICES).optional(),
+    queueTimeoutMs: z.number().optional(),
+    priority: z.number().optional(),
+    sampleMs: z.number().optional(),
+    alerts: z.record(z.string(), z.string()).optional(),
+    notify: z.object({ mail: z.string().optional(), web: z.string().optional(), on: z.array(z.string()) }).optional(),
+    attached: z.object({ pid: z.int(), begun: z.string() }).optional(),
+    reserve: reservedSchema.extend(arrangementSchema.shape).optional(),
+    reservation: jobId.optional(),
+    checkpoint: z
+      .object({
+        everyMs: z.number().optional(),
+        signal: z.string().optional(),
+        tool: z.string().optional(),
+        withinMs: z.number().optional(),
+        from: z.object({ job: jobId, checkpoint: z.int() }).optional(),
+      })
+      .optional(),
+  })
+  .openapi('JobDescription')

@@ -1,0 +1,92 @@
+import { z } from '@hono/zod-openapi'
+import { JOB_STATES, REPORTED_ALLOCATIONS_MAX, VERDICT_KINDS } from '../../../protocol/index.ts'
+import { count, jobId, peer } from './common.ts'
+
+export const whySchema = z
+  .object({
+    job: z
+      .object({ id: jobId, state: z.enum(JOB_STATES), reason: z.string() })
+      .optional()
+      .openapi({ description: 'Omitted for a description that was not submitted.' }),
+    headline: z
+      .string()
+      .openapi({ description: 'A one-sentence explanation, with a suggested change if there is one.' }),
+    wantedCount: count,
+    matchingCount: count.openapi({
+      description: 'The number of nodes that meet the requirements, whether busy or free.',
+    }),
+    groups: z
+      .array(z.object({ kind: z.enum(VERDICT_KINDS), text: z.string(), count, nodes: z.array(peer) }))
+      .openapi({ description: 'Nodes grouped by reason, largest group first. Each node appears once.' }),
+    conditions: z.array(z.object({ condition: z.string(), failedCount: count, failedAloneCount: count })).openapi({
+      description: 'For each condition: how many nodes fail it, and how many fail no other condition.',
+    }),
+    relaxation: z
+      .object({ condition: z.string(), matchCount: count })
+      .optional()
+      .openapi({ description: 'A condition whose removal would let enough nodes match.' }),
+    nodes: z.array(
+      z.object({
+        id: peer,
+        name: z.string(),
+        kind: z.enum(VERDICT_KINDS),
+        reason: z.string(),
+        failed: z.array(z.string()),
+        roomAtMs: z.number().optional(),
+      }),
+    ),
+    isWhole: z.boolean().openapi({ description: 'False if only a sample of the grid was checked.' }),
+  })
+  .openapi('Why')
+
+export const whyBodySchema = z.object({
+  description: z.record(z.string(), z.unknown()).openapi({ description: 'A job description in the job file format.' }),
+})
+
+export const forgivenSchema = z.object({ wasAvoided: z.boolean() })
+
+export const avoidedSchema = z
+  .object({
+    nodes: z.array(
+      z.object({
+        id: peer,
+        name: z.string(),
+        jobs: z.array(jobId).openapi({ description: 'The latest jobs that failed in a row on the node.' }),
+        leftMs: z.number().openapi({ description: 'The time until the node leaves the blocklist.' }),
+      }),
+    ),
+  })
+  .openapi('AvoidedNodes')
+
+const capacitySchema = z.object({ cores: count, memoryBytes: count })
+
+export const capacityReportSchema = z
+  .object({
+    capacity: capacitySchema,
+    free: capacitySchema,
+    promises: z.array(capacitySchema.extend({ untilMs: z.number().optional() })).max(REPORTED_ALLOCATIONS_MAX),
+    reserved: z
+      .array(capacitySchema.extend({ fromMs: z.number(), untilMs: z.number(), owner: peer }))
+      .optional()
+      .openapi({ description: 'Current and future reservations, with their owners.' }),
+    next: z
+      .object({ startInMs: z.number(), spare: capacitySchema })
+      .optional()
+      .openapi({ description: 'When the first queued unit will start, and the resources that it leaves free.' }),
+  })
+  .openapi('Room')
+
+/** What a starting unit is waiting for. `wait` is absent if it has started or waits for nothing external. */
+export const waitSchema = z
+  .object({
+    wait: z
+      .union([
+        z.object({ system: z.string(), reason: z.string().optional(), startsAtMs: z.number().optional() }),
+        z.object({ file: z.string(), bytes: z.number(), fetchedCount: z.number() }),
+      ])
+      .optional(),
+  })
+  .openapi('UnitWait')
+export type AvoidedNodes = z.infer<typeof avoidedSchema>
+export type NodeCapacity = z.infer<typeof capacityReportSchema>
+export type Why = z.infer<typeof whySchema>

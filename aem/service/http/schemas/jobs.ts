@@ -1,0 +1,161 @@
+import { z } from '@hono/zod-openapi'
+import { FINAL_STATES, JOB_STATES, NODES_MAX, RETRY_CAUSES } from '../../../protocol/index.ts'
+import { isState, readLabelFilter } from '../job-filter.ts'
+import { checkpointsSchema } from './checkpoints.ts'
+import { descriptionSchema, reservedSchema } from './description.ts'
+import { isDegraded, jobId, peer, unreachedNode } from './common.ts'
+import { unitSchema } from './units.ts'
+
+/** Size limit for a job in a response. Allows 1,000 units, each with a reason. */
+export const JOB_BYTES_MAX = 4_194_304
+
+const copies = z.int().openapi({ description: 'The number of replicas of the job log.' })
+
+export const submittedSchema = z
+  .object({
+    id: jobId,
+    copies,
+    copiesWanted: z.int(),
+    lacks: z
+      .string()
+      .optional()
+      .openapi({ description: 'A warning about a requested feature that this node does not provide.' }),
+  })
+  .openapi('Submitted')
+
+export const jobSchema = z
+  .object({
+    id: jobId,
+    copies: copies.optional(),
+    name: z.string().default(''),
+    labels: z.record(z.string(), z.string()).default({}),
+    owner: z.string().max(64),
+    controller: peer,
+    description: descriptionSchema.optional().openapi({ description: 'Visible only to the owner, like `inputs`.' }),
+    inputs: z.array(z.object({ name: z.string(), bytes: z.number(), sha256: z.string() })).optional(),
+    state: z.enum(JOB_STATES),
+    reason: z.string(),
+    units: z
+      .array(unitSchema)
+      .max(NODES_MAX)
+      .openapi({ description: 'Empty for an array, whose units belong to its elements.' }),
+    array: z
+      .object({
+        count: z.int(),
+        groups: z.array(z.object({ state: z.enum(JOB_STATES), count: z.int(), indexes: z.string() })),
+      })
+      .optional()
+      .openapi({ description: 'For an array: its elements grouped by state, with indexes such as `1-80,95`.' }),
+    reserved: reservedSchema.optional().openapi({ description: 'Present only for reservations.' }),
+    attempt: z.int(),
+    placement: z.enum(['none', 'matched', 'placed']),
+    awaited: z
+      .record(jobId, z.enum(FINAL_STATES))
+      .optional()
+      .openapi({ description: 'The final states of the dependencies that are known to have ended.' }),
+    held: z.object({ by: z.string(), reason: z.string() }).optional(),
+    sampledCount: z.int().optional(),
+    suspension: z.object({ isOn: z.boolean(), by: z.string() }).optional(),
+    growth: z
+      .object({ count: z.int(), sinceMs: z.number(), reason: z.string() })
+      .optional()
+      .openapi({ description: 'The units that a resize has yet to add, and why they are pending.' }),
+    checkpoints: checkpointsSchema.optional().openapi({ description: 'Omitted if no checkpoint was ever started.' }),
+    retrying: z.object({ cause: z.enum(RETRY_CAUSES), reason: z.string() }).optional(),
+    retried: z.object({ nodeLoss: z.int(), exit: z.int() }).optional(),
+    waitingSinceMs: z.number().optional(),
+    cancelling: z.object({ by: z.string(), reason: z.string() }).optional(),
+    submittedAtMs: z.number(),
+    startedAtMs: z.number().optional(),
+    endedAtMs: z.number().optional(),
+    exitCode: z.int().optional(),
+    lastNumber: z.int(),
+  })
+  .openapi('Job')
+
+const jobSummarySchema = z
+  .object({
+    id: jobId,
+    name: z.string(),
+    labels: z.record(z.string(), z.string()).default({}),
+    owner: z.string(),
+    state: z.enum(JOB_STATES),
+    reason: z.string(),
+    controller: peer,
+    unitsCount: z.int().openapi({ description: 'For an array: the total over all elements.' }),
+    reserved: reservedSchema.optional(),
+    submittedAtMs: z.number(),
+    startedAtMs: z.number().optional(),
+    endedAtMs: z.number().optional(),
+    exitCode: z.int().optional(),
+  })
+  .openapi('JobSummary')
+
+export const jobListSchema = z
+  .object({
+    jobs: z.array(jobSummarySchema),
+    isDegraded,
+    unreached: z.array(unreachedNode).openapi({
+      description: 'Unreachable nodes that may control more matching jobs.',
+    }),
+    isWhole: z.boolean().openapi({ description: 'False if the list has only the newest of the matching jobs.' }),
+    logs: z
+      .array(z.object({ home: peer, replicas: z.array(peer), hasLeader: z.boolean(), isControlled: z.boolean() }))
+      .optional()
+      .openapi({ description: 'Between nodes only: the job logs that the answering node replicates.' }),
+    kept: z.array(jobId).optional().openapi({
+      description: 'Between nodes only: some ids that match `prefix` and whose logs the answering node stores.',
+    }),
+  })
+  .openapi('JobList')
+
+/** Query of the job list. Lists stay comma-separated strings, so they can be forwarded to other nodes unchanged. */
+export const jobListQuerySchema = z.object({
+  prefix: z.string().max(64).optional().openapi({ description: 'Filter by id prefix.' }),
+  user: z
+    .string()
+    .max(64)
+    .optional()
+    .openapi({ description: 'Filter by the key id of a user. Other nodes are queried too.' }),
+  state: z
+    .string()
+    .max(200)
+    .refine((text) => text.split(',').every(isState), `expected a comma-separated list of ${JOB_STATES.join(', ')}`)
+    .optional()
+    .openapi({ description: 'Filter by a comma-separated list of states.', examples: ['queued,running'] }),
+  label: z
+    .string()
+    .max(4_096)
+    .refine((text) => readLabelFilter(text) !== undefined, 'expected comma-separated name=value pairs')
+    .optional()
+    .openapi({
+      description: 'Filter by comma-separated labels, all of which must match. Percent-encode the values.',
+      examples: ['team=render'],
+    }),
+  sinceMs: z.coerce
+    .number()
+    .int()
+    .min(0)
+    .optional()
+    .openapi({ description: 'List only jobs submitted at or after this Unix time in milliseconds.' }),
+  reserved: z
+    .stringbool()
+    .optional()
+    .openapi({ description: 'List only reservations (true) or only ordinary jobs (false). Default: both.' }),
+  all: z
+    .stringbool()
+    .default(false)
+    .openapi({ description: `Include jobs that are ${FINAL_STATES.join(', ')}.` }),
+})
+
+export const eventsQuerySchema = z.object({
+  from: z.coerce.number().int().min(1).default(1).openapi({ description: 'The event number to start at.' }),
+  follow: z.stringbool().default(false).openapi({ description: 'Keep streaming until the job ends.' }),
+})
+
+export type Submitted = z.infer<typeof submittedSchema>
+export type Job = z.infer<typeof jobSchema>
+export type JobSummary = z.infer<typeof jobSummarySchema>
+export type JobList = z.infer<typeof jobListSchema>
+export type JobListQuery = z.infer<typeof jobListQuerySchema>
+export type EventsQuery = z.infer<typeof eventsQuerySchema>
