@@ -14,7 +14,7 @@ export type UnitId = string
 
 export const JOB_ID_CHARS = 26
 
-const ALPHABET = '0123456789abcdefghjkmnpqrstvwxyz'
+export const ID_ALPHABET = '0123456789abcdefghjkmnpqrstvwxyz'
 
 /**
  * Derives a job id from a signed submission, whose nonce makes it unique. Resending a submission therefore gives the
@@ -30,7 +30,7 @@ export function jobIdOf(statement: Plain, crypto: Pick<Crypto, 'hash'>): JobId {
     bits += 8
     while (bits >= 5 && id.length < JOB_ID_CHARS) {
       bits -= 5
-      id.push(ALPHABET[(held >>> bits) & 31]!)
+      id.push(ID_ALPHABET[(held >>> bits) & 31]!)
     }
     held &= (1 << bits) - 1
   }
