@@ -37,8 +37,8 @@ const COMMAND_ENTRIES = [
   'aem/index.ts',
   'xfs/index.ts',
   'aem/commands/index.ts',
-  'aem/commands/run.ts',
-  'aem/commands/statement.ts',
+  'aem/commands/launch/run.ts',
+  'aem/commands/client/statement.ts',
 ]
 
 const OPTIONS = {

@@ -10,7 +10,7 @@ import {
   type JobText,
   type ReadIncluded,
 } from '../description/index.ts'
-import { unreadable } from './submission.ts'
+import { unreadable } from './client/index.ts'
 
 /** Reads a file that contains one job. `-` is standard input. */
 export async function readJob(file: string): Promise<JobText> {

@@ -4,10 +4,10 @@ import { join } from 'node:path'
 import { Command } from 'commander'
 import { describe, expect, test } from 'vitest'
 import { plugin } from '../../../aem/index.ts'
-import { jobEvents, unitOutput } from '../../../aem/commands/job-api.ts'
-import { after } from '../../../aem/commands/format.ts'
-import { OutputWriter } from '../../../aem/commands/output-writer.ts'
-import { descriptionFrom } from '../../../aem/commands/run.ts'
+import { jobEvents, unitOutput } from '../../../aem/commands/client/job-api.ts'
+import { after } from '../../../aem/commands/client/format.ts'
+import { OutputWriter } from '../../../aem/commands/results/output-writer.ts'
+import { descriptionFrom } from '../../../aem/commands/launch/run.ts'
 import { readDescription } from '../../../aem/protocol/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
 import { temporaryDirectory } from '../execution/fixture.ts'
@@ -314,7 +314,7 @@ test('the commands do not load the database, the launcher or the routes', () => 
     registerHooks({ load(url, context, next) { if (/(aem\\/(service|store|execution)|node_modules\\/(level|classic-level|hono|zod))\\//.test(url)) console.log(url); return next(url, context) } })
     const { plugin } = await import(${JSON.stringify(join(import.meta.dirname, '../../../aem/index.ts'))})
     await plugin.commands.load()
-    for (const name of ['run', 'submit', 'list', 'show', 'why', 'logs', 'events', 'wait', 'cancel', 'forgive', 'get'])
+    for (const name of ['launch/run', 'launch/submit', 'status/list', 'status/show', 'status/why', 'results/logs', 'status/events', 'results/wait', 'control/cancel', 'control/forgive', 'results/get'])
       await import(${JSON.stringify(join(import.meta.dirname, '../../../aem/commands/'))} + name + '.ts')`
   const { stdout, status, stderr } = spawnSync(process.execPath, ['--input-type=module', '-e', script], {
     encoding: 'utf8',

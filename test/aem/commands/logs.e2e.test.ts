@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { logs } from '../../../aem/commands/logs.ts'
-import { run } from '../../../aem/commands/run.ts'
+import { logs } from '../../../aem/commands/results/logs.ts'
+import { run } from '../../../aem/commands/launch/run.ts'
 import { Grid, statusOf, terminalAt } from '../service/grid.ts'
 
 test('logs prints the output that it can reach, and fails if a node is down', async () => {

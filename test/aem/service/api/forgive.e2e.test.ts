@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { forgive } from '../../../../aem/commands/forgive.ts'
-import { run } from '../../../../aem/commands/run.ts'
+import { forgive } from '../../../../aem/commands/control/forgive.ts'
+import { run } from '../../../../aem/commands/launch/run.ts'
 import { NodeBlocklist, FAILED_JOBS_MAX } from '../../../../aem/protocol/placement/node-blocklist.ts'
 import type { ApiRequest } from '../../../../aem/service/api/context.ts'
 import { JobExplainer } from '../../../../aem/service/api/why.ts'

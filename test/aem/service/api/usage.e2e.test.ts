@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { beforeEach, describe, expect, test } from 'vitest'
-import { show } from '../../../../aem/commands/show.ts'
-import { top } from '../../../../aem/commands/top.ts'
-import { usage } from '../../../../aem/commands/usage.ts'
-import { run, type RunOptions } from '../../../../aem/commands/run.ts'
+import { show } from '../../../../aem/commands/status/show.ts'
+import { top } from '../../../../aem/commands/status/top.ts'
+import { usage } from '../../../../aem/commands/status/usage.ts'
+import { run, type RunOptions } from '../../../../aem/commands/launch/run.ts'
 import type { Top, UsageSums } from '../../../../aem/service/index.ts'
 import { Grid, statusOf, terminalAt, USER, type MemberNode, type Terminal } from '../grid.ts'
 

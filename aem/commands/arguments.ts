@@ -1,0 +1,18 @@
+export const JOB = 'job id, id prefix or @last (append _7 for array element 7)'
+
+export function collect(value: string, before: string[] = []): string[] {
+  return [...before, value]
+}
+
+/** Parses a whole number. Returns `NaN` for invalid input, so that the command can report it with the option's name. */
+export function wholeNumber(value: string): number {
+  return /^\d{1,9}$/.test(value) ? Number(value) : NaN
+}
+
+export function anyWholeNumber(value: string): number {
+  return value.startsWith('-') ? -wholeNumber(value.slice(1)) : wholeNumber(value)
+}
+
+export function examples(...commands: readonly string[]): string {
+  return ['\nExamples:', ...commands].join('\n  roost ')
+}

@@ -1,0 +1,32 @@
+export { reportEmpty, requireCoverage, warnUnreached } from './coverage.ts'
+export { placedOf, unitName } from './elements.ts'
+export { after, ago, commandText, duration, shortId, sizeText, time, usageText } from './format.ts'
+export { sendJobAction, sendJobActionToAll } from './job-action.ts'
+export {
+  allEvents,
+  findJob,
+  jobEnd,
+  jobEvents,
+  jobName,
+  linesOf,
+  pause,
+  requestJson,
+  showJob,
+  unitOutput,
+  type UnitName,
+} from './job-api.ts'
+export { fetchNode, loadNames, loadNodeNamer, type Names } from './nodes.ts'
+export { readingHeaders } from './read-authorization.ts'
+export { findReservation, withReservation } from './reservation-name.ts'
+export { encodeStatement } from './statement.ts'
+export {
+  checkInputs,
+  inputsOf,
+  signJob,
+  submitDescription,
+  submitJob,
+  unreadable,
+  warnIfUnderReplicated,
+  type InputSource,
+  type Submittable,
+} from './submission.ts'

@@ -1,0 +1,163 @@
+import { createHash } from 'node:crypto'
+import { readFile, stat } from 'node:fs/promises'
+import { resolve } from 'node:path'
+import {
+  VOLUME_GRANT_ACTION,
+  volumeGrantOf,
+  RoostError,
+  type KeyedVolumeGrant,
+  type Plain,
+} from '../../../overlay/index.ts'
+import type { CommandContext, SignedStatement } from '../../../overlay/contract/index.ts'
+import { readDescription, SUBMIT_ACTION, volumesOf, type JobDescription } from '../../protocol/index.ts'
+import type { Submitted } from '../../service/index.ts'
+import { requestJson } from './job-api.ts'
+import { encodeStatement } from './statement.ts'
+
+/** The limit on a job's input files in total, which must fit in one request. Larger data belongs on a volume. */
+export const INPUT_BYTES_MAX = 7 * 1024 * 1024
+
+export interface InputSource {
+  /** The file's name in the sandbox. */
+  readonly name: string
+  /** The local path. */
+  readonly file: string
+}
+
+type SubmitContext = Pick<CommandContext, 'fetch' | 'node' | 'sign' | 'keys'>
+
+export interface Submittable {
+  readonly raw: Plain
+  readonly inputs: readonly InputSource[]
+  /** An idempotency key: the same job with the same key is only created once. */
+  readonly key?: string
+  /** Volumes that the job may use. Default: those that its description names. */
+  readonly volumes?: readonly string[] | undefined
+  /** Which `@last` to update. Default: `job`. */
+  readonly kind?: 'job' | 'reservation'
+}
+
+/** Submits a job from the CLI, updates `@last` and prints any warning. Resolves once the job is stored. */
+export async function submitDescription(
+  context: CommandContext,
+  { kind = 'job', ...job }: Submittable,
+): Promise<Submitted> {
+  const submitted = await submitJob(context, job)
+  context.last.set(kind, submitted.id)
+  if (submitted.lacks !== undefined) context.output.progress(submitted.lacks, 'warning')
+  return submitted
+}
+
+/** Signs and sends a job with its input files and volume grants. Both the CLI and the client library submit through this. */
+export async function submitJob(context: SubmitContext, job: Omit<Submittable, 'kind'>): Promise<Submitted> {
+  const { statement, files } = await signJob(context, job)
+  return requestJson<Submitted>(context, '/jobs', { method: 'POST', ...contentOf(encodeStatement(statement), files) })
+}
+
+/** Reads a job's input files and signs its submission, without sending it. */
+export async function signJob(
+  context: SubmitContext,
+  { raw, inputs, key, volumes }: Submittable,
+): Promise<{ readonly statement: SignedStatement; readonly files: readonly ReadInput[] }> {
+  const files = await readInputs(inputs)
+  const grants = await grantVolumes(context, volumes ?? volumesOf(readDescription(raw)))
+  const body = {
+    // The signature binds the job to the node that will control it.
+    controller: await context.node(),
+    description: raw,
+    inputs: files.map(({ name, bytes, sha256 }) => ({ name, bytes: bytes.length, sha256 })),
+    ...(key !== undefined && { key }),
+    ...(grants.length > 0 && { loans: grants }),
+  }
+  return { statement: await context.sign(SUBMIT_ACTION, body), files }
+}
+
+/**
+ * Builds the request body. Uses a multipart form only if there are files, because a form is the slowest part of a
+ * submission.
+ */
+function contentOf(statement: Uint8Array<ArrayBuffer>, files: readonly ReadInput[]): RequestInit {
+  if (files.length === 0) return { headers: { 'content-type': 'application/cbor' }, body: statement }
+  const form = new FormData()
+  form.set('statement', new Blob([statement]))
+  for (const { sha256, bytes } of files) form.set(sha256, new Blob([bytes]))
+  return { body: form }
+}
+
+/**
+ * Signs the grants that let a job's nodes use volumes on its owner's behalf, and adds the keys of encrypted volumes.
+ */
+function grantVolumes(
+  { sign, keys }: Pick<CommandContext, 'sign' | 'keys'>,
+  volumes: readonly string[],
+): Promise<KeyedVolumeGrant[]> {
+  return Promise.all(
+    volumes.map(async (volume) => {
+      const key = await keys.get(volume)
+      return { ...volumeGrantOf(await sign(VOLUME_GRANT_ACTION, { volume }), volume), ...(key && { key }) }
+    }),
+  )
+}
+
+/** Warns if the grid is too small to replicate the job log fully. */
+export function warnIfUnderReplicated({ output }: CommandContext, { copies, copiesWanted }: Submitted): void {
+  if (copies >= copiesWanted) return
+  const now =
+    copies === 1
+      ? 'the job log is stored only on this machine; if it goes down, the job waits and units on other machines are stopped'
+      : `the job log is stored on ${copies} machines`
+  output.progress(`${now} (${copiesWanted} replicas once the grid has enough machines)`, 'warning')
+}
+
+/** Resolves a description's input files against `directory`. */
+export function inputsOf(description: JobDescription, directory: string): InputSource[] {
+  return description.stage.in.map((name) => ({ name, file: resolve(directory, name) }))
+}
+
+interface ReadInput {
+  readonly name: string
+  readonly bytes: Uint8Array<ArrayBuffer>
+  readonly sha256: string
+}
+
+/** Throws unless all input files exist and together fit within `INPUT_BYTES_MAX`. */
+export async function checkInputs(inputs: readonly InputSource[]): Promise<void> {
+  let bytesLeft = INPUT_BYTES_MAX
+  for (const { file } of inputs) {
+    bytesLeft -= await sizeOf(file)
+    if (bytesLeft < 0)
+      throw new RoostError('MESSAGE_TOO_LARGE', `the input files exceed ${INPUT_BYTES_MAX} bytes in total`, {
+        hint: 'put large files on a volume or a web server, and list them under `stage: { from: { NAME: URL } }`',
+      })
+  }
+}
+
+async function readInputs(inputs: readonly InputSource[]): Promise<ReadInput[]> {
+  await checkInputs(inputs)
+  const files: ReadInput[] = []
+  for (const { name, file } of inputs) {
+    const bytes = new Uint8Array(await readFile(file).catch(unreadable(file)))
+    files.push({ name, bytes, sha256: createHash('sha256').update(bytes).digest('hex') })
+  }
+  return files
+}
+
+/** Returns a file's size without reading it, since it may not fit in memory. */
+async function sizeOf(file: string): Promise<number> {
+  const found = await stat(file).catch(unreadable(file))
+  if (!found.isFile()) throw new RoostError('FILE_UNREADABLE', `the input ${file} is not a file`)
+  return found.size
+}
+
+const UNREADABLE: Readonly<Record<string, string>> = {
+  ENOENT: 'does not exist',
+  EISDIR: 'is a directory',
+  EACCES: 'cannot be read: permission denied',
+}
+
+export function unreadable(file: string): (cause: NodeJS.ErrnoException) => never {
+  return (cause) => {
+    const why = UNREADABLE[cause.code ?? ''] ?? `cannot be read: ${cause.message}`
+    throw new RoostError('FILE_UNREADABLE', `${file} ${why}`, { cause })
+  }
+}

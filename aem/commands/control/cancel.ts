@@ -1,0 +1,17 @@
+import type { CommandContext } from '../../../overlay/contract/index.ts'
+import { isFinal } from '../../protocol/index.ts'
+import { sendJobActionToAll, shortId } from '../client/index.ts'
+
+/**
+ * `roost cancel JOB...`: returns once the controllers have stored the request. `roost wait` waits until the jobs have
+ * ended.
+ */
+export async function cancel(
+  context: CommandContext,
+  names: readonly string[],
+  { reason }: { readonly reason?: string },
+): Promise<void> {
+  const describe = ({ id, state }: { id: string; state: Parameters<typeof isFinal>[0] }): string =>
+    `${shortId(id)} ${isFinal(state) ? `has ended: ${state}` : 'is being cancelled'}`
+  await sendJobActionToAll(context, 'cancel', { names, reason, describe })
+}

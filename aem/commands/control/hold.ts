@@ -1,0 +1,19 @@
+import type { CommandContext } from '../../../overlay/contract/index.ts'
+import { sendJobActionToAll, shortId } from '../client/index.ts'
+
+/** `roost hold JOB...`: prevents queued jobs from being scheduled. */
+export async function hold(
+  context: CommandContext,
+  names: readonly string[],
+  { reason }: { readonly reason?: string },
+): Promise<void> {
+  await sendJobActionToAll(context, 'hold', { names, reason, describe: ({ id }) => `${shortId(id)} is held` })
+}
+
+/** Implements `roost release JOB...`. */
+export async function release(context: CommandContext, names: readonly string[]): Promise<void> {
+  await sendJobActionToAll(context, 'release', {
+    names,
+    describe: ({ id, state }) => `${shortId(id)} is released: ${state}`,
+  })
+}

@@ -1,0 +1,1 @@
+export { registerControl } from './register.ts'

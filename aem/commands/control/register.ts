@@ -1,0 +1,119 @@
+import type { Command } from 'commander'
+import type { CommandContext } from '../../../overlay/contract/index.ts'
+import { examples, JOB, wholeNumber } from '../arguments.ts'
+import type { AttachOptions } from './attach.ts'
+
+/** Declares the commands that act on jobs. */
+export function registerControl(program: Command, context: CommandContext): void {
+  program
+    .command('cancel')
+    .description('cancel jobs')
+    .addHelpText('after', examples("cancel @last --reason 'wrong input'"))
+    .argument('<jobs...>', JOB)
+    .option('--reason <text>', 'a reason to record in the job log')
+    .action(async (jobs: string[], options: { reason?: string }) =>
+      (await import('./cancel.ts')).cancel(context, jobs, options),
+    )
+  program
+    .command('hold')
+    .description('prevent queued jobs from starting')
+    .addHelpText('after', examples('hold @last'))
+    .argument('<jobs...>', JOB)
+    .option('--reason <text>', 'a reason to record in the job log')
+    .action(async (jobs: string[], options: { reason?: string }) =>
+      (await import('./hold.ts')).hold(context, jobs, options),
+    )
+  program
+    .command('release')
+    .description('allow held jobs to start')
+    .addHelpText('after', examples('release @last'))
+    .argument('<jobs...>', JOB)
+    .action(async (jobs: string[]) => (await import('./hold.ts')).release(context, jobs))
+  program
+    .command('suspend')
+    .description('suspend running jobs; they keep their memory, and their time limits are paused')
+    .addHelpText('after', examples('suspend @last'))
+    .argument('<jobs...>', JOB)
+    .option('--reason <text>', 'a reason to record in the job log')
+    .action(async (jobs: string[], options: { reason?: string }) =>
+      (await import('./suspend.ts')).suspend(context, jobs, options),
+    )
+  program
+    .command('resume')
+    .description('resume suspended jobs')
+    .addHelpText('after', examples('resume @last'))
+    .argument('<jobs...>', JOB)
+    .action(async (jobs: string[]) => (await import('./suspend.ts')).resume(context, jobs))
+  program
+    .command('signal')
+    .description('send a signal to a running job')
+    .addHelpText('after', examples('signal @last USR1 --unit 0'))
+    .argument('<job>', JOB)
+    .argument('<signal>', 'signal name or number, for example USR1, TERM or 10')
+    .option('--unit <index>', 'signal only this unit (repeatable)', (value, before: number[] = []) => [
+      ...before,
+      wholeNumber(value),
+    ])
+    .action(async (job: string, name: string, options: { unit?: number[] }) =>
+      (await import('./signal.ts')).signal(context, job, name, options),
+    )
+  program
+    .command('event')
+    .description('send a custom event to a job')
+    .addHelpText('after', examples('event @last reload settings.json'))
+    .argument('<job>', JOB)
+    .argument('<name>', 'event name')
+    .argument('[data]', 'text to send with the event')
+    .action(async (job: string, name: string, data?: string) =>
+      (await import('./event.ts')).event(context, job, { name, data }),
+    )
+  program
+    .command('resize')
+    .description('add units to a running job or remove some')
+    .addHelpText('after', examples('resize @last +2'))
+    .argument('<job>', JOB)
+    .argument('<size>', 'the new number of units (4), or a change (+2, -1)')
+    .action(async (job: string, size: string) => (await import('./resize.ts')).resize(context, job, size))
+  program
+    .command('checkpoint')
+    .description('checkpoint running jobs without stopping them')
+    .addHelpText('after', examples('checkpoint @last'))
+    .argument('<jobs...>', JOB)
+    .option('--reason <text>', 'a reason to record in the job log')
+    .action(async (jobs: string[], options: { reason?: string }) =>
+      (await import('./checkpoint.ts')).checkpoint(context, jobs, options),
+    )
+  program
+    .command('migrate')
+    .description('checkpoint a job and resume it on other nodes')
+    .addHelpText('after', examples('migrate @last --to lab-3'))
+    .argument('<job>', JOB)
+    .option('--to <node>', 'prefer this node if it has capacity (name, id or id prefix)')
+    .option('--reason <text>', 'a reason to record in the job log')
+    .action(async (job: string, options: { to?: string; reason?: string }) =>
+      (await import('./checkpoint.ts')).migrate(context, job, options),
+    )
+  program
+    .command('restart')
+    .description('restart a job from a checkpoint; a finished job is resubmitted as a new one')
+    .addHelpText('after', examples('restart @last --from 2'))
+    .argument('<job>', JOB)
+    .option('--from <checkpoint>', 'checkpoint number (default: the latest)', wholeNumber)
+    .action(async (job: string, options: { from?: number }) =>
+      (await import('./checkpoint.ts')).restart(context, job, options),
+    )
+  program
+    .command('attach')
+    .description('manage a local process as a job; it can then be monitored, suspended and cancelled')
+    .addHelpText('after', examples('attach 4711 --name render'))
+    .argument('<pid>', 'process id', wholeNumber)
+    .option('--name <name>', "job name (default: the program's name)")
+    .option('-c, --cores <count>', 'cores to allocate to the process', wholeNumber)
+    .action(async (pid: number, options: AttachOptions) => (await import('./attach.ts')).attach(context, pid, options))
+  program
+    .command('forgive')
+    .description('show or clear the node blocklist; nodes are blocked after jobs fail on them')
+    .addHelpText('after', examples('forgive', 'forgive lab-3'))
+    .argument('[nodes...]', 'node names, ids or id prefixes; omit to print the blocklist')
+    .action(async (nodes: string[]) => (await import('./forgive.ts')).forgive(context, nodes))
+}

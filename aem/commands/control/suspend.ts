@@ -1,0 +1,19 @@
+import type { CommandContext } from '../../../overlay/contract/index.ts'
+import { sendJobActionToAll, shortId } from '../client/index.ts'
+
+/** `roost suspend JOB...`: pauses running jobs. They keep their memory. */
+export async function suspend(
+  context: CommandContext,
+  names: readonly string[],
+  { reason }: { readonly reason?: string },
+): Promise<void> {
+  await sendJobActionToAll(context, 'suspend', { names, reason, describe: ({ id }) => `${shortId(id)} is suspended` })
+}
+
+/** Implements `roost resume JOB...`. */
+export async function resume(context: CommandContext, names: readonly string[]): Promise<void> {
+  await sendJobActionToAll(context, 'resume', {
+    names,
+    describe: ({ id, state }) => `${shortId(id)} is resumed: ${state}`,
+  })
+}

@@ -1,0 +1,1 @@
+export { registerInteractive } from './register.ts'

@@ -1,0 +1,1 @@
+export { registerLaunch } from './register.ts'

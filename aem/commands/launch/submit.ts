@@ -1,0 +1,133 @@
+import { dirname, resolve } from 'node:path'
+import { asRoostError, type Plain } from '../../../overlay/index.ts'
+import type { CommandContext } from '../../../overlay/contract/index.ts'
+import { orderJobs, type JobText, type Link, type OrderedJob } from '../../description/index.ts'
+import { JOB_ID_CHARS, malformedJob, sandboxUrl } from '../../protocol/index.ts'
+import {
+  checkInputs,
+  findJob,
+  inputsOf,
+  sendJobAction,
+  submitDescription,
+  warnIfUnderReplicated,
+  withReservation,
+  type Submittable,
+} from '../client/index.ts'
+import { checkSize, showJobs } from './dry-run.ts'
+import { readJobs } from '../job-file.ts'
+import type { Submitted } from '../../service/index.ts'
+
+/** Stands in for the id of another job when a dry run measures a submission. */
+const PLACEHOLDER_ID = 'a'.repeat(JOB_ID_CHARS)
+
+export interface SubmitOptions {
+  readonly key?: string
+  readonly dryRun?: true
+}
+
+/**
+ * `roost submit FILE|-`: prints each job's id in file order. Input paths are relative to the job file. The whole file
+ * is validated first. If a submission then fails, the earlier jobs are cancelled, unless `--key` is given. `--dry-run`
+ * only shows the jobs.
+ */
+export async function submit(
+  context: CommandContext,
+  file: string,
+  { key, dryRun }: SubmitOptions = {},
+): Promise<void> {
+  const jobs = await readJobs(file)
+  const directory = file === '-' ? process.cwd() : dirname(resolve(file))
+  const ordered = orderJobs(jobs)
+  for (const { notes } of jobs) for (const note of notes) context.output.progress(note, 'warning')
+  for (const { description } of jobs) await checkInputs(inputsOf(description, directory))
+  const submissionOf = (text: JobText, raw: Plain): Submittable => ({
+    raw,
+    inputs: inputsOf(text.description, directory),
+    ...(key !== undefined && { key: jobs.length === 1 ? key : `${key}/${jobs.indexOf(text) + 1}` }),
+  })
+  if (dryRun) {
+    for (const job of ordered) {
+      const raw = withLinks(job.text.raw, job, () => PLACEHOLDER_ID)
+      await checkSize(context, submissionOf(job.text, raw))
+    }
+    return showJobs(context, jobs)
+  }
+  const known = await findOthers(context, ordered)
+  const raws = new Map<JobText, Plain>()
+  for (const { text } of ordered) raws.set(text, await withReservation(context, text.raw))
+  const accepted = new Map<JobText, Submitted>()
+  for (const job of ordered)
+    try {
+      const raw = raws.get(job.text)!
+      const idOf = ({ job: other }: Link): string =>
+        typeof other === 'string' ? known.get(other)! : accepted.get(other)!.id
+      const submitted = await submitDescription(context, submissionOf(job.text, withLinks(raw, job, idOf)))
+      if (accepted.size === 0) warnIfUnderReplicated(context, submitted)
+      accepted.set(job.text, submitted)
+    } catch (thrown) {
+      const ids = [...accepted.values()].map(({ id }) => id)
+      // With a key, these may be existing jobs that have run for a long time. A retry with that key would also return
+      // the cancelled jobs instead of creating new ones.
+      if (key === undefined) await cancelSubmitted(context, ids)
+      else
+        for (const id of ids)
+          context.output.progress(
+            `job ${id} was not cancelled; submitting again with the same key reuses it`,
+            'warning',
+          )
+      throw thrown
+    }
+  const submitted = jobs.map((job) => ({ ...accepted.get(job)!, name: job.description.name }))
+  const [first] = jobs
+  context.output.document(jobs.length === 1 ? accepted.get(first!)! : { jobs: submitted })
+  for (const { id } of submitted) context.output.line(id)
+}
+
+/** Maps the file's references to previously submitted jobs to their full ids. */
+async function findOthers(context: CommandContext, jobs: readonly OrderedJob[]): Promise<ReadonlyMap<string, string>> {
+  const ids = new Map<string, string>()
+  for (const { after, files, text } of jobs)
+    for (const { job: name, path } of [...after, ...files]) {
+      if (typeof name !== 'string' || ids.has(name)) continue
+      try {
+        ids.set(name, (await findJob(context, name)).id)
+      } catch (thrown) {
+        const { code, message } = asRoostError(thrown)
+        if (code !== 'JOB_NOT_FOUND' && code !== 'ID_AMBIGUOUS') throw thrown
+        throw text.placed(malformedJob(path, `this file has no job named \`${name}\`; ${message}`))
+      }
+    }
+  return ids
+}
+
+/** Replaces a description's references to other jobs with their full ids. */
+function withLinks(raw: Plain, { after, files }: OrderedJob, idOf: (link: Link) => string): Plain {
+  const fields = raw as Fields
+  const stage = fields['stage'] as Fields
+  const from = (stage?.['from'] ?? {}) as Fields
+  const linked = files.map(({ name, file, ...link }): [string, Plain] => {
+    const url = sandboxUrl(file, idOf(link))
+    return [name, typeof from[name] === 'string' ? url : { ...(from[name] as Fields), url }]
+  })
+  return {
+    ...fields,
+    ...(after.length > 0 && { after: after.map(({ on, ...link }) => ({ job: idOf(link), on })) }),
+    ...(files.length > 0 && { stage: { ...stage, from: { ...from, ...Object.fromEntries(linked) } } }),
+  }
+}
+
+type Fields = Readonly<Record<string, Plain>>
+
+/** Cancels the jobs submitted so far, so that a file is not left partly submitted. */
+async function cancelSubmitted(context: CommandContext, ids: readonly string[]): Promise<void> {
+  for (const id of ids.toReversed())
+    try {
+      await sendJobAction(context, 'cancel', { id, reason: 'a later job in the same file could not be submitted' })
+      context.output.progress(`cancelled job ${id}`, 'warning')
+    } catch (thrown) {
+      context.output.progress(
+        `job ${id} was not cancelled: ${asRoostError(thrown).message}; try \`roost cancel ${id}\``,
+        'warning',
+      )
+    }
+}

@@ -1,0 +1,1 @@
+export { registerReservations } from './register.ts'

@@ -1,0 +1,2 @@
+export { registerResults } from './register.ts'
+export { watchJob } from './watch.ts'

@@ -1,0 +1,76 @@
+import { asRoostError, RoostError } from '../../../overlay/index.ts'
+import type { CommandContext } from '../../../overlay/contract/index.ts'
+import { OUTPUT_STREAMS } from '../../protocol/index.ts'
+import { findJob, placedOf, unitName, unitOutput, type UnitName } from '../client/index.ts'
+import { OutputWriter } from './output-writer.ts'
+import { watchJob } from './watch.ts'
+
+export interface LogsOptions {
+  readonly follow?: true
+  readonly unit?: number
+  readonly attempt?: number
+  readonly label?: true
+}
+
+/** `roost logs JOB`: prints each unit's output in turn. With `--follow`, streams all units until the job ends. */
+export async function logs(context: CommandContext, name: string, options: LogsOptions): Promise<void> {
+  if (Number.isNaN(options.unit)) throw new RoostError('USAGE', '--unit must be a whole number')
+  if (Number.isNaN(options.attempt)) throw new RoostError('USAGE', '--attempt must be a whole number')
+  const { unit, attempt } = options
+  if (options.follow && attempt !== undefined)
+    throw new RoostError('USAGE', '--follow cannot be combined with --attempt')
+  const job = await findJob(context, name)
+  if (unit !== undefined && !job.array && unit >= job.units.length)
+    throw new RoostError('UNIT_NOT_FOUND', `job ${job.id} has no unit ${unit} (it has ${job.units.length})`)
+  const isSeveral = (job.array !== undefined || job.units.length > 1) && unit === undefined
+  const label = options.label === true || (isSeveral && process.stdout.isTTY === true)
+  if (options.follow) {
+    await watchJob(context, job.id, {
+      label,
+      record: true,
+      signal: context.signal,
+      ...(unit !== undefined && { unit }),
+    })
+    return
+  }
+  const failures: RoostError[] = []
+  for await (const { job: placed, element } of placedOf(context, job))
+    for (const { index, state, reason, unitId } of placed.units) {
+      if (unit !== undefined && unit !== index) continue
+      const isWaiting = attempt === undefined && (state === 'starting' || unitId === undefined)
+      if (isWaiting) context.output.progress(`unit ${unitName(index, element)} has not started: ${reason}`, 'warning')
+      else
+        await printUnit(context, { id: placed.id, index, attempt }, { element, label }).catch((thrown: unknown) => {
+          // One unreachable node must not hide the output of the other units.
+          if (!isSeveral) throw thrown
+          const error = asRoostError(thrown)
+          context.output.progress(`unit ${unitName(index, element)}: ${error.message}`, 'warning')
+          // A unit that never ran in this attempt has no output to miss.
+          if (error.code !== 'RECORD_NOT_FOUND') failures.push(error)
+        })
+    }
+  const [failure] = failures
+  if (failure)
+    throw new RoostError(failure.code, `could not read the output of ${failures.length} of the job's units`, {
+      cause: failure,
+      hint: 'check their nodes with `roost nodes`, or select a unit with --unit',
+    })
+}
+
+interface PrintOptions {
+  readonly element: number | undefined
+  readonly label: boolean
+}
+
+async function printUnit(context: CommandContext, unit: UnitName, shown: PrintOptions): Promise<void> {
+  for (const stream of OUTPUT_STREAMS) {
+    const writer = new OutputWriter(context.output, { ...shown, stream, unit: unit.index, record: true })
+    try {
+      for await (const chunk of unitOutput(context, unit, { stream, follow: false })) {
+        writer.write(chunk)
+      }
+    } finally {
+      writer.end()
+    }
+  }
+}

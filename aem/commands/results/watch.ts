@@ -1,0 +1,163 @@
+import { setImmediate as turn } from 'node:timers/promises'
+import { asRoostError, RoostError, Semaphore } from '../../../overlay/index.ts'
+import type { CommandContext } from '../../../overlay/contract/index.ts'
+import { elementIdOf, OUTPUT_STREAMS, type JobEvent, type OutputStream } from '../../protocol/index.ts'
+import { jobEvents, readingHeaders, unitName, unitOutput, type UnitName } from '../client/index.ts'
+import { OutputWriter } from './output-writer.ts'
+
+export interface WatchOptions {
+  readonly label: boolean
+  /** Whether unit output is the command's result, and so is also printed with `--json`. */
+  readonly record?: boolean
+  /** Follows only the unit with this index. */
+  readonly unit?: number
+  readonly signal: AbortSignal
+}
+
+type Ended = Extract<JobEvent, { type: 'ended' }>
+
+/** Follows a job until it ends, printing progress on stderr and streaming unit output. Returns the final event. */
+export async function watchJob(context: CommandContext, id: string, options: WatchOptions): Promise<Ended> {
+  const followers = new UnitFollowers(context, options)
+  // Sign the read request while the job is starting, after the event request has gone out. A signing error is reported
+  // later, when output is requested.
+  setImmediate(() => readingHeaders(context, id).catch(() => {}))
+  let lastReason = ''
+  for await (const event of jobEvents(context, id, { from: 1, follow: true, signal: options.signal })) {
+    if (event.type === 'queued' && event.reason !== lastReason) context.output.progress(`queued: ${event.reason}`)
+    if (event.type === 'queued') lastReason = event.reason
+    if (event.type === 'elements') for (const one of event.events) followers.handleEvent(id, one.event, one.element)
+    else followers.handleEvent(id, event)
+    if (event.type !== 'ended') continue
+    await followers.done()
+    return event
+  }
+  throw new RoostError('CANCELLED', `stopped waiting before job ${id} ended`)
+}
+
+/**
+ * The maximum number of units whose output is streamed at once. The others wait, and their output stays on their nodes.
+ */
+const FOLLOWED_COUNT_MAX = 64
+
+/** Streams the output of all units of a job or array. */
+class UnitFollowers {
+  readonly #context: CommandContext
+  readonly #options: WatchOptions
+  readonly #units = new Map<string, UnitFollower>()
+  readonly #semaphore = new Semaphore(FOLLOWED_COUNT_MAX)
+
+  constructor(context: CommandContext, options: WatchOptions) {
+    this.#context = context
+    this.#options = options
+  }
+
+  /** Handles an event of the job or of one array element. */
+  handleEvent(id: string, event: JobEvent, element?: number): void {
+    const { output } = this.#context
+    if (event.type === 'retrying') {
+      const whose = element === undefined ? '' : ` of element ${element}`
+      output.progress(`retrying after attempt ${event.attempt}${whose}: ${event.reason}`)
+    }
+    if (!('unit' in event)) return
+    const unit = this.#unitOf({ id, index: event.unit, attempt: event.attempt, element })
+    switch (event.type) {
+      case 'unit-started':
+        return unit?.follow()
+      case 'unit-exited':
+        // A unit has output even if it exited before its start was reported.
+        return event.exit.kind === 'unstartable' ? undefined : unit?.follow(event.empty)
+      case 'unit-lost':
+        output.progress(`unit ${unitName(event.unit, element)} lost: ${event.reason}`)
+        return unit?.stop()
+      case 'unit-found':
+        output.progress(`unit ${unitName(event.unit, element)} found: ${event.reason}`)
+        return unit?.follow()
+    }
+  }
+
+  async done(): Promise<void> {
+    await Promise.all([...this.#units.values()].map((unit) => unit.done))
+  }
+
+  /** Returns a unit's follower. Each attempt has its own, so that their output is not mixed up. */
+  #unitOf({ id, ...unitOfJob }: FollowedUnit): UnitFollower | undefined {
+    const { index, attempt, element } = unitOfJob
+    if (this.#options.unit !== undefined && this.#options.unit !== index) return undefined
+    const placedId = element === undefined ? id : elementIdOf(id, element)
+    const key = `${placedId}.${attempt}.${index}`
+    const about = { id: placedId, ...unitOfJob }
+    const unit = this.#units.get(key) ?? new UnitFollower(this.#context, about, this.#semaphore, this.#options)
+    this.#units.set(key, unit)
+    return unit
+  }
+}
+
+interface FollowedUnit extends UnitName {
+  readonly element: number | undefined
+}
+
+/** Streams a unit's stdout and stderr. A read error is reported, but ends neither the job nor the command. */
+class UnitFollower {
+  /** Resolves once all of the unit's output is printed. `follow` replaces this promise. */
+  done: Promise<unknown> = Promise.resolve()
+  readonly #context: CommandContext
+  readonly #unit: FollowedUnit
+  readonly #semaphore: Semaphore
+  readonly #options: WatchOptions
+  readonly #cursors = { stdout: { offset: 0 }, stderr: { offset: 0 } }
+  #empty: readonly OutputStream[] = []
+  #following: AbortController | undefined
+
+  constructor(context: CommandContext, unit: FollowedUnit, semaphore: Semaphore, options: WatchOptions) {
+    this.#context = context
+    this.#unit = unit
+    this.#semaphore = semaphore
+    this.#options = options
+  }
+
+  /** Prints from the last position until the unit ends. Skips the streams in `empty`. */
+  follow(empty?: readonly OutputStream[]): void {
+    this.#empty = empty ?? this.#empty
+    if (this.#following) return
+    this.#following = new AbortController()
+    const signal = AbortSignal.any([this.#options.signal, this.#following.signal])
+    const printing = this.#semaphore.run(async () => {
+      // A short unit's exit arrives together with its start. Wait for it, because it says which streams are empty.
+      await turn()
+      const streams = OUTPUT_STREAMS.filter((stream) => !this.#empty.includes(stream))
+      await Promise.all(streams.map((stream) => this.#print(stream, signal)))
+    })
+    this.done = Promise.all([this.done, printing])
+  }
+
+  /** Stops streaming because the node is lost. `follow` resumes if the node returns. */
+  stop(): void {
+    this.#following?.abort()
+    this.#following = undefined
+  }
+
+  async #print(stream: OutputStream, signal: AbortSignal): Promise<void> {
+    const { output } = this.#context
+    const { index, element } = this.#unit
+    const { label, record = false } = this.#options
+    const writer = new OutputWriter(output, { stream, unit: index, element, label, record })
+    try {
+      const chunks = unitOutput(this.#context, this.#unit, {
+        stream,
+        follow: true,
+        signal,
+        cursor: this.#cursors[stream],
+      })
+      for await (const chunk of chunks) writer.write(chunk)
+    } catch (thrown) {
+      if (!signal.aborted)
+        output.progress(
+          `unit ${unitName(index, element)}: cannot read ${stream}: ${asRoostError(thrown).message}`,
+          'warning',
+        )
+    } finally {
+      writer.end()
+    }
+  }
+}

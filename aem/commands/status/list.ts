@@ -1,0 +1,138 @@
+import { parseDurationMs, RoostError } from '../../../overlay/index.ts'
+import type { CommandContext } from '../../../overlay/contract/index.ts'
+import { isLabelName, JOB_STATES, LABEL_NAME_RULE } from '../../protocol/index.ts'
+import type { JobList, JobSummary } from '../../service/index.ts'
+import { ago, pause, reportEmpty, requestJson, requireCoverage, shortId, warnUnreached } from '../client/index.ts'
+import { Screen } from './screen.ts'
+
+export interface ListOptions {
+  readonly all?: true
+  readonly state?: string
+  readonly user?: string
+  readonly label?: readonly string[]
+  readonly since?: string
+  readonly watch?: true
+}
+
+/** The refresh interval of `--watch`. Each refresh queries every node that has jobs. */
+const WATCH_MS = 2_000
+
+/** `roost ps`: lists the jobs of all reachable nodes, newest first. */
+export async function list(context: CommandContext, options: ListOptions): Promise<void> {
+  const query = await queryOf(context, options)
+  if (options.watch) return watchList(context, query, options)
+  const reply = await requestJson<JobList>(context, `/jobs?${query}`)
+  context.output.document(reply)
+  showList(context, reply, options)
+  requireCoverage(context, reply, 'the job list')
+}
+
+async function queryOf(context: CommandContext, options: ListOptions): Promise<URLSearchParams> {
+  const query = new URLSearchParams({ reserved: 'false' })
+  if (options.all) query.set('all', 'true')
+  if (options.state !== undefined) query.set('state', states(options.state))
+  if (options.label !== undefined) query.set('label', options.label.map(label).join(','))
+  if (options.since !== undefined) query.set('sinceMs', String(pastMs('--since', options.since)))
+  if (options.user !== undefined) query.set('user', options.user === 'me' ? await ownId(context) : options.user)
+  return query
+}
+
+function states(text: string): string {
+  const names = text.split(',').map((name) => name.trim())
+  const unknown = names.find((name) => !(JOB_STATES as readonly string[]).includes(name))
+  if (unknown !== undefined)
+    throw new RoostError('USAGE', `--state ${unknown}: unknown state`, {
+      hint: `use a comma-separated list of ${JOB_STATES.join(', ')}`,
+    })
+  return names.join(',')
+}
+
+function label(text: string): string {
+  const equals = text.indexOf('=')
+  const name = text.slice(0, Math.max(0, equals))
+  if (!isLabelName(name))
+    throw new RoostError('USAGE', `--label ${text}: expected name=value`, {
+      hint: `a label name consists of ${LABEL_NAME_RULE}`,
+    })
+  return `${name}=${encodeURIComponent(text.slice(equals + 1))}`
+}
+
+/**
+ * Parses a duration before now (`2h`) or an ISO 8601 time into Unix milliseconds. A time of day without a zone is
+ * local.
+ */
+export function pastMs(option: string, text: string): number {
+  const agoMs = /^[0-9.]+$/.test(text) ? undefined : parseDurationMs(text)
+  const atMs = agoMs === undefined ? isoMs(text) : Date.now() - agoMs
+  if (Number.isNaN(atMs))
+    throw new RoostError('USAGE', `${option} ${text}: expected a duration or a time`, {
+      hint: 'write `2h`, `1d12h`, `2026-11-22` or `2026-11-22T08:00`',
+    })
+  return Math.max(0, Math.floor(atMs))
+}
+
+function isoMs(text: string): number {
+  return /^\d{4}-\d{2}-\d{2}([T ]|$)/.test(text) ? Date.parse(text) : NaN
+}
+
+/** Refreshes the job list until interrupted. If output is not a terminal, prints only the changes. */
+async function watchList(context: CommandContext, query: URLSearchParams, options: ListOptions): Promise<void> {
+  const screen = new Screen(context.output)
+  let before: ReadonlyMap<string, string> | undefined
+  let gapsBefore = '[]'
+  for (;;) {
+    const reply = await requestJson<JobList>(context, `/jobs?${query}`)
+    const gaps = JSON.stringify(reply.unreached)
+    // A job that is missing from a degraded list may still exist, so it keeps its last known state.
+    const now = new Map(reply.isDegraded ? before : undefined)
+    for (const job of reply.jobs) now.set(job.id, `${job.state}: ${job.reason}`)
+    const changed = reply.jobs.filter((job) => before?.get(job.id) !== now.get(job.id))
+    const gone = [...(before?.keys() ?? [])].filter((id) => !now.has(id))
+    if (before === undefined || changed.length > 0 || gone.length > 0 || gaps !== gapsBefore)
+      context.output.record(reply)
+    if (screen.isTerminal || before === undefined) {
+      screen.begin()
+      showList(context, reply, options)
+    } else {
+      if (changed.length > 0) screen.begin()
+      if (changed.length > 0) show(context, changed)
+      for (const id of gone) context.output.line(`${shortId(id)} is no longer listed`)
+    }
+    if (screen.isTerminal || gaps !== gapsBefore) warnUnreached(context, reply)
+    gapsBefore = gaps
+    before = now
+    await pause(WATCH_MS, context.signal)
+  }
+}
+
+function show({ output }: CommandContext, jobs: readonly JobSummary[]): void {
+  output.table(
+    jobs.map((job) => ({
+      id: shortId(job.id),
+      name: job.name,
+      state: job.state,
+      units: job.unitsCount,
+      exit: job.exitCode ?? '',
+      submitted: ago(job.submittedAtMs),
+      reason: job.reason,
+    })),
+    ['id', 'name', 'state', 'units', 'exit', 'submitted', 'reason'],
+  )
+}
+
+function emptyText({ all, state }: ListOptions): string {
+  return all || state !== undefined
+    ? 'no jobs'
+    : 'no queued or running jobs; use `roost ps --all` to include finished jobs'
+}
+
+function showList(context: CommandContext, reply: JobList, options: ListOptions): void {
+  if (reply.jobs.length === 0) reportEmpty(context, reply, emptyText(options))
+  else show(context, reply.jobs)
+  if (!reply.isWhole) context.output.progress('the list is truncated; showing the newest jobs', 'warning')
+}
+
+/** Returns the user's key id, by signing a request that is never sent. */
+export async function ownId(context: CommandContext): Promise<string> {
+  return (await context.sign('job.list', {})).signer
+}

@@ -1,0 +1,67 @@
+import type { Command } from 'commander'
+import type { CommandContext } from '../../../overlay/contract/index.ts'
+import { collect, examples, JOB, wholeNumber } from '../arguments.ts'
+import type { EventsOptions } from './events.ts'
+import type { ListOptions } from './list.ts'
+import type { TopOptions } from './top.ts'
+import type { UsageOptions } from './usage.ts'
+
+/** Declares the commands that report on jobs and their resource usage. */
+export function registerStatus(program: Command, context: CommandContext): void {
+  program
+    .command('ps')
+    .description('list jobs')
+    .addHelpText('after', examples('ps', 'ps --all --user me --since 2h'))
+    .option('-a, --all', 'include finished jobs')
+    .option('--state <states>', 'filter by state, for example queued,running')
+    .option('--user <id>', "filter by the owner's key id, or `me`")
+    .option('--label <name=value>', 'filter by label (repeatable)', collect)
+    .option('--since <time>', 'show jobs submitted since this time, for example 2h or 2026-11-22T08:00')
+    .option('--watch', 'refresh every 2 s until interrupted')
+    .action(async (options: ListOptions) => (await import('./list.ts')).list(context, options))
+  program
+    .command('show')
+    .description("show a job's units, attempts and events")
+    .addHelpText('after', examples('show @last'))
+    .argument('<job>', JOB)
+    .option('--watch', 'refresh until the job ends')
+    .action(async (job: string, options: { watch?: true }) => (await import('./show.ts')).show(context, job, options))
+  program
+    .command('why')
+    .description('explain why a job is not running')
+    .addHelpText('after', examples('why @last', 'why job.yaml --all'))
+    .argument('<job|file>', `${JOB}; or a job file (a path containing \`.\` or \`/\`, or \`-\`)`)
+    .option('-a, --all', 'list every node instead of grouping by reason')
+    .action(async (subject: string, options: { all?: true }) =>
+      (await import('./why.ts')).why(context, subject, options),
+    )
+  program
+    .command('top')
+    .description('show the current load of machines and units')
+    .addHelpText('after', examples('top --every 5s'))
+    .option('--every <duration>', 'refresh at this interval until interrupted (default on a terminal: 2s)')
+    .option('--once', 'print once and exit')
+    .action(async (options: TopOptions) => (await import('./top.ts')).top(context, options))
+  program
+    .command('usage')
+    .description('report the resources used by finished units')
+    .addHelpText('after', examples('usage --by job --since 30d', 'usage --records csv'))
+    .option('--by <what>', 'group by user, job, node, day or month (default: user)')
+    .option('--user <id>', "filter by the owner's key id, or `me`")
+    .option('--job <job>', `filter by ${JOB}`)
+    .option('--node <node>', 'filter by node name, id or id prefix')
+    .option('--since <time>', 'count units that ended since this time, for example 30d or 2026-11-01')
+    .option('--until <time>', 'count units that ended before this time')
+    .option('--records <format>', 'export the signed records as json (one per line), csv or xml (OGF Usage Record 2.0)')
+    .action(async (options: UsageOptions) => (await import('./usage.ts')).usage(context, options))
+  program
+    .command('events')
+    .description("print a job's events")
+    .addHelpText('after', examples('events -f @last'))
+    .argument('<job>', JOB)
+    .option('-f, --follow', 'stream events until the job ends')
+    .option('--from <number>', 'the first event to print', wholeNumber, 1)
+    .option('--name <names>', 'show only custom events with these names, for example half,done')
+    .option('--exec <command>', 'run a shell command for each event, with ROOST_EVENT, ROOST_DATA and ROOST_UNIT set')
+    .action(async (job: string, options: EventsOptions) => (await import('./events.ts')).events(context, job, options))
+}

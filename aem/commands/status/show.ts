@@ -1,0 +1,197 @@
+import type { CommandContext } from '../../../overlay/contract/index.ts'
+import {
+  attemptsOf,
+  bytesText,
+  isFinal,
+  STATE_NAMES,
+  timesText,
+  type Attempt,
+  type JobEvent,
+  type StateNames,
+} from '../../protocol/index.ts'
+import type { Job } from '../../service/index.ts'
+import {
+  after,
+  allEvents,
+  commandText,
+  duration,
+  jobEvents,
+  loadNames,
+  pause,
+  showJob,
+  time,
+  usageText,
+  type Names,
+} from '../client/index.ts'
+import { describeEvent } from './events.ts'
+import { Screen } from './screen.ts'
+import { whyJob } from './why.ts'
+
+/** The refresh interval of `--watch` on a terminal. */
+const WATCH_MS = 1_000
+
+/** The `--json` output: the job, the names of its state in other systems, and its history. */
+interface JobDetails extends Job {
+  /** The reason why a job that has been matched to nodes has not started. */
+  readonly why?: string
+  readonly names: StateNames
+  readonly attempts: readonly Attempt[]
+  readonly events: readonly JobEvent[]
+}
+
+/**
+ * `roost show JOB`: prints the job's state, units, attempts and events. For an array, prints its elements grouped by
+ * state.
+ */
+export async function show(
+  context: CommandContext,
+  name: string,
+  options: { readonly watch?: true } = {},
+): Promise<void> {
+  if (options.watch) return watch(context, name)
+  const details = await fetchDetails(context, name)
+  context.output.document(details)
+  print(context, details, await loadNames(context))
+}
+
+async function fetchDetails(context: CommandContext, name: string): Promise<JobDetails> {
+  const job = await showJob(context, name)
+  // An array has too many events to show here; `roost events` prints them.
+  const events = job.array ? [] : await allEvents(context, job.id)
+  // A matched job may still be waiting on one of its nodes.
+  const why = job.state === 'matched' && job.description ? (await whyJob(context, job.id)).headline : undefined
+  return { ...job, ...(why && { why }), names: STATE_NAMES[job.state], attempts: attemptsOf(events), events }
+}
+
+/**
+ * Shows a job until it ends. Redraws a terminal, appends events to redirected output, or prints a JSON record on each
+ * change.
+ */
+async function watch(context: CommandContext, name: string): Promise<void> {
+  const screen = new Screen(context.output)
+  if (!screen.isTerminal && !context.output.json) return append(context, name)
+  let last: JobDetails | undefined
+  for (;;) {
+    const details = await fetchDetails(context, last?.id ?? name)
+    if (details.lastNumber !== last?.lastNumber) context.output.record(details)
+    last = details
+    const names = await loadNames(context)
+    screen.begin()
+    print(context, details, names)
+    if (isFinal(details.state)) return
+    await pause(WATCH_MS, context.signal)
+  }
+}
+
+async function append(context: CommandContext, name: string): Promise<void> {
+  const { output } = context
+  const job = await showJob(context, name)
+  const names = await loadNames(context)
+  for (const line of summaryLines(job, names)) output.line(line)
+  output.line('')
+  for await (const event of jobEvents(context, job.id, { from: 1, follow: true })) {
+    const { time: at, event: type, detail } = eventRow(event, job.submittedAtMs, names)
+    output.line(`${at.padStart(10)}  ${type.padEnd(12)}  ${detail}`)
+  }
+}
+
+function print({ output }: CommandContext, details: JobDetails, names: Names): void {
+  for (const line of summaryLines(details, names)) output.line(line)
+  output.line('')
+  if (details.array) {
+    const rows = details.array.groups.map(({ state, count, indexes }) => ({ state, count, elements: indexes }))
+    return output.table(rows, ['state', 'count', 'elements'])
+  }
+  output.table(
+    details.units.map((unit) => ({
+      unit: unit.index,
+      state: unit.state,
+      node: unit.node === undefined ? '' : names.node(unit.node),
+      time: unit.startedAtMs === undefined ? '' : duration((unit.endedAtMs ?? Date.now()) - unit.startedAtMs),
+      used: unit.usage ? usageText(unit.usage) : '',
+      reason: unit.reason,
+    })),
+    ['unit', 'state', 'node', 'time', 'used', 'reason'],
+  )
+  if (details.attempts.length > 0) {
+    output.line('')
+    output.table(
+      details.attempts.map((attempt) => attemptRow(attempt, details.submittedAtMs, names)),
+      ['attempt', 'time', 'nodes', 'detail'],
+    )
+  }
+  if (details.events.length === 0) return
+  output.line('')
+  output.table(
+    details.events.map((event) => eventRow(event, details.submittedAtMs, names)),
+    ['time', 'event', 'detail'],
+  )
+}
+
+function attemptRow({ attempt, atMs, outcome, reason, units }: Attempt, submittedAtMs: number, names: Names) {
+  const ends = new Map<string, number>()
+  for (const { end, startedAtMs } of units) {
+    const status = end ?? (startedAtMs === undefined ? 'not started' : 'running')
+    ends.set(status, (ends.get(status) ?? 0) + 1)
+  }
+  const parts = [...ends].map(([status, count]) => (units.length === 1 ? status : `${count} ${status}`)).join(', ')
+  const detail = {
+    asking: 'waiting for nodes to confirm',
+    placed: parts,
+    'given-up': `aborted: ${reason}`,
+    retried: `failed and retried: ${parts}`,
+    continued: `resumed from a checkpoint in the next attempt: ${reason}`,
+  }[outcome]
+  return {
+    attempt,
+    time: after(atMs - submittedAtMs),
+    nodes: units.map(({ node }) => names.node(node)).join(' '),
+    detail,
+  }
+}
+
+function eventRow(
+  event: JobEvent,
+  submittedAtMs: number,
+  names: Names,
+): { time: string; event: string; detail: string } {
+  return { time: after(event.atMs - submittedAtMs), event: event.type, detail: describeEvent(event, names) }
+}
+
+function arrayText({ indexes, atOnce }: NonNullable<NonNullable<Job['description']>['array']>): string {
+  return atOnce === undefined ? indexes : `${indexes}, at most ${atOnce} at once`
+}
+
+function checkpointsText({ kept, making }: NonNullable<Job['checkpoints']>): string {
+  const parts = kept.map(({ number, atMs, bytes }) => `${number} (${time(atMs)}, ${bytesText(bytes)})`)
+  return [...parts, ...(making ? [`in progress: ${making.reason}`] : [])].join(', ') || 'none yet'
+}
+
+function summaryLines(job: Job & Pick<JobDetails, 'why'>, names: Names): string[] {
+  const { description, inputs = [] } = job
+  const labels = Object.entries(job.labels).map(([name, value]) => `${name}=${value}`)
+  const parts: [string, string | undefined][] = [
+    ['job', job.id],
+    ['name', job.name],
+    ['labels', labels.length === 0 ? undefined : labels.join(' ')],
+    ['state', job.state],
+    ['reason', job.reason],
+    ['why', job.why],
+    ['growth', job.growth && `${job.growth.count} more requested: ${job.growth.reason}`],
+    ['exit', job.exitCode === undefined ? undefined : String(job.exitCode)],
+    ['array', description?.array && arrayText(description.array)],
+    ['checkpoints', job.checkpoints && checkpointsText(job.checkpoints)],
+    ['reserved', job.reserved && timesText(job.reserved)],
+    ['run', description && !job.reserved ? commandText(description.run) : undefined],
+    ['reservation', description?.reservation],
+    ['where', description?.where],
+    ['owner', names.members.full(job.owner)],
+    ['controller', `${job.controller} (${names.node(job.controller)})`],
+    ['submitted', time(job.submittedAtMs)],
+    ['started', job.startedAtMs === undefined ? undefined : time(job.startedAtMs)],
+    ['ended', job.endedAtMs === undefined ? undefined : time(job.endedAtMs)],
+    ['inputs', inputs.map((input) => `${input.name} (${input.bytes} bytes)`).join(', ') || undefined],
+  ]
+  if (description === undefined) parts.push(['details', "only the job's owner can see its command and output"])
+  return parts.filter(([, value]) => value !== undefined).map(([label, value]) => `${label.padEnd(12)}${value}`)
+}

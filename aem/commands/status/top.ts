@@ -1,0 +1,70 @@
+import type { CommandContext } from '../../../overlay/contract/index.ts'
+import { parseDurationMs, RoostError, loadMemberNames, type MemberNames } from '../../../overlay/index.ts'
+import { cpuMsOf } from '../../protocol/index.ts'
+import type { Top } from '../../service/index.ts'
+import { duration, linesOf, requestJson, requireCoverage, shortId, sizeText, warnUnreached } from '../client/index.ts'
+import { Screen } from './screen.ts'
+
+export interface TopOptions {
+  readonly every?: string
+  readonly once?: true
+}
+
+/** `roost top`: shows the current resource usage of machines and units. Refreshes on a terminal or with `--every`. */
+export async function top(context: CommandContext, { every, once }: TopOptions): Promise<void> {
+  const { output } = context
+  const everyMs = every === undefined ? EVERY_MS : parseDurationMs(every)
+  if (everyMs === undefined || everyMs < 1_000)
+    throw new RoostError('USAGE', `--every ${every}: expected a duration of at least 1s`)
+  const screen = new Screen(output)
+  if (once || (!screen.isTerminal && every === undefined)) {
+    const seen = await requestJson<Top>(context, '/top')
+    output.document(seen)
+    show(context, seen, await loadMemberNames(context))
+    return requireCoverage(context, seen, 'the machine list')
+  }
+  const { body } = await context.fetch(`http://roost/aem/top/stream?everyMs=${everyMs}`, { signal: context.signal })
+  for await (const line of linesOf(body)) {
+    const seen = JSON.parse(line) as Top
+    output.record(seen)
+    const members = await loadMemberNames(context)
+    screen.begin()
+    show(context, seen, members)
+    warnUnreached(context, seen)
+  }
+}
+
+const EVERY_MS = 2_000
+
+/** Prints the machines, then their units in order of CPU usage. */
+function show({ output }: CommandContext, { nodes }: Top, members: MemberNames): void {
+  const machines = nodes.map(({ id, name, cores, busyCores, load, memoryBytes, freeMemoryBytes, units }) => ({
+    node: name || shortId(id),
+    cores,
+    busy: busyCores.toFixed(1),
+    load: load.toFixed(2),
+    memory: sizeText(memoryBytes),
+    free: sizeText(freeMemoryBytes),
+    units: units.length,
+  }))
+  output.table(machines, ['node', 'cores', 'busy', 'load', 'memory', 'free', 'units'])
+  const units = nodes.flatMap((node) => node.units.map((unit) => ({ ...unit, node: node.name || shortId(node.id) })))
+  if (units.length > 0) output.line('')
+  const busiest = units.toSorted((one, other) => (other.reading?.cores ?? 0) - (one.reading?.cores ?? 0))
+  const rows = busiest.map(({ jobId, index, name, node, owner, cores, startedAtMs, reading, usage = {} }) => ({
+    job: shortId(jobId),
+    unit: index,
+    name,
+    node,
+    user: members.short(owner),
+    cores,
+    busy: reading?.cores.toFixed(2) ?? '',
+    memory: reading ? sizeText(reading.memoryBytes) : '',
+    processes: reading?.processesCount ?? '',
+    read: usage.readBytes === undefined ? '' : sizeText(usage.readBytes),
+    written: usage.writtenBytes === undefined ? '' : sizeText(usage.writtenBytes),
+    'cpu time': `${((cpuMsOf(usage) ?? 0) / 1_000).toFixed(1)}s`,
+    time: startedAtMs === undefined ? '' : duration(Date.now() - startedAtMs),
+  }))
+  if (rows.length > 0) output.table(rows, Object.keys(rows[0]!))
+}
