@@ -9,6 +9,7 @@ import {
   parseJobTexts,
   type JobText,
   type ReadIncluded,
+  type ReadOptions,
 } from '../description/index.ts'
 import { unreadable } from './client/index.ts'
 
@@ -18,8 +19,8 @@ export async function readJob(file: string): Promise<JobText> {
 }
 
 /** Reads a file that contains one or more jobs. `-` is standard input. */
-export async function readJobs(file: string): Promise<readonly JobText[]> {
-  return parseJobTexts(await readText(file), nameOf(file), readerBeside(file))
+export async function readJobs(file: string, options?: ReadOptions): Promise<readonly JobText[]> {
+  return parseJobTexts(await readText(file), nameOf(file), readerBeside(file), options)
 }
 
 /** Returns a reader for paths relative to a job file, or to the current directory for standard input. */

@@ -3,9 +3,10 @@ import { malformedJob } from '../protocol/index.ts'
 import { checkCalls, withWarnings } from './checks.ts'
 import { diagnose, maskPasswords } from './diagnose.ts'
 import { isJdl, parseJdlJobs } from './jdl/index.ts'
-import { JOB_TEXT_BYTES_MAX, jobTextTooLong, type JobText, type ReadIncluded } from './job-text.ts'
+import { JOB_TEXT_BYTES_MAX, jobTextTooLong, type JobText, type ReadIncluded, type ReadOptions } from './job-text.ts'
 import { isXml, parseJsdl } from './jsdl/index.ts'
 import { parseNative } from './native.ts'
+import { withOverrides } from './overrides.ts'
 import { hasForeignDirectives, isScript, parseScript } from './script/index.ts'
 
 /** Parses a file with exactly one job. Throws `JOB_MALFORMED` if it has several. */
@@ -16,7 +17,16 @@ export function parseJobText(text: string, file: string, include?: ReadIncluded)
 }
 
 /** Parses a file with one or more jobs, detecting the format from its content. */
-export function parseJobTexts(text: string, file: string, include?: ReadIncluded): readonly JobText[] {
+export function parseJobTexts(
+  text: string,
+  file: string,
+  include?: ReadIncluded,
+  options: ReadOptions = {},
+): readonly JobText[] {
+  return parseChecked(text, file, include).map((job) => withOverrides(job, options.overrides))
+}
+
+function parseChecked(text: string, file: string, include: ReadIncluded | undefined): readonly JobText[] {
   if (Buffer.byteLength(text) > JOB_TEXT_BYTES_MAX) throw jobTextTooLong(file)
   try {
     const jobs = parseByFormat(text, file, include)

@@ -1,5 +1,5 @@
 import { RoostError, type Plain } from '../../overlay/index.ts'
-import type { JobDescription } from '../protocol/index.ts'
+import type { JobDescription, JobFields } from '../protocol/index.ts'
 import type { Position } from './position.ts'
 
 /** Real job files are a page or two. The limit guards against mistakes and abuse. */
@@ -14,6 +14,16 @@ export interface JobText {
   readonly notes: readonly string[]
   /** Returns a copy of `error` with the file position that corresponds to its `data.path`. */
   readonly placed: (error: RoostError) => RoostError
+  /** The overridden fields that the reader has already applied in its format's own way. */
+  readonly consumed?: readonly string[]
+}
+
+/** What the command line adds to a job file. */
+export interface ReadOptions {
+  /** Fields in the native format that take precedence over the file's. */
+  readonly overrides?: JobFields
+  /** Arguments for the job's script or program. */
+  readonly args?: readonly string[]
 }
 
 /** Reads a file that a job file refers to by relative path. Returns its display name and contents. */

@@ -161,6 +161,8 @@ export {
   type RemoteFile,
   type SandboxFile,
   type Span,
+  mergeFields,
+  type JobFields,
 } from './jobspec/index.ts'
 export {
   CONTROLLERS_ASKED_MAX,

@@ -11,16 +11,18 @@ import {
   submitDescription,
   warnIfUnderReplicated,
   withReservation,
+  type InputSource,
   type Submittable,
 } from '../client/index.ts'
 import { checkSize, showJobs } from './dry-run.ts'
 import { readJobs } from '../job-file.ts'
+import { jobFieldsOf, localInputs, type JobOptions } from '../job-options.ts'
 import type { Submitted } from '../../service/index.ts'
 
 /** Stands in for the id of another job when a dry run measures a submission. */
 const PLACEHOLDER_ID = 'a'.repeat(JOB_ID_CHARS)
 
-export interface SubmitOptions {
+export interface SubmitOptions extends JobOptions {
   readonly key?: string
   readonly dryRun?: true
 }
@@ -30,19 +32,19 @@ export interface SubmitOptions {
  * is validated first. If a submission then fails, the earlier jobs are cancelled, unless `--key` is given. `--dry-run`
  * only shows the jobs.
  */
-export async function submit(
-  context: CommandContext,
-  file: string,
-  { key, dryRun }: SubmitOptions = {},
-): Promise<void> {
-  const jobs = await readJobs(file)
+export async function submit(context: CommandContext, file: string, options: SubmitOptions = {}): Promise<void> {
+  const { key, dryRun } = options
+  const jobs = await readJobs(file, { overrides: jobFieldsOf(options) })
   const directory = file === '-' ? process.cwd() : dirname(resolve(file))
   const ordered = orderJobs(jobs)
   for (const { notes } of jobs) for (const note of notes) context.output.progress(note, 'warning')
-  for (const { description } of jobs) await checkInputs(inputsOf(description, directory))
+  const given = localInputs(options)
+  const inputsFor = ({ description }: JobText): InputSource[] =>
+    inputsOf(description, directory).map((input) => given.find(({ name }) => name === input.name) ?? input)
+  for (const job of jobs) await checkInputs(inputsFor(job))
   const submissionOf = (text: JobText, raw: Plain): Submittable => ({
     raw,
-    inputs: inputsOf(text.description, directory),
+    inputs: inputsFor(text),
     ...(key !== undefined && { key: jobs.length === 1 ? key : `${key}/${jobs.indexOf(text) + 1}` }),
   })
   if (dryRun) {

@@ -46,3 +46,4 @@ export { sandboxFileOf, sandboxUrl, URL_CHARS_MAX, type RemoteFile, type Sandbox
 export { NODE_LOSS_CHOICES, RETRIES_COUNT_MAX, RETRIES_DEFAULT, type RetryCounts } from './retry.ts'
 export { spanFault, spanOf, spanShape, timesText, type Span } from './span.ts'
 export { destinationOf, volumeInputsOf, volumePathOf, VOLUMES_COUNT_MAX, volumesOf } from './volume-files.ts'
+export { mergeFields, type JobFields } from './merge-fields.ts'

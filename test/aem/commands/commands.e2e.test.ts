@@ -157,11 +157,11 @@ describe('run builds a description', () => {
   const options = { in: [], out: [], env: [] }
 
   test('from a program and its arguments', () => {
-    expect(readDescription(descriptionFrom(['wc', '-l', 'a b'], options, [])).run).toEqual(['wc', '-l', 'a b'])
+    expect(readDescription(descriptionFrom(['wc', '-l', 'a b'], options)).run).toEqual(['wc', '-l', 'a b'])
   })
 
   test('from a single argument as a shell command', () => {
-    expect(readDescription(descriptionFrom(['date | wc'], options, [])).run).toBe('date | wc')
+    expect(readDescription(descriptionFrom(['date | wc'], options)).run).toBe('date | wc')
   })
 
   test('from every option', () => {
@@ -187,7 +187,7 @@ describe('run builds a description', () => {
       out: ['*.txt'],
       env: ['A=1=2', 'B='],
     }
-    expect(readDescription(descriptionFrom(['true'], all, [{ name: 'data/in', file: 'data/in' }]))).toMatchObject({
+    expect(readDescription(descriptionFrom(['true'], { ...all, in: ['data/in'] }))).toMatchObject({
       where: 'Cores >= 2',
       rank: 'Memory',
       nodes: 3,

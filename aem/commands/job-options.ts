@@ -1,0 +1,253 @@
+import { basename, isAbsolute, normalize, sep } from 'node:path'
+import type { Command } from 'commander'
+import { RoostError, type Plain } from '../../overlay/index.ts'
+import { malformedJob, mergeFields, volumePathOf, type JobFields } from '../protocol/index.ts'
+import { anyWholeNumber, collect, wholeNumber } from './arguments.ts'
+import type { InputSource } from './client/index.ts'
+
+/** The parsed values of `JOB_OPTIONS`, each named after its long flag. */
+export interface JobOptions {
+  readonly where?: string
+  readonly rank?: string
+  readonly nodes?: number
+  readonly spread?: string
+  readonly pack?: string
+  readonly array?: string
+  readonly cores?: number
+  readonly memory?: string
+  readonly memoryLimit?: string
+  readonly diskLimit?: string
+  readonly time?: string
+  readonly processes?: number
+  readonly isolate?: true
+  readonly network?: true
+  readonly container?: string
+  readonly retry?: number
+  readonly retryCodes?: string
+  readonly retryNodeLoss?: number
+  readonly onNodeLoss?: string
+  readonly priority?: number
+  readonly queueTimeout?: string
+  readonly checkpoint?: true
+  readonly checkpointEvery?: string
+  readonly reservation?: string
+  readonly sample?: string
+  readonly name?: string
+  readonly in?: readonly string[]
+  readonly out?: readonly string[]
+  readonly to?: string
+  readonly env?: readonly string[]
+}
+
+interface JobOption {
+  readonly flags: string
+  readonly help: string
+  readonly parse?: (value: string, before: never) => unknown
+  /** The dotted path of the job field that takes the option's value. */
+  readonly field?: string
+  /** Computes the job fields instead. It is called only if the option is given. */
+  readonly fields?: (options: JobOptions) => JobFields
+}
+
+/** The options of every command that starts a job, by help section. */
+const JOB_OPTIONS: Readonly<Record<string, readonly JobOption[]>> = {
+  Files: [
+    {
+      flags: '--in <file>',
+      help: "copy a local file or VOLUME:/PATH into each unit's sandbox (repeatable)",
+      parse: collect,
+      fields: inputFields,
+    },
+    {
+      flags: '--out <pattern>',
+      help: 'output files to keep for `roost get` (repeatable)',
+      parse: collect,
+      field: 'stage.out',
+    },
+    {
+      flags: '--to <directory>',
+      help: 'store output files in a new directory on a volume, for example home:/results/{job}',
+      field: 'stage.to',
+    },
+  ],
+  Resources: [
+    {
+      flags: '-n, --nodes <count>',
+      help: 'number of units to start together, one per node',
+      parse: wholeNumber,
+      field: 'nodes',
+    },
+    { flags: '-c, --cores <count>', help: 'cores to allocate to each unit', parse: wholeNumber, field: 'cores' },
+    { flags: '--memory <size>', help: 'memory to allocate to each unit, for example 8GiB', field: 'memory' },
+    { flags: '--time <duration>', help: 'time limit for each unit, for example 90s or 2h', field: 'limits.time' },
+    { flags: '--memory-limit <size>', help: 'memory limit for each unit', field: 'limits.memory' },
+    { flags: '--disk-limit <size>', help: "disk space limit for each unit's sandbox", field: 'limits.disk' },
+    {
+      flags: '--processes <count>',
+      help: 'limit on processes and threads for each unit',
+      parse: wholeNumber,
+      field: 'limits.processes',
+    },
+  ],
+  Environment: [
+    {
+      flags: '--env <name=value>',
+      help: 'set an environment variable (repeatable)',
+      parse: collect,
+      fields: ({ env = [] }) => ({ env: Object.fromEntries(env.map(variable)) }),
+    },
+    {
+      flags: '--container <image>',
+      help: 'run in a container image that nodes offer or that is passed with --in',
+      field: 'container',
+    },
+    {
+      flags: '--isolate',
+      help: 'restrict the job to its sandbox and read-only system files, with no network',
+      field: 'isolate',
+    },
+    { flags: '--network', help: 'allow network access with --isolate', field: 'isolate.network' },
+  ],
+  Arrays: [
+    {
+      flags: '-a, --array <indexes>',
+      help: 'run once per index, for example 1-100, 0-99:2 or 1-10000%50 (50 at a time)',
+      field: 'array',
+    },
+  ],
+  Scheduling: [
+    { flags: '-w, --where <expression>', help: 'use only nodes that match this expression', field: 'where' },
+    { flags: '--rank <expression>', help: 'prefer nodes for which this expression is highest', field: 'rank' },
+    {
+      flags: '--spread <attribute>',
+      help: 'spread units across values of this attribute if possible, for example Site',
+      field: 'spread',
+    },
+    {
+      flags: '--pack <attribute>',
+      help: 'keep units on nodes with the same value of this attribute if possible',
+      field: 'pack',
+    },
+    {
+      flags: '--priority <number>',
+      help: 'queue priority; higher runs first (default: 0)',
+      parse: anyWholeNumber,
+      field: 'priority',
+    },
+    { flags: '--queue-timeout <duration>', help: 'maximum time to wait for nodes', field: 'queue-timeout' },
+    { flags: '--reservation <reservation>', help: 'run on the resources of this reservation', field: 'reservation' },
+  ],
+  Failures: [
+    { flags: '--retry <count>', help: 'number of retries after a unit fails', parse: wholeNumber, field: 'retry.exit' },
+    {
+      flags: '--retry-codes <codes>',
+      help: 'with --retry, retry only on these comma-separated exit codes',
+      fields: ({ retryCodes = '' }) => ({ retry: { codes: retryCodes.split(',').map(Number) } }),
+    },
+    {
+      flags: '--retry-node-loss <count>',
+      help: 'number of retries after a node is lost',
+      parse: wholeNumber,
+      field: 'retry.node-loss',
+    },
+    {
+      flags: '--on-node-loss <what>',
+      help: '`rerun` the job elsewhere, or `wait` for the node',
+      field: 'on-node-loss',
+    },
+    {
+      flags: '--checkpoint',
+      help: 'enable checkpoints; the program must be able to resume from the files in its sandbox',
+      field: 'checkpoint',
+    },
+    {
+      flags: '--checkpoint-every <duration>',
+      help: 'enable checkpoints and take one at this interval',
+      field: 'checkpoint.every',
+    },
+  ],
+  Monitoring: [
+    { flags: '--name <name>', help: 'job name', field: 'name' },
+    {
+      flags: '--sample <duration>',
+      help: "record each unit's resource usage in the job log at this interval, for example 30s",
+      field: 'sample',
+    },
+  ],
+}
+
+/** Declares the job options on a command, after its own. */
+export function addJobOptions(command: Command): void {
+  for (const [section, rows] of Object.entries(JOB_OPTIONS))
+    for (const { flags, help, parse } of rows) {
+      const option = command.createOption(flags, help).helpGroup(`${section}:`)
+      command.addOption(parse ? option.argParser((value, before) => parse(value, before as never)) : option)
+    }
+}
+
+/** Converts the options that were given into job fields. */
+export function jobFieldsOf(options: JobOptions): JobFields {
+  if (options.network && !options.isolate) throw new RoostError('USAGE', '--network requires --isolate')
+  if (options.spread !== undefined && options.pack !== undefined)
+    throw malformedJob(['pack'], '`spread` and `pack` cannot be combined')
+  let job: JobFields = {}
+  for (const row of Object.values(JOB_OPTIONS).flat()) {
+    const value = valueOf(row, options)
+    if (value === undefined || (Array.isArray(value) && value.length === 0)) continue
+    if (Number.isNaN(value)) throw new RoostError('USAGE', `${longFlag(row)} must be a whole number`)
+    const nested = row.field?.split('.').reduceRight<Plain>((inner, name) => ({ [name]: inner }), value)
+    job = mergeFields(job, row.fields?.(options) ?? (nested as JobFields | undefined) ?? {})
+  }
+  return job
+}
+
+function valueOf(row: JobOption, options: JobOptions): Plain | undefined {
+  const name = longFlag(row)
+    .slice(2)
+    .replaceAll(/-(.)/g, (_, letter: string) => letter.toUpperCase())
+  return options[name as keyof JobOptions]
+}
+
+function longFlag({ flags }: JobOption): string {
+  return flags.slice(flags.indexOf('--')).replace(/ .*/, '')
+}
+
+/** Returns the local files named by `--in`, whose paths are relative to the current directory. */
+export function localInputs(options: JobOptions): InputSource[] {
+  return (options.in ?? []).filter((file) => !volumePathOf(file)).map(inputSource)
+}
+
+function inputFields(options: JobOptions): JobFields {
+  const inputs = localInputs(options)
+  const remote = (options.in ?? []).flatMap((file) => {
+    const { volume, path } = volumePathOf(file) ?? {}
+    return volume === undefined ? [] : [[basename(path!) || volume, file] as const]
+  })
+  const names = remote.map(([name]) => name)
+  const twice = names.find((name, index) => names.indexOf(name) !== index)
+  if (twice !== undefined)
+    throw new RoostError('USAGE', `two --in files are named ${twice}`, {
+      hint: 'use a job file with `stage: { from: { NAME: SOURCE } }` to rename one',
+    })
+  const stage = {
+    ...(inputs.length > 0 && { in: inputs.map(({ name }) => name) }),
+    ...(remote.length > 0 && { from: Object.fromEntries(remote) }),
+  }
+  return { stage }
+}
+
+function variable(text: string): [string, string] {
+  const equals = text.indexOf('=')
+  if (equals < 1) throw new RoostError('USAGE', `--env ${text}: expected name=value`)
+  return [text.slice(0, equals), text.slice(equals + 1)]
+}
+
+/**
+ * Chooses an input's name in the sandbox: its relative path if it is below the working directory, otherwise its base
+ * name.
+ */
+function inputSource(file: string): InputSource {
+  const path = normalize(file)
+  const isBelow = !isAbsolute(path) && path.split(sep)[0] !== '..'
+  return { file, name: isBelow ? path.split(sep).join('/') : basename(path) }
+}
