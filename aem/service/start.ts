@@ -14,6 +14,8 @@ import {
   LocalJobStore,
   publicEvent,
   submittedIdOf,
+  JOB_FORMAT,
+  JOB_FORMAT_ATTRIBUTE,
   VOLUMES_ATTRIBUTE,
   type Capacity,
   type JobPorts,
@@ -193,6 +195,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   const stopWatching = host.nodes.watch(({ id }) => launcher.nodeChanged(id))
   const stopOffering = offerAttributes(host, launcher, (measured = {}) => ({
     ...offerOf(agent, launcher, measured),
+    [JOB_FORMAT_ATTRIBUTE]: JOB_FORMAT,
     ...(files && { [VOLUMES_ATTRIBUTE]: true }),
   }))
   offerMetrics(host, agent, growth)

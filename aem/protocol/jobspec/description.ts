@@ -7,6 +7,7 @@ import { ATTACHED_RETRIES, readAttached, type AttachedProcess } from './attached
 import { readCheckpointPlan, type CheckpointPlan } from './checkpoint-plan.ts'
 import { readAfter, type Dependency } from './dependencies.ts'
 import { FieldReader, malformedJob } from './field-reader.ts'
+import { JOB_FORMAT_ATTRIBUTE, needsFormat2 } from './job-format.ts'
 import { readNotify, type Notify } from './notify.ts'
 import { readRemoteFiles, type RemoteFile } from './remote-files.ts'
 import { readPassiveView, RESERVE_TRY_MS, type Reserve } from './reserve.ts'
@@ -198,6 +199,8 @@ export interface Need {
 export function needsOf(description: RequirementFields): Need[] {
   const { isolate, container, stage, reserve, checkpoint } = description
   const needs: Need[] = []
+  if (needsFormat2(description))
+    needs.push({ text: 'a newer version of roost', expression: `${JOB_FORMAT_ATTRIBUTE} >= 2` })
   if (isolate !== undefined) needs.push({ text: 'isolate', expression: `${ISOLATION_ATTRIBUTE} == true` })
   if (container !== undefined) {
     const isOfNode = !isStaged(container, stage)

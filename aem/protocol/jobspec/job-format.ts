@@ -1,0 +1,50 @@
+import { sandboxFileOf, WEB_URL, type RemoteFile } from './remote-files.ts'
+import { volumePathOf } from './volume-files.ts'
+
+/**
+ * A daemon refuses a description with a field that it does not know. During a rolling upgrade, jobs that use newer
+ * fields must therefore stay on upgraded nodes. Each node announces the newest job format that it reads; the first
+ * release reads format 1 and announces nothing.
+ */
+export const JOB_FORMAT = 2
+export const JOB_FORMAT_ATTRIBUTE = 'JobFormat'
+
+/** The fields of a parsed description in format 1. These lists never change. */
+const FIELDS = new Set(
+  `name run attached reserve reservation where rank nodes arrangement array after priority cores memoryBytes env labels
+  limits isolate container stage workdir retries checkpoint onNodeLoss queueTimeoutMs sampleMs alerts notify`.split(
+    /\s+/,
+  ),
+)
+const STAGE_FIELDS = new Set(['in', 'from', 'out', 'to'])
+const REMOTE_FILE_FIELDS = new Set(['name', 'url', 'sha256'])
+const DEPENDENCY_FIELDS = new Set(['job', 'on'])
+const DEPENDENCY_OUTCOMES = new Set(['done', 'failed', 'any'])
+
+/** The fields of a description that format 2 gives new kinds of value. */
+interface ExtendedFields {
+  readonly container?: string
+  readonly after?: readonly { readonly on: string }[]
+  readonly stage: { readonly from?: readonly RemoteFile[]; readonly to?: string }
+}
+
+/** Returns whether a parsed description uses anything that format 1 lacks. */
+export function needsFormat2(description: ExtendedFields): boolean {
+  const { container, after = [], stage } = description
+  return (
+    hasOtherFields(description, FIELDS) ||
+    hasOtherFields(stage, STAGE_FIELDS) ||
+    container?.startsWith('docker://') === true ||
+    after.some((one) => hasOtherFields(one, DEPENDENCY_FIELDS) || !DEPENDENCY_OUTCOMES.has(one.on)) ||
+    (stage.from ?? []).some((file) => hasOtherFields(file, REMOTE_FILE_FIELDS) || !isFormat1Url(file.url)) ||
+    (stage.to !== undefined && volumePathOf(stage.to) === undefined)
+  )
+}
+
+function hasOtherFields(value: object, known: ReadonlySet<string>): boolean {
+  return Object.keys(value).some((name) => !known.has(name))
+}
+
+function isFormat1Url(url: string): boolean {
+  return WEB_URL.test(url) || volumePathOf(url) !== undefined || sandboxFileOf(url) !== undefined
+}
