@@ -3,6 +3,7 @@
 import { z } from 'zod'
 import { NODES_MAX } from '../aem/protocol/base/shapes.ts'
 import { CORES_MAX, NAME_CHARS_MAX, PRIORITY_MAX, PROCESSES_MAX } from '../aem/protocol/jobspec/description.ts'
+import { GPUS_MAX } from '../aem/protocol/jobspec/gpus.ts'
 import { EXIT_CODE_MAX, NODE_LOSS_CHOICES, RETRIES_COUNT_MAX } from '../aem/protocol/jobspec/retry.ts'
 
 const text = z.string()
@@ -37,6 +38,18 @@ const job = table({
   after: either(condition, z.array(condition)).describe('Names or ids of jobs that must finish first.'),
   cores: count(CORES_MAX).describe('Cores allocated to each unit. Default: 1.'),
   memory: size('Memory allocated to each unit'),
+  gpus: either(
+    count(GPUS_MAX, 0),
+    table({
+      count: count(GPUS_MAX, 0).describe('Number of devices. Default: 1.'),
+      memory: size('Memory allocated on each device, which other jobs may then share'),
+      'min-memory': size('Least total memory of each device'),
+      model: either(text, z.number()).describe(
+        'Words from the device name, such as a100 or rtx_3090. Commas separate alternatives.',
+      ),
+    }),
+  ).describe('GPUs allocated to each unit.'),
+  exclusive: z.boolean().describe('Give each unit a whole node.'),
   env: scalars.describe('Environment variables.'),
   labels: scalars.describe('Names and values for filtering with `roost ps --label`.'),
   limits: table({

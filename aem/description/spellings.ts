@@ -4,9 +4,9 @@ import { slurmSeconds } from './batch-time.ts'
 
 const COUNTS = [
   ...['nodes', 'cores', 'priority', 'limits.processes', 'retry.node-loss', 'retry.exit', 'retry.codes', 'attach.pid'],
-  ...['spread.min', 'pack.max', 'reserve.spread.min', 'reserve.pack.max'],
+  ...['spread.min', 'pack.max', 'reserve.spread.min', 'reserve.pack.max', 'gpus', 'gpus.count'],
 ]
-const BOOLEANS = ['isolate', 'isolate.network', 'checkpoint']
+const BOOLEANS = ['isolate', 'isolate.network', 'exclusive', 'checkpoint']
 const DURATIONS = ['limits.time', 'queue-timeout', 'sample', 'checkpoint.every', 'checkpoint.within', 'reserve.for']
 
 /**

@@ -156,6 +156,10 @@ export {
   volumePathOf,
   VOLUMES_ATTRIBUTE,
   volumesOf,
+  mergeFields,
+  GPUS_MAX,
+  gpusText,
+  isSuitableGpu,
   type AttachedProcess,
   type Dependency,
   type FieldPath,
@@ -164,8 +168,8 @@ export {
   type RemoteFile,
   type SandboxFile,
   type Span,
-  mergeFields,
   type JobFields,
+  type GpuRequest,
 } from './jobspec/index.ts'
 export {
   CONTROLLERS_ASKED_MAX,

@@ -7,6 +7,7 @@ import { ATTACHED_RETRIES, readAttached, type AttachedProcess } from './attached
 import { readCheckpointPlan, type CheckpointPlan } from './checkpoint-plan.ts'
 import { readAfter, type Dependency } from './dependencies.ts'
 import { FieldReader, malformedJob } from './field-reader.ts'
+import { readExclusive, readGpus, type GpuRequest } from './gpus.ts'
 import { JOB_FORMAT_ATTRIBUTE, needsFormat2 } from './job-format.ts'
 import { readNotify, type Notify } from './notify.ts'
 import { readRemoteFiles, type RemoteFile } from './remote-files.ts'
@@ -44,6 +45,10 @@ export interface JobDescription {
   readonly cores: number
   /** The memory allocated to each unit. Default: `limits.memoryBytes`. */
   readonly memoryBytes?: number
+  /** The GPUs allocated to each unit. */
+  readonly gpus?: GpuRequest
+  /** If set, each unit gets a whole node. `cores` is then the least that the node must have. */
+  readonly exclusive?: true
   readonly env: Readonly<Record<string, string>>
   /** Tags for finding the job. They do not affect scheduling. */
   readonly labels: Readonly<Record<string, string>>
@@ -103,7 +108,6 @@ const SAMPLE_MS_MIN = 5_000
 /** Planned fields that this version does not support. They get a specific error. */
 const UNSUPPORTED: Readonly<Record<string, string>> = {
   queue: 'queues',
-  gpus: 'GPU allocation (use `where: Gpus >= 1` to select nodes with GPUs)',
 }
 
 /**
@@ -119,6 +123,7 @@ export function readDescription(value: unknown): JobDescription {
   const where = job.expression('where', EXPRESSION_CHARS_MAX)
   const rank = job.expression('rank', EXPRESSION_CHARS_MAX)
   const memoryBytes = job.quantity('memory', parseBytes, 'a size such as `8GiB`')
+  const gpus = readGpus(job)
   const isolate = readIsolation(job)
   const workdir = job.optionalPath('workdir', PATH_CHARS_MAX)
   const arrangement = readArrangement(job)
@@ -153,6 +158,8 @@ export function readDescription(value: unknown): JobDescription {
     ...(reservation !== undefined && { reservation }),
     ...(rank !== undefined && { rank }),
     ...(memoryBytes !== undefined && { memoryBytes }),
+    ...(gpus !== undefined && { gpus }),
+    ...(readExclusive(job) && { exclusive: true }),
     ...(isolate !== undefined && { isolate }),
     ...(container !== undefined && { container }),
     ...(workdir !== undefined && { workdir }),

@@ -41,6 +41,7 @@ export {
   type UnitLimits,
 } from './description.ts'
 export { malformedJob, type FieldPath } from './field-reader.ts'
+export { gpuRequest, GPUS_MAX, gpusText, isSuitableGpu, type GpuRequest } from './gpus.ts'
 export { JOB_FORMAT, JOB_FORMAT_ATTRIBUTE, needsFormat2 } from './job-format.ts'
 export type { Notify } from './notify.ts'
 export { sandboxFileOf, sandboxUrl, URL_CHARS_MAX, type RemoteFile, type SandboxFile } from './remote-files.ts'

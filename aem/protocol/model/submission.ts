@@ -114,6 +114,8 @@ export function orderOf(submission: Submission, owner: string, assignment: Assig
     env: description.env,
     cores: description.cores,
     ...(memoryBytes > 0 && { memoryBytes }),
+    ...(description.gpus && { gpus: description.gpus }),
+    ...(description.exclusive && { exclusive: true }),
     ...(description.priority !== undefined && { priority: description.priority }),
     limits: description.limits,
     ...(description.isolate !== undefined && { isolate: description.isolate }),

@@ -37,6 +37,7 @@ import {
   STAGE_COUNT_MAX,
   URL_CHARS_MAX,
   VOLUMES_COUNT_MAX,
+  gpuRequest,
   type Alerts,
   type AttachedProcess,
   type CheckpointPlan,
@@ -44,9 +45,11 @@ import {
   type RemoteFile,
   type Span,
   type UnitLimits,
+  type GpuRequest,
 } from '../jobspec/index.ts'
 import { savedState, type SavedState } from './checkpoints.ts'
 import { REPLICAS_COUNT_MAX } from './delegation.ts'
+import { unitGpus, type UnitGpu } from './unit-gpu.ts'
 
 /**
  * Everything needed to run one unit. The worker derives it from the signed submission, so a controller cannot alter
@@ -70,6 +73,13 @@ export interface UnitOrder {
   readonly env: Readonly<Record<string, string>>
   readonly cores: number
   readonly memoryBytes?: number
+  readonly gpus?: GpuRequest
+  /** Whether the unit has the whole node. The worker then sets `cores` to all that the node offers. */
+  readonly exclusive?: boolean
+  /** The GPUs that the worker has allocated. All others are hidden from the unit. If absent, none are hidden. */
+  readonly devices?: readonly UnitGpu[]
+  /** Whether the job selects GPU nodes without `gpus`. It then sees their devices, but none is allocated. */
+  readonly seesGpus?: boolean
   /** The unit's queue priority. Default: 0. */
   readonly priority?: number
   readonly limits: UnitLimits
@@ -166,6 +176,10 @@ export const unitOrder: Shape<UnitOrder> = shape.record({
   env: shape.table(shape.text(ENV_CHARS_MAX), { countMax: ENV_COUNT_MAX, keyCharsMax: ENV_CHARS_MAX }),
   cores: shape.integer(1, CORES_MAX),
   memoryBytes: shape.optional(shape.integer()),
+  gpus: shape.optional(gpuRequest),
+  exclusive: shape.optional(shape.boolean),
+  devices: shape.optional(unitGpus),
+  seesGpus: shape.optional(shape.boolean),
   priority: shape.optional(shape.integer(-PRIORITY_MAX, PRIORITY_MAX)),
   limits: shape.record({
     timeMs: shape.optional(shape.integer()),

@@ -23,6 +23,15 @@ export const descriptionSchema = z
     arrangement: arrangementSchema.optional(),
     cores: z.int(),
     memoryBytes: z.number().optional(),
+    gpus: z
+      .object({
+        count: z.int(),
+        memoryBytes: z.number().optional(),
+        minMemoryBytes: z.number().optional(),
+        model: z.string().optional(),
+      })
+      .optional(),
+    exclusive: z.boolean().optional(),
     env: z.record(z.string(), z.string()),
     labels: z.record(z.string(), z.string()).optional(),
     limits: z.object({

@@ -231,7 +231,7 @@ describe('a description', () => {
     expect(readDescription({ run: 'a', container, stage }).container).toBe(read)
   })
 
-  test.each(['queue', 'gpus'])('rejects `%s` as unsupported', (name) => {
+  test.each(['queue'])('rejects `%s` as unsupported', (name) => {
     expect(fault({ run: 'a', [name]: 1 })).toMatchObject({ code: 'JOB_FIELD_UNSUPPORTED', path: [name] })
   })
 
