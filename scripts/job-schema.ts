@@ -61,6 +61,7 @@ const job = table({
   isolate: either(z.boolean(), table({ network: z.boolean() })).describe(
     'Restrict each unit to its sandbox and the read-only system directories.',
   ),
+  secrets: z.union([text, z.array(text)]).describe('Names of environment variables to pass as secrets.'),
   container: text.describe('Container image: a name that nodes offer, or a staged file.'),
   stage: table({
     in: texts.describe('Local files to copy into each sandbox.'),

@@ -22,6 +22,7 @@ export interface JobOptions {
   readonly isolate?: true
   readonly network?: true
   readonly container?: string
+  readonly secret?: readonly string[]
   readonly retry?: number
   readonly retryCodes?: string
   readonly retryNodeLoss?: number
@@ -95,6 +96,12 @@ const JOB_OPTIONS: Readonly<Record<string, readonly JobOption[]>> = {
       help: 'set an environment variable (repeatable)',
       parse: collect,
       fields: ({ env = [] }) => ({ env: Object.fromEntries(env.map(variable)) }),
+    },
+    {
+      flags: '--secret <name>',
+      help: 'pass a variable from your environment without recording its value (repeatable)',
+      parse: collect,
+      field: 'secrets',
     },
     {
       flags: '--container <image>',

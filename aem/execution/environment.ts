@@ -2,6 +2,7 @@ import type { PeerId } from '../../overlay/index.ts'
 import type { UnitOrder } from '../protocol/index.ts'
 import type { Confinement } from './confinement.ts'
 import type { UnitDirectory } from './unit-directory.ts'
+import type { JobSecrets } from '../secrets/index.ts'
 
 /** The conventional PATH for images that do not set one. */
 const CONTAINER_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
@@ -11,6 +12,7 @@ export interface UnitLocation {
   readonly directory: UnitDirectory
   readonly socketPath: string | undefined
   readonly confinement: Confinement | undefined
+  readonly secrets?: JobSecrets | undefined
 }
 
 /**
@@ -19,7 +21,7 @@ export interface UnitLocation {
  */
 export function unitEnvironment(
   order: UnitOrder,
-  { node, directory, socketPath, confinement }: UnitLocation,
+  { node, directory, socketPath, confinement, secrets }: UnitLocation,
 ): Record<string, string> {
   const { image, user } = confinement ?? {}
   const saved = savedNumberOf(order)
@@ -32,6 +34,7 @@ export function unitEnvironment(
     SHELL: '/bin/sh',
     USER: user ? '' : (process.env['USER'] ?? ''),
     ...image?.env,
+    ...secrets?.variables,
     ...order.env,
     ROOST_JOB: order.jobId,
     ROOST_JOB_NAME: order.name,

@@ -269,8 +269,14 @@ export class LocalLauncher implements BackEnd {
   }
 
   runningUnit(unitId: UnitId): RunningUnit {
-    const { order, directory, cgroup, confinement, socket } = requireRunning(this.#units, unitId)
-    const location = { node: this.#dependencies.self, directory: directory!, socketPath: socket?.path, confinement }
+    const { order, directory, cgroup, confinement, socket, secrets } = requireRunning(this.#units, unitId)
+    const location = {
+      node: this.#dependencies.self,
+      directory: directory!,
+      socketPath: socket?.path,
+      confinement,
+      secrets,
+    }
     return { order, directory: directory!, cgroup, confinement, env: unitEnvironment(order, location) }
   }
 
@@ -337,6 +343,7 @@ export class LocalLauncher implements BackEnd {
     const unit = newUnit(record.order, 'running')
     unit.directory = directory
     unit.cgroup = cgroupOf(directory)
+    this.#setup.recoverSecrets(unit)
     unit.confinement = directory.readConfinement() ?? legacyConfinement(record.order)
     this.#units.set(unitId, unit)
     const shim = directory.shim

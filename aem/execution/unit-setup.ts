@@ -25,6 +25,8 @@ import { savableCommand } from './process-checkpointers.ts'
 import { requireNotCancelled, type Unit } from './unit.ts'
 import { UnitDirectory } from './unit-directory.ts'
 import { UnitSocket } from './unit-socket.ts'
+import type { DiskCipher } from '../secrets/index.ts'
+import { fetchSecrets, readSecrets } from './unit-secrets.ts'
 
 export interface SetupDependencies {
   readonly self: PeerId
@@ -32,6 +34,8 @@ export interface SetupDependencies {
   readonly root: string
   readonly log: Log
   readonly fetchInput: FetchInput
+  /** Required to run jobs that have secrets. */
+  readonly cipher?: DiskCipher
   /** Required to start units from checkpoints. */
   readonly fetchSaved?: FetchSaved
   /** Required to stage files from other jobs. */
@@ -77,6 +81,7 @@ export class UnitSetup {
     unit.confinement = this.#confinements.confine(order)
     const directory = UnitDirectory.create(this.#dependencies.root, order)
     unit.directory = directory
+    if (order.secrets) unit.secrets = await fetchSecrets(unit, { input: order.secrets, directory }, this.#dependencies)
     if (order.saved || order.checkpoint?.from) await this.#restore(unit)
     else await this.#fetchInputs(unit)
     await this.#contain(unit)
@@ -139,7 +144,13 @@ export class UnitSetup {
     const [socket] = await Promise.all([this.#openSocket(unit), this.#makeCgroup(unit)])
     this.writePeerFiles(unit)
     if (confinement?.user) await directory.changeOwner(confinement.user)
-    const env = unitEnvironment(order, { node: self, directory, socketPath: socket?.path, confinement })
+    const env = unitEnvironment(order, {
+      node: self,
+      directory,
+      socketPath: socket?.path,
+      confinement,
+      secrets: unit.secrets,
+    })
     const outerPath = process.env['PATH'] ?? '/usr/bin:/bin'
     const { packed, unpack = [] } = isolator ? packEnvironment(env) : {}
     const isMemoryLimited = unit.cgroup !== undefined && capabilities.cgroups?.features.has('memory')
@@ -158,6 +169,16 @@ export class UnitSetup {
     const outerEnv = isolator ? { ...packed, ROOST_SANDBOX: directory.work } : env
     const beginning = { shim, cwd, env: { ...outerEnv, PATH: outerPath } }
     return capabilities.forkServer ? capabilities.forkServer.begin(beginning) : startShellShim(beginning)
+  }
+
+  /** Restores the secrets of a unit that was prepared before a daemon restart. */
+  recoverSecrets(unit: Unit): void {
+    const { cipher, log } = this.#dependencies
+    try {
+      if (unit.order.secrets && unit.directory) unit.secrets = readSecrets(unit.directory, cipher)
+    } catch (cause) {
+      log.warn({ unit: unit.order.unitId, cause }, 'failed to read the secrets of a unit')
+    }
   }
 
   /** Restores the socket and peer files of a unit that survived a daemon restart. */

@@ -7,6 +7,7 @@ import type { Meter } from './metering/index.ts'
 import { isRunning } from './system/index.ts'
 import type { UnitDirectory } from './unit-directory.ts'
 import type { UnitSocket } from './unit-socket.ts'
+import type { JobSecrets } from '../secrets/index.ts'
 
 /** The in-memory state of a unit. */
 export interface Unit {
@@ -27,6 +28,8 @@ export interface Unit {
   socket: UnitSocket | undefined
   cgroup: Cgroup | undefined
   confinement: Confinement | undefined
+  /** The decrypted secrets, which must never be written to a file or passed as arguments. */
+  secrets?: JobSecrets
   /** Samples resource use while the unit runs. */
   meter: Meter | undefined
   /** The final usage, once the unit has ended. */

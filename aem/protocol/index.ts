@@ -130,6 +130,14 @@ export type {
   UnitStore,
 } from './ports/index.ts'
 export {
+  canonicalRegistry,
+  DOCKER_HUB,
+  formatImageReference,
+  isRegistryImage,
+  parseImageReference,
+  SECRETS_INPUT,
+  withoutSecrets,
+  type ImageReference,
   CHECKPOINTED_CODE,
   CHECKPOINTERS_ATTRIBUTE,
   CONTAINERS_ATTRIBUTE,

@@ -20,7 +20,7 @@ import {
 
 type Dependencies = Pick<
   BatchDependencies,
-  'fetchInput' | 'fetchSaved' | 'sandboxSource' | 'files' | 'hostOf' | 'onExit'
+  'fetchInput' | 'cipher' | 'fetchSaved' | 'sandboxSource' | 'files' | 'hostOf' | 'onExit'
 >
 
 /** Opens the back end that runs this node's units: the configured batch system, or else local processes. */

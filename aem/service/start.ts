@@ -67,6 +67,7 @@ import {
   replicateInputs,
 } from './staging/index.ts'
 import { UsageSync } from './usage-sync.ts'
+import { DiskCipher } from '../secrets/index.ts'
 
 /** Starts the job plugin by connecting `aem/protocol` to this machine's disks, processes and network. */
 export async function startJobs(host: Host): Promise<RunningPlugin> {
@@ -75,7 +76,8 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   const keep = keepOf(host)
   const files = host.service<GridFiles | undefined>('files')
   const database = await openDatabase(join(dataDir, 'database'))
-  const inputs = new InputFiles(join(dataDir, 'inputs'))
+  const cipher = new DiskCipher(host.runtime.crypto)
+  const inputs = new InputFiles(join(dataDir, 'inputs'), cipher)
   const jobLogs = openJobLogs(database)
   const archive = new DiskArchive(database, {
     ageMaxMs: Math.max(JOB_RETENTION.ageMaxMs, keep.keepMs ?? 0),
@@ -97,7 +99,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   if (!localJobs.isClosed) await forgetOldJobs(localJobs, { wallMs: host.runtime.wallMs, log })
 
   const fetchInput: FetchInput = async (order, name, signal) => {
-    const input = order.inputs.find((file) => file.name === name)!
+    const input = [...order.inputs, order.secrets].find((file) => file?.name === name)!
     const { controller: origin, holders: replicas = [] } = order
     const path = `/jobs/${order.jobId}/inputs/${encodeURIComponent(name)}`
     return firstOf(new Set([agent.controllerOf(origin), origin, ...replicas]), async (node) => {
@@ -107,6 +109,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   }
   const launcher = await openBackEnd(host, {
     fetchInput,
+    cipher,
     fetchSaved: (order, path, signal) => checkpoints.fetch(order, path, signal),
     sandboxSource: (order, file) => sandboxFiles.source(order, file),
     files,

@@ -1,20 +1,23 @@
 import { createHash } from 'node:crypto'
 import { createReadStream, existsSync } from 'node:fs'
-import { mkdir, open, readdir, rm, stat } from 'node:fs/promises'
+import { mkdir, open, readdir, rm, stat, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { RoostError } from '../../overlay/index.ts'
 import { diskError } from '../disk/index.ts'
-import { isJobId, type InputFile, type JobId } from '../protocol/index.ts'
+import { isJobId, SECRETS_INPUT, type InputFile, type JobId } from '../protocol/index.ts'
+import { requireCipher, type DiskCipher } from '../secrets/index.ts'
 
 /**
  * Stores jobs' input files, which must be on disk before a job is acknowledged. Each job has a directory in which files
- * are named by their hash, so user-supplied names never reach the file system.
+ * are named by their hash, so user-supplied names never reach the file system. Secrets are encrypted.
  */
 export class InputFiles {
   readonly #root: string
+  readonly #cipher: DiskCipher | undefined
 
-  constructor(root: string) {
+  constructor(root: string, cipher?: DiskCipher) {
+    this.#cipher = cipher
     this.#root = root
   }
 
@@ -25,7 +28,11 @@ export class InputFiles {
     const directory = this.#directory(jobId)
     try {
       await mkdir(directory, { recursive: true, mode: 0o700 })
-      for (const input of inputs) await writeSynced(join(directory, input.sha256), bytesOf.get(input.name)!)
+      for (const { name, sha256 } of inputs) {
+        const bytes = bytesOf.get(name)!
+        const stored = name === SECRETS_INPUT ? requireCipher(this.#cipher).encrypt(bytes) : bytes
+        await writeSynced(join(directory, sha256), stored)
+      }
       await syncDirectory(directory)
     } catch (thrown) {
       await rm(directory, { recursive: true, force: true })
@@ -46,6 +53,8 @@ export class InputFiles {
         },
       )
     }
+    if (input.name === SECRETS_INPUT)
+      return new Blob([requireCipher(this.#cipher).decrypt(await readFile(file))]).stream()
     return Readable.toWeb(createReadStream(file)) as ReadableStream<Uint8Array>
   }
 

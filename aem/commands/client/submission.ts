@@ -9,10 +9,18 @@ import {
   type Plain,
 } from '../../../overlay/index.ts'
 import type { CommandContext, SignedStatement } from '../../../overlay/contract/index.ts'
-import { readDescription, SUBMIT_ACTION, volumesOf, type JobDescription } from '../../protocol/index.ts'
+import {
+  readDescription,
+  SUBMIT_ACTION,
+  volumesOf,
+  mergeFields,
+  type JobDescription,
+  type JobFields,
+} from '../../protocol/index.ts'
 import type { Submitted } from '../../service/index.ts'
 import { requestJson } from './job-api.ts'
 import { encodeStatement } from './statement.ts'
+import { secretsInputs, secretValues } from './job-secrets.ts'
 
 /** The limit on a job's input files in total, which must fit in one request. Larger data belongs on a volume. */
 export const INPUT_BYTES_MAX = 7 * 1024 * 1024
@@ -29,6 +37,8 @@ type SubmitContext = Pick<CommandContext, 'fetch' | 'node' | 'sign' | 'keys'>
 export interface Submittable {
   readonly raw: Plain
   readonly inputs: readonly InputSource[]
+  /** Secret variables by name. Those that only the description names are read from the environment. */
+  readonly secrets?: Readonly<Record<string, string>> | undefined
   /** An idempotency key: the same job with the same key is only created once. */
   readonly key?: string
   /** Volumes that the job may use. Default: those that its description names. */
@@ -57,9 +67,11 @@ export async function submitJob(context: SubmitContext, job: Omit<Submittable, '
 /** Reads a job's input files and signs its submission, without sending it. */
 export async function signJob(
   context: SubmitContext,
-  { raw, inputs, key, volumes }: Submittable,
+  { raw: given, inputs, key, volumes, secrets }: Submittable,
 ): Promise<{ readonly statement: SignedStatement; readonly files: readonly ReadInput[] }> {
-  const files = await readInputs(inputs)
+  const raw = secrets ? mergeFields(given as JobFields, { secrets: Object.keys(secrets).toSorted() }) : given
+  const variables = secretValues(readDescription(raw), secrets)
+  const files = [...(await readInputs(inputs)), ...secretsInputs({ variables })]
   const grants = await grantVolumes(context, volumes ?? volumesOf(readDescription(raw)))
   const body = {
     // The signature binds the job to the node that will control it.

@@ -31,6 +31,7 @@ import { joinable } from './joining.ts'
 import { pause } from './pause.ts'
 import { batchScript } from './script.ts'
 import { Submitter } from './submitter.ts'
+import { maskSecrets } from './masked-secrets.ts'
 
 export interface BatchDependencies extends Omit<SetupDependencies, 'serveJob'> {
   readonly queue: BatchQueue
@@ -253,19 +254,27 @@ export class BatchLauncher implements BackEnd {
       if (unit.state === 'running' && unit.order.peers.includes(node)) this.#setup.writePeerFiles(unit)
   }
 
-  #environmentOf({ order, directory }: BatchUnit): Record<string, string> {
+  #environmentOf({ order, directory, secrets }: BatchUnit): Record<string, string> {
     const { self } = this.#dependencies
-    return unitEnvironment(order, { node: self, directory: directory!, socketPath: undefined, confinement: undefined })
+    return unitEnvironment(order, {
+      node: self,
+      directory: directory!,
+      socketPath: undefined,
+      confinement: undefined,
+      secrets,
+    })
   }
 
   #scriptFor(unit: BatchUnit, cwd: string): string {
     const { order, directory } = unit
     const env = this.#environmentOf(unit)
+    const isSecret = ([name]: [string, string]): boolean => Object.hasOwn(unit.secrets?.variables ?? {}, name)
     return batchScript({
       order,
       idVariable: this.#dependencies.queue.join?.idVariable,
       cwd,
-      env,
+      env: Object.fromEntries(Object.entries(env).filter((entry) => !isSecret(entry))),
+      exportSecrets: maskSecrets(directory!.path, Object.fromEntries(Object.entries(env).filter(isSecret))),
       dir: directory!.path,
       path: env['PATH']!,
       timeMs: order.limits.timeMs,
@@ -280,6 +289,7 @@ export class BatchLauncher implements BackEnd {
     const unit = newBatchUnit(order)
     unit.directory = directory
     readLabel(unit)
+    this.#setup.recoverSecrets(unit)
     this.#units.set(order.unitId, unit)
     const exit = directory.readVerdict()
     if (exit === undefined && !hasBegun(directory)) {

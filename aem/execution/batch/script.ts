@@ -3,6 +3,7 @@ import { quoted } from '../system/index.ts'
 import { OUTPUT, SCRIPT, type BatchUnit } from './batch-unit.ts'
 import { shimArguments, type ShimOptions } from '../shim/index.ts'
 import { SCRIPTS } from '../scripts/index.ts'
+import { exportCommands } from './masked-secrets.ts'
 
 /** The file that records where a unit runs: host name, process id and, if `roost exec` needs it, the batch job id. */
 export const HOST = 'host'
@@ -19,12 +20,12 @@ interface ScriptOptions extends ShimOptions {
   /** The environment variable that holds the batch job id for `roost exec`. */
   readonly idVariable: string | undefined
   readonly cwd: string
+  /** The commands from `maskSecrets`. */
+  readonly exportSecrets?: string
   readonly env: Readonly<Record<string, string>>
 }
 
-export function batchScript({ order, idVariable, cwd, env, ...shim }: ScriptOptions): string {
-  // `command` keeps the shell from exiting on a read-only variable.
-  const variables = Object.entries(env).map(([name, value]) => `command export ${name}=${quoted(value)} 2>/dev/null`)
+export function batchScript({ order, idVariable, cwd, env, exportSecrets = '', ...shim }: ScriptOptions): string {
   return `#!/bin/sh
 # Unit ${order.unitId}, run by roost.
 set -C
@@ -33,7 +34,7 @@ set +C
 cd ${quoted(cwd)} || exit
 setsid /bin/sh -c ${quoted(CONTROL_SCRIPT)} roost-heed ${quoted(shim.dir)} $$ </dev/null >/dev/null 2>&1 &
 outer_path=$PATH
-${variables.join('\n')}
+${exportSecrets}${exportCommands(env)}
 PATH=$outer_path
 exec /bin/sh ${shimArguments(shim).map(quoted).join(' ')}
 `

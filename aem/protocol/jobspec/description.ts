@@ -14,6 +14,7 @@ import { readRemoteFiles, type RemoteFile } from './remote-files.ts'
 import { readPassiveView, RESERVE_TRY_MS, type Reserve } from './reserve.ts'
 import { readNodeLossChoice, readRetries, type NodeLossChoice, type Retries } from './retry.ts'
 import { checkVolumes, readDestination, volumesOf } from './volume-files.ts'
+import { readSecretNames } from './secrets.ts'
 
 /** A validated job description, independent of its source format (docs/reference/job-file.md). */
 export interface JobDescription {
@@ -50,6 +51,8 @@ export interface JobDescription {
   /** If set, each unit gets a whole node. `cores` is then the least that the node must have. */
   readonly exclusive?: true
   readonly env: Readonly<Record<string, string>>
+  /** The names of variables whose values travel outside the description. */
+  readonly secrets?: readonly string[]
   /** Tags for finding the job. They do not affect scheduling. */
   readonly labels: Readonly<Record<string, string>>
   readonly limits: UnitLimits
@@ -138,6 +141,7 @@ export function readDescription(value: unknown): JobDescription {
   const reservation = job.text('reservation', NAME_CHARS_MAX)
   const stage = readStage(job)
   const container = readContainer(job, stage)
+  const secrets = readSecretNames(job)
   const priority = job.count('priority', PRIORITY_MAX, -PRIORITY_MAX)
   const checkpoint = readCheckpointPlan(job)
   const description: JobDescription = {
@@ -162,6 +166,7 @@ export function readDescription(value: unknown): JobDescription {
     ...(readExclusive(job) && { exclusive: true }),
     ...(isolate !== undefined && { isolate }),
     ...(container !== undefined && { container }),
+    ...(secrets !== undefined && { secrets }),
     ...(workdir !== undefined && { workdir }),
     ...(arrangement !== undefined && { arrangement }),
     ...(array !== undefined && { array }),
@@ -178,6 +183,11 @@ export function readDescription(value: unknown): JobDescription {
   if (run === '' && !reserve && !attached)
     throw malformedJob([], 'a job needs `run`: a shell command, or a list of a program and its arguments')
   checkVolumes(description)
+  if (secrets && checkpoint?.tool !== undefined)
+    throw malformedJob(
+      ['secrets'],
+      `${checkpoint.tool} would save the secrets to disk; use \`checkpoint: true\` instead`,
+    )
   if (/[\n\r]/.test(description.name)) throw malformedJob(['name'], 'the name must be a single line')
   return description
 }

@@ -49,3 +49,12 @@ export { NODE_LOSS_CHOICES, RETRIES_COUNT_MAX, RETRIES_DEFAULT, type RetryCounts
 export { spanFault, spanOf, spanShape, timesText, type Span } from './span.ts'
 export { destinationOf, volumeInputsOf, volumePathOf, VOLUMES_COUNT_MAX, volumesOf } from './volume-files.ts'
 export { mergeFields, type JobFields } from './merge-fields.ts'
+export { SECRETS_INPUT, withoutSecrets } from './secrets.ts'
+export {
+  canonicalRegistry,
+  DOCKER_HUB,
+  formatImageReference,
+  isRegistryImage,
+  parseImageReference,
+  type ImageReference,
+} from './image-reference.ts'

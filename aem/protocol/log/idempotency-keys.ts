@@ -1,6 +1,7 @@
 import { RoostError, type Crypto, type Plain } from '../../../overlay/index.ts'
 import type { JobId } from '../base/index.ts'
 import type { CheckedStatement } from '../model/index.ts'
+import { withoutSecrets } from '../jobspec/index.ts'
 
 /**
  * Maps idempotency keys to jobs, so that a client that lost a reply can safely submit again. A key is part of the
@@ -37,8 +38,9 @@ export class IdempotencyKeys {
   }
 
   #digestOf({ body }: CheckedStatement): string {
-    const { description, inputs } = body as { readonly description: Plain; readonly inputs: Plain }
-    return this.#crypto.hash([description, inputs]).join(' ')
+    const { description, inputs } = body as { readonly description: Plain; readonly inputs: { name: string }[] }
+    // Secrets are salted, so their hash differs with each submission.
+    return this.#crypto.hash([description, withoutSecrets(inputs)]).join(' ')
   }
 }
 

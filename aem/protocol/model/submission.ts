@@ -19,6 +19,8 @@ import {
   spanOf,
   VOLUMES_COUNT_MAX,
   volumesOf,
+  SECRETS_INPUT,
+  withoutSecrets,
   type JobDescription,
 } from '../jobspec/index.ts'
 import type { Assignment } from './unit-log.ts'
@@ -84,6 +86,8 @@ export function readSubmission(value: unknown): Submission {
       throw malformedJob(['stage', 'from', name], 'expected a full job id')
   }
   const named = new Set(description.stage.in)
+  if (inputs.some(({ name }) => name === SECRETS_INPUT)) named.add(SECRETS_INPUT)
+  else if (description.secrets) throw malformedJob(['secrets'], 'the values were not sent with the job')
   const given = new Set(inputs.map((input) => input.name))
   if (given.size !== inputs.length || named.size !== given.size || !inputs.every((input) => named.has(input.name)))
     throw malformedJob(['stage', 'in'], 'the uploaded files do not match the files listed here')
@@ -101,6 +105,7 @@ export function orderOf(submission: Submission, owner: string, assignment: Assig
   const array = elementOf(description, jobId)
   const unitId = unitIdOf(jobId, attempt, index)
   const { to } = description.stage
+  const secrets = inputs.find(({ name }) => name === SECRETS_INPUT)
   return {
     unitId,
     jobId,
@@ -120,7 +125,8 @@ export function orderOf(submission: Submission, owner: string, assignment: Assig
     limits: description.limits,
     ...(description.isolate !== undefined && { isolate: description.isolate }),
     ...(description.container !== undefined && { container: description.container }),
-    inputs,
+    inputs: withoutSecrets(inputs),
+    ...(secrets && { secrets }),
     ...(description.stage.from && { remoteInputs: description.stage.from }),
     ...(usesOtherJobsFiles(description) && { statement: assignment.statement }),
     outputs: description.stage.out,

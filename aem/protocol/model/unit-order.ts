@@ -89,6 +89,8 @@ export interface UnitOrder {
   readonly container?: string
   /** Files to fetch from the controller into the sandbox. */
   readonly inputs: readonly InputFile[]
+  /** The input that holds the job's secrets. It never enters the sandbox. */
+  readonly secrets?: InputFile
   /** Files to fetch from their URLs into the sandbox. */
   readonly remoteInputs?: readonly RemoteFile[]
   /**
@@ -153,7 +155,10 @@ export const sha256: Shape<string> = (value, at) => {
   return value
 }
 
-export const inputFiles = shape.list(shape.record({ name: path, bytes: shape.integer(), sha256 }), STAGE_COUNT_MAX)
+const inputFile = shape.record({ name: path, bytes: shape.integer(), sha256 })
+
+/** The staged files, and one more input for secrets. */
+export const inputFiles = shape.list(inputFile, STAGE_COUNT_MAX + 1)
 
 const remoteInputs = shape.list(
   shape.record({ name: path, url: shape.text(URL_CHARS_MAX), sha256: shape.optional(sha256) }),
@@ -190,6 +195,7 @@ export const unitOrder: Shape<UnitOrder> = shape.record({
   isolate: shape.optional(shape.record({ network: shape.boolean })),
   container: shape.optional(path),
   inputs: inputFiles,
+  secrets: shape.optional(inputFile),
   remoteInputs: shape.optional(remoteInputs),
   statement: shape.optional(statement),
   outputs: shape.list(path, STAGE_COUNT_MAX),

@@ -42,6 +42,7 @@ export const descriptionSchema = z
     }),
     isolate: z.object({ network: z.boolean() }).optional(),
     container: z.string().optional(),
+    secrets: z.array(z.string()).readonly().optional(),
     stage: z.object({
       in: z.array(z.string()),
       from: z.array(z.object({ name: z.string(), url: z.string(), sha256: z.string().optional() })).optional(),
