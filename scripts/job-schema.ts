@@ -64,7 +64,15 @@ const job = table({
   secrets: z.union([text, z.array(text)]).describe('Names of environment variables to pass as secrets.'),
   container: text.describe('Container image: a name that nodes offer, or a staged file.'),
   stage: table({
-    in: texts.describe('Local files to copy into each sandbox.'),
+    here: either(z.boolean(), z.literal('copy')).describe('Run in the submit directory, or in a copy of it.'),
+    directory: text.describe('Absolute path of the submit directory. Default: the current directory.'),
+    snapshot: table({ sha256: text, files: z.int().min(0), bytes: z.int().min(0) })
+      .required()
+      .describe('The stored folder. Set by roost at submission.'),
+    shared: table({ name: text, user: text })
+      .required()
+      .describe('The shared file system. Set by roost at submission.'),
+    in: texts.describe('Local files, directories and patterns to copy into each sandbox.'),
     from: z
       .record(text, either(text, table({ url: text, sha256: text }).required({ url: true })))
       .describe('Files that each node fetches: https://..., VOLUME:/PATH or job:JOB/PATH.'),

@@ -28,7 +28,7 @@ export function unitEnvironment(
   return {
     PATH: image ? CONTAINER_PATH : (process.env['PATH'] ?? '/usr/local/bin:/usr/bin:/bin'),
     ...(process.env['TZ'] !== undefined && { TZ: process.env['TZ'] }),
-    HOME: directory.work,
+    HOME: homeOf(order, directory, confinement),
     TMPDIR: confinement ? '/tmp' : directory.tmp,
     LANG: 'C.UTF-8',
     SHELL: '/bin/sh',
@@ -53,8 +53,24 @@ export function unitEnvironment(
     ROOST_PEERS: directory.peers.peers,
     ROOST_HOSTFILE: directory.peers.hosts,
     ROOST_SANDBOX: directory.work,
+    ...(order.folder && { ROOST_FOLDER: folderOf(order, directory) }),
+    ...(order.folder?.directory !== undefined && { ROOST_SUBMIT_DIR: order.folder.directory }),
     ...(socketPath !== undefined && { ROOST_SOCKET: socketPath }),
   }
+}
+
+/** Returns the directory that holds a unit's files: its sandbox, or the submit directory if it runs in place. */
+export function folderOf({ folder }: UnitOrder, { work }: Pick<UnitDirectory, 'work'>): string {
+  return (folder?.shared && folder.directory) ?? work
+}
+
+/** The home directory of a unit that runs in the user's folder, relative to its temporary directory. */
+export const HOME_NAME = '.home'
+
+/** Returns a unit's home directory. It is outside the user's folder, which programs would fill with their caches. */
+function homeOf({ folder }: UnitOrder, directory: UnitDirectory, confinement: Confinement | undefined): string {
+  if (!folder?.here) return directory.work
+  return (folder.shared && process.env['HOME']) ?? `${confinement ? '/tmp' : directory.tmp}/${HOME_NAME}`
 }
 
 /** Returns the number of the checkpoint that a unit starts from, which may belong to another job. */

@@ -30,6 +30,10 @@ export interface InputSource {
   readonly name: string
   /** The local path. */
   readonly file: string
+  /** The contents, for an input that is not on disk. Implies `inline`. */
+  readonly bytes?: Uint8Array
+  /** Sends the file with the submission itself, even if the job has a folder. */
+  readonly inline?: true
 }
 
 type SubmitContext = Pick<CommandContext, 'fetch' | 'node' | 'sign' | 'keys'>
@@ -43,6 +47,10 @@ export interface Submittable {
   readonly key?: string
   /** Volumes that the job may use. Default: those that its description names. */
   readonly volumes?: readonly string[] | undefined
+  /** The submit directory, unless the description names one. Default: the current directory. */
+  readonly directory?: string | undefined
+  /** Sends a home directory or a large folder without asking. */
+  readonly yes?: boolean | undefined
   /** Which `@last` to update. Default: `job`. */
   readonly kind?: 'job' | 'reservation'
 }
@@ -135,8 +143,8 @@ interface ReadInput {
 /** Throws unless all input files exist and together fit within `INPUT_BYTES_MAX`. */
 export async function checkInputs(inputs: readonly InputSource[]): Promise<void> {
   let bytesLeft = INPUT_BYTES_MAX
-  for (const { file } of inputs) {
-    bytesLeft -= await sizeOf(file)
+  for (const { file, bytes } of inputs) {
+    bytesLeft -= bytes?.length ?? (await sizeOf(file))
     if (bytesLeft < 0)
       throw new RoostError('MESSAGE_TOO_LARGE', `the input files exceed ${INPUT_BYTES_MAX} bytes in total`, {
         hint: 'put large files on a volume or a web server, and list them under `stage: { from: { NAME: URL } }`',
@@ -147,8 +155,8 @@ export async function checkInputs(inputs: readonly InputSource[]): Promise<void>
 async function readInputs(inputs: readonly InputSource[]): Promise<ReadInput[]> {
   await checkInputs(inputs)
   const files: ReadInput[] = []
-  for (const { name, file } of inputs) {
-    const bytes = new Uint8Array(await readFile(file).catch(unreadable(file)))
+  for (const { name, file, bytes: given } of inputs) {
+    const bytes = new Uint8Array(given ?? (await readFile(file).catch(unreadable(file))))
     files.push({ name, bytes, sha256: createHash('sha256').update(bytes).digest('hex') })
   }
   return files

@@ -8,6 +8,7 @@ import { readCheckpointPlan, type CheckpointPlan } from './checkpoint-plan.ts'
 import { readAfter, type Dependency } from './dependencies.ts'
 import { FieldReader, malformedJob } from './field-reader.ts'
 import { readExclusive, readGpus, type GpuRequest } from './gpus.ts'
+import { readFolderFields, sharedNeed, type FolderFields } from './folder.ts'
 import { JOB_FORMAT_ATTRIBUTE, needsFormat2 } from './job-format.ts'
 import { readNotify, type Notify } from './notify.ts'
 import { readRemoteFiles, type RemoteFile } from './remote-files.ts'
@@ -60,8 +61,8 @@ export interface JobDescription {
   readonly isolate?: Isolation
   /** The container image: a file listed in `stage`, or else the name of an image that nodes offer. */
   readonly container?: string
-  readonly stage: {
-    /** The relative paths of files that are copied into every sandbox. */
+  readonly stage: FolderFields & {
+    /** The relative paths or patterns of the files and directories that are copied into every sandbox. */
     readonly in: readonly string[]
     /** Files that each node fetches into the sandbox itself. */
     readonly from?: readonly RemoteFile[]
@@ -231,6 +232,7 @@ export function needsOf(description: RequirementFields): Need[] {
     const expression = `identicalMember("${tool}", ${CHECKPOINTERS_ATTRIBUTE})`
     needs.push({ text: `checkpoint: { with: ${tool} }`, expression })
   }
+  if (stage.shared) needs.push(sharedNeed(stage.shared))
   const [volume] = volumesOf(description)
   if (volume !== undefined) needs.push({ text: `stage: ${volume}:/`, expression: `${VOLUMES_ATTRIBUTE} == true` })
   // A batch system gives its cluster to other users too, so roost cannot reserve it.
@@ -372,9 +374,10 @@ function readStage(job: FieldReader): JobDescription['stage'] {
   const stage = job.table('stage')
   if (!stage) return NO_STAGE
   const bounds = { countMax: STAGE_COUNT_MAX, charsMax: PATH_CHARS_MAX }
-  const read = { in: stage.paths('in', bounds), out: stage.paths('out', bounds) }
+  const read = { in: stage.paths('in', bounds, { mayBeRoot: true }), out: stage.paths('out', bounds) }
   const from = readRemoteFiles(stage, bounds)
   const to = readDestination(stage, PATH_CHARS_MAX)
+  const folder = readFolderFields(stage)
   stage.refuseOthers({})
   const names = [...read.in, ...from.map(({ name }) => name)]
   const twice = names.findIndex((name, index) => names.indexOf(name) !== index)
@@ -383,7 +386,7 @@ function readStage(job: FieldReader): JobDescription['stage'] {
       twice < read.in.length ? ['stage', 'in', twice] : ['stage', 'from'],
       `\`${names[twice]}\` is listed twice`,
     )
-  return { ...read, ...(from.length > 0 && { from }), ...(to !== undefined && { to }) }
+  return { ...read, ...folder, ...(from.length > 0 && { from }), ...(to !== undefined && { to }) }
 }
 
 function nameOf(run: string | readonly string[]): string {

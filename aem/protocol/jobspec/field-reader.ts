@@ -68,9 +68,11 @@ export class FieldReader {
     return value.map((item: unknown, index) => this.#text(item, [name, index], bounds.charsMax))
   }
 
-  /** Reads a list of relative paths that stay inside the sandbox. */
-  paths(name: string, bounds: ListBounds): string[] {
-    return this.texts(name, bounds).map((path, index) => this.#insidePath(path, [name, index]))
+  /** Reads a list of relative paths that stay inside the sandbox. `mayBeRoot` also allows `.`. */
+  paths(name: string, bounds: ListBounds, { mayBeRoot = false } = {}): string[] {
+    return this.texts(name, bounds).map((path, index) =>
+      mayBeRoot && /^\.\/*$/.test(path) ? '.' : this.#insidePath(path, [name, index]),
+    )
   }
 
   optionalPath(name: string, charsMax: number): string | undefined {

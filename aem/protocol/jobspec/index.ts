@@ -41,6 +41,14 @@ export {
   type UnitLimits,
 } from './description.ts'
 export { malformedJob, type FieldPath } from './field-reader.ts'
+export {
+  folderOrder,
+  folderOrderOf,
+  SHARED_ATTRIBUTE,
+  SHARED_NAME_CHARS_MAX,
+  type FolderOrder,
+  type Snapshot,
+} from './folder.ts'
 export { gpuRequest, GPUS_MAX, gpusText, isSuitableGpu, type GpuRequest } from './gpus.ts'
 export { JOB_FORMAT, JOB_FORMAT_ATTRIBUTE, needsFormat2 } from './job-format.ts'
 export type { Notify } from './notify.ts'

@@ -11,6 +11,7 @@ import { isJobId, parseElementId, unitIdOf, type JobId } from '../base/index.ts'
 import {
   destinationOf,
   elementCountOf,
+  folderOrderOf,
   hasElement,
   malformedJob,
   allocatedBytes,
@@ -85,11 +86,18 @@ export function readSubmission(value: unknown): Submission {
     if (job !== '' && !isJobId(job) && !parseElementId(job))
       throw malformedJob(['stage', 'from', name], 'expected a full job id')
   }
+  const hasFolder = folderOrderOf(description) !== undefined
+  if (description.stage.here && !hasFolder)
+    throw malformedJob(['stage', 'here'], 'the folder was not sent; upload it first and set `stage.snapshot`')
   const named = new Set(description.stage.in)
   if (inputs.some(({ name }) => name === SECRETS_INPUT)) named.add(SECRETS_INPUT)
   else if (description.secrets) throw malformedJob(['secrets'], 'the values were not sent with the job')
   const given = new Set(inputs.map((input) => input.name))
-  if (given.size !== inputs.length || named.size !== given.size || !inputs.every((input) => named.has(input.name)))
+  if (
+    given.size !== inputs.length ||
+    (!hasFolder && named.size !== given.size) ||
+    !inputs.every((input) => named.has(input.name))
+  )
     throw malformedJob(['stage', 'in'], 'the uploaded files do not match the files listed here')
   const ungranted = volumesOf(description).find((name) => !loans?.some(({ volume }) => volume === name))
   if (ungranted !== undefined)
@@ -104,6 +112,7 @@ export function orderOf(submission: Submission, owner: string, assignment: Assig
   const memoryBytes = allocatedBytes(description)
   const array = elementOf(description, jobId)
   const unitId = unitIdOf(jobId, attempt, index)
+  const folder = folderOrderOf(description)
   const { to } = description.stage
   const secrets = inputs.find(({ name }) => name === SECRETS_INPUT)
   return {
@@ -127,6 +136,7 @@ export function orderOf(submission: Submission, owner: string, assignment: Assig
     ...(description.container !== undefined && { container: description.container }),
     inputs: withoutSecrets(inputs),
     ...(secrets && { secrets }),
+    ...(folder && { folder }),
     ...(description.stage.from && { remoteInputs: description.stage.from }),
     ...(usesOtherJobsFiles(description) && { statement: assignment.statement }),
     outputs: description.stage.out,

@@ -29,6 +29,7 @@ import {
   ELEMENTS_COUNT_MAX,
   ENV_CHARS_MAX,
   ENV_COUNT_MAX,
+  folderOrder,
   NAME_CHARS_MAX,
   PATH_CHARS_MAX,
   PRIORITY_MAX,
@@ -41,6 +42,7 @@ import {
   type Alerts,
   type AttachedProcess,
   type CheckpointPlan,
+  type FolderOrder,
   type Isolation,
   type RemoteFile,
   type Span,
@@ -91,6 +93,8 @@ export interface UnitOrder {
   readonly inputs: readonly InputFile[]
   /** The input that holds the job's secrets. It never enters the sandbox. */
   readonly secrets?: InputFile
+  /** The folder that the sandbox starts with, or in which the unit runs. */
+  readonly folder?: FolderOrder
   /** Files to fetch from their URLs into the sandbox. */
   readonly remoteInputs?: readonly RemoteFile[]
   /**
@@ -196,6 +200,7 @@ export const unitOrder: Shape<UnitOrder> = shape.record({
   container: shape.optional(path),
   inputs: inputFiles,
   secrets: shape.optional(inputFile),
+  folder: shape.optional(folderOrder),
   remoteInputs: shape.optional(remoteInputs),
   statement: shape.optional(statement),
   outputs: shape.list(path, STAGE_COUNT_MAX),

@@ -44,6 +44,10 @@ export const descriptionSchema = z
     container: z.string().optional(),
     secrets: z.array(z.string()).readonly().optional(),
     stage: z.object({
+      here: z.union([z.literal(true), z.literal('copy')]).optional(),
+      directory: z.string().optional(),
+      snapshot: z.object({ sha256: z.string(), files: z.int(), bytes: z.int() }).optional(),
+      shared: z.object({ name: z.string(), user: z.string() }).optional(),
       in: z.array(z.string()),
       from: z.array(z.object({ name: z.string(), url: z.string(), sha256: z.string().optional() })).optional(),
       out: z.array(z.string()),
