@@ -15,7 +15,12 @@ const scalars = z.record(text, either(text, z.number(), z.boolean(), z.null()))
 const size = (what: string) => either(text, z.number()).describe(`${what}, in bytes or with a unit (512MB, 8GiB).`)
 const duration = (what: string) => either(text, z.number()).describe(`${what}, in seconds or with a unit (90m, 1h30m).`)
 
-const condition = either(text, table({ job: text, on: z.enum(['done', 'failed', 'any']) }).required({ job: true }))
+const condition = either(
+  text,
+  table({ job: text, delay: duration('Additional wait').optional(), on: z.enum(DEPENDENCY_TYPES) }).required({
+    job: true,
+  }),
+)
 const arrangement = {
   spread: either(text, table({ by: text, min: count(NODES_MAX) }).required({ by: true })).describe(
     'Spread the units over nodes with different values of this attribute, such as Site.',
@@ -36,6 +41,11 @@ const job = table({
     'Run the job once per index, such as 1-100, or 1-100%5 for five at a time.',
   ),
   after: either(condition, z.array(condition)).describe('Names or ids of jobs that must finish first.'),
+  'after-mode': z.enum(['all', 'any']).describe('Whether all dependencies are required (default), or any one.'),
+  singleton: z.boolean().describe('Wait for your earlier jobs of the same name.'),
+  hold: z.boolean().describe('Submit the job on hold.'),
+  begin: text.describe('The earliest start, in UTC.'),
+  deadline: text.describe('Do not start the job unless its time limit ends by this time, in UTC.'),
   cores: count(CORES_MAX).describe('Cores allocated to each unit. Default: 1.'),
   memory: size('Memory allocated to each unit'),
   gpus: either(

@@ -21,7 +21,7 @@ export interface Link {
 /** A job with its dependencies and the jobs whose sandbox files it stages. */
 export interface OrderedJob {
   readonly text: JobText
-  readonly after: readonly (Link & { readonly on: Dependency['on'] })[]
+  readonly after: readonly (Link & Omit<Dependency, 'job'>)[]
   readonly files: readonly (Link & {
     /** The key in `stage.from`, as written. */
     readonly name: string
@@ -61,9 +61,9 @@ export function orderJobs(jobs: readonly JobText[]): readonly OrderedJob[] {
 
 function afterOf(job: JobText, jobs: readonly JobText[]): OrderedJob['after'] {
   const isList = Array.isArray((job.raw as { readonly after?: unknown }).after)
-  return (job.description.after ?? []).map(({ job: name, on }, index) => ({
+  return (job.description.after ?? []).map(({ job: name, ...condition }, index) => ({
     ...linkOf(name, { job, jobs, path: isList ? ['after', index] : ['after'] }),
-    on,
+    ...condition,
   }))
 }
 

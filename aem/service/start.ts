@@ -149,6 +149,8 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     keeps: (jobId) => logGroups.keeps(jobId),
     replicasOf: (origin) => logGroups.replicasOf(origin),
     remoteEnd: (jobId) => remoteJobs.end(jobId),
+    remoteProgress: (jobId) => remoteJobs.progress(jobId),
+    remoteJobsOf: (owner) => remoteJobs.unfinishedOf(owner),
     remoteReservation: (jobId) => remoteJobs.reservation(jobId),
     capacity: capacityOf(host, launcher),
     preempts: preemptsOf(host),

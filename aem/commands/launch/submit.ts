@@ -113,7 +113,13 @@ function withLinks(raw: Plain, { after, files }: OrderedJob, idOf: (link: Link) 
   })
   return {
     ...fields,
-    ...(after.length > 0 && { after: after.map(({ on, ...link }) => ({ job: idOf(link), on })) }),
+    ...(after.length > 0 && {
+      after: after.map(({ on, delayMs, ...link }) => ({
+        job: idOf(link),
+        on,
+        ...(delayMs && { delay: delayMs / 1_000 }),
+      })),
+    }),
     ...(files.length > 0 && { stage: { ...stage, from: { ...from, ...Object.fromEntries(linked) } } }),
   }
 }

@@ -86,7 +86,9 @@ export function describeEvent(event: JobEvent, names: Names): string {
     case 'joined':
       return `unit ${event.units.join(', ')}`
     case 'awaited':
-      return `job ${shortId(event.job)} has ended: ${event.state}`
+      return `job ${shortId(event.job)} has ${event.state === 'running' ? 'started' : `ended: ${event.state}`}`
+    case 'eligible':
+      return 'its start conditions are met'
     case 'taken-over':
       return `by ${names.node(event.controller)} from ${names.node(event.from)}`
     case 'released':

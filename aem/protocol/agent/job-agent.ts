@@ -9,7 +9,7 @@ import {
 } from '../../../overlay/index.ts'
 import type { JobAction } from '../actions/index.ts'
 import { CALL_MS, isJobId, jobIdOf, submittedIdOf, type JobId, type UnitExit, type UnitId } from '../base/index.ts'
-import { JobController, EndWatcher, type JobOptions } from '../controller/index.ts'
+import { JobController, EndWatcher, ProgressWatcher, type JobOptions } from '../controller/index.ts'
 import { ArchivedJobs } from '../log/index.ts'
 import {
   jobNotFound,
@@ -312,6 +312,12 @@ export class JobAgent implements Service<JobRequest, JobReply> {
       ...this.#ports,
       jobs,
       ends: this.#ends!,
+      progress: new ProgressWatcher({
+        ...this.#ports,
+        context,
+        here: (id) => this.view(id),
+        views: () => this.views(),
+      }),
       blocklist: this.#blocklist!,
       reservationOf: async (jobId: JobId) => this.view(jobId) ?? this.#remoteReservation(jobId),
     }

@@ -2,6 +2,7 @@ import { elementIdOf, FOLLOW_MS, parseElementId, type JobId } from '../base/inde
 import { ElementLog, ControlledJob, submissionOf } from '../log/index.ts'
 import {
   countOf,
+  EXIT_CODES,
   isFinal,
   outcomeOf,
   positionOf,
@@ -12,6 +13,7 @@ import {
   type JobView,
 } from '../model/index.ts'
 import { inBackground, retryForever, type JobContext } from '../ports/index.ts'
+import type { ElementCheck } from './element-dependencies.ts'
 
 /** How many elements of one array search for nodes at once. The rest wait at no cost. */
 const ELEMENTS_PLACING_MAX = 16
@@ -73,12 +75,12 @@ export class ArrayRun {
     return record.view
   }
 
-  /** Starts elements until the array has ended. */
-  async run(): Promise<void> {
+  /** Starts elements until the array has ended. With `check`, an element that has to wait is overtaken. */
+  async run(check?: ElementCheck): Promise<void> {
     for (const element of this.#active.values()) this.#drive(element)
     while (!isFinal(this.#array.view.state)) {
       if (this.#array.view.cancelling) await this.#cancelActive()
-      else if (!this.#array.view.held) this.#beginSome()
+      else if (!this.#array.view.held) this.#beginSome(check)
       const hasEnded =
         this.#active.size === 0 &&
         (await retryForever(this.#ports.context, this.#array.id, () => this.#array.append(ending)))
@@ -91,18 +93,29 @@ export class ArrayRun {
   }
 
   /** Starts as many elements as the concurrency limits allow. */
-  #beginSome(): void {
+  #beginSome(check: ElementCheck | undefined): void {
     const { atOnce = Infinity } = this.#array.view.description.array!
     let placingCount = 0
     for (const { view } of this.#active.values()) if (view.placement !== 'placed') placingCount++
-    for (; this.#nextPosition < this.#progress.indexes.length; this.#nextPosition++) {
+    for (let position = this.#nextPosition; position < this.#progress.indexes.length; position++) {
       if (placingCount >= ELEMENTS_PLACING_MAX || this.#active.size >= atOnce) return
-      const element = this.#progress.indexes[this.#nextPosition]!
-      const isWaiting = stateAt(this.#progress, this.#nextPosition) === 'queued'
-      if (!isWaiting || this.#active.has(elementIdOf(this.#array.id, element))) continue
-      this.#drive(this.#keep(element, []))
-      placingCount++
+      const element = this.#progress.indexes[position]!
+      if (stateAt(this.#progress, position) === 'queued' && !this.#active.has(elementIdOf(this.#array.id, element))) {
+        const verdict = check?.(element) ?? 'ready'
+        if (verdict === 'waiting') continue
+        if (verdict === 'ready') this.#drive(this.#keep(element, []))
+        else this.#endUnstarted(this.#keep(element, []), verdict.reason)
+        placingCount++
+      }
+      if (position === this.#nextPosition) this.#nextPosition++
     }
+  }
+
+  #endUnstarted(element: ControlledJob, reason: string): void {
+    const { context } = this.#ports
+    const event = { type: 'ended', state: 'cancelled', exitCode: EXIT_CODES.neverStarted, reason } as const
+    const append = (): Promise<unknown> => element.append((view) => (isFinal(view.state) ? undefined : event))
+    inBackground(context, element.id, retryForever(context, element.id, append))
   }
 
   async #cancelActive(): Promise<void> {

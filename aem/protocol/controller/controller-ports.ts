@@ -1,6 +1,7 @@
 import type { NodeBlocklist, ReservedNodesPorts } from '../placement/index.ts'
 import type { JobPorts, JobStore } from '../ports/index.ts'
 import type { EndWatcher } from './end-watcher.ts'
+import type { ProgressWatcher } from './progress-watcher.ts'
 
 export interface JobOptions {
   /** How long a node may be down before its unleased units count as lost. Default: `GRACE_MS`. */
@@ -15,4 +16,5 @@ export interface ControllerPorts extends ReservedNodesPorts, Pick<JobPorts, 'che
   readonly jobs: JobStore
   readonly blocklist: NodeBlocklist
   readonly ends: EndWatcher
+  readonly progress: ProgressWatcher
 }

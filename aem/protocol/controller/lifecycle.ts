@@ -16,6 +16,7 @@ import {
   needsNodes,
   isUnitOver,
   isUnplaced,
+  latestStartMs,
   outcomeOf,
   type JobEventPayload,
   type JobView,
@@ -64,7 +65,7 @@ export class JobLifecycle {
     this.#placer = placer
     this.#queue = queue
     this.#reports = reports
-    this.#dependencyWaiter = new DependencyWaiter(context, ports.ends)
+    this.#dependencyWaiter = new DependencyWaiter(context, ports)
     this.#checkpointer = new Checkpointer(context, leadership)
     this.#monitor = new UnitMonitor(
       {
@@ -103,7 +104,7 @@ export class JobLifecycle {
     const array = this.#table.arrayRun(job.id)
     if (array) {
       await this.#dependencyWaiter.pass(job)
-      await array.run()
+      await array.run(this.#dependencyWaiter.elementCheckOf(job))
       this.#table.dropArrayRun(job.id)
       return
     }
@@ -168,7 +169,8 @@ export class JobLifecycle {
         await retryForever(this.#context, job.id, () => job.append(queuedFor(reason)))
         loggedMs = nowMs
       }
-      const restMs = await this.#queue.enqueue(job, backoff, timeoutMs)
+      const deadlineMs = nowMs + Math.max(1, latestStartMs(job.view.description) - this.#context.runtime.wallMs)
+      const restMs = await this.#queue.enqueue(job, backoff, Math.min(timeoutMs, deadlineMs))
       // Only first attempts of ordinary jobs are parked. An array awaits its elements, and a retried job must keep its
       // backoff.
       if (restMs === undefined && job.view.attempt === 0 && this.#table.get(job.id)) return this.#parkJob(job, loggedMs)

@@ -28,6 +28,19 @@ export function readArray(value: unknown): ArrayDescription | string {
   return { indexes, ...(bound !== undefined && { atOnce: Number(bound) }) }
 }
 
+/** Sorts an index expression and removes duplicates. Returns it unchanged if it is already in order or is invalid. */
+export function sortIndexes(expression: string): string {
+  const [list = '', ...limit] = expression.split('%')
+  if (list.length > INDEXES_CHARS_MAX || typeof parseRanges(list) !== 'string') return expression
+  const indexes = new Set<number>()
+  for (const part of list.split(',')) {
+    const array = readArray(part)
+    if (typeof array === 'string' || indexes.size > ELEMENTS_COUNT_MAX) return expression
+    for (const index of indexesOf(array)) indexes.add(index)
+  }
+  return [indexesText(Uint32Array.from(indexes).toSorted()), ...limit].join('%')
+}
+
 /** Expands an array's indexes in ascending order. */
 export function indexesOf(array: ArrayDescription): Uint32Array {
   const ranges = rangesOf(array)

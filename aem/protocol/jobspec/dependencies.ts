@@ -1,10 +1,18 @@
+import { parseDurationMs } from '../../../overlay/index.ts'
 import { FieldReader, malformedJob } from './field-reader.ts'
 
-/** A job that must end first, given by id or by its name in the same job file. */
+export const DEPENDENCY_TYPES = ['done', 'failed', 'any', 'started', 'corresponding'] as const
+
+/** A job or array element to wait for, given by id or by its name in the same job file. */
 export interface Dependency {
   readonly job: string
-  /** The required outcome. `failed` means any final state except `done`. */
-  readonly on: 'done' | 'failed' | 'any'
+  /**
+   * The required outcome. `failed` means any final state except `done`, and `started` includes jobs that ended without
+   * starting. `corresponding` lets each element of an array start once the other array's element of that index is done.
+   */
+  readonly on: (typeof DEPENDENCY_TYPES)[number]
+  /** An additional wait after that outcome. */
+  readonly delayMs?: number
 }
 
 const AFTER_COUNT_MAX = 100
@@ -30,11 +38,13 @@ function readCondition(item: unknown, path: readonly (string | number)[]): Depen
   if (typeof item === 'string') return { job: checkedName(item, path), on: 'done' }
   const table = FieldReader.of(item, path, 'expected the name or id of a job, or `{ job: ..., on: done }`')
   const job = checkedName(table.text('job', JOB_CHARS_MAX), [...path, 'job'])
-  const on = table.text('on', JOB_CHARS_MAX) ?? 'done'
+  const written = table.text('on', JOB_CHARS_MAX) ?? 'done'
+  const delayMs = table.quantity('delay', parseDurationMs, 'a duration such as `10m`')
   table.refuseOthers({})
-  if (on !== 'done' && on !== 'failed' && on !== 'any')
-    throw malformedJob([...path, 'on'], 'expected `done`, `failed` or `any`')
-  return { job, on }
+  const on = DEPENDENCY_TYPES.find((type) => type === written)
+  if (!on) throw malformedJob([...path, 'on'], 'expected `done`, `failed`, `any`, `started` or `corresponding`')
+  if (delayMs && on === 'corresponding') throw malformedJob([...path, 'delay'], '`corresponding` takes no delay')
+  return delayMs ? { job, on, delayMs } : { job, on }
 }
 
 function checkedName(name: string | undefined, path: readonly (string | number)[]): string {

@@ -14,11 +14,12 @@ import { readNotify, type Notify } from './notify.ts'
 import { readRemoteFiles, type RemoteFile } from './remote-files.ts'
 import { readPassiveView, RESERVE_TRY_MS, type Reserve } from './reserve.ts'
 import { readNodeLossChoice, readRetries, type NodeLossChoice, type Retries } from './retry.ts'
+import { readStartConditions, type StartConditions } from './start-conditions.ts'
 import { checkVolumes, readDestination, volumesOf } from './volume-files.ts'
 import { readSecretNames } from './secrets.ts'
 
 /** A validated job description, independent of its source format (docs/reference/job-file.md). */
-export interface JobDescription {
+export interface JobDescription extends StartConditions {
   /** The display name. Default: the first word of `run`. */
   readonly name: string
   /** A command for `/bin/sh -c`, or a program with its arguments. Empty for reservations and attached processes. */
@@ -172,6 +173,7 @@ export function readDescription(value: unknown): JobDescription {
     ...(arrangement !== undefined && { arrangement }),
     ...(array !== undefined && { array }),
     ...(after !== undefined && { after }),
+    ...readStartConditions(job, after),
     ...(queueTimeoutMs !== undefined && { queueTimeoutMs }),
     ...(priority !== undefined && { priority }),
     ...(checkpoint !== undefined && { checkpoint }),

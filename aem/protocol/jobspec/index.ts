@@ -4,13 +4,14 @@ export {
   elementCountOf,
   ELEMENTS_COUNT_MAX,
   hasElement,
+  sortIndexes,
   indexesOf,
   indexesText,
   type ArrayDescription,
 } from './array-indexes.ts'
 export { attachedProcess, type AttachedProcess } from './attached.ts'
 export { CHECKPOINTED_CODE, checkpointPlan, type CheckpointPlan } from './checkpoint-plan.ts'
-export type { Dependency } from './dependencies.ts'
+export { DEPENDENCY_TYPES, type Dependency } from './dependencies.ts'
 export {
   allocatedBytes,
   ARGUMENTS_COUNT_MAX,

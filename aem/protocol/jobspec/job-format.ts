@@ -1,3 +1,4 @@
+import { parseElementId } from '../base/index.ts'
 import { sandboxFileOf, WEB_URL, type RemoteFile } from './remote-files.ts'
 import { volumePathOf } from './volume-files.ts'
 
@@ -24,7 +25,7 @@ const DEPENDENCY_OUTCOMES = new Set(['done', 'failed', 'any'])
 /** The fields of a description that format 2 gives new kinds of value. */
 interface ExtendedFields {
   readonly container?: string
-  readonly after?: readonly { readonly on: string }[]
+  readonly after?: readonly { readonly job: string; readonly on: string }[]
   readonly stage: { readonly from?: readonly RemoteFile[]; readonly to?: string }
 }
 
@@ -35,6 +36,7 @@ export function needsFormat2(description: ExtendedFields): boolean {
     hasOtherFields(description, FIELDS) ||
     hasOtherFields(stage, STAGE_FIELDS) ||
     container?.startsWith('docker://') === true ||
+    after.some(({ job }) => parseElementId(job) !== undefined) ||
     after.some((one) => hasOtherFields(one, DEPENDENCY_FIELDS) || !DEPENDENCY_OUTCOMES.has(one.on)) ||
     (stage.from ?? []).some((file) => hasOtherFields(file, REMOTE_FILE_FIELDS) || !isFormat1Url(file.url)) ||
     (stage.to !== undefined && volumePathOf(stage.to) === undefined)

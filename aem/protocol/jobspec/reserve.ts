@@ -1,8 +1,8 @@
 import { parseDurationMs } from '../../../overlay/index.ts'
-import { parseUtc } from '../base/index.ts'
 import { readArrangement, type Arrangement } from './arrangement.ts'
 import { malformedJob, type FieldReader } from './field-reader.ts'
 import { RESERVE_FOR_MS_MAX, type Span } from './span.ts'
+import { readInstant } from './start-conditions.ts'
 
 /** A request to reserve nodes for a period, instead of running a program. */
 export interface Reserve extends Span, Arrangement {}
@@ -15,6 +15,7 @@ export const RESERVE_TRY_MS = 15_000
 /** The fields that do not apply to a reservation. */
 const PROGRAM_FIELDS = [
   ...['run', 'array', 'after', 'env', 'limits', 'isolate', 'stage', 'workdir', 'retry', 'on-node-loss'],
+  ...['begin', 'deadline', 'hold', 'singleton', 'after-mode'],
   ...['priority', 'queue-timeout', 'reservation', 'spread', 'pack'],
 ]
 
@@ -24,7 +25,7 @@ export function readPassiveView(job: FieldReader): Reserve | undefined {
   if (!table) return undefined
   const needless = PROGRAM_FIELDS.find((name) => job.take(name) !== undefined)
   if (needless !== undefined) throw malformedJob([needless], 'this field does not apply to a reservation')
-  const fromMs = table.quantity('from', parseTime, 'a time in UTC such as `2026-11-22T08:00Z`')
+  const fromMs = readInstant(table, 'from')
   const forMs = table.quantity(
     'for',
     parseLength,
@@ -35,10 +36,6 @@ export function readPassiveView(job: FieldReader): Reserve | undefined {
   if (fromMs === undefined || forMs === undefined)
     throw malformedJob(['reserve'], 'a reservation needs a start and a duration: `{ from: ..., for: 2h }`')
   return { fromMs, untilMs: fromMs + forMs, ...arrangement }
-}
-
-function parseTime(value: unknown): number | undefined {
-  return typeof value === 'string' ? parseUtc(value) : undefined
 }
 
 function parseLength(value: unknown): number | undefined {

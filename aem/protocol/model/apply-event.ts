@@ -35,6 +35,8 @@ export function applyEvent(view: JobView | undefined, event: JobEvent): JobView 
     }
     case 'awaited':
       return { ...next, awaited: { ...view.awaited, [event.job]: event.state }, waitingSinceMs: event.atMs }
+    case 'eligible':
+      return { ...next, isEligible: true, waitingSinceMs: event.atMs }
     case 'held':
       return {
         ...next,
@@ -178,6 +180,7 @@ export function applyEvent(view: JobView | undefined, event: JobEvent): JobView 
 function firstView(event: JobEvent & { type: 'submitted' }): JobView {
   const { description, inputs } = readSubmission(event.body)
   const array = parseElementId(event.jobId) ? undefined : description.array
+  const held = description.hold && !parseElementId(event.jobId) && { by: event.owner, reason: 'submitted on hold' }
   return {
     id: event.jobId,
     owner: event.owner,
@@ -186,6 +189,7 @@ function firstView(event: JobEvent & { type: 'submitted' }): JobView {
     inputs,
     state: 'submitted',
     reason: 'accepted; looking for nodes',
+    ...(held && { held, state: 'held', reason: held.reason }),
     units: Array.from({ length: array ? 0 : description.nodes }, (_, index) => unplaced(index)),
     ...(array && { array: firstProgress(array) }),
     ...(description.reserve && { reserved: spanOf(description.reserve) }),

@@ -1,4 +1,4 @@
-import { indexesOf, indexesText, type ArrayDescription } from '../jobspec/index.ts'
+import { elementCountOf, ELEMENTS_COUNT_MAX, indexesOf, indexesText, type ArrayDescription } from '../jobspec/index.ts'
 import { isFinal, JOB_STATES, type FinalState, type JobEvent, type JobState } from './events.ts'
 
 /** The state of an array, with one byte per element. */
@@ -12,6 +12,8 @@ export interface ArrayProgress {
   /** The unsuccessful element with the lowest index, which determines the array's outcome. */
   readonly fault?: Fault
 }
+
+export type ElementStates = Pick<ArrayProgress, 'indexes' | 'states'>
 
 interface Fault {
   readonly element: number
@@ -60,7 +62,7 @@ export function progressAtEnd(progress: ArrayProgress): ArrayProgress {
 }
 
 /** Returns the position of an element index, or undefined if the array does not contain it. */
-export function positionOf({ indexes }: ArrayProgress, element: number): number | undefined {
+export function positionOf({ indexes }: ElementStates, element: number): number | undefined {
   let [low, high] = [0, indexes.length]
   while (low < high) {
     const middle = (low + high) >>> 1
@@ -70,8 +72,14 @@ export function positionOf({ indexes }: ArrayProgress, element: number): number 
   return indexes[low] === element ? low : undefined
 }
 
-export function stateAt({ states }: ArrayProgress, position: number): JobState {
+export function stateAt({ states }: ElementStates, position: number): JobState {
   return JOB_STATES[states[position]!]!
+}
+
+/** Returns the state of the element with this index, or undefined if the array does not contain it. */
+export function elementStateOf(progress: ElementStates, element: number): JobState | undefined {
+  const position = positionOf(progress, element)
+  return position === undefined ? undefined : stateAt(progress, position)
 }
 
 export function countOf({ counts }: ArrayProgress, state: JobState): number {
@@ -119,6 +127,16 @@ export function groupsOf(progress: ArrayProgress): readonly ElementGroup[] {
     const members = indexes.filter((_, position) => states[position] === code)
     return { state, count: members.length, indexes: indexesText(members) }
   })
+}
+
+/** Rebuilds the states from the result of `groupsOf`. */
+export function statesOfGroups(groups: readonly ElementGroup[]): ElementStates {
+  const codes = new Map<number, number>()
+  for (const group of groups.slice(0, JOB_STATES.length))
+    if (elementCountOf(group) <= ELEMENTS_COUNT_MAX)
+      for (const index of indexesOf(group)) codes.set(index, JOB_STATES.indexOf(group.state))
+  const indexes = Uint32Array.from(codes.keys()).toSorted()
+  return { indexes, states: Uint8Array.from(indexes, (index) => codes.get(index) ?? WAITING) }
 }
 
 const STATES_ENDED_FIRST: readonly JobState[] = [

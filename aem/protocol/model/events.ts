@@ -6,6 +6,7 @@ import {
   eventName,
   eventNumber,
   jobId,
+  placedJobId,
   leaseMs,
   NODES_MAX,
   REASON_CHARS_MAX,
@@ -154,8 +155,10 @@ export type JobEventPayload =
     }
   /** Additional units cannot be placed yet. All joining units are dropped. */
   | { readonly type: 'delayed'; readonly reason: string }
-  /** A dependency has ended. */
-  | { readonly type: 'awaited'; readonly job: JobId; readonly state: FinalState }
+  /** A dependency has ended, or has started if that is all it had to do. */
+  | { readonly type: 'awaited'; readonly job: JobId; readonly state: AwaitedState }
+  /** A singleton or a job with a begin time has met all its conditions. */
+  | { readonly type: 'eligible' }
   /** The owner blocked the job from placement until it is `released`. */
   | { readonly type: 'held'; readonly by: string; readonly reason: string }
   | { readonly type: 'released'; readonly by: string }
@@ -201,6 +204,7 @@ export const RETRY_CAUSES = ['node-loss', 'exit', 'checkpoint', 'preemption'] as
 export type RetryCause = (typeof RETRY_CAUSES)[number]
 
 export const FINAL_STATES = ['done', 'failed', 'cancelled', 'timeout', 'lost'] as const
+export type AwaitedState = FinalState | 'running'
 export type FinalState = (typeof FINAL_STATES)[number]
 
 /** All job states. No job reaches `staging-out` in this version. */
@@ -302,7 +306,8 @@ const jobEvent = shape.union({
     statement: shape.optional(statement),
   }),
   delayed: shape.record({ ...base, reason }),
-  awaited: shape.record({ ...base, job: jobId, state: shape.oneOf(...FINAL_STATES) }),
+  awaited: shape.record({ ...base, job: placedJobId, state: shape.oneOf(...FINAL_STATES, 'running') }),
+  eligible: shape.record(base),
   held: shape.record({ ...base, by: shape.peerId, reason }),
   released: shape.record({ ...base, by: shape.peerId }),
   suspended: shape.record({ ...base, by: shape.peerId, reason }),

@@ -1,5 +1,15 @@
 export { applyEvent, viewOf } from './apply-event.ts'
-export { countOf, groupsOf, positionOf, runningCountOf, stateAt, type ArrayProgress } from './array-progress.ts'
+export {
+  countOf,
+  groupsOf,
+  elementStateOf,
+  statesOfGroups,
+  type ElementStates,
+  positionOf,
+  runningCountOf,
+  stateAt,
+  type ArrayProgress,
+} from './array-progress.ts'
 export { attemptsOf, type Attempt } from './attempts.ts'
 export { hasSavedItself, savedStateOf } from './checkpoint-events.ts'
 export { checkpointNumber, type AfterCheckpoint, type SavedState } from './checkpoints.ts'
@@ -13,6 +23,7 @@ export {
   publicEvent,
   RETRY_CAUSES,
   type ElementEvent,
+  type AwaitedState,
   type FinalState,
   type JobEvent,
   type JobEventPayload,
@@ -25,7 +36,6 @@ export {
   isUnitOver,
   isUnitWanted,
   jobNotFound,
-  openConditions,
   type JobView,
   type ReservationView,
   type UnitView,
@@ -60,3 +70,13 @@ export {
 export type { InputFile, PeerList, UnitOrder } from './unit-order.ts'
 export { isAuthenticRecord, KEPT_COUNT_MAX, recordOf, usageRecord, type UsageRecord } from './usage-record.ts'
 export { VerifiedSubmission } from './verified-submission.ts'
+export {
+  awaitsEligibility,
+  describeDependency,
+  describeMissed,
+  hasMetAlternative,
+  latestStartMs,
+  missedDeadline,
+  missedDependency,
+  openConditions,
+} from './eligibility.ts'

@@ -1,16 +1,9 @@
 import { RoostError, type PeerId, type Plain } from '../../../overlay/index.ts'
-import {
-  parseElementId,
-  REASON_CHARS_MAX,
-  type JobId,
-  type UnitExit,
-  type UnitId,
-  type UnitUsage,
-} from '../base/index.ts'
-import type { Dependency, JobDescription, RetryCounts, Span } from '../jobspec/index.ts'
+import { REASON_CHARS_MAX, type JobId, type UnitExit, type UnitId, type UnitUsage } from '../base/index.ts'
+import type { JobDescription, RetryCounts, Span } from '../jobspec/index.ts'
 import type { ArrayProgress } from './array-progress.ts'
 import type { Checkpoints } from './checkpoints.ts'
-import { isFinal, type FinalState, type JobState, type RetryCause } from './events.ts'
+import { isFinal, type AwaitedState, type JobState, type RetryCause } from './events.ts'
 import type { InputFile } from './unit-order.ts'
 
 /** A job's state, derived from its log. Times are Unix milliseconds by the controller's clock. */
@@ -36,8 +29,10 @@ export interface JobView extends Resizing {
   readonly attempt: number
   /** The phase of the latest attempt: `matched` awaits confirmations, and `placed` is committed. */
   readonly placement: 'none' | 'matched' | 'placed'
-  /** The final states of the dependencies that are known to have ended. */
-  readonly awaited?: Readonly<Record<JobId, FinalState>>
+  /** The outcomes of the dependencies that are no longer awaited. */
+  readonly awaited?: Readonly<Record<JobId, AwaitedState>>
+  /** Set once a singleton or a job with a begin time may start. */
+  readonly isEligible?: true
   readonly held?: { readonly by: string; readonly reason: string }
   /** Set while the attempt is being stopped for a retry. */
   readonly retrying?: { readonly cause: RetryCause; readonly reason: string }
@@ -104,15 +99,6 @@ export function isActive(view: JobView): boolean {
 /** Returns whether a unit should keep running. */
 export function isUnitWanted(view: JobView, unit: UnitView): boolean {
   return isActive(view) && !unit.isGivenBack && !isUnitOver(unit)
-}
-
-/** Returns the dependencies that have not ended. An element has none, because its array waits for them. */
-export function openConditions({
-  id,
-  description,
-  awaited,
-}: Pick<JobView, 'id' | 'description' | 'awaited'>): readonly Dependency[] {
-  return parseElementId(id) ? [] : (description.after ?? []).filter(({ job }) => awaited?.[job] === undefined)
 }
 
 /** The units that a resize has yet to add. */

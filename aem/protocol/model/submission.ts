@@ -77,7 +77,7 @@ const submissionBody = shape.record({
 export function readSubmission(value: unknown): Submission {
   const { controller, description: raw, inputs, key, loans } = submissionBody(value, 'submission')
   const description = readDescription(raw)
-  const unresolved = description.after?.findIndex(({ job }) => !isJobId(job)) ?? -1
+  const unresolved = description.after?.findIndex(({ job }) => !isJobId(job) && !parseElementId(job)) ?? -1
   if (unresolved !== -1) throw malformedJob(['after', unresolved], 'expected a full job id')
   if (description.reservation !== undefined && !isJobId(description.reservation))
     throw malformedJob(['reservation'], 'expected a full reservation id')

@@ -8,6 +8,7 @@ export type {
   JobContext,
   JobInputs,
   JobPorts,
+  JobProgress,
   MaintenanceWindow,
   NodesPort,
 } from './ports.ts'

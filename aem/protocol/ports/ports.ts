@@ -2,6 +2,7 @@ import type { Attributes, PeerId, Plain, Runtime } from '../../../overlay/index.
 import type { JobId } from '../base/index.ts'
 import type {
   CheckStatement,
+  ElementStates,
   FinalState,
   JobEvent,
   JobReply,
@@ -34,6 +35,10 @@ export interface JobPorts {
   readonly replicasOf?: (origin: PeerId) => readonly PeerId[]
   /** Waits for the final state of a remote job. It may reject if the controller is unreachable, and is then retried. */
   readonly remoteEnd?: (jobId: JobId) => Promise<FinalState>
+  /** Looks up a remote or archived job. Rejects if its controller is unreachable. */
+  readonly remoteProgress?: (jobId: JobId) => Promise<JobProgress>
+  /** Lists a user's unfinished jobs at other controllers. */
+  readonly remoteJobsOf?: (owner: string) => Promise<readonly NamedJob[]>
   /** Looks up a remote reservation. Rejects if its controller is unreachable. */
   readonly remoteReservation?: (jobId: JobId) => Promise<ReservationView>
   /** The resources that this node offers to jobs. */
@@ -108,4 +113,15 @@ export interface MaintenanceWindow {
   readonly reason: string
   /** Whether jobs that support checkpoints migrate to other nodes. */
   readonly movesOut?: boolean
+}
+
+/** The part of a job's state that its dependents observe. */
+export interface JobProgress extends Pick<JobView, 'state'> {
+  readonly startedAtMs?: number | undefined
+  readonly endedAtMs?: number | undefined
+  readonly array?: ElementStates | undefined
+}
+
+interface NamedJob extends Pick<JobView, 'id' | 'state' | 'submittedAtMs'> {
+  readonly name: string
 }

@@ -1,5 +1,5 @@
 import { countText, listText, parseElementId, utcText } from '../base/index.ts'
-import { countOf, isFinal, openConditions, runningCountOf, type JobView } from '../model/index.ts'
+import { awaitsEligibility, countOf, isFinal, openConditions, runningCountOf, type JobView } from '../model/index.ts'
 
 /** The maximum number of nodes named in one sentence. */
 const NODES_NAMED_MAX = 4
@@ -26,6 +26,13 @@ export function describeStatus(view: JobView, nameOf: (node: string) => string):
   if (view.description.reservation !== undefined && view.state === 'queued')
     return `it is waiting to run in a reservation: ${view.reason}`
   if (openConditions(view).length > 0) return `it is waiting for other jobs: ${view.reason}`
+  if (awaitsEligibility(view)) return `it may not start yet: ${view.reason}`
+  if (
+    view.array &&
+    countOf(view.array, 'matched') === 0 &&
+    view.description.after?.some(({ on }) => on === 'corresponding')
+  )
+    return `its elements start as the corresponding elements of other jobs finish: ${view.reason}`
   // This element has not had its turn: its only event is the array's submission.
   if (parseElementId(view.id) && view.state === 'queued' && view.lastNumber === 1) return `it is ${view.reason}`
   if (view.array && countOf(view.array, 'queued') > 0) {

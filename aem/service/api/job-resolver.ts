@@ -1,7 +1,8 @@
 import type { Caller } from '../../../overlay/contract/index.ts'
 import { RoostError, type PeerId } from '../../../overlay/index.ts'
-import { isJobId, splitElement, type JobId } from '../../protocol/index.ts'
+import { isJobId, isJobNumber, splitElement, type JobId } from '../../protocol/index.ts'
 import type { ApiDependencies, ApiRequest } from './context.ts'
+import { findByNumber } from './job-numbers.ts'
 
 /** Maximum number of ids returned for a prefix. Two are enough to show that it is ambiguous. */
 const KEPT_COUNT_MAX = 10
@@ -9,7 +10,7 @@ const KEPT_COUNT_MAX = 10
 type Dependencies = Pick<ApiDependencies, 'agent' | 'controllers' | 'logGroups' | 'archive'>
 
 /**
- * Resolves an id prefix to a job and its controller. A request from a peer is resolved locally, so that requests
+ * Resolves an id prefix or a job number to a job and its controller. A request from a peer is resolved locally, so that requests
  * cannot loop.
  */
 export class JobResolver {
@@ -20,9 +21,16 @@ export class JobResolver {
   }
 
   async resolve(text: string, { caller }: ApiRequest): Promise<JobLocation> {
-    const { submitted, element } = splitElement(text)
+    const { submitted, element } = splitElement(caller.via === 'peer' ? text : await this.#replaceNumber(text))
     const { id, ...where } = await this.#placeSubmitted(submitted, caller)
     return { id: `${id}${element}`, ...where }
+  }
+
+  async #replaceNumber(text: string): Promise<string> {
+    const { submitted, element } = splitElement(text)
+    if (!isJobNumber(submitted)) return text
+    await this.#dependencies.logGroups.waitForTakeover()
+    return (await findByNumber(Number(submitted), element, this.#dependencies)) ?? text
   }
 
   async #placeSubmitted(prefix: string, caller: Caller): Promise<JobLocation> {

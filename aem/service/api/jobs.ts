@@ -24,6 +24,7 @@ import {
   type JobSummary,
 } from '../http/index.ts'
 import type { ApiDependencies, ApiRequest } from './context.ts'
+import { storedWithNumber } from './job-numbers.ts'
 import type { JobResolver } from './job-resolver.ts'
 
 /** Maximum length of a job list. Longer lists are cut to the newest jobs. */
@@ -61,6 +62,7 @@ export class JobApi {
       ...(isAsked ? { unreached, logs } : controllers.jobCoverage({ answers, unreached }, logs)),
       isWhole: jobs.length <= JOBS_LISTED_MAX && !mayBeArchived && answers.every(({ list }) => list.isWhole),
       ...(isAsked && query.prefix && { kept: await this.#resolver.storedIds(query.prefix) }),
+      ...(isAsked && query.number && { numbered: await storedWithNumber(query.number, this.#dependencies) }),
     }
   }
 

@@ -8,6 +8,7 @@ import {
 import type { Caller, SignedStatement } from '../../../overlay/contract/index.ts'
 import {
   groupsOf,
+  jobNumberOf,
   READ_ACTION,
   readReading,
   submittedIdOf,
@@ -93,6 +94,7 @@ export function ownJob(view: JobView): Job {
   const { name, labels } = view.description
   return {
     ...(structuredClone(visible) as Omit<Job, 'name' | 'labels' | 'array'>),
+    number: jobNumberOf(view.id),
     name,
     labels: { ...labels },
     ...(array && { array: { count: array.indexes.length, groups: [...groupsOf(array)] } }),

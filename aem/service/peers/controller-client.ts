@@ -63,7 +63,7 @@ export class ControllerClient {
    */
   async resolve(prefix: string, keptHere: readonly JobId[] = []): Promise<{ id: JobId; controller: PeerId }> {
     if (isJobId(prefix)) return { id: prefix, controller: await this.#controllerOf(prefix) }
-    const { answers, unreached } = await this.list({ prefix, all: true }, await this.#likeliestFirst())
+    const { answers, unreached } = await this.list({ prefix, all: true }, await this.likeliestFirst())
     // Filter again, because older versions ignore the prefix and list their newest jobs.
     const isSelected = (id: string): boolean => isJobId(id) && id.startsWith(prefix)
     const controlled = new Map(
@@ -88,7 +88,7 @@ export class ControllerClient {
       async (thrown: unknown) => {
         if (this.isSmallGrid || asRoostError(thrown).code !== 'JOB_NOT_FOUND') throw thrown
         // Jobs that ended long ago are no longer in the directory.
-        const likeliest = await this.#likeliestFirst()
+        const likeliest = await this.likeliestFirst()
         return this.#find(jobId, { living: () => likeliest, pointers: async () => [] })
       },
     )
@@ -97,7 +97,7 @@ export class ControllerClient {
   }
 
   /** Returns the nodes to search. In a large grid, controllers of the local user's jobs come first. */
-  async #likeliestFirst(): Promise<readonly PeerId[]> {
+  async likeliestFirst(): Promise<readonly PeerId[]> {
     const living = this.#living()
     return this.isSmallGrid ? living : [...new Set([...(await this.of(this.#host.trust.user)), ...living])]
   }

@@ -2,14 +2,16 @@ import type { Host } from '../../../overlay/contract/index.ts'
 import { asRoostError, RoostError, type PeerId } from '../../../overlay/index.ts'
 import {
   publicEvent,
+  statesOfGroups,
   submittedIdOf,
   type FinalState,
   type JobEvent,
   type JobId,
   type JobAgent,
+  type JobProgress,
   type ReservationView,
 } from '../../protocol/index.ts'
-import { boundedJson, JOB_BYTES_MAX, jobSchema, publicJob, type Job } from '../http/index.ts'
+import { boundedJson, JOB_BYTES_MAX, jobSchema, publicJob, type Job, type JobSummary } from '../http/index.ts'
 import type { ControllerClient } from './controller-client.ts'
 import { remoteEvents, type RemoteEventsDependencies } from './remote-events.ts'
 
@@ -74,6 +76,18 @@ export class RemoteJobs {
     if (await agent.answersFor(submittedIdOf(id))) return publicJob(await agent.find(id))
     const response = await this.ask(id, `/jobs/${id}`, { signal: AbortSignal.timeout(ASK_TIMEOUT_MS) })
     return jobSchema.parse(await boundedJson(response, JOB_BYTES_MAX))
+  }
+
+  async progress(id: JobId): Promise<JobProgress> {
+    const { state, startedAtMs, endedAtMs, array } = await this.look(id)
+    return { state, startedAtMs, endedAtMs, array: array && statesOfGroups(array.groups) }
+  }
+
+  /** Lists a user's unfinished jobs at the other controllers that can be reached. */
+  async unfinishedOf(user: string): Promise<readonly JobSummary[]> {
+    const { controllers } = this.#dependencies
+    const { answers } = await controllers.list({ user, reserved: false }, await controllers.of(user))
+    return answers.flatMap(({ list }) => list.jobs)
   }
 
   async reservation(id: JobId): Promise<ReservationView> {

@@ -1,5 +1,5 @@
 import { z } from '@hono/zod-openapi'
-import { NODE_LOSS_CHOICES } from '../../../protocol/index.ts'
+import { DEPENDENCY_TYPES, NODE_LOSS_CHOICES } from '../../../protocol/index.ts'
 import { jobId } from './common.ts'
 
 export const reservedSchema = z
@@ -54,7 +54,12 @@ export const descriptionSchema = z
       to: z.string().optional(),
     }),
     workdir: z.string().optional(),
-    after: z.array(z.object({ job: jobId, on: z.enum(['done', 'failed', 'any']) })).optional(),
+    after: z.array(z.object({ job: jobId, on: z.enum(DEPENDENCY_TYPES), delayMs: z.number().optional() })).optional(),
+    afterMode: z.literal('any').optional(),
+    singleton: z.literal(true).optional(),
+    hold: z.literal(true).optional(),
+    beginMs: z.number().optional(),
+    deadlineMs: z.number().optional(),
     array: z.object({ indexes: z.string(), atOnce: z.int().optional() }).optional(),
     retries: z.object({ nodeLoss: z.int(), exit: z.int(), codes: z.array(z.int()).readonly().optional() }).optional(),
     onNodeLoss: z.enum(NODE_LOSS_CHOICES).optional(),

@@ -1,5 +1,5 @@
 import { z } from '@hono/zod-openapi'
-import { FINAL_STATES, JOB_STATES, NODES_MAX, RETRY_CAUSES } from '../../../protocol/index.ts'
+import { FINAL_STATES, isJobNumber, JOB_STATES, NODES_MAX, RETRY_CAUSES } from '../../../protocol/index.ts'
 import { isState, readLabelFilter } from '../job-filter.ts'
 import { checkpointsSchema } from './checkpoints.ts'
 import { descriptionSchema, reservedSchema } from './description.ts'
@@ -26,6 +26,7 @@ export const submittedSchema = z
 export const jobSchema = z
   .object({
     id: jobId,
+    number: z.int().optional().openapi({ description: 'An alias of the id, which is also `SLURM_JOB_ID`.' }),
     copies: copies.optional(),
     name: z.string().default(''),
     labels: z.record(z.string(), z.string()).default({}),
@@ -50,9 +51,10 @@ export const jobSchema = z
     attempt: z.int(),
     placement: z.enum(['none', 'matched', 'placed']),
     awaited: z
-      .record(jobId, z.enum(FINAL_STATES))
+      .record(jobId, z.enum([...FINAL_STATES, 'running']))
       .optional()
-      .openapi({ description: 'The final states of the dependencies that are known to have ended.' }),
+      .openapi({ description: 'The outcomes of the dependencies that are no longer awaited.' }),
+    isEligible: z.literal(true).optional().openapi({ description: 'A singleton or a job with `begin` may start.' }),
     held: z.object({ by: z.string(), reason: z.string() }).optional(),
     sampledCount: z.int().optional(),
     suspension: z.object({ isOn: z.boolean(), by: z.string() }).optional(),
@@ -103,6 +105,7 @@ export const jobListSchema = z
       .array(z.object({ home: peer, replicas: z.array(peer), hasLeader: z.boolean(), isControlled: z.boolean() }))
       .optional()
       .openapi({ description: 'Between nodes only: the job logs that the answering node replicates.' }),
+    numbered: z.array(jobId).optional().openapi({ description: 'Between nodes only: the ids that have `number`.' }),
     kept: z.array(jobId).optional().openapi({
       description: 'Between nodes only: some ids that match `prefix` and whose logs the answering node stores.',
     }),
@@ -112,6 +115,11 @@ export const jobListSchema = z
 /** Query of the job list. Lists stay comma-separated strings, so they can be forwarded to other nodes unchanged. */
 export const jobListQuerySchema = z.object({
   prefix: z.string().max(64).optional().openapi({ description: 'Filter by id prefix.' }),
+  number: z.coerce
+    .number()
+    .refine((number) => isJobNumber(String(number)))
+    .optional()
+    .openapi({ description: 'Between nodes only: a job number to look up.' }),
   user: z
     .string()
     .max(64)
