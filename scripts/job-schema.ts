@@ -5,6 +5,7 @@ import { NODES_MAX } from '../aem/protocol/base/shapes.ts'
 import { CORES_MAX, NAME_CHARS_MAX, PRIORITY_MAX, PROCESSES_MAX } from '../aem/protocol/jobspec/description.ts'
 import { GPUS_MAX } from '../aem/protocol/jobspec/gpus.ts'
 import { EXIT_CODE_MAX, NODE_LOSS_CHOICES, RETRIES_COUNT_MAX } from '../aem/protocol/jobspec/retry.ts'
+import { TASKS_MAX } from '../aem/protocol/jobspec/tasks.ts'
 
 const text = z.string()
 const texts = z.array(text)
@@ -89,6 +90,28 @@ const job = table({
     out: texts.describe('Patterns of output files that `roost get` can fetch.'),
     to: text.describe('A new volume directory for the output files, such as home:/results/{job}.'),
   }),
+  tasks: either(
+    count(TASKS_MAX),
+    table({
+      count: count(TASKS_MAX).describe('Number of tasks on all nodes together.'),
+      'per-node': count(TASKS_MAX).describe('Most tasks on one node.'),
+      cores: count(TASKS_MAX).describe('Cores of each task. Default: 1.'),
+      gpus: count(TASKS_MAX).describe('GPUs of each task.'),
+    }),
+  ).describe('Run the command once, on the first node. It starts these tasks with srun or mpirun.'),
+  modules: either(texts, table({ need: texts }), z.literal('ignore')).describe(
+    'Environment modules to load. The job runs on nodes that have them.',
+  ),
+  grace: duration('Time between TERM and KILL when the job is stopped'),
+  signal: either(
+    text,
+    z.int(),
+    table({
+      name: either(text, z.int()),
+      before: duration('Time before the limit'),
+      to: z.enum(['script', 'tasks']),
+    }).required({ name: true }),
+  ).describe('A signal that is sent before the time limit, such as USR1@60.'),
   workdir: text.describe('Working directory, relative to the sandbox.'),
   retry: table({
     'node-loss': count(RETRIES_COUNT_MAX, 0).describe('Number of retries after losing a node. Default: 3.'),

@@ -19,6 +19,11 @@ export interface JobOptions {
   readonly diskLimit?: string
   readonly time?: string
   readonly processes?: number
+  readonly tasks?: number
+  readonly module?: readonly string[]
+  readonly ignoreModules?: true
+  readonly grace?: string
+  readonly signal?: string
   readonly isolate?: true
   readonly network?: true
   readonly container?: string
@@ -81,6 +86,18 @@ const JOB_OPTIONS: Readonly<Record<string, readonly JobOption[]>> = {
     { flags: '-c, --cores <count>', help: 'cores to allocate to each unit', parse: wholeNumber, field: 'cores' },
     { flags: '--memory <size>', help: 'memory to allocate to each unit, for example 8GiB', field: 'memory' },
     { flags: '--time <duration>', help: 'time limit for each unit, for example 90s or 2h', field: 'limits.time' },
+    { flags: '--grace <duration>', help: 'time between TERM and KILL when the job is stopped', field: 'grace' },
+    {
+      flags: '--signal <signal>',
+      help: 'send a signal before the time limit, for example USR1@60 (seconds)',
+      field: 'signal',
+    },
+    {
+      flags: '--tasks <count>',
+      help: 'run the command once, with cores for this many tasks of srun or mpirun',
+      parse: wholeNumber,
+      field: 'tasks.count',
+    },
     { flags: '--memory-limit <size>', help: 'memory limit for each unit', field: 'limits.memory' },
     { flags: '--disk-limit <size>', help: "disk space limit for each unit's sandbox", field: 'limits.disk' },
     {
@@ -107,6 +124,17 @@ const JOB_OPTIONS: Readonly<Record<string, readonly JobOption[]>> = {
       flags: '--container <image>',
       help: 'run in a container image that nodes offer or that is passed with --in',
       field: 'container',
+    },
+    {
+      flags: '--module <name>',
+      help: 'load an environment module, on a node that has it (repeatable)',
+      parse: collect,
+      field: 'modules',
+    },
+    {
+      flags: '--ignore-modules',
+      help: "run on nodes without the job's modules; `module` then does nothing",
+      fields: () => ({ modules: 'ignore' }),
     },
     {
       flags: '--isolate',

@@ -15,11 +15,12 @@ import { readRemoteFiles, type RemoteFile } from './remote-files.ts'
 import { readPassiveView, RESERVE_TRY_MS, type Reserve } from './reserve.ts'
 import { readNodeLossChoice, readRetries, type NodeLossChoice, type Retries } from './retry.ts'
 import { readStartConditions, type StartConditions } from './start-conditions.ts'
+import { readSupervision, supervisionNeeds, type Supervision } from './supervision.ts'
 import { checkVolumes, readDestination, volumesOf } from './volume-files.ts'
 import { readSecretNames } from './secrets.ts'
 
 /** A validated job description, independent of its source format (docs/reference/job-file.md). */
-export interface JobDescription extends StartConditions {
+export interface JobDescription extends StartConditions, Supervision {
   /** The display name. Default: the first word of `run`. */
   readonly name: string
   /** A command for `/bin/sh -c`, or a program with its arguments. Empty for reservations and attached processes. */
@@ -180,6 +181,7 @@ export function readDescription(value: unknown): JobDescription {
     ...(sampleMs !== undefined && { sampleMs }),
     ...(alerts !== undefined && { alerts }),
     ...(notify !== undefined && { notify }),
+    ...readSupervision(job),
   }
   job.refuseOthers(UNSUPPORTED)
   // Check this after unknown fields, since one of them may be a misspelt `run`.
@@ -208,7 +210,9 @@ export function requirementOf(description: RequirementFields & Pick<JobDescripti
   )
 }
 
-type RequirementFields = Pick<JobDescription, 'isolate' | 'container' | 'stage' | 'reserve' | 'checkpoint'>
+type RequirementFields = Supervision &
+  Partial<Pick<JobDescription, 'nodes'>> &
+  Pick<JobDescription, 'isolate' | 'container' | 'stage' | 'reserve' | 'checkpoint'>
 
 /** A requirement implied by a field other than `where`: the field as written, and the equivalent node expression. */
 export interface Need {
@@ -235,6 +239,7 @@ export function needsOf(description: RequirementFields): Need[] {
     needs.push({ text: `checkpoint: { with: ${tool} }`, expression })
   }
   if (stage.shared) needs.push(sharedNeed(stage.shared))
+  needs.push(...supervisionNeeds(description))
   const [volume] = volumesOf(description)
   if (volume !== undefined) needs.push({ text: `stage: ${volume}:/`, expression: `${VOLUMES_ATTRIBUTE} == true` })
   // A batch system gives its cluster to other users too, so roost cannot reserve it.

@@ -18,6 +18,7 @@ import {
   readDescription,
   sandboxFileOf,
   spanOf,
+  supervisionOrderOf,
   VOLUMES_COUNT_MAX,
   volumesOf,
   SECRETS_INPUT,
@@ -155,6 +156,7 @@ export function orderOf(submission: Submission, owner: string, assignment: Assig
     ...(saved !== undefined && { saved }),
     ...(description.sampleMs !== undefined && { sampleMs: description.sampleMs }),
     ...(description.alerts && { alerts: description.alerts }),
+    ...supervisionOrderOf(description),
   }
 }
 

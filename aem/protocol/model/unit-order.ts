@@ -36,6 +36,7 @@ import {
   RUN_CHARS_MAX,
   spanShape,
   STAGE_COUNT_MAX,
+  supervisionShapes,
   URL_CHARS_MAX,
   VOLUMES_COUNT_MAX,
   gpuRequest,
@@ -46,6 +47,7 @@ import {
   type Isolation,
   type RemoteFile,
   type Span,
+  type SupervisionOrder,
   type UnitLimits,
   type GpuRequest,
 } from '../jobspec/index.ts'
@@ -57,7 +59,7 @@ import { unitGpus, type UnitGpu } from './unit-gpu.ts'
  * Everything needed to run one unit. The worker derives it from the signed submission, so a controller cannot alter
  * what runs.
  */
-export interface UnitOrder {
+export interface UnitOrder extends SupervisionOrder {
   readonly unitId: UnitId
   readonly jobId: JobId
   readonly name: string
@@ -219,4 +221,5 @@ export const unitOrder: Shape<UnitOrder> = shape.record({
   saved: shape.optional(savedState),
   sampleMs: shape.optional(shape.integer(1)),
   alerts: shape.optional(alertsShape),
+  ...supervisionShapes,
 })

@@ -1,0 +1,67 @@
+import { shape } from '../../../overlay/index.ts'
+import { indexesOf, type ArrayDescription } from './array-indexes.ts'
+import type { FieldReader } from './field-reader.ts'
+import { moduleNeeds, modulesShape, readModules, type Modules } from './modules.ts'
+import { readGrace, readWarningSignal, warningSignalShape, type WarningSignal } from './stopping.ts'
+import { readTasks, tasksShape, type Tasks } from './tasks.ts'
+
+/** The job fields that a supervisor inside each unit carries out (execution/tasks/). */
+export interface Supervision {
+  readonly tasks?: Tasks
+  readonly modules?: Modules
+  /** The time between TERM and KILL. Default: `KILL_AFTER_MS`. */
+  readonly graceMs?: number
+  readonly signal?: WarningSignal
+}
+
+export interface SupervisionOrder extends Supervision {
+  /** For an array with tasks: its indexes, as Slurm's variables describe them. */
+  readonly arrayRange?: { readonly min: number; readonly max: number; readonly step: number }
+}
+
+export const supervisionShapes = {
+  tasks: shape.optional(tasksShape),
+  modules: shape.optional(modulesShape),
+  graceMs: shape.optional(shape.integer()),
+  signal: shape.optional(warningSignalShape),
+  arrayRange: shape.optional(shape.record({ min: shape.integer(), max: shape.integer(), step: shape.integer() })),
+} as const
+
+/** Reads the fields of `Supervision`. With `tasks`, the result also has the job's nodes and cores. */
+export function readSupervision(job: FieldReader): Supervision & { readonly nodes?: number; readonly cores?: number } {
+  const [modules, graceMs, signal] = [readModules(job), readGrace(job), readWarningSignal(job)]
+  return {
+    ...readTasks(job),
+    ...(modules && { modules }),
+    ...(graceMs !== undefined && { graceMs }),
+    ...(signal && { signal }),
+  }
+}
+
+export function supervisionOrderOf(job: Supervision & { readonly array?: ArrayDescription }): SupervisionOrder {
+  const { tasks, modules, graceMs, signal, array } = job
+  return {
+    ...(tasks && { tasks }),
+    ...(tasks && array && { arrayRange: rangeOf(array) }),
+    ...(modules && { modules }),
+    ...(graceMs !== undefined && { graceMs }),
+    ...(signal && { signal }),
+  }
+}
+
+function rangeOf(array: ArrayDescription): NonNullable<SupervisionOrder['arrayRange']> {
+  const indexes = indexesOf(array)
+  const [min = 0, second = min + 1] = indexes
+  const isEven = indexes.every((index, position) => index === min + position * (second - min))
+  return { min, max: indexes.at(-1) ?? min, step: isEven ? second - min : 1 }
+}
+
+/** Returns the node requirements that these fields imply. */
+export function supervisionNeeds(
+  job: Supervision & { readonly nodes?: number },
+): { text: string; expression: string }[] {
+  const { tasks, modules, nodes = 1 } = job
+  // A batch system starts each unit at its own time, on a host whose address the other units do not know.
+  const unbatched = { text: 'tasks on several nodes (no batch system)', expression: 'BatchSystem =?= undefined' }
+  return [...(modules ? moduleNeeds(modules) : []), ...(tasks && nodes > 1 ? [unbatched] : [])]
+}
