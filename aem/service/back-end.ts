@@ -79,7 +79,8 @@ const batchSchema = z.strictObject({
   options: z.array(z.string()).default([]),
 })
 
-function readBatch(value: unknown): z.infer<typeof batchSchema> {
+/** Validates `plugins.aem.batch`. Throws `CONFIG_MALFORMED`. */
+export function readBatch(value: unknown): z.infer<typeof batchSchema> {
   const read = batchSchema.safeParse(value)
   if (read.success) return read.data
   const { path, message } = read.error.issues[0]!

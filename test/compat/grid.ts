@@ -21,7 +21,7 @@ async function findFreePort(): Promise<number> {
   return isFree ? port : findFreePort()
 }
 
-/** Uses every released plugin setting except `aem.batch`, which needs a cluster. */
+/** Uses every released plugin setting except `aem.batch`, which needs a cluster and has its own test. */
 const configuration = ({ home, name }: GridNode, port: number): string => `
 name: ${name}
 user-name: user-${name}

@@ -7,6 +7,7 @@ import { writeRecording } from './recording.ts'
 import { buildRelease } from './release.ts'
 import { STATIC_SURFACE } from './static-surface.ts'
 import { listTypeEdges } from './type-graph.ts'
+import { tourLifecycle } from './lifecycle-tour.ts'
 
 /** Entries whose presence depends on the host or on timing. Those that a route's schema names are checked there. */
 const UNSTABLE: readonly RegExp[] = [
@@ -24,6 +25,7 @@ const release = buildRelease()
 writeRecording('exports', listTypeEdges(release))
 for (const [name, list] of Object.entries(STATIC_SURFACE))
   writeRecording(name, withoutImpliedPaths(await list(release)))
+writeRecording('lifecycle', withoutImpliedPaths(await tourLifecycle(release)).filter(isStable))
 
 const grid = createGrid()
 try {

@@ -4,6 +4,7 @@ import { createGrid, removeGrid, startGrid } from './grid.ts'
 import { listMetrics, listRoutes } from './http-surface.ts'
 import { removedEntries } from './recording.ts'
 import { buildRelease, CURRENT } from './release.ts'
+import { tourLifecycle } from './lifecycle-tour.ts'
 
 describe('a grid of current daemons', () => {
   const grid = createGrid()
@@ -26,4 +27,8 @@ test('the released CLI works against current daemons', async () => {
   await startGrid(grid, CURRENT)
   grid[0].install(buildRelease().entry)
   expect(removedEntries('json-output', await tourCommands(grid))).toEqual([])
+})
+
+test('the commands that start and stop daemons print every released --json field', async () => {
+  expect(removedEntries('lifecycle', await tourLifecycle(CURRENT))).toEqual([])
 })

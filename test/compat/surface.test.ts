@@ -4,6 +4,7 @@ import { readRecording, removedEntries } from './recording.ts'
 import { CURRENT } from './release.ts'
 import { STATIC_SURFACE } from './static-surface.ts'
 import { listTypeEdges, removedTypePaths } from './type-graph.ts'
+import { readBatch } from '../../aem/service/back-end.ts'
 
 test.each(Object.entries(STATIC_SURFACE))('keeps every released entry of %s', async (name, list) => {
   expect(removedEntries(name, await list(CURRENT))).toEqual([])
@@ -26,3 +27,11 @@ test('still exports the released values of roost-grid/client at run time', async
   expect(names).toContain('connect')
   expect(Object.keys(await import('../../client.ts'))).toEqual(expect.arrayContaining(names))
 })
+
+test.each(['slurm', 'gridengine', 'pbs', 'torque', 'lsf', 'loadleveler', 'htcondor'])(
+  'reads every released setting of the batch system %s',
+  (system) => {
+    const batch = { system, partition: 'short', account: 'lab', directory: '/shared/roost', options: ['-q'] }
+    expect(readBatch(batch)).toMatchObject(batch)
+  },
+)
