@@ -39,12 +39,13 @@ export interface Session extends CommandContext {
 /** Creates a session. Settings, the daemon's location and the Ctrl-C handler are all set up on first use. */
 export function createSession(host: CommandLineHost, globals: Globals, warnings?: Warnings): Session {
   const output = createOutput(host, globals, warnings)
-  const settingsWith = (flags: SettingTexts): Promise<Settings> =>
+  const settingsWith = (flags: SettingTexts, warn?: (text: string) => void): Promise<Settings> =>
     loadSettings({
       flags: { ...flags, ...(globals.data !== undefined && { data: globals.data }) },
       env: host.env,
       configFile: globals.config,
       pluginNames: Object.keys(host.builtInPlugins),
+      warn,
     })
   const settings = once(() => settingsWith({}))
   const location = once(async () =>
@@ -70,7 +71,8 @@ export function createSession(host: CommandLineHost, globals: Globals, warnings?
     host,
     globals,
     output,
-    settings: (flags) => (flags ? settingsWith(flags) : settings()),
+    // Only the commands that start a daemon pass flags, so the others do not repeat the warnings.
+    settings: (flags) => (flags ? settingsWith(flags, (text) => output.progress(text, 'warning')) : settings()),
     location,
     fetch: async (input, init) => (await daemonFetch())(input, init),
     node: async () => (await status()).id,

@@ -1,7 +1,8 @@
 import { readFile } from 'node:fs/promises'
-import { isMap, LineCounter, parseDocument, type Document, type Node, type Pair } from 'yaml'
+import { isMap, isScalar, LineCounter, parseDocument, type Document, type Node, type Pair } from 'yaml'
 import { RoostError } from '../../overlay/index.ts'
 import { checkLayer } from './check.ts'
+import { warnIfDigitsLost, type Warn } from './label.ts'
 import { toSettingValues } from './literal-text.ts'
 import type { Layer } from './schema.ts'
 
@@ -14,7 +15,7 @@ const FILE_BYTES_MAX = 1_048_576
  */
 export async function readConfigFile(
   file: string,
-  options: { readonly optional: boolean },
+  options: { readonly optional: boolean; readonly warn?: Warn | undefined },
 ): Promise<Layer | undefined> {
   let text: string
   try {
@@ -26,11 +27,11 @@ export async function readConfigFile(
   }
   if (text.length > FILE_BYTES_MAX)
     throw new RoostError('CONFIG_MALFORMED', `${file} is longer than ${FILE_BYTES_MAX} bytes`, { file })
-  return parseConfig(text, file)
+  return parseConfig(text, file, options.warn)
 }
 
 /** Parses and validates the contents of a configuration file. */
-function parseConfig(text: string, file: string): Layer {
+function parseConfig(text: string, file: string, warn: Warn | undefined): Layer {
   const lines = new LineCounter()
   const document = parseDocument(text, { lineCounter: lines, prettyErrors: false, stringKeys: true })
   const refuse = (message: string, offset: number, hint?: string): RoostError => {
@@ -50,6 +51,10 @@ function parseConfig(text: string, file: string): Layer {
   } catch (cause) {
     throw refuse(cause instanceof Error ? cause.message : String(cause), 0)
   }
+  const labels = document.get('labels')
+  for (const { key, value: label } of isMap(labels) ? labels.items : [])
+    if (isScalar(label) && typeof label.value === 'number')
+      warnIfDigitsLost(String(key), label.source ?? '', (warning) => warn?.(`${file}: ${warning}`))
   const checked = checkLayer(value)
   if ('layer' in checked) return checked.layer
   throw refuse(checked.fault.message, offsetOf(document, checked.fault.path), checked.fault.hint)

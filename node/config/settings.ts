@@ -4,7 +4,7 @@ import { isAbsolute, resolve } from 'node:path'
 import { RoostError } from '../../overlay/index.ts'
 import type { DaemonOptions } from '../daemon/index.ts'
 import { SETTING_KEYS, type SettingKey, type SettingTexts } from './keys.ts'
-import { parseLabel } from './label.ts'
+import { parseLabel, type Warn } from './label.ts'
 import { defaultPaths, type Environment } from './paths.ts'
 import type { Layer } from './schema.ts'
 import { DEFAULT_LISTEN, DEFAULT_PORT, DEFAULT_SOFTWARE } from './defaults.ts'
@@ -19,6 +19,8 @@ export interface SettingsSources {
   readonly configFile?: string | undefined
   /** The plugins that run unless a configuration file disables them. */
   readonly pluginNames: readonly string[]
+  /** Receives warnings about values that are valid but probably not what was meant. */
+  readonly warn?: Warn | undefined
 }
 
 /**
@@ -32,7 +34,10 @@ export async function loadSettings(sources: SettingsSources): Promise<Settings> 
   const paths = defaultPaths(sources.env)
   const texts = { ...textsFromEnvironment(sources.env), ...sources.flags }
   const files = sources.configFile === undefined ? paths.configFiles.filter(existsSync) : [resolve(sources.configFile)]
-  const layers = [await layerFromTexts(texts), ...(await readFiles(files, sources.configFile === undefined))]
+  const layers = [
+    await layerFromTexts(texts, sources.warn),
+    ...(await readFiles(files, sources.configFile === undefined, sources.warn)),
+  ]
 
   const first = <Key extends keyof Layer>(key: Key): Layer[Key] =>
     layers.find((layer) => layer[key] !== undefined)?.[key]
@@ -53,10 +58,10 @@ export async function loadSettings(sources: SettingsSources): Promise<Settings> 
   }
 }
 
-async function readFiles(files: readonly string[], optional: boolean): Promise<Layer[]> {
+async function readFiles(files: readonly string[], optional: boolean, warn?: Warn): Promise<Layer[]> {
   if (files.length === 0) return []
   const { readConfigFile } = await import('./file.ts')
-  const layers = await Promise.all(files.map((file) => readConfigFile(file, { optional })))
+  const layers = await Promise.all(files.map((file) => readConfigFile(file, { optional, warn })))
   return layers.filter((layer) => layer !== undefined)
 }
 
@@ -70,7 +75,7 @@ function textsFromEnvironment(env: Environment): SettingTexts {
 }
 
 /** Parses flags and environment variables. Relative paths are resolved against the working directory. */
-async function layerFromTexts(texts: SettingTexts): Promise<Layer> {
+async function layerFromTexts(texts: SettingTexts, warn?: Warn): Promise<Layer> {
   const paths: Layer = {}
   for (const key of ['data', 'user'] as const) if (texts[key] !== undefined) paths[key] = absolutePath(texts[key])
   const others = Object.entries(texts).filter(([key]) => !Object.hasOwn(paths, key))
@@ -78,7 +83,7 @@ async function layerFromTexts(texts: SettingTexts): Promise<Layer> {
   const { checkLayer } = await import('./check.ts')
   const checked = checkLayer({
     ...paths,
-    ...Object.fromEntries(others.map(([key, text]) => [key, convert(key as SettingKey, text)])),
+    ...Object.fromEntries(others.map(([key, text]) => [key, convert(key as SettingKey, text, warn)])),
   })
   if ('layer' in checked) return checked.layer
   const { env, flag } = SETTING_KEYS[checked.fault.path[0] as SettingKey]
@@ -92,7 +97,7 @@ function absolutePath(path: string): string {
 }
 
 /** Converts text to the value that a file would hold. Invalid text is returned unchanged for the schema to reject. */
-function convert(key: SettingKey, text: string): unknown {
+function convert(key: SettingKey, text: string, warn?: Warn): unknown {
   switch (key) {
     case 'port':
     case 'api-port':
@@ -102,7 +107,7 @@ function convert(key: SettingKey, text: string): unknown {
     case 'software':
       return text.split(',').map((item) => item.trim())
     case 'labels':
-      return Object.fromEntries(text.split(',').map((item) => Object.values(parseLabel(item.trim()))))
+      return Object.fromEntries(text.split(',').map((item) => Object.values(parseLabel(item.trim(), warn))))
     default:
       return text
   }

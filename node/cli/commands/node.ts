@@ -22,7 +22,7 @@ export async function labelNode(session: Session, labels: readonly string[]): Pr
   for (const label of labels)
     if (label.startsWith('-')) remove.push(removedName(label))
     else {
-      const { name, value } = parseLabel(label)
+      const { name, value } = parseLabel(label, (text) => session.output.progress(text, 'warning'))
       set[name] = value
     }
   const node = await send<NodeReport>(session, 'PUT', '/labels', { set, remove })

@@ -14,9 +14,17 @@ afterEach(() => {
   rmSync(home, { recursive: true })
 })
 
-function settings(from: { flags?: SettingTexts; env?: Record<string, string>; configFile?: string } = {}) {
+function settings(
+  from: { flags?: SettingTexts; env?: Record<string, string>; configFile?: string; warn?: (text: string) => void } = {},
+) {
   const env = { ROOST_CONFIG_DIR: home, HOME: home, ...from.env }
-  return loadSettings({ flags: from.flags ?? {}, env, configFile: from.configFile, pluginNames: ['aem'] })
+  return loadSettings({
+    flags: from.flags ?? {},
+    env,
+    configFile: from.configFile,
+    warn: from.warn,
+    pluginNames: ['aem'],
+  })
 }
 
 function write(text: string): string {
@@ -157,6 +165,17 @@ describe('announce', () => {
 })
 
 describe('text that looks like a number', () => {
+  test('warns about a custom label that loses digits', async () => {
+    write('labels: { python: 3.10, quoted: "3.10", driver: 550, share: 0.5, OsVersion: 24.10 }')
+    const warnings: string[] = []
+    const { labels } = await settings({ env: { ROOST_LABELS: 'rack=007' }, warn: (text) => warnings.push(text) })
+    expect(labels).toMatchObject({ python: 3.1, quoted: '3.10', rack: 7 })
+    expect(warnings).toEqual([
+      'label rack: 007 is read as the number 7; to keep it as text, write "007" with the quotes',
+      expect.stringContaining('config.yaml: label python: 3.10 is read as the number 3.1'),
+    ])
+  })
+
   test.each(['007', '3.10', '1e3', '0x1F', '.inf', '12345678901234567890', 'True'])('keeps %s', async (text) => {
     write(`
       name: &typed ${text}
