@@ -104,9 +104,9 @@ export class DaemonApplications {
   /** Returns the records of live publishers of `name`, optionally for one owner only. */
   resolve(
     name: string,
-    { timeoutMs = RESOLVE_MS, owner }: { readonly timeoutMs?: number; readonly owner?: string } = {},
+    { timeoutMs = RESOLVE_MS, ...options }: Parameters<ApplicationDirectory['resolve']>[1] = {},
   ): Promise<readonly SignedApplicationRecord[]> {
-    return this.#directory.resolve(name, { timeoutMs, ...(owner !== undefined && { owner }) })
+    return this.#directory.resolve(name, { timeoutMs, ...options })
   }
 
   /**

@@ -116,7 +116,7 @@ async function start(
     vo: vo.fingerprint,
     log,
     published: () => applications.published(),
-    resolve: (name, options) => applications.resolve(name, options),
+    resolve: (name, options) => applications.resolve(name, { ...options, mustAnswer: true }),
   })
   cleanups.push(() => tunnels.stop())
   const served = Promise.withResolvers<Surface>()

@@ -143,7 +143,7 @@ export class DaemonGroups {
     const make = this.#kinds.get(name.kind)
     if (make === undefined) throw new RoostError('USAGE', `no plugin has registered the group kind ${name.kind}`)
     const isHere = database.list().some(({ group }) => applicationOf(parseGroupId(group)!) === fullName)
-    if (isHere || (await applications.resolve(fullName)).length > 0)
+    if (isHere || (await applications.resolve(fullName, { mustAnswer: true })).length > 0)
       throw new RoostError('CONFLICT', `group ${fullName} already exists`)
     const group = makeGroupId(name, network.runtime.rng)
     this.#opening.add(group)

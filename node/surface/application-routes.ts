@@ -112,7 +112,8 @@ export function applicationRoutes(applications: ApplicationSurface) {
       const { name } = context.req.valid('param')
       const { caller } = context.env
       const { owner = caller.job?.id ?? ANY_OWNER } = context.req.valid('query')
-      const found = await applications.directoryFor(caller).resolve(name, owner === ANY_OWNER ? {} : { owner })
+      const options = { mustAnswer: true, ...(owner !== ANY_OWNER && { owner }) }
+      const found = await applications.directoryFor(caller).resolve(name, options)
       if (found.length === 0)
         throw new RoostError('APPLICATION_NOT_FOUND', `no live node publishes ${name}`, {
           ...(owner !== ANY_OWNER && { data: { owner } }),

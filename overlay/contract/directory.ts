@@ -76,11 +76,12 @@ export interface ApplicationDirectory {
   remove(name: string, options?: { readonly instance?: string }): Promise<void>
   /**
    * Returns the records that live publishers have under a name, in random order, or an empty list. Any member can
-   * publish any name, so pass `owner` to restrict the result to one you trust.
+   * publish any name, so pass `owner` to restrict the result to one you trust. The list is also empty if no replica of
+   * the directory answers in time, unless `mustAnswer` is set, which throws `PEER_UNREACHABLE` instead.
    */
   resolve(
     name: string,
-    options?: { readonly timeoutMs?: number; readonly owner?: string },
+    options?: { readonly timeoutMs?: number; readonly owner?: string; readonly mustAnswer?: boolean },
   ): Promise<readonly Application[]>
   /**
    * Returns the applications that match a ClassAd expression. It can use their attributes as well as `Name`, `Owner`,

@@ -31,6 +31,7 @@ const PAGES_COUNT_MAX = 1_000
 export interface ResolveApplications {
   readonly timeoutMs: number
   readonly owner?: string
+  readonly mustAnswer?: boolean
 }
 
 export interface FindApplications {
@@ -88,14 +89,20 @@ export class ApplicationReader {
     this.#here = here
   }
 
-  /** Returns the valid records of a name found before the timeout, optionally for one owner. */
-  async resolve(name: string, { timeoutMs, owner }: ResolveApplications): Promise<readonly SignedApplicationRecord[]> {
+  /**
+   * Returns the valid records of a name found before the timeout, optionally for one owner. With `mustAnswer`, throws
+   * `PEER_UNREACHABLE` instead of returning nothing when no replica answered.
+   */
+  async resolve(
+    name: string,
+    { timeoutMs, owner, mustAnswer }: ResolveApplications,
+  ): Promise<readonly SignedApplicationRecord[]> {
     const { vo } = this.#ports
     const isAskedFor = (record: SignedApplicationRecord['record']): boolean =>
       record.name === name && (owner === undefined || ownerOf(record) === owner)
     const newest = new RecordMerger(this.#env, this.#ports, isAskedFor)
     newest.seed(this.#here.published())
-    await this.#ask(
+    const isAnswered = await this.#ask(
       [shardOf(name, vo, this.#env.crypto)],
       { name, ...(owner !== undefined && { owner }) },
       {
@@ -104,6 +111,10 @@ export class ApplicationReader {
         endsMs: this.#env.nowMs + timeoutMs,
       },
     )
+    if (mustAnswer && !isAnswered && newest.count === 0)
+      throw new RoostError('PEER_UNREACHABLE', `cannot look up ${name}: no replica of the directory answered in time`, {
+        hint: 'see `roost nodes` for machines that are down, and try again',
+      })
     return newest.active()
   }
 

@@ -38,6 +38,17 @@ describe('an application', () => {
     }
   })
 
+  test('is reported as unreachable, not as missing, if no replica answers', async () => {
+    const grid = new ApplicationGrid({ count: 12 })
+    // The asking node is not a replica, so it cannot answer itself.
+    grid.gone.add(grid.ids[0]!)
+    const resolve = () => grid.ask(() => grid.at(0).resolve('web', { timeoutMs: 5_000, mustAnswer: true }))
+    expect(await resolve()).toEqual([])
+    await grid.publish(3)
+    for (const id of grid.ids.slice(1)) grid.simulation.crash(id)
+    await expect(resolve()).rejects.toMatchObject({ code: 'PEER_UNREACHABLE' })
+  })
+
   test('resolves to all of its publishers', async () => {
     const grid = new ApplicationGrid({ count: 12 })
     for (const index of [1, 4, 7]) await grid.publish(index)
