@@ -3,6 +3,7 @@ import { ERROR_CODES, EXIT, nearest, RoostError } from '../../overlay/index.ts'
 import { fromCommander, QuietExit, reportFailure } from './failure.ts'
 import { scanGlobals, type Globals, type Scan } from './globals.ts'
 import { groupByTask } from './help-groups.ts'
+import { withNames } from './named-keys.ts'
 import { addPluginCommands, addPluginSummaries } from './plugin-commands.ts'
 import { createProgram, hasCommand } from './program.ts'
 import { createSession, type CommandLineHost, type Session } from './session.ts'
@@ -10,17 +11,24 @@ import { Warnings } from './warnings.ts'
 
 export type { CommandLineHost } from './session.ts'
 
+/** Errors that quote the id that the user typed, or list ids to choose from. */
+const ABOUT_IDS: ReadonlySet<string> = new Set(['USAGE', 'ID_AMBIGUOUS', 'NODE_NOT_FOUND'])
+
 /** Runs one command line and returns its exit status. Never rejects: errors are printed on stderr. */
 export async function runCommandLine(args: readonly string[], host: CommandLineHost): Promise<number> {
   let globals: Globals = { json: args.includes('--json'), verbose: args.includes('--verbose') }
   const warnings = new Warnings()
   let status: number = EXIT.ok
+  let session: Session | undefined
   try {
     const scan = scanGlobals(args)
     globals = scan.globals
     if (scan.word === 'sim') return await host.runSimulator(args.toSpliced(args.indexOf('sim'), 1))
-    await run(args, scan, createSession(host, globals, warnings))
+    session = createSession(host, globals, warnings)
+    await run(args, scan, session)
   } catch (error) {
+    if (session && !globals.json && error instanceof RoostError && !ABOUT_IDS.has(error.code))
+      error.message = await withNames(error.message, session)
     if (!(error instanceof QuietExit))
       return reportFailure(error, host.stderr, { ...globals, warnings: warnings.list() })
     status = error.status

@@ -52,4 +52,4 @@ export {
   ticketPeer,
 } from './ticket.ts'
 export type { Ticket } from './ticket.ts'
-export { loadMemberNames, type MemberNames } from './member-names.ts'
+export { loadMemberNames, memberNames, mentionsKey, type MemberNames } from './member-names.ts'

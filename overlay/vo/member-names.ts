@@ -3,6 +3,14 @@ import type { PeerId } from '../env/index.ts'
 /** The length of a shortened id: the prefix that all ids share, and six more characters. */
 const SHORT_ID_CHARS = 14
 
+/** Matches a full or shortened id, unless it is part of a path or an address. */
+const KEY = /(?<![\w/])12D3KooW\w{4,44}(?![\w/])/g
+
+/** Returns whether a message contains the id of a node or member. */
+export function mentionsKey(text: string): boolean {
+  return text.search(KEY) !== -1
+}
+
 interface NamedMember {
   readonly id: PeerId
   readonly name: string
@@ -14,6 +22,10 @@ export interface MemberNames {
   short(id: PeerId): string
   /** Returns the full id, followed by the name if it is known. */
   full(id: PeerId): string
+  /** Returns the name, if it is known. */
+  nameOf(id: PeerId): string | undefined
+  /** Replaces each known id in a message as `short` does. */
+  inText(text: string): string
 }
 
 /** Asks the daemon for the names that it knows. Falls back to ids if it fails, as an older daemon does. */
@@ -33,13 +45,20 @@ export async function loadMemberNames(context: {
 export function memberNames(members: readonly NamedMember[]): MemberNames {
   const names = new Map(members.map(({ id, name }) => [id, name]))
   const byName = Map.groupBy(members, ({ name }) => name)
+  const short = (id: PeerId): string => {
+    const name = names.get(id)
+    const shortId = id.slice(0, SHORT_ID_CHARS)
+    if (name === undefined) return shortId
+    return byName.get(name)?.length === 1 ? name : `${name} (${shortId})`
+  }
   return {
-    short(id) {
-      const name = names.get(id)
-      const shortId = id.slice(0, SHORT_ID_CHARS)
-      if (name === undefined) return shortId
-      return byName.get(name)?.length === 1 ? name : `${name} (${shortId})`
-    },
+    short,
+    nameOf: (id) => names.get(id),
+    inText: (text) =>
+      text.replaceAll(KEY, (key) => {
+        const [only, other] = members.filter(({ id }) => id.startsWith(key))
+        return only?.name && !other ? short(only.id) : key
+      }),
     full: (id) => (names.has(id) ? `${id} (${names.get(id)})` : id),
   }
 }

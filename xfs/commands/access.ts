@@ -1,5 +1,5 @@
 import type { CommandContext } from '../../overlay/contract/index.ts'
-import { RoostError } from '../../overlay/index.ts'
+import { loadMemberNames, RoostError, type MemberNames } from '../../overlay/index.ts'
 import type { FileChange, FileEntry } from '../service/index.ts'
 import { expand } from './expand.ts'
 import { GridFiles } from './grid-files.ts'
@@ -34,7 +34,17 @@ export async function access(
     files.push({ path: textOf(location), entries: accessText(entry!) })
   }
   output.document({ files })
-  for (const file of files) for (const line of [`# file: ${file.path}`, ...file.entries]) output.line(line)
+  const members = await loadMemberNames(context)
+  for (const file of files) {
+    output.line(`# file: ${file.path}`)
+    for (const entry of file.entries) output.line(withMemberName(entry, members))
+  }
+}
+
+/** Adds the member's name to an ACL entry as a comment. The id stays, because it is what changes the entry. */
+function withMemberName(entry: string, members: MemberNames): string {
+  const name = members.nameOf(entry.split(':').at(-2) ?? '')
+  return name === undefined ? entry : `${entry}  # ${name}`
 }
 
 /** Formats an ACL as the lines that `getfacl` prints. */

@@ -1,5 +1,5 @@
 import type { CommandContext } from '../../overlay/contract/index.ts'
-import { RoostError } from '../../overlay/index.ts'
+import { loadMemberNames, RoostError } from '../../overlay/index.ts'
 import { runConcurrently } from '../protocol/index.ts'
 import type { FileEntry } from '../service/index.ts'
 import { expand } from './expand.ts'
@@ -63,7 +63,8 @@ export async function group(
   }
   const found = await grid.get<{ groups: string[] } | { members: string[] }>(route)
   context.output.document(found)
-  for (const line of 'groups' in found ? found.groups : found.members) context.output.line(line)
+  const lines = 'groups' in found ? found.groups : found.members.map((await loadMemberNames(context)).full)
+  for (const line of lines) context.output.line(line)
 }
 
 async function changePermissions(

@@ -1,4 +1,4 @@
-import { RoostError, type Plain } from '../../../overlay/index.ts'
+import { loadMemberNames, RoostError, type MemberNames, type Plain } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import type { Why } from '../../service/index.ts'
 import { findJob, readingHeaders, requestJson, shortId } from '../client/index.ts'
@@ -14,12 +14,13 @@ export async function why(context: CommandContext, subject: string, options: { r
   const answer = isFile(subject) ? await whyFile(context, subject) : await whyJob(context, subject)
   const { output } = context
   output.document(answer)
+  const members = await loadMemberNames(context)
   if (answer.job !== undefined) output.line(`${shortId(answer.job.id)} ${answer.job.state}: ${answer.job.reason}`)
-  output.line(answer.headline)
+  output.line(members.inText(answer.headline))
   if (answer.nodes.length > 0) {
     output.line('')
-    if (options.all) showNodes(context, answer)
-    else showGroups(context, answer)
+    if (options.all) showNodes(context, answer, members)
+    else showGroups(context, answer, members)
   }
   if (!answer.isWhole) output.progress(`based on a sample of ${answer.nodes.length} nodes`, 'warning')
 }
@@ -54,21 +55,25 @@ export async function whyJob(context: CommandContext, name: string): Promise<Why
   }
 }
 
-function showGroups({ output }: CommandContext, { groups, nodes }: Why): void {
+function showGroups({ output }: CommandContext, { groups, nodes }: Why, members: MemberNames): void {
   const names = new Map(nodes.map(({ id, name }) => [id, name || shortId(id)]))
   const rows = groups.map((group) => {
     const named = group.nodes.slice(0, NAMED_COUNT_MAX).map((id) => names.get(id) ?? shortId(id))
     const rest = group.count - named.length
-    return { nodes: group.count, reason: group.text, names: rest > 0 ? `${named.join(' ')} +${rest}` : named.join(' ') }
+    return {
+      nodes: group.count,
+      reason: members.inText(group.text),
+      names: rest > 0 ? `${named.join(' ')} +${rest}` : named.join(' '),
+    }
   })
   output.table(rows, ['nodes', 'reason', 'names'])
 }
 
-function showNodes({ output }: CommandContext, { nodes }: Why): void {
+function showNodes({ output }: CommandContext, { nodes }: Why, members: MemberNames): void {
   const rows = nodes.map(({ id, name, reason, failed }) => ({
     node: shortId(id),
     name,
-    reason: failed.length < 2 ? reason : `${reason}; also fails ${failed.slice(1).join(', ')}`,
+    reason: members.inText(failed.length < 2 ? reason : `${reason}; also fails ${failed.slice(1).join(', ')}`),
   }))
   output.table(rows, ['node', 'name', 'reason'])
 }

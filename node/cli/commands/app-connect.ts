@@ -1,5 +1,6 @@
 import { RoostError } from '../../../overlay/index.ts'
 import type { TunnelLine } from '../../surface/index.ts'
+import { withNames } from '../named-keys.ts'
 import { parseCount } from '../quantity.ts'
 import type { Session } from '../session.ts'
 import { ownedName } from './app-owner.ts'
@@ -11,6 +12,7 @@ export async function connectApplication(session: Session, [text, port]: readonl
   const { output } = session
   const wanted = port === undefined ? 0 : parseCount(port, 'the port', { min: 0, max: 65_535 })
   const { name, owner } = await ownedName(session, text!)
+  const ownerName = await withNames(owner, session)
   const names = await fetchNodeNames(session)
   const response = await session.fetch(`/applications/${encodeURIComponent(name)}/tunnel`, {
     method: 'POST',
@@ -22,7 +24,9 @@ export async function connectApplication(session: Session, [text, port]: readonl
     output.record(line)
     if (line.type === 'listening') {
       output.line(`127.0.0.1:${line.port}`)
-      output.progress(`forwarding to ${owner}/${name}; press Ctrl-C to stop`)
+      output.progress(
+        `forwarding to ${owner}/${name}; ${ownerName === owner ? '' : `its owner is ${ownerName}; `}press Ctrl-C to stop`,
+      )
     } else if (line.type === 'connected')
       output.progress(`connected to ${names.get(line.node) ?? 'node'} (${line.node})`)
     else if (line.type === 'failed') output.progress(`connection failed: ${line.message} (${line.code})`)

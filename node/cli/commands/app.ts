@@ -9,6 +9,8 @@ import {
   publicationBody,
   type AttributeValue,
   type Plain,
+  loadMemberNames,
+  type MemberNames,
 } from '../../../overlay/index.ts'
 import { parseLabel } from '../../config/index.ts'
 import type {
@@ -66,7 +68,15 @@ export async function findApplications(session: Session, [where]: readonly strin
   const sorted = reply.applications.toSorted((one, other) => (one.name < other.name ? -1 : 1))
   const own = session.output.json || unitSocketPath(session) !== undefined ? undefined : await localOwnerId(session)
   const names = own === undefined ? new Map<string, string>() : await fetchNodeNames(session)
-  session.output.table(rowsOf(sorted, own, names), ['name', 'owner', 'node', 'instance', 'endpoints', 'attributes'])
+  const members = await loadMemberNames(session)
+  session.output.table(rowsOf(sorted, own, names, members), [
+    'name',
+    'owner',
+    'node',
+    'instance',
+    'endpoints',
+    'attributes',
+  ])
   if (sorted.length === 0 && !reply.isComplete)
     throw new RoostError('PEER_UNREACHABLE', 'no application found, but part of the directory did not answer in time', {
       hint: 'raise --timeout, or see `roost nodes` for machines that are down',
@@ -146,11 +156,17 @@ function rowsOf(
   applications: readonly ApplicationReport[],
   own: string | undefined,
   names: ReadonlyMap<string, string>,
+  members: MemberNames,
 ): Record<string, string>[] {
   const short = shortIds(applications.flatMap(({ owner, publisher }) => [owner, publisher]))
+  // The id stays next to the name, because `roost app connect OWNER/NAME` takes it.
+  const ownerText = (owner: string): string => {
+    const name = members.nameOf(owner) ?? names.get(owner)
+    return name === undefined ? short.get(owner)! : `${name} (${short.get(owner)})`
+  }
   return applications.map(({ name, owner, publisher, instance, endpoints, attributes }) => ({
     name,
-    owner: owner === own ? 'me' : short.get(owner)!,
+    owner: owner === own ? 'me' : ownerText(owner),
     node: names.get(publisher) ?? short.get(publisher)!,
     instance,
     endpoints: endpoints.join(' '),
