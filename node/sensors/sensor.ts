@@ -40,7 +40,7 @@ export function parseReading(name: string, output: string): Attributes {
   if (text.startsWith('{')) return checkAttributes(JSON.parse(text))
   const lines = text.split('\n').map((line) => line.trim())
   const isValue = lines.length === 1 && !/^[\w.]+=/.test(text)
-  const labels = (isValue ? [`${name}=${text}`] : lines).map(parseLabel)
+  const labels = (isValue ? [`${name}=${text}`] : lines).map((label) => parseLabel(label))
   return checkAttributes(Object.fromEntries(labels.map((label) => [label.name, label.value])))
 }
 
