@@ -6,20 +6,26 @@ import { SEED, sweep } from './support/seed.ts'
  * Ends a run with the commands that replay its failures, and the line `N passed, N failed`.
  *
  * With `ROOST_TEST_STRICT` set, a skipped test fails the run, so a missing prerequisite cannot go unnoticed.
- * `ROOST_TEST_COUNTS` names a file to which the counts are appended, so that CI can add up the tiers.
+ * `ROOST_TEST_COUNTS` names a file to which the counts are appended, so that CI can add up the tiers, and
+ * `ROOST_TEST_FAILURES` one that collects the failures, so that CI can repeat them at the end of its long log.
  */
 export default class CountReporter implements Reporter {
   onTestRunEnd(modules: readonly TestModule[], unhandledErrors: readonly unknown[]): void {
     const counts = { passed: 0, failed: unhandledErrors.length, skipped: 0 }
+    noteFailure('unhandled error', unhandledErrors)
     for (const module of modules) {
+      for (const suite of [module, ...module.children.allSuites()]) noteFailure(module.relativeModuleId, suite.errors())
       const failedBefore = counts.failed
       for (const test of module.children.allTests()) {
-        const { state } = test.result()
+        const { state, errors = [] } = test.result()
+        const name = `${module.relativeModuleId} > ${test.fullName}`
+        if (state === 'failed') noteFailure(name, errors)
         if (state === 'passed' || state === 'failed') counts[state]++
         else if (!process.env['ROOST_TEST_STRICT'] || test.meta().isOptional) counts.skipped++
         else {
           counts.failed++
-          console.log(`not run: ${module.relativeModuleId} > ${test.fullName}`)
+          console.log(`not run: ${name}`)
+          noteFailure(name, [{ message: 'skipped' }])
         }
       }
       if (module.state() !== 'failed') continue
@@ -34,6 +40,15 @@ export default class CountReporter implements Reporter {
     console.log(`${passed} passed, ${failed} failed${skipped > 0 ? `, ${skipped} skipped` : ''}`)
   }
 }
+
+function noteFailure(name: string, errors: readonly unknown[]): void {
+  const file = process.env['ROOST_TEST_FAILURES']
+  if (!file) return
+  for (const { message, stack } of errors as Partial<Error>[])
+    appendFileSync(file, `FAILED ${name}\n${(stack ?? message)?.slice(0, FAILURE_CHARS_MAX)}\n`)
+}
+
+const FAILURE_CHARS_MAX = 700
 
 function scriptOf({ project: { name } }: TestModule): string {
   return sweep(name === 'e2e' || name === 'system' ? `test:${name}` : 'test', 'test:seeds')
