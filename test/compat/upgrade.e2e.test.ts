@@ -54,18 +54,27 @@ async function checkJobActions(origin: GridNode, worker: GridNode): Promise<void
   await origin.waitForJob(id, 'cancelled')
 }
 
+/** Submits a job with a field that the release lacks. It runs only if all job log replicas can read it. */
+async function checkNewFormat(origin: GridNode, outdated: string): Promise<void> {
+  origin.env['TOKEN'] = 'sesame'
+  const outcome = await origin.run('run', '--secret', 'TOKEN', 'test "$TOKEN" = sesame')
+  if (outdated === '') expect(outcome).toMatchObject({ status: 0 })
+  else expect(outcome.stderr).toContain(`replicas of this node's job log: ${outdated} (JOB_FIELD_UNSUPPORTED)`)
+}
+
 // The peer still runs the release in the first two steps.
 test.each([
-  { name: 'n2', node: n2, peer: n1 },
-  { name: 'n1', node: n1, peer: n3 },
-  { name: 'n3', node: n3, peer: n2 },
-])('jobs, job actions and files work in both directions after upgrading $name', async ({ node, peer }) => {
+  { name: 'n2', node: n2, peer: n1, outdated: 'n1, n3' },
+  { name: 'n1', node: n1, peer: n3, outdated: 'n3' },
+  { name: 'n3', node: n3, peer: n2, outdated: '' },
+])('jobs, job actions and files work in both directions after upgrading $name', async ({ node, peer, outdated }) => {
   await node.stop()
   await node.start(CURRENT)
   await waitForMembers(grid)
   await Promise.all([checkJobActions(node, peer), checkJobActions(peer, node)])
   await Promise.all([waitForStores(node, 'shared'), waitForStores(peer, 'shared')])
   await Promise.all([checkFiles(node, peer), checkFiles(peer, node)])
+  await checkNewFormat(node, outdated)
 })
 
 test('a job that ran throughout finishes without a restart', async () => {

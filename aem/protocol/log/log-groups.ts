@@ -14,6 +14,7 @@ import {
   submittedIdOf,
   type JobId,
 } from '../base/index.ts'
+import type { JobDescription } from '../jobspec/index.ts'
 import { isFinal, viewOf, type JobEvent, type JobView, type Delegation } from '../model/index.ts'
 import type { JobStore } from '../ports/index.ts'
 import { elementEvents } from './element-log.ts'
@@ -22,6 +23,7 @@ import { LeaderWatcher, type LogReplica } from './leader-watcher.ts'
 import type { LocalJobStore } from './local-store.ts'
 import { describeUnavailableLog, type JobLogStatus } from './log-status.ts'
 import { oddUpTo, OwnLogGroup } from './own-group.ts'
+import { ReplicaFormats } from './replica-formats.ts'
 import { logReply, inAppends, ReplicatedJobLog, type LogListeners } from './replicated-log.ts'
 
 /** How long a submission waits for a leader. On a busy machine, an election alone can take 13 s. */
@@ -78,6 +80,7 @@ export class LogGroups {
   readonly #logs = new Map<string, ReplicatedJobLog>()
   readonly #clients = new Map<string, LogGroupClient>()
   readonly #ownGroup: OwnLogGroup
+  readonly #formats: ReplicaFormats
   #env: Sleeper | undefined
   #watcher: LeaderWatcher | undefined
   /** Which jobs' inputs were copied to which nodes. Cleared by each maintenance round. */
@@ -91,12 +94,14 @@ export class LogGroups {
     this.#dependencies = dependencies
     const { host, copiesCount } = dependencies
     this.#own = this.#nameOf(host.self)
+    this.#formats = new ReplicaFormats(host.nodes, () => this.#ownViews().map(({ description }) => description))
     this.#ownGroup = new OwnLogGroup({
       host,
       copiesCount,
       name: this.#own,
       client: () => this.#client(this.#own),
       head: () => this.#logs.get(this.#own)?.head,
+      isUnfit: (peer) => this.#formats.isUnfit(peer),
       sleep: (delayMs) => this.#env!.sleep(delayMs),
       copyInputs: (others) => this.#spreadInputs(others),
     })
@@ -185,6 +190,17 @@ export class LogGroups {
       if (host.runtime.nowMs > untilMs) throw this.#unavailableError()
       await this.#env!.sleep(POLL_MS)
     }
+  }
+
+  /** Throws unless every replica of this node's log can read this job. Call it before `ownLeader`. */
+  admit(description: JobDescription): void {
+    this.#formats.admit(description, this.#ownGroup.members())
+  }
+
+  #ownViews(): readonly JobView[] {
+    const { agent, host } = this.#dependencies
+    const replicated = (this.#logs.get(this.#own)?.jobs() ?? []).flatMap((id) => this.view(id) ?? [])
+    return [...replicated, ...agent.views().filter(({ controller }) => controller === host.self)]
   }
 
   #unavailableError(): RoostError {

@@ -1,4 +1,12 @@
-import { Absences, RoostError, sample, type GroupState, type PeerId, type Rng } from '../../../overlay/index.ts'
+import {
+  Absences,
+  RoostError,
+  sample,
+  type GroupState,
+  type NodeInfo,
+  type PeerId,
+  type Rng,
+} from '../../../overlay/index.ts'
 import { REPLICAS_COUNT_MAX, signDelegation } from '../model/index.ts'
 import { LOG_GROUP_KIND, type LogHost, type LogGroupClient } from './group.ts'
 import type { LogHead } from './replicated-log.ts'
@@ -31,6 +39,8 @@ export interface OwnLogGroupDependencies {
   readonly copiesCount: number
   /** Returns the head of the local replica, once the log exists. */
   readonly head: () => LogHead | undefined
+  /** Returns whether a node cannot read the log's jobs, and so must not be a member. */
+  readonly isUnfit: (peer: PeerId) => boolean
   readonly sleep: (delayMs: number) => Promise<void>
   /** Copies the jobs' input files to other members. Fails if they do not reach a majority. */
   readonly copyInputs: (others: readonly PeerId[]) => Promise<void>
@@ -61,7 +71,7 @@ export class OwnLogGroup {
    */
   get reachableCount(): number {
     const { host, copiesCount } = this.#dependencies
-    const livingCount = 1 + host.nodes.list().filter(({ id, state }) => id !== host.self && state === 'alive').length
+    const livingCount = 1 + this.#eligible().filter(({ id }) => id !== host.self).length
     return oddUpTo(Math.min(copiesCount, REPLICAS_COUNT_MAX, livingCount))
   }
 
@@ -80,7 +90,7 @@ export class OwnLogGroup {
    * controller.
    */
   get hasWrongLeader(): boolean {
-    return this.isCreated && !this.isShared && this.#members().length > 1 && this.group!.role !== 'leader'
+    return this.isCreated && !this.isShared && this.members().length > 1 && this.group!.role !== 'leader'
   }
 
   /** Transfers Raft leadership back to this node. */
@@ -91,14 +101,14 @@ export class OwnLogGroup {
 
   /** Copies input files to all members, then delegates to them. */
   async share(): Promise<void> {
-    const members = this.#members()
+    const members = this.members()
     await this.#copyInputs(members)
     await this.#delegate(members)
   }
 
   /** Grows the group if possible, and replaces a member that has been down for too long. */
   async repair(): Promise<void> {
-    if (!this.isShared && this.#members().length > 1) return
+    if (!this.isShared && this.members().length > 1) return
     // A replacement takes two steps: add the new member, then remove the old one.
     if (await this.#changeOnce()) await this.#changeOnce()
     await this.#copyToNewMembers()
@@ -107,7 +117,7 @@ export class OwnLogGroup {
   async #copyToNewMembers(): Promise<void> {
     const { nowMs } = this.#dependencies.host.runtime
     for (const [peer, dueMs] of this.#awaitingInputs)
-      if (!this.#members().includes(peer)) this.#awaitingInputs.delete(peer)
+      if (!this.members().includes(peer)) this.#awaitingInputs.delete(peer)
       else if (dueMs <= nowMs && !this.group!.configuration.learners.includes(peer)) {
         this.#awaitingInputs.set(peer, nowMs + COPY_RETRY_MS)
         await this.#copyInputs([peer])
@@ -129,12 +139,12 @@ export class OwnLogGroup {
 
   /** Makes one membership change and signs the matching delegation. Returns false if no change is needed. */
   async #changeOnce(): Promise<boolean> {
-    const { host } = this.#dependencies
-    const members = this.#members()
+    const { host, isUnfit } = this.#dependencies
+    const members = this.members()
     const others = members.filter((peer) => peer !== host.self)
     const { reachableCount } = this
     const change = nextChange(others, {
-      awayMs: (peer) => this.#absences.awayMs(peer),
+      awayMs: (peer) => Math.max(this.#absences.awayMs(peer), isUnfit(peer) ? REPLACE_MS + 1 : 0),
       spares: this.#choose(reachableCount, new Set(members)),
       reachableCount,
     })
@@ -157,12 +167,12 @@ export class OwnLogGroup {
   async create(): Promise<void> {
     const { host, name } = this.#dependencies
     if (this.isCreated) return
-    const there = new Set([host.self, ...this.#members()])
+    const there = new Set([host.self, ...this.members()])
     const members = this.#choose(this.reachableCount - there.size, there)
     if (!this.group) await host.groups.create(LOG_GROUP_KIND, name, { members })
     else await this.#change('add', members)
     await this.#joined()
-    await this.#copyInputs(this.#members())
+    await this.#copyInputs(this.members())
     await this.#delegate([host.self])
   }
 
@@ -207,12 +217,17 @@ export class OwnLogGroup {
   }
 
   #choose(count: number, except: ReadonlySet<PeerId>): readonly PeerId[] {
-    const { nodes, runtime } = this.#dependencies.host
-    const alive = nodes.list().filter(({ id, state }) => state === 'alive' && !except.has(id))
-    return likelyToStay(alive, count, runtime.rng)
+    const spares = this.#eligible().filter(({ id }) => !except.has(id))
+    return likelyToStay(spares, count, this.#dependencies.host.runtime.rng)
   }
 
-  #members(): readonly PeerId[] {
+  #eligible(): readonly NodeInfo[] {
+    const { host, isUnfit } = this.#dependencies
+    return host.nodes.list().filter(({ id, state }) => state === 'alive' && !isUnfit(id))
+  }
+
+  /** Returns the voters and learners. */
+  members(): readonly PeerId[] {
     const { voters = [], learners = [] } = this.group?.configuration ?? {}
     return [...voters.map(({ peer }) => peer), ...learners]
   }

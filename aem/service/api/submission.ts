@@ -32,11 +32,13 @@ export interface SubmitDependencies {
  * Stores the input files and accepts the job. Both are on disk when this resolves. Submission is idempotent: the same
  * signed request, or the same job with the same key, returns the existing job.
  */
-export async function submitJob(form: SubmittedForm, dependencies: SubmitDependencies): Promise<JobView> {
-  const { agent, inputs, check, crypto } = dependencies
+export async function submitJob(
+  form: SubmittedForm,
+  verified: VerifiedSubmission,
+  dependencies: SubmitDependencies,
+): Promise<JobView> {
+  const { agent, inputs, crypto } = dependencies
   const jobId = jobIdOf(form.statement, crypto)
-  // Verify before storing anything. The nonce is used up only when the job is accepted.
-  const verified = VerifiedSubmission.verify(form.statement, check)
   const { inputs: files, controller: origin, description } = verified.submission
   const [volume] = volumesOf(description)
   if (volume !== undefined && !dependencies.hasVolumes)

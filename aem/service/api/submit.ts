@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { asRoostError, RoostError, type PeerId } from '../../../overlay/index.ts'
-import type { JobId, JobView } from '../../protocol/index.ts'
+import { VerifiedSubmission, type JobId, type JobView } from '../../protocol/index.ts'
 import { boundedJson, formOf, JOB_BYTES_MAX, readForm, type Submitted } from '../http/index.ts'
 import type { ApiDependencies, ApiRequest } from './context.ts'
 import { copyInputs, submitJob, type SubmitDependencies } from './submission.ts'
@@ -33,8 +33,10 @@ export class SubmitApi {
 
   /** Accepts a job, or forwards it if another node currently controls this node's jobs. */
   async submit(request: Request, { caller, signal }: ApiRequest): Promise<Submitted> {
-    const { logGroups, self, controllers, sendsMail } = this.#dependencies
+    const { logGroups, self, controllers, sendsMail, check } = this.#dependencies
     const form = await readForm(request)
+    // Verify before storing anything. The nonce is used up only when the job is accepted.
+    const verified = VerifiedSubmission.verify(form.statement, check)
     const submitted = ({ id, description }: Pick<JobView, 'id'> & Partial<JobView>, origin = self): Submitted => ({
       id,
       copies: logGroups.copiesOf(origin),
@@ -43,14 +45,15 @@ export class SubmitApi {
     })
     if (caller.via === 'peer') {
       this.#requireLeader(caller.peer)
-      const view = await submitJob(form, this.#dependencies)
+      const view = await submitJob(form, verified, this.#dependencies)
       return submitted(view, view.controller)
     }
+    logGroups.admit(verified.submission.description)
     const late = AbortSignal.timeout(LEADER_WAIT_MS_MAX)
     for (;;)
       try {
         const leader = await logGroups.ownLeader()
-        if (leader === self) return submitted(await submitJob(form, this.#dependencies))
+        if (leader === self) return submitted(await submitJob(form, verified, this.#dependencies))
         const init = { method: 'POST', body: formOf(form) }
         const inTime = AbortSignal.any([signal, AbortSignal.timeout(LEADER_REQUEST_MS)])
         const response = await controllers.ask(leader, '/jobs', { ...init, signal: inTime })

@@ -63,9 +63,9 @@ test('prefers replicas from the older half of the nodes', () => {
 })
 
 /** Builds a group of `home`, `a` and the long-dead `b`. Added nodes stay learners until the test promotes them. */
-function groupWithSlowSpare(copyInputs: (peer: string) => void = () => {}) {
+function groupWithSlowSpare(copyInputs: (peer: string) => void = () => {}, unfit?: string) {
   const runtime = { nowMs: 120_000, rng: seededRng(1), crypto: { sign: () => new Uint8Array(64) } }
-  const all = ['a', 'b', 'spare'].map((id) => ({ id, state: id === 'b' ? 'dead' : 'alive', sinceMs: 0 }))
+  const all = ['a', 'b', 'spare'].map((id) => ({ id, state: id === 'b' && !unfit ? 'dead' : 'alive', sinceMs: 0 }))
   const configuration = { voters: ['home', 'a', 'b'].map((peer) => ({ peer })), learners: [] as string[] }
   const head = { mandate: { holders: ['home', 'a', 'b'] } }
   const changes: string[] = []
@@ -91,6 +91,7 @@ function groupWithSlowSpare(copyInputs: (peer: string) => void = () => {}) {
     copiesCount: 3,
     client: () => client,
     head: () => head,
+    isUnfit: (peer: string) => peer === unfit,
     copyInputs: async (peers: string[]) => peers.forEach(copyInputs),
   } as never)
   return {
@@ -113,6 +114,15 @@ test('no voter is removed for an unpromoted learner, and a stuck learner is drop
   // There is no other candidate, so the same node is tried again.
   await repairAfter(2 * 60_000)
   expect(changes).toEqual(['add spare', 'remove spare', 'add spare'])
+})
+
+test('a live member that cannot read the jobs is replaced, and is not chosen again', async () => {
+  const { repairAfter, letIn, changes } = groupWithSlowSpare(undefined, 'a')
+  await repairAfter(0)
+  letIn()
+  expect(await repairAfter(1_000)).toEqual(['home,b,spare', ''])
+  await repairAfter(60_000)
+  expect(changes).toEqual(['add spare', 'remove a'])
 })
 
 test('copying input files to a late replica is retried until it succeeds', async () => {
