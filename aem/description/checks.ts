@@ -51,9 +51,7 @@ function patternProblem(call: CallNode): string | undefined {
   const options = call.arguments[optionsIndex] ?? empty
   if (options.kind !== 'literal') return undefined
   const result = evaluate({ kind: 'call', name: 'regexp', arguments: [pattern, empty, options] })
-  if (isError(result)) return `cannot use the pattern \`${pattern.value}\`: ${result.reason}`
-  const [, count] = /(?<!\\)\{,(\d+)\}/.exec(pattern.value) ?? []
-  return count && `\`{,${count}}\` is not supported in patterns; write \`{0,${count}}\``
+  return isError(result) ? `cannot use the pattern \`${pattern.value}\`: ${result.reason}` : undefined
 }
 
 /** Adds warnings about valid fields that are probably mistakes: sizes without a unit, and no-break spaces in `run`. */

@@ -227,9 +227,12 @@ function scopeAsValue(frame: Frame | undefined): Value {
 
 function select(from: Value, key: string, run: Run): Value {
   if (from instanceof Ad) {
-    const frame = frameIn(from)
-    const found = from.lookup(key)
-    return found === undefined ? undefined : enter(found, frame, run)
+    // As in HTCondor, the search continues in the enclosing ads.
+    for (let frame: Frame | undefined = frameIn(from); frame?.scope instanceof Ad; frame = frame.parent) {
+      const found = frame.scope.lookup(key)
+      if (found !== undefined) return enter(found, frame, run)
+    }
+    return undefined
   }
   if (isList(from)) {
     if (!run.charge(from.length)) return OUT_OF_STEPS

@@ -43,6 +43,10 @@ export function asReal(value: Value): number | undefined | ErrorValue {
 function realOf(text: string): number | ErrorValue {
   const word = /^\s*([-+]?)(inf(?:inity)?|nan)/i.exec(text)
   if (word) return word[2]!.toLowerCase() === 'nan' ? NaN : word[1] === '-' ? -Infinity : Infinity
+  const [, sign, whole = '', fraction = '', exponent = '0'] =
+    /^\s*([-+]?)0x([0-9a-f]*)(?:\.([0-9a-f]{0,14})[0-9a-f]*)?(?:p([-+]?[0-9]{1,3}))?/i.exec(text) ?? []
+  if (whole + fraction !== '')
+    return Number.parseInt(sign + whole + fraction, 16) * 2 ** (Number(exponent) - 4 * fraction.length)
   const digits = /^\s*([-+]?(?:[0-9]+(?:\.[0-9]*)?|\.[0-9]+)(?:e[-+]?[0-9]+)?)/i.exec(text)
   return digits ? Number(digits[1]) : NO_NUMBER
 }

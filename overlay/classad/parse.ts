@@ -286,7 +286,8 @@ class Parser {
   }
 
   #nested<Result>(parse: () => Result): Result {
-    if (++this.#nestingDepth > NESTING_DEPTH_MAX) throw tooLarge('it is nested too deeply', NESTING_DEPTH_MAX)
+    // The whole expression is level 0.
+    if (this.#nestingDepth++ > NESTING_DEPTH_MAX) throw tooLarge('it is nested too deeply', NESTING_DEPTH_MAX)
     const result = parse()
     this.#nestingDepth--
     return result

@@ -16,7 +16,7 @@ export const LIST_FUNCTIONS: FunctionTable = {
     BINARY['/'](
       numbers.reduce<Value>((total, item) => BINARY['+'](total, item), 0n),
       numbers.length,
-    ),
+    ), 0n
   ),
   min: overNumbers('min', (numbers) => extreme(numbers, '<')),
   max: overNumbers('max', (numbers) => extreme(numbers, '>')),
@@ -83,8 +83,8 @@ function comparing(name: string, wanted: boolean) {
   })
 }
 
-/** Defines a numeric aggregate. It skips undefined items and returns undefined if none remain. */
-function overNumbers(name: string, reduce: (numbers: readonly (bigint | number)[]) => Value) {
+/** Defines a numeric aggregate. It skips undefined items and returns `ofNone` if none remain. */
+function overNumbers(name: string, reduce: (numbers: readonly (bigint | number)[]) => Value, ofNone?: Value) {
   return strict(1, 1, ([list], run) => {
     if (!isList(list)) return argumentError(name, 'a list')
     if (!run.charge(list.length)) return OUT_OF_STEPS
@@ -93,7 +93,7 @@ function overNumbers(name: string, reduce: (numbers: readonly (bigint | number)[
       if (typeof item === 'bigint' || typeof item === 'number') numbers.push(item)
       else if (item !== undefined) return argumentError(name, 'a list of numbers')
     }
-    return numbers.length === 0 ? undefined : reduce(numbers)
+    return numbers.length === 0 ? ofNone : reduce(numbers)
   })
 }
 

@@ -31,10 +31,28 @@ export const TEXT_FUNCTIONS: FunctionTable = {
   split: strict(1, 2, ([text, delimiters], run) => {
     if (typeof text !== 'string' || (delimiters !== undefined && typeof delimiters !== 'string'))
       return argumentError('split', 'one or two strings')
-    return run.charge(text.length) ? splitAtAny(text, delimiters ?? ' \t\r\n,') : OUT_OF_STEPS
+    return run.charge(text.length) ? splitFields(text, delimiters ?? ' \t\r\n,') : OUT_OF_STEPS
   }),
   splitUserName: splitAtSign((text) => [text, '']),
   splitSlotName: splitAtSign((text) => ['', text]),
+}
+
+/** Splits text like HTCondor's `split`: a field is empty only if the same delimiter, not a space, occurs twice. */
+function splitFields(text: string, delimiters: string): string[] {
+  const cuts = new Set(delimiters)
+  const fields: string[] = []
+  let field = ''
+  let lastDelimiter: string | undefined
+  for (const character of text) {
+    if (!cuts.has(character)) {
+      field += character
+      continue
+    }
+    if (field !== '' || character === lastDelimiter) fields.push(field)
+    if (character.trim() !== '') lastDelimiter = character
+    field = ''
+  }
+  return field === '' ? fields : [...fields, field]
 }
 
 /** Splits text at any of the delimiters, dropping empty parts. */

@@ -47,6 +47,26 @@ const CLASS_ESCAPES: ReadonlyMap<string, Accepts> = new Map([
   ['h', isHorizontal],
 ])
 
+/** Compiled Unicode classes by name. There are only a few hundred valid names. */
+const UNICODE_CLASSES = new Map<string, RegExp>()
+
+/** Returns the class for a Unicode category, property or script, such as `Lu` or `Greek`. */
+export function unicodeClass(name: string, negated: boolean): Accepts {
+  const found =
+    UNICODE_CLASSES.get(name) ?? compileProperty(name === 'L&' ? 'LC' : name) ?? compileProperty(`scx=${name}`)
+  if (found === undefined) throw new PatternFault(`unknown Unicode property \`${name}\``)
+  UNICODE_CLASSES.set(name, found)
+  return (candidate) => found.test(String.fromCodePoint(candidate)) !== negated
+}
+
+function compileProperty(property: string): RegExp | undefined {
+  try {
+    return new RegExp(`\\p{${property}}`, 'u')
+  } catch {
+    return undefined
+  }
+}
+
 export function posixClass(name: string, ignoreCase: boolean): Accepts {
   const negated = name.startsWith('^')
   const bare = negated ? name.slice(1) : name

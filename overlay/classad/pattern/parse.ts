@@ -1,5 +1,5 @@
 import { PATTERN_COUNT_MAX, PATTERN_DEPTH_MAX } from './bounds.ts'
-import { anyOf, classEscape, exactly, posixClass, range } from './classes.ts'
+import { anyOf, classEscape, exactly, posixClass, range, unicodeClass } from './classes.ts'
 import { PatternFault, type Accepts, type AssertionName, type PatternNode, type PatternOptions } from './syntax.ts'
 
 export interface ParsedPattern {
@@ -185,7 +185,7 @@ class PatternParser {
     if (this.#skip('*')) return [0, Infinity]
     if (this.#skip('+')) return [1, Infinity]
     if (this.#skip('?')) return [0, 1]
-    const counted = /^\{([0-9]{1,9})(?:(,)([0-9]{1,9})?)?\}/.exec(this.#text.slice(this.#at, this.#at + 24))
+    const counted = /^\{(?=,?[0-9])([0-9]{0,9})(?:(,)([0-9]{1,9})?)?\}/.exec(this.#text.slice(this.#at, this.#at + 24))
     if (!counted) return undefined
     this.#at += counted[0].length
     const countMin = Number(counted[1])
@@ -208,11 +208,8 @@ class PatternParser {
       this.#at++
       return { kind: 'assertion', holds }
     }
-    const set = classEscape(letter)
-    if (set !== undefined) {
-      this.#at++
-      return one(set)
-    }
+    const set = this.#classEscape()
+    if (set !== undefined) return one(set)
     if (letter === 'N') {
       this.#at++
       return one(isNoNewline)
@@ -220,6 +217,16 @@ class PatternParser {
     if (/[1-9gk]/.test(letter))
       throw new PatternFault('back references are not supported: matching must take linear time')
     return this.#literal(this.#escapedCodePoint())
+  }
+
+  /** Parses a class that follows a backslash, such as `d` or `p{Lu}`, if there is one. */
+  #classEscape(): Accepts | undefined {
+    const [property, letter, caret, long, short] =
+      /^(p)(?:\{(\^?)([\w&]+)\}|([a-z]))/i.exec(this.#text.slice(this.#at, this.#at + 40)) ?? []
+    const name = long ?? short
+    const set = name === undefined ? classEscape(this.#peek()) : unicodeClass(name, (letter === 'P') !== (caret === '^'))
+    if (set !== undefined) this.#at += property?.length ?? 1
+    return set
   }
 
   /** Parses the character escape that follows a backslash. */
@@ -275,11 +282,8 @@ class PatternParser {
     if (!this.#skip('\\')) return this.#take()
     if (this.atEnd) throw new PatternFault('unterminated character class')
     const letter = this.#peek()
-    const set = classEscape(letter)
-    if (set !== undefined) {
-      this.#at++
-      return set
-    }
+    const set = this.#classEscape()
+    if (set !== undefined) return set
     if (letter === 'b') {
       this.#at++
       return 0x08

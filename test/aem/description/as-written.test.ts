@@ -64,8 +64,8 @@ describe('YAML', () => {
 
 test.each([
   ['Membr("a", Software)', 'did you mean `member`'],
-  [String.raw`regexp("\\p{L}", Name)`, 'cannot use the pattern'],
-  ['regexp("a{,3}", Name)', 'write `{0,3}`'],
+  [String.raw`regexp("\\p{Elvish}", Name)`, 'cannot use the pattern'],
+  ['regexp("a(?=b)", Name)', 'look-around'],
 ])('%s is rejected in files but still parses in stored jobs', (where, message) => {
   for (const fields of [{ where }, { rank: where }])
     expect(() => read(JSON.stringify({ run: 'a', ...fields }))).toThrow(message)

@@ -145,3 +145,9 @@ test('records the offset of each attribute in an ad', () => {
   const old = parseOldAd('a = 1\n b = 2', { offsets })
   expect([old.lookup('a')!, old.lookup('b')!].map((one) => offsets.get(one))).toEqual([0, 7])
 })
+
+test('accepts exactly the documented number of nested brackets', () => {
+  const nested = (depth: number): string => `${'('.repeat(depth)}1${')'.repeat(depth)}`
+  expect(parseExpression(nested(150))).toMatchObject({ kind: 'literal', value: 1n })
+  expect(() => parseExpression(nested(151))).toThrow('at most 150')
+})

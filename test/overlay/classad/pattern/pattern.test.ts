@@ -58,7 +58,8 @@ describe('patterns', () => {
     ['end$', 'the end\n', ['end']],
     ['\\Aab\\z', 'ab', ['ab']],
     ['.', '\u{1F600}', ['\u{1F600}']],
-    ['a{,2}', 'a{,2}', ['a{,2}']],
+    ['a{,2}', 'aaa', ['aa']],
+    ['a{,}', 'a{,}', ['a{,}']],
   ])('%s matches in %j', (pattern, text, expected) => {
     expect(groups(pattern, text)).toEqual(expected)
   })
