@@ -135,6 +135,15 @@ export class HttpClient {
   }
 }
 
+/** Adds a user and password to a URL, if both are given. */
+export function withLogin(
+  url: string,
+  { user, secret }: { readonly user?: string | undefined; readonly secret?: string | undefined },
+): string {
+  if (user === undefined || secret === undefined) return url
+  return url.replace('://', `://${encodeURIComponent(user)}:${encodeURIComponent(secret)}@`)
+}
+
 function redirectTarget(from: URL, location: string): URL {
   const target = URL.parse(location, from.origin + from.pathname)
   if (target === null || !/^https?:$/.test(target.protocol)) throw new DownloadError('redirect to an unsupported URL')

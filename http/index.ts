@@ -1,3 +1,4 @@
-export { HttpClient, type HttpClientOptions } from './client.ts'
+export { HttpClient, withLogin, type HttpClientOptions } from './client.ts'
 export { download, RETRY_OPTIONS, type DownloadEvent, type Get, type RetryOptions } from './download.ts'
 export { DownloadError, type HttpResponse } from './response.ts'
+export { isLocalEndpoint } from './local-address.ts'

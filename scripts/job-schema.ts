@@ -86,9 +86,14 @@ const job = table({
     in: texts.describe('Local files, directories and patterns to copy into each sandbox.'),
     from: z
       .record(text, either(text, table({ url: text, sha256: text }).required({ url: true })))
-      .describe('Files that each node fetches: https://..., VOLUME:/PATH or job:JOB/PATH.'),
+      .describe('Files that each node fetches: an https:, sftp: or file: URL, VOLUME:/PATH or job:JOB/PATH.'),
     out: texts.describe('Patterns of output files that `roost get` can fetch.'),
-    to: text.describe('A new volume directory for the output files, such as home:/results/{job}.'),
+    to: text.describe('A new volume directory or a URL for the output files, such as home:/results/{job}.'),
+    upload: z.record(text, either(text, texts)).describe('Output files and the URLs or volume paths to copy them to.'),
+    logins: z
+      .record(text, table({ user: text, secret: text, 'host-keys': texts }).required({ secret: true }))
+      .describe('Logins by HOST or HOST:PORT. The secret names a variable with a password or SSH key.'),
+    parameters: z.record(text, texts).describe('For each {NAME} in `from` and `upload`, one value per array element.'),
   }),
   tasks: either(
     count(TASKS_MAX),

@@ -9,6 +9,7 @@ const TEXT_FIELDS: readonly (readonly string[])[] = [
   ...['name', 'run', 'run.*', 'env.*', 'labels.*', 'workdir', 'container', 'reservation'],
   ...['where', 'rank', 'alerts.*', 'after', 'after.*', 'checkpoint.from', 'attached.begun'],
   ...['after.*.job', 'notify.mail', 'notify.on.*', 'stage.in.*', 'stage.out.*', 'stage.from.*.sha256'],
+  ...['stage.parameters.*.*', 'stage.logins.*.user'],
 ].flatMap((field) => [field.split('.'), ['jobs', '*', ...field.split('.')]])
 
 /** Tables in which `null` and `~` are values, as they are in lists. Elsewhere they mean that a field is not set. */

@@ -9,6 +9,9 @@ export {
   type BatchSystem,
 } from './batch/index.ts'
 export {
+  accessTo,
+  connectTo,
+  type SecretValues,
   openVolumeFor,
   DOWNLOAD_OPTIONS,
   downloadFrom,
@@ -33,3 +36,4 @@ export { UnitDirectory } from './unit-directory.ts'
 export { parseUserIds, USER_IDS_DEFAULT } from './user-ids.ts'
 export { NOT_SAVED_NAME } from './process-checkpointers.ts'
 export { requireKept } from './output-rotation.ts'
+export { readSecrets } from './unit-secrets.ts'

@@ -114,7 +114,12 @@ export class UnitSetup {
       throw thrown
     }
     const { sandboxSource: sourceOf, files } = this.#dependencies
-    const sources = { sourceOf, files, hasNetwork: unit.confinement?.hasNetwork ?? true }
+    const sources = {
+      sourceOf,
+      files,
+      secrets: unit.secrets?.variables,
+      hasNetwork: unit.confinement?.hasNetwork ?? true,
+    }
     const warnings = await fetchRemoteInputs(order, staging, sources, unit.preparation.signal)
     if (warnings.length > 0)
       await appendFile(unit.directory!.stream('stderr'), warnings.map((text) => `roost: ${text}\n`).join(''))

@@ -1,13 +1,14 @@
 import { join } from 'node:path'
 import type { GridFiles, Host, RunningPlugin } from '../../overlay/contract/index.ts'
 import { parseBytes, parseDurationMs, RoostError, type Attributes, type CallEnv } from '../../overlay/index.ts'
-import { hostIn, type BackEnd, type FetchInput } from '../execution/index.ts'
+import { hostIn, readSecrets, type BackEnd, type FetchInput } from '../execution/index.ts'
 import { Notifier } from '../notices/index.ts'
 import {
   REPLICATED_STATEMENT_BYTES_MAX,
   STATEMENT_BYTES_MAX,
   LogGroups,
   REPLICAS_COUNT_MAX,
+  FILE_URL,
   isFinal,
   JobAgent,
   jobWire,
@@ -64,6 +65,7 @@ import {
   PublishedOutputs,
   SandboxCopies,
   SandboxFiles,
+  SubmitterFiles,
   replicateInputs,
 } from './staging/index.ts'
 import { UsageSync } from './usage-sync.ts'
@@ -111,7 +113,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     fetchInput,
     cipher,
     fetchSaved: (order, path, signal) => checkpoints.fetch(order, path, signal),
-    sandboxSource: (order, file) => sandboxFiles.source(order, file),
+    sandboxSource: (order, file) => (FILE_URL.test(file.url) ? submitterFiles : sandboxFiles).source(order, file),
     files,
     hostOf: (node) => hostIn(host.nodes.get(node)?.addresses ?? []),
     onExit: (unitId, exit) => agent.unitExited(unitId, exit),
@@ -128,6 +130,13 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     check,
     wallMs: () => host.runtime.wallMs,
   })
+  const submitterFiles = new SubmitterFiles({
+    host,
+    files,
+    controllers,
+    check,
+    remoteJobs: { look: (jobId) => remoteJobs.look(jobId) },
+  })
   const sandboxCopies = new SandboxCopies({
     self,
     launcher,
@@ -138,7 +147,16 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     nodes: host.nodes,
     launcher,
     saver: sandboxCopies,
-    publisher: files && new PublishedOutputs(files, launcher),
+    publisher:
+      files &&
+      new PublishedOutputs(
+        {
+          files,
+          submitterFiles,
+          secretsOf: (order) => readSecrets(launcher.directoryOf(order.unitId), cipher).variables,
+        },
+        launcher,
+      ),
     inputs: files && jobInputs(files, check),
     ...(!localJobs.isClosed && { jobs: localJobs }),
     archive,
@@ -243,6 +261,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
         explainer,
         accounts,
         watch,
+        submitterFiles,
         checkpoints,
         sandboxCopies,
         sandboxFiles,

@@ -5,6 +5,38 @@ import type { KeyedVolumeGrant } from '../vo/index.ts'
 export interface GridFiles {
   /** Opens a volume with a member's grant. The member's permissions apply, and errors use POSIX codes. */
   borrow(member: PeerId, grant: KeyedVolumeGrant): BorrowedVolume
+  /**
+   * Connects to the server of an `sftp:`, `https:` or `http:` URL. Uses only the credentials in `access`, and never the
+   * daemon's SSH keys, agent or configuration.
+   */
+  connect?(url: string, access: ServerAccess): Promise<FileServer>
+  /** Writes the file of a `file:` URL as the daemon's user. The caller must check that this user asked for it. */
+  writeLocal?(url: string, file: SentFile): Promise<void>
+}
+
+export interface ServerAccess {
+  /** The account name, unless the URL contains one. */
+  readonly user?: string | undefined
+  /** A password, or an SSH private key. */
+  readonly secret?: string | undefined
+  /** The accepted SSH host keys, each as `TYPE BASE64`. */
+  readonly hostKeys?: readonly string[] | undefined
+  /** Refuse a server on this machine. */
+  readonly isOutsideOnly: boolean
+}
+
+/** A connection to a server outside the grid. */
+export interface FileServer extends Pick<BorrowedVolume, 'below' | 'open'> {
+  /** Converts a URL on this server to a path for the other methods. */
+  pathOf(url: string): string
+  /** Creates or replaces a file atomically. Missing directories are created too. */
+  write(path: string, file: SentFile): Promise<void>
+  close(): void
+}
+
+export interface SentFile extends Omit<PublishedFile, 'name'> {
+  readonly sizeBytes: number
+  readonly signal: AbortSignal
 }
 
 export interface BorrowedVolume {
@@ -20,6 +52,8 @@ export interface BorrowedVolume {
   open(path: string): Promise<BorrowedFile>
   /** Opens a file for reading and writing. A missing file is created with `mode` on the first `sync`. */
   edit(path: string, options: { readonly mode?: number; readonly signal: AbortSignal }): Promise<EditedFile>
+  /** Creates or replaces a file atomically. Missing directories are created too. */
+  write?(path: string, file: SentFile): Promise<void>
   /** Atomically creates a directory containing the given files. */
   publish(publication: Publishing): Promise<void>
   /** Estimates how many bytes of `path` each node stores, by sampling the start of the data. */

@@ -7,9 +7,12 @@ export type {
   BorrowedVolume,
   ByteSpan,
   EditedFile,
+  FileServer,
   GridFiles,
   PublishedFile,
   Publishing,
+  SentFile,
+  ServerAccess,
 } from './files.ts'
 export type {
   AnyService,

@@ -1,3 +1,4 @@
+import { posix } from 'node:path'
 import type {
   BorrowedFile,
   BorrowedVolume,
@@ -5,6 +6,7 @@ import type {
   GridFiles,
   Host,
   Publishing,
+  SentFile,
 } from '../../overlay/contract/index.ts'
 import { asRoostError, type PeerId } from '../../overlay/index.ts'
 import {
@@ -16,7 +18,8 @@ import {
   type FileWriter,
   type Volumes,
 } from '../protocol/index.ts'
-import { publish } from './publication.ts'
+import { makeDirectories, publish } from './publication.ts'
+import { connectToServer, writeLocalFile } from './transfers/index.ts'
 
 export interface GrantedVolumeDependencies {
   readonly host: Pick<Host, 'runtime'>
@@ -31,6 +34,8 @@ export interface GrantedVolumeDependencies {
 export function gridFiles(dependencies: GrantedVolumeDependencies): GridFiles {
   const { host, volumes } = dependencies
   return {
+    connect: connectToServer,
+    writeLocal: writeLocalFile,
     borrow(id, { key, ...loan }) {
       const member = { id, loan, ...(key && { key }) }
       return new GrantedVolume(new VolumeSession(volumes.of(loan.volume), member, host), dependencies)
@@ -96,6 +101,11 @@ class GrantedVolume implements BorrowedVolume {
 
   edit(path: string, options: { readonly mode?: number; readonly signal: AbortSignal }): Promise<EditedFile> {
     return this.#dependencies.handles.open(this.#volume, path, options)
+  }
+
+  async write(path: string, { bytes, mode, signal }: SentFile): Promise<void> {
+    await makeDirectories(this.#volume, posix.dirname(path))
+    await this.#dependencies.writer.write(this.#volume, path, bytes, { mode, signal })
   }
 
   publish(publishing: Publishing): Promise<void> {

@@ -141,7 +141,7 @@ async function rename(volume: VolumeSession, from: string, to: string): Promise<
   await volume.execute('entry', { type: 'rename', from: { path: from }, to: { path: to } })
 }
 
-async function makeDirectories(volume: VolumeSession, path: string): Promise<void> {
+export async function makeDirectories(volume: VolumeSession, path: string): Promise<void> {
   if (path === '/' || (await lookup(volume, path))) return
   await makeDirectories(volume, posix.dirname(path))
   await makeDirectory(volume, path)

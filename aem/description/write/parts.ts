@@ -41,6 +41,11 @@ export function extensionFieldsOf(
   const stage: Fields = {
     ...(out.some(isPattern) && { out }),
     ...(to !== undefined && { to }),
+    ...Object.fromEntries(
+      Object.entries((raw as Fields)['stage'] ?? {}).filter(([name]) =>
+        ['upload', 'logins', 'parameters'].includes(name),
+      ),
+    ),
     ...(!from.every(isExpressible) && { from: ((raw as Fields)['stage'] as Fields)['from']! }),
   }
   const disk = isKnown('limits') ? description.limits.diskBytes : undefined

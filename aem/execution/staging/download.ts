@@ -3,7 +3,7 @@ import { open, rm, type FileHandle } from 'node:fs/promises'
 import { download, DownloadError, HttpClient, RETRY_OPTIONS, type Get, type RetryOptions } from '../../../http/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
 import { diskError } from '../../disk/index.ts'
-import type { RemoteFile } from '../../protocol/index.ts'
+import { publicUrl, type RemoteFile } from '../../protocol/index.ts'
 
 interface DownloadOptions extends RetryOptions {
   /** Maximum file size, so that a download cannot fill the node's disk without limit. */
@@ -42,7 +42,7 @@ export async function downloadUrl(
       new RoostError('UNIT_FAILED', `${host} is this machine; a unit without network access cannot download from it`),
   })
   // Every member can read why a job failed, and a query string often holds a secret.
-  const url = remote.url.replace(/[?#].*/s, '')
+  const url = publicUrl(remote.url)
   const label = url.length > LABEL_CHARS_MAX ? `${url.slice(0, LABEL_CHARS_MAX)}...` : url
   try {
     await downloadFrom(

@@ -12,3 +12,4 @@ export { listOutputs, openFile, openOutput, OUTPUT_FILES_MAX } from './outputs.t
 export { Patterns, patternsFault } from './patterns.ts'
 export { packSandbox, unpackSandbox } from './sandbox-archive.ts'
 export { openVolumeFor } from './volume-inputs.ts'
+export { accessTo, connectTo, type SecretValues } from './servers.ts'

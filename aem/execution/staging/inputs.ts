@@ -1,11 +1,14 @@
 import { createHash } from 'node:crypto'
 import { mkdir, open, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
+import { withLogin } from '../../../http/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
 import type { GridFiles } from '../../../overlay/contract/index.ts'
 import { isSafeName } from '../../disk/index.ts'
 import {
+  FILE_URL,
   sandboxFileOf,
+  SFTP_URL,
   volumePathOf,
   type InputFile,
   type RemoteFile,
@@ -13,6 +16,7 @@ import {
   type UnitWait,
 } from '../../protocol/index.ts'
 import { downloadUrl, DOWNLOAD_OPTIONS, downloadFrom, type FileSource } from './download.ts'
+import { accessTo, fetchFromServer, type SecretValues } from './servers.ts'
 import { fetchFromVolume } from './volume-inputs.ts'
 
 /** Streams a submitted input file from the job's controller. */
@@ -21,7 +25,7 @@ export type FetchInput = (order: UnitOrder, name: string, signal: AbortSignal) =
 /** Downloads the checkpoint archive that a unit starts from to `path`, which must not exist. */
 export type FetchSaved = (order: UnitOrder, path: string, signal: AbortSignal) => Promise<void>
 
-/** Locates a file in the sandbox of another job with the same owner. */
+/** Locates a file in the sandbox of another job with the same owner, or on the submit node. */
 export type SandboxSource = (order: UnitOrder, file: RemoteFile) => FileSource
 
 /** The time allowed for fetching all of a unit's submitted inputs. After it, the unit fails to start. */
@@ -74,6 +78,7 @@ interface RemoteSources {
   readonly sourceOf: SandboxSource | undefined
   readonly files: GridFiles | undefined
   readonly hasNetwork: boolean
+  readonly secrets?: SecretValues | undefined
 }
 
 /**
@@ -83,20 +88,26 @@ interface RemoteSources {
 export async function fetchRemoteInputs(
   order: UnitOrder,
   staging: Staging,
-  { sourceOf, files, hasNetwork }: RemoteSources,
+  { sourceOf, files, hasNetwork, secrets = {} }: RemoteSources,
   signal: AbortSignal,
 ): Promise<string[]> {
   const warnings: string[] = []
   const options = { ...DOWNLOAD_OPTIONS, isOutsideOnly: !hasNetwork }
+  const preparePath = (name: string): Promise<string> => staging.preparePath(name)
   for (const remote of order.remoteInputs ?? []) {
+    const { url } = remote
+    if (SFTP_URL.test(url)) {
+      warnings.push(...(await fetchFromServer(files, secrets, { order, remote, preparePath, signal })))
+      continue
+    }
     if (volumePathOf(remote.url)) {
       if (!files) throw refused(remote, 'this node does not run the file plugin')
-      const preparePath = (name: string): Promise<string> => staging.preparePath(name)
       warnings.push(...(await fetchFromVolume(files, { order, remote, preparePath, signal })))
       continue
     }
     const file = await staging.preparePath(remote.name)
-    if (!sandboxFileOf(remote.url)) await downloadUrl(remote, file, signal, options)
+    if (!sandboxFileOf(url) && !FILE_URL.test(url))
+      await downloadUrl({ ...remote, url: withLogin(url, accessTo(url, order, secrets)) }, file, signal, options)
     else if (sourceOf) await downloadFrom(sourceOf(order, remote), file, signal)
     else throw refused(remote, 'this node cannot fetch from the sandboxes of other jobs')
   }

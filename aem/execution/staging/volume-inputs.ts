@@ -11,7 +11,7 @@ const VOLUME_FILES_COUNT_MAX = 10_000
 /** How many files are fetched concurrently. */
 const CONCURRENCY = 8
 
-interface Wanted {
+export interface Wanted {
   readonly order: UnitOrder
   readonly remote: RemoteFile
   /** Returns the path for a sandbox file and creates its parent directories. */
@@ -30,12 +30,20 @@ export function openVolumeFor({ owner, loans = [] }: UnitOrder, volume: string, 
  * Fetches a file or directory tree from a volume with the permissions of the unit's owner. Returns a warning for each
  * entry that was skipped.
  */
-export async function fetchFromVolume(
-  files: GridFiles,
-  { order, remote, preparePath, signal }: Wanted,
+export async function fetchFromVolume(files: GridFiles, wanted: Wanted): Promise<string[]> {
+  const { volume, path } = volumePathOf(wanted.remote.url)!
+  return fetchTree(openVolumeFor(wanted.order, volume, files), path, wanted)
+}
+
+/** A volume or a server. */
+type Tree = Pick<BorrowedVolume, 'below' | 'open'>
+
+/** Fetches the file or directory at `path`. Returns a warning for each entry that was skipped. */
+export async function fetchTree(
+  volume: Tree,
+  path: string,
+  { remote, preparePath, signal }: Wanted,
 ): Promise<string[]> {
-  const { volume: name, path } = volumePathOf(remote.url)!
-  const volume = openVolumeFor(order, name, files)
   const { found, skipped } = await withRetries(remote.url, () => allBelow(volume, path), signal)
   const isFile = found.length === 1 && found[0]!.name === ''
   if (!isFile && remote.sha256 !== undefined) throw failed(remote.url, 'a SHA-256 was given, but it is a directory')
@@ -47,7 +55,12 @@ export async function fetchFromVolume(
     for (const { name: below, isDirectory } of left) {
       const location = await preparePath(within(remote.name, below))
       if (isDirectory) await mkdir(location, { recursive: true, mode: 0o700 })
-      else await downloadFrom(sourceOf(volume, within(path, below), remote), location, both)
+      else
+        await downloadFrom(
+          sourceOf(volume, within(path, below), { ...remote, url: within(remote.url, below) }),
+          location,
+          both,
+        )
     }
   }
   try {
@@ -68,7 +81,7 @@ interface Listing {
   readonly skipped: { readonly name: string; readonly reason: string }[]
 }
 
-async function allBelow(volume: BorrowedVolume, path: string): Promise<Listing> {
+async function allBelow(volume: Tree, path: string): Promise<Listing> {
   const { found, skipped }: Listing = { found: [], skipped: [] }
   const onSkipped = (name: string, reason: string): void => {
     if (skipped.length < VOLUME_FILES_COUNT_MAX) skipped.push({ name, reason })
@@ -96,8 +109,7 @@ async function withRetries<Result>(label: string, ask: () => Promise<Result>, si
 }
 
 /** Presents a volume file as an HTTP source, so that an interrupted read can resume. */
-function sourceOf(volume: BorrowedVolume, path: string, { name, url, sha256 }: RemoteFile): FileSource {
-  const label = `${url.slice(0, url.indexOf(':'))}:${path}`
+function sourceOf(volume: Tree, path: string, { name, url: label, sha256 }: RemoteFile): FileSource {
   const rethrow = (thrown: unknown): never => {
     const { message } = asRoostError(thrown)
     throw isTransient(thrown) ? new Error(message) : failed(label, message, thrown)

@@ -16,6 +16,8 @@ import { readPassiveView, RESERVE_TRY_MS, type Reserve } from './reserve.ts'
 import { readNodeLossChoice, readRetries, type NodeLossChoice, type Retries } from './retry.ts'
 import { readStartConditions, type StartConditions } from './start-conditions.ts'
 import { readSupervision, supervisionNeeds, type Supervision } from './supervision.ts'
+import { SFTP_URL } from './staging-urls.ts'
+import { checkTransfers, readTransfers, type Transfers } from './transfers.ts'
 import { checkVolumes, readDestination, volumesOf } from './volume-files.ts'
 import { readSecretNames } from './secrets.ts'
 
@@ -63,18 +65,19 @@ export interface JobDescription extends StartConditions, Supervision {
   readonly isolate?: Isolation
   /** The container image: a file listed in `stage`, or else the name of an image that nodes offer. */
   readonly container?: string
-  readonly stage: FolderFields & {
-    /** The relative paths or patterns of the files and directories that are copied into every sandbox. */
-    readonly in: readonly string[]
-    /** Files that each node fetches into the sandbox itself. */
-    readonly from?: readonly RemoteFile[]
-    /** Patterns of files in each sandbox that can be fetched afterwards. */
-    readonly out: readonly string[]
-    /**
-     * The volume directory that receives each unit's outputs (`destinationOf`). Without it, they stay in the sandbox.
-     */
-    readonly to?: string
-  }
+  readonly stage: Transfers &
+    FolderFields & {
+      /** The relative paths or patterns of the files and directories that are copied into every sandbox. */
+      readonly in: readonly string[]
+      /** Files that each node fetches into the sandbox itself. */
+      readonly from?: readonly RemoteFile[]
+      /** Patterns of files in each sandbox that can be fetched afterwards. */
+      readonly out: readonly string[]
+      /**
+       * The volume directory or URL that receives each unit's outputs (`destinationOf`). Without it, they stay in the sandbox.
+       */
+      readonly to?: string
+    }
   /** The working directory, relative to the sandbox. */
   readonly workdir?: string
   /** How many times the job may be retried. */
@@ -188,6 +191,7 @@ export function readDescription(value: unknown): JobDescription {
   if (run === '' && !reserve && !attached)
     throw malformedJob([], 'a job needs `run`: a shell command, or a list of a program and its arguments')
   checkVolumes(description)
+  checkTransfers(description, PATH_CHARS_MAX)
   if (secrets && checkpoint?.tool !== undefined)
     throw malformedJob(
       ['secrets'],
@@ -242,6 +246,8 @@ export function needsOf(description: RequirementFields): Need[] {
   needs.push(...supervisionNeeds(description))
   const [volume] = volumesOf(description)
   if (volume !== undefined) needs.push({ text: `stage: ${volume}:/`, expression: `${VOLUMES_ATTRIBUTE} == true` })
+  else if (stage.upload || stage.to !== undefined || stage.from?.some(({ url }) => SFTP_URL.test(url)))
+    needs.push({ text: 'stage: the file plugin', expression: `${VOLUMES_ATTRIBUTE} == true` })
   // A batch system gives its cluster to other users too, so roost cannot reserve it.
   if (reserve !== undefined) needs.push({ text: 'reserve', expression: 'BatchSystem =?= undefined' })
   return needs
@@ -385,6 +391,7 @@ function readStage(job: FieldReader): JobDescription['stage'] {
   const from = readRemoteFiles(stage, bounds)
   const to = readDestination(stage, PATH_CHARS_MAX)
   const folder = readFolderFields(stage)
+  const transfers = readTransfers(stage, bounds)
   stage.refuseOthers({})
   const names = [...read.in, ...from.map(({ name }) => name)]
   const twice = names.findIndex((name, index) => names.indexOf(name) !== index)
@@ -393,7 +400,7 @@ function readStage(job: FieldReader): JobDescription['stage'] {
       twice < read.in.length ? ['stage', 'in', twice] : ['stage', 'from'],
       `\`${names[twice]}\` is listed twice`,
     )
-  return { ...read, ...folder, ...(from.length > 0 && { from }), ...(to !== undefined && { to }) }
+  return { ...read, ...folder, ...transfers, ...(from.length > 0 && { from }), ...(to !== undefined && { to }) }
 }
 
 function nameOf(run: string | readonly string[]): string {

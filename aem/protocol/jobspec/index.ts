@@ -53,7 +53,7 @@ export {
 export { gpuRequest, GPUS_MAX, gpusText, isSuitableGpu, type GpuRequest } from './gpus.ts'
 export { JOB_FORMAT, JOB_FORMAT_ATTRIBUTE, needsFormat2 } from './job-format.ts'
 export type { Notify } from './notify.ts'
-export { sandboxFileOf, sandboxUrl, URL_CHARS_MAX, type RemoteFile, type SandboxFile } from './remote-files.ts'
+export { sandboxFileOf, sandboxUrl, type RemoteFile, type SandboxFile } from './remote-files.ts'
 export { NODE_LOSS_CHOICES, RETRIES_COUNT_MAX, RETRIES_DEFAULT, type RetryCounts } from './retry.ts'
 export { spanFault, spanOf, spanShape, timesText, type Span } from './span.ts'
 export { splitFilePattern } from './file-pattern.ts'
@@ -71,3 +71,5 @@ export {
   parseImageReference,
   type ImageReference,
 } from './image-reference.ts'
+export { FILE_URL, isStagingUrl, publicUrl, serverOf, SFTP_URL, URL_CHARS_MAX, urlBelow } from './staging-urls.ts'
+export { loginsShape, stagingUrlsOf, transfersOf, type Login, type Logins } from './transfers.ts'

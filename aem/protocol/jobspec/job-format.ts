@@ -1,5 +1,6 @@
 import { parseElementId } from '../base/index.ts'
-import { sandboxFileOf, WEB_URL, type RemoteFile } from './remote-files.ts'
+import { sandboxFileOf, type RemoteFile } from './remote-files.ts'
+import { WEB_URL } from './staging-urls.ts'
 import { volumePathOf } from './volume-files.ts'
 
 /**

@@ -1,6 +1,6 @@
 import { isEventName } from '../base/index.ts'
 import { malformedJob, type FieldReader } from './field-reader.ts'
-import { URL_CHARS_MAX, WEB_URL } from './remote-files.ts'
+import { URL_CHARS_MAX, WEB_URL } from './staging-urls.ts'
 
 /** Where to send notifications about a job, and for which events. */
 export interface Notify {

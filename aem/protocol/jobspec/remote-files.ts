@@ -1,22 +1,15 @@
 import { malformedJob, type FieldReader } from './field-reader.ts'
+import { EXPECTED_URL, isStagingUrl, URL_CHARS_MAX } from './staging-urls.ts'
 import { volumePathOf } from './volume-files.ts'
 
 /** A file that each node fetches before a unit starts. `name` is a relative path. */
 export interface RemoteFile {
   readonly name: string
-  /** A web URL, a volume path (`volumePathOf`) or a sandbox file (`sandboxFileOf`). */
+  /** A URL (`isStagingUrl`), a volume path (`volumePathOf`) or a sandbox file (`sandboxFileOf`). */
   readonly url: string
   /** The expected checksum as 64 hexadecimal digits. Without it, any content is accepted. */
   readonly sha256?: string
 }
-
-export const URL_CHARS_MAX = 2_048
-
-/**
- * Matches a web URL without credentials, since every member can see the URL of a failed download. The node that fetches
- * it does the full parsing.
- */
-export const WEB_URL = /^https?:\/\/[^\s/?#@\\]+([/?#]\S*)?$/i
 
 /** A file in another job's sandbox: `job:ID/path`, or `job:ID.2/path` for unit 2. */
 export interface SandboxFile {
@@ -64,9 +57,9 @@ export function readRemoteFiles(stage: FieldReader, { countMax, charsMax }: Boun
 function readUrl(fields: FieldReader, name: string, path: readonly string[]): string {
   const url = fields.text(name, URL_CHARS_MAX)
   const inSandbox = url === undefined ? undefined : sandboxFileOf(url)
-  const isKnown = (text: string): boolean => WEB_URL.test(text) || volumePathOf(text) !== undefined
+  const isKnown = (text: string): boolean => isStagingUrl(text) || volumePathOf(text) !== undefined
   if (url !== undefined && (inSandbox ? isInside(inSandbox.path) : isKnown(url))) return url
-  throw malformedJob(path, 'expected an http or https URL without credentials, `VOLUME:/path` or `job:ID/path`')
+  throw malformedJob(path, `expected ${EXPECTED_URL}, \`VOLUME:/path\` or \`job:ID/path\``)
 }
 
 function isInside(path: string): boolean {

@@ -1,6 +1,7 @@
 import { parseUnitId, submittedIdOf, type UnitId } from '../base/index.ts'
 import type { ArrayDescription } from './array-indexes.ts'
-import { malformedJob, type FieldReader } from './field-reader.ts'
+import { malformedJob, type FieldPath, type FieldReader } from './field-reader.ts'
+import { isStagingUrl } from './staging-urls.ts'
 
 /** A file or directory tree in a volume, such as `home:/data/words.txt`. */
 export interface VolumePath {
@@ -12,6 +13,7 @@ export interface VolumePath {
 interface Staging {
   readonly stage: {
     readonly from?: readonly { readonly url: string }[]
+    readonly upload?: readonly { readonly url: string }[]
     readonly out: readonly string[]
     readonly to?: string
   }
@@ -36,17 +38,25 @@ const PLACEHOLDERS: Readonly<Record<string, (unitId: UnitId) => string>> = {
   '{unit}': (unitId) => String(parseUnitId(unitId)!.index),
 }
 
-/** Parses `stage.to`, the volume directory that receives a successful unit's `stage.out` files. */
+/** Parses `stage.to`, the directory that receives a successful unit's `stage.out` files. */
 export function readDestination(stage: FieldReader, charsMax: number): string | undefined {
   const to = stage.text('to', charsMax)
   if (to === undefined) return undefined
-  const { path } = volumePathOf(to) ?? {}
+  const path = isStagingUrl(to) && !/[?#]/.test(to) ? to : volumePathOf(to)?.path
   if (path === undefined || path.split('/').some((part) => part === '..' || part === '.') || /^\/+$/.test(path))
-    throw malformedJob(['stage', 'to'], 'expected a directory in a volume, such as `home:/results/{job}`')
-  const unknown = to.match(/\{[^{}]*\}/g)?.find((placeholder) => !Object.hasOwn(PLACEHOLDERS, placeholder))
-  if (unknown !== undefined)
-    throw malformedJob(['stage', 'to'], `unknown placeholder ${unknown}; use ${Object.keys(PLACEHOLDERS).join(', ')}`)
+    throw malformedJob(
+      ['stage', 'to'],
+      'expected a directory in a volume, such as `home:/results/{job}`, or a URL without credentials or a query',
+    )
+  checkPlaceholders(to, ['stage', 'to'])
   return to
+}
+
+/** Throws if a destination has a placeholder that is neither built in nor one of `parameters`. */
+export function checkPlaceholders(text: string, path: FieldPath, parameters: readonly string[] = []): void {
+  const known = [...Object.keys(PLACEHOLDERS), ...parameters.map((name) => `{${name}}`)]
+  const unknown = text.match(/\{[^{}]*\}/g)?.find((placeholder) => !known.includes(placeholder))
+  if (unknown !== undefined) throw malformedJob(path, `unknown placeholder ${unknown}; use ${known.join(', ')}`)
 }
 
 /** Checks the number of volumes, and that each unit gets its own output directory. */
@@ -79,6 +89,7 @@ export function volumeInputsOf({ stage }: Staging): readonly VolumePath[] {
 /** Returns the distinct volumes that a job reads or writes. */
 export function volumesOf({ stage }: Staging): readonly string[] {
   const to = stage.to === undefined ? undefined : volumePathOf(stage.to)
-  const named = [...volumeInputsOf({ stage }), ...(to ? [to] : [])]
+  const uploads = (stage.upload ?? []).flatMap(({ url }) => volumePathOf(url) ?? [])
+  const named = [...volumeInputsOf({ stage }), ...uploads, ...(to ? [to] : [])]
   return [...new Set(named.map(({ volume }) => volume))]
 }

@@ -9,7 +9,7 @@ import {
 } from '../../../overlay/index.ts'
 import { isJobId, parseElementId, unitIdOf, type JobId } from '../base/index.ts'
 import {
-  destinationOf,
+  FILE_URL,
   elementCountOf,
   folderOrderOf,
   hasElement,
@@ -19,6 +19,8 @@ import {
   sandboxFileOf,
   spanOf,
   supervisionOrderOf,
+  stagingUrlsOf,
+  transfersOf,
   VOLUMES_COUNT_MAX,
   volumesOf,
   SECRETS_INPUT,
@@ -114,7 +116,6 @@ export function orderOf(submission: Submission, owner: string, assignment: Assig
   const array = elementOf(description, jobId)
   const unitId = unitIdOf(jobId, attempt, index)
   const folder = folderOrderOf(description)
-  const { to } = description.stage
   const secrets = inputs.find(({ name }) => name === SECRETS_INPUT)
   return {
     unitId,
@@ -138,10 +139,10 @@ export function orderOf(submission: Submission, owner: string, assignment: Assig
     inputs: withoutSecrets(inputs),
     ...(secrets && { secrets }),
     ...(folder && { folder }),
-    ...(description.stage.from && { remoteInputs: description.stage.from }),
+    ...transfersOf(description, unitId),
     ...(usesOtherJobsFiles(description) && { statement: assignment.statement }),
+    ...(stagingUrlsOf(description).some((url) => FILE_URL.test(url)) && { statement: assignment.statement }),
     outputs: description.stage.out,
-    ...(to !== undefined && { publishTo: destinationOf(to, unitId) }),
     ...(loans && { loans }),
     ...(description.workdir !== undefined && { workdir: description.workdir }),
     controller,

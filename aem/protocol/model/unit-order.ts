@@ -30,6 +30,7 @@ import {
   ENV_CHARS_MAX,
   ENV_COUNT_MAX,
   folderOrder,
+  loginsShape,
   NAME_CHARS_MAX,
   PATH_CHARS_MAX,
   PRIORITY_MAX,
@@ -45,6 +46,7 @@ import {
   type CheckpointPlan,
   type FolderOrder,
   type Isolation,
+  type Logins,
   type RemoteFile,
   type Span,
   type SupervisionOrder,
@@ -106,8 +108,11 @@ export interface UnitOrder extends SupervisionOrder {
   readonly statement?: NonNullable<Plain>
   /** Patterns of files in the sandbox that can be fetched afterwards. */
   readonly outputs: readonly string[]
-  /** The volume directory that receives the outputs if the unit exits with 0. */
+  /** The volume directory or URL that receives the outputs if the unit exits with 0. */
   readonly publishTo?: string
+  /** Files to copy to their URLs if the unit exits with 0. */
+  readonly uploads?: readonly RemoteFile[]
+  readonly logins?: Logins
   /** The owner's access grant for each volume that the job uses. */
   readonly loans?: readonly KeyedVolumeGrant[]
   /** The working directory, relative to the sandbox. Default: the sandbox itself. */
@@ -207,6 +212,8 @@ export const unitOrder: Shape<UnitOrder> = shape.record({
   statement: shape.optional(statement),
   outputs: shape.list(path, STAGE_COUNT_MAX),
   publishTo: shape.optional(publishedTo),
+  uploads: shape.optional(remoteInputs),
+  logins: shape.optional(loginsShape),
   loans: shape.optional(shape.list(keyedVolumeGrantShape, VOLUMES_COUNT_MAX)),
   workdir: shape.optional(path),
   controller: shape.peerId,

@@ -30,22 +30,23 @@ export async function publishOutputs(
   exit: UnitExit,
   { publisher, launcher }: Pick<JobPorts, 'publisher' | 'launcher'>,
 ): Promise<UnitExit> {
-  const { publishTo } = unit.order
-  if (publishTo === undefined || exit.kind !== 'exited' || exit.code !== 0) return exit
+  const { publishTo, uploads } = unit.order
+  const target = uploads ? 'their destinations' : publishTo
+  if (target === undefined || exit.kind !== 'exited' || exit.code !== 0) return exit
   const backoff = new Backoff(runtime.rng, REPEAT_BACKOFF)
   for (const untilMs = runtime.nowMs + PUBLISH_MS_MAX; unit.status.stopping === undefined;) {
     // After the lease has expired, the job may be running elsewhere.
     if (unit.order.leaseMs !== undefined && launcher.uptimeMs > (unit.leasedUntilMs ?? Infinity))
       return { kind: 'unleased' }
     try {
-      if (!publisher) return { kind: 'unpublished', reason: `${publishTo}: this node no longer has the file plugin` }
+      if (!publisher) return { kind: 'unpublished', reason: `${target}: this node no longer has the file plugin` }
       await publisher.publish(unit.order)
-      return { ...exit, publishedTo: publishTo }
+      return { ...exit, ...(publishTo !== undefined && { publishedTo: publishTo }) }
     } catch (thrown) {
       if (unit.status.stopping !== undefined) return exit
       if (isStopping(thrown)) throw thrown
       if (!isTransient(thrown) || runtime.nowMs >= untilMs)
-        return { kind: 'unpublished', reason: shorten(`${publishTo}: ${reasonOf(thrown)}`) }
+        return { kind: 'unpublished', reason: shorten(`${target}: ${reasonOf(thrown)}`) }
     }
     await sleep(backoff.next())
   }

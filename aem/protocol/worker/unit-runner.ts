@@ -113,7 +113,7 @@ export class UnitRunner {
   async finish(unit: UnitRecord, exit: UnitExit): Promise<void> {
     if (unit.isEnding) return
     unit.isEnding = true
-    if (unit.order.publishTo !== undefined) this.leases.keep(unit)
+    if (unit.order.publishTo !== undefined || unit.order.uploads) this.leases.keep(unit)
     await this.noteExit(unit, await publishOutputs(this.#context, unit, exit, this.#ports))
   }
 

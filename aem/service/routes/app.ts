@@ -6,6 +6,7 @@ import type { RouteHandlers } from './handlers.ts'
 import { inJobRoutes } from './in-job.ts'
 import { submitAndInspectRoutes } from './jobs.ts'
 import { createRouter } from './openapi.ts'
+import { submitterFileRoutes } from './submitter-files.ts'
 import { unitRoutes } from './units.ts'
 
 /** Returns all routes of the job plugin, relative to `/aem`. Handlers throw errors, and the daemon turns them into responses. */
@@ -15,6 +16,7 @@ export function jobRoutes(handlers: RouteHandlers) {
     .route('/', actionRoutes(handlers))
     .route('/', diagnosticRoutes(handlers))
     .route('/', inJobRoutes(handlers))
+    .route('/', submitterFileRoutes(handlers))
     .route('/', checkpointRoutes(handlers))
     .route('/', unitRoutes(handlers))
 }
@@ -26,6 +28,7 @@ export type JobApp = ReturnType<typeof jobRoutes>
 export function asRoutes(app: JobApp): Routes {
   return {
     app: app as unknown as Routes['app'],
+    isStream: (method, path) => method === 'PUT' && path.startsWith('/submitter-files/'),
     describe: () => {
       const { paths, components } = app.getOpenAPI31Document({ openapi: '3.1.0', info: { title: 'aem', version: '1' } })
       return { paths: paths ?? {}, schemas: components?.schemas ?? {} }

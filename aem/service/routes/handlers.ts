@@ -15,7 +15,7 @@ import type {
   JobExplainer,
 } from '../api/index.ts'
 import { pushed, STATEMENT_HEADER } from '../http/index.ts'
-import type { Checkpoints, SandboxCopies, SandboxFiles } from '../staging/index.ts'
+import type { Checkpoints, SandboxCopies, SandboxFiles, SubmitterFiles } from '../staging/index.ts'
 
 /** The services that handle the job routes. */
 export interface RouteHandlers {
@@ -29,6 +29,7 @@ export interface RouteHandlers {
   readonly explainer: JobExplainer
   readonly accounts: UsageAccounts
   readonly watch: TopSampler
+  readonly submitterFiles: SubmitterFiles
   readonly checkpoints: Checkpoints
   readonly sandboxCopies: SandboxCopies
   readonly sandboxFiles: SandboxFiles

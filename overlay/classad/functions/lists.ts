@@ -12,11 +12,14 @@ export const LIST_FUNCTIONS: FunctionTable = {
   anyCompare: comparing('anyCompare', true),
   allCompare: comparing('allCompare', false),
   sum: overNumbers('sum', (numbers) => numbers.reduce<Value>((total, item) => BINARY['+'](total, item), 0n)),
-  avg: overNumbers('avg', (numbers) =>
-    BINARY['/'](
-      numbers.reduce<Value>((total, item) => BINARY['+'](total, item), 0n),
-      numbers.length,
-    ), 0n
+  avg: overNumbers(
+    'avg',
+    (numbers) =>
+      BINARY['/'](
+        numbers.reduce<Value>((total, item) => BINARY['+'](total, item), 0n),
+        numbers.length,
+      ),
+    0n,
   ),
   min: overNumbers('min', (numbers) => extreme(numbers, '<')),
   max: overNumbers('max', (numbers) => extreme(numbers, '>')),

@@ -224,7 +224,8 @@ class PatternParser {
     const [property, letter, caret, long, short] =
       /^(p)(?:\{(\^?)([\w&]+)\}|([a-z]))/i.exec(this.#text.slice(this.#at, this.#at + 40)) ?? []
     const name = long ?? short
-    const set = name === undefined ? classEscape(this.#peek()) : unicodeClass(name, (letter === 'P') !== (caret === '^'))
+    const set =
+      name === undefined ? classEscape(this.#peek()) : unicodeClass(name, (letter === 'P') !== (caret === '^'))
     if (set !== undefined) this.#at += property?.length ?? 1
     return set
   }

@@ -1,3 +1,4 @@
+export { connectToServer, writeLocalFile } from './file-server.ts'
 export type { TransferLocation } from './location.ts'
 export { transferRoutes } from './routes.ts'
 export type { NewTransfer, TransferReport } from './schemas.ts'

@@ -51,6 +51,21 @@ export const descriptionSchema = z
       in: z.array(z.string()),
       from: z.array(z.object({ name: z.string(), url: z.string(), sha256: z.string().optional() })).optional(),
       out: z.array(z.string()),
+      upload: z
+        .array(z.object({ name: z.string(), url: z.string() }))
+        .readonly()
+        .optional(),
+      logins: z
+        .record(
+          z.string(),
+          z.object({
+            user: z.string().optional(),
+            secret: z.string(),
+            hostKeys: z.array(z.string()).readonly().optional(),
+          }),
+        )
+        .optional(),
+      parameters: z.record(z.string(), z.array(z.string()).readonly()).optional(),
       to: z.string().optional(),
     }),
     tasks: z.object({ count: z.int(), perNode: z.int(), cores: z.int(), gpus: z.int() }).partial().optional(),

@@ -1,2 +1,3 @@
-export { openSite } from './open-site.ts'
+export { DiskSite } from './disk-site.ts'
+export { openSite, openSiteWith } from './open-site.ts'
 export type { Site, SiteEntry } from './site.ts'

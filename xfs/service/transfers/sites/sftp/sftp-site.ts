@@ -4,16 +4,18 @@ import { escapeName } from '../../../../protocol/index.ts'
 import type { OpenedFile, Site, SiteEntry, WriteOptions } from '../site.ts'
 import { STATUS, type Attributes } from './packets.ts'
 import { Sftp, SftpStatusError } from './sftp.ts'
-import { startSsh, type Account } from './ssh.ts'
+import { startSsh, type Account, type SshProcess } from './ssh.ts'
 
 /** A remote host accessed over SFTP. `/~/` is the remote user's home directory. */
 export class SftpSite implements Site {
   /** Files are written one at a time because they share a temporary path. */
   readonly concurrency = 1
   readonly #account: Account
+  readonly #start: () => SshProcess
   #sftp: Sftp | undefined
 
-  constructor(account: Account) {
+  constructor(account: Account, start = (): SshProcess => startSsh(account)) {
+    this.#start = start
     this.#account = account
   }
 
@@ -99,7 +101,7 @@ export class SftpSite implements Site {
   }
 
   #connected(): Sftp {
-    if (!this.#sftp?.isOpen) this.#sftp = new Sftp(startSsh(this.#account), this.#account.host)
+    if (!this.#sftp?.isOpen) this.#sftp = new Sftp(this.#start(), this.#account.host)
     return this.#sftp
   }
 

@@ -42,8 +42,13 @@ export function accountOf(url: URL): Account {
 }
 
 /** Starts a host's `sftp` subsystem, using the current user's SSH keys and configuration. */
-export function startSsh({ host, user, port }: Account): SshProcess {
-  const options = OPTIONS.flatMap((option) => ['-o', option])
+export function startSsh(account: Account): SshProcess {
+  return spawn('ssh', sshArguments(account), { stdio: ['pipe', 'pipe', 'pipe'] })
+}
+
+/** Builds the arguments of `ssh`. `overrides` take precedence over the usual options. */
+export function sshArguments({ host, user, port }: Account, overrides: readonly string[] = []): string[] {
+  const options = [...overrides, ...OPTIONS].flatMap((option) => ['-o', option])
   const account = [...(user === undefined ? [] : ['-l', user]), ...(port === undefined ? [] : ['-p', port])]
-  return spawn('ssh', ['-T', ...options, ...account, '-s', '--', host, 'sftp'], { stdio: ['pipe', 'pipe', 'pipe'] })
+  return ['-T', ...options, ...account, '-s', '--', host, 'sftp']
 }

@@ -20,15 +20,22 @@ const UNTRUSTED = /CERT|^UNABLE_TO_VERIFY_LEAF_SIGNATURE$/
  */
 export class WebSite implements Site {
   readonly concurrency = 1
-  readonly #client = new HttpClient({
-    silenceMs: RETRY_OPTIONS.silenceMs,
-    // A remote server must not make the daemon copy a local service's data into a volume that others can read.
-    localAccess: 'if-first',
-    denied: (host) =>
-      new RoostError('DENIED', `refused a redirect to ${host}, which is the machine that runs the transfer`, {
-        hint: 'if this is intended, copy from that URL directly',
-      }),
-  })
+  readonly #client: HttpClient
+
+  /** With `isOutsideOnly`, servers on this machine are refused. */
+  constructor({ isOutsideOnly = false } = {}) {
+    this.#client = new HttpClient({
+      silenceMs: RETRY_OPTIONS.silenceMs,
+      // A remote server must not make the daemon copy a local service's data into a volume that others can read.
+      localAccess: isOutsideOnly ? 'deny' : 'if-first',
+      denied: (host) =>
+        isOutsideOnly
+          ? new RoostError('DENIED', `${host} is this machine; a unit without network access cannot use it`)
+          : new RoostError('DENIED', `refused a redirect to ${host}, which is the machine that runs the transfer`, {
+              hint: 'if this is intended, copy from that URL directly',
+            }),
+    })
+  }
 
   /** Assumes a file without sending a request, because a readable URL need not support HEAD. */
   async lookup(): Promise<SiteEntry> {
