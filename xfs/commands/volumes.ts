@@ -1,4 +1,4 @@
-import { createInterface } from 'node:readline/promises'
+import { ask } from '../../terminal/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { RoostError } from '../../overlay/index.ts'
 import { COPIES_COUNT_MAX, STRIPE_COUNT_MAX } from '../protocol/index.ts'
@@ -91,12 +91,7 @@ async function prompt(question: string, signal: AbortSignal): Promise<string> {
     throw new RoostError('USAGE', 'cannot ask for confirmation because standard input is not a terminal', {
       hint: 'use --yes to remove the volume',
     })
-  const terminal = createInterface({ input: process.stdin, output: process.stderr })
-  try {
-    return (await terminal.question(question, { signal })).trim()
-  } finally {
-    terminal.close()
-  }
+  return ask(question, signal)
 }
 
 function policyOf({ copies, quorum, quota, consistency, stripe, spare }: PolicyOptions) {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { barText } from '../../../xfs/commands/progress-line.ts'
+import { barText } from '../../terminal/index.ts'
 
 test('the progress bar shows the amount, rate and remaining time', () => {
   const mib = 1_048_576

@@ -1,4 +1,4 @@
-import type { Output } from '../../overlay/contract/index.ts'
+import type { Output } from '../overlay/contract/index.ts'
 import { durationText, sizeText } from './format.ts'
 
 /** The delay before the first progress report. Without a terminal, the interval then doubles up to `SILENT_MS_MAX`. */

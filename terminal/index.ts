@@ -1,0 +1,3 @@
+export { ask } from './ask.ts'
+export { durationText, sizeText } from './format.ts'
+export { barText, ProgressLine } from './progress-line.ts'
