@@ -14,6 +14,7 @@ export const plugin: Plugin = {
     'copies',
     'cores',
     'disk',
+    'environments',
     'images',
     'keep',
     'lease',

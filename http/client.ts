@@ -50,14 +50,17 @@ export class HttpClient {
     this.#allowsLocal = options.localAccess === 'if-first' ? undefined : options.localAccess === 'allow'
   }
 
-  /** Sends a GET request and follows redirects. Credentials in the URL are not passed on to another origin. */
+  /** Sends a GET request and follows redirects. Credentials in the URL or headers are not passed on to another origin. */
   async get(url: string, headers: Readonly<Record<string, string>>, signal: AbortSignal): Promise<HttpResponse> {
     const visited = new Set<string>()
     let target = URL.parse(url)
     if (target === null) throw new DownloadError('invalid URL')
+    const { origin } = target
+    const { authorization: _authorization, ...anonymous } = headers
     for (;;) {
       visited.add(target.href)
-      const response = await this.request(target.href, { method: 'GET', headers, signal })
+      const sent = target.origin === origin ? headers : anonymous
+      const response = await this.request(target.href, { method: 'GET', headers: sent, signal })
       const { location } = response.headers
       const isRedirect = REDIRECT_STATUSES.includes(response.statusCode) && typeof location === 'string'
       if (!isRedirect || visited.size > REDIRECTS_COUNT_MAX) return response
@@ -86,7 +89,7 @@ export class HttpClient {
     })
     // An unread body fails when the client is closed, which must not be an uncaught error.
     body.on('error', () => {})
-    return { statusCode: response.statusCode, headers: response.headers, body, cancel: () => void body.destroy() }
+    return { url: target.origin + target.pathname, statusCode: response.statusCode, headers: response.headers, body, cancel: () => void body.destroy() }
   }
 
   /** Aborts all requests and closes the connections. */

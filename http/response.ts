@@ -1,6 +1,8 @@
 /** A response with HTTP semantics (RFC 9110), from a web server, another node or a volume. */
 export interface HttpResponse {
   readonly statusCode: number
+  /** The address that answered, after redirects and without credentials. Set only for web servers. */
+  readonly url?: string
   /** The response headers, with lower-case names. */
   readonly headers: Readonly<Record<string, string | string[] | undefined>>
   readonly body: AsyncIterable<Uint8Array>

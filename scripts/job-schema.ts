@@ -72,8 +72,9 @@ const job = table({
   isolate: either(z.boolean(), table({ network: z.boolean() })).describe(
     'Restrict each unit to its sandbox and the read-only system directories.',
   ),
+  'env-from': z.union([text, z.strictObject({ file: text, variables: z.array(text).optional(), sha256: text.optional() })]).describe('A requirements.txt, pyproject.toml or environment.yml from which nodes build the environment.'),
   secrets: z.union([text, z.array(text)]).describe('Names of environment variables to pass as secrets.'),
-  container: text.describe('Container image: a name that nodes offer, or a staged file.'),
+  container: text.describe('Container image: docker://NAME:TAG, a name that nodes offer, or a staged file.'),
   stage: table({
     here: either(z.boolean(), z.literal('copy')).describe('Run in the submit directory, or in a copy of it.'),
     directory: text.describe('Absolute path of the submit directory. Default: the current directory.'),

@@ -27,6 +27,7 @@ export interface JobOptions {
   readonly isolate?: true
   readonly network?: true
   readonly container?: string
+  readonly envFrom?: string
   readonly secret?: readonly string[]
   readonly retry?: number
   readonly retryCodes?: string
@@ -115,6 +116,8 @@ const JOB_OPTIONS: Readonly<Record<string, readonly JobOption[]>> = {
       fields: ({ env = [] }) => ({ env: Object.fromEntries(env.map(variable)) }),
     },
     {
+ flags: '--env-from <file>', help: 'run in an environment built from a requirements.txt, pyproject.toml or environment.yml', field: 'env-from' },
+    {
       flags: '--secret <name>',
       help: 'pass a variable from your environment without recording its value (repeatable)',
       parse: collect,
@@ -122,7 +125,7 @@ const JOB_OPTIONS: Readonly<Record<string, readonly JobOption[]>> = {
     },
     {
       flags: '--container <image>',
-      help: 'run in a container image that nodes offer or that is passed with --in',
+      help: 'run in a container image: docker://NAME:TAG, one that nodes offer, or one passed with --in',
       field: 'container',
     },
     {

@@ -4,7 +4,7 @@ import type { Image } from './images/index.ts'
 import { NOBODY, type UnitUser } from './isolation/index.ts'
 import type { HostCapabilities } from './host-capabilities.ts'
 import { PROCESS_CHECKPOINTERS } from './process-checkpointers.ts'
-import type { Unit } from './unit.ts'
+import { noteInOutput, type Unit } from './unit.ts'
 import { userFor, type UserAssignment } from './user-ids.ts'
 
 /**
@@ -78,6 +78,23 @@ export class Confinements {
   async contain(confinement: Confinement, order: UnitOrder, sandbox: string): Promise<Confinement> {
     if (order.container === undefined) return confinement
     const image = await this.#capabilities.images!.of(order, { sandbox, seen: () => this.#seenRoots() })
+    return { ...confinement, image }
+  }
+
+  /**
+   * Adds the unit's image from a registry to its confinement. Another member's unit without network access cannot pull
+   * from this machine.
+   */
+  async pull(confinement: Confinement, unit: Unit, { isOwnUser }: { readonly isOwnUser: boolean }): Promise<Confinement> {
+    const options = {
+      login: unit.secrets?.registry,
+      localAccess: confinement.hasNetwork || isOwnUser ? 'if-first' : 'deny',
+      signal: unit.preparation.signal,
+      report: (text: string) => (unit.activity = text),
+      note: (text: string) => noteInOutput(unit, text),
+    } as const
+    const image = await this.#capabilities.images!.pull(unit.order, options, () => this.#seenRoots())
+    unit.activity = undefined
     return { ...confinement, image }
   }
 

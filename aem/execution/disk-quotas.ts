@@ -67,7 +67,7 @@ const SAMPLE_SHARE_MAX = 0.05
 const TURN_MS = 60_000
 
 /** Sums allocated blocks, counting each once. Ignores holes, link targets, and unreadable or vanished files. */
-async function bytesIn(directories: readonly string[]): Promise<number> {
+export async function bytesIn(directories: readonly string[]): Promise<number> {
   const du = spawnClean('du', ['-skx', ...directories], { stdio: ['ignore', 'pipe', 'ignore'] })
   const [diagnostics] = await Promise.all([text(du.stdout), once(du, 'close')])
   return 1_024 * [...diagnostics.matchAll(/^\d+/gm)].reduce((sum, [kibibytes]) => sum + Number(kibibytes), 0)

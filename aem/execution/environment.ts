@@ -3,6 +3,7 @@ import type { UnitOrder } from '../protocol/index.ts'
 import type { Confinement } from './confinement.ts'
 import type { UnitDirectory } from './unit-directory.ts'
 import type { JobSecrets } from '../secrets/index.ts'
+import { activate, type BuiltEnvironment } from './environments/index.ts'
 
 /** The conventional PATH for images that do not set one. */
 const CONTAINER_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
@@ -12,6 +13,7 @@ export interface UnitLocation {
   readonly directory: UnitDirectory
   readonly socketPath: string | undefined
   readonly confinement: Confinement | undefined
+  readonly environment?: BuiltEnvironment | undefined
   readonly secrets?: JobSecrets | undefined
 }
 
@@ -21,11 +23,11 @@ export interface UnitLocation {
  */
 export function unitEnvironment(
   order: UnitOrder,
-  { node, directory, socketPath, confinement, secrets }: UnitLocation,
+  { node, directory, socketPath, confinement, secrets, environment }: UnitLocation,
 ): Record<string, string> {
   const { image, user } = confinement ?? {}
   const saved = savedNumberOf(order)
-  return {
+  const env = {
     PATH: image ? CONTAINER_PATH : (process.env['PATH'] ?? '/usr/local/bin:/usr/bin:/bin'),
     ...(process.env['TZ'] !== undefined && { TZ: process.env['TZ'] }),
     HOME: homeOf(order, directory, confinement),
@@ -57,6 +59,7 @@ export function unitEnvironment(
     ...(order.folder?.directory !== undefined && { ROOST_SUBMIT_DIR: order.folder.directory }),
     ...(socketPath !== undefined && { ROOST_SOCKET: socketPath }),
   }
+  return activate(env, environment, order.env)
 }
 
 /** Returns the directory that holds a unit's files: its sandbox, or the submit directory if it runs in place. */

@@ -4,23 +4,7 @@ import { availableParallelism, totalmem, uptime } from 'node:os'
 import type { PluginCheck } from '../../overlay/contract/index.ts'
 import { RoostError, type Attributes, type PeerId } from '../../overlay/index.ts'
 import { diskError } from '../disk/index.ts'
-import {
-  CHECKPOINTERS_ATTRIBUTE,
-  CONTAINERS_ATTRIBUTE,
-  IMAGES_ATTRIBUTE,
-  ISOLATION_ATTRIBUTE,
-  OUTPUT_STREAMS,
-  USER_IDS_ATTRIBUTE,
-  type AttachedProcess,
-  type PeerList,
-  type OutputStream,
-  type RecoveredUnit,
-  type UnitExit,
-  type UnitId,
-  type UnitOrder,
-  type UnitUsage,
-  type UnitWait,
-} from '../protocol/index.ts'
+import { CHECKPOINTERS_ATTRIBUTE, CONTAINERS_ATTRIBUTE, IMAGES_ATTRIBUTE, ISOLATION_ATTRIBUTE, OUTPUT_STREAMS, USER_IDS_ATTRIBUTE, shorten, type AttachedProcess, type PeerList, type OutputStream, type RecoveredUnit, type UnitExit, type UnitId, type UnitOrder, type UnitUsage, type UnitWait } from '../protocol/index.ts'
 import { attachableProcess, type AttachableProcess } from './attaching.ts'
 import type { BackEnd } from './back-end.ts'
 import { DiskQuotas } from './disk-quotas.ts'
@@ -39,10 +23,9 @@ import { UnitDirectory } from './unit-directory.ts'
 import { findProcesses, send } from './unit-processes.ts'
 import { UnitSetup, type SetupDependencies } from './unit-setup.ts'
 import { hasEnded, newUnit, unitNotFound, requireRunning, unlessEnded, type Unit } from './unit.ts'
+import { BuildError } from './environments/index.ts'
 
 export interface LauncherDependencies extends SetupDependencies {
-  /** The key id of the daemon's user. If absent, no process can be attached. */
-  readonly user?: string | undefined
   /**
    * Called once for each unit that ends while the launcher is open, but not for those that `recover` returns as ended.
    */
@@ -134,6 +117,7 @@ export class LocalLauncher implements BackEnd {
       const cwd = await this.#setup.prepare(unit)
       this.#follow(unit, await this.#setup.begin(unit, cwd))
     } catch (thrown) {
+      if (thrown instanceof BuildError) throw await keepFailedBuild(unit, thrown)
       this.#units.delete(order.unitId)
       unit.state = 'ended'
       await this.#setup.endSocket(unit)
@@ -216,6 +200,7 @@ export class LocalLauncher implements BackEnd {
   attributes(): Attributes {
     const { isolator, images, users, checkpointers = [] } = this.#dependencies.capabilities ?? {}
     return {
+      ...this.#dependencies.environments?.attributes(),
       ...(isolator && { [ISOLATION_ATTRIBUTE]: true }),
       ...(images && { [CONTAINERS_ATTRIBUTE]: true }),
       ...(images && images.names.length > 0 && { [IMAGES_ATTRIBUTE]: images.names }),
@@ -269,13 +254,14 @@ export class LocalLauncher implements BackEnd {
   }
 
   runningUnit(unitId: UnitId): RunningUnit {
-    const { order, directory, cgroup, confinement, socket, secrets } = requireRunning(this.#units, unitId)
+    const { order, directory, cgroup, confinement, socket, secrets, environment } = requireRunning(this.#units, unitId)
     const location = {
       node: this.#dependencies.self,
       directory: directory!,
       socketPath: socket?.path,
       confinement,
       secrets,
+      environment,
     }
     return { order, directory: directory!, cgroup, confinement, env: unitEnvironment(order, location) }
   }
@@ -284,9 +270,10 @@ export class LocalLauncher implements BackEnd {
     return this.#units.get(unitId)?.order ?? this.#unloaded.orderOf(unitId)
   }
 
-  /** Reports staging progress, the only thing that a local unit waits for. */
+  /** Reports the progress of a unit's preparation. */
   async waitOf(unitId: UnitId): Promise<UnitWait | undefined> {
-    return this.#units.get(unitId)?.staging?.progress()
+    const { state, activity, staging } = this.#units.get(unitId) ?? {}
+    return state === 'preparing' && activity !== undefined ? { activity } : staging?.progress()
   }
 
   async whenEnded(unitId: UnitId): Promise<void> {
@@ -343,7 +330,7 @@ export class LocalLauncher implements BackEnd {
     const unit = newUnit(record.order, 'running')
     unit.directory = directory
     unit.cgroup = cgroupOf(directory)
-    this.#setup.recoverSecrets(unit)
+    this.#setup.recoverVariables(unit)
     unit.confinement = directory.readConfinement() ?? legacyConfinement(record.order)
     this.#units.set(unitId, unit)
     const shim = directory.shim
@@ -475,6 +462,15 @@ export class LocalLauncher implements BackEnd {
       if (directory.group) signalGroup(directory.group, 'SIGXFSZ')
     }
   }
+}
+
+/** Ends a unit whose environment could not be built, and keeps its directory for `roost logs`. Returns the error. */
+async function keepFailedBuild(unit: Unit, error: BuildError): Promise<BuildError> {
+  unit.state = 'ended'
+  unit.directory?.claim()
+  await unit.directory?.writeExit({ kind: 'unstartable', reason: shorten(error.message) }).catch(() => {})
+  unit.ended.resolve()
+  return error
 }
 
 /** Creates a unit's meter. Returns undefined until its shim has started. */

@@ -4,9 +4,9 @@ import { basename, dirname, join } from 'node:path'
 import { RoostError, type PeerId } from '../../overlay/index.ts'
 import type { GridFiles, JobSocket, Log } from '../../overlay/contract/index.ts'
 import { diskError, isSafeName, resolveWithin } from '../disk/index.ts'
-import type { PeerList, UnitId, UnitOrder } from '../protocol/index.ts'
+import { isRegistryImage, environmentToolOf, type PeerList, type UnitId, type UnitOrder } from '../protocol/index.ts'
 import { Confinements, type ResidentUnits } from './confinement.ts'
-import { savedNumberOf, unitEnvironment } from './environment.ts'
+import { savedNumberOf, unitEnvironment, folderOf } from './environment.ts'
 import {
   fetchInputs,
   fetchRemoteInputs,
@@ -27,6 +27,7 @@ import { UnitDirectory } from './unit-directory.ts'
 import { UnitSocket } from './unit-socket.ts'
 import type { DiskCipher } from '../secrets/index.ts'
 import { fetchSecrets, readSecrets } from './unit-secrets.ts'
+import { readBuiltEnvironment, type Environments } from './environments/index.ts'
 
 export interface SetupDependencies {
   readonly self: PeerId
@@ -36,6 +37,10 @@ export interface SetupDependencies {
   readonly fetchInput: FetchInput
   /** Required to run jobs that have secrets. */
   readonly cipher?: DiskCipher
+  /** Required to run jobs with `env-from`. */
+  readonly environments?: Environments | undefined
+  /** The key id of the daemon's user. If absent, no process can be attached. */
+  readonly user?: string | undefined
   /** Required to start units from checkpoints. */
   readonly fetchSaved?: FetchSaved
   /** Required to stage files from other jobs. */
@@ -55,6 +60,7 @@ export class UnitSetup {
   readonly #dependencies: SetupDependencies
   readonly #graceMs: number
   readonly #confinements: Confinements
+  readonly #residents: ResidentUnits
 
   /** `graceMs` is the delay between TERM and KILL at the time limit. */
   constructor(
@@ -64,6 +70,7 @@ export class UnitSetup {
   ) {
     this.#dependencies = dependencies
     this.#graceMs = graceMs
+    this.#residents = residents
     this.#confinements = new Confinements(dependencies.capabilities ?? {}, residents)
   }
 
@@ -72,6 +79,8 @@ export class UnitSetup {
     const { tool } = order.checkpoint ?? {}
     if (tool !== undefined && !this.#dependencies.capabilities?.checkpointers?.includes(tool))
       return `this node has no ${tool}`
+    if (order.envFrom && !this.#dependencies.environments?.canBuild(order.envFrom))
+ return `this node cannot build environments with ${environmentToolOf(order.envFrom)}`
     return this.#confinements.refusalFor(order)
   }
 
@@ -85,6 +94,7 @@ export class UnitSetup {
     if (order.saved || order.checkpoint?.from) await this.#restore(unit)
     else await this.#fetchInputs(unit)
     await this.#contain(unit)
+    if (order.envFrom) await this.#dependencies.environments?.provide({ unit, unitDirectory: directory, envFrom: order.envFrom, folder: folderOf(order, directory), units: () => this.#residents.units() })
     requireNotCancelled(unit)
     if (order.workdir === undefined) return directory.work
     return makeWorkdir(directory.work, order.workdir)
@@ -133,8 +143,8 @@ export class UnitSetup {
   async #contain(unit: Unit): Promise<void> {
     const { order, confinement, directory, preparation } = unit
     if (confinement === undefined) return
-    const contained = this.#confinements.contain(confinement, order, directory!.work)
-    await Promise.race([contained, once(preparation.signal, 'abort')])
+    const contained = isRegistryImage(order.container) ? this.#confinements.pull(confinement, unit, { isOwnUser: order.owner === this.#dependencies.user }) : this.#confinements.contain(confinement, order, directory!.work)
+    await Promise.race([Promise.allSettled([contained]), once(preparation.signal, 'abort')])
     requireNotCancelled(unit)
     unit.confinement = await contained
     await directory!.writeConfinement(unit.confinement)
@@ -155,6 +165,7 @@ export class UnitSetup {
       socketPath: socket?.path,
       confinement,
       secrets: unit.secrets,
+      environment: unit.environment,
     })
     const outerPath = process.env['PATH'] ?? '/usr/bin:/bin'
     const { packed, unpack = [] } = isolator ? packEnvironment(env) : {}
@@ -176,13 +187,14 @@ export class UnitSetup {
     return capabilities.forkServer ? capabilities.forkServer.begin(beginning) : startShellShim(beginning)
   }
 
-  /** Restores the secrets of a unit that was prepared before a daemon restart. */
-  recoverSecrets(unit: Unit): void {
+  /** Restores the secrets and software environment of a unit that was prepared before a daemon restart. */
+  recoverVariables(unit: Unit): void {
     const { cipher, log } = this.#dependencies
     try {
+      if (unit.order.envFrom && unit.directory) unit.environment = readBuiltEnvironment(unit.directory)
       if (unit.order.secrets && unit.directory) unit.secrets = readSecrets(unit.directory, cipher)
     } catch (cause) {
-      log.warn({ unit: unit.order.unitId, cause }, 'failed to read the secrets of a unit')
+      log.warn({ unit: unit.order.unitId, cause }, 'failed to restore the variables of a unit')
     }
   }
 
@@ -300,7 +312,7 @@ function needsCgroup({ limits, cores }: UnitOrder): boolean {
   return limits.memoryBytes !== undefined || limits.processesCount !== undefined || cores > 1
 }
 
-function viewOf({ directory, confinement, socket }: Unit, cwd: string): IsolatedView {
+function viewOf({ environment, directory, confinement, socket }: Unit, cwd: string): IsolatedView {
   const { work, tmp, view, peers } = directory!
   const { hasNetwork, user, image } = confinement!
   return {
@@ -313,5 +325,6 @@ function viewOf({ directory, confinement, socket }: Unit, cwd: string): Isolated
     hasNetwork,
     user,
     imageRoot: image?.root,
+    environmentDirectory: environment?.root,
   }
 }

@@ -1,3 +1,4 @@
+import { appendFileSync } from 'node:fs'
 import { RoostError } from '../../overlay/index.ts'
 import type { UnitId, UnitOrder, UnitUsage } from '../protocol/index.ts'
 import type { Cgroup } from './cgroup/index.ts'
@@ -8,6 +9,7 @@ import { isRunning } from './system/index.ts'
 import type { UnitDirectory } from './unit-directory.ts'
 import type { UnitSocket } from './unit-socket.ts'
 import type { JobSecrets } from '../secrets/index.ts'
+import type { BuiltEnvironment } from './environments/index.ts'
 
 /** The in-memory state of a unit. */
 export interface Unit {
@@ -30,6 +32,9 @@ export interface Unit {
   confinement: Confinement | undefined
   /** The decrypted secrets, which must never be written to a file or passed as arguments. */
   secrets?: JobSecrets
+  environment?: BuiltEnvironment | undefined
+  /** Describes a slow step of the preparation, such as `pulling IMAGE`. */
+  activity?: string | undefined
   /** Samples resource use while the unit runs. */
   meter: Meter | undefined
   /** The final usage, once the unit has ended. */
@@ -59,6 +64,11 @@ export function requireRunning<Known extends Unit>(units: ReadonlyMap<UnitId, Kn
 /** Throws `CANCELLED` if the unit was stopped during preparation. */
 export function requireNotCancelled({ preparation }: Unit): void {
   if (preparation.signal.aborted) throw new RoostError('CANCELLED', 'the unit was stopped before it started')
+}
+
+/** Writes a line from roost to the stderr of a unit that has not started. */
+export function noteInOutput({ directory }: Unit, text: string): void {
+  if (directory) appendFileSync(directory.stream('stderr'), `roost: ${text}\n`)
 }
 
 /** Awaits `action`, ignoring its failure if the unit has ended in the meantime. */

@@ -2,21 +2,7 @@ import { isAbsolute, join } from 'node:path'
 import { z } from 'zod'
 import type { Host } from '../../overlay/contract/index.ts'
 import { parseBytes, RoostError } from '../../overlay/index.ts'
-import {
-  BATCH_SYSTEMS,
-  BatchLauncher,
-  BatchQueue,
-  probeHost,
-  LAUNCHER_OPTIONS,
-  LocalLauncher,
-  parseUserIds,
-  recogniseBatchSystem,
-  USER_IDS_DEFAULT,
-  type BackEnd,
-  type BatchDependencies,
-  type BatchSystem,
-  type HostCapabilities,
-} from '../execution/index.ts'
+import { BATCH_SYSTEMS, BatchLauncher, BatchQueue, probeHost, LAUNCHER_OPTIONS, LocalLauncher, parseUserIds, recogniseBatchSystem, USER_IDS_DEFAULT, Environments, type BackEnd, type BatchDependencies, type BatchSystem, type HostCapabilities } from '../execution/index.ts'
 
 type Dependencies = Pick<
   BatchDependencies,
@@ -41,8 +27,11 @@ export async function openBackEnd(host: Host, dependencies: Dependencies): Promi
   const serveJob: Host['serveJob'] = (path, job) => host.serveJob(path, job)
   const { user } = host.trust
   const held = { ...capabilities, users: usersOf(host) }
+  const bytesMax = environmentBytesOf(host)
+  const cache = { root: join(dataDir, 'environments'), bytesMax }
+  const environments = bytesMax === 0 ? undefined : await Environments.open({ ...cache, user, capabilities, log, env: process.env })
   return new LocalLauncher(
-    { self, user, log, root, capabilities: held, serveJob, ...dependencies },
+    { self, user, log, root, capabilities: held, environments, serveJob, ...dependencies },
     { ...LAUNCHER_OPTIONS, diskBytesMax: diskOf(host) },
   )
 }
@@ -52,6 +41,13 @@ function diskOf({ config: { disk } }: Host): number | undefined {
   const bytes = disk === undefined ? undefined : parseBytes(disk)
   if (disk === undefined || bytes) return bytes
   throw new RoostError('CONFIG_MALFORMED', 'plugins.aem.disk must be a size such as 20GiB')
+}
+
+/** Reads `plugins.aem.environments`, the size of the cache of built environments. 0 turns builds off. */
+function environmentBytesOf({ config: { environments } }: Host): number | undefined {
+  const bytes = environments === false ? 0 : parseBytes(environments)
+  if (environments === undefined || bytes !== undefined) return bytes
+  throw new RoostError('CONFIG_MALFORMED', 'plugins.aem.environments must be a size such as 50GiB, or false')
 }
 
 /** Reads `plugins.aem.users`, the user ids for other members' units. Applies only if the daemon runs as root. */

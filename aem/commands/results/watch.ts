@@ -4,6 +4,7 @@ import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { elementIdOf, OUTPUT_STREAMS, type JobEvent, type OutputStream } from '../../protocol/index.ts'
 import { jobEvents, readingHeaders, unitName, unitOutput, type UnitName } from '../client/index.ts'
 import { OutputWriter } from './output-writer.ts'
+import { SetupProgress } from './setup-progress.ts'
 
 export interface WatchOptions {
   readonly label: boolean
@@ -22,8 +23,10 @@ export async function watchJob(context: CommandContext, id: string, options: Wat
   // Sign the read request while the job is starting, after the event request has gone out. A signing error is reported
   // later, when output is requested.
   setImmediate(() => readingHeaders(context, id).catch(() => {}))
+  const setup = new SetupProgress(context, id)
   let lastReason = ''
   for await (const event of jobEvents(context, id, { from: 1, follow: true, signal: options.signal })) {
+    setup.handleEvent(event)
     if (event.type === 'queued' && event.reason !== lastReason) context.output.progress(`queued: ${event.reason}`)
     if (event.type === 'queued') lastReason = event.reason
     if (event.type === 'elements') for (const one of event.events) followers.handleEvent(id, one.event, one.element)
@@ -66,7 +69,8 @@ class UnitFollowers {
         return unit?.follow()
       case 'unit-exited':
         // A unit has output even if it exited before its start was reported.
-        return event.exit.kind === 'unstartable' ? undefined : unit?.follow(event.empty)
+        // One that never started has output only after a failed build, and then its stdout is listed as empty.
+        return event.exit.kind === 'unstartable' && !event.empty ? undefined : unit?.follow(event.empty)
       case 'unit-lost':
         output.progress(`unit ${unitName(event.unit, element)} lost: ${event.reason}`)
         return unit?.stop()

@@ -1,6 +1,6 @@
 import { posix } from 'node:path'
 import { formatExpression, formatValue, parseExpression, RoostError, type Value } from '../../../overlay/index.ts'
-import { RETRIES_DEFAULT, type RemoteFile } from '../../protocol/index.ts'
+import { RETRIES_DEFAULT, isRegistryImage, type RemoteFile } from '../../protocol/index.ts'
 import { EXTENSION_ATTRIBUTE } from '../extension-fields.ts'
 import type { JobText } from '../job-text.ts'
 import { quote } from '../shell.ts'
@@ -24,7 +24,7 @@ function writeJob(job: JobText): Written {
   const { description } = job
   const { name, cores, where, rank, retries, stage, env } = description
   const loop = loopOf(description)
-  if (description.container?.includes('/'))
+  if (description.container?.includes('/') && !isRegistryImage(description.container))
     throw new RoostError('JOB_FIELD_UNSUPPORTED', 'JDL cannot stage the container image into a subdirectory', {
       hint: 'use `--to yaml` or `--to jsdl`, or put the image next to the job file',
     })

@@ -289,7 +289,7 @@ export class BatchLauncher implements BackEnd {
     const unit = newBatchUnit(order)
     unit.directory = directory
     readLabel(unit)
-    this.#setup.recoverSecrets(unit)
+    this.#setup.recoverVariables(unit)
     this.#units.set(order.unitId, unit)
     const exit = directory.readVerdict()
     if (exit === undefined && !hasBegun(directory)) {

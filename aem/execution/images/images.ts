@@ -3,13 +3,15 @@ import { renameSync, statSync } from 'node:fs'
 import { mkdir, mkdtemp, readdir, readFile, rename, rm, stat, utimes, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { diskError, resolveWithin } from '../../disk/index.ts'
-import type { UnitOrder } from '../../protocol/index.ts'
+import { isRegistryImage, type UnitOrder } from '../../protocol/index.ts'
 import type { Isolator } from '../isolation/index.ts'
 import { Remover } from '../system/index.ts'
 import { unusable, type Image } from './image.ts'
 import { readLayers, readTree, type Layers } from './layers.ts'
 import { OfferedImages } from './offered-images.ts'
 import { unpack } from './unpack.ts'
+import { BlobCache } from './blob-cache.ts'
+import { pull, type PullOptions } from './pull.ts'
 
 interface ImagesDependencies {
   /** The private cache directory for unpacked images. Created if missing. */
@@ -24,6 +26,8 @@ interface ImagesOptions {
   readonly bytesMax: number
   /** The cache size. Beyond it, the least recently used images are evicted unless they are in use. */
   readonly keptBytesMax: number
+  /** The size of the cache of compressed layers from registries. */
+  readonly blobsBytesMax: number
   readonly unpackMs: number
   /** An image requested within this time is never evicted, because a unit is about to use it. */
   readonly recentMs: number
@@ -32,6 +36,7 @@ interface ImagesOptions {
 const IMAGES_OPTIONS: ImagesOptions = {
   bytesMax: 32 * 1024 ** 3,
   keptBytesMax: 64 * 1024 ** 3,
+  blobsBytesMax: 32 * 1024 ** 3,
   unpackMs: 15 * 60_000,
   recentMs: 60_000,
 }
@@ -56,12 +61,14 @@ export class Images {
   readonly #dependencies: ImagesDependencies
   readonly #options: ImagesOptions
   readonly #offered: OfferedImages
+  readonly #blobs: BlobCache
   readonly #unpacking = new Map<string, Promise<Image>>()
   #evicting: Promise<void> | undefined
 
   private constructor(dependencies: ImagesDependencies, options: ImagesOptions) {
     this.#dependencies = dependencies
     this.#options = options
+    this.#blobs = new BlobCache(`${dependencies.root}-blobs`, options.blobsBytesMax)
     this.#offered = new OfferedImages(dependencies.offered)
   }
 
@@ -81,9 +88,9 @@ export class Images {
     return [...this.#offered.paths.keys()]
   }
 
-  /** Checks whether a unit's image is offered by the node or staged by its job. */
+  /** Checks whether a unit's image is offered by the node, staged by its job or in a registry. */
   has(order: UnitOrder): boolean {
-    return isOwnFile(order) || this.#offered.paths.has(order.container!)
+    return isRegistryImage(order.container) || isOwnFile(order) || this.#offered.paths.has(order.container!)
   }
 
   /**
@@ -102,8 +109,19 @@ export class Images {
     if (!isDirectory && !found.isFile()) throw unusable(name, 'it is neither a file nor a directory')
     const layers = isDirectory ? await readLayers(path, name) : undefined
     if (isDirectory && layers === undefined) return readTree(path, name)
-    const key = await this.#keyOf(layers ?? { files: [path] })
-    const image = (await this.#readCached(key)) ?? (await this.#unpackOnce(key, { name, path, layers }))
+    return this.#unpacked(await this.#keyOf(layers ?? { files: [path] }), { name, path, layers }, seen)
+  }
+
+  /** Returns a unit's image from a registry. Its owner must have every layer, even if the image is already unpacked. */
+  pull({ container = '', owner }: UnitOrder, options: PullOptions, seen: () => ReadonlySet<string>): Promise<Image> {
+    return this.#blobs.use(owner, async (getBlob) => {
+      const layers = await pull(container, getBlob, { ...options, bytesMax: this.#options.bytesMax })
+      return this.#unpacked(keyOf(layers.hashes, layers), { name: container, path: container, layers }, seen)
+    })
+  }
+
+  async #unpacked(key: string, source: ImageSource, seen: () => ReadonlySet<string>): Promise<Image> {
+    const image = (await this.#readCached(key)) ?? (await this.#unpackOnce(key, source))
     this.#evicting ??= this.#evict(new Set([...seen(), image.root])).finally(() => (this.#evicting = undefined))
     await this.#evicting
     return image
@@ -113,10 +131,10 @@ export class Images {
    * Computes the cache key from the actual bytes. Hashes in a manifest, or in a job restored from a checkpoint, cannot
    * be trusted.
    */
-  async #keyOf({ files, env, diffIds }: Pick<Layers, 'files'> & Partial<Layers>): Promise<string> {
+  async #keyOf({ files, ...settings }: Pick<Layers, 'files'> & Partial<Layers>): Promise<string> {
     const hashes: string[] = []
     for (const file of files) hashes.push(await this.#offered.sha256Of(file))
-    return hash('sha256', JSON.stringify([CACHE_VERSION, hashes, env, diffIds]))
+    return keyOf(hashes, settings)
   }
 
   /** Looks up a cached image. Touches its record, whose modification time tracks the last use. */
@@ -184,6 +202,10 @@ export class Images {
       bytes -= image.bytes
     }
   }
+}
+
+function keyOf(hashes: readonly string[], { env, diffIds }: Partial<Layers>): string {
+  return hash('sha256', JSON.stringify([CACHE_VERSION, hashes, env, diffIds]))
 }
 
 function isOwnFile({ container, inputs, remoteInputs = [] }: UnitOrder): boolean {

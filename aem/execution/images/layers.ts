@@ -2,6 +2,7 @@ import { readFile, stat } from 'node:fs/promises'
 import { z } from 'zod'
 import { resolveWithin } from '../../disk/index.ts'
 import { unusable, type Image } from './image.ts'
+import { DOCUMENT_BYTES_MAX, LAYERS_COUNT_MAX, platformSchema } from '../../registry/index.ts'
 
 /** The layer archives of an image, lowest first. */
 export interface Layers {
@@ -11,21 +12,17 @@ export interface Layers {
   readonly env: Image['env']
 }
 
-/** The manifest size that registries are expected to accept (OCI distribution specification 1.1). */
-const DOCUMENT_BYTES_MAX = 4 * 1024 ** 2
-/** The maximum number of layers in an image. No tool creates this many, since overlay file systems limit them too. */
-const LAYERS_COUNT_MAX = 500
 /** How deeply indexes may be nested. */
-const INDEX_DEPTH_MAX = 3
+export const INDEX_DEPTH_MAX = 3
 
 const descriptor = z.object({
   digest: z.string().regex(/^[a-z0-9]+:[0-9a-f]+$/),
-  platform: z.object({ os: z.string(), architecture: z.string(), variant: z.string().nullish() }).optional(),
+  platform: platformSchema.optional(),
 })
 const layers = <Item extends z.ZodType>(item: Item): z.ZodArray<Item> => z.array(item).min(1).max(LAYERS_COUNT_MAX)
 const indexSchema = z.object({ manifests: z.array(descriptor) })
 const manifestSchema = z.object({ config: descriptor, layers: layers(descriptor) })
-const configSchema = z.object({
+export const configSchema = z.object({
   config: z.object({ Env: z.array(z.string()).nullish() }).nullish(),
   rootfs: z.object({ diff_ids: z.array(z.string().regex(/^sha(256|512):[0-9a-f]+$/)).nullish() }).nullish(),
 })
@@ -71,11 +68,11 @@ export async function readTree(directory: string, image: string): Promise<Image>
 
 class ImageFiles {
   readonly #directory: string
-  readonly #image: string
+  readonly image: string
 
   constructor(directory: string, image: string) {
     this.#directory = directory
-    this.#image = image
+    this.image = image
   }
 
   async has(name: string): Promise<boolean> {
@@ -84,14 +81,14 @@ class ImageFiles {
 
   async find(name: string): Promise<string> {
     const file = await resolveWithin(this.#directory, name)
-    if (file === undefined) throw unusable(this.#image, `${name} is missing; export the image again`)
+    if (file === undefined) throw unusable(this.image, `${name} is missing; export the image again`)
     return file
   }
 
   /** Resolves a regular file. Opening a pipe would block forever. */
   async file(name: string): Promise<string> {
     const file = await this.find(name)
-    if (!(await stat(file)).isFile()) throw unusable(this.#image, `${name} is not a regular file`)
+    if (!(await stat(file)).isFile()) throw unusable(this.image, `${name} is not a regular file`)
     return file
   }
 
@@ -101,38 +98,51 @@ class ImageFiles {
       if ((await stat(file)).size > DOCUMENT_BYTES_MAX) throw new Error(`more than ${DOCUMENT_BYTES_MAX} bytes`)
       return schema.parse(JSON.parse(await readFile(file, 'utf8')))
     } catch (cause) {
-      throw unusable(this.#image, `${name} is invalid; export the image again`, cause)
+      throw unusable(this.image, `${name} is invalid; export the image again`, cause)
     }
   }
 
   async layers(names: { config: string; layers: readonly string[] }): Promise<Layers> {
-    const { config, rootfs } = await this.read(names.config, configSchema)
-    const diffIds = rootfs?.diff_ids ?? undefined
-    if (diffIds && diffIds.length !== names.layers.length)
-      throw this.unusable(`it has ${names.layers.length} layers but ${diffIds.length} diff_ids; export the image again`)
+    const settings = settingsOf(await this.read(names.config, configSchema), names.layers.length, this.image)
     const files: string[] = []
     for (const name of names.layers) files.push(await this.file(name))
-    return { files, diffIds, env: variablesOf(config?.Env) }
+    return { files, ...settings }
   }
 
   unusable(why: string): Error {
-    return unusable(this.#image, why)
+    return unusable(this.image, why)
   }
 }
 
 /** Follows an index to the manifest for this machine's platform. */
 async function manifestIn(files: ImageFiles, index: string, depth = 1): Promise<string> {
   const { manifests } = await files.read(index, indexSchema)
-  // The lowest variant (amd64 before amd64/v2) runs on every processor that a higher one runs on.
-  const [only, ...others] = manifests
-    .filter(({ platform }) => isForThisPlatform(platform))
-    .toSorted((one, other) => variantOf(one) - variantOf(other))
-  if (only === undefined) throw files.unusable(`it has no manifest for this platform, linux/${ARCHITECTURE}`)
+  const [only, ...others] = chooseManifest(manifests, files.image)
   if (others.some((other) => variantOf(other) === variantOf(only) && other.digest !== only.digest))
     throw files.unusable('it contains several images; export each one separately')
   const path = pathOf(only)
   const isIndex = 'manifests' in (await files.read(path, z.looseObject({})))
   return isIndex && depth < INDEX_DEPTH_MAX ? manifestIn(files, path, depth + 1) : path
+}
+
+type Descriptor = z.infer<typeof descriptor>
+
+/** Returns the manifests for this machine's platform, best first. Throws `UNIT_FAILED` if there is none. */
+export function chooseManifest(manifests: readonly Descriptor[], image: string): [Descriptor, ...Descriptor[]] {
+  // The lowest variant (amd64 before amd64/v2) runs on every processor that a higher one runs on.
+  const [only, ...others] = manifests
+    .filter(({ platform }) => isForThisPlatform(platform))
+    .toSorted((one, other) => variantOf(one) - variantOf(other))
+  if (only === undefined) throw unusable(image, `it has no manifest for this platform, linux/${ARCHITECTURE}`)
+  return [only, ...others]
+}
+
+/** Returns the parts of an image's configuration that roost uses. */
+export function settingsOf({ config, rootfs }: z.infer<typeof configSchema>, layersCount: number, image: string): Omit<Layers, 'files'> {
+  const diffIds = rootfs?.diff_ids ?? undefined
+  if (diffIds && diffIds.length !== layersCount)
+    throw unusable(image, `it has ${layersCount} layers but ${diffIds.length} diff_ids; export the image again`)
+  return { diffIds, env: variablesOf(config?.Env) }
 }
 
 function pathOf({ digest }: z.infer<typeof descriptor>): string {

@@ -25,8 +25,8 @@ const NAMES_PATHS = ['/etc/resolv.conf', '/etc/hosts']
  * the unit's own paths, which are mounted entry by entry. Image files that conflict with those paths are hidden.
  */
 export function imageTreeOf(root: string, view: IsolatedView): ImageTree {
-  const { work, peersDirectory = work, socketDirectory = work, hasNetwork } = view
-  const own = ['/proc', '/dev', '/tmp', '/var/tmp', PROCESSORS_PATH, work, peersDirectory, socketDirectory]
+  const { work, peersDirectory = work, socketDirectory = work, environmentDirectory = work, hasNetwork } = view
+  const own = ['/proc', '/dev', '/tmp', '/var/tmp', PROCESSORS_PATH, work, peersDirectory, socketDirectory, environmentDirectory]
   const directories = ['']
   const entries: string[] = []
   const links: { path: string; target: string }[] = []

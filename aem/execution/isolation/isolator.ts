@@ -16,6 +16,8 @@ export interface IsolatedView {
   readonly socketDirectory: string | undefined
   /** The directory of the peer files, mounted read-only at the same path. */
   readonly peersDirectory: string | undefined
+  /** The directory of the unit's software environment, mounted read-only at the same path. */
+  readonly environmentDirectory?: string | undefined
   /** An empty mount point for isolators that need one to build the view. */
   readonly root: string
   readonly hasNetwork: boolean

@@ -27,6 +27,7 @@ export class Unshare implements Isolator {
       ...(user ? [] : ['--user', '--map-root-user']),
       ...['/bin/sh', '-c', SCRIPTS['isolate.sh'], 'roost-isolate'],
       ...[view.root, view.work, view.tmp, view.socketDirectory ?? '', view.peersDirectory ?? '', imageRoot ?? ''],
+      view.environmentDirectory ?? '',
       directories.join('\n'),
       links.map(({ path, target }) => `${path} ${target}`).join('\n'),
       ...(imageRoot === undefined
@@ -42,7 +43,7 @@ export class Unshare implements Isolator {
  */
 function containerSteps(imageRoot: string, view: IsolatedView): string[] {
   const { entries, links, hostPaths } = imageTreeOf(imageRoot, view)
-  const own = ['/proc', '/dev', '/tmp', view.work, view.peersDirectory, view.socketDirectory]
+  const own = ['/proc', '/dev', '/tmp', view.work, view.peersDirectory, view.socketDirectory, view.environmentDirectory]
   return [
     ...entries.map((path) => ['bind', `${IMAGE_PATH}${path}`, path]),
     ...[...links, { path: '/var/tmp', target: '/tmp' }].map(({ path, target }) => ['link', target, path]),

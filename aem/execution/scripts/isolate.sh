@@ -1,16 +1,18 @@
 # Builds a unit's file system view, as the first process in new namespaces. Any failure stops the unit before its
 # command runs.
 #
-# Arguments: mount point for the view, sandbox, directory for /tmp, socket directory, peers directory, image root (these
-# three may be empty), system directories and system links (`path target`), one per line; then the steps from
+# Arguments: mount point for the view, sandbox, directory for /tmp, socket directory, peers directory, image root,
+# environment (these four may be empty), system directories and links (`path target`), one per line; then the steps from
 # `containerSteps`, `--`, and the command. The steps run inside the view, so no name in an image can lead out of it.
 #
 # A bind mount cannot be made read-only recursively, so each mount is remounted in turn. mountinfo escapes spaces and
 # backslashes in octal, which printf decodes; the appended slash protects a trailing newline.
 
 set -e
-root=$1 work=$2 tmp=$3 socket=$4 peers=$5 image=$6 directories=$7 links=$8
-shift 8
+root=$1 work=$2 tmp=$3 socket=$4 peers=$5 image=$6 environment=$7
+shift 7
+directories=$1 links=$2
+shift 2
 umask 022
 mount --make-rprivate /
 mount -t tmpfs -o mode=755,size=1m tmpfs "$root"
@@ -53,7 +55,7 @@ mount -t tmpfs -o mode=1777,nosuid,nodev tmpfs "$root/dev/shm"
 bind "$tmp" /tmp
 ln -s /tmp "$root/var/tmp"
 bind "$work" "$work"
-for directory in "$socket" "$peers"; do
+for directory in "$socket" "$peers" "$environment"; do
   [ -z "$directory" ] || {
     bind "$directory" "$directory"
     mount -o remount,bind,ro,nosuid,nodev "$root$directory"

@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs'
 const NAMES = [
   'apply-whiteouts.sh',
   'batch-control.sh',
+  'build-environment.sh',
   'close-descriptors.pl',
   'enter-cgroup.sh',
   'enter-unit.pl',

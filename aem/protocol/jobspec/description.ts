@@ -20,6 +20,8 @@ import { SFTP_URL } from './staging-urls.ts'
 import { checkTransfers, readTransfers, type Transfers } from './transfers.ts'
 import { checkVolumes, readDestination, volumesOf } from './volume-files.ts'
 import { readSecretNames } from './secrets.ts'
+import { ENVIRONMENT_TOOLS_ATTRIBUTE, environmentToolOf, readEnvFrom, type EnvFrom } from './env-from.ts'
+import { isRegistryImage, parseImageReference } from './image-reference.ts'
 
 /** A validated job description, independent of its source format (docs/reference/job-file.md). */
 export interface JobDescription extends StartConditions, Supervision {
@@ -58,12 +60,13 @@ export interface JobDescription extends StartConditions, Supervision {
   readonly env: Readonly<Record<string, string>>
   /** The names of variables whose values travel outside the description. */
   readonly secrets?: readonly string[]
+  readonly envFrom?: EnvFrom
   /** Tags for finding the job. They do not affect scheduling. */
   readonly labels: Readonly<Record<string, string>>
   readonly limits: UnitLimits
   /** If set, units see only a read-only system and their sandbox, and have network access only with `network`. */
   readonly isolate?: Isolation
-  /** The container image: a file listed in `stage`, or else the name of an image that nodes offer. */
+  /** The container image: a `docker://` name, a file listed in `stage`, or else the name of an image that nodes offer. */
   readonly container?: string
   readonly stage: Transfers &
     FolderFields & {
@@ -147,6 +150,7 @@ export function readDescription(value: unknown): JobDescription {
   const reservation = job.text('reservation', NAME_CHARS_MAX)
   const stage = readStage(job)
   const container = readContainer(job, stage)
+  const envFrom = readEnvFrom(job)
   const secrets = readSecretNames(job)
   const priority = job.count('priority', PRIORITY_MAX, -PRIORITY_MAX)
   const checkpoint = readCheckpointPlan(job)
@@ -172,6 +176,7 @@ export function readDescription(value: unknown): JobDescription {
     ...(readExclusive(job) && { exclusive: true }),
     ...(isolate !== undefined && { isolate }),
     ...(container !== undefined && { container }),
+    ...(envFrom !== undefined && { envFrom }),
     ...(secrets !== undefined && { secrets }),
     ...(workdir !== undefined && { workdir }),
     ...(arrangement !== undefined && { arrangement }),
@@ -216,7 +221,7 @@ export function requirementOf(description: RequirementFields & Pick<JobDescripti
 
 type RequirementFields = Supervision &
   Partial<Pick<JobDescription, 'nodes'>> &
-  Pick<JobDescription, 'isolate' | 'container' | 'stage' | 'reserve' | 'checkpoint'>
+  Pick<JobDescription, 'isolate' | 'container' | 'envFrom' | 'stage' | 'reserve' | 'checkpoint'>
 
 /** A requirement implied by a field other than `where`: the field as written, and the equivalent node expression. */
 export interface Need {
@@ -231,11 +236,16 @@ export function needsOf(description: RequirementFields): Need[] {
     needs.push({ text: 'a newer version of roost', expression: `${JOB_FORMAT_ATTRIBUTE} >= 2` })
   if (isolate !== undefined) needs.push({ text: 'isolate', expression: `${ISOLATION_ATTRIBUTE} == true` })
   if (container !== undefined) {
-    const isOfNode = !isStaged(container, stage)
+    const isOfNode = !isRegistryImage(container) && !isStaged(container, stage)
     const expression = isOfNode
       ? `identicalMember("${container}", ${IMAGES_ATTRIBUTE})`
       : `${CONTAINERS_ATTRIBUTE} == true`
     needs.push({ text: `container: ${container}`, expression })
+  }
+  if (description.envFrom) {
+    const tool = environmentToolOf(description.envFrom)
+    const expression = `identicalMember("${tool}", ${ENVIRONMENT_TOOLS_ATTRIBUTE})`
+    needs.push({ text: `${tool} (for env-from)`, expression })
   }
   if (checkpoint?.tool !== undefined) {
     const { tool } = checkpoint
@@ -370,8 +380,13 @@ function readIsolation(job: FieldReader): Isolation | undefined {
 
 function readContainer(job: FieldReader, stage: JobDescription['stage']): string | undefined {
   const container = job.text('container', PATH_CHARS_MAX)?.replace(/^\.\//, '')
+  if (isRegistryImage(container)) {
+ parseImageReference(container)
+ return container
+}
   if (container === undefined || isStaged(container, stage) || isImageName(container)) return container
-  throw malformedJob(['container'], `\`${container}\` is neither a file listed in \`stage\` nor a valid image name`)
+  const advice = container.includes(':') ? '; an image in a registry is written docker://NAME:TAG' : ''
+  throw malformedJob(['container'], `\`${container}\` is neither a file listed in \`stage\` nor a valid image name${advice}`)
 }
 
 function isStaged(name: string, stage: JobDescription['stage']): boolean {

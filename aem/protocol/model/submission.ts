@@ -8,25 +8,7 @@ import {
   type Plain,
 } from '../../../overlay/index.ts'
 import { isJobId, parseElementId, unitIdOf, type JobId } from '../base/index.ts'
-import {
-  FILE_URL,
-  elementCountOf,
-  folderOrderOf,
-  hasElement,
-  malformedJob,
-  allocatedBytes,
-  readDescription,
-  sandboxFileOf,
-  spanOf,
-  supervisionOrderOf,
-  stagingUrlsOf,
-  transfersOf,
-  VOLUMES_COUNT_MAX,
-  volumesOf,
-  SECRETS_INPUT,
-  withoutSecrets,
-  type JobDescription,
-} from '../jobspec/index.ts'
+import { FILE_URL, elementCountOf, folderOrderOf, hasElement, malformedJob, allocatedBytes, readDescription, sandboxFileOf, spanOf, supervisionOrderOf, stagingUrlsOf, transfersOf, VOLUMES_COUNT_MAX, volumesOf, SECRETS_INPUT, withoutSecrets, isRegistryImage, type JobDescription } from '../jobspec/index.ts'
 import type { Assignment } from './unit-log.ts'
 import { inputFiles, type InputFile, type UnitOrder } from './unit-order.ts'
 
@@ -102,6 +84,10 @@ export function readSubmission(value: unknown): Submission {
     !inputs.every((input) => named.has(input.name))
   )
     throw malformedJob(['stage', 'in'], 'the uploaded files do not match the files listed here')
+  if (isRegistryImage(description.container) && !description.container.includes('@'))
+    throw malformedJob(['container'], 'expected an image with its digest, as docker://NAME@sha256:HEX')
+  if (description.envFrom && description.envFrom.sha256 === undefined)
+    throw malformedJob(['env-from'], "the environment's files were not sent with the job")
   const ungranted = volumesOf(description).find((name) => !loans?.some(({ volume }) => volume === name))
   if (ungranted !== undefined)
     throw malformedJob(['stage'], `the job has no access grant for volume ${ungranted} (\`${VOLUME_GRANT_ACTION}\`)`)
@@ -137,6 +123,7 @@ export function orderOf(submission: Submission, owner: string, assignment: Assig
     ...(description.isolate !== undefined && { isolate: description.isolate }),
     ...(description.container !== undefined && { container: description.container }),
     inputs: withoutSecrets(inputs),
+    ...(description.envFrom && { envFrom: description.envFrom }),
     ...(secrets && { secrets }),
     ...(folder && { folder }),
     ...transfersOf(description, unitId),

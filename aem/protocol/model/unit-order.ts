@@ -20,39 +20,7 @@ import {
   type JobId,
   type UnitId,
 } from '../base/index.ts'
-import {
-  alertsShape,
-  ARGUMENTS_COUNT_MAX,
-  attachedProcess,
-  checkpointPlan,
-  CORES_MAX,
-  ELEMENTS_COUNT_MAX,
-  ENV_CHARS_MAX,
-  ENV_COUNT_MAX,
-  folderOrder,
-  loginsShape,
-  NAME_CHARS_MAX,
-  PATH_CHARS_MAX,
-  PRIORITY_MAX,
-  RUN_CHARS_MAX,
-  spanShape,
-  STAGE_COUNT_MAX,
-  supervisionShapes,
-  URL_CHARS_MAX,
-  VOLUMES_COUNT_MAX,
-  gpuRequest,
-  type Alerts,
-  type AttachedProcess,
-  type CheckpointPlan,
-  type FolderOrder,
-  type Isolation,
-  type Logins,
-  type RemoteFile,
-  type Span,
-  type SupervisionOrder,
-  type UnitLimits,
-  type GpuRequest,
-} from '../jobspec/index.ts'
+import { alertsShape, ARGUMENTS_COUNT_MAX, attachedProcess, checkpointPlan, CORES_MAX, ELEMENTS_COUNT_MAX, ENV_CHARS_MAX, ENV_COUNT_MAX, folderOrder, loginsShape, NAME_CHARS_MAX, PATH_CHARS_MAX, PRIORITY_MAX, RUN_CHARS_MAX, spanShape, STAGE_COUNT_MAX, supervisionShapes, URL_CHARS_MAX, VOLUMES_COUNT_MAX, gpuRequest, envFromShape, type Alerts, type AttachedProcess, type CheckpointPlan, type FolderOrder, type Isolation, type Logins, type RemoteFile, type Span, type SupervisionOrder, type UnitLimits, type GpuRequest, type EnvFrom } from '../jobspec/index.ts'
 import { savedState, type SavedState } from './checkpoints.ts'
 import { REPLICAS_COUNT_MAX } from './delegation.ts'
 import { unitGpus, type UnitGpu } from './unit-gpu.ts'
@@ -93,6 +61,7 @@ export interface UnitOrder extends SupervisionOrder {
   readonly isolate?: Isolation
   /** The container image: the input file with this name, or else an image offered by the node. */
   readonly container?: string
+  readonly envFrom?: EnvFrom
   /** Files to fetch from the controller into the sandbox. */
   readonly inputs: readonly InputFile[]
   /** The input that holds the job's secrets. It never enters the sandbox. */
@@ -205,6 +174,7 @@ export const unitOrder: Shape<UnitOrder> = shape.record({
   }),
   isolate: shape.optional(shape.record({ network: shape.boolean })),
   container: shape.optional(path),
+  envFrom: shape.optional(envFromShape),
   inputs: inputFiles,
   secrets: shape.optional(inputFile),
   folder: shape.optional(folderOrder),

@@ -10,7 +10,7 @@ import {
   type JobContext,
   type Leadership,
 } from '../ports/index.ts'
-import { arranged, unarrangedText, volumeInputsOf, type JobDescription } from '../jobspec/index.ts'
+import { arranged, unarrangedText, volumeInputsOf, environmentRank, type JobDescription } from '../jobspec/index.ts'
 import { CandidateCache } from './candidate-cache.ts'
 import { InputLocality, nearestFirst, ranksByInput } from './input-locality.ts'
 import type { NodeBlocklist } from './node-blocklist.ts'
@@ -85,7 +85,8 @@ export class NodeFinder {
   /** Returns enough free nodes, best first, or the reason why there are too few. */
   async #find(job: ControlledJob): Promise<readonly PeerId[] | string> {
     const { description } = job.view
-    const { rank, arrangement } = description
+    const { envFrom, arrangement } = description
+    const rank = description.rank ?? (envFrom && environmentRank(job.view.owner, envFrom))
     const { count, countMin, taken } = shortfallOf(job.view)
     const { nodes, blocklist } = this.#ports
     const unwilling = this.#avoidedBy(job)

@@ -29,8 +29,8 @@ export function largeEnough(where: string, description: JobDescription): string 
 
 /** Returns whether this is the first attempt of a single-unit job with no preference among matching nodes. */
 export function takesAnyNode({ attempt, units, description }: JobView): boolean {
-  const { rank, arrangement, attached, reserve, reservation } = description
-  const isParticular = [rank, arrangement, attached, reserve, reservation].some(
+  const { rank, arrangement, attached, reserve, reservation, envFrom } = description
+  const isParticular = [rank, arrangement, attached, reserve, reservation, envFrom].some(
     (constraint) => constraint !== undefined,
   )
   return attempt === 0 && units.length === 1 && !isParticular && volumeInputsOf(description).length === 0

@@ -1,7 +1,12 @@
 import { bytesText, utcText } from '../base/index.ts'
 
 /** Why a placed unit has not started. */
-export type UnitWait = BatchWait | InputWait
+export type UnitWait = BatchWait | InputWait | SetupWait
+
+/** The progress of an image pull or an environment build. */
+export interface SetupWait {
+  readonly activity: string
+}
 
 /** The input file being fetched, the bytes received, and the number of files already fetched. */
 export interface InputWait {
@@ -20,6 +25,7 @@ export interface BatchWait {
 }
 
 export function waitText(wait: UnitWait): string {
+  if ('activity' in wait) return `it is ${wait.activity}`
   if ('file' in wait)
     return `it is fetching input file ${wait.fetchedCount + 1}, ${wait.file}: ${bytesText(wait.bytes)} so far`
   const { system, reason, startsAtMs } = wait

@@ -11,6 +11,7 @@ export const whySchema = z
     headline: z
       .string()
       .openapi({ description: 'A one-sentence explanation, with a suggested change if there is one.' }),
+    activity: z.string().optional().openapi({ description: 'The progress of an image pull or environment build.' }),
     wantedCount: count,
     matchingCount: count.openapi({
       description: 'The number of nodes that meet the requirements, whether busy or free.',
@@ -83,6 +84,7 @@ export const waitSchema = z
       .union([
         z.object({ system: z.string(), reason: z.string().optional(), startsAtMs: z.number().optional() }),
         z.object({ file: z.string(), bytes: z.number(), fetchedCount: z.number() }),
+ z.object({ activity: z.string() }),
       ])
       .optional(),
   })

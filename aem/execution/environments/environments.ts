@@ -1,0 +1,174 @@
+import { hash } from 'node:crypto'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import type { Log } from '../../../overlay/contract/index.ts'
+import type { Attributes } from '../../../overlay/index.ts'
+import {
+  ENVIRONMENT_ARCHIVE,
+  ENVIRONMENT_TOOLS_ATTRIBUTE,
+  ENVIRONMENTS_ATTRIBUTE,
+  environmentKindOf,
+  environmentTag,
+  environmentToolOf,
+  submittedIdOf,
+  type EnvFrom,
+  type EnvironmentTool,
+} from '../../protocol/index.ts'
+import type { HostCapabilities } from '../host-capabilities.ts'
+import type { UnitDirectory } from '../unit-directory.ts'
+import { hasEnded, noteInOutput, requireNotCancelled, type Unit } from '../unit.ts'
+import { withProjectCode, writeBuiltEnvironment, type BuiltEnvironment } from './activation.ts'
+import { jobSettings, nodeSettings } from './build-variables.ts'
+import { BuildError, runBuild } from './build.ts'
+import { EnvironmentCache } from './cache.ts'
+import { findEnvironmentTools } from './tools.ts'
+
+interface EnvironmentsDependencies {
+  /** The cache directory. Created with the first build. */
+  readonly root: string
+  /** The size of the cache. Default: `CACHE_BYTES_DEFAULT`. */
+  readonly bytesMax?: number | undefined
+  /** The key id of the daemon's user. */
+  readonly user: string | undefined
+  readonly capabilities: HostCapabilities
+  /** The daemon's environment. */
+  readonly env: NodeJS.ProcessEnv
+  readonly log: Log
+}
+
+interface EnvironmentRequest {
+  readonly unit: Unit
+  readonly unitDirectory: UnitDirectory
+  readonly envFrom: EnvFrom
+  /** The directory with the job's own files. */
+  readonly folder: string
+  /** Returns the node's units, whose environments must not be evicted. */
+  readonly units: () => Iterable<Unit>
+}
+
+/** Room for about five environments with PyTorch and its CUDA libraries. */
+const CACHE_BYTES_DEFAULT = 32 * 1024 ** 3
+/** How many environments a node advertises. Other nodes store the tags in its descriptor. */
+const ADVERTISED_COUNT_MAX = 16
+/** How often a unit that waits for another's build updates its progress and checks whether it was stopped. */
+const WAIT_INTERVAL_MS = 1_000
+/** How soon a newly installed tool is noticed. */
+const TOOLS_AGE_MS_MAX = 5_000
+/** How often a node tries to build for one array. This outlasts a passing fault; later elements fail at once. */
+const ARRAY_BUILDS_COUNT_MAX = 3
+/** How many arrays' failed builds are remembered. */
+const FAILURES_COUNT_MAX = 100
+
+/** Provides units with the software environments that their jobs describe, and builds each one once. */
+export class Environments {
+  readonly #dependencies: EnvironmentsDependencies
+  readonly #bytesMax: number
+  readonly #cache: EnvironmentCache
+  /** The lookup or build in progress for each key. */
+  readonly #busy = new Map<string, { readonly unit: Unit; readonly settled: Promise<unknown> }>()
+  /** Failed builds by array and attempt, so that a mistake is not built again for every element. */
+  readonly #failures = new Map<string, readonly BuildError[]>()
+  #found = { tools: new Map<EnvironmentTool, string>(), atMs: -Infinity }
+
+  private constructor(dependencies: EnvironmentsDependencies) {
+    this.#dependencies = dependencies
+    this.#bytesMax = dependencies.bytesMax ?? CACHE_BYTES_DEFAULT
+    this.#cache = new EnvironmentCache(dependencies.root)
+  }
+
+  static async open(dependencies: EnvironmentsDependencies): Promise<Environments> {
+    const environments = new Environments(dependencies)
+    await environments.#cache.load((cause) => dependencies.log.warn({ cause }, 'failed to remove an unfinished build'))
+    return environments
+  }
+
+  attributes(): Attributes {
+    const tools = [...this.#tools.keys()]
+    const tags = this.#cache.tags.slice(0, ADVERTISED_COUNT_MAX).toSorted()
+    return {
+      ...(tools.length > 0 && { [ENVIRONMENT_TOOLS_ATTRIBUTE]: tools }),
+      ...(tags.length > 0 && { [ENVIRONMENTS_ATTRIBUTE]: tags }),
+    }
+  }
+
+  canBuild(envFrom: EnvFrom): boolean {
+    return this.#tools.has(environmentToolOf(envFrom))
+  }
+
+  /**
+   * Sets `unit.environment`. The first unit that needs an environment builds it while the others wait. If that unit is
+   * stopped, the next one starts over. Throws a `BuildError` or `CANCELLED`.
+   */
+  async provide(request: EnvironmentRequest): Promise<void> {
+    const { unit, unitDirectory, envFrom, folder } = request
+    const key = keyOf(unit, envFrom)
+    requireNotCancelled(unit)
+    for (let other = this.#busy.get(key); other; other = this.#busy.get(key)) {
+      unit.activity = other.unit.activity
+      await Promise.race([other.settled, sleep(WAIT_INTERVAL_MS)])
+      requireNotCancelled(unit)
+    }
+    unit.activity = undefined
+    const providing = this.#findOrBuild(key, request).finally(() => this.#busy.delete(key))
+    this.#busy.set(key, { unit, settled: Promise.allSettled([providing]) })
+    unit.environment = withProjectCode(await providing, envFrom, folder)
+    unit.activity = undefined
+    writeBuiltEnvironment(unitDirectory, unit.environment)
+    // A unit that resumes on another node gets its files only from the checkpoint.
+    if (!unit.order.checkpoint) await rm(join(unitDirectory.work, ENVIRONMENT_ARCHIVE), { force: true })
+    const inUse = [...request.units()].flatMap((one) => (hasEnded(one) ? [] : (one.environment?.root ?? [])))
+    await this.#cache
+      .evict(this.#bytesMax, new Set(inUse))
+      .catch((cause: unknown) => this.#dependencies.log.warn({ cause }, 'failed to evict an environment'))
+  }
+
+  async #findOrBuild(key: string, request: EnvironmentRequest): Promise<BuiltEnvironment> {
+    const cached = await this.#cache.find(key)
+    if (cached) return cached
+    const { jobId, attempt, array } = request.unit.order
+    const round = `${submittedIdOf(jobId)} ${attempt}`
+    const failures = this.#failures.get(round) ?? []
+    if (failures.length === ARRAY_BUILDS_COUNT_MAX) throw failures.at(-1)
+    try {
+      return await this.#build(key, request)
+    } catch (thrown) {
+      if (this.#failures.size === FAILURES_COUNT_MAX) this.#failures.clear()
+      if (array && thrown instanceof BuildError) this.#failures.set(round, [...failures, thrown])
+      throw thrown
+    }
+  }
+
+  async #build(key: string, { unit, unitDirectory, envFrom }: EnvironmentRequest): Promise<BuiltEnvironment> {
+    const { capabilities, env, user } = this.#dependencies
+    const { order, secrets, confinement } = unit
+    const name = environmentToolOf(envFrom)
+    const tool = this.#tools.get(name)
+    if (tool === undefined) throw new BuildError(envFrom, `this node has no ${name}`)
+    const variables = {
+      ...nodeSettings(env, { isOwnUser: order.owner === user && confinement === undefined }),
+      ...jobSettings({ ...secrets?.variables, ...order.env }, envFrom.variables),
+    }
+    const build = { unit, unitDirectory, envFrom, tool, variables, capabilities, bytesMax: this.#bytesMax }
+    const tag = environmentTag(order.owner, envFrom)
+    const built = await this.#cache.add({ key, tag, order }, (directory) => runBuild(directory, build))
+    noteInOutput(unit, `built the environment from ${envFrom.file} with ${name}`)
+    return built
+  }
+
+  get #tools(): ReadonlyMap<EnvironmentTool, string> {
+    if (performance.now() - this.#found.atMs > TOOLS_AGE_MS_MAX)
+      this.#found = { tools: findEnvironmentTools(this.#dependencies.env), atMs: performance.now() }
+    return this.#found.tools
+  }
+}
+
+/**
+ * Returns the cache key. A build can produce anything, so it serves only its own member, and one that ran isolated never
+ * serves a unit that does not. The values of secrets are left out, because the key is stored.
+ */
+function keyOf({ order, confinement }: Unit, { file, sha256, variables }: EnvFrom): string {
+  const system = confinement ? (confinement.image?.root ?? 'isolated') : 'host'
+  const settings = jobSettings(order.env, variables)
+  return hash('sha256', JSON.stringify([order.owner, system, environmentKindOf(file), sha256, settings]))
+}

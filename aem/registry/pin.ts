@@ -1,0 +1,101 @@
+import { hash } from 'node:crypto'
+import { z } from 'zod'
+import { DownloadError, RETRY_OPTIONS } from '../../http/index.ts'
+import { nearest, RoostError } from '../../overlay/index.ts'
+import { formatImageReference, parseImageReference, type ImageReference } from '../protocol/index.ts'
+import type { RegistryLogin } from '../secrets/index.ts'
+import { RegistryClient, type RegistryOptions } from './client.ts'
+import { findDockerLogin } from './docker-login.ts'
+import { indexOrManifestSchema, parseDocument, platformSchema } from './documents.ts'
+
+export interface PinnedImage {
+  /** The full name with its digest. */
+  readonly container: string
+  /** The OCI names of the architectures that the image runs on. Empty if it does not say. */
+  readonly architectures: readonly string[]
+  /** The login that nodes need. Absent for a public image, even if the user has one. */
+  readonly login?: RegistryLogin | undefined
+}
+
+interface PinOptions extends Pick<RegistryOptions, 'signal' | 'isLocal'> {
+  /** The user's environment, which locates Docker's configuration. */
+  readonly env: NodeJS.ProcessEnv
+}
+
+/** The retry policy while a user waits for a submission. */
+const RETRY = { ...RETRY_OPTIONS, silenceMs: 20_000, attemptsCountMax: 2, failsFast: true }
+/** The statuses with which registries hide a private image. */
+const REFUSALS: readonly (number | undefined)[] = [401, 403, 404]
+
+const tagsSchema = z.object({ tags: z.array(z.string().regex(/^[\w.-]{1,128}$/)) })
+
+/**
+ * Resolves an image's tag to a digest, so that all units and attempts of a job run the same image. Throws
+ * `IMAGE_UNAVAILABLE` if the image does not exist, access is denied, or the registry cannot be reached.
+ */
+export async function pinImage(container: string, { env, ...options }: PinOptions): Promise<PinnedImage> {
+  const reference = parseImageReference(container)
+  const attempt = async (login?: RegistryLogin): Promise<PinnedImage> => {
+    const client = new RegistryClient(reference, { ...options, login, localAccess: 'if-first', retry: RETRY })
+    try {
+      return { ...(await resolve(client, reference)), login }
+    } catch (cause) {
+      if (!(cause instanceof DownloadError)) throw cause
+      const isRefused = REFUSALS.includes(cause.response?.statusCode)
+      const saved = isRefused && !login ? await findDockerLogin(reference.registry, env) : undefined
+      if (saved) return await attempt(saved)
+      const { why, hint } = await explain(cause, { client, reference, login })
+      throw new RoostError('IMAGE_UNAVAILABLE', `cannot use ${container}: ${why}`, { hint })
+    } finally {
+      await client.close()
+    }
+  }
+  return attempt()
+}
+
+async function resolve(client: RegistryClient, reference: ImageReference): Promise<PinnedImage> {
+  const bytes = await client.read(`manifests/${reference.digest ?? reference.tag}`)
+  const digest = `sha256:${hash('sha256', bytes)}`
+  if (digest !== (reference.digest ?? digest)) throw new DownloadError('the manifest does not match its digest')
+  const found = parseDocument(bytes, indexOrManifestSchema, 'image manifest')
+  const platforms =
+    'manifests' in found
+      ? found.manifests.map(({ platform }) => platform)
+      : [parseDocument(await client.read(`blobs/${found.config.digest}`), platformSchema.partial(), 'configuration')]
+  const names = platforms.filter((one) => (one?.os || 'linux') === 'linux').map((one) => one?.architecture ?? '')
+  const container = formatImageReference({ ...reference, digest })
+  if (names.length === 0)
+    throw new RoostError('IMAGE_UNAVAILABLE', `${container} is not an image for Linux`, { hint: 'choose another tag' })
+  return { container, architectures: names.includes('') ? [] : [...new Set(names)] }
+}
+
+interface Attempt {
+  readonly client: RegistryClient
+  readonly reference: ImageReference
+  readonly login: RegistryLogin | undefined
+}
+
+async function explain(
+  { response, message }: DownloadError,
+  { client, reference: { registry, repository, tag = '', digest }, login }: Attempt,
+): Promise<{ readonly why: string; readonly hint: string }> {
+  const status = response?.statusCode
+  if (status === 429) return { why: `${registry} limits the rate of pulls`, hint: 'try again later, or use a mirror' }
+  if (!REFUSALS.includes(status))
+    return { why: message, hint: `check that ${registry} is a registry, and your network and proxy settings` }
+  const hint = `check the name; for a private image, run \`docker login ${registry}\``
+  if (status !== 404) {
+    const denial = login ? `the saved login of ${login.username} has no access to it` : 'it requires a login'
+    return { why: `${repository} does not exist on ${registry}, or ${denial}`, hint }
+  }
+  const tags = await client
+    .read('tags/list')
+    .then((bytes) => parseDocument(bytes, tagsSchema, 'tag list').tags)
+    .catch(() => [])
+  if (tags.length === 0) return { why: `${repository} was not found on ${registry}`, hint }
+  const guess = digest === undefined ? nearest(tag, tags) : undefined
+  return {
+    why: `${repository} has no ${digest === undefined ? `tag ${tag}` : `manifest ${digest}`}`,
+    hint: guess === undefined ? `its tags include ${tags.slice(-8).join(', ')}` : `did you mean \`${guess}\`?`,
+  }
+}
