@@ -49,9 +49,12 @@ export interface RoostClient extends FileBytes {
   /**
    * Signs and submits a job without local input files, or a reservation, in the format of a job file. Resolves once it
    * is stored. `volumes` lists the volumes that the job may use on the user's behalf. It defaults to, and must include,
-   * those that the description names.
+   * those that the description names. `secrets` maps variable names to secret values.
    */
-  submit(description: Plain, options?: { readonly volumes?: readonly string[] }): Promise<{ readonly id: string }>
+  submit(
+    description: Plain,
+    options?: { readonly volumes?: readonly string[]; readonly secrets?: Readonly<Record<string, string>> },
+  ): Promise<{ readonly id: string }>
   /**
    * Signs and sends a job action, such as `wish('resize', id, { change: 2 })`, and returns the updated job. `id` must
    * be the full id. `GET /openapi.json` lists each action's parameters.
@@ -84,9 +87,9 @@ export async function connect(options: ConnectOptions = {}): Promise<RoostClient
     jobs: hc<JobApp>('http://roost/aem', { fetch }),
     files: hc<FileApp>('http://roost/xfs', { fetch: signingFetch }),
     find: (query, findOptions) => findStream(fetch, query, findOptions),
-    submit: async (description, { volumes } = {}) => {
+    submit: async (description, { volumes, secrets } = {}) => {
       const submitJob = await loadSubmitJob()
-      return submitJob(context, { raw: description, inputs: [], volumes })
+      return submitJob(context, { raw: description, inputs: [], volumes, secrets })
     },
     wish: async (what, id, more = {}) => {
       const body = await signed(`job.${what}`, { jobId: id, ...more })

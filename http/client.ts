@@ -89,7 +89,13 @@ export class HttpClient {
     })
     // An unread body fails when the client is closed, which must not be an uncaught error.
     body.on('error', () => {})
-    return { url: target.origin + target.pathname, statusCode: response.statusCode, headers: response.headers, body, cancel: () => void body.destroy() }
+    return {
+      url: target.origin + target.pathname,
+      statusCode: response.statusCode,
+      headers: response.headers,
+      body,
+      cancel: () => void body.destroy(),
+    }
   }
 
   /** Aborts all requests and closes the connections. */

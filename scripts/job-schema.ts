@@ -72,7 +72,9 @@ const job = table({
   isolate: either(z.boolean(), table({ network: z.boolean() })).describe(
     'Restrict each unit to its sandbox and the read-only system directories.',
   ),
-  'env-from': z.union([text, z.strictObject({ file: text, variables: z.array(text).optional(), sha256: text.optional() })]).describe('A requirements.txt, pyproject.toml or environment.yml from which nodes build the environment.'),
+  'env-from': z
+    .union([text, z.strictObject({ file: text, variables: z.array(text).optional(), sha256: text.optional() })])
+    .describe('A requirements.txt, pyproject.toml or environment.yml from which nodes build the environment.'),
   secrets: z.union([text, z.array(text)]).describe('Names of environment variables to pass as secrets.'),
   container: text.describe('Container image: docker://NAME:TAG, a name that nodes offer, or a staged file.'),
   stage: table({

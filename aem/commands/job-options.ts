@@ -116,7 +116,10 @@ const JOB_OPTIONS: Readonly<Record<string, readonly JobOption[]>> = {
       fields: ({ env = [] }) => ({ env: Object.fromEntries(env.map(variable)) }),
     },
     {
- flags: '--env-from <file>', help: 'run in an environment built from a requirements.txt, pyproject.toml or environment.yml', field: 'env-from' },
+      flags: '--env-from <file>',
+      help: 'run in an environment built from a requirements.txt, pyproject.toml or environment.yml',
+      field: 'env-from',
+    },
     {
       flags: '--secret <name>',
       help: 'pass a variable from your environment without recording its value (repeatable)',

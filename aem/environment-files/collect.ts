@@ -5,6 +5,7 @@ import { isScalar, isSeq, parseDocument, visit } from 'yaml'
 import { RoostError } from '../../overlay/index.ts'
 import { bytesText, environmentKindOf } from '../protocol/index.ts'
 import { DISTRIBUTION, localPathOf, localReferenceOf, requirementLines } from './requirement-line.ts'
+import { listSources } from './sources.ts'
 
 /** Normalised text, or a file to copy as it is. */
 type EnvironmentFile = { readonly text: string } | { readonly size: number; readonly isExecutable: boolean }
@@ -17,9 +18,6 @@ export interface EnvironmentFiles {
   readonly variables: readonly string[]
 }
 
-/** Returns the absolute paths of a local package's source files. */
-export type ListSources = (directory: string) => Promise<readonly string[]>
-
 /** The limit on an environment's local files in total. */
 const BYTES_MAX = 4 * 1024 ** 3
 const TEXT_BYTES_MAX = 16 * 1024 ** 2
@@ -29,7 +27,7 @@ const TEXT_BYTES_MAX = 16 * 1024 ** 2
  * settings and local packages. Paths are rewritten to relative ones. An absolute path that does not exist here is left
  * for the node. Throws `FILE_UNREADABLE` or `JOB_MALFORMED`.
  */
-export async function collectEnvironmentFiles(main: string, listSources: ListSources): Promise<EnvironmentFiles> {
+export async function collectEnvironmentFiles(main: string): Promise<EnvironmentFiles> {
   const collector = new Collector(dirname(main))
   try {
     collector.addMain(main)
@@ -130,7 +128,8 @@ class Collector {
       const path = local === undefined ? undefined : locate(local, [directory], file)
       if (path === undefined) return
       addPath(path)
-      if (isAbsolute(local ?? '')) stored.text = stored.text.replaceAll(written, () => prefix + relativePath(directory, path))
+      if (isAbsolute(local ?? ''))
+        stored.text = stored.text.replaceAll(written, () => prefix + relativePath(directory, path))
     }
     for (const source of textsAt(uv, 'sources.*.path')) add(source, (path) => this.#addPackage(path))
     for (const line of textsAt(document, 'project.dependencies', 'dependency-groups.*')) {
@@ -143,7 +142,8 @@ class Collector {
     const members = textsAt(uv, 'workspace.members').map((member) => `${member}/pyproject.toml`)
     for (const member of globSync(members, { cwd: directory })) this.#addPackage(dirname(resolve(directory, member)))
     // Only the build back end knows these dependencies, and it may read any file of the project.
-    const isDynamic = !('project' in document) || textsAt(document, 'project.dynamic').some((name) => name !== 'version')
+    const isDynamic =
+      !('project' in document) || textsAt(document, 'project.dynamic').some((name) => name !== 'version')
     if (isDynamic && !isSettings) this.packages.add(directory)
   }
 
@@ -192,7 +192,10 @@ function parsed<Result>(file: string, parse: () => Result): Result {
   } catch (cause) {
     const { message, line } = cause as Error & { readonly line?: number }
     const problem = message.replace(/:?\n.*/s, '')
-    throw new RoostError('JOB_MALFORMED', `${file}${line ? `:${line}` : ''}: ${problem}`, { cause, hint: 'correct the file and submit again' })
+    throw new RoostError('JOB_MALFORMED', `${file}${line ? `:${line}` : ''}: ${problem}`, {
+      cause,
+      hint: 'correct the file and submit again',
+    })
   }
 }
 

@@ -1,2 +1,2 @@
 export { archiveOf } from './archive.ts'
-export { collectEnvironmentFiles } from './collect.ts'
+export { type EnvironmentFiles, collectEnvironmentFiles } from './collect.ts'

@@ -85,7 +85,11 @@ export class Confinements {
    * Adds the unit's image from a registry to its confinement. Another member's unit without network access cannot pull
    * from this machine.
    */
-  async pull(confinement: Confinement, unit: Unit, { isOwnUser }: { readonly isOwnUser: boolean }): Promise<Confinement> {
+  async pull(
+    confinement: Confinement,
+    unit: Unit,
+    { isOwnUser }: { readonly isOwnUser: boolean },
+  ): Promise<Confinement> {
     const options = {
       login: unit.secrets?.registry,
       localAccess: confinement.hasNetwork || isOwnUser ? 'if-first' : 'deny',

@@ -4,7 +4,24 @@ import { availableParallelism, totalmem, uptime } from 'node:os'
 import type { PluginCheck } from '../../overlay/contract/index.ts'
 import { RoostError, type Attributes, type PeerId } from '../../overlay/index.ts'
 import { diskError } from '../disk/index.ts'
-import { CHECKPOINTERS_ATTRIBUTE, CONTAINERS_ATTRIBUTE, IMAGES_ATTRIBUTE, ISOLATION_ATTRIBUTE, OUTPUT_STREAMS, USER_IDS_ATTRIBUTE, shorten, type AttachedProcess, type PeerList, type OutputStream, type RecoveredUnit, type UnitExit, type UnitId, type UnitOrder, type UnitUsage, type UnitWait } from '../protocol/index.ts'
+import {
+  CHECKPOINTERS_ATTRIBUTE,
+  CONTAINERS_ATTRIBUTE,
+  IMAGES_ATTRIBUTE,
+  ISOLATION_ATTRIBUTE,
+  OUTPUT_STREAMS,
+  USER_IDS_ATTRIBUTE,
+  shorten,
+  type AttachedProcess,
+  type PeerList,
+  type OutputStream,
+  type RecoveredUnit,
+  type UnitExit,
+  type UnitId,
+  type UnitOrder,
+  type UnitUsage,
+  type UnitWait,
+} from '../protocol/index.ts'
 import { attachableProcess, type AttachableProcess } from './attaching.ts'
 import type { BackEnd } from './back-end.ts'
 import { DiskQuotas } from './disk-quotas.ts'

@@ -80,7 +80,7 @@ export class UnitSetup {
     if (tool !== undefined && !this.#dependencies.capabilities?.checkpointers?.includes(tool))
       return `this node has no ${tool}`
     if (order.envFrom && !this.#dependencies.environments?.canBuild(order.envFrom))
- return `this node cannot build environments with ${environmentToolOf(order.envFrom)}`
+      return `this node cannot build environments with ${environmentToolOf(order.envFrom)}`
     return this.#confinements.refusalFor(order)
   }
 
@@ -94,7 +94,14 @@ export class UnitSetup {
     if (order.saved || order.checkpoint?.from) await this.#restore(unit)
     else await this.#fetchInputs(unit)
     await this.#contain(unit)
-    if (order.envFrom) await this.#dependencies.environments?.provide({ unit, unitDirectory: directory, envFrom: order.envFrom, folder: folderOf(order, directory), units: () => this.#residents.units() })
+    if (order.envFrom)
+      await this.#dependencies.environments?.provide({
+        unit,
+        unitDirectory: directory,
+        envFrom: order.envFrom,
+        folder: folderOf(order, directory),
+        units: () => this.#residents.units(),
+      })
     requireNotCancelled(unit)
     if (order.workdir === undefined) return directory.work
     return makeWorkdir(directory.work, order.workdir)
@@ -143,7 +150,9 @@ export class UnitSetup {
   async #contain(unit: Unit): Promise<void> {
     const { order, confinement, directory, preparation } = unit
     if (confinement === undefined) return
-    const contained = isRegistryImage(order.container) ? this.#confinements.pull(confinement, unit, { isOwnUser: order.owner === this.#dependencies.user }) : this.#confinements.contain(confinement, order, directory!.work)
+    const contained = isRegistryImage(order.container)
+      ? this.#confinements.pull(confinement, unit, { isOwnUser: order.owner === this.#dependencies.user })
+      : this.#confinements.contain(confinement, order, directory!.work)
     await Promise.race([Promise.allSettled([contained]), once(preparation.signal, 'abort')])
     requireNotCancelled(unit)
     unit.confinement = await contained

@@ -9,7 +9,8 @@ export {
   type TerminalSize,
 } from './actions/index.ts'
 export { JobAgent } from './agent/index.ts'
-export { shorten,
+export {
+  shorten,
   Backoff,
   bytesText,
   cpuMsOf,
@@ -131,7 +132,16 @@ export type {
   Suspender,
   UnitStore,
 } from './ports/index.ts'
-export { ENV_CHARS_MAX, ENVIRONMENT_ARCHIVE, ENVIRONMENT_TOOLS_ATTRIBUTE, ENVIRONMENTS_ATTRIBUTE, environmentKindOf, environmentTag, environmentToolOf, type EnvFrom, type EnvironmentTool,
+export {
+  ENV_CHARS_MAX,
+  ENVIRONMENT_ARCHIVE,
+  ENVIRONMENT_TOOLS_ATTRIBUTE,
+  ENVIRONMENTS_ATTRIBUTE,
+  environmentKindOf,
+  environmentTag,
+  environmentToolOf,
+  type EnvFrom,
+  type EnvironmentTool,
   canonicalRegistry,
   DOCKER_HUB,
   formatImageReference,

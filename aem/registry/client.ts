@@ -127,7 +127,12 @@ export class RegistryClient {
     if (login?.username === '<token>') {
       const form = { ...query, grant_type: 'refresh_token', refresh_token: login.password, client_id: 'roost' }
       const headers = { 'content-type': 'application/x-www-form-urlencoded' }
-      return this.#http.request(realm.href, { method: 'POST', headers, body: String(new URLSearchParams(form)), signal })
+      return this.#http.request(realm.href, {
+        method: 'POST',
+        headers,
+        body: String(new URLSearchParams(form)),
+        signal,
+      })
     }
     for (const [name, value] of Object.entries(query)) realm.searchParams.set(name, value)
     return this.#http.get(realm.href, basic(login), signal)

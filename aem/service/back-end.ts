@@ -2,7 +2,22 @@ import { isAbsolute, join } from 'node:path'
 import { z } from 'zod'
 import type { Host } from '../../overlay/contract/index.ts'
 import { parseBytes, RoostError } from '../../overlay/index.ts'
-import { BATCH_SYSTEMS, BatchLauncher, BatchQueue, probeHost, LAUNCHER_OPTIONS, LocalLauncher, parseUserIds, recogniseBatchSystem, USER_IDS_DEFAULT, Environments, type BackEnd, type BatchDependencies, type BatchSystem, type HostCapabilities } from '../execution/index.ts'
+import {
+  BATCH_SYSTEMS,
+  BatchLauncher,
+  BatchQueue,
+  probeHost,
+  LAUNCHER_OPTIONS,
+  LocalLauncher,
+  parseUserIds,
+  recogniseBatchSystem,
+  USER_IDS_DEFAULT,
+  Environments,
+  type BackEnd,
+  type BatchDependencies,
+  type BatchSystem,
+  type HostCapabilities,
+} from '../execution/index.ts'
 
 type Dependencies = Pick<
   BatchDependencies,
@@ -29,7 +44,8 @@ export async function openBackEnd(host: Host, dependencies: Dependencies): Promi
   const held = { ...capabilities, users: usersOf(host) }
   const bytesMax = environmentBytesOf(host)
   const cache = { root: join(dataDir, 'environments'), bytesMax }
-  const environments = bytesMax === 0 ? undefined : await Environments.open({ ...cache, user, capabilities, log, env: process.env })
+  const environments =
+    bytesMax === 0 ? undefined : await Environments.open({ ...cache, user, capabilities, log, env: process.env })
   return new LocalLauncher(
     { self, user, log, root, capabilities: held, environments, serveJob, ...dependencies },
     { ...LAUNCHER_OPTIONS, diskBytesMax: diskOf(host) },

@@ -347,10 +347,10 @@ export const ERROR_CODES = {
     hint: "test the job's `where` expression with `roost find`",
   },
   IMAGE_UNAVAILABLE: {
- exit: EXIT.failed,
- meaning: 'a container image was not found in its registry, or the registry refused access or did not answer',
- hint: 'check the name and tag, and run `docker login` for a private image',
-},
+    exit: EXIT.failed,
+    meaning: 'a container image was not found in its registry, or the registry refused access or did not answer',
+    hint: 'check the name and tag, and run `docker login` for a private image',
+  },
   UNIT_FAILED: {
     exit: EXIT.failed,
     meaning: 'a unit could not be started',

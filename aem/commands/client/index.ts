@@ -20,6 +20,7 @@ export { readingHeaders } from './read-authorization.ts'
 export { findReservation, withReservation } from './reservation-name.ts'
 export { encodeStatement } from './statement.ts'
 export {
+  checkEnvironment,
   checkInputs,
   inputsOf,
   signJob,

@@ -14,6 +14,7 @@ import {
   SUBMIT_ACTION,
   volumesOf,
   mergeFields,
+  isRegistryImage,
   type JobDescription,
   type JobFields,
 } from '../../protocol/index.ts'
@@ -21,6 +22,7 @@ import type { Submitted } from '../../service/index.ts'
 import { requestJson } from './job-api.ts'
 import { encodeStatement } from './statement.ts'
 import { secretsInputs, secretValues } from './job-secrets.ts'
+import type { RegistryLogin } from '../../secrets/index.ts'
 
 /** The limit on a job's input files in total, which must fit in one request. Larger data belongs on a volume. */
 export const INPUT_BYTES_MAX = 7 * 1024 * 1024
@@ -36,13 +38,18 @@ export interface InputSource {
   readonly inline?: true
 }
 
-type SubmitContext = Pick<CommandContext, 'fetch' | 'node' | 'sign' | 'keys'>
+type SubmitContext = Pick<CommandContext, 'fetch' | 'node' | 'sign' | 'keys'> &
+  Partial<Pick<CommandContext, 'output' | 'signal'>>
 
 export interface Submittable {
   readonly raw: Plain
   readonly inputs: readonly InputSource[]
   /** Secret variables by name. Those that only the description names are read from the environment. */
   readonly secrets?: Readonly<Record<string, string>> | undefined
+  /** The login with which nodes pull the job's image. `submitJob` looks it up. */
+  readonly registryLogin?: RegistryLogin | undefined
+  /** The directory to which `env-from` is relative. Default: `directory`. */
+  readonly envFromDirectory?: string
   /** An idempotency key: the same job with the same key is only created once. */
   readonly key?: string
   /** Volumes that the job may use. Default: those that its description names. */
@@ -68,6 +75,21 @@ export async function submitDescription(
 
 /** Signs and sends a job with its input files and volume grants. Both the CLI and the client library submit through this. */
 export async function submitJob(context: SubmitContext, job: Omit<Submittable, 'kind'>): Promise<Submitted> {
+  const description = readDescription(job.raw)
+  const { container, envFrom } = description
+  // Report a missing secret before anything is uploaded.
+  secretValues(description, job.secrets)
+  const pinned = isRegistryImage(container)
+    ? await (await import('./job-image.ts')).withPinnedImage(job, description, context.signal)
+    : job
+  if (pinned.registryLogin) context.output?.progress('the image is private; your registry login is sent as a secret')
+  // A job that is run again brings its original files.
+  if (envFrom === undefined || envFrom.sha256 !== undefined) return sendJob(context, pinned)
+  const { withEnvironmentFiles } = await import('./job-environment.ts')
+  return withEnvironmentFiles(pinned, envFrom, (complete) => sendJob(context, complete))
+}
+
+async function sendJob(context: SubmitContext, job: Submittable): Promise<Submitted> {
   const { statement, files } = await signJob(context, job)
   return requestJson<Submitted>(context, '/jobs', { method: 'POST', ...contentOf(encodeStatement(statement), files) })
 }
@@ -75,11 +97,11 @@ export async function submitJob(context: SubmitContext, job: Omit<Submittable, '
 /** Reads a job's input files and signs its submission, without sending it. */
 export async function signJob(
   context: SubmitContext,
-  { raw: given, inputs, key, volumes, secrets }: Submittable,
+  { raw: given, inputs, key, volumes, secrets, registryLogin }: Submittable,
 ): Promise<{ readonly statement: SignedStatement; readonly files: readonly ReadInput[] }> {
   const raw = secrets ? mergeFields(given as JobFields, { secrets: Object.keys(secrets).toSorted() }) : given
   const variables = secretValues(readDescription(raw), secrets)
-  const files = [...(await readInputs(inputs)), ...secretsInputs({ variables })]
+  const files = [...(await readInputs(inputs)), ...secretsInputs({ variables, registry: registryLogin })]
   const grants = await grantVolumes(context, volumes ?? volumesOf(readDescription(raw)))
   const body = {
     // The signature binds the job to the node that will control it.
@@ -138,6 +160,15 @@ interface ReadInput {
   readonly name: string
   readonly bytes: Uint8Array<ArrayBuffer>
   readonly sha256: string
+}
+
+/** Throws if one of a job's secrets is not set, or if the files of its environment cannot be read. */
+export async function checkEnvironment(job: Submittable): Promise<void> {
+  const description = readDescription(job.raw)
+  const { envFrom } = description
+  secretValues(description, job.secrets)
+  if (envFrom && envFrom.sha256 === undefined)
+    await (await import('./job-environment.ts')).environmentFilesOf(job, envFrom)
 }
 
 /** Throws unless all input files exist and together fit within `INPUT_BYTES_MAX`. */

@@ -11,6 +11,7 @@ import {
   submitDescription,
   warnIfUnderReplicated,
   withReservation,
+  checkEnvironment,
   type InputSource,
   type Submittable,
 } from '../client/index.ts'
@@ -45,8 +46,10 @@ export async function submit(context: CommandContext, file: string, options: Sub
   const submissionOf = (text: JobText, raw: Plain): Submittable => ({
     raw,
     inputs: inputsFor(text),
+    envFromDirectory: options.envFrom === undefined ? directory : '.',
     ...(key !== undefined && { key: jobs.length === 1 ? key : `${key}/${jobs.indexOf(text) + 1}` }),
   })
+  for (const job of jobs) await checkEnvironment(submissionOf(job, job.raw))
   if (dryRun) {
     for (const job of ordered) {
       const raw = withLinks(job.text.raw, job, () => PLACEHOLDER_ID)

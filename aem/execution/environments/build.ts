@@ -76,9 +76,9 @@ export async function runBuild(directory: UnitDirectory, build: Build): Promise<
   }
   const exit = directory.readExit()
   if (exit?.kind !== 'exited' || exit.code !== 0) {
-await appendFile(unitDirectory.stream('stderr'), log)
-throw new BuildError(envFrom, failureText(exit, log, unit))
-}
+    await appendFile(unitDirectory.stream('stderr'), log)
+    throw new BuildError(envFrom, failureText(exit, log, unit))
+  }
   await truncate(directory.stream('stderr'))
   const output = await text(createReadStream(directory.stream('stdout'), { end: ENV_CHARS_MAX }))
   return parseActivation(output, directory.work)

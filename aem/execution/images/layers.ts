@@ -138,7 +138,11 @@ export function chooseManifest(manifests: readonly Descriptor[], image: string):
 }
 
 /** Returns the parts of an image's configuration that roost uses. */
-export function settingsOf({ config, rootfs }: z.infer<typeof configSchema>, layersCount: number, image: string): Omit<Layers, 'files'> {
+export function settingsOf(
+  { config, rootfs }: z.infer<typeof configSchema>,
+  layersCount: number,
+  image: string,
+): Omit<Layers, 'files'> {
   const diffIds = rootfs?.diff_ids ?? undefined
   if (diffIds && diffIds.length !== layersCount)
     throw unusable(image, `it has ${layersCount} layers but ${diffIds.length} diff_ids; export the image again`)

@@ -58,8 +58,7 @@ export async function pull(
     const parsed = parseDocument(await read('blobs', config.digest), configSchema, 'configuration')
     const settings = settingsOf(parsed, layers.length, image)
     const totalBytes = layers.reduce((sum, { size }) => sum + size, 0)
-    if (totalBytes > bytesMax)
-      throw unusable(image, `its layers exceed ${bytesText(bytesMax)}`)
+    if (totalBytes > bytesMax) throw unusable(image, `its layers exceed ${bytesText(bytesMax)}`)
     const pulled = { count: 0, bytes: 0 }
     const downloads = new Semaphore(DOWNLOADS_COUNT_MAX)
     const getLayer = (layer: Descriptor): Promise<string> =>
@@ -73,7 +72,8 @@ export async function pull(
         }
       })
     const files = await Promise.all(layers.map((layer) => downloads.run(() => getLayer(layer))))
-    if (pulled.count > 0) note(`pulled ${pulled.count} of ${layers.length} layers of ${image} (${bytesText(pulled.bytes)})`)
+    if (pulled.count > 0)
+      note(`pulled ${pulled.count} of ${layers.length} layers of ${image} (${bytesText(pulled.bytes)})`)
     report(`unpacking ${image}`)
     return { ...settings, files, hashes: layers.map(({ digest }) => digest.replace(/.*:/, '')) }
   } catch (thrown) {

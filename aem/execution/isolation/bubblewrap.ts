@@ -41,7 +41,10 @@ export class Bubblewrap implements Isolator {
 }
 
 /** Returns the arguments that mount a unit's private paths below `root`. */
-function ownEntries({ work, tmp, peersDirectory, socketDirectory, environmentDirectory }: IsolatedView, root: string): string[] {
+function ownEntries(
+  { work, tmp, peersDirectory, socketDirectory, environmentDirectory }: IsolatedView,
+  root: string,
+): string[] {
   return [
     ...['--proc', `${root}/proc`, '--dev', `${root}/dev`, '--perms', '1777', '--tmpfs', `${root}/dev/shm`],
     ...['--bind', tmp, `${root}/tmp`, '--dir', `${root}/var`, '--symlink', '/tmp', `${root}/var/tmp`],

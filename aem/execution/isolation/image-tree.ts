@@ -26,7 +26,17 @@ const NAMES_PATHS = ['/etc/resolv.conf', '/etc/hosts']
  */
 export function imageTreeOf(root: string, view: IsolatedView): ImageTree {
   const { work, peersDirectory = work, socketDirectory = work, environmentDirectory = work, hasNetwork } = view
-  const own = ['/proc', '/dev', '/tmp', '/var/tmp', PROCESSORS_PATH, work, peersDirectory, socketDirectory, environmentDirectory]
+  const own = [
+    '/proc',
+    '/dev',
+    '/tmp',
+    '/var/tmp',
+    PROCESSORS_PATH,
+    work,
+    peersDirectory,
+    socketDirectory,
+    environmentDirectory,
+  ]
   const directories = ['']
   const entries: string[] = []
   const links: { path: string; target: string }[] = []

@@ -381,12 +381,15 @@ function readIsolation(job: FieldReader): Isolation | undefined {
 function readContainer(job: FieldReader, stage: JobDescription['stage']): string | undefined {
   const container = job.text('container', PATH_CHARS_MAX)?.replace(/^\.\//, '')
   if (isRegistryImage(container)) {
- parseImageReference(container)
- return container
-}
+    parseImageReference(container)
+    return container
+  }
   if (container === undefined || isStaged(container, stage) || isImageName(container)) return container
   const advice = container.includes(':') ? '; an image in a registry is written docker://NAME:TAG' : ''
-  throw malformedJob(['container'], `\`${container}\` is neither a file listed in \`stage\` nor a valid image name${advice}`)
+  throw malformedJob(
+    ['container'],
+    `\`${container}\` is neither a file listed in \`stage\` nor a valid image name${advice}`,
+  )
 }
 
 function isStaged(name: string, stage: JobDescription['stage']): boolean {

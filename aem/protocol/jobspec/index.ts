@@ -73,4 +73,15 @@ export {
 } from './image-reference.ts'
 export { FILE_URL, isStagingUrl, publicUrl, serverOf, SFTP_URL, URL_CHARS_MAX, urlBelow } from './staging-urls.ts'
 export { loginsShape, stagingUrlsOf, transfersOf, type Login, type Logins } from './transfers.ts'
-export { envFromShape, environmentRank, ENVIRONMENT_ARCHIVE, ENVIRONMENT_TOOLS_ATTRIBUTE, ENVIRONMENTS_ATTRIBUTE, environmentKindOf, environmentTag, environmentToolOf, type EnvFrom, type EnvironmentTool } from './env-from.ts'
+export {
+  envFromShape,
+  environmentRank,
+  ENVIRONMENT_ARCHIVE,
+  ENVIRONMENT_TOOLS_ATTRIBUTE,
+  ENVIRONMENTS_ATTRIBUTE,
+  environmentKindOf,
+  environmentTag,
+  environmentToolOf,
+  type EnvFrom,
+  type EnvironmentTool,
+} from './env-from.ts'

@@ -8,7 +8,26 @@ import {
   type Plain,
 } from '../../../overlay/index.ts'
 import { isJobId, parseElementId, unitIdOf, type JobId } from '../base/index.ts'
-import { FILE_URL, elementCountOf, folderOrderOf, hasElement, malformedJob, allocatedBytes, readDescription, sandboxFileOf, spanOf, supervisionOrderOf, stagingUrlsOf, transfersOf, VOLUMES_COUNT_MAX, volumesOf, SECRETS_INPUT, withoutSecrets, isRegistryImage, type JobDescription } from '../jobspec/index.ts'
+import {
+  FILE_URL,
+  elementCountOf,
+  folderOrderOf,
+  hasElement,
+  malformedJob,
+  allocatedBytes,
+  readDescription,
+  sandboxFileOf,
+  spanOf,
+  supervisionOrderOf,
+  stagingUrlsOf,
+  transfersOf,
+  VOLUMES_COUNT_MAX,
+  volumesOf,
+  SECRETS_INPUT,
+  withoutSecrets,
+  isRegistryImage,
+  type JobDescription,
+} from '../jobspec/index.ts'
 import type { Assignment } from './unit-log.ts'
 import { inputFiles, type InputFile, type UnitOrder } from './unit-order.ts'
 

@@ -20,7 +20,41 @@ import {
   type JobId,
   type UnitId,
 } from '../base/index.ts'
-import { alertsShape, ARGUMENTS_COUNT_MAX, attachedProcess, checkpointPlan, CORES_MAX, ELEMENTS_COUNT_MAX, ENV_CHARS_MAX, ENV_COUNT_MAX, folderOrder, loginsShape, NAME_CHARS_MAX, PATH_CHARS_MAX, PRIORITY_MAX, RUN_CHARS_MAX, spanShape, STAGE_COUNT_MAX, supervisionShapes, URL_CHARS_MAX, VOLUMES_COUNT_MAX, gpuRequest, envFromShape, type Alerts, type AttachedProcess, type CheckpointPlan, type FolderOrder, type Isolation, type Logins, type RemoteFile, type Span, type SupervisionOrder, type UnitLimits, type GpuRequest, type EnvFrom } from '../jobspec/index.ts'
+import {
+  alertsShape,
+  ARGUMENTS_COUNT_MAX,
+  attachedProcess,
+  checkpointPlan,
+  CORES_MAX,
+  ELEMENTS_COUNT_MAX,
+  ENV_CHARS_MAX,
+  ENV_COUNT_MAX,
+  folderOrder,
+  loginsShape,
+  NAME_CHARS_MAX,
+  PATH_CHARS_MAX,
+  PRIORITY_MAX,
+  RUN_CHARS_MAX,
+  spanShape,
+  STAGE_COUNT_MAX,
+  supervisionShapes,
+  URL_CHARS_MAX,
+  VOLUMES_COUNT_MAX,
+  gpuRequest,
+  envFromShape,
+  type Alerts,
+  type AttachedProcess,
+  type CheckpointPlan,
+  type FolderOrder,
+  type Isolation,
+  type Logins,
+  type RemoteFile,
+  type Span,
+  type SupervisionOrder,
+  type UnitLimits,
+  type GpuRequest,
+  type EnvFrom,
+} from '../jobspec/index.ts'
 import { savedState, type SavedState } from './checkpoints.ts'
 import { REPLICAS_COUNT_MAX } from './delegation.ts'
 import { unitGpus, type UnitGpu } from './unit-gpu.ts'

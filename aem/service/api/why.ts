@@ -112,7 +112,11 @@ export class JobExplainer {
     }
     if (status !== undefined) {
       const wait = longestOf(await this.#waits(view, call))
-      return { job, ...settled(wait ? `${status}; ${waitText(wait)}` : status, view.description), ...(wait && 'activity' in wait && wait) }
+      return {
+        job,
+        ...settled(wait ? `${status}; ${waitText(wait)}` : status, view.description),
+        ...(wait && 'activity' in wait && wait),
+      }
     }
     return { job, ...whyOf(await this.#explain(view.description, call, { jobId: id, shortfall: shortfallOf(view) })) }
   }

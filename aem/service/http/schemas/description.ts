@@ -42,7 +42,9 @@ export const descriptionSchema = z
     }),
     isolate: z.object({ network: z.boolean() }).optional(),
     container: z.string().optional(),
-    envFrom: z.object({ file: z.string(), sha256: z.string().optional(), variables: z.array(z.string()).readonly().optional() }).optional(),
+    envFrom: z
+      .object({ file: z.string(), sha256: z.string().optional(), variables: z.array(z.string()).readonly().optional() })
+      .optional(),
     secrets: z.array(z.string()).readonly().optional(),
     stage: z.object({
       here: z.union([z.literal(true), z.literal('copy')]).optional(),

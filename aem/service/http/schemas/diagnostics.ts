@@ -84,7 +84,7 @@ export const waitSchema = z
       .union([
         z.object({ system: z.string(), reason: z.string().optional(), startsAtMs: z.number().optional() }),
         z.object({ file: z.string(), bytes: z.number(), fetchedCount: z.number() }),
- z.object({ activity: z.string() }),
+        z.object({ activity: z.string() }),
       ])
       .optional(),
   })
