@@ -2,25 +2,43 @@ import { readFileSync, statSync } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { RoostError } from '../../overlay/index.ts'
+import type { CommandContext } from '../../overlay/contract/index.ts'
 import {
+  decodeScript,
   JOB_TEXT_BYTES_MAX,
   jobTextTooLong,
   parseJobText,
   parseJobTexts,
+  SCRIPT_BYTES_MAX,
   type JobText,
   type ReadIncluded,
   type ReadOptions,
 } from '../description/index.ts'
 import { unreadable } from './client/index.ts'
+import { withInvocation } from './invocation.ts'
 
 /** Reads a file that contains one job. `-` is standard input. */
-export async function readJob(file: string): Promise<JobText> {
-  return parseJobText(await readText(file), nameOf(file), readerBeside(file))
+export async function readJob(file: string, context: CommandContext): Promise<JobText> {
+  const text = await readText(file)
+  return withInvocation(context, (invocation) => parseJobText(text, nameOf(file), readerBeside(file), invocation))
 }
 
 /** Reads a file that contains one or more jobs. `-` is standard input. */
 export async function readJobs(file: string, options?: ReadOptions): Promise<readonly JobText[]> {
   return parseJobTexts(await readText(file), nameOf(file), readerBeside(file), options)
+}
+
+/** Reads the jobs that `submit` is given: those in a file, or a command to `wrap` in a Slurm script. */
+export async function readSubmittedJobs(
+  context: CommandContext,
+  file: string,
+  options: ReadOptions & { readonly wrap?: string | undefined },
+): Promise<readonly JobText[]> {
+  const text =
+    options.wrap === undefined ? await readText(file) : `#!/bin/sh\n#SBATCH --job-name=wrap\n:\n${options.wrap}\n`
+  return withInvocation(context, (invocation) =>
+    parseJobTexts(text, nameOf(file), readerBeside(file), { ...invocation, ...options }),
+  )
 }
 
 /** Returns a reader for paths relative to a job file, or to the current directory for standard input. */
@@ -66,12 +84,18 @@ async function readBounded(chunks: AsyncIterable<Uint8Array>, file: string): Pro
   for await (const chunk of chunks) {
     parts.push(chunk)
     bytesCount += chunk.length
-    if (bytesCount > JOB_TEXT_BYTES_MAX) throw jobTextTooLong(file)
+    const bytesMax = hasInterpreterLine(Buffer.concat(parts, 2)) ? SCRIPT_BYTES_MAX : JOB_TEXT_BYTES_MAX
+    if (bytesCount > bytesMax) throw jobTextTooLong(file, bytesMax)
   }
   return decode(Buffer.concat(parts), file)
 }
 
+function hasInterpreterLine(bytes: Uint8Array): boolean {
+  return Buffer.from(bytes.subarray(0, 2)).toString() === '#!'
+}
+
 function decode(bytes: Uint8Array, file: string): string {
+  if (hasInterpreterLine(bytes)) return decodeScript(bytes)
   try {
     return new TextDecoder(encodingOf(bytes), { fatal: true }).decode(bytes)
   } catch (cause) {

@@ -2,7 +2,7 @@ import { posix } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { asRoostError, parseExpression, RoostError, type ErrorCode, type Plain } from '../../overlay/index.ts'
 import { readDescription, type FieldPath } from '../protocol/index.ts'
-import { where, type JobText } from './job-text.ts'
+import { where, type JobInput, type JobText } from './job-text.ts'
 import type { Position } from './position.ts'
 
 /** The name and position of a setting in a foreign job file, such as `--nodes` or `StdOutput`. */
@@ -28,6 +28,9 @@ export class Draft {
   readonly #origins = new Map<string, Origin>()
   readonly #conditions: string[] = []
   readonly #notes: string[] = []
+  readonly #remarks: string[] = []
+  readonly #inputs: JobInput[] = []
+  readonly #secrets = new Map<string, string>()
   readonly #notesOverrides: boolean
   #fields: Fields = {}
 
@@ -55,9 +58,29 @@ export class Draft {
   set(path: DraftPath, value: Plain, origin: Origin): void {
     const earlier = this.#origins.get(keyOf(path))
     if (this.#notesOverrides && earlier && earlier !== origin && !isDeepStrictEqual(this.get(path), value))
-      this.note(origin, `overrides ${earlier.name} on line ${earlier.line}`)
+      this.note(origin, `overrides ${earlier.name}${earlier.line ? ` on line ${earlier.line}` : ''}`)
     this.#fields = withField(this.#fields, path, value)
     this.#origins.set(keyOf(path), origin)
+  }
+
+  /** Sets a field that can be validated on its own, and throws if it is invalid. */
+  setChecked(path: DraftPath, value: Plain, origin: Origin): void {
+    const alone = new Draft({ file: this.#file, text: this.#text })
+    alone.setDefault(['run'], 'true')
+    alone.setDefault(path, value)
+    alone.finish(origin)
+    this.set(path, value, origin)
+  }
+
+  addInput(input: JobInput, origin: Origin): void {
+    this.append(['stage', 'in'], input.name, origin)
+    this.#inputs.push(input)
+  }
+
+  /** Adds a variable whose value stays out of the description. */
+  addSecret(name: string, value: string, origin: Origin): void {
+    this.append(['secrets'], name, origin)
+    this.#secrets.set(name, value)
   }
 
   /** Appends an item to a list unless it is already there. */
@@ -124,6 +147,11 @@ export class Draft {
     this.#notes.push(where(origin.source?.file ?? this.#file, origin, `${origin.name}: ${text}`))
   }
 
+  /** Tells the submitter something that is not a warning. */
+  inform(text: string): void {
+    this.#remarks.push(text)
+  }
+
   fault(
     origin: Origin,
     message: string,
@@ -150,7 +178,15 @@ export class Draft {
     const raw = { ...this.#fields, ...(all !== undefined && { where: all }) }
     const placed = (error: RoostError): RoostError => this.#placed(error, whole)
     try {
-      return { raw, description: readDescription(raw), notes: this.#notes, placed }
+      return {
+        raw,
+        description: readDescription(raw),
+        notes: this.#notes,
+        placed,
+        remarks: this.#remarks,
+        inputs: this.#inputs,
+        ...(this.#secrets.size > 0 && { secrets: Object.fromEntries(this.#secrets) }),
+      }
     } catch (thrown) {
       throw placed(asRoostError(thrown))
     }

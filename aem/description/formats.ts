@@ -1,4 +1,4 @@
-import { asRoostError } from '../../overlay/index.ts'
+import { asRoostError, RoostError } from '../../overlay/index.ts'
 import { malformedJob } from '../protocol/index.ts'
 import { checkCalls, withWarnings } from './checks.ts'
 import { diagnose, maskPasswords } from './diagnose.ts'
@@ -7,11 +7,11 @@ import { JOB_TEXT_BYTES_MAX, jobTextTooLong, type JobText, type ReadIncluded, ty
 import { isXml, parseJsdl } from './jsdl/index.ts'
 import { parseNative } from './native.ts'
 import { withOverrides } from './overrides.ts'
-import { hasForeignDirectives, isScript, parseScript } from './script/index.ts'
+import { hasForeignDirectives, isScript, parseScript, SCRIPT_BYTES_MAX } from './script/index.ts'
 
 /** Parses a file with exactly one job. Throws `JOB_MALFORMED` if it has several. */
-export function parseJobText(text: string, file: string, include?: ReadIncluded): JobText {
-  const [job, another] = parseJobTexts(text, file, include)
+export function parseJobText(text: string, file: string, include?: ReadIncluded, options?: ReadOptions): JobText {
+  const [job, another] = parseJobTexts(text, file, include, options)
   if (another) throw another.placed(malformedJob([], 'expected one job in this file, but a second one starts here'))
   return job!
 }
@@ -23,25 +23,44 @@ export function parseJobTexts(
   include?: ReadIncluded,
   options: ReadOptions = {},
 ): readonly JobText[] {
-  return parseChecked(text, file, include).map((job) => withOverrides(job, options.overrides))
+  return parseChecked(text, file, include, options).map((job) => withOverrides(job, options.overrides))
 }
 
-function parseChecked(text: string, file: string, include: ReadIncluded | undefined): readonly JobText[] {
-  if (Buffer.byteLength(text) > JOB_TEXT_BYTES_MAX) throw jobTextTooLong(file)
+function parseChecked(
+  text: string,
+  file: string,
+  include: ReadIncluded | undefined,
+  options: ReadOptions,
+): readonly JobText[] {
+  const bytesMax = text.startsWith('#!') ? SCRIPT_BYTES_MAX : JOB_TEXT_BYTES_MAX
+  if (Buffer.byteLength(text) > bytesMax) throw jobTextTooLong(file, bytesMax)
   try {
-    const jobs = parseByFormat(text, file, include)
+    const jobs = parseByFormat(text, file, include, options)
     for (const job of jobs) checkCalls(job)
     return jobs
   } catch (thrown) {
-    const parse = (repaired: string): void => parseByFormat(repaired, file, include).forEach(checkCalls)
+    const parse = (repaired: string): void => parseByFormat(repaired, file, include, options).forEach(checkCalls)
     throw maskPasswords(diagnose(asRoostError(thrown), { file, text }, parse))
   }
 }
 
-function parseByFormat(text: string, file: string, include: ReadIncluded | undefined): readonly JobText[] {
-  if (isScript(text)) return parseScript(text, file).map(withWarnings)
+function parseByFormat(
+  text: string,
+  file: string,
+  include: ReadIncluded | undefined,
+  options: ReadOptions,
+): readonly JobText[] {
+  if (isScript(text)) return parseScript(text, file, options).map(withWarnings)
   // LSF and PBS scripts often lack `#!`. In a YAML job, such lines are comments or part of `run`.
-  if (text.startsWith('#') && hasForeignDirectives(text) && !/\brun["']?\s*:/.test(text)) return parseScript(text, file)
+  if (text.startsWith('#') && hasForeignDirectives(text) && !/\brun["']?\s*:/.test(text))
+    return parseScript(text, file, options)
+  const [flag] = options.sbatch ?? []
+  if (flag !== undefined)
+    throw new RoostError(
+      'USAGE',
+      `${flag.replace(/=[^]*/, '')} applies only to scripts, and ${file} does not start with \`#!\``,
+      { hint: 'see `roost help submit` for the options of other job files' },
+    )
   if (isJdl(text)) return parseJdlJobs(text, file, include)
   if (isXml(text)) return parseJsdl(text, file)
   return parseNative(text, file).map(withWarnings)

@@ -1,5 +1,6 @@
 import { RoostError, type Plain } from '../../overlay/index.ts'
 import type { JobDescription, JobFields } from '../protocol/index.ts'
+import type { Invocation } from './invocation.ts'
 import type { Position } from './position.ts'
 
 /** Real job files are a page or two. The limit guards against mistakes and abuse. */
@@ -16,10 +17,25 @@ export interface JobText {
   readonly placed: (error: RoostError) => RoostError
   /** The overridden fields that the reader has already applied in its format's own way. */
   readonly consumed?: readonly string[]
+  /** Information for the submitter that is not a warning, such as which variables are sent. */
+  readonly remarks?: readonly string[]
+  /** The sources of those `stage.in` entries that are not next to the job file. */
+  readonly inputs?: readonly JobInput[]
+  /** The values of those `secrets` that the reader already knows. */
+  readonly secrets?: Readonly<Record<string, string>>
+  /** The options of `submit` that the file asks for. */
+  readonly flags?: Readonly<Partial<Record<'wait' | 'dryRun' | 'parsable' | 'quiet', true>>>
+}
+
+export interface JobInput {
+  readonly name: string
+  /** The local path, or a label if `bytes` holds the content. */
+  readonly file: string
+  readonly bytes?: Uint8Array<ArrayBuffer>
 }
 
 /** What the command line adds to a job file. */
-export interface ReadOptions {
+export interface ReadOptions extends Invocation {
   /** Fields in the native format that take precedence over the file's. */
   readonly overrides?: JobFields
   /** Arguments for the job's script or program. */
@@ -29,14 +45,14 @@ export interface ReadOptions {
 /** Reads a file that a job file refers to by relative path. Returns its display name and contents. */
 export type ReadIncluded = (path: string) => { readonly file: string; readonly text: string }
 
-export function jobTextTooLong(file: string): RoostError {
-  return new RoostError('JOB_MALFORMED', `${file}: a job file can have at most ${JOB_TEXT_BYTES_MAX} bytes`, {
+export function jobTextTooLong(file: string, bytesMax = JOB_TEXT_BYTES_MAX): RoostError {
+  return new RoostError('JOB_MALFORMED', `${file}: a job file can have at most ${bytesMax} bytes`, {
     file,
     hint: 'move long content to a separate file and list it in `stage: { in: [...] }`',
   })
 }
 
-/** Prefixes a message with `file:line:column`. */
+/** Prefixes a message with `file:line:column`. Line 0 stands for a setting from outside the file. */
 export function where(file: string, position: Position | undefined, message: string): string {
-  return position ? `${file}:${position.line}:${position.column}: ${message}` : `${file}: ${message}`
+  return position?.line ? `${file}:${position.line}:${position.column}: ${message}` : `${file}: ${message}`
 }

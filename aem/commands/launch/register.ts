@@ -3,6 +3,7 @@ import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { examples } from '../arguments.ts'
 import { addJobOptions } from '../job-options.ts'
 import type { RunOptions } from './run.ts'
+import { addSbatchFlags } from './sbatch-flags.ts'
 import type { SubmitOptions } from './submit.ts'
 
 /** Declares the commands that start jobs. */
@@ -11,12 +12,14 @@ export function registerLaunch(program: Command, context: CommandContext): void 
     .command('submit')
     .description('submit a job file without waiting for it')
     .addHelpText('after', examples('submit job.yaml', 'submit --dry-run train.sbatch'))
-    .argument('<file>', 'YAML, JSON, JSDL, JDL or a script with directives; `-` reads standard input')
+    .argument('[file]', 'YAML, JSON, JSDL, JDL or a script with directives; `-` reads standard input')
     .option('--key <key>', 'idempotency key; submitting the same job with the same key returns the original id')
     .option('--dry-run', 'show the job and the nodes it would match, without submitting it')
-    .action(async (file: string, options: SubmitOptions) =>
-      (await import('./submit.ts')).submit(context, file, options),
-    )
+    .action(async (file: string | undefined, options: SubmitOptions, command: Command) => {
+      if (file === undefined && options.wrap === undefined) command.error("missing required argument 'file'")
+      if (file !== undefined && options.wrap !== undefined) command.error('give either a file or --wrap')
+      await (await import('./submit.ts')).submit(context, file ?? 'wrap', options)
+    })
   program
     .command('job')
     .description('convert job files between formats')
@@ -40,5 +43,6 @@ export function registerLaunch(program: Command, context: CommandContext): void 
     .option('--label', 'prefix each output line with its unit, even if output is redirected')
     .action(async (words: string[], options: RunOptions) => (await import('./run.ts')).run(context, words, options))
   addJobOptions(submit)
+  addSbatchFlags(program, submit)
   addJobOptions(run)
 }

@@ -2,7 +2,7 @@ import { dirname, resolve } from 'node:path'
 import { asRoostError, type Plain } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { orderJobs, type JobText, type Link, type OrderedJob } from '../../description/index.ts'
-import { JOB_ID_CHARS, malformedJob, sandboxUrl } from '../../protocol/index.ts'
+import { JOB_ID_CHARS, jobNumberOf, malformedJob, sandboxUrl } from '../../protocol/index.ts'
 import {
   checkInputs,
   findJob,
@@ -16,14 +16,16 @@ import {
   type Submittable,
 } from '../client/index.ts'
 import { checkSize, showJobs } from './dry-run.ts'
-import { readJobs } from '../job-file.ts'
+import { readSubmittedJobs } from '../job-file.ts'
 import { jobFieldsOf, localInputs, type JobOptions } from '../job-options.ts'
 import type { Submitted } from '../../service/index.ts'
+import type { SbatchFlags } from './sbatch-flags.ts'
+import { startFieldsOf } from './start-fields.ts'
 
 /** Stands in for the id of another job when a dry run measures a submission. */
 const PLACEHOLDER_ID = 'a'.repeat(JOB_ID_CHARS)
 
-export interface SubmitOptions extends JobOptions {
+export interface SubmitOptions extends JobOptions, SbatchFlags {
   readonly key?: string
   readonly dryRun?: true
 }
@@ -33,19 +35,23 @@ export interface SubmitOptions extends JobOptions {
  * is validated first. If a submission then fails, the earlier jobs are cancelled, unless `--key` is given. `--dry-run`
  * only shows the jobs.
  */
-export async function submit(context: CommandContext, file: string, options: SubmitOptions = {}): Promise<void> {
+export async function submit(context: CommandContext, file: string, flags: SubmitOptions = {}): Promise<void> {
+  const overrides = { ...jobFieldsOf(flags), ...startFieldsOf(flags) }
+  const jobs = await readSubmittedJobs(context, file, { overrides, sbatch: flags.sbatch ?? [], wrap: flags.wrap })
+  const options = { ...jobs[0]?.flags, ...flags }
   const { key, dryRun } = options
-  const jobs = await readJobs(file, { overrides: jobFieldsOf(options) })
   const directory = file === '-' ? process.cwd() : dirname(resolve(file))
   const ordered = orderJobs(jobs)
   for (const { notes } of jobs) for (const note of notes) context.output.progress(note, 'warning')
-  const given = localInputs(options)
+  if (!options.quiet) for (const { remarks = [] } of jobs) for (const remark of remarks) context.output.progress(remark)
+  const given = [...localInputs(options), ...jobs.flatMap(({ inputs = [] }) => inputs)]
   const inputsFor = ({ description }: JobText): InputSource[] =>
     inputsOf(description, directory).map((input) => given.find(({ name }) => name === input.name) ?? input)
   for (const job of jobs) await checkInputs(inputsFor(job))
   const submissionOf = (text: JobText, raw: Plain): Submittable => ({
     raw,
     inputs: inputsFor(text),
+    secrets: text.secrets,
     envFromDirectory: options.envFrom === undefined ? directory : '.',
     ...(key !== undefined && { key: jobs.length === 1 ? key : `${key}/${jobs.indexOf(text) + 1}` }),
   })
@@ -85,7 +91,7 @@ export async function submit(context: CommandContext, file: string, options: Sub
   const submitted = jobs.map((job) => ({ ...accepted.get(job)!, name: job.description.name }))
   const [first] = jobs
   context.output.document(jobs.length === 1 ? accepted.get(first!)! : { jobs: submitted })
-  for (const { id } of submitted) context.output.line(id)
+  for (const { id } of submitted) context.output.line(options.parsable ? String(jobNumberOf(id)) : id)
 }
 
 /** Maps the file's references to previously submitted jobs to their full ids. */

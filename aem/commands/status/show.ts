@@ -173,6 +173,7 @@ function summaryLines(job: Job & Pick<JobDetails, 'why'>, names: Names): string[
   const parts: [string, string | undefined][] = [
     ['job', job.id],
     ['name', job.name],
+    ['number', job.number?.toString()],
     ['labels', labels.length === 0 ? undefined : labels.join(' ')],
     ['state', job.state],
     ['reason', job.reason],
@@ -188,6 +189,8 @@ function summaryLines(job: Job & Pick<JobDetails, 'why'>, names: Names): string[
     ['owner', names.members.full(job.owner)],
     ['controller', `${job.controller} (${names.node(job.controller)})`],
     ['submitted', time(job.submittedAtMs)],
+    ['begin', description?.beginMs === undefined ? undefined : time(description.beginMs)],
+    ['deadline', description?.deadlineMs === undefined ? undefined : time(description.deadlineMs)],
     ['started', job.startedAtMs === undefined ? undefined : time(job.startedAtMs)],
     ['ended', job.endedAtMs === undefined ? undefined : time(job.endedAtMs)],
     ['inputs', inputs.map((input) => `${input.name} (${input.bytes} bytes)`).join(', ') || undefined],

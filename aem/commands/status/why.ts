@@ -32,7 +32,7 @@ function isFile(subject: string): boolean {
 
 async function whyFile(context: CommandContext, file: string): Promise<Why> {
   const { readJob } = await import('../job-file.ts')
-  return whyNot(context, (await readJob(file)).raw)
+  return whyNot(context, (await readJob(file, context)).raw)
 }
 
 /** Asks the daemon which nodes could run a description that has not been submitted. */

@@ -1,6 +1,7 @@
 import { posix } from 'node:path'
 import type { Draft, Origin } from '../draft.ts'
 import { patternOf, type Streams } from '../shell.ts'
+import type { ExportRequest } from './exported-variables.ts'
 
 /** The effects of batch directives other than job fields. */
 export interface Batch {
@@ -9,21 +10,27 @@ export interface Batch {
   readonly origins: Readonly<Partial<Record<(typeof STREAM_NAMES)[number], Origin | undefined>>>
   /** Shell commands that run before the script and set up its environment. */
   readonly before: readonly string[]
+  /** The working directory as written: absolute, or relative to the submit directory. */
+  readonly chdir?: { readonly value: string; readonly origin: Origin } | undefined
+  readonly exported?: (ExportRequest & { readonly origin: Origin }) | undefined
 }
 
 export const EMPTY_BATCH: Batch = { streams: {}, origins: {}, before: [] }
 
-const STREAM_NAMES = ['input', 'output', 'error'] as const
+export const STREAM_NAMES = ['input', 'output', 'error'] as const
 
 /** Combines the directives of two batch systems. If both redirect a stream, `later` wins. */
 export function combine(earlier: Batch, later: Batch, draft: Draft): Batch {
   const origins = { ...earlier.origins }
+  const streams = { ...earlier.streams, ...later.streams }
   for (const stream of STREAM_NAMES) {
     const [replaced, origin] = [earlier.origins[stream], later.origins[stream]]
     if (replaced && origin) draft.note(origin, `overrides ${replaced.name} on line ${replaced.line}`)
     origins[stream] = origin ?? replaced
+    // A stream without an origin is only a default.
+    if (replaced && !origin) streams[stream] = earlier.streams[stream]
   }
-  return { streams: { ...earlier.streams, ...later.streams }, origins, before: [...earlier.before, ...later.before] }
+  return { ...earlier, ...later, streams, origins, before: [...earlier.before, ...later.before] }
 }
 
 /** Stages the files of redirected streams. Call it last: their paths depend on the job's final working directory. */

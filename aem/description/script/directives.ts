@@ -1,4 +1,5 @@
-import type { Origin } from '../draft.ts'
+import type { Draft, Origin } from '../draft.ts'
+import { readableText } from './script-bytes.ts'
 
 /** A script comment that holds job options. */
 export interface Directive {
@@ -10,7 +11,7 @@ export interface Directive {
 
 const MARKS = [
   ['ROOST', /^#ROOST(?=\s|$)/],
-  ['SBATCH', /^#SBATCH(?=\s|$)/],
+  ['SBATCH', /^#SBATCH(?=[\s-]|$)/],
   ['vishnu', /^#%\s*(?=vishnu_)/i],
 ] as const
 
@@ -28,11 +29,21 @@ export function directivesIn(text: string): {
   const below: Directive[] = []
   let isAbove = true
   for (const [index, line] of text.split(/\r?\n/).entries()) {
-    isAbove &&= line.trim() === '' || line.startsWith('#')
+    isAbove &&= /^\s*(#|$)/.test(line)
     const directive = directiveOf(line, index + 1)
     if (directive) (isAbove ? above : below).push(directive)
   }
   return { above, below }
+}
+
+/** Warns about lines that look like directives but have no effect. */
+export function noteInactiveDirectives(text: string, below: readonly Directive[], draft: Draft): void {
+  const [first, ...others] = below
+  const more = others.length > 0 ? `, like ${others.length} more` : ''
+  if (first) draft.note(first.origin, `ignored because it comes after the first command${more}`)
+  const index = text.split('\n').findIndex((line) => /^\s+#SBATCH\s+-/.test(line))
+  if (index !== -1)
+    draft.note({ line: index + 1, column: 1, name: '#SBATCH' }, 'indented directives are ignored, as in Slurm')
 }
 
 function directiveOf(line: string, number: number): Directive | undefined {
@@ -41,7 +52,7 @@ function directiveOf(line: string, number: number): Directive | undefined {
     if (found !== undefined)
       return {
         kind,
-        text: line.slice(found.length),
+        text: readableText(line.slice(found.length)),
         origin: { line: number, column: found.length + 1, name: found.trim() },
       }
   }

@@ -1,3 +1,5 @@
 export { isScript } from './directives.ts'
 export { parseScript } from './script.ts'
 export { hasForeignDirectives } from './foreign-directives.ts'
+export { dependencyFields, SBATCH_OPTIONS } from './sbatch/index.ts'
+export { decodeScript, SCRIPT_BYTES_MAX } from './script-bytes.ts'

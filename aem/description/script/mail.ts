@@ -11,6 +11,8 @@ const EVENTS: Readonly<Record<string, readonly string[]>> = {
   BEGIN: ['begin'],
   END: ['end'],
   FAIL: ['fail'],
+  TIME_LIMIT: ['fail'],
+  INVALID_DEPEND: ['fail'],
   ERROR: ['fail'],
   ALL: ['begin', 'end'],
 }
@@ -20,6 +22,7 @@ export function readMail(
   draft: Draft,
   { of, to }: { readonly of: DirectiveValue | undefined; readonly to: DirectiveValue | undefined },
 ): void {
+  if (of?.value.toUpperCase() === 'NONE') return
   if (!of || !to)
     return (
       (of ?? to) && draft.note((of ?? to)!.origin, 'no mail is sent unless both an address and a mail type are given')
@@ -30,6 +33,12 @@ export function readMail(
     else for (const event of EVENTS[name]!) events.add(event)
   }
   if (events.size === 0) return
-  draft.set(['notify', 'mail'], to.value, to.origin)
+  const [address = '', ...others] = to.value.split(',')
+  try {
+    draft.setChecked(['notify', 'mail'], address.replace(/^<(.+@.+)>$/, '$1'), to.origin)
+  } catch {
+    return draft.note(to.origin, 'this is not an email address, so no mail is sent')
+  }
+  if (others.length > 0) draft.note(to.origin, `mail goes to ${address} only`)
   draft.set(['notify', 'on'], [...events], of.origin)
 }

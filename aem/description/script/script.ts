@@ -1,47 +1,65 @@
 import { basename } from 'node:path'
-import { asRoostError, RoostError, type Plain } from '../../../overlay/index.ts'
+import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import { Draft, type Origin } from '../draft.ts'
-import type { JobText } from '../job-text.ts'
+import type { JobText, ReadOptions } from '../job-text.ts'
 import { parseFields, type PlacedFields } from '../native.ts'
-import { makeDirectories, redirections } from '../shell.ts'
-import { combine, stageStreams, type Batch } from './batch.ts'
-import { directivesIn, type Directive } from './directives.ts'
+import { withOverrides } from '../overrides.ts'
+import { setBatchJob } from './batch-job.ts'
+import { combine, stageStreams } from './batch.ts'
+import { directivesIn, noteInactiveDirectives, type Directive } from './directives.ts'
 import { noteForeignDirectives } from './foreign-directives.ts'
-import { readSbatch } from './sbatch.ts'
+import { setLauncher } from './launcher.ts'
+import { readSbatch } from './sbatch/index.ts'
 import { readVishnu } from './vishnu.ts'
 
-/**
- * Parses a script with directives. The job runs the script once per node, with the interpreter on its first line.
- * Directives can be mixed: `#ROOST` overrides `#SBATCH`, which overrides VISHNU's.
- */
-export function parseScript(text: string, file: string): readonly JobText[] {
-  const draft = new Draft({ file, text }, { notesOverrides: true })
-  const whole: Origin = { line: 1, column: 1, name: 'script' }
-  if (!text.startsWith('#!')) throw draft.fault(whole, 'the first line must name an interpreter, such as `#!/bin/sh`')
-  if (/^.*\r\n/.test(text)) throw draft.fault(whole, 'the script has Windows line endings; convert it with `dos2unix`')
-  if (/^.*\r/.test(text)) throw draft.fault(whole, 'the script has CR line endings; convert it with `mac2unix`')
-  const { above, below } = directivesIn(text)
-  const of = (kind: Directive['kind']): readonly Directive[] => above.filter((directive) => directive.kind === kind)
-  draft.setDefault(['name'], file === 'standard input' ? 'script' : basename(file))
-  const native = of('ROOST').length > 0 ? parseDirectives(of('ROOST'), { file, text }) : undefined
-  const hasRoostArray = (native?.fields['array'] ?? undefined) !== undefined
-  const batch = combine(readVishnu(of('vishnu'), draft), readSbatch(of('SBATCH'), draft, hasRoostArray), draft)
-  if (native) draft.merge(native.fields, (path) => ({ ...native.positionOf(path), name: path.join('.') }))
-  stageStreams(batch, draft)
-  draft.set(['run'], launchOf(text, batch), whole)
-  noteForeignDirectives(text, draft)
-  for (const { origin } of below) draft.note(origin, 'ignored because it comes after the first command')
-  return [draft.finish(whole)]
-}
+const WHOLE: Origin = { line: 1, column: 1, name: 'script' }
 
 /**
- * Builds a command that writes the script to a temporary file and runs it. That works with any interpreter and leaves
- * stdin free. `$0` is the file name and `$1` the script's text.
+ * Parses a script with directives, which runs with the interpreter on its first line. A Slurm script runs once, in a
+ * copy of the submit directory, and any other runs once per node. Directives can be mixed: `#ROOST` overrides
+ * `#SBATCH`, which overrides VISHNU's.
  */
-function launchOf(script: string, { streams, before }: Batch): Plain {
-  const launch = 'printf %s "$1" >"$TMPDIR/$0" && chmod 700 "$TMPDIR/$0" && '
-  const lines = [...before, `${launch}${makeDirectories(streams)}exec "$TMPDIR/$0"${redirections(streams)}`]
-  return ['/bin/sh', '-c', lines.join('\n'), 'script', script]
+export function parseScript(source: string, file: string, invocation: ReadOptions = {}): readonly JobText[] {
+  const draft = new Draft({ file, text: source }, { notesOverrides: true })
+  const { above, below } = directivesIn(source)
+  const of = (kind: Directive['kind']): readonly Directive[] => above.filter((directive) => directive.kind === kind)
+  const isSlurm =
+    (above.length > 0 ? above : below).some(({ kind }) => kind === 'SBATCH') || Boolean(invocation.sbatch?.length)
+  const text = runnableText(source, isSlurm, draft)
+  draft.setDefault(['name'], file !== 'standard input' ? basename(file) : isSlurm ? 'sbatch' : 'script')
+  const native = of('ROOST').length > 0 ? parseDirectives(of('ROOST'), { file, text }) : undefined
+  const vishnu = readVishnu(of('vishnu'), draft)
+  const slurm = isSlurm ? readSbatch(of('SBATCH'), draft, invocation, native?.fields ?? {}) : undefined
+  if (native) draft.merge(native.fields, (path) => ({ ...native.positionOf(path), name: path.join('.') }))
+  if (slurm) setBatchJob(draft, { text, batch: combine(vishnu, slurm.batch, draft), invocation }, WHOLE)
+  else {
+    stageStreams(vishnu, draft)
+    setLauncher(draft, { text, batch: vishnu, invocation }, WHOLE)
+    offerSlurmEnvironment(text, draft, invocation)
+  }
+  noteForeignDirectives(text, draft)
+  noteInactiveDirectives(text, below, draft)
+  const job = draft.finish(WHOLE)
+  if (!slurm) return [job]
+  return [
+    { ...withOverrides(job, slurm.overrides), flags: slurm.flags, consumed: Object.keys(invocation.overrides ?? {}) },
+  ]
+}
+
+/** Checks a script's first line. A batch script that was saved on Windows is converted. */
+function runnableText(text: string, isBatch: boolean, draft: Draft): string {
+  if (!text.startsWith('#!')) throw draft.fault(WHOLE, 'the first line must name an interpreter, such as `#!/bin/sh`')
+  if (/^.*\r(?!\n)/.test(text)) throw draft.fault(WHOLE, 'the script has CR line endings; convert it with `mac2unix`')
+  if (!/^.*\r\n/.test(text)) return text
+  if (!isBatch) throw draft.fault(WHOLE, 'the script has Windows line endings; convert it with `dos2unix`')
+  draft.note(WHOLE, 'its Windows line endings are converted for this job')
+  return text.replaceAll('\r\n', '\n')
+}
+
+/** Gives `srun` and the `SLURM_` variables to a single-node script that uses them but has no directives. */
+function offerSlurmEnvironment(text: string, draft: Draft, { overrides }: ReadOptions): void {
+  const nodes = overrides?.['nodes'] ?? draft.get(['nodes']) ?? 1
+  if (nodes === 1 && !draft.has('tasks') && /\bSLURM_|\bsrun\b/.test(text)) draft.setDefault(['tasks'], {})
 }
 
 /** Parses the `#ROOST` lines as one YAML table. Everything else is blanked out, so that positions match the script. */

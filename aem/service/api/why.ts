@@ -127,6 +127,18 @@ export class JobExplainer {
     return whyOf(await this.#explain(readDescription(raw), call))
   }
 
+  /** Returns the attributes of the nodes that run jobs, with the `Cores` and `Memory` that they offer to jobs. */
+  async offers({ caller, signal }: ApiRequest): Promise<Record<string, unknown>[]> {
+    if (caller.via === 'peer') throw new RoostError('DENIED', 'send this request to your local node')
+    const query = { where: 'FreeCores >= 0 && Production =!= false', count: WHY_NODES_MAX }
+    const { candidates } = await this.#dependencies.nodes.find(query, { timeoutMs: ASK_MS, signal })
+    const reports = await this.#fetchCapacities(candidates.slice(0, CAPACITY_QUERIES_MAX).map(({ id }) => id))
+    return candidates.map(({ id, attributes }) => {
+      const capacity = reports.get(id)?.capacity
+      return { ...attributes, ...(capacity && { Cores: capacity.cores, Memory: capacity.memoryBytes }) }
+    })
+  }
+
   /** Returns this node's blocklist, merged with that of the node that has taken over its jobs, if any. */
   async avoided(call: ApiRequest): Promise<AvoidedNodes> {
     const { agent, nodes, runtime } = this.#dependencies

@@ -34,6 +34,15 @@ const routes = {
     request: { body: { required: true, content: { 'application/json': { schema: whyBodySchema } } } },
     responses: json(whySchema, 'A summary, and details by reason and by node'),
   }),
+  offers: createRoute({
+    method: 'get',
+    path: '/offers',
+    summary: 'List the nodes that run jobs, to choose the size of a job (local callers only)',
+    responses: json(
+      z.object({ nodes: z.array(z.record(z.string(), z.unknown())) }),
+      'The attributes of up to 500 nodes, with the `Cores` and `Memory` that they offer to jobs',
+    ),
+  }),
   limits: createRoute({
     method: 'get',
     path: '/limits',
@@ -100,6 +109,7 @@ export function diagnosticRoutes({ explainer, accounts, watch, limits }: RouteHa
     .openapi(routes.explainer, async (context) =>
       context.json(await explainer.ofDescription(context.req.valid('json').description, requestOf(context)), 200),
     )
+    .openapi(routes.offers, async (context) => context.json({ nodes: await explainer.offers(requestOf(context)) }, 200))
     .openapi(routes.limits, (context) => context.json(limits, 200))
     .openapi(routes.avoided, async (context) => context.json(await explainer.avoided(requestOf(context)), 200))
     .openapi(routes.forgive, async (context) =>

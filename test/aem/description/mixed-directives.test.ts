@@ -8,16 +8,16 @@ const BODY = 'echo first line; echo err >&2; echo second line'
 const read = (...directives: string[]): JobText => parseJobText(['#!/bin/sh', ...directives, BODY].join('\n'), 'job')
 
 test.each([
-  '#SBATCH -o k3x.log -e k3x.log',
-  '#SBATCH -o k3x.log -e ./k3x.log',
+  '#SBATCH -o 1234.log -e 1234.log',
+  '#SBATCH -o 1234.log -e ./1234.log',
   '#SBATCH -o %j.log -e %J.log',
-  '#SBATCH -J k3x -o %x.log -e %j.log',
-  '#SBATCH -o k3x.log -e %j.log',
-  '#% vishnu_output=k3x.log\n#% vishnu_error=k3x.log',
-  '#% vishnu_output=k3x.log\n#SBATCH -e k3x.log',
+  '#SBATCH -J 1234 -o %x.log -e %j.log',
+  '#SBATCH -o 1234.log -e %j.log',
+  '#% vishnu_output=1234.log\n#% vishnu_error=1234.log',
+  '#% vishnu_output=1234.log\n#SBATCH -e 1234.log',
 ])('stdout and stderr can share a file: %j', (directives) => {
-  const { sandbox } = runText(read(directives), { inputs: { 'k3x.log': 'stale' } })
-  expect(readFileSync(join(sandbox, 'k3x.log'), 'utf8')).toBe('first line\nerr\nsecond line\n')
+  const { sandbox } = runText(read(directives), { inputs: { '1234.log': 'stale' } })
+  expect(readFileSync(join(sandbox, '1234.log'), 'utf8')).toBe('first line\nerr\nsecond line\n')
 })
 
 describe('#ROOST next to #SBATCH', () => {
@@ -29,7 +29,7 @@ describe('#ROOST next to #SBATCH', () => {
     ['stage: { to: "home:/a" }', { in: ['in'], out: ['log'], to: 'home:/a' }],
     ['workdir: sub', { in: ['sub/in'], out: ['sub/log'] }],
   ])('keeps the --input and --output files with %s', (field, stage) => {
-    expect(read('#SBATCH -i in -o log', `#ROOST ${field}`).description.stage).toEqual(stage)
+    expect(read('#SBATCH -i in -o log', `#ROOST ${field}`).description.stage).toEqual({ ...stage, here: true })
   })
 
   test.each(['b', '[a, b]', '{ job: b }'])('adds after: %s to --dependency', (after) => {
@@ -47,7 +47,7 @@ describe('#ROOST next to #SBATCH', () => {
   })
 
   test('fills in %a for an array that it declares', () => {
-    const { sandbox } = runText(read('#SBATCH -o %a.log', '#ROOST array: 1-9'), { env: { ROOST_ARRAY_INDEX: '7' } })
+    const { sandbox } = runText(read('#SBATCH -o %a.log', '#ROOST array: 1-9'), { env: { SLURM_ARRAY_TASK_ID: '7' } })
     expect(readFileSync(join(sandbox, '7.log'), 'utf8')).toContain('first line')
   })
 })

@@ -60,16 +60,8 @@ describe('a script', () => {
     ['an unknown letter', ['#!/bin/sh', '#SBATCH -Z 2'], 'JOB_MALFORMED', 2, 9, '-Z'],
     ['a missing value', ['#!/bin/sh', '#SBATCH --time'], 'JOB_MALFORMED', 2, 9, '--time'],
     ['an open quote', ['#!/bin/sh', '#SBATCH -J "a b'], 'JOB_MALFORMED', 2, 12, 'quote'],
-    ['an unsupported option', ['#!/bin/sh', '#SBATCH --exclusive'], 'JOB_FIELD_UNSUPPORTED', 2, 9, '--exclusive'],
-    [
-      'a path outside the sandbox',
-      ['#!/bin/sh', '#SBATCH -o /home/me/out'],
-      'JOB_MALFORMED',
-      2,
-      9,
-      '--output: expected a relative path',
-    ],
-    ['an index twice', ['#!/bin/sh', '#SBATCH -a 1-9,5'], 'JOB_MALFORMED', 2, 9, '--array'],
+    ['an unsupported option', ['#!/bin/sh', '#SBATCH --bb=1'], 'JOB_FIELD_UNSUPPORTED', 2, 9, '--bb'],
+    ['an empty range', ['#!/bin/sh', '#SBATCH -a 9-1'], 'JOB_MALFORMED', 2, 9, '--array'],
     ['too many nodes', ['#!/bin/sh', '#SBATCH -N 100000'], 'JOB_MALFORMED', 2, 9, '--nodes: expected a whole number'],
     ['an unknown VISHNU directive', ['#!/bin/sh', '#% vishnu_memroy=3'], 'JOB_MALFORMED', 2, 4, 'vishnu_memroy'],
     ['an invalid VISHNU time', ['#!/bin/sh', '#% vishnu_wallclocklimit=soon'], 'JOB_MALFORMED', 2, 4, 'HH:MM:SS'],
@@ -97,7 +89,7 @@ describe('#SBATCH', () => {
       nodes: 2,
       cores: 12,
       limits: { memoryBytes: 1_200 * 2 ** 20, timeMs: 36 * 3_600_000 },
-      where: '(Gpus >= 2) && (regexp("a100", GpuModel, "i"))',
+      gpus: { count: 2, model: 'a100' },
       retries: { nodeLoss: 0 },
       reservation: 'course',
       after: [
@@ -106,10 +98,7 @@ describe('#SBATCH', () => {
         { job: 'n5z', on: 'any' },
       ],
     })
-    expect(job.notes).toEqual([
-      expect.stringContaining('job.sh:3:9: --nodes: the script runs once on each node'),
-      expect.stringContaining('job.sh:4:9: --gres: '),
-    ])
+    expect(job.notes).toEqual([])
   })
 
   test.each([
@@ -125,7 +114,7 @@ describe('#SBATCH', () => {
 
   test('warns about ignored options', () => {
     const { notes } = read('#!/bin/sh', '#SBATCH -p long --mail-type=END', '#SBATCH --export=ALL,A=1')
-    expect(notes.map((note) => note.split(': ')[1])).toEqual(['--partition', '--mail-type', '--export'])
+    expect(notes.map((note) => note.split(': ')[1])).toEqual(['--partition', '--mail-type'])
   })
 
   test('translates mail options', () => {
@@ -133,28 +122,15 @@ describe('#SBATCH', () => {
     expect(job.description.notify).toEqual({ mail: 'ada@example.org', on: ['begin', 'fail'] })
     expect(job.notes).toEqual([expect.stringContaining('mail type REQUEUE is ignored')])
     expect(read('#!/bin/sh', '#SBATCH --mail-user=ada --mail-type=NONE').description.notify).toBeUndefined()
-    expect(() => read('#!/bin/sh', '#SBATCH --mail-user=-ada --mail-type=ALL')).toThrow(
-      '--mail-user: expected an email address',
-    )
-  })
-
-  test('sets the SLURM_ variables', () => {
-    const job = read(
-      '#!/bin/sh',
-      '#SBATCH -n 4 -c 2 -a 3-9:2',
-      'echo $SLURM_JOB_ID $SLURM_ARRAY_JOB_ID $SLURM_ARRAY_TASK_ID $SLURM_ARRAY_TASK_COUNT $SLURM_NTASKS',
-      'echo $SLURM_CPUS_PER_TASK $SLURM_CPUS_ON_NODE $SLURM_JOB_NUM_NODES $SLURM_JOB_NAME $SLURM_PROCID',
-      'cd "$SLURM_SUBMIT_DIR"',
-    )
-    const { stdout } = runText(job, {
-      env: { ROOST_JOB: 'k3x_5', ROOST_ARRAY_INDEX: '5', ROOST_ARRAY_COUNT: '4' },
-    })
-    expect(stdout).toBe('k3x_5 k3x 5 4 4\n2 8 1 job.sh 0\n')
+    const invalid = read('#!/bin/sh', '#SBATCH --mail-user=-ada --mail-type=ALL')
+    expect(invalid.description.notify).toBeUndefined()
+    expect(invalid.notes).toEqual([expect.stringContaining('not an email address')])
   })
 
   test('stages the --input file', () => {
-    const job = read('#!/bin/sh', '#SBATCH --input=in.txt', 'cat')
-    expect(runText(job, { inputs: { 'in.txt': 'read' } }).stdout).toBe('read')
+    const job = read('#!/bin/sh', '#SBATCH --input=in.txt -o out', 'cat')
+    const { sandbox } = runText(job, { inputs: { 'in.txt': 'read' } })
+    expect(readFileSync(join(sandbox, 'out'), 'utf8')).toBe('read')
     expect(job.description.stage.in).toEqual(['in.txt'])
   })
 
@@ -162,7 +138,7 @@ describe('#SBATCH', () => {
     const job = read('#!/bin/sh', "#SBATCH -J a -o 'logs/%x of-%j.txt'", 'echo out; echo err >&2')
     expect(job.description.stage.out).toEqual(['logs/* of-*.txt'])
     const { sandbox } = runText(job)
-    expect(readFileSync(join(sandbox, 'logs/a of-k3x.txt'), 'utf8')).toBe('out\nerr\n')
+    expect(readFileSync(join(sandbox, 'logs/a of-1234.txt'), 'utf8')).toBe('out\nerr\n')
   })
 })
 

@@ -24,7 +24,7 @@ test('a script is submitted and runs', async () => {
   const terminal = terminalAt(await new Grid().add(0))
   const file = fileOf(SCRIPT)
   await submit(terminal.context, file)
-  expect(terminal.progress.join('\n')).toContain(`${file}:2:27: --partition: there are no queues`)
+  expect(terminal.progress.join('\n')).toContain(`${file}:2:27: --partition: no effect here`)
   expect(await statusOf(wait(terminal.context, ['@last']))).toBe(0)
 })
 

@@ -1,0 +1,95 @@
+import { closeSync, openSync, readSync, realpathSync, statSync, type Stats } from 'node:fs'
+import { hostname, userInfo } from 'node:os'
+import { RoostError, type Attributes } from '../../overlay/index.ts'
+import type { CommandContext } from '../../overlay/contract/index.ts'
+import type { Invocation } from '../description/index.ts'
+import { requestJson, unreadable } from './client/index.ts'
+
+/** The size limit for a host list or a file of variables. */
+const SIDE_FILE_BYTES_MAX = 1024 * 1024
+const STICKY_BIT = 0o1000
+
+/**
+ * Parses a job file in this process's directory and environment. If the result depends on the grid's nodes, fetches
+ * them and parses it again.
+ */
+export async function withInvocation<Result>(
+  context: CommandContext,
+  parse: (invocation: Invocation) => Result,
+): Promise<Result> {
+  const invocation = currentInvocation()
+  let needsNodes = false
+  const first = parse({
+    ...invocation,
+    nodes: () => {
+      needsNodes = true
+      return []
+    },
+  })
+  if (!needsNodes) return first
+  const answer = await requestJson<{ nodes: Attributes[] }>(context, '/offers').catch(() => undefined)
+  if (answer) return parse({ ...invocation, nodes: () => answer.nodes })
+  context.output.progress("cannot look up the nodes' sizes, so the job uses as few nodes as it can", 'warning')
+  return first
+}
+
+function currentInvocation(): Invocation {
+  const directory = process.cwd()
+  const { PWD: logical = directory, ...env } = process.env
+  // A pipe can be read only once, and the script may be parsed twice.
+  const texts = new Map<string, string>()
+  return {
+    directory,
+    env: { ...env, PWD: statOf(logical) && realpathSync(logical) === directory ? logical : directory },
+    user: userName(),
+    host: hostname(),
+    nowMs: Date.now(),
+    files: {
+      read: (path) => texts.get(path) ?? texts.set(path, readSideFile(path)).get(path)!,
+      isFile: (path) => statOf(path)?.isFile() === true,
+      isOwnDirectory: (path) => {
+        const stats = statOf(path)
+        return (
+          stats?.isDirectory() === true &&
+          stats.uid === process.getuid?.() &&
+          !(stats.mode & STICKY_BIT) &&
+          path !== '/'
+        )
+      },
+    },
+  }
+}
+
+function userName(): string {
+  try {
+    return userInfo().username
+  } catch {
+    // The user id has no entry in the password file, as in many containers.
+    return process.env['USER'] ?? 'user'
+  }
+}
+
+function statOf(path: string): Stats | undefined {
+  try {
+    return statSync(path)
+  } catch {
+    return undefined
+  }
+}
+
+function readSideFile(path: string): string {
+  const buffer = Buffer.alloc(SIDE_FILE_BYTES_MAX + 1)
+  let length = 0
+  let descriptor: number | undefined
+  try {
+    descriptor = openSync(path, 'r')
+    for (let count = 1; count > 0; length += count) count = readSync(descriptor, buffer.subarray(length))
+  } catch (thrown) {
+    unreadable(path)(thrown as NodeJS.ErrnoException)
+  } finally {
+    if (descriptor !== undefined) closeSync(descriptor)
+  }
+  if (length > SIDE_FILE_BYTES_MAX)
+    throw new RoostError('FILE_UNREADABLE', `${path} has over ${SIDE_FILE_BYTES_MAX} bytes`)
+  return new TextDecoder().decode(buffer.subarray(0, length))
+}

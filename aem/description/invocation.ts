@@ -1,0 +1,26 @@
+import type { Attributes } from '../../overlay/index.ts'
+
+/** The circumstances in which a script is submitted. A conversion has none, so its result depends on the file alone. */
+export interface Invocation {
+  /** The absolute path of the submit directory. */
+  readonly directory?: string
+  /** The submitter's environment variables. */
+  readonly env?: Readonly<Record<string, string | undefined>>
+  readonly user?: string
+  readonly host?: string
+  readonly nowMs?: number
+  /** sbatch options from the command line, such as `--mem=4G`. They make any script a Slurm script. */
+  readonly sbatch?: readonly string[]
+  /** Returns the attributes of the grid's nodes. It is called only if the job depends on them. */
+  readonly nodes?: () => readonly Attributes[]
+  readonly files?: LocalFiles
+}
+
+/** The submitter's files, by absolute path. */
+export interface LocalFiles {
+  /** Throws a `RoostError` if the file cannot be read. */
+  read(path: string): string
+  isFile(path: string): boolean
+  /** Returns whether this is a directory of the submitter's, as opposed to a common one such as `/tmp`. */
+  isOwnDirectory(path: string): boolean
+}

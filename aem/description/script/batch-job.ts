@@ -1,0 +1,146 @@
+import { posix } from 'node:path'
+import type { Draft, Fields, Origin } from '../draft.ts'
+import type { ReadOptions } from '../job-text.ts'
+import { patternOf, quote, shellWord, type Template } from '../shell.ts'
+import { STREAM_NAMES, type Batch } from './batch.ts'
+import { exportVariables } from './exported-variables.ts'
+import { FolderPaths, isLiteral } from './folder-paths.ts'
+import { setLauncher, type ScriptLaunch } from './launcher.ts'
+import { modulesLoadedBy } from './module-loads.ts'
+
+/** The time between TERM and KILL, which is Slurm's default `KillWait`. */
+const GRACE_SECONDS = 30
+
+/** Paths that exist on the submitter's machine or cluster, but probably not on other nodes. */
+const PERSONAL_PATH =
+  /^[^#]*?(?<![\w./}])((?:~|\$HOME|\$\{HOME\}|\/(?:home|Users|scratch|work|projects?|gpfs|lustre))\/[^\s"';:)]{0,60})/
+
+/**
+ * Completes a job that runs a batch script once, in a copy of the submit directory. Call it after all directives have
+ * been read, because it depends on the final working directory and variables.
+ */
+export function setBatchJob(draft: Draft, { text, batch, invocation }: ScriptLaunch, origin: Origin): void {
+  if (draft.get(['stage', 'here']) === undefined) draft.setDefault(['stage', 'here'], true)
+  if (!draft.has('tasks')) draft.setDefault(['tasks'], {})
+  if (!draft.has('grace')) draft.setDefault(['grace'], GRACE_SECONDS)
+  const need = modulesLoadedBy(text)
+  if (need.length > 0 && !draft.has('modules')) draft.setDefault(['modules'], { need })
+  if (batch.exported) exportVariables(draft, batch.exported, invocation, batch.exported.origin)
+  const before: string[] = []
+  const paths = enterDirectory(draft, batch, invocation, before)
+  before.push(...mapVariables(draft, invocation, paths), ...batch.before)
+  const streams = { ...batch.streams }
+  for (const stream of STREAM_NAMES) {
+    const file = streams[stream]
+    if (file)
+      streams[stream] = locateStream(stream, file, {
+        draft,
+        paths,
+        invocation,
+        before,
+        origin: batch.origins[stream] ?? origin,
+      })
+  }
+  setLauncher(draft, { text, batch: { ...batch, streams, before }, invocation }, origin, paths)
+  if (invocation.directory !== undefined) notePersonalPath(draft, paths.mapScript(text))
+}
+
+/** Applies the requested working directory. One of the user's outside the submit directory is sent in its place. */
+function enterDirectory(draft: Draft, { chdir }: Batch, invocation: ReadOptions, before: string[]): FolderPaths {
+  const paths = new FolderPaths(invocation)
+  if (!chdir) return paths
+  if (draft.has('workdir')) {
+    draft.note(chdir.origin, 'ignored because another directive sets the working directory')
+    return paths
+  }
+  const [inside, absolute] = [paths.inside(chdir.value), paths.absolute(chdir.value)]
+  if (inside !== undefined) {
+    if (inside !== '.') draft.set(['workdir'], inside, chdir.origin)
+  } else if (invocation.directory !== undefined && invocation.files?.isOwnDirectory(absolute)) {
+    draft.set(['stage', 'directory'], absolute, chdir.origin)
+    draft.setDefault(['env', 'SLURM_SUBMIT_DIR'], invocation.directory)
+    draft.note(chdir.origin, `${absolute} is sent instead of the submit directory`)
+    return new FolderPaths(invocation, absolute)
+  } else {
+    before.push(`cd ${quote(absolute)} 2>/dev/null`)
+    draft.note(
+      chdir.origin,
+      `if the node has ${absolute}, the job runs there and its files stay there; otherwise it runs in the submit directory`,
+    )
+  }
+  return paths
+}
+
+/** Returns commands that map the paths in the job's variables, and that add the job's PATH to the node's. */
+function mapVariables(draft: Draft, { overrides }: ReadOptions, paths: FolderPaths): string[] {
+  const { PATH: path, ...others } = (draft.get(['env']) ?? {}) as Fields
+  const overridden = (overrides?.['env'] ?? {}) as Fields
+  const commands = Object.entries({ ...others, ...overridden }).flatMap(([name, value]) => {
+    const mapped = paths.map(typeof value === 'string' ? value : '')
+    return isLiteral(mapped) ? [] : [`export ${quote(name)}=${shellWord(mapped)}`]
+  })
+  if (typeof path !== 'string' || 'PATH' in overridden) return commands
+  draft.setDefault(['env'], others)
+  // The first entry holds roost's srun and mpirun, which must hide those of an installed Slurm.
+  return [...commands, `PATH="\${PATH%%:*}":${shellWord(paths.map(path))}:"\${PATH#*:}"`]
+}
+
+interface StreamContext {
+  readonly draft: Draft
+  readonly paths: FolderPaths
+  readonly invocation: ReadOptions
+  readonly before: string[]
+  readonly origin: Origin
+}
+
+/** Returns a stream's file name on the node. */
+function locateStream(stream: (typeof STREAM_NAMES)[number], file: Template, context: StreamContext): Template {
+  const { draft, paths, invocation, before, origin } = context
+  // A NUL stands for each placeholder while the name is handled as a path.
+  const name = file.map((part) => (typeof part === 'string' ? part : '\0')).join('')
+  if (name.startsWith('/dev/')) return file
+  const workdir = String(draft.get(['workdir']) ?? '.')
+  const path = posix.isAbsolute(name) ? name : posix.join(workdir, name)
+  const inside = paths.inside(path)
+  if (inside !== undefined) {
+    const local = paths.absolute(inside)
+    if (stream !== 'input') draft.append(['stage', 'out'], patternOf(withPlaceholders(inside, file)), origin)
+    else if (isLiteral(file) && (invocation.files?.isFile(local) ?? true))
+      draft.addInput({ name: inside, file: local }, origin)
+    return inside === path ? file : [{ variable: 'ROOST_FOLDER' }, ...withPlaceholders(`/${inside}`, file)]
+  }
+  const outside = withPlaceholders(paths.absolute(path), file)
+  if (stream === 'input') {
+    draft.note(origin, 'the file is outside the submit directory, so it must exist on the node')
+    return outside
+  }
+  const variable = `roost_${stream}`
+  before.push(
+    `${variable}=${shellWord(outside)}; ${variable}=\${${variable}%/*}/; [ -w "$${variable}" ] || ${variable}=./`,
+  )
+  draft.note(
+    origin,
+    'this is outside the submit directory: the file stays on the node if the directory exists there, and comes back otherwise',
+  )
+  return [{ variable }, ...withPlaceholders(posix.basename(path), file)]
+}
+
+/** Replaces the NULs in `path` with the last placeholders of `original`. */
+function withPlaceholders(path: string, original: Template): Template {
+  const placeholders = original.filter((part) => typeof part !== 'string')
+  const pieces = path.split('\0')
+  return pieces.flatMap((piece, index) =>
+    index === 0 ? [piece] : [placeholders.at(index - pieces.length) ?? '', piece],
+  )
+}
+
+function notePersonalPath(draft: Draft, script: Template): void {
+  const lines = script
+    .map((part) => (typeof part === 'string' ? part : '.'))
+    .join('')
+    .split('\n')
+  const index = lines.findIndex((line) => PERSONAL_PATH.test(line))
+  const name = PERSONAL_PATH.exec(lines[index] ?? '')?.[1]
+  if (name)
+    draft.note({ line: index + 1, column: 1, name }, 'files outside the submit directory are not sent with the job')
+}

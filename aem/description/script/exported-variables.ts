@@ -1,0 +1,90 @@
+import { countText } from '../../protocol/index.ts'
+import type { Draft, Origin } from '../draft.ts'
+import type { ReadOptions } from '../job-text.ts'
+
+/** The variables that a batch script takes from its submitter. */
+export interface ExportRequest {
+  /** Everything except credentials and variables that describe the submitter's machine or session. */
+  readonly all: boolean
+  readonly names: readonly string[]
+  readonly values: Readonly<Record<string, string>>
+}
+
+/** The part of a signed submission that inherited variables may fill. The rest travels like secrets, outside it. */
+const INHERITED_CHARS_MAX = 8 * 1024
+const NAMES_SHOWN_MAX = 8
+
+const anyOf = (patterns: string): RegExp => new RegExp(`^(${patterns.trim().split(/\s+/).join('|')})$`, 'i')
+
+const SESSION_NAMES = anyOf(`
+  _.* HOME USER USERNAME LOGNAME SHELL SHLVL PWD OLDPWD HOST HOSTNAME HOSTTYPE MAIL TMP TEMP TMPDIR ENV BASH_.* SHELLOPTS
+  BASHOPTS IFS PS[0-4] PROMPT.* HIST(SIZE|FILE.*|CONTROL|IGNORE|TIMEFORMAT) LANG LANGUAGE LC_.* TERM TERM_.* TERMINFO TERMCAP COLORTERM
+  COLUMNS LINES LS_COLORS LSCOLORS LESS(OPEN|CLOSE)? TMUX.* STY WINDOWID DISPLAY XAUTHORITY XMODIFIERS SESSION_MANAGER DESKTOP_.*
+  (SSH|GPG|XDG|DBUS|WAYLAND|GNOME|KDE|GTK|GDM|QT|VTE|VSCODE|ITERM|KITTY|XPC|WSL|SUDO|SYSTEMD|NPM)_.* KRB5CCNAME MOTD_SHOWN
+  INVOCATION_ID JOURNAL_STREAM (HTTPS?|FTP|ALL|NO)_PROXY LD_PRELOAD .*_VISIBLE_DEVICES LMOD_.* MODULE(PATH.*|SHOME|S_.*)
+  LOADEDMODULES (ROOST|SLURMD?|SBATCH|PBS|SGE|LSB|PMIX?)_.*`)
+/** Variables that locate the submitter's software. They would hide that of a container or a built environment. */
+const SOFTWARE_NAMES = anyOf(
+  'PATH LD_LIBRARY_PATH PYTHONPATH PYTHONHOME VIRTUAL_ENV.* (CONDA|MAMBA)_.* (JAVA|CUDA)_HOME',
+)
+const SECRET_NAMES =
+  /SECRET|PASSW|PASSPHRASE|CREDENTIAL|PRIVATE|COOKIE|WEBHOOK|CONNECTION_STRING|(TOKEN|KEY|PASS)\d*(_|$)|(^|_)(KEYS|PWD?|PAT|PIN|AUTH|AUTHORIZATION|BEARER|CREDS?|DSN|JWT|SESSION)(_|$)/i
+const SECRET_VALUES = [
+  /:\/\/[^\s/]+@|-----BEGIN |\b(password|pwd|secret|token|key|sig)"?[=:]|\bBearer /i,
+  /^(gh[opsu]_|github_pat_|glpat-|hf_|sk[-_]|xox.-|AKIA|eyJ)[\w.-]{12}/,
+  /^(?=.*\d)(?=.*[A-Za-z])[A-Za-z\d+]{32,}=*$/,
+]
+
+/**
+ * Adds the submitter's variables to a job, and notes which are sent. A variable that looks like a credential is sent
+ * only if it is named, and then as a secret. Call it once the job's own `env` and `secrets` are set, which it keeps.
+ */
+export function exportVariables(draft: Draft, request: ExportRequest, invocation: ReadOptions, origin: Origin): void {
+  const { env, overrides = {} } = invocation
+  const secrets = new Set([draft.get(['secrets']), overrides['secrets']].flat())
+  const named = new Map([
+    ...request.names.map((name) => [name, env?.[name]] as const),
+    ...Object.entries(request.values),
+  ])
+  for (const [name, value] of named) {
+    if (draft.get(['env', name]) !== undefined) continue
+    if (value === undefined && env) draft.note(origin, `${name} is not set, so it is not exported`)
+    else if (value === undefined) draft.append(['secrets'], name, origin)
+    else if (env && (secrets.has(name) || looksSecret(name, value))) draft.addSecret(name, value, origin)
+    else draft.set(['env', name], value, origin)
+  }
+  if (!request.all) return
+  const hasOwnSoftware = ['container', 'env-from'].some((field) => draft.has(field) || field in overrides)
+  const inherited = Object.entries(env ?? {})
+    .flatMap(([name, value]) => (value === undefined ? [] : [{ name, value }]))
+    .filter(
+      ({ name }) =>
+        /^[A-Za-z]\w*$/.test(name) && !SESSION_NAMES.test(name) && !(hasOwnSoftware && SOFTWARE_NAMES.test(name)),
+    )
+    .filter(({ name }) => !named.has(name) && !secrets.has(name) && draft.get(['env', name]) === undefined)
+    .toSorted((one, other) => (one.name < other.name ? -1 : 1))
+  const { sent = [], withheld = [] } = Object.groupBy(inherited, ({ name, value }) =>
+    looksSecret(name, value) ? 'withheld' : 'sent',
+  )
+  let charsLeft = INHERITED_CHARS_MAX
+  for (const { name, value } of sent) {
+    const chars = name.length + value.length
+    if (chars > charsLeft && name !== 'PATH') draft.addSecret(name, value, origin)
+    else {
+      draft.setDefault(['env', name], value)
+      charsLeft -= chars
+    }
+  }
+  if (sent.length > 0) draft.inform(`exporting ${countText(sent.length, 'variable')}: ${namesText(sent)}`)
+  if (withheld.length > 0)
+    draft.inform(`not exporting possible credentials: ${namesText(withheld)}; send one with --secret NAME`)
+}
+
+function looksSecret(name: string, value: string): boolean {
+  return SECRET_NAMES.test(name) || SECRET_VALUES.some((pattern) => pattern.test(value))
+}
+
+function namesText(variables: readonly { readonly name: string }[]): string {
+  const shown = variables.slice(0, NAMES_SHOWN_MAX).map(({ name }) => name)
+  return shown.join(', ') + (variables.length > shown.length ? ` and ${variables.length - shown.length} more` : '')
+}

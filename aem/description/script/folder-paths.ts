@@ -1,0 +1,76 @@
+import { posix } from 'node:path'
+import type { Template } from '../shell.ts'
+import type { Invocation } from '../invocation.ts'
+
+/** The job's copy of the submit directory, or that directory itself on a shared file system. */
+const FOLDER = { variable: 'ROOST_FOLDER' } as const
+
+/** A path begins after a separator, an option letter such as `-I`, a shell default `:-` or `file://`. */
+const PATH_START = String.raw`(?<=^|[\s"'\x60=:,;|&<>([{@!]|[\s"'=]-[A-Za-z]|^-[A-Za-z]|:-|file://)`
+/** In `user@host:/path` and in the arguments of a remote copy, a path after a colon is on another machine. */
+const NOT_REMOTE = String.raw`(?<!@[\w.-]{1,99}:|\b(?:scp|rsync) .{0,200}\w:)`
+const PATH_END = String.raw`(?=$|[/\s"'\x60:,;|&<>)\]}])`
+
+/** Translates paths under the directory that is sent with a job into paths under the job's copy. */
+export class FolderPaths {
+  readonly #invocation: Invocation
+  readonly #directory: string | undefined
+  /** The directory's real path, and the path by which the shell reached it. */
+  readonly #names: readonly string[]
+
+  constructor(invocation: Invocation, directory = invocation.directory) {
+    this.#invocation = invocation
+    this.#directory = directory
+    const alias = directory === invocation.directory ? invocation.env?.['PWD'] : undefined
+    this.#names = [directory, alias].flatMap((name) => (name?.startsWith('/') && name !== '/' ? [name] : []))
+  }
+
+  /** Returns a path relative to the directory, or undefined if it is outside. */
+  inside(path: string): string | undefined {
+    const normal = posix.normalize(path).replace(/(?<=.)\/$/, '')
+    if (!/^(\/|\.\.(\/|$))/.test(normal)) return normal
+    const absolute = this.absolute(normal)
+    const name = this.#names.find((one) => `${absolute}/`.startsWith(`${one}/`))
+    return name && (absolute.slice(name.length + 1) || '.')
+  }
+
+  absolute(path: string): string {
+    return posix.resolve(this.#directory ?? '/', path)
+  }
+
+  /** Replaces each mention of the directory in an argument or a variable's value. */
+  map(text: string): Template {
+    return replaceNames(text, this.#names)
+  }
+
+  /** Replaces each mention of the directory in a script, including those that use `~`, `$HOME` or `$USER`. */
+  mapScript(text: string): Template {
+    const { env, user } = this.#invocation
+    const home = env?.['HOME']
+    const spellings = this.#names.flatMap((name) => [
+      name,
+      ...(home && `${name}/`.startsWith(`${home}/`)
+        ? ['$HOME', '${HOME}', ...(name === home ? [] : ['~', '"$HOME"'])].map(
+            (start) => start + name.slice(home.length),
+          )
+        : []),
+      ...(user ? ['$USER', '${USER}'].map((variable) => name.replace(`/${user}/`, () => `/${variable}/`)) : []),
+    ])
+    return replaceNames(text, [...spellings, ...spellings.map((name) => name.replaceAll(/[ ()'&]/g, '\\$&'))])
+  }
+}
+
+export function isLiteral(template: Template): boolean {
+  return template.every((part) => typeof part === 'string')
+}
+
+function replaceNames(text: string, names: readonly string[]): Template {
+  const present = [...new Set(names)].filter((name) => text.includes(name))
+  if (present.length === 0) return [text]
+  const alternatives = present
+    .toSorted((one, other) => other.length - one.length)
+    .map((name) => name.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&'))
+    .join('|')
+  const pieces = text.split(new RegExp(`${PATH_START}${NOT_REMOTE}(?:${alternatives})${PATH_END}`))
+  return pieces.flatMap((piece, index) => (index === 0 ? [piece] : [FOLDER, piece])).filter((part) => part !== '')
+}
