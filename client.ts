@@ -47,13 +47,19 @@ export interface RoostClient extends FileBytes {
    */
   find(query: FindQuery, options?: { readonly signal?: AbortSignal }): AsyncIterable<FindEvent>
   /**
-   * Signs and submits a job without local input files, or a reservation, in the format of a job file. Resolves once it
+   * Signs and submits a job or a reservation in the format of a job file. Resolves once it
    * is stored. `volumes` lists the volumes that the job may use on the user's behalf. It defaults to, and must include,
-   * those that the description names. `secrets` maps variable names to secret values.
+   * those that the description names. `directory` is the folder for `stage.here` and the base of `stage.in`, by default
+   * the current directory. `yes` allows sending a home directory or over 1 GiB. `secrets` maps variable names to secret values.
    */
   submit(
     description: Plain,
-    options?: { readonly volumes?: readonly string[]; readonly secrets?: Readonly<Record<string, string>> },
+    options?: {
+      readonly volumes?: readonly string[]
+      readonly directory?: string
+      readonly yes?: boolean
+      readonly secrets?: Readonly<Record<string, string>>
+    },
   ): Promise<{ readonly id: string }>
   /**
    * Signs and sends a job action, such as `wish('resize', id, { change: 2 })`, and returns the updated job. `id` must
@@ -87,9 +93,9 @@ export async function connect(options: ConnectOptions = {}): Promise<RoostClient
     jobs: hc<JobApp>('http://roost/aem', { fetch }),
     files: hc<FileApp>('http://roost/xfs', { fetch: signingFetch }),
     find: (query, findOptions) => findStream(fetch, query, findOptions),
-    submit: async (description, { volumes, secrets } = {}) => {
+    submit: async (description, { directory, yes, volumes, secrets } = {}) => {
       const submitJob = await loadSubmitJob()
-      return submitJob(context, { raw: description, inputs: [], volumes, secrets })
+      return submitJob(context, { raw: description, directory, yes, volumes, secrets })
     },
     wish: async (what, id, more = {}) => {
       const body = await signed(`job.${what}`, { jobId: id, ...more })

@@ -1,5 +1,5 @@
 import type { Plugin } from '../overlay/contract/index.ts'
-import type { submitJob } from './commands/index.ts'
+import type { submitFromDirectory } from './commands/index.ts'
 
 /** The job plugin. Its service and its commands are loaded on demand. */
 export const plugin: Plugin = {
@@ -15,12 +15,14 @@ export const plugin: Plugin = {
     'cores',
     'disk',
     'environments',
+    'folders',
     'images',
     'keep',
     'lease',
     'mail',
     'memoryBytes',
     'preempt',
+    'shared',
     'users',
   ],
   commands: {
@@ -59,8 +61,8 @@ export const plugin: Plugin = {
 }
 
 /** Loads the CLI's submission code for the client library. */
-export async function loadSubmitJob(): Promise<typeof submitJob> {
-  return (await import('./commands/index.ts')).submitJob
+export async function loadSubmitJob(): Promise<typeof submitFromDirectory> {
+  return (await import('./commands/index.ts')).submitFromDirectory
 }
 
 export type { Job, JobApp } from './service/index.ts'

@@ -6,7 +6,7 @@ import { registerReservations } from './reservations/index.ts'
 import { registerResults } from './results/index.ts'
 import { registerStatus } from './status/index.ts'
 
-export { submitJob } from './client/index.ts'
+export { submitFromDirectory } from './client/index.ts'
 
 /** Declares the job commands. Each implementation is loaded on first use. */
 export const commands: CommandModule = {

@@ -1,7 +1,7 @@
-import { basename, isAbsolute, normalize, sep } from 'node:path'
+import { basename, isAbsolute, normalize, resolve, sep } from 'node:path'
 import type { Command } from 'commander'
 import { RoostError, type Plain } from '../../overlay/index.ts'
-import { malformedJob, mergeFields, volumePathOf, type JobFields } from '../protocol/index.ts'
+import { malformedJob, mergeFields, STAGE_COUNT_MAX, volumePathOf, type JobFields } from '../protocol/index.ts'
 import { anyWholeNumber, collect, wholeNumber } from './arguments.ts'
 import type { InputSource } from './client/index.ts'
 
@@ -40,6 +40,9 @@ export interface JobOptions {
   readonly reservation?: string
   readonly sample?: string
   readonly name?: string
+  readonly here?: true
+  readonly copy?: true
+  readonly yes?: true
   readonly in?: readonly string[]
   readonly out?: readonly string[]
   readonly to?: string
@@ -60,8 +63,19 @@ interface JobOption {
 const JOB_OPTIONS: Readonly<Record<string, readonly JobOption[]>> = {
   Files: [
     {
+      flags: '--here',
+      help: 'send the current folder, run in it, and bring new and changed files back',
+      field: 'stage.here',
+    },
+    {
+      flags: '--copy',
+      help: 'like --here, but use a copy even on a shared file system',
+      fields: () => ({ stage: { here: 'copy' } }),
+    },
+    { flags: '-y, --yes', help: 'do not ask before sending a home directory or over 1 GiB' },
+    {
       flags: '--in <file>',
-      help: "copy a local file or VOLUME:/PATH into each unit's sandbox (repeatable)",
+      help: "copy a file, directory, pattern or VOLUME:/PATH into each unit's sandbox (repeatable)",
       parse: collect,
       fields: inputFields,
     },
@@ -271,7 +285,8 @@ function inputFields(options: JobOptions): JobFields {
       hint: 'use a job file with `stage: { from: { NAME: SOURCE } }` to rename one',
     })
   const stage = {
-    ...(inputs.length > 0 && { in: inputs.map(({ name }) => name) }),
+    // Further inputs are sent too, but are listed only in the snapshot.
+    ...(inputs.length > 0 && { in: inputs.slice(0, STAGE_COUNT_MAX).map(({ name }) => name) }),
     ...(remote.length > 0 && { from: Object.fromEntries(remote) }),
   }
   return { stage }
@@ -288,7 +303,7 @@ function variable(text: string): [string, string] {
  * name.
  */
 function inputSource(file: string): InputSource {
-  const path = normalize(file)
+  const path = normalize(file).replace(/(?<=.)\/$/, '')
   const isBelow = !isAbsolute(path) && path.split(sep)[0] !== '..'
-  return { file, name: isBelow ? path.split(sep).join('/') : basename(path) }
+  return { file, name: isBelow ? path.split(sep).join('/') : basename(resolve(path)) }
 }

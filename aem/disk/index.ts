@@ -1,3 +1,3 @@
 export { diskError } from './disk-error.ts'
-export { isSafeName, NAME_CHARS_MAX, resolveWithin } from './names.ts'
+export { isSafeName, isWithin, NAME_CHARS_MAX, resolveWithin } from './names.ts'
 export { missingOutputs } from './missing-outputs.ts'

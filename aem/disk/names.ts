@@ -32,3 +32,8 @@ export async function resolveWithin(root: string, name: string): Promise<string 
     return undefined
   }
 }
+
+/** Checks whether a path is a directory or lies below it, by comparing text. */
+export function isWithin(path: string, directory: string): boolean {
+  return path === directory || path.startsWith(directory === '/' ? '/' : `${directory}/`)
+}

@@ -95,7 +95,7 @@ export class LocalLauncher implements BackEnd {
   constructor(dependencies: LauncherDependencies, options: LauncherOptions = LAUNCHER_OPTIONS) {
     this.#dependencies = dependencies
     this.#options = options
-    this.#setup = new UnitSetup(dependencies, options.graceMs, {
+    this.#setup = new UnitSetup({ ...dependencies, diskBytesMax: options.diskBytesMax }, options.graceMs, {
       units: () => this.#units.values(),
       unloaded: () => this.#unloaded.assignments,
     })
@@ -391,6 +391,7 @@ export class LocalLauncher implements BackEnd {
     unit.usage = usedBy(directory.readUsage(), unit.meter?.usage, unit.cgroup?.usage())
     unit.cleared = this.#setup.removeCgroup(unit)
     void this.#setup.endSocket(unit)
+    if (unit.order.folder) await this.#setup.folders.release(unit)
     unit.ended.resolve()
     return exit
   }

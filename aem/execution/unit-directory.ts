@@ -304,7 +304,8 @@ export class UnitDirectory {
       for (const entry of await readdir(path, { withFileTypes: true, encoding: 'buffer' })) {
         const below = Buffer.concat([path, Buffer.from('/'), entry.name])
         if (entry.isDirectory()) paths.push(below)
-        else await lchown(below, uid, gid)
+        // Skip files that have the right owner, because a new change time would make them look modified.
+        else if (lstatSync(below).uid !== uid) await lchown(below, uid, gid)
       }
     }
     // A program may reopen its output through /dev/stdout.

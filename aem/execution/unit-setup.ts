@@ -6,6 +6,7 @@ import type { GridFiles, JobSocket, Log } from '../../overlay/contract/index.ts'
 import { diskError, isSafeName, resolveWithin } from '../disk/index.ts'
 import { isRegistryImage, environmentToolOf, type PeerList, type UnitId, type UnitOrder } from '../protocol/index.ts'
 import { Confinements, type ResidentUnits } from './confinement.ts'
+import { UnitFolders, type FolderAccess } from './folders/index.ts'
 import { savedNumberOf, unitEnvironment, folderOf } from './environment.ts'
 import {
   fetchInputs,
@@ -41,6 +42,10 @@ export interface SetupDependencies {
   readonly environments?: Environments | undefined
   /** The key id of the daemon's user. If absent, no process can be attached. */
   readonly user?: string | undefined
+  /** Required to run jobs that have a folder. */
+  readonly folders?: FolderAccess
+  /** The node's size limit for a sandbox. */
+  readonly diskBytesMax?: number | undefined
   /** Required to start units from checkpoints. */
   readonly fetchSaved?: FetchSaved
   /** Required to stage files from other jobs. */
@@ -57,6 +62,7 @@ export interface SetupDependencies {
 
 /** Prepares a unit's environment, starts it, and releases its system resources. */
 export class UnitSetup {
+  readonly folders: UnitFolders
   readonly #dependencies: SetupDependencies
   readonly #graceMs: number
   readonly #confinements: Confinements
@@ -70,6 +76,7 @@ export class UnitSetup {
   ) {
     this.#dependencies = dependencies
     this.#graceMs = graceMs
+    this.folders = new UnitFolders(dependencies)
     this.#residents = residents
     this.#confinements = new Confinements(dependencies.capabilities ?? {}, residents)
   }
@@ -91,6 +98,7 @@ export class UnitSetup {
     const directory = UnitDirectory.create(this.#dependencies.root, order)
     unit.directory = directory
     if (order.secrets) unit.secrets = await fetchSecrets(unit, { input: order.secrets, directory }, this.#dependencies)
+    if (order.folder) await this.folders.prepare(unit)
     if (order.saved || order.checkpoint?.from) await this.#restore(unit)
     else await this.#fetchInputs(unit)
     await this.#contain(unit)
@@ -103,8 +111,8 @@ export class UnitSetup {
         units: () => this.#residents.units(),
       })
     requireNotCancelled(unit)
-    if (order.workdir === undefined) return directory.work
-    return makeWorkdir(directory.work, order.workdir)
+    if (order.workdir === undefined) return folderOf(order, directory)
+    return makeWorkdir(folderOf(order, directory), order.workdir)
   }
 
   async #restore({ order, directory, confinement, preparation }: Unit): Promise<void> {
@@ -120,8 +128,9 @@ export class UnitSetup {
 
   async #fetchInputs(unit: Unit): Promise<void> {
     const { order } = unit
-    if (order.inputs.length === 0 && !order.remoteInputs?.length) return
+    if (order.inputs.length === 0 && !order.remoteInputs?.length && !order.folder?.snapshot) return
     const staging = (unit.staging = new Staging(unit.directory!.work))
+    await this.folders.checkOut(unit)
     const timeout = AbortSignal.timeout(INPUTS_TIMEOUT_MS)
     const signal = AbortSignal.any([unit.preparation.signal, timeout])
     try {

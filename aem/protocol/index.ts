@@ -193,6 +193,7 @@ export {
   SHARED_ATTRIBUTE,
   SHARED_NAME_CHARS_MAX,
   type Snapshot,
+  STAGE_COUNT_MAX,
   VOLUMES_ATTRIBUTE,
   volumesOf,
   mergeFields,

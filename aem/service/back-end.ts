@@ -21,7 +21,7 @@ import {
 
 type Dependencies = Pick<
   BatchDependencies,
-  'fetchInput' | 'cipher' | 'fetchSaved' | 'sandboxSource' | 'files' | 'hostOf' | 'onExit'
+  'fetchInput' | 'cipher' | 'folders' | 'fetchSaved' | 'sandboxSource' | 'files' | 'hostOf' | 'onExit'
 >
 
 /** Opens the back end that runs this node's units: the configured batch system, or else local processes. */
@@ -67,7 +67,7 @@ function environmentBytesOf({ config: { environments } }: Host): number | undefi
 }
 
 /** Reads `plugins.aem.users`, the user ids for other members' units. Applies only if the daemon runs as root. */
-function usersOf({ config: { users }, trust }: Host): HostCapabilities['users'] {
+export function usersOf({ config: { users }, trust }: Host): HostCapabilities['users'] {
   const ids = users === undefined ? USER_IDS_DEFAULT : parseUserIds(users)
   if (ids === undefined && users !== false)
     throw new RoostError(

@@ -53,7 +53,8 @@ import {
   type ApiDependencies,
 } from './api/index.ts'
 import { offerAttributes } from './attribute-offer.ts'
-import { openBackEnd } from './back-end.ts'
+import { openBackEnd, usersOf } from './back-end.ts'
+import { FolderService } from './folders/index.ts'
 import { expiredJobs, forgetOldJobs } from './forget-old-jobs.ts'
 import { checkWith, LogNotifier, originOf, keptForm, ReadAccess } from './http/index.ts'
 import { checkJobRights } from './job-rights.ts'
@@ -109,7 +110,16 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
       return (await controllers.ask(node, path, { signal })).body ?? new Blob([]).stream()
     })
   }
+  const folders: FolderService = new FolderService({
+    host,
+    controllers,
+    check,
+    view: (jobId) => agent.view(jobId) ?? logGroups.view(jobId),
+    controllerOf: (origin) => agent.controllerOf(origin),
+    logGroups: () => logGroups,
+  })
   const launcher = await openBackEnd(host, {
+    folders,
     fetchInput,
     cipher,
     fetchSaved: (order, path, signal) => checkpoints.fetch(order, path, signal),
@@ -199,6 +209,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     jobLogs,
     inputs: {
       spread: async (job, others) => replicateInputs(await keptForm(job, inputs), others, controllers),
+      spreadFolder: (statement, others) => folders.keep(statement, others),
       remove: (jobId) => inputs.remove(jobId),
     },
     originOf,
@@ -219,6 +230,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   const stopOffering = offerAttributes(host, launcher, (measured = {}) => ({
     ...offerOf(agent, launcher, measured),
     [JOB_FORMAT_ATTRIBUTE]: JOB_FORMAT,
+    ...folders.shared.attributes(usersOf(host) && (trust.user ?? '')),
     ...(files && { [VOLUMES_ATTRIBUTE]: true }),
   }))
   offerMetrics(host, agent, growth)
@@ -252,7 +264,8 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     routes: asRoutes(
       jobRoutes({
         limits: { statementBytesMax },
-        submissions: new SubmitApi(api),
+        submissions: new SubmitApi({ ...api, folders }),
+        folders,
         jobs,
         events: new EventApi(api, resolver),
         inJob: new InJobApi(api),
@@ -272,6 +285,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     async stop() {
       stopWatching()
       stopOffering()
+      folders.stop()
       records.stop()
       notifier.stop()
       usageSync.stop()

@@ -15,19 +15,18 @@ export {
   unitOutput,
   type UnitName,
 } from './job-api.ts'
+export { checkInputs, withFolder, type InputSource } from './job-inputs.ts'
 export { fetchNode, loadNames, loadNodeNamer, type Names } from './nodes.ts'
 export { readingHeaders } from './read-authorization.ts'
 export { findReservation, withReservation } from './reservation-name.ts'
 export { encodeStatement } from './statement.ts'
 export {
   checkEnvironment,
-  checkInputs,
   inputsOf,
   signJob,
   submitDescription,
-  submitJob,
+  submitFromDirectory,
   unreadable,
   warnIfUnderReplicated,
-  type InputSource,
   type Submittable,
 } from './submission.ts'

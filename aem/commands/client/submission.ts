@@ -1,13 +1,7 @@
 import { createHash } from 'node:crypto'
 import { readFile, stat } from 'node:fs/promises'
 import { resolve } from 'node:path'
-import {
-  VOLUME_GRANT_ACTION,
-  volumeGrantOf,
-  RoostError,
-  type KeyedVolumeGrant,
-  type Plain,
-} from '../../../overlay/index.ts'
+import { VOLUME_GRANT_ACTION, volumeGrantOf, RoostError, type KeyedVolumeGrant } from '../../../overlay/index.ts'
 import type { CommandContext, SignedStatement } from '../../../overlay/contract/index.ts'
 import {
   readDescription,
@@ -20,30 +14,15 @@ import {
 } from '../../protocol/index.ts'
 import type { Submitted } from '../../service/index.ts'
 import { requestJson } from './job-api.ts'
+import { INPUT_BYTES_MAX, withFolder, type InputSource, type JobWithInputs } from './job-inputs.ts'
 import { encodeStatement } from './statement.ts'
 import { secretsInputs, secretValues } from './job-secrets.ts'
 import type { RegistryLogin } from '../../secrets/index.ts'
 
-/** The limit on a job's input files in total, which must fit in one request. Larger data belongs on a volume. */
-export const INPUT_BYTES_MAX = 7 * 1024 * 1024
-
-export interface InputSource {
-  /** The file's name in the sandbox. */
-  readonly name: string
-  /** The local path. */
-  readonly file: string
-  /** The contents, for an input that is not on disk. Implies `inline`. */
-  readonly bytes?: Uint8Array
-  /** Sends the file with the submission itself, even if the job has a folder. */
-  readonly inline?: true
-}
-
 type SubmitContext = Pick<CommandContext, 'fetch' | 'node' | 'sign' | 'keys'> &
   Partial<Pick<CommandContext, 'output' | 'signal'>>
 
-export interface Submittable {
-  readonly raw: Plain
-  readonly inputs: readonly InputSource[]
+export interface Submittable extends JobWithInputs {
   /** Secret variables by name. Those that only the description names are read from the environment. */
   readonly secrets?: Readonly<Record<string, string>> | undefined
   /** The login with which nodes pull the job's image. `submitJob` looks it up. */
@@ -54,10 +33,6 @@ export interface Submittable {
   readonly key?: string
   /** Volumes that the job may use. Default: those that its description names. */
   readonly volumes?: readonly string[] | undefined
-  /** The submit directory, unless the description names one. Default: the current directory. */
-  readonly directory?: string | undefined
-  /** Sends a home directory or a large folder without asking. */
-  readonly yes?: boolean | undefined
   /** Which `@last` to update. Default: `job`. */
   readonly kind?: 'job' | 'reservation'
 }
@@ -74,7 +49,7 @@ export async function submitDescription(
 }
 
 /** Signs and sends a job with its input files and volume grants. Both the CLI and the client library submit through this. */
-export async function submitJob(context: SubmitContext, job: Omit<Submittable, 'kind'>): Promise<Submitted> {
+async function submitJob(context: SubmitContext, job: Omit<Submittable, 'kind'>): Promise<Submitted> {
   const description = readDescription(job.raw)
   const { container, envFrom } = description
   // Report a missing secret before anything is uploaded.
@@ -90,8 +65,20 @@ export async function submitJob(context: SubmitContext, job: Omit<Submittable, '
 }
 
 async function sendJob(context: SubmitContext, job: Submittable): Promise<Submitted> {
-  const { statement, files } = await signJob(context, job)
+  const { statement, files } = await signJob(context, await withFolder(context, job))
   return requestJson<Submitted>(context, '/jobs', { method: 'POST', ...contentOf(encodeStatement(statement), files) })
+}
+
+/** Submits a job for the client library. Its `stage.in` paths are relative to the submit directory. */
+export async function submitFromDirectory(
+  context: SubmitContext,
+  job: Omit<Submittable, 'kind' | 'inputs'>,
+): Promise<Submitted> {
+  const description = readDescription(job.raw)
+  return submitJob(context, {
+    ...job,
+    inputs: inputsOf(description, description.stage.directory ?? job.directory ?? '.'),
+  })
 }
 
 /** Reads a job's input files and signs its submission, without sending it. */
@@ -172,19 +159,19 @@ export async function checkEnvironment(job: Submittable): Promise<void> {
 }
 
 /** Throws unless all input files exist and together fit within `INPUT_BYTES_MAX`. */
-export async function checkInputs(inputs: readonly InputSource[]): Promise<void> {
+async function requireSmall(inputs: readonly InputSource[]): Promise<void> {
   let bytesLeft = INPUT_BYTES_MAX
   for (const { file, bytes } of inputs) {
     bytesLeft -= bytes?.length ?? (await sizeOf(file))
     if (bytesLeft < 0)
       throw new RoostError('MESSAGE_TOO_LARGE', `the input files exceed ${INPUT_BYTES_MAX} bytes in total`, {
-        hint: 'put large files on a volume or a web server, and list them under `stage: { from: { NAME: URL } }`',
+        hint: 'move large content to a separate file, and list it under `stage: { in: [...] }`',
       })
   }
 }
 
 async function readInputs(inputs: readonly InputSource[]): Promise<ReadInput[]> {
-  await checkInputs(inputs)
+  await requireSmall(inputs)
   const files: ReadInput[] = []
   for (const { name, file, bytes: given } of inputs) {
     const bytes = new Uint8Array(given ?? (await readFile(file).catch(unreadable(file))))

@@ -3,7 +3,7 @@ import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { formatJobs, type JobText } from '../../description/index.ts'
 import { REPLICATED_STATEMENT_BYTES_MAX, requireSizeLimit } from '../../protocol/index.ts'
 import type { Why } from '../../service/index.ts'
-import { requestJson, signJob, type Submittable } from '../client/index.ts'
+import { requestJson, signJob, withFolder, type Submittable } from '../client/index.ts'
 import { whyNot } from '../status/index.ts'
 
 /**
@@ -27,7 +27,8 @@ export async function showJobs(context: CommandContext, jobs: readonly JobText[]
  * Throws if the daemon would refuse a job as too large. Without a daemon, the job cannot be signed, so its description
  * alone is compared with the default limit.
  */
-export async function checkSize(context: CommandContext, job: Submittable): Promise<void> {
+export async function checkSize(context: CommandContext, given: Submittable): Promise<void> {
+  const job = await withFolder(context, given, { isDryRun: true })
   const limits = await requestJson<{ statementBytesMax: number }>(context, '/limits').catch(() => undefined)
   const signed = await signJob(context, job).catch((thrown: unknown) => {
     if (asRoostError(thrown).code === 'FILE_UNREADABLE') throw thrown

@@ -2,6 +2,7 @@ import type { Command } from 'commander'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { examples } from '../arguments.ts'
 import { addJobOptions } from '../job-options.ts'
+import { withExpandedInputs } from './expanded-inputs.ts'
 import type { RunOptions } from './run.ts'
 import { addSbatchFlags } from './sbatch-flags.ts'
 import type { SubmitOptions } from './submit.ts'
@@ -45,4 +46,6 @@ export function registerLaunch(program: Command, context: CommandContext): void 
   addJobOptions(submit)
   addSbatchFlags(program, submit)
   addJobOptions(run)
+  const parseOptions = run.parseOptions.bind(run)
+  run.parseOptions = (args) => parseOptions(withExpandedInputs(args))
 }

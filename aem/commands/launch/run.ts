@@ -18,7 +18,7 @@ export async function run(context: CommandContext, words: readonly string[], opt
   const described = descriptionFrom(words, options)
   readDescription(described)
   const raw = await withReservation(context, described)
-  const submitted = await submitDescription(context, { raw, inputs })
+  const submitted = await submitDescription(context, { raw, yes: options.yes, inputs })
   const { id } = submitted
   warnIfUnderReplicated(context, submitted)
   context.output.progress(`job ${id}`)

@@ -2,7 +2,7 @@ import { dirname, resolve } from 'node:path'
 import { asRoostError, type Plain } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { orderJobs, type JobText, type Link, type OrderedJob } from '../../description/index.ts'
-import { JOB_ID_CHARS, jobNumberOf, malformedJob, sandboxUrl } from '../../protocol/index.ts'
+import { JOB_ID_CHARS, jobNumberOf, malformedJob, sandboxUrl, STAGE_COUNT_MAX } from '../../protocol/index.ts'
 import {
   checkInputs,
   findJob,
@@ -46,12 +46,15 @@ export async function submit(context: CommandContext, file: string, flags: Submi
   if (!options.quiet) for (const { remarks = [] } of jobs) for (const remark of remarks) context.output.progress(remark)
   const given = [...localInputs(options), ...jobs.flatMap(({ inputs = [] }) => inputs)]
   const inputsFor = ({ description }: JobText): InputSource[] =>
-    inputsOf(description, directory).map((input) => given.find(({ name }) => name === input.name) ?? input)
+    inputsOf(description, directory)
+      .map((input) => given.find(({ name }) => name === input.name) ?? input)
+      .concat(localInputs(options).slice(STAGE_COUNT_MAX))
   for (const job of jobs) await checkInputs(inputsFor(job))
   const submissionOf = (text: JobText, raw: Plain): Submittable => ({
     raw,
     inputs: inputsFor(text),
     secrets: text.secrets,
+    yes: options.yes,
     envFromDirectory: options.envFrom === undefined ? directory : '.',
     ...(key !== undefined && { key: jobs.length === 1 ? key : `${key}/${jobs.indexOf(text) + 1}` }),
   })

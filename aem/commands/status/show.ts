@@ -19,6 +19,7 @@ import {
   loadNames,
   pause,
   showJob,
+  sizeText,
   time,
   usageText,
   type Names,
@@ -193,8 +194,22 @@ function summaryLines(job: Job & Pick<JobDetails, 'why'>, names: Names): string[
     ['deadline', description?.deadlineMs === undefined ? undefined : time(description.deadlineMs)],
     ['started', job.startedAtMs === undefined ? undefined : time(job.startedAtMs)],
     ['ended', job.endedAtMs === undefined ? undefined : time(job.endedAtMs)],
+    ['folder', description && folderText(description.stage)],
     ['inputs', inputs.map((input) => `${input.name} (${input.bytes} bytes)`).join(', ') || undefined],
   ]
   if (description === undefined) parts.push(['details', "only the job's owner can see its command and output"])
   return parts.filter(([, value]) => value !== undefined).map(([label, value]) => `${label.padEnd(12)}${value}`)
+}
+
+function folderText({
+  here,
+  directory,
+  snapshot,
+  shared,
+  in: names,
+}: NonNullable<Job['description']>['stage']): string | undefined {
+  if (shared) return `${directory} (in place)`
+  if (!snapshot) return undefined
+  const files = `${snapshot.files} ${snapshot.files === 1 ? 'file' : 'files'}`
+  return `${here ? directory : names.join(', ')} (${files}, ${sizeText(snapshot.bytes)})`
 }

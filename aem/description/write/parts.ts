@@ -38,7 +38,10 @@ export function extensionFieldsOf(
     ([name, value]) => value !== null && !isKnown(name),
   )
   const { out, from = [], to } = description.stage
+  const { here, directory } = description.stage
   const stage: Fields = {
+    ...(here && { here }),
+    ...(directory !== undefined && { directory }),
     ...(out.some(isPattern) && { out }),
     ...(to !== undefined && { to }),
     ...Object.fromEntries(

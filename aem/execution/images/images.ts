@@ -208,8 +208,8 @@ function keyOf(hashes: readonly string[], { env, diffIds }: Partial<Layers>): st
   return hash('sha256', JSON.stringify([CACHE_VERSION, hashes, env, diffIds]))
 }
 
-function isOwnFile({ container, inputs, remoteInputs = [] }: UnitOrder): boolean {
-  return [...inputs, ...remoteInputs].some(({ name }) => name === container)
+function isOwnFile({ container, folder, inputs, remoteInputs = [] }: UnitOrder): boolean {
+  return folder?.hasImage === true || [...inputs, ...remoteInputs].some(({ name }) => name === container)
 }
 
 interface ImageRecord {

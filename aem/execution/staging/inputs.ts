@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto'
+import { lstatSync, unlinkSync } from 'node:fs'
 import { mkdir, open, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { withLogin } from '../../../http/index.ts'
@@ -34,25 +35,43 @@ export const INPUTS_TIMEOUT_MS = 10 * 60_000
 /** Places input files in a sandbox and tracks progress. */
 export class Staging {
   readonly #sandbox: string
+  /** The bytes of the job's folder that have arrived. Undefined if it has none. */
+  #folderBytes: number | undefined
   #last: { readonly file: string; readonly fetchedCount: number } | undefined
 
   constructor(sandbox: string) {
     this.#sandbox = sandbox
   }
 
+  /** Records the progress of the job's folder, which is staged first. */
+  reportFolder(bytes: number): void {
+    this.#folderBytes = bytes
+  }
+
   /** Returns the path for the next file and creates its parent directories. */
   async preparePath(name: string): Promise<string> {
     if (!isSafeName(name)) throw refused({ name }, 'the name is invalid or leads out of the sandbox')
     const path = join(this.#sandbox, name)
+    if (this.#folderBytes !== undefined) this.#clearPath(name)
     await mkdir(dirname(path), { recursive: true, mode: 0o700 })
     this.#last = { file: name, fetchedCount: (this.#last?.fetchedCount ?? -1) + 1 }
     return path
   }
 
+  /** Removes a file or link of the folder that is in an input's way. Writing through a link could leave the sandbox. */
+  #clearPath(name: string): void {
+    let path = this.#sandbox
+    for (const part of name.split('/')) {
+      path = join(path, part)
+      if (lstatSync(path, { throwIfNoEntry: false })?.isDirectory() === false) unlinkSync(path)
+    }
+  }
+
   /** Reports the progress of the most recently started file. */
   async progress(): Promise<UnitWait | undefined> {
     const last = this.#last
-    if (last === undefined) return undefined
+    if (last === undefined)
+      return this.#folderBytes === undefined ? undefined : { file: '.', bytes: this.#folderBytes, fetchedCount: 0 }
     const { size } = await stat(join(this.#sandbox, last.file)).catch(() => ({ size: 0 }))
     return { ...last, bytes: size }
   }

@@ -66,6 +66,8 @@ export interface InputReplicator {
     job: Pick<JobView, 'id' | 'inputs'> & { readonly statement: Plain & {} },
     others: readonly PeerId[],
   ): Promise<number>
+  /** Copies a job's folder to other nodes. Throws unless a majority then has it. */
+  spreadFolder?(statement: Plain & {}, others: readonly PeerId[]): Promise<void>
   remove(jobId: JobId): Promise<void>
 }
 
@@ -367,8 +369,10 @@ export class LogGroups {
       const [first] = events
       const view = viewOf(events)
       const given = [id, ...others].join(' ')
-      if (first?.type !== 'submitted' || view === undefined || view.inputs.length === 0) continue
+      if (first?.type !== 'submitted' || view === undefined) continue
       if (isFinal(view.state) || this.#given.has(given)) continue
+      if (view.description.stage.snapshot) await inputs.spreadFolder?.(first.statement!, others)
+      if (view.inputs.length === 0) continue
       const copiesCount = 1 + (await inputs.spread({ id, statement: first.statement!, inputs: view.inputs }, others))
       host.log.info({ job: id, copiesCount }, 'replicated input files')
       if (2 * copiesCount <= 1 + others.length)

@@ -66,7 +66,7 @@ export function applyEvent(view: JobView | undefined, event: JobEvent): JobView 
       const units = view.units.map((unit) => placedUnit(unit, event))
       return {
         ...next,
-        state: view.inputs.length > 0 ? 'staging-in' : 'matched',
+        state: hasInputs(view) ? 'staging-in' : 'matched',
         reason: view.reserved ? progressOf(view, units) : `starting on ${nodeCount(view.units.length)}`,
         placement: 'placed',
         units,
@@ -164,7 +164,7 @@ export function applyEvent(view: JobView | undefined, event: JobEvent): JobView 
         ...(view.checkpoints && { checkpoints: withoutPending(view.checkpoints) }),
       }
     case 'elements': {
-      const array = progressAfter(view.array!, event, { hasInputs: view.inputs.length > 0 })
+      const array = progressAfter(view.array!, event, { hasInputs: hasInputs(view) })
       const state = stateOfArray(array, { isHeld: view.held !== undefined })
       return {
         ...next,
@@ -271,4 +271,8 @@ function progressOf({ reserved, growth }: JobView, units: readonly UnitView[]): 
 
 function nodeCount(count: number): string {
   return count === 1 ? 'one node' : `${count} nodes`
+}
+
+function hasInputs({ inputs, description }: JobView): boolean {
+  return inputs.length > 0 || description.stage.snapshot !== undefined
 }

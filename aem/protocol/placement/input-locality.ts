@@ -3,6 +3,7 @@ import { INPUT_LOOKUP_MS_MAX, submittedIdOf, type JobId } from '../base/index.ts
 import type { ControlledJob } from '../log/index.ts'
 import type { FindAnswer, InputBytes, JobInputs, JobContext } from '../ports/index.ts'
 import { volumeInputsOf } from '../jobspec/index.ts'
+import { FolderLocality, hasLargeFolder } from './folder-locality.ts'
 
 /** The attribute through which `rank` sees how much of the input a node stores. */
 const INPUT_ATTRIBUTE = 'InputBytes'
@@ -20,6 +21,7 @@ const NOTHING: InputBytes = new Map()
 export class InputLocality {
   readonly #context: JobContext
   readonly #inputs: JobInputs | undefined
+  readonly #folders = new FolderLocality()
   readonly #known = new Map<JobId, Promise<InputBytes>>()
   readonly #prefetching = new Set<JobId>()
   readonly #prefetched = new WeakSet<ControlledJob>()
@@ -29,8 +31,10 @@ export class InputLocality {
     this.#inputs = inputs
   }
 
-  async of({ id, view, statement }: ControlledJob): Promise<InputBytes> {
-    if (!this.#inputs || volumeInputsOf(view.description).length === 0) return NOTHING
+  async of(job: ControlledJob): Promise<InputBytes> {
+    const { id, view, statement } = job
+    if (!this.#inputs || volumeInputsOf(view.description).length === 0)
+      return hasLargeFolder(view.description) ? this.#folders.of(job) : NOTHING
     const submitted = submittedIdOf(id)
     const known = this.#known.get(submitted) ?? this.#inputs.find(statement).catch(() => NOTHING)
     this.#known.set(submitted, known)

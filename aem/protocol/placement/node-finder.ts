@@ -12,6 +12,7 @@ import {
 } from '../ports/index.ts'
 import { arranged, unarrangedText, volumeInputsOf, environmentRank, type JobDescription } from '../jobspec/index.ts'
 import { CandidateCache } from './candidate-cache.ts'
+import { hasLargeFolder } from './folder-locality.ts'
 import { InputLocality, nearestFirst, ranksByInput } from './input-locality.ts'
 import type { NodeBlocklist } from './node-blocklist.ts'
 import {
@@ -94,7 +95,7 @@ export class NodeFinder {
     const { from: left = [], to } = job.view.checkpoints?.move ?? {}
     const bad = new Set([...blocklist.avoided.keys(), ...left])
     const isChosen = arrangement !== undefined || ranksByInput(rank)
-    const isParticular = rank !== undefined || volumeInputsOf(description).length > 0
+    const isParticular = rank !== undefined || volumeInputsOf(description).length > 0 || hasLargeFolder(description)
     const spareCount = isChosen ? ARRANGED_COUNT : isParticular ? CHOSEN_COUNT : SPARE_COUNT
     const input = this.inputs.of(job)
     const query = { where: whereOf(description), count: count + spareCount, ...(rank !== undefined && { rank }) }

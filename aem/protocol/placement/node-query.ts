@@ -4,6 +4,7 @@ import type { FindAnswer } from '../ports/index.ts'
 import { UNLIMITED_MS } from '../scheduling/index.ts'
 import { allocatedBytes, requirementOf, volumeInputsOf, type JobDescription } from '../jobspec/index.ts'
 import { conditionsOf, wantedOf } from '../why/index.ts'
+import { hasLargeFolder } from './folder-locality.ts'
 
 /**
  * Builds the query for nodes that can start a unit now. The newline ends any trailing comment in the user's expression.
@@ -33,7 +34,13 @@ export function takesAnyNode({ attempt, units, description }: JobView): boolean 
   const isParticular = [rank, arrangement, attached, reserve, reservation, envFrom].some(
     (constraint) => constraint !== undefined,
   )
-  return attempt === 0 && units.length === 1 && !isParticular && volumeInputsOf(description).length === 0
+  return (
+    attempt === 0 &&
+    units.length === 1 &&
+    !isParticular &&
+    volumeInputsOf(description).length === 0 &&
+    !hasLargeFolder(description)
+  )
 }
 
 /** Returns whether the job's requirements depend on dynamic values. */

@@ -26,6 +26,8 @@ export interface BatchWait {
 
 export function waitText(wait: UnitWait): string {
   if ('activity' in wait) return `it is ${wait.activity}`
+  if ('file' in wait && wait.file === '.')
+    return `it is copying the job's folder: ${bytesText(wait.bytes)} fetched so far`
   if ('file' in wait)
     return `it is fetching input file ${wait.fetchedCount + 1}, ${wait.file}: ${bytesText(wait.bytes)} so far`
   const { system, reason, startsAtMs } = wait

@@ -12,6 +12,7 @@ import {
   type JobView,
 } from '../../protocol/index.ts'
 import type { InputFiles } from '../../store/index.ts'
+import type { FolderService } from '../folders/index.ts'
 import type { SubmittedForm } from '../http/index.ts'
 import type { ControllerClient } from '../peers/index.ts'
 import { replicateInputs } from '../staging/index.ts'
@@ -19,6 +20,7 @@ import { replicateInputs } from '../staging/index.ts'
 export interface SubmitDependencies {
   readonly agent: JobAgent
   readonly inputs: InputFiles
+  readonly folders: Pick<FolderService, 'keep'>
   readonly check: CheckStatement
   readonly crypto: Pick<Crypto, 'hash'>
   readonly self: PeerId
@@ -52,6 +54,8 @@ export async function submitJob(
   requireFeasible(description)
   const submitted = await agent.submitted(verified)
   if (submitted) return submitted
+  if (description.stage.snapshot)
+    await dependencies.folders.keep(form.statement, dependencies.logGroups.replicasOf(origin))
   await inputs.write(jobId, files, bytesByName(files, form))
   if (files.length > 0) await spread(form, origin, dependencies)
   try {

@@ -2,6 +2,7 @@ import type { Routes } from '../../../overlay/contract/index.ts'
 import { actionRoutes } from './actions.ts'
 import { checkpointRoutes } from './checkpoints.ts'
 import { diagnosticRoutes } from './diagnostics.ts'
+import { folderRoutes } from './folders.ts'
 import type { RouteHandlers } from './handlers.ts'
 import { inJobRoutes } from './in-job.ts'
 import { submitAndInspectRoutes } from './jobs.ts'
@@ -13,6 +14,7 @@ import { unitRoutes } from './units.ts'
 export function jobRoutes(handlers: RouteHandlers) {
   return createRouter()
     .route('/', submitAndInspectRoutes(handlers))
+    .route('/', folderRoutes(handlers))
     .route('/', actionRoutes(handlers))
     .route('/', diagnosticRoutes(handlers))
     .route('/', inJobRoutes(handlers))

@@ -14,6 +14,7 @@ import type {
   TopSampler,
   JobExplainer,
 } from '../api/index.ts'
+import type { FolderService } from '../folders/index.ts'
 import { pushed, STATEMENT_HEADER } from '../http/index.ts'
 import type { Checkpoints, SandboxCopies, SandboxFiles, SubmitterFiles } from '../staging/index.ts'
 
@@ -23,6 +24,7 @@ export interface RouteHandlers {
   readonly submissions: SubmitApi
   readonly jobs: JobApi
   readonly events: EventApi
+  readonly folders: FolderService
   readonly inJob: InJobApi
   readonly units: UnitApi
   readonly localUnits: LocalUnitApi

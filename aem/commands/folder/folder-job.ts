@@ -1,0 +1,22 @@
+import type { CommandContext } from '../../../overlay/contract/index.ts'
+import type { LocalInput } from '../../folder-scan/index.ts'
+import type { JobDescription, JobFields } from '../../protocol/index.ts'
+
+/** What sending a folder needs from its caller. The client library has no `output`, and is never prompted. */
+export type FolderContext = Pick<CommandContext, 'fetch' | 'node' | 'sign'> &
+  Partial<Pick<CommandContext, 'output' | 'signal'>>
+
+export interface FolderJob {
+  readonly raw: JobFields
+  readonly description: JobDescription
+  /** The absolute path of the submit directory. */
+  readonly directory: string
+  /** The files, directories and patterns to send in addition to `stage.here`. */
+  readonly inputs: readonly LocalInput[]
+  /** True if the user has agreed to send a home directory or a large folder. */
+  readonly yes: boolean
+}
+
+export async function callDaemon(context: FolderContext, path: string, init?: RequestInit): Promise<unknown> {
+  return (await context.fetch(`http://roost/aem${path}`, init)).json()
+}

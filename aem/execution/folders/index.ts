@@ -1,0 +1,2 @@
+export { SharedFileSystems } from './shared-file-systems.ts'
+export { UnitFolders, type FolderAccess } from './unit-folders.ts'

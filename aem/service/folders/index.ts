@@ -1,0 +1,1 @@
+export { FolderService } from './folder-service.ts'

@@ -1,0 +1,89 @@
+import { createRoute, z } from '@hono/zod-openapi'
+import { BATCH_COUNT_MAX } from '../../folders/index.ts'
+import { jobParamsSchema } from '../http/index.ts'
+import type { RouteHandlers } from './handlers.ts'
+import { bytes, createRouter, json } from './openapi.ts'
+
+const BODY =
+  'The body is CBOR: `{ statement, chunks }`. `statement` holds the bytes of a CBOR-encoded SignedStatement `job.send-folder` with the body `{ controller, sha256 }`. `chunks` is a list of byte strings, which is empty except in an upload.'
+
+const routes = {
+  missing: createRoute({
+    method: 'post',
+    path: '/folders/missing',
+    summary: "List the chunks of a folder's snapshot that this node needs next",
+    description: BODY,
+    responses: json(
+      z.object({
+        chunks: z.array(z.object({ sha256: z.string(), bytes: z.int() })),
+        bytes: z.int(),
+        folderBytes: z.int().optional(),
+      }),
+      'The chunks to upload before asking again; none if the snapshot is stored',
+    ),
+  }),
+  upload: createRoute({
+    method: 'post',
+    path: '/folders/chunks',
+    summary: 'Upload up to 500 chunks of a snapshot, of 4 MiB in total',
+    description: BODY,
+    responses: json(z.object({}), 'Stored'),
+  }),
+  replicate: createRoute({
+    method: 'post',
+    path: '/folders/replicate',
+    summary: 'Copy a snapshot to the job log replicas (local callers only)',
+    description: BODY,
+    responses: json(
+      z.object({ isComplete: z.boolean(), sentBytes: z.int(), totalBytes: z.int() }),
+      'The progress; repeat the request until the copy is complete',
+    ),
+  }),
+  shared: createRoute({
+    method: 'get',
+    path: '/folders/shared',
+    summary: 'Find the shared file system that a directory is on (local callers only)',
+    request: { query: z.object({ directory: z.string().startsWith('/') }) },
+    responses: json(
+      z.object({ shared: z.object({ name: z.string(), directory: z.string() }).optional() }),
+      'The file system and the path that other nodes use, if the directory is shared',
+    ),
+  }),
+  download: createRoute({
+    method: 'post',
+    path: '/jobs/{id}/folder',
+    summary: "Download chunks of a job's folder (only for nodes that run the job)",
+    request: {
+      params: jobParamsSchema,
+      body: {
+        required: true,
+        content: { 'application/json': { schema: z.object({ chunks: z.array(z.string()).max(BATCH_COUNT_MAX) }) } },
+      },
+    },
+    responses: bytes('application/cbor', '`{ chunks }`, in the order of the request'),
+  }),
+}
+
+/** Returns the routes that move folders between clients and nodes. */
+export function folderRoutes({ folders }: RouteHandlers) {
+  return createRouter()
+    .openapi(routes.missing, async (context) => {
+      const missing = await folders.missing(context.req.raw, context.env.caller)
+      return context.json({ ...missing, chunks: [...missing.chunks] }, 200)
+    })
+    .openapi(routes.upload, async (context) => {
+      await folders.receive(context.req.raw, context.env.caller)
+      return context.json({}, 200)
+    })
+    .openapi(routes.replicate, async (context) =>
+      context.json(await folders.replicate(context.req.raw, context.env.caller), 200),
+    )
+    .openapi(routes.shared, async (context) =>
+      context.json(await folders.locate(context.req.valid('query').directory, context.env.caller), 200),
+    )
+    .openapi(routes.download, async (context) => {
+      const { req, env } = context
+      const body = await folders.serve(req.valid('param').id, req.valid('json').chunks, env.caller)
+      return context.body(body, 200, { 'content-type': 'application/cbor' }) as never
+    })
+}

@@ -1,0 +1,295 @@
+import { closeSync, mkdirSync, openSync, rmSync, statSync, utimesSync } from 'node:fs'
+import { readdir, statfs } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import { asRoostError, Mutex, RoostError } from '../../overlay/index.ts'
+import { diskError } from '../disk/index.ts'
+import {
+  BATCH_BYTES_MAX,
+  CHUNK_BYTES,
+  chunksOf,
+  decodeManifest,
+  decodeRoot,
+  MISSING_COUNT_MAX,
+  sizeOfChunks,
+  TimeSlice,
+  type Chunk,
+  type ChunkSink,
+  type Manifest,
+  type Missing,
+} from '../folders/index.ts'
+import { bytesText, type JobId } from '../protocol/index.ts'
+import { ChunkFiles, unlessMissing } from './chunk-files.ts'
+
+/** Identifies a stored snapshot. Users share no content, so none can learn what another has stored. */
+export interface SnapshotName {
+  readonly owner: string
+  readonly sha256: string
+}
+
+export interface FolderStoreOptions {
+  /** The size above which snapshots that no unfinished job needs are removed, least recently used first. */
+  readonly bytesMax: number
+  readonly isUnfinished: (jobId: JobId) => boolean
+  readonly wallMs: () => number
+}
+
+/** A snapshot is safe for this long after each use, which covers the time between its upload and its job. */
+const GRACE_MS = 5 * 60_000
+/** Limits on the snapshots that no unfinished job needs. Garbage collection reads the manifest of each. */
+const UNUSED_MS_MAX = 7 * 86_400_000
+const SNAPSHOTS_COUNT_MAX = 200
+/** Disk space that folders leave free, so that the daemon can still write its logs. */
+const FREE_BYTES_MIN = 64 * 1024 ** 2
+/** Limits on the manifests in memory, not counting the one that was read last. */
+const LOADED_COUNT_MAX = 16
+const LOADED_ENTRIES_MAX = 200_000
+
+interface Loaded {
+  readonly manifest: Manifest
+  /** The size of every chunk in the snapshot, including those of the manifest. */
+  readonly chunks: ReadonlyMap<string, number>
+  /** Whether all chunks were found on disk. */
+  isComplete: boolean
+}
+
+/**
+ * Stores the snapshots of folders. `OWNER/chunks/` has the content. `OWNER/uses/` has the roots for garbage collection
+ * as empty files: `SHA256`, whose time is that of the last use, and `SHA256.JOB` for each job that needs the snapshot.
+ */
+export class FolderStore {
+  readonly #root: string
+  readonly #options: FolderStoreOptions
+  readonly #chunks = new Map<string, ChunkFiles>()
+  readonly #loaded = new Map<string, Loaded>()
+  /** Keeps garbage collection from removing chunks while a snapshot is being written or checked. */
+  readonly #mutex = new Mutex()
+
+  constructor(root: string, options: FolderStoreOptions) {
+    this.#root = root
+    this.#options = options
+  }
+
+  sink(name: SnapshotName): ChunkSink {
+    return { missing: () => this.missing(name), write: (chunks) => this.write(name, chunks) }
+  }
+
+  /** Returns the chunks to store next. If there are none, the snapshot is durable. Throws `DISK_FULL` if it cannot fit. */
+  async missing(name: SnapshotName): Promise<Missing> {
+    this.touch(name)
+    if (this.#loaded.get(snapshotKey(name))?.isComplete) return { chunks: [], bytes: 0 }
+    const missing = await this.#mutex.run(() => this.#findMissing(name))
+    if (missing.bytes <= (await this.#freeBytes())) return missing
+    await this.collectGarbage(0)
+    const freeBytes = await this.#freeBytes()
+    if (missing.bytes <= freeBytes) return missing
+    const sizes = `it needs ${bytesText(missing.bytes)}, and ${this.#root} has ${bytesText(freeBytes)} free`
+    throw new RoostError('DISK_FULL', `cannot store the folder: ${sizes}`, {
+      hint: 'free some disk space, or list large files in .roostignore',
+    })
+  }
+
+  async write(name: SnapshotName, chunks: readonly Uint8Array[]): Promise<void> {
+    this.touch(name)
+    await this.#mutex.run(async () => {
+      const slice = new TimeSlice()
+      for (const data of chunks) {
+        this.#chunksOf(name.owner).write(data)
+        if (slice.isOver) await slice.next()
+      }
+    })
+  }
+
+  /** Reads one batch of chunks for another node. Throws `DENIED` for a chunk that is not part of the snapshot. */
+  async readBatch(name: SnapshotName, hashes: readonly string[]): Promise<Uint8Array[]> {
+    const { chunks } = await this.#require(name)
+    const [batch, slice] = [[] as Uint8Array[], new TimeSlice()]
+    let bytesLeft = BATCH_BYTES_MAX
+    for (const sha256 of hashes) {
+      if (!chunks.has(sha256)) throw new RoostError('DENIED', "the chunk is not part of the job's folder")
+      const data = this.read(name, sha256)
+      bytesLeft -= data.length
+      if (bytesLeft < 0) throw new RoostError('MESSAGE_TOO_LARGE', `the chunks exceed ${BATCH_BYTES_MAX} bytes`)
+      batch.push(data)
+      if (slice.isOver) await slice.next()
+    }
+    return batch
+  }
+
+  /** Reads a chunk. Throws `OBJECT_CORRUPT` if it is damaged or gone; `missing` then asks for it again. */
+  read({ owner }: SnapshotName, sha256: string): Uint8Array {
+    const data = this.#chunksOf(owner).read(sha256)
+    if (data) return data
+    this.#loaded.clear()
+    throw new RoostError('OBJECT_CORRUPT', 'part of the stored folder is missing or damaged', {
+      hint: 'submit the job again, which sends that part again',
+    })
+  }
+
+  async manifest(name: SnapshotName): Promise<Manifest> {
+    return (await this.#require(name)).manifest
+  }
+
+  /** Records a use of the snapshot. With `jobId`, also keeps it until that job has ended. */
+  touch({ owner, sha256 }: SnapshotName, jobId?: JobId): void {
+    const path = join(this.#root, owner, 'uses', jobId === undefined ? sha256 : `${sha256}.${jobId}`)
+    const now = new Date(this.#options.wallMs())
+    try {
+      mkdirSync(dirname(path), { recursive: true, mode: 0o700 })
+      closeSync(openSync(path, 'a', 0o600))
+      utimesSync(path, now, now)
+    } catch (thrown) {
+      throw diskError(thrown, 'cannot store the folder', 'STORE_FAILED')
+    }
+  }
+
+  /** Removes the snapshots that exceed the limits, and then the chunks that no snapshot refers to. */
+  collectGarbage(bytesMax = this.#options.bytesMax): Promise<void> {
+    return this.#mutex.run(async () => {
+      const owners = (await readdir(this.#root).catch(unlessMissing)) ?? []
+      const wanted = new Map(owners.map((owner) => [owner, new Set<string>()]))
+      const uses = (await Promise.all(owners.map((owner) => this.#usesOf(owner)))).flat()
+      uses.sort((one, other) => Number(other.isPinned) - Number(one.isPinned) || one.idleMs - other.idleMs)
+      let bytes = 0
+      for (const [at, { name, isPinned, idleMs }] of uses.entries()) {
+        const kept = wanted.get(name.owner)!
+        const added = (await this.#referencesOf(name)).filter(({ sha256 }) => !kept.has(sha256))
+        const fits = bytes + sizeOfChunks(added) <= bytesMax && at < SNAPSHOTS_COUNT_MAX && idleMs < UNUSED_MS_MAX
+        const marker = join(this.#root, name.owner, 'uses', name.sha256)
+        // Read the time again, because the snapshot may have been used since the collection began.
+        if (isPinned || fits || this.#idleMs(marker) < GRACE_MS) {
+          bytes += sizeOfChunks(added)
+          for (const { sha256 } of added) kept.add(sha256)
+        } else {
+          this.#loaded.delete(snapshotKey(name))
+          rmSync(marker, { force: true })
+        }
+      }
+      for (const [owner, kept] of wanted) await this.#chunksOf(owner).retain(kept)
+    })
+  }
+
+  /** Lists a user's snapshots, and removes the pins of finished jobs. */
+  async #usesOf(owner: string): Promise<{ name: SnapshotName; isPinned: boolean; idleMs: number }[]> {
+    const directory = join(this.#root, owner, 'uses')
+    const [all, pinned, slice] = [new Set<string>(), new Set<string>(), new TimeSlice()]
+    for (const file of (await readdir(directory).catch(unlessMissing)) ?? []) {
+      const [sha256 = '', jobId] = file.split('.')
+      all.add(sha256)
+      if (jobId === undefined) continue
+      if (this.#options.isUnfinished(jobId)) pinned.add(sha256)
+      else if (this.#idleMs(join(directory, sha256)) > GRACE_MS) rmSync(join(directory, file))
+      if (slice.isOver) await slice.next()
+    }
+    // A job's snapshot counts as used until the job ends, so that a long job can still be rerun.
+    for (const sha256 of pinned) this.#refresh(join(directory, sha256))
+    return [...all].map((sha256) => ({
+      name: { owner, sha256 },
+      isPinned: pinned.has(sha256),
+      idleMs: this.#idleMs(join(directory, sha256)),
+    }))
+  }
+
+  #refresh(marker: string): void {
+    const now = new Date(this.#options.wallMs())
+    if (statSync(marker, { throwIfNoEntry: false })) utimesSync(marker, now, now)
+  }
+
+  #idleMs(marker: string): number {
+    return this.#options.wallMs() - (statSync(marker, { throwIfNoEntry: false })?.mtimeMs ?? 0)
+  }
+
+  /** Returns the chunks that a snapshot is known to need. An invalid snapshot needs none. */
+  async #referencesOf(name: SnapshotName): Promise<readonly Chunk[]> {
+    try {
+      const found = await this.#load(name)
+      return Array.isArray(found) ? found : Array.from(found.chunks, ([sha256, bytes]) => ({ sha256, bytes }))
+    } catch (thrown) {
+      if (asRoostError(thrown).code.startsWith('MESSAGE_')) return []
+      throw thrown
+    }
+  }
+
+  async #findMissing(name: SnapshotName): Promise<Missing> {
+    const files = this.#chunksOf(name.owner)
+    const found = await this.#load(name)
+    if (Array.isArray(found)) return { chunks: found.filter(({ sha256 }) => !files.sizeOf(sha256)), bytes: 0 }
+    this.#remember(name, found)
+    const [chunks, slice] = [[] as Chunk[], new TimeSlice()]
+    for (const [sha256, bytes] of found.chunks) {
+      if (files.sizeOf(sha256) !== bytes) chunks.push({ sha256, bytes })
+      if (slice.isOver) await slice.next()
+    }
+    if (chunks.length === 0) await files.sync()
+    found.isComplete = chunks.length === 0
+    return {
+      chunks: chunks.slice(0, MISSING_COUNT_MAX),
+      bytes: sizeOfChunks(chunks),
+      folderBytes: spaceOf(chunks, found.manifest),
+    }
+  }
+
+  async #require(name: SnapshotName): Promise<Loaded> {
+    this.touch(name)
+    const found = await this.#load(name)
+    if (Array.isArray(found)) throw folderNotStored()
+    this.#remember(name, found)
+    return found
+  }
+
+  /** Reads a snapshot's manifest. If part of it is missing, returns the chunks that it is known to consist of. */
+  async #load(name: SnapshotName): Promise<Loaded | Chunk[]> {
+    const known = this.#loaded.get(snapshotKey(name))
+    if (known) return known
+    const files = this.#chunksOf(name.owner)
+    const root = files.read(name.sha256)
+    const pages = root ? decodeRoot(root) : []
+    const own = [{ sha256: name.sha256, bytes: root?.length ?? CHUNK_BYTES }, ...pages]
+    if (!root || !pages.every(({ sha256 }) => files.read(sha256))) return own
+    const manifest = await decodeManifest(pages.map(({ sha256 }) => this.read(name, sha256)))
+    const [chunks, slice] = [new Map(own.map(({ sha256, bytes }) => [sha256, bytes])), new TimeSlice()]
+    for (const entry of manifest.entries) {
+      if (entry.type === 'file') for (const { sha256, bytes } of chunksOf(entry)) chunks.set(sha256, bytes)
+      if (slice.isOver) await slice.next()
+    }
+    return { manifest, chunks, isComplete: false }
+  }
+
+  #remember(name: SnapshotName, loaded: Loaded): void {
+    this.#loaded.delete(snapshotKey(name))
+    let entriesCount = 0
+    for (const [at, [key, { manifest }]] of [...this.#loaded].reverse().entries()) {
+      entriesCount += manifest.entries.length
+      if (at >= LOADED_COUNT_MAX || (at > 0 && entriesCount > LOADED_ENTRIES_MAX)) this.#loaded.delete(key)
+    }
+    this.#loaded.set(snapshotKey(name), loaded)
+  }
+
+  #chunksOf(owner: string): ChunkFiles {
+    const files = this.#chunks.get(owner) ?? new ChunkFiles(join(this.#root, owner, 'chunks'))
+    this.#chunks.set(owner, files)
+    return files
+  }
+
+  async #freeBytes(): Promise<number> {
+    const { bavail, bsize } = await statfs(this.#root)
+    return Math.max(0, bavail * bsize - FREE_BYTES_MIN)
+  }
+}
+
+/** Returns how many bytes of a folder consist of these chunks. */
+function spaceOf(chunks: readonly Chunk[], { entries }: Manifest): number {
+  const sizes = new Map(chunks.map(({ sha256, bytes }) => [sha256, bytes]))
+  let bytes = 0
+  for (const entry of entries) if (entry.type === 'file') for (const name of entry.chunks) bytes += sizes.get(name) ?? 0
+  return bytes
+}
+
+export function snapshotKey({ owner, sha256 }: SnapshotName): string {
+  return `${owner}/${sha256}`
+}
+
+export function folderNotStored(): RoostError {
+  return new RoostError('RECORD_NOT_FOUND', "the job's folder is not stored on this node", {
+    hint: 'submit the job from its folder again, or rerun it on the machine where it was submitted',
+  })
+}
