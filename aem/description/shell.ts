@@ -1,4 +1,5 @@
 import { posix } from 'node:path'
+import { REDIRECT_VARIABLE } from '../protocol/index.ts'
 
 /**
  * Builds `/bin/sh` commands. Redirections and placeholders in foreign formats become part of the native `run` field.
@@ -57,10 +58,27 @@ function mayCoincide(one: Template, other: Template): boolean {
   return ending(one).endsWith(ending(other)) || ending(other).endsWith(ending(one))
 }
 
-/** Returns a command prefix that creates the parent directories of the output files, or an empty string. */
-export function makeDirectories({ output, error }: Streams): string {
+/** Returns a command prefix that creates the output files with their directories, and names them for `roost logs`. */
+export function makeDirectories({ output, error, isAppended }: Streams): string {
   const directories = [output, error].flatMap((file) => directoryOf(file ?? []) ?? [])
-  return directories.length === 0 ? '' : `mkdir -p ${[...new Set(directories)].join(' ')} && `
+  const isSameFile = output && error && normalised(output) === normalised(error)
+  const markers = [...markerFor(output, '', isAppended), ...(isSameFile ? [] : markerFor(error, ' >&2', isAppended))]
+  return [
+    directories.length === 0 ? '' : `mkdir -p ${[...new Set(directories)].join(' ')} && `,
+    markers.length === 0 ? '' : `if [ "\${${REDIRECT_VARIABLE}-}" ]; then ${markers.join(' && ')}; fi && `,
+  ].join('')
+}
+
+/**
+ * Returns the commands that tell the daemon where a stream continues (execution/results/unit-log.ts). The file is
+ * truncated first, so that a reader never sees what an earlier run left in it.
+ */
+function markerFor(file: Template | undefined, descriptor: string, isAppended = false): string[] {
+  if (!file || normalised(file).startsWith('/dev/')) return []
+  return [
+    `true ${isAppended ? '>>' : '>'}${shellWord(file)}`,
+    `printf '\\0%s\\0%s\\0%s\\0' "$${REDIRECT_VARIABLE}" "$PWD" ${shellWord(file)}${descriptor}`,
+  ]
 }
 
 function directoryOf(file: Template): string | undefined {

@@ -4,6 +4,7 @@ import type { Confinement } from './confinement.ts'
 import type { UnitDirectory } from './unit-directory.ts'
 import type { JobSecrets } from '../secrets/index.ts'
 import { activate, type BuiltEnvironment } from './environments/index.ts'
+import { redirectVariables } from './results/index.ts'
 
 /** The conventional PATH for images that do not set one. */
 const CONTAINER_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
@@ -55,6 +56,7 @@ export function unitEnvironment(
     ROOST_PEERS: directory.peers.peers,
     ROOST_HOSTFILE: directory.peers.hosts,
     ROOST_SANDBOX: directory.work,
+    ...redirectVariables(order),
     ...(order.folder && { ROOST_FOLDER: folderOf(order, directory) }),
     ...(order.folder?.directory !== undefined && { ROOST_SUBMIT_DIR: order.folder.directory }),
     ...(socketPath !== undefined && { ROOST_SOCKET: socketPath }),

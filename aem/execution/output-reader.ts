@@ -3,7 +3,7 @@ import { open, type FileHandle } from 'node:fs/promises'
 import { diskError } from '../disk/index.ts'
 import { requireKept } from './output-rotation.ts'
 
-interface ReadOutputOptions {
+export interface ReadOutputOptions {
   /** The offset to start at. Past the end of the file, the stream waits or ends at once. */
   readonly from: number
   /** If set, follows the file until this resolves, and then reads the remainder. */
@@ -19,11 +19,11 @@ const POLL_MS = 500
  * Streams an output file, at most one chunk ahead of the reader. Fails with `OUTPUT_ROTATED` if rotation overtakes the
  * reader.
  */
-export function readOutput(file: string, options: ReadOutputOptions): ReadableStream<Uint8Array> {
+export function readOutput(file: string, options: ReadOutputOptions, read = follow): ReadableStream<Uint8Array> {
   // A waiting generator cannot be made to return, so wake it with a signal.
   const cancelled = new AbortController()
   const signal = AbortSignal.any([options.signal, cancelled.signal])
-  const chunks = follow(file, { ...options, signal })
+  const chunks = read(file, { ...options, signal })
   return new ReadableStream<Uint8Array>(
     {
       async pull(controller) {
@@ -33,6 +33,8 @@ export function readOutput(file: string, options: ReadOutputOptions): ReadableSt
       },
       cancel() {
         cancelled.abort()
+        // A generator that is paused at a chunk closes its files only when it is resumed.
+        chunks.return().catch(() => {})
       },
     },
     { highWaterMark: 1 },
@@ -69,7 +71,7 @@ async function* follow(file: string, options: ReadOutputOptions): AsyncGenerator
 }
 
 /** Signals that a file may have changed or that its writer has finished. */
-class Changes {
+export class Changes {
   haveEnded: boolean
   readonly #watcher: { close(): void } | undefined
   readonly #timer: NodeJS.Timeout

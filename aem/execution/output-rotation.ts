@@ -37,7 +37,8 @@ export async function requireKept(file: string, offset: number): Promise<void> {
     throw new RoostError('OUTPUT_ROTATED', `output before byte ${from} was discarded by rotation`, { data: { from } })
 }
 
-function keptFrom(file: string): Promise<number> {
+/** Returns the first offset that has not been rotated away. */
+export function keptFrom(file: string): Promise<number> {
   return readFile(`${file}.from`, 'utf8').then(Number, () => 0)
 }
 

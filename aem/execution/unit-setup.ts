@@ -29,6 +29,7 @@ import { UnitSocket } from './unit-socket.ts'
 import type { DiskCipher } from '../secrets/index.ts'
 import { fetchSecrets, readSecrets } from './unit-secrets.ts'
 import { readBuiltEnvironment, type Environments } from './environments/index.ts'
+import { recordBaseline, restoreBaseline } from './results/index.ts'
 
 export interface SetupDependencies {
   readonly self: PeerId
@@ -50,6 +51,8 @@ export interface SetupDependencies {
   readonly fetchSaved?: FetchSaved
   /** Required to stage files from other jobs. */
   readonly sandboxSource?: SandboxSource
+  /** Required to stage the results of earlier jobs. */
+  readonly inheritResults?: (order: UnitOrder, directory: UnitDirectory, signal: AbortSignal) => Promise<void>
   /** Required to stage files from volumes. */
   readonly files?: GridFiles | undefined
   /** Resolves node addresses for the peer files, which have none without it. */
@@ -102,6 +105,7 @@ export class UnitSetup {
     if (order.saved || order.checkpoint?.from) await this.#restore(unit)
     else await this.#fetchInputs(unit)
     await this.#contain(unit)
+    await this.#prepareResults(unit, directory)
     if (order.envFrom)
       await this.#dependencies.environments?.provide({
         unit,
@@ -113,6 +117,13 @@ export class UnitSetup {
     requireNotCancelled(unit)
     if (order.workdir === undefined) return folderOf(order, directory)
     return makeWorkdir(folderOf(order, directory), order.workdir)
+  }
+
+  /** Applies the results of earlier jobs, and records the state that the unit's own results are compared with. */
+  async #prepareResults({ order, preparation }: Unit, directory: UnitDirectory): Promise<void> {
+    if (savedNumberOf(order) !== undefined) return restoreBaseline(directory)
+    if (order.earlierJobs) await this.#dependencies.inheritResults?.(order, directory, preparation.signal)
+    await recordBaseline(directory)
   }
 
   async #restore({ order, directory, confinement, preparation }: Unit): Promise<void> {

@@ -21,7 +21,7 @@ import {
 
 type Dependencies = Pick<
   BatchDependencies,
-  'fetchInput' | 'cipher' | 'folders' | 'fetchSaved' | 'sandboxSource' | 'files' | 'hostOf' | 'onExit'
+  'fetchInput' | 'cipher' | 'folders' | 'fetchSaved' | 'sandboxSource' | 'inheritResults' | 'files' | 'hostOf' | 'onExit'
 >
 
 /** Opens the back end that runs this node's units: the configured batch system, or else local processes. */

@@ -5,6 +5,7 @@ export type {
   JobList,
   JobSummary,
   OutputFiles,
+  ResultPlan,
   Submitted,
   Top,
   UsageSums,

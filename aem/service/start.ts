@@ -71,12 +71,14 @@ import {
 } from './staging/index.ts'
 import { UsageSync } from './usage-sync.ts'
 import { DiskCipher } from '../secrets/index.ts'
+import { ResultService, resultSettingsOf } from './results/index.ts'
 
 /** Starts the job plugin by connecting `aem/protocol` to this machine's disks, processes and network. */
 export async function startJobs(host: Host): Promise<RunningPlugin> {
   const { self, log, trust, dataDir } = host
   const copiesCount = copiesOf(host)
   const keep = keepOf(host)
+  const resultSettings = resultSettingsOf(host)
   const files = host.service<GridFiles | undefined>('files')
   const database = await openDatabase(join(dataDir, 'database'))
   const cipher = new DiskCipher(host.runtime.crypto)
@@ -123,6 +125,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     fetchInput,
     cipher,
     fetchSaved: (order, path, signal) => checkpoints.fetch(order, path, signal),
+    inheritResults: (order, directory, signal) => results.inherit(order, directory, signal),
     sandboxSource: (order, file) => (FILE_URL.test(file.url) ? submitterFiles : sandboxFiles).source(order, file),
     files,
     hostOf: (node) => hostIn(host.nodes.get(node)?.addresses ?? []),
@@ -157,6 +160,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     nodes: host.nodes,
     launcher,
     saver: sandboxCopies,
+    keepResults: (order) => results.keep(order),
     publisher:
       files &&
       new PublishedOutputs(
@@ -217,6 +221,12 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     expired: (ended) => expiredJobs(ended, host.runtime.wallMs),
   })
   const sandboxFiles = new SandboxFiles({ self, launcher, controllers, remoteJobs, check })
+  const readers = new ReadAccess(check, host.runtime)
+  const results: ResultService = new ResultService({
+    host, self, agent, launcher, controllers, logGroups, remoteJobs, readers, check, ...resultSettings, ...keep,
+    jobs: { show: (prefix, call) => jobs.show(prefix, call) },
+    localUnitIds: () => ports.units.list(),
+  })
   await agent.start(env)
   await logGroups.start(env)
   // Remove inputs that a crash left behind for unacknowledged jobs. This is only safe without job log groups, whose
@@ -245,7 +255,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     growth,
     check,
     sendsMail: mailCommand !== undefined,
-    readers: new ReadAccess(check, host.runtime),
+    readers,
     crypto: host.runtime.crypto,
     hasVolumes: files !== undefined,
     remoteJobs,
@@ -269,8 +279,9 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
         jobs,
         events: new EventApi(api, resolver),
         inJob: new InJobApi(api),
-        units: new UnitApi(api, jobs, localUnits),
+        units: new UnitApi({ ...api, backups: results.router }, jobs, localUnits),
         localUnits,
+        results,
         explainer,
         accounts,
         watch,
@@ -291,6 +302,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
       usageSync.stop()
       agent.stop()
       launcher.close()
+      await results.stop()
       await archive.close()
       await database.close()
     },

@@ -1,5 +1,5 @@
 import { homedir } from 'node:os'
-import { isAbsolute, join } from 'node:path'
+import { dirname, isAbsolute, join } from 'node:path'
 import type { CommandContext, Fetch, Keyring } from '../../overlay/contract/index.ts'
 import type { DaemonOptions } from '../daemon/index.ts'
 import { loadSettings, type Environment, type Settings, type SettingTexts } from '../config/index.ts'
@@ -85,6 +85,9 @@ export function createSession(host: CommandLineHost, globals: Globals, warnings?
     last: {
       get: (kind) => (last ??= lastIds(lastFile(host.env))).get(kind),
       set: (kind, id) => (last ??= lastIds(lastFile(host.env))).set(kind, id),
+    },
+    get stateDir() {
+      return dirname(lastFile(host.env))
     },
     exit: (exitStatus) => {
       throw new QuietExit(exitStatus)

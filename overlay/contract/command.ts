@@ -24,6 +24,8 @@ export interface CommandContext {
   readonly output: Output
   /** The ids that `@last` refers to, by kind of object. */
   readonly last: { get(kind: string): string | undefined; set(kind: string, id: string): void }
+  /** The directory for the user's own state between commands. It may not exist yet. */
+  readonly stateDir?: string
   /** Aborts on Ctrl-C. It cancels all requests except those that pass their own signal. */
   readonly signal: AbortSignal
   /** Ends the command with this exit status, typically a job's, after flushing the output. */

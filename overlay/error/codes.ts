@@ -265,6 +265,11 @@ export const ERROR_CODES = {
   // nodes, jobs, records and objects
   NODE_NOT_FOUND: { exit: EXIT.notFound, meaning: 'no node has this id', hint: 'list nodes with `roost nodes`' },
   JOB_NOT_FOUND: { exit: EXIT.notFound, meaning: 'no job has this id', hint: 'list recent jobs with `roost ps --all`' },
+  RESULTS_UNAVAILABLE: {
+    exit: EXIT.failed,
+    meaning: "the node that ran the unit is unavailable, and the unit's backup lacks this file or output",
+    hint: 'start that node and try again; to back up more, raise `plugins.aem.resultBackup` on the workers',
+  },
   OUTPUT_ROTATED: {
     exit: EXIT.notFound,
     meaning: "the start of the unit's output was discarded by log rotation",

@@ -4,6 +4,7 @@ export { after, ago, commandText, duration, shortId, sizeText, time, usageText }
 export { sendJobAction, sendJobActionToAll } from './job-action.ts'
 export {
   allEvents,
+  chunksOf,
   findJob,
   jobEnd,
   jobEvents,

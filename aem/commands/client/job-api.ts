@@ -108,6 +108,8 @@ export interface UnitName {
   readonly index: number
   /** The attempt number. Default: the latest. */
   readonly attempt?: number | undefined
+  /** The node that ran that attempt, for a job whose log is unavailable. */
+  readonly node?: string | undefined
 }
 
 export interface UnitOutputOptions {
@@ -121,13 +123,13 @@ export interface UnitOutputOptions {
 /** Yields a unit's retained output, each byte exactly once. With `follow`, continues until the unit ends. */
 export async function* unitOutput(
   context: CommandContext,
-  { id, index, attempt }: UnitName,
+  { id, index, attempt, node }: UnitName,
   { stream, follow, signal = context.signal, cursor = { offset: 0 } }: UnitOutputOptions,
 ): AsyncGenerator<Uint8Array, void, void> {
   const open = async function* (): AsyncGenerator<Uint8Array, void, void> {
     const query = `stream=${stream}&from=${cursor.offset}&follow=${follow}${attempt === undefined ? '' : `&attempt=${attempt}`}`
     const headers = await readingHeaders(context, id)
-    const response = await context.fetch(`http://roost/aem/jobs/${id}/units/${index}/output?${query}`, {
+    const response = await context.fetch(`http://roost/aem/jobs/${id}/units/${index}/output?${query}${node ? `&node=${node}` : ''}`, {
       headers,
       signal,
     })
@@ -142,6 +144,11 @@ export async function* unitOutput(
     } catch (thrown) {
       const { code, data } = asRoostError(thrown)
       const goneBytes = Number(data?.['from']) - cursor.offset
+      if (code === 'RESULTS_UNAVAILABLE' && goneBytes > 0) {
+        // A backup has only the end of a long log. Show that much before failing.
+        cursor.offset += goneBytes
+        yield* open()
+      }
       if (code !== 'OUTPUT_ROTATED' || !(goneBytes > 0)) throw thrown
       context.output.progress(
         `unit ${index}: ${goneBytes} bytes of ${stream} were discarded by log rotation`,
@@ -221,7 +228,7 @@ export async function allEvents(context: CommandContext, id: string): Promise<Jo
 }
 
 /** Iterates over a response body. Avoids `body` for a socket response, because web streams are slow to load. */
-function chunksOf(response: Response): AsyncIterable<Uint8Array> | null {
+export function chunksOf(response: Response): AsyncIterable<Uint8Array> | null {
   return Symbol.asyncIterator in response ? (response as AsyncIterable<Uint8Array>) : response.body
 }
 

@@ -1,26 +1,29 @@
-import { randomUUID } from 'node:crypto'
-import { createWriteStream } from 'node:fs'
-import { mkdir, rename, rm, stat } from 'node:fs/promises'
-import { dirname, join } from 'node:path'
-import { Readable } from 'node:stream'
-import { pipeline } from 'node:stream/promises'
-import type { ReadableStream as WebStream } from 'node:stream/web'
-import { asRoostError, RoostError } from '../../../overlay/index.ts'
+import { posix } from 'node:path'
+import { RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
-import { diskError, isSafeName, missingOutputs } from '../../disk/index.ts'
-import type { Job, OutputFiles } from '../../service/index.ts'
-import { findJob, placedOf, readingHeaders, requestJson } from '../client/index.ts'
+import { isSafeName } from '../../disk/index.ts'
+import { listResults, type ResultEntry, type Selection } from '../../results/index.ts'
+import type { ResultPlan } from '../../service/index.ts'
+import { shortId, sizeText, unitName } from '../client/index.ts'
+import { fetchFolder, fetchResults, folderPath } from './fetch.ts'
+import { findPlan } from './plan.ts'
+import { FetchReport, filesText, unitFields } from './report.ts'
+import { resultSource } from './source.ts'
 
 export interface GetOptions {
   readonly unit?: number
   readonly attempt?: number
-  readonly to: string
+  /** Default: the submit directory for all results of a job that ran in a copy of it, or else the current one. */
+  readonly to?: string | undefined
   readonly force?: true
+  readonly list?: true
+  readonly all?: true
+  readonly merge?: true
 }
 
 /**
- * `roost get JOB [NAME...]`: downloads output files. Each array element, and each unit if there are several, gets a
- * subdirectory named after its index. Existing files are only overwritten with `--force`.
+ * `roost get JOB [PATH...]`: lists or downloads what a job wrote. The results of a job that ran in a copy of a folder
+ * form one tree. For other jobs, each array element, and each unit if there are several, gets a subdirectory.
  */
 export async function get(
   context: CommandContext,
@@ -30,122 +33,95 @@ export async function get(
 ): Promise<void> {
   if (Number.isNaN(options.unit)) throw new RoostError('USAGE', '--unit must be a whole number')
   if (Number.isNaN(options.attempt)) throw new RoostError('USAGE', '--attempt must be a whole number')
-  const query = options.attempt === undefined ? '' : `?attempt=${options.attempt}`
-  const job = await findJob(context, name)
-  const headers = await readingHeaders(context, job.id)
-  const fetched: { element?: number; unit: number; name: string; bytes: number; path: string }[] = []
-  const wanted = new Set(names)
-  const failures: string[] = []
-  const skipped: { element?: number; unit: number; name: string; reason: string }[] = []
-  for await (const { id, index, element, directory } of unitsOf(context, job, options)) {
-    const unitPath = `/jobs/${id}/units/${index}/files`
-    const unit = { ...(element !== undefined && { element }), unit: index }
-    const listing = await requestJson<OutputFiles>(context, `${unitPath}${query}`, { headers })
-    const listed = listing.files.map((file) => file.name)
-    if (!listing.isWhole && names.length === 0)
-      failures.push(`unit ${index} of job ${id} has more than ${listed.length} files; fetch the others by name`)
-    for (const { name: entry, reason, isError } of listing.skipped ?? []) {
-      if (names.length > 0 && !names.includes(entry)) continue
-      const message = `skipped ${JSON.stringify(join(directory, entry))}: ${reason}`
-      context.output.progress(message, 'warning')
-      skipped.push({ ...unit, name: entry, reason })
-      if (isError) failures.push(message)
-    }
-    for (const file of new Set([...listed, ...(listing.isWhole ? [] : names)])) {
-      if (names.length > 0 && !names.includes(file)) continue
-      const source = `${unitPath}/${encodeURIComponent(file)}${query}`
-      const path = await fetchFile(context, source, { directory, name: file, options, headers }).catch(
-        (thrown: unknown) => {
-          // A name that a truncated listing lacks may belong to another unit.
-          if (listed.includes(file) || asRoostError(thrown).code !== 'RECORD_NOT_FOUND') throw thrown
-        },
-      )
-      if (path === undefined) continue
-      wanted.delete(file)
-      context.output.line(path)
-      fetched.push({ ...unit, name: file, bytes: (await stat(path)).size, path })
-    }
+  if (options.all && names.length > 0) throw new RoostError('USAGE', 'give either --all or paths, not both')
+  const plan = selectUnits(await findPlan(context, name, options.attempt), options)
+  const selection = selectionOf(plan, names, options)
+  const report = new FetchReport(context.output, { printsPaths: true })
+  const { to, force, merge } = options
+  if (plan.folder?.isShared) {
+    const message = `job ${shortId(plan.id)} ran in place, so its files are already in ${plan.folder.directory}`
+    if (to !== undefined) throw new RoostError('CONFLICT', message, { hint: 'copy them from there' })
+    context.output.progress(message, 'warning')
+  } else if (options.list) return list(context, plan, selection, report)
+  else if (plan.folder && !selection.paths && options.unit === undefined && options.attempt === undefined)
+    await fetchFolder(context, plan, { to: to ?? folderPath(plan), force }, report)
+  else await fetchResults(context, plan, { selection, to: to ?? '.', force, merge }, report)
+  report.throwIfIncomplete()
+  if (report.files.length === 0 && !plan.folder?.isShared) await explainNoFiles(context, plan, selection)
+  context.output.document(report.toJSON())
+}
+
+function selectUnits(plan: ResultPlan, { unit, attempt }: GetOptions): ResultPlan {
+  const { id, unitsCount, reason } = plan
+  const units = plan.units.filter(({ index }) => unit === undefined || unit === index)
+  if (units.length === 0) {
+    if (unit !== undefined && unit >= unitsCount)
+      throw new RoostError('UNIT_NOT_FOUND', `job ${id} has no unit ${unit} (it has ${unitsCount})`)
+    if (attempt !== undefined) throw new RoostError('UNIT_NOT_FOUND', `job ${id} has no attempt ${attempt}`)
+    if (!plan.isArray)
+      throw new RoostError('CONFLICT', `unit ${unit ?? 0} has not started: ${reason}`, {
+        hint: 'see what it is waiting for with `roost show JOB`',
+      })
   }
-  if (failures.length > 0)
-    throw new RoostError('TRANSFER_FAILED', `not all output files were fetched: ${failures[0]}`, {
-      hint: 'the remaining files are still in the sandbox; have the job pack such output into one archive',
-      data: { files: fetched, skipped },
+  return { ...plan, units, unitsCount: unit === undefined ? unitsCount : 1 }
+}
+
+function selectionOf({ folder, outputs }: ResultPlan, names: readonly string[], options: GetOptions): Selection {
+  if (names.length === 0) return folder || options.all || options.list ? {} : { outputs }
+  const paths = names.map((name) => {
+    const relative = folder?.directory && name.startsWith('/') ? posix.relative(folder.directory, name) : name
+    const path = posix.normalize(relative).replace(/\/$/, '')
+    if (name !== '' && (path === '.' || isSafeName(path))) return path
+    throw new RoostError('RECORD_NOT_FOUND', `${JSON.stringify(name)} is not a path in the job's directory`, {
+      hint: 'give a relative path, as `roost get JOB --list` shows it; use --to for the destination',
     })
-  const [missing] = wanted
-  if (missing !== undefined)
-    throw new RoostError('RECORD_NOT_FOUND', `no unit has an output file ${JSON.stringify(missing)}`, {
-      hint: "only files listed in the job's `stage: { out: [...] }` can be fetched",
-    })
-  if (fetched.length === 0) context.output.progress('the job has no output files')
-  if (names.length === 0)
-    reportUnwritten(context, await requestJson<Job>(context, `/jobs/${job.id}`, { headers }), [...fetched, ...skipped])
-  context.output.document({ files: fetched, ...(skipped.length > 0 && { skipped }) })
+  })
+  return paths.includes('.') ? {} : { paths }
 }
 
-/** Warns about plain names in `stage.out` that no unit has written. */
-function reportUnwritten({ output }: CommandContext, job: Job, found: readonly { readonly name: string }[]): void {
-  for (const name of missingOutputs(job.description?.stage.out ?? [], found))
-    output.progress(`output file ${JSON.stringify(name)} was not found`, 'warning')
+async function list(context: CommandContext, plan: ResultPlan, selection: Selection, report: FetchReport): Promise<void> {
+  const listing = await listResults(resultSource(context, plan.id), plan.units, selection)
+  const parents = new Set(listing.entries.map(({ entry }) => posix.dirname(entry.name)))
+  const shown = listing.entries.filter(({ entry }) => entry.type !== 'directory' || !parents.has(entry.name))
+  const rows = shown.map(({ unit, entry }) => ({
+    unit: unitName(unit.index, unit.element),
+    status: statusOf(entry),
+    size: entry.type === 'file' ? sizeText(entry.bytes) : '-',
+    path: entry.name + suffixOf(entry),
+  }))
+  const isSeveral = plan.isArray || plan.unitsCount > 1
+  if (rows.length > 0) context.output.table(rows, [...(isSeveral ? ['unit'] : []), 'status', 'size', 'path'])
+  const files = shown.map(({ unit, entry }) => {
+    const { base: _base, isDeclared: _isDeclared, ...fields } = entry
+    return { ...unitFields(unit), ...fields, status: statusOf(entry) }
+  })
+  report.addListing(plan, listing)
+  report.throwIfIncomplete({ files })
+  if (rows.length === 0) context.output.progress('the job has written no files')
+  context.output.document({ files })
 }
 
-interface UnitLocation {
-  readonly id: string
-  readonly index: number
-  readonly element: number | undefined
-  /** The local directory for the unit's files. */
-  readonly directory: string
+function statusOf(entry: ResultEntry): string {
+  if (entry.type === 'deleted' || entry.type === 'cache' || entry.type === 'skipped') return entry.type
+  if (entry.type === 'file' && entry.isOmitted) return 'unavailable'
+  if (entry.isDeclared) return 'declared'
+  return entry.base ? 'changed' : 'new'
 }
 
-/**
- * Yields the selected units. Skips a unit that was never placed if it belongs to an array or was released before it
- * joined the job.
- */
-async function* unitsOf(
-  context: CommandContext,
-  job: Job,
-  { unit, to }: GetOptions,
-): AsyncGenerator<UnitLocation, void> {
-  for await (const { job: placed, element } of placedOf(context, job)) {
-    const isSeveral = placed.units.length > 1 && unit === undefined
-    for (const { index, unitId, isGivenBack } of placed.units) {
-      const wasNeverPlaced = unitId === undefined && (element !== undefined || isGivenBack)
-      if ((unit !== undefined && unit !== index) || wasNeverPlaced) continue
-      const parts = [...(element === undefined ? [] : [String(element)]), ...(isSeveral ? [String(index)] : [])]
-      yield { id: placed.id, index, element, directory: join(to, ...parts) }
-    }
-  }
+function suffixOf(entry: ResultEntry): string {
+  if (entry.type === 'link') return ` -> ${entry.target}`
+  if (entry.type === 'skipped') return ` (${entry.reason})`
+  return entry.type === 'directory' || entry.type === 'cache' ? '/' : ''
 }
 
-interface FetchOptions {
-  readonly directory: string
-  readonly name: string
-  readonly options: GetOptions
-  readonly headers: Readonly<Record<string, string>>
-}
-
-async function fetchFile(
-  context: CommandContext,
-  source: string,
-  { directory, name, options, headers }: FetchOptions,
-): Promise<string> {
-  // The name comes from another machine.
-  if (!isSafeName(name)) throw new RoostError('MESSAGE_MALFORMED', `${JSON.stringify(name)} is not a valid file name`)
-  const path = join(directory, name)
-  const response = await context.fetch(`http://roost/aem${source}`, { headers })
-  // Replace by renaming: this never writes through a link, and a failed download leaves the old file intact.
-  const target = options.force ? join(dirname(path), `.roost-${randomUUID()}`) : path
-  let isCreated = false
-  try {
-    await mkdir(dirname(path), { recursive: true })
-    const file = createWriteStream(target, { flags: 'wx' }).once('open', () => (isCreated = true))
-    await pipeline(Readable.fromWeb(response.body as WebStream), file)
-    if (target !== path) await rename(target, path)
-    return path
-  } catch (thrown) {
-    // Remove the partial file, which could be mistaken for a complete one.
-    if (isCreated) await rm(target, { force: true })
-    if ((thrown as NodeJS.ErrnoException).code === 'EEXIST')
-      throw new RoostError('CONFLICT', `${path} already exists`, { cause: thrown, hint: 'use --force to overwrite it' })
-    throw diskError(thrown, `${path} could not be written`, 'DIRECTORY_UNWRITABLE')
-  }
+/** Points to `--all` if the job wrote files without declaring them. */
+async function explainNoFiles(context: CommandContext, plan: ResultPlan, { outputs }: Selection): Promise<void> {
+  const { entries } = await listResults(resultSource(context, plan.id), outputs ? plan.units : [], {})
+  const count = entries.filter(({ entry }) => entry.type === 'file').length
+  if (count === 0) return context.output.progress('the job has no output files')
+  const command = `roost get ${shortId(plan.id)}`
+  context.output.progress(
+    `the job wrote ${filesText(count)} that \`stage.out\` does not name; use \`${command} --list\` or \`${command} --all\``,
+    'warning',
+  )
 }

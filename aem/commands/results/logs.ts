@@ -1,9 +1,11 @@
 import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
-import { OUTPUT_STREAMS } from '../../protocol/index.ts'
+import { OUTPUT_STREAMS, parseUnitId } from '../../protocol/index.ts'
 import { findJob, placedOf, unitName, unitOutput, type UnitName } from '../client/index.ts'
 import { OutputWriter } from './output-writer.ts'
 import { watchJob } from './watch.ts'
+import type { ResultPlan } from '../../service/index.ts'
+import { findPlan, missingUnitsError } from './plan.ts'
 
 export interface LogsOptions {
   readonly follow?: true
@@ -19,7 +21,11 @@ export async function logs(context: CommandContext, name: string, options: LogsO
   const { unit, attempt } = options
   if (options.follow && attempt !== undefined)
     throw new RoostError('USAGE', '--follow cannot be combined with --attempt')
-  const job = await findJob(context, name)
+  const job = await findJob(context, name).catch(async (thrown: unknown) => {
+    const plan = await findPlan(context, name, attempt).catch(() => Promise.reject(thrown))
+    await printBackups(context, plan, options)
+  })
+  if (!job) return
   if (unit !== undefined && !job.array && unit >= job.units.length)
     throw new RoostError('UNIT_NOT_FOUND', `job ${job.id} has no unit ${unit} (it has ${job.units.length})`)
   const isSeveral = (job.array !== undefined || job.units.length > 1) && unit === undefined
@@ -57,20 +63,37 @@ export async function logs(context: CommandContext, name: string, options: LogsO
     })
 }
 
+/** Prints what remains of a job whose log was lost with its submit node. */
+async function printBackups(context: CommandContext, plan: ResultPlan, options: LogsOptions): Promise<void> {
+  const units = plan.units.filter(({ index }) => index === (options.unit ?? index))
+  const label = options.label === true || (units.length > 1 && process.stdout.isTTY === true)
+  let failure: unknown = missingUnitsError(plan)
+  for (const { unitId, node, element } of units) {
+    const { jobId: id, ...unit } = parseUnitId(unitId)!
+    await printUnit(context, { id, node, ...unit }, { element, label }).catch((thrown: unknown) => (failure ??= thrown))
+  }
+  if (failure) throw failure
+}
+
 interface PrintOptions {
   readonly element: number | undefined
   readonly label: boolean
 }
 
 async function printUnit(context: CommandContext, unit: UnitName, shown: PrintOptions): Promise<void> {
+  let truncation: unknown
   for (const stream of OUTPUT_STREAMS) {
     const writer = new OutputWriter(context.output, { ...shown, stream, unit: unit.index, record: true })
     try {
       for await (const chunk of unitOutput(context, unit, { stream, follow: false })) {
         writer.write(chunk)
       }
+    } catch (thrown) {
+      if (asRoostError(thrown).code !== 'RESULTS_UNAVAILABLE') throw thrown
+      truncation ??= thrown
     } finally {
       writer.end()
     }
   }
+  if (truncation) throw truncation
 }

@@ -24,15 +24,20 @@ export function registerResults(program: Command, context: CommandContext): void
     .action(async (jobs: string[]) => (await import('./wait.ts')).wait(context, jobs))
   program
     .command('get')
-    .description("download a job's output files")
-    .addHelpText('after', examples('get @last --to results'))
+    .description('list or download the files that a job wrote')
+    .addHelpText('after', examples('get @last', 'get @last --list', "get @last model.pt 'plots/*.png'", 'get @last --all --to results'))
     .argument('<job>', JOB)
-    .argument('[names...]', 'files to download (default: all that the job lists in `stage: { out: [...] }`)')
+    .argument('[names...]', 'files, directories or patterns (default: all changes to a folder, or else `stage.out`)')
+    .option('-l, --list', 'list the files instead of downloading them')
+    .option('-a, --all', 'download everything that the job wrote')
+    .option('--merge', 'put all elements and units into one tree instead of a directory each')
     .option('--unit <index>', 'download only from this unit', wholeNumber)
     .option('--attempt <number>', 'download from an earlier attempt', wholeNumber)
-    .option('--to <directory>', 'destination directory', '.')
+    .option('--to <directory>', 'destination directory; without it, changes to a folder return to that folder', '.')
     .option('--force', 'overwrite existing files')
-    .action(async (job: string, names: string[], options: GetOptions) =>
-      (await import('./get.ts')).get(context, job, names, options),
+    .action(async (job: string, names: string[], options: GetOptions, command: Command) => {
+      const to = command.getOptionValueSource('to') === 'default' ? undefined : options.to
+      await (await import('./get.ts')).get(context, job, names, { ...options, to })
+    }
     )
 }

@@ -1,5 +1,6 @@
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { findJob, jobEnd, shortId } from '../client/index.ts'
+import { awaitBackups } from './finish.ts'
 
 /** `roost wait JOB...`: exits with the status of the first unsuccessful job, in argument order. */
 export async function wait(context: CommandContext, names: readonly string[]): Promise<void> {
@@ -9,6 +10,7 @@ export async function wait(context: CommandContext, names: readonly string[]): P
     found.map(async (job) => {
       const { id } = job
       const { state, exitCode, reason } = await jobEnd(context, job)
+      await awaitBackups(context, id)
       context.output.line(`${shortId(id)} ${state}: ${reason}`)
       return { id, state, exitCode, reason }
     }),

@@ -36,7 +36,7 @@ interface OutputListing {
 }
 
 /** Lists the files in a sandbox that match `stage.out`, and the matching entries that cannot be fetched. */
-export async function listOutputs(sandbox: string, patterns: readonly string[]): Promise<OutputListing> {
+export async function listOutputs(sandbox: string, patterns: readonly string[], countMax = OUTPUT_FILES_MAX): Promise<OutputListing> {
   if (patterns.length === 0) return { files: [], isWhole: true }
   const files: OutputFile[] = []
   const skipped: SkippedOutput[] = []
@@ -46,11 +46,11 @@ export async function listOutputs(sandbox: string, patterns: readonly string[]):
     else if (found.isError) skipped.unshift(found)
     else skipped.push(found)
     skipped.splice(SKIPPED_COUNT_MAX)
-    if (files.length > OUTPUT_FILES_MAX) break
+    if (files.length > countMax) break
   }
   return {
-    files: files.slice(0, OUTPUT_FILES_MAX).toSorted((one, other) => (one.name < other.name ? -1 : 1)),
-    isWhole: files.length <= OUTPUT_FILES_MAX,
+    files: files.slice(0, countMax).toSorted((one, other) => (one.name < other.name ? -1 : 1)),
+    isWhole: files.length <= countMax,
     ...(skipped.length > 0 && { skipped }),
   }
 }
@@ -75,7 +75,7 @@ export async function openOutput(sandbox: string, patterns: readonly string[], n
   const handle = Patterns.of(patterns).matches(name) ? await openFile(sandbox, name) : undefined
   if (handle) return handle
   throw new RoostError('RECORD_NOT_FOUND', `the unit has no output file ${JSON.stringify(name)}`, {
-    hint: "only files that match the job's `stage: { out: [...] }` can be fetched; `roost get JOB` fetches them all",
+    hint: "this route serves only the job's `stage.out`; `roost get JOB PATH` fetches any file that it wrote",
   })
 }
 

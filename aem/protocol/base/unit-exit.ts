@@ -70,3 +70,6 @@ export const unitEndFields = {
   usage: shape.optional(unitUsage),
   empty: shape.optional(shape.list(shape.oneOf(...OUTPUT_STREAMS), OUTPUT_STREAMS.length)),
 } as const
+
+/** The variable with which a worker asks a command to announce the files that it redirects its output to. */
+export const REDIRECT_VARIABLE = 'ROOST_REDIRECTS'

@@ -22,6 +22,7 @@ import { checkVolumes, readDestination, volumesOf } from './volume-files.ts'
 import { readSecretNames } from './secrets.ts'
 import { ENVIRONMENT_TOOLS_ATTRIBUTE, environmentToolOf, readEnvFrom, type EnvFrom } from './env-from.ts'
 import { isRegistryImage, parseImageReference } from './image-reference.ts'
+import { readEarlierJobs } from './earlier-jobs.ts'
 
 /** A validated job description, independent of its source format (docs/reference/job-file.md). */
 export interface JobDescription extends StartConditions, Supervision {
@@ -76,6 +77,8 @@ export interface JobDescription extends StartConditions, Supervision {
       readonly from?: readonly RemoteFile[]
       /** Patterns of files in each sandbox that can be fetched afterwards. */
       readonly out: readonly string[]
+      /** The jobs whose results each sandbox starts with. */
+      readonly results?: readonly string[]
       /**
        * The volume directory or URL that receives each unit's outputs (`destinationOf`). Without it, they stay in the sandbox.
        */
@@ -405,7 +408,7 @@ function readStage(job: FieldReader): JobDescription['stage'] {
   const stage = job.table('stage')
   if (!stage) return NO_STAGE
   const bounds = { countMax: STAGE_COUNT_MAX, charsMax: PATH_CHARS_MAX }
-  const read = { in: stage.paths('in', bounds, { mayBeRoot: true }), out: stage.paths('out', bounds) }
+  const read = { in: stage.paths('in', bounds, { mayBeRoot: true }), out: stage.paths('out', bounds), ...readEarlierJobs(stage) }
   const from = readRemoteFiles(stage, bounds)
   const to = readDestination(stage, PATH_CHARS_MAX)
   const folder = readFolderFields(stage)

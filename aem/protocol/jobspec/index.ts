@@ -85,3 +85,4 @@ export {
   type EnvFrom,
   type EnvironmentTool,
 } from './env-from.ts'
+export { EARLIER_JOBS_MAX, earlierJobFor, SAME_ELEMENT } from './earlier-jobs.ts'

@@ -148,6 +148,7 @@ export function orderOf(submission: Submission, owner: string, assignment: Assig
     ...transfersOf(description, unitId),
     ...(usesOtherJobsFiles(description) && { statement: assignment.statement }),
     ...(stagingUrlsOf(description).some((url) => FILE_URL.test(url)) && { statement: assignment.statement }),
+    ...(description.stage.results && { earlierJobs: description.stage.results, statement: assignment.statement }),
     outputs: description.stage.out,
     ...(loans && { loans }),
     ...(description.workdir !== undefined && { workdir: description.workdir }),

@@ -26,6 +26,7 @@ import {
   attachedProcess,
   checkpointPlan,
   CORES_MAX,
+  EARLIER_JOBS_MAX,
   ELEMENTS_COUNT_MAX,
   ENV_CHARS_MAX,
   ENV_COUNT_MAX,
@@ -109,6 +110,8 @@ export interface UnitOrder extends SupervisionOrder {
    * access.
    */
   readonly statement?: NonNullable<Plain>
+  /** The job's `stage.results`. */
+  readonly earlierJobs?: readonly string[]
   /** Patterns of files in the sandbox that can be fetched afterwards. */
   readonly outputs: readonly string[]
   /** The volume directory or URL that receives the outputs if the unit exits with 0. */
@@ -214,6 +217,7 @@ export const unitOrder: Shape<UnitOrder> = shape.record({
   folder: shape.optional(folderOrder),
   remoteInputs: shape.optional(remoteInputs),
   statement: shape.optional(statement),
+  earlierJobs: shape.optional(shape.list(path, EARLIER_JOBS_MAX)),
   outputs: shape.list(path, STAGE_COUNT_MAX),
   publishTo: shape.optional(publishedTo),
   uploads: shape.optional(remoteInputs),

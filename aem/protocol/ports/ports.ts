@@ -20,6 +20,8 @@ export interface JobPorts {
   readonly saver: Saver
   /** Copies units' outputs to volumes. Absent if this node does not run the file plugin. */
   readonly publisher?: Publisher | undefined
+  /** Records and backs up a unit's results before its exit is reported. It is idempotent and never rejects. */
+  readonly keepResults?: (order: UnitOrder) => Promise<void>
   /** Locates and prefetches jobs' volume inputs. Absent if this node does not run the file plugin. */
   readonly inputs?: JobInputs | undefined
   /** The store for this node's own jobs if they are not replicated. The node then controls them from start-up. */

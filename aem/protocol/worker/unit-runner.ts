@@ -114,7 +114,9 @@ export class UnitRunner {
     if (unit.isEnding) return
     unit.isEnding = true
     if (unit.order.publishTo !== undefined || unit.order.uploads) this.leases.keep(unit)
-    await this.noteExit(unit, await publishOutputs(this.#context, unit, exit, this.#ports))
+    const outcome = await publishOutputs(this.#context, unit, exit, this.#ports)
+    if (this.#ports.keepResults) await this.#ports.keepResults(unit.order)
+    await this.noteExit(unit, outcome)
   }
 
   async noteExit(unit: UnitRecord, exit: UnitExit): Promise<void> {

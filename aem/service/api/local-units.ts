@@ -1,6 +1,6 @@
 import { Readable } from 'node:stream'
 import { RoostError } from '../../../overlay/index.ts'
-import { listOutputs, openOutput, readOutput, requireKept } from '../../execution/index.ts'
+import { listOutputs, openOutput, readOutput, redirectVariables, requireKept, UnitLog } from '../../execution/index.ts'
 import type { UnitId, UnitWait } from '../../protocol/index.ts'
 import { decodeStatement, type Attachable, type OutputFiles, type OutputQuery } from '../http/index.ts'
 import type { ApiDependencies, ApiRequest } from './context.ts'
@@ -40,13 +40,12 @@ export class LocalUnitApi {
     const { launcher } = this.#dependencies
     const { signal } = call
     this.#requireReader(unitId, call)
-    const file = launcher.directoryOf(unitId).stream(query.stream)
+    const [directory, order] = [launcher.directoryOf(unitId), launcher.orderOf(unitId)]
+    const file = directory.stream(query.stream)
     await requireKept(file, query.from)
-    return readOutput(file, {
-      from: query.from,
-      signal,
-      ...(query.follow && { untilEnded: launcher.whenEnded(unitId) }),
-    })
+    const options = { from: query.from, signal, ...(query.follow && { untilEnded: launcher.whenEnded(unitId) }) }
+    if (!order || !redirectVariables(order)) return readOutput(file, options)
+    return readOutput(file, options, (_, within) => new UnitLog(order, directory, query.stream).follow(within))
   }
 
   async unitFiles(unitId: UnitId, call: ApiRequest): Promise<OutputFiles> {

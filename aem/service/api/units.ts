@@ -3,6 +3,7 @@ import { Patterns } from '../../execution/index.ts'
 import {
   elementReader,
   parseElementId,
+  parseUnitId,
   submittedIdOf,
   unitIdOf,
   type JobEvent,
@@ -23,6 +24,7 @@ import type { ApiDependencies, ApiRequest } from './context.ts'
 import type { ExecInput } from './exec-sessions.ts'
 import type { JobApi } from './jobs.ts'
 import type { LocalUnitApi } from './local-units.ts'
+import type { ResultService } from '../results/index.ts'
 
 /** Identifies a unit within a job. `attempt` defaults to the latest attempt. */
 export interface UnitAt {
@@ -30,7 +32,7 @@ export interface UnitAt {
   readonly attempt?: number | undefined
 }
 
-type Dependencies = Pick<ApiDependencies, 'self' | 'controllers' | 'remoteJobs'>
+type Dependencies = Pick<ApiDependencies, 'self' | 'controllers' | 'remoteJobs'> & { readonly backups: Pick<ResultService['router'], 'output'> }
 
 /** Routes a request for a unit's output, files or exec sessions to the node that ran the unit. */
 export class UnitApi {
@@ -51,8 +53,16 @@ export class UnitApi {
     call: ApiRequest,
   ): Promise<ReadableStream<Uint8Array>> {
     const path = `/output?stream=${query.stream}&from=${query.from}&follow=${query.follow}`
-    const at = { index, attempt: query.attempt }
-    return this.#atUnit(prefix, at, call, { path }, (unitId) => this.#local.unitOutput(unitId, query, call))
+    const { node, attempt } = query
+    const named = unitIdOf(prefix, attempt ?? 0, index)
+    const unit =
+      node !== undefined && parseUnitId(named)
+        ? { node, unitId: named }
+        : await this.#locate(await this.#jobs.show(prefix, call), { index, attempt }, call)
+    const here: LocalHandler = (unitId) => this.#local.unitOutput(unitId, query, call)
+    return this.#dependencies.backups.output(unit, query, { ...call, jobId: submittedIdOf(unit.unitId) }, () =>
+      this.#atNode(unit.node, unit.unitId, call, { path }, here),
+    )
   }
 
   async files(prefix: string, index: number, { attempt }: AttemptQuery, call: ApiRequest): Promise<OutputFiles> {
@@ -108,23 +118,28 @@ export class UnitApi {
 
   async #atUnitOf(
     job: Job,
-    { index, attempt }: UnitAt,
+    at: UnitAt,
     call: ApiRequest,
     there: RemoteRequest,
     here: LocalHandler,
   ): Promise<ReadableStream<Uint8Array>> {
+    const { node, unitId } = await this.#locate(job, at, call)
+    return this.#atNode(node, unitId, call, there, here)
+  }
+
+  async #locate(job: Job, { index, attempt }: UnitAt, call: ApiRequest): Promise<{ node: PeerId; unitId: UnitId }> {
     const unit = job.units[index]
     if (unit === undefined)
       throw new RoostError('UNIT_NOT_FOUND', `job ${job.id} has no unit ${index}; it has ${job.units.length} units`)
     if (attempt !== undefined && attempt !== unit.attempt) {
       const node = await this.#nodeIn(job, { index, attempt }, call.signal)
-      return this.#atNode(node, unitIdOf(job.id, attempt, index), call, there, here)
+      return { node, unitId: unitIdOf(job.id, attempt, index) }
     }
     if (unit.node === undefined || unit.unitId === undefined)
       throw new RoostError('CONFLICT', `unit ${index} has not started: ${unit.reason}`, {
         hint: 'see what it is waiting for with `roost show JOB`',
       })
-    return this.#atNode(unit.node, unit.unitId, call, there, here)
+    return { node: unit.node, unitId: unit.unitId }
   }
 
   async #atNode(

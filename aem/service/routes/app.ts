@@ -9,6 +9,7 @@ import { submitAndInspectRoutes } from './jobs.ts'
 import { createRouter } from './openapi.ts'
 import { submitterFileRoutes } from './submitter-files.ts'
 import { unitRoutes } from './units.ts'
+import { resultRoutes } from './results.ts'
 
 /** Returns all routes of the job plugin, relative to `/aem`. Handlers throw errors, and the daemon turns them into responses. */
 export function jobRoutes(handlers: RouteHandlers) {
@@ -20,6 +21,7 @@ export function jobRoutes(handlers: RouteHandlers) {
     .route('/', inJobRoutes(handlers))
     .route('/', submitterFileRoutes(handlers))
     .route('/', checkpointRoutes(handlers))
+    .route('/', resultRoutes(handlers))
     .route('/', unitRoutes(handlers))
 }
 

@@ -17,6 +17,7 @@ import type {
 import type { FolderService } from '../folders/index.ts'
 import { pushed, STATEMENT_HEADER } from '../http/index.ts'
 import type { Checkpoints, SandboxCopies, SandboxFiles, SubmitterFiles } from '../staging/index.ts'
+import type { ResultService } from '../results/index.ts'
 
 /** The services that handle the job routes. */
 export interface RouteHandlers {
@@ -28,6 +29,7 @@ export interface RouteHandlers {
   readonly inJob: InJobApi
   readonly units: UnitApi
   readonly localUnits: LocalUnitApi
+  readonly results: ResultService
   readonly explainer: JobExplainer
   readonly accounts: UsageAccounts
   readonly watch: TopSampler

@@ -1,7 +1,7 @@
 import { constants, copyFile, open, rm, unlink } from 'node:fs/promises'
 import { join } from 'node:path'
 import { RoostError, type PeerId } from '../../../overlay/index.ts'
-import { NOT_SAVED_NAME, packSandbox, type BackEnd } from '../../execution/index.ts'
+import { NOT_SAVED_NAME, packSandbox, withBaselineInside, type BackEnd } from '../../execution/index.ts'
 import type { JobId, Saver, Saving, UnitId } from '../../protocol/index.ts'
 import type { SavedSandbox } from '../http/index.ts'
 import { fileAnswer, type ControllerClient, type WantedPart } from '../peers/index.ts'
@@ -49,7 +49,8 @@ export class SandboxCopies implements Saver {
         directory.isBeingPacked = true
         await launcher.suspend(unitId)
       }
-      const archive = await packSandbox(directory.work, path, directory.readConfinement()?.user)
+      const pack = (): ReturnType<typeof packSandbox> => packSandbox(directory.work, path, directory.readConfinement()?.user)
+      const archive = await (launcher.orderOf(unitId)?.folder ? withBaselineInside(directory, pack) : pack())
       this.#offers.set(keyOf(unitId, checkpoint), { path, ...archive, keepers: [] })
       return archive.bytes
     } catch (thrown) {

@@ -54,6 +54,7 @@ export const descriptionSchema = z
       in: z.array(z.string()),
       from: z.array(z.object({ name: z.string(), url: z.string(), sha256: z.string().optional() })).optional(),
       out: z.array(z.string()),
+      results: z.array(z.string()).optional(),
       upload: z
         .array(z.object({ name: z.string(), url: z.string() }))
         .readonly()

@@ -1,0 +1,72 @@
+import { realpath } from 'node:fs/promises'
+import { asRoostError } from '../../../overlay/index.ts'
+import type { CommandContext } from '../../../overlay/contract/index.ts'
+import {
+  EARLIER_JOBS_MAX,
+  earlierJobFor,
+  mergeFields,
+  readDescription,
+  SAME_ELEMENT,
+  type Dependency,
+  type JobFields,
+} from '../../protocol/index.ts'
+import { Journal } from '../../results/index.ts'
+import type { JobList, ResultPlan } from '../../service/index.ts'
+import { requestJson, shortId, type Submittable } from '../client/index.ts'
+import { findPlan } from './plan.ts'
+
+/** How many jobs with a singleton's name are checked for its folder. */
+const NAMESAKES_COUNT_MAX = 10
+
+/**
+ * Lets a job see what its dependencies wrote, as it would on a shared file system. Lists those that ran in a copy of
+ * the same folder in `stage.results`, after the jobs that they built on, and warns about the others.
+ */
+export async function withEarlierResults(context: CommandContext, job: Submittable): Promise<Submittable> {
+  const { stage, after = [], singleton, name, array } = readDescription(job.raw)
+  if (!stage.here || stage.results) return job
+  const directory = await realPathOf(stage.directory ?? job.directory ?? '.')
+  const results = new Set<string>()
+  for (const { job: id, on } of [...(singleton ? await lastNamesake(context, name, directory) : []), ...after]) {
+    const plan = await ownPlan(context, id)
+    if (plan?.folder?.isShared && stage.here !== 'copy') continue
+    if (!plan || on === 'started' || !(await ranInCopyOf(plan, directory))) {
+      const why = on === 'started' ? 'may still be running' : 'does not run in a copy of this folder'
+      context.output.progress(`${name} will not see the files of job ${shortId(id)}, which ${why}`, 'warning')
+      continue
+    }
+    const isPaired = on === 'corresponding' && array !== undefined && plan.isArray
+    for (const earlier of plan.after ?? []) results.add(isPaired ? earlier : earlierJobFor(earlier))
+    results.add(isPaired ? plan.id + SAME_ELEMENT : plan.id)
+  }
+  if (results.size === 0) return job
+  if (results.size > EARLIER_JOBS_MAX)
+    context.output.progress(`${name} sees only the files of the last ${EARLIER_JOBS_MAX} jobs in its chain`, 'warning')
+  return { ...job, raw: mergeFields(job.raw as JobFields, { stage: { results: [...results].slice(-EARLIER_JOBS_MAX) } }) }
+}
+
+/** Finds the job that a singleton continues, unless its results are already in the folder. */
+async function lastNamesake(context: CommandContext, name: string, directory: string): Promise<Dependency[]> {
+  const { jobs } = await requestJson<JobList>(context, '/jobs?all=true')
+  for (const { id } of jobs.filter((job) => job.name === name).slice(0, NAMESAKES_COUNT_MAX)) {
+    const plan = await ownPlan(context, id)
+    if (plan && (await ranInCopyOf(plan, directory)))
+      return new Journal(context.stateDir, directory).hasFetched(id) ? [] : [{ job: id, on: 'any' }]
+  }
+  return []
+}
+
+function ownPlan(context: CommandContext, id: string): Promise<ResultPlan | undefined> {
+  return findPlan(context, id).catch((thrown: unknown) => {
+    if (asRoostError(thrown).code === 'DENIED') return undefined
+    throw thrown
+  })
+}
+
+async function ranInCopyOf({ folder }: ResultPlan, directory: string): Promise<boolean> {
+  return folder?.directory !== undefined && !folder.isShared && (await realPathOf(folder.directory)) === directory
+}
+
+function realPathOf(path: string): Promise<string> {
+  return realpath(path).catch(() => path)
+}

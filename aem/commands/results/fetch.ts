@@ -1,0 +1,127 @@
+import { existsSync } from 'node:fs'
+import { relative } from 'node:path'
+import { asRoostError, RoostError } from '../../../overlay/index.ts'
+import type { CommandContext } from '../../../overlay/contract/index.ts'
+import { missingOutputs } from '../../disk/index.ts'
+import { earlierJobFor, parseElementId } from '../../protocol/index.ts'
+import { Destination, download, Journal, listResults, type FetchedJob, type ResultUnit, type Selection } from '../../results/index.ts'
+import type { ResultPlan } from '../../service/index.ts'
+import { shortId, sizeText } from '../client/index.ts'
+import { findPlan } from './plan.ts'
+import { FetchReport, filesText } from './report.ts'
+import { resultSource } from './source.ts'
+
+const PROGRESS_MS = 1_000
+
+interface FetchOptions {
+  readonly to: string
+  readonly force?: boolean | undefined
+  readonly merge?: boolean | undefined
+  /** Absent for all results of the whole job. */
+  readonly selection?: Selection
+}
+
+export interface BroughtBack {
+  readonly isComplete: boolean
+  /** The fields to add to the command's JSON document. */
+  readonly report: object
+}
+
+/**
+ * Merges the results of a job that has ended into its folder, and reports on stderr. It works after Ctrl-C and never
+ * throws, so that the caller can still exit with the job's status.
+ */
+export async function bringBack(interruptible: CommandContext, id: string): Promise<BroughtBack> {
+  const signal = interruptible.signal.aborted ? new AbortController().signal : interruptible.signal
+  const fetch: CommandContext['fetch'] = (input, init) => interruptible.fetch(input, { ...init, signal })
+  const context = { ...interruptible, signal, fetch }
+  const report = new FetchReport(context.output, { printsPaths: false })
+  try {
+    const plan = await findPlan(context, id)
+    const { folder, outputs = [] } = plan
+    if (folder && !folder.isShared) await fetchFolder(context, plan, { to: folderPath(plan) }, report)
+    else if (!folder && outputs.length > 0) await fetchResults(context, plan, { to: '.', selection: { outputs } }, report)
+    const paths = report.files.map(({ path }) => path)
+    if (paths.length > 0) context.output.progress(`fetched ${filesText(paths.length, paths)}`)
+    report.throwIfIncomplete()
+    return { isComplete: true, report: report.toJSON() }
+  } catch (thrown) {
+    const { code, message, hint } = asRoostError(thrown)
+    const advice = code === 'CONFLICT' ? hint : `try again with \`roost get ${shortId(id)}\``
+    context.output.progress(`${message}; ${advice}`, 'warning')
+    return { isComplete: false, report: report.toJSON() }
+  }
+}
+
+/** Returns the submit directory if it is on this machine, and otherwise the current one. */
+export function folderPath({ folder }: ResultPlan): string {
+  if (!folder?.isLocal || folder.directory === undefined || !existsSync(folder.directory)) return '.'
+  const path = relative('.', folder.directory) || '.'
+  return path.startsWith('..') ? folder.directory : path
+}
+
+/** Fetches all of a job's results, after those of the jobs that it built on, unless they were fetched before. */
+export async function fetchFolder(
+  context: CommandContext,
+  plan: ResultPlan,
+  options: FetchOptions,
+  report: FetchReport,
+): Promise<void> {
+  for (const id of jobOf(plan).after) {
+    if (new Journal(context.stateDir, options.to).hasFetched(id)) continue
+    const earlier = await findPlan(context, id).catch((thrown: unknown) => report.fail(asRoostError(thrown)))
+    if (earlier?.hasEnded) await fetchResults(context, earlier, { ...options, merge: true }, report)
+  }
+  await fetchResults(context, plan, options, report)
+}
+
+/** Downloads the selected results, and adds the outcome to `report`. */
+export async function fetchResults(
+  context: CommandContext,
+  plan: ResultPlan,
+  { to, force, merge, selection }: FetchOptions,
+  report: FetchReport,
+): Promise<void> {
+  const [job, source] = [jobOf(plan), resultSource(context, plan.id)]
+  const listing = await listResults(source, plan.units, { ...selection, hashes: true })
+  const journal = new Journal(context.stateDir, to)
+  const isMerged = job.hasFolder || merge
+  const destination = new Destination(to, {
+    policy: { ...journal.policyFor(job), ...(force && { decide: () => 'replace' }) },
+    suffix: isMerged ? `.roost-${shortId(plan.id)}` : undefined,
+    followsLinks: !isMerged && selection?.outputs !== undefined,
+  })
+  const directoryOf = ({ element, index }: ResultUnit): string =>
+    isMerged ? '' : [element ?? [], plan.unitsCount > 1 ? index : []].flat().join('/')
+  const onProgress = progressPrinter(context)
+  const downloaded = await download(source, listing.entries, destination, { directoryOf, onProgress })
+  const isComplete = listing.failures.length === 0 && downloaded.skipped.every(({ error }) => !error)
+  if (!selection && plan.hasEnded && isComplete && downloaded.placed.length > 0) journal.markFetched(job)
+  journal.save()
+  if (context.signal.aborted) throw new RoostError('CANCELLED', 'interrupted before all files were fetched')
+  report.addListing(plan, listing)
+  report.addDownload(plan, downloaded, { to, force })
+  report.addLeftBehind(plan, listing)
+  const found = listing.entries.map(({ entry }) => entry)
+  for (const name of listing.failures.length === 0 ? missingOutputs(selection?.outputs ?? [], found) : [])
+    context.output.progress(`output file ${JSON.stringify(name)} was not found`, 'warning')
+}
+
+function jobOf({ id, submittedAtMs, folder, after = [] }: ResultPlan): FetchedJob {
+  const earlier = after.map((job) => earlierJobFor(job, parseElementId(id)?.element))
+  return { id, submittedAtMs, hasFolder: folder !== undefined, after: earlier }
+}
+
+/** Shows a long download on a terminal, in one line that is erased at the end. */
+function progressPrinter({ output }: CommandContext): (doneBytes: number, totalBytes: number) => void {
+  let dueMs = performance.now() + PROGRESS_MS
+  let isShown = false
+  return (doneBytes, totalBytes) => {
+    const isDone = doneBytes === totalBytes
+    if (!process.stderr.isTTY || (isDone ? !isShown : performance.now() < dueMs)) return
+    dueMs = performance.now() + PROGRESS_MS
+    isShown = true
+    const text = isDone ? '' : `fetching results: ${sizeText(doneBytes)} of ${sizeText(totalBytes)}`
+    output.write('stderr', Buffer.from(`\u001B[K${text}\r`))
+  }
+}

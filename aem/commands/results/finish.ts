@@ -1,0 +1,53 @@
+import { asRoostError, RoostError } from '../../../overlay/index.ts'
+import type { CommandContext } from '../../../overlay/contract/index.ts'
+import type { JobFields } from '../../protocol/index.ts'
+import { jobEnd, requestJson, shortId, type Submittable } from '../client/index.ts'
+import type { BroughtBack } from './fetch.ts'
+
+/** What the commands that start jobs do about results. The code behind it is loaded only for jobs that need it. */
+
+/** Adds the results of a job's dependencies to its folder (chain.ts). */
+export async function withEarlierResults(context: CommandContext, job: Submittable): Promise<Submittable> {
+  const { after, singleton } = job.raw as JobFields
+  return after || singleton ? (await import('./chain.ts')).withEarlierResults(context, job) : job
+}
+
+/** Merges the results of a job that has ended into its folder (fetch.ts). */
+export async function bringBack(context: CommandContext, id: string): Promise<BroughtBack> {
+  return (await import('./fetch.ts')).bringBack(context, id)
+}
+
+/** Waits until a finished job's results would survive the loss of a node, and warns if they would not. */
+export async function awaitBackups(context: CommandContext, id: string): Promise<void> {
+  // The job's outcome stands even if this fails, for example because the daemon is too old to make backups.
+  const { pendingCount } = await requestJson<{ pendingCount: number }>(context, `/jobs/${id}/results/backup`, {
+    method: 'POST',
+  }).catch(() => ({ pendingCount: 0 }))
+  if (pendingCount > 0)
+    context.output.progress(`job ${shortId(id)}: some results are not backed up on a second node yet`, 'warning')
+}
+
+export interface FinishedJob {
+  /** The job's exit status, or 1 if it succeeded but its results did not all come back. */
+  readonly status: number
+  /** The fields to add to the command's JSON document. */
+  readonly report: object
+}
+
+/** `submit --wait`: waits for a job and fetches its results. Ctrl-C leaves the job running, as with sbatch. */
+export async function finishJob(context: CommandContext, id: string, fetches: boolean): Promise<FinishedJob> {
+  const ended = await jobEnd(context, { id, lastNumber: 1 }).catch(async (thrown: unknown) => {
+    if (!context.signal.aborted) throw asRoostError(thrown)
+    const short = shortId(id)
+    context.output.progress(
+      `job ${short} continues; fetch its results with \`roost get ${short}\`, or stop it with \`roost cancel ${short}\``,
+      'warning',
+    )
+    if (fetches) await bringBack(context, id)
+    throw new RoostError('CANCELLED', `stopped waiting before job ${id} ended`)
+  })
+  const { state, exitCode, reason } = ended
+  if (state !== 'done') context.output.progress(`job ${id} ${state}: ${reason}`)
+  const [back] = await Promise.all([fetches ? bringBack(context, id) : undefined, awaitBackups(context, id)])
+  return { status: exitCode || Number(back?.isComplete === false), report: { state, exitCode, reason, ...back?.report } }
+}

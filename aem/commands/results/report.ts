@@ -1,0 +1,160 @@
+import { basename, join } from 'node:path'
+import { RoostError, type Plain } from '../../../overlay/index.ts'
+import type { Output } from '../../../overlay/contract/index.ts'
+import { unitLabel, type Download, type Listing, type ResultUnit } from '../../results/index.ts'
+import type { ResultPlan } from '../../service/index.ts'
+import { shortId } from '../client/index.ts'
+import { missingUnitsError } from './plan.ts'
+
+/** How many names a summary shows, and how many warnings are printed. `--json` has everything. */
+const NAMES_SHOWN_MAX = 5
+const WARNINGS_COUNT_MAX = 50
+
+type UnitFields = { readonly element?: number; readonly unit: number }
+type Named = UnitFields & { readonly name: string }
+
+/** Collects what was fetched and what was not, warns about the latter, and decides the command's error. */
+export class FetchReport {
+  readonly files: (Named & { readonly bytes: number; readonly path: string })[] = []
+  readonly #skipped: (Named & { readonly reason: string })[] = []
+  /** `path` is where the job's version was kept. */
+  readonly #conflicts: (Named & { readonly cause: 'local' | 'units'; readonly path?: string })[] = []
+  readonly #deleted = new Set<string>()
+  readonly #output: Output
+  readonly #printsPaths: boolean
+  #warningsCount = 0
+  #error: RoostError | undefined
+
+  constructor(output: Output, { printsPaths }: { readonly printsPaths: boolean }) {
+    this.#output = output
+    this.#printsPaths = printsPaths
+  }
+
+  addListing(plan: ResultPlan, { failures, unmatched }: Listing): void {
+    for (const { unit, error } of failures) {
+      if (plan.units.length > 1) this.#warn(`${unitLabel(unit)}: ${error.message}`)
+      this.fail(error)
+    }
+    this.fail(missingUnitsError(plan))
+    if (unmatched.length === 0) return
+    const message = `no unit has an output file ${unmatched.map((name) => JSON.stringify(name)).join(' or ')}`
+    const hint = `see what the job wrote with \`roost get ${shortId(plan.id)} --list\``
+    this.fail(new RoostError('RECORD_NOT_FOUND', message, { hint }))
+  }
+
+  addDownload(
+    plan: ResultPlan,
+    { placed, skipped }: Download,
+    { to, force }: { readonly to: string; readonly force: boolean | undefined },
+  ): void {
+    for (const { unit, entry, placement } of placed) {
+      if (placement.outcome === 'refused') continue
+      const path = join(to, placement.name)
+      this.files.push({ ...unitFields(unit), name: entry.name, bytes: entry.type === 'file' ? entry.bytes : 0, path })
+      if (this.#printsPaths) this.#output.line(path)
+    }
+    for (const { unit, entry, reason, error } of skipped) {
+      const whose = plan.units.length > 1 ? ` of ${unitLabel(unit)}` : ''
+      const message = `skipped ${JSON.stringify(entry.name)}${whose}: ${reason}`
+      this.#warn(message)
+      this.#skipped.push({ ...unitFields(unit), name: entry.name, reason })
+      if (error) this.fail(new RoostError(error.code, `not all output files were fetched: ${message}`, { ...error }))
+    }
+    this.#addLocalConflicts(plan, placed, to)
+    const names = this.#addVariants(placed, to)
+    const hint = 'give each unit its own file names, for example with $ROOST_ARRAY_INDEX'
+    if (names.length > 0 && !force)
+      this.fail(new RoostError('CONFLICT', `units wrote different contents to ${filesText(names.length, names)}`, { hint }))
+  }
+
+  /** Reports the changes that are never applied: deletions and caches. */
+  addLeftBehind({ id, folder }: ResultPlan, { entries }: Listing): void {
+    const namesOf = (type: string): string[] => [
+      ...new Set(entries.flatMap(({ entry }) => (entry.type === type ? entry.name : []))),
+    ]
+    const deleted = folder ? namesOf('deleted') : []
+    for (const name of deleted) this.#deleted.add(name)
+    if (deleted.length > 0)
+      this.#output.progress(`the job deleted ${filesText(deleted.length, deleted)}; nothing was deleted here`, 'warning')
+    // Nearly every Python job writes bytecode, which is not worth a note.
+    const caches = namesOf('cache').filter((name) => basename(name) !== '__pycache__')
+    if (caches.length > 0)
+      this.#output.progress(`left behind: ${someOf(caches)}; fetch with \`roost get ${shortId(id)} PATH\``, 'warning')
+  }
+
+  /** Records a failure. The first one becomes the command's error. */
+  fail(error: RoostError | undefined): undefined {
+    this.#error ??= error
+  }
+
+  throwIfIncomplete(data: Readonly<Record<string, Plain>> = { skipped: [], ...this.toJSON() }): void {
+    const error = this.#error
+    if (error) throw new RoostError(error.code, error.message, { ...error, cause: error, data })
+  }
+
+  toJSON(): Readonly<Record<string, Plain>> {
+    return {
+      files: this.files,
+      ...(this.#skipped.length > 0 && { skipped: this.#skipped }),
+      ...(this.#conflicts.length > 0 && { conflicts: this.#conflicts }),
+      ...(this.#deleted.size > 0 && { deleted: [...this.#deleted] }),
+    }
+  }
+
+  #addLocalConflicts({ id }: ResultPlan, placed: Download['placed'], to: string): void {
+    const conflicts = placed.filter(({ name, placement }) => placement.outcome === 'refused' || placement.name !== name)
+    for (const { unit, entry, name, placement } of conflicts) {
+      const [local, path] = [join(to, name), join(to, placement.name)]
+      const isKept = placement.outcome !== 'refused'
+      this.#conflicts.push({ ...unitFields(unit), name: entry.name, cause: 'local', ...(isKept && { path }) })
+      if (isKept) this.#warn(`${local} ${conflictReason(name, placement.name, entry.base)}; the job's version is ${path}`)
+      else {
+        if (conflicts.length > 1) this.#warn(`${local} already exists`)
+        this.fail(new RoostError('CONFLICT', `${local} already exists`, { hint: 'use --force to overwrite it' }))
+      }
+    }
+    const hint = `compare them, or take the job's with \`roost get ${shortId(id)} --force\``
+    if (conflicts.length > 0)
+      this.fail(new RoostError('CONFLICT', `kept both versions of ${filesText(conflicts.length)}`, { hint }))
+  }
+
+  /** Reports the names that have several versions, and returns them. */
+  #addVariants(placed: Download['placed'], to: string): string[] {
+    const variants = Map.groupBy(
+      placed.filter(({ isVariant }) => isVariant),
+      ({ entry }) => entry.name,
+    )
+    for (const [name, others] of variants) {
+      const kept = others.map(({ unit, placement }) => ({ ...unitFields(unit), name, path: join(to, placement.name) }))
+      for (const one of kept) this.#conflicts.push({ ...one, cause: 'units' })
+      const paths = someOf(kept.map(({ path }) => path))
+      this.#warn(`${join(to, name)} is the first of ${others.length + 1} versions; also kept: ${paths}`)
+    }
+    return [...variants.keys()]
+  }
+
+  #warn(text: string): void {
+    if (++this.#warningsCount <= WARNINGS_COUNT_MAX) this.#output.progress(text, 'warning')
+    else if (this.#warningsCount === WARNINGS_COUNT_MAX + 1)
+      this.#output.progress('further warnings are not shown; --json lists all files', 'warning')
+  }
+}
+
+function conflictReason(wanted: string, actual: string, base: object | undefined): string {
+  if (basename(wanted) === basename(actual)) return 'is below a link or a file here'
+  return base ? 'has changed here since the job was submitted' : 'exists here but was not sent with the job'
+}
+
+export function unitFields({ element, index }: ResultUnit): UnitFields {
+  return { ...(element !== undefined && { element }), unit: index }
+}
+
+/** Returns a text such as `2 files`, or `2 files (a, b)` with names. */
+export function filesText(count: number, names?: readonly string[]): string {
+  return `${count} ${count === 1 ? 'file' : 'files'}${names ? ` (${someOf(names)})` : ''}`
+}
+
+function someOf(names: readonly string[]): string {
+  const restCount = names.length - NAMES_SHOWN_MAX
+  return names.slice(0, NAMES_SHOWN_MAX).join(', ') + (restCount > 0 ? ` and ${restCount} more` : '')
+}

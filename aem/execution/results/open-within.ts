@@ -1,0 +1,26 @@
+import { closeSync, constants, existsSync, fstatSync, openSync, readlinkSync, realpathSync } from 'node:fs'
+import { join, resolve, sep } from 'node:path'
+import { RoostError } from '../../../overlay/index.ts'
+
+/** Without /proc there is no isolation, and units can read whatever the daemon can. */
+const HAS_PROC = existsSync('/proc/self/fd')
+
+/**
+ * Opens a regular file below `root` and returns its descriptor. Throws `RECORD_NOT_FOUND` for anything else, even if a
+ * running unit swaps in a link between the check and the open.
+ */
+export function openWithin(root: string, name: string): number {
+  let reason = 'it is not a regular file in the sandbox'
+  try {
+    const file = realpathSync.native(resolve(root, name))
+    if (file.startsWith(join(realpathSync.native(root), sep))) {
+      const fd = openSync(file, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)
+      if (fstatSync(fd).isFile() && (!HAS_PROC || readlinkSync(`/proc/self/fd/${fd}`) === file)) return fd
+      closeSync(fd)
+    }
+  } catch (thrown) {
+    const { code } = thrown as NodeJS.ErrnoException
+    reason = code === 'ENOENT' ? 'the file no longer exists' : `the file cannot be read (${code})`
+  }
+  throw new RoostError('RECORD_NOT_FOUND', reason)
+}

@@ -1,0 +1,48 @@
+import { createHash } from 'node:crypto'
+import { read, readSync } from 'node:fs'
+import { setImmediate } from 'node:timers/promises'
+import { promisify } from 'node:util'
+
+/**
+ * Results are often thousands of small files. A trip through the thread pool costs far more than the system call that
+ * it makes, so small operations are synchronous, and loops yield to the event loop through a `TimeSlice`.
+ */
+
+const SLICE_MS = 10
+export const CHUNK_BYTES = 256 * 1024
+
+export class TimeSlice {
+  #endMs = performance.now() + SLICE_MS
+
+  get isOver(): boolean {
+    return performance.now() > this.#endMs
+  }
+
+  /** Lets other tasks run, and starts the next slice. */
+  async renew(): Promise<void> {
+    await setImmediate()
+    this.#endMs = performance.now() + SLICE_MS
+  }
+}
+
+const readAsync = promisify(read)
+
+/** Yields the bytes of an open file from `start` up to `end`, or up to its end if it is shorter. */
+export async function* readRange(fd: number, start: number, end: number): AsyncGenerator<Uint8Array, void, void> {
+  for (let position = start; position < end; ) {
+    const buffer = Buffer.allocUnsafe(Math.min(CHUNK_BYTES, end - position))
+    const count =
+      buffer.length < CHUNK_BYTES
+        ? readSync(fd, buffer, 0, buffer.length, position)
+        : (await readAsync(fd, buffer, 0, buffer.length, position)).bytesRead
+    if (count === 0) return
+    position += count
+    yield buffer.subarray(0, count)
+  }
+}
+
+export async function sha256Of(chunks: AsyncIterable<Uint8Array>): Promise<string> {
+  const hash = createHash('sha256')
+  for await (const chunk of chunks) hash.update(chunk)
+  return hash.digest('hex')
+}

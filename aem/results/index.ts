@@ -1,0 +1,27 @@
+export { Destination, isUnchangedInput, type Placement, type ReplacePolicy } from './destination.ts'
+export { download, type Download, type DownloadOptions } from './download.ts'
+export {
+  ENTRIES_COUNT_MAX,
+  listLine,
+  resultEntry,
+  type Base,
+  type FileEntry,
+  type ListLine,
+  type ResultEntry,
+  type Selection,
+} from './entries.ts'
+export { readRange, sha256Of, TimeSlice } from './file-io.ts'
+export { encodeFiles } from './frames.ts'
+export { Journal, type FetchedJob } from './journal.ts'
+export {
+  FILES_PER_REQUEST_MAX,
+  listResults,
+  unitLabel,
+  UNITS_PER_REQUEST_MAX,
+  type FileRequest,
+  type ListedEntry,
+  type Listing,
+  type ListRequest,
+  type ResultSource,
+  type ResultUnit,
+} from './listing.ts'

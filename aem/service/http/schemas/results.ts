@@ -1,0 +1,69 @@
+import { z } from '@hono/zod-openapi'
+import { FILES_PER_REQUEST_MAX, UNITS_PER_REQUEST_MAX } from '../../../results/index.ts'
+
+const peerId = z.string().regex(/^\w{40,64}$/)
+const node = peerId.openapi({ description: 'The node that ran the units.' })
+const unitId = z.string().max(64)
+const path = z.string().max(4_096)
+const paths = z.array(path).max(10_000).optional()
+const submission = z.base64().optional().openapi({
+  description: 'Instead of a signed read request: a signed submission that lists the job in `stage.results`.',
+})
+
+export const resultNodeSchema = z.object({ node })
+
+export const resultPlanSchema = z
+  .object({
+    id: z.string(),
+    submittedAtMs: z.number(),
+    hasEnded: z.boolean(),
+    isArray: z.boolean(),
+    reason: z.string(),
+    units: z
+      .array(z.object({ unitId, node, index: z.int(), element: z.int().optional(), hasExited: z.boolean() }))
+      .openapi({ description: 'The units that have started.' }),
+    unitsCount: z.int().openapi({ description: 'How many units of the job, or of each element, write results.' }),
+    missingCount: z
+      .int()
+      .optional()
+      .openapi({ description: "Set if the job's log is unavailable: the number of units that were not found." }),
+    outputs: z.array(z.string()).optional().openapi({ description: "The job's `stage.out`. Only for its owner." }),
+    after: z.array(z.string()).optional().openapi({ description: "The job's `stage.results`. Only for its owner." }),
+    folder: z
+      .object({
+        directory: z.string().optional(),
+        isLocal: z.boolean().openapi({ description: 'Whether the job was submitted at this node.' }),
+        isShared: z.boolean().openapi({ description: 'Whether the job ran in the directory itself.' }),
+      })
+      .optional()
+      .openapi({ description: 'The submit directory of a job with `stage.here`. Only for its owner.' }),
+  })
+  .openapi('ResultPlan')
+
+export const resultListRequestSchema = z.object({
+  node,
+  unitIds: z.array(unitId).max(UNITS_PER_REQUEST_MAX),
+  paths: paths.openapi({ description: 'Selects these files, directories and patterns.' }),
+  outputs: paths.openapi({ description: "The job's `stage.out`, to select only the files that it declares." }),
+  hashes: z.boolean().optional().openapi({ description: "Adds each file's SHA-256." }),
+  submission,
+})
+
+export const resultFilesRequestSchema = z.object({
+  node,
+  holder: peerId.openapi({ description: 'The node that the listing names.' }),
+  files: z.array(z.object({ unitId, name: path, bytes: z.int().min(0) })).max(FILES_PER_REQUEST_MAX),
+  submission,
+})
+
+export const backupListSchema = z.object({
+  unitIds: z.array(unitId),
+  receipt: z.string().openapi({ description: 'The signature with which the sender chose this node, in hexadecimal.' }),
+})
+
+export const backupStatusSchema = z.object({
+  pendingCount: z.int().min(0).openapi({ description: 'The finished units whose backups are not stored yet.' }),
+})
+
+export type ResultPlan = z.infer<typeof resultPlanSchema>
+export type BackupList = z.infer<typeof backupListSchema>

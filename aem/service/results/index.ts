@@ -1,0 +1,2 @@
+export { ResultService } from './result-service.ts'
+export { resultSettingsOf } from './settings.ts'

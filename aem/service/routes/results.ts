@@ -1,0 +1,134 @@
+import { createRoute, z } from '@hono/zod-openapi'
+import { RoostError } from '../../../overlay/index.ts'
+import { isJobId, submittedIdOf, type JobId } from '../../protocol/index.ts'
+import {
+  attemptQuerySchema,
+  backupListSchema,
+  backupStatusSchema,
+  jobParamsSchema as params,
+  outputQuerySchema,
+  readingHeadersSchema as headers,
+  resultFilesRequestSchema,
+  resultListRequestSchema,
+  resultNodeSchema,
+  resultPlanSchema,
+} from '../http/index.ts'
+import { jobPrefix, NDJSON, OCTETS, requestOf, requireUnitId, stream, type RouteHandlers } from './handlers.ts'
+import { bytes, createRouter, json, unitIdParameter } from './openapi.ts'
+
+/** Lines are sent in chunks of about this size, because each chunk costs as much as many lines. */
+const CHUNK_CHARS = 32 * 1024
+
+const jsonBody = <Schema extends z.ZodType>(schema: Schema) =>
+  ({ required: true, content: { 'application/json': { schema } } }) as const
+
+const routes = {
+  plan: createRoute({
+    method: 'get',
+    path: '/jobs/{id}/results',
+    summary: 'List the units of a job or array that may have results',
+    request: { headers, params, query: attemptQuerySchema },
+    responses: json(resultPlanSchema, 'The units and their nodes'),
+  }),
+  list: createRoute({
+    method: 'post',
+    path: '/jobs/{id}/results/list',
+    summary: 'List what the units on one node wrote (owner only)',
+    request: { headers, params, body: jsonBody(resultListRequestSchema) },
+    responses: bytes(NDJSON, 'For each unit, lines of type `entry`, then `end` with the `holder`, or `error`'),
+  }),
+  files: createRoute({
+    method: 'post',
+    path: '/jobs/{id}/results/files',
+    summary: 'Download many result files in one stream (owner only)',
+    request: { headers, params, body: jsonBody(resultFilesRequestSchema) },
+    responses: bytes(
+      OCTETS,
+      'Frames of a type byte, a 32-bit big-endian length and a payload: 0 is data, 1 ends a file, 2 fails it with a message',
+    ),
+  }),
+  flush: createRoute({
+    method: 'post',
+    path: '/jobs/{id}/results/backup',
+    summary: "Wait until the results of a job's finished units are backed up",
+    request: { params },
+    responses: json(backupStatusSchema, 'What is still missing'),
+  }),
+  store: createRoute({
+    method: 'post',
+    path: '/result-backups',
+    summary: 'Store backups of the units that the calling node ran (peers only)',
+    responses: json(z.object({}), 'Stored'),
+  }),
+  backups: createRoute({
+    method: 'get',
+    path: '/result-backups/{id}',
+    summary: 'List the units of a job whose backups are on this node',
+    request: { params, query: resultNodeSchema },
+    responses: json(backupListSchema, 'Unit ids'),
+  }),
+  backupOutput: createRoute({
+    method: 'get',
+    path: '/units/{unitId}/backup/output',
+    summary: 'Read stdout or stderr from a backup on this node (owner only)',
+    request: {
+      headers,
+      params: z.object(unitIdParameter),
+      query: outputQuerySchema.pick({ stream: true, from: true }).extend(resultNodeSchema.shape),
+    },
+    responses: bytes(OCTETS, 'The output, starting at the offset'),
+  }),
+}
+
+/** Returns the routes that list, download and back up results. */
+export function resultRoutes({ results }: RouteHandlers) {
+  return createRouter()
+    .openapi(routes.plan, async (context) => {
+      const prefix = jobPrefix(context.req.valid('param').id)
+      return context.json(await results.plans.plan(prefix, context.req.valid('query').attempt, requestOf(context)), 200)
+    })
+    .openapi(routes.list, (context) => {
+      const { submission, ...request } = context.req.valid('json')
+      const call = { ...requestOf(context), submission, jobId: fullId(context.req.valid('param')) }
+      return stream(context, NDJSON, ReadableStream.from(inChunks(results.router.list(request, call))))
+    })
+    .openapi(routes.files, async (context) => {
+      const { submission, ...request } = context.req.valid('json')
+      const call = { ...requestOf(context), submission, jobId: fullId(context.req.valid('param')) }
+      return stream(context, OCTETS, ReadableStream.from(await results.router.read(request, call)))
+    })
+    .openapi(routes.flush, async (context) =>
+      context.json({ pendingCount: await results.flush(fullId(context.req.valid('param')), requestOf(context)) }, 200),
+    )
+    .openapi(routes.store, async (context) => {
+      await results.receive(new Uint8Array(await context.req.arrayBuffer()), context.env.caller)
+      return context.json({}, 200)
+    })
+    .openapi(routes.backups, async (context) => {
+      const { node } = context.req.valid('query')
+      return context.json(await results.finder.listOwn(fullId(context.req.valid('param')), node), 200)
+    })
+    .openapi(routes.backupOutput, async (context) => {
+      const unitId = requireUnitId(context.req.valid('param').unitId)
+      const query = context.req.valid('query')
+      const backup = await results.held.backup(query.node, unitId, { ...requestOf(context), jobId: submittedIdOf(unitId) })
+      return stream(context, OCTETS, ReadableStream.from(backup.log(query.stream, query.from)))
+    })
+}
+
+function fullId({ id }: { readonly id: string }): JobId {
+  const jobId = jobPrefix(id)
+  if (isJobId(submittedIdOf(jobId))) return jobId
+  throw new RoostError('USAGE', 'this route needs a full job id', { hint: 'take it from GET /aem/jobs/{id}/results' })
+}
+
+async function* inChunks(lines: AsyncIterable<unknown>): AsyncGenerator<Uint8Array, void, void> {
+  let text = ''
+  for await (const line of lines) {
+    text += `${JSON.stringify(line)}\n`
+    if (text.length < CHUNK_CHARS) continue
+    yield Buffer.from(text)
+    text = ''
+  }
+  if (text !== '') yield Buffer.from(text)
+}
