@@ -92,7 +92,9 @@ const job = table({
       .record(text, either(text, table({ url: text, sha256: text }).required({ url: true })))
       .describe('Files that each node fetches: an https:, sftp: or file: URL, VOLUME:/PATH or job:JOB/PATH.'),
     out: texts.describe('Patterns of the files that `roost get` fetches by default.'),
-    results: texts.describe('Full ids of the jobs whose results each sandbox starts with. Set by roost for job chains.'),
+    results: texts.describe(
+      'Full ids of the jobs whose results each sandbox starts with. Set by roost for job chains.',
+    ),
     to: text.describe('A new volume directory or a URL for the output files, such as home:/results/{job}.'),
     upload: z.record(text, either(text, texts)).describe('Output files and the URLs or volume paths to copy them to.'),
     logins: z

@@ -39,4 +39,13 @@ export { NOT_SAVED_NAME } from './process-checkpointers.ts'
 export { keptFrom, requireKept } from './output-rotation.ts'
 export { readSecrets } from './unit-secrets.ts'
 export { Environments } from './environments/index.ts'
-export { discardBaseline, redirectVariables, SandboxResults, sealResults, Selector, UnitLog, withBaselineInside, type UnitResults } from './results/index.ts'
+export {
+  discardBaseline,
+  redirectVariables,
+  SandboxResults,
+  sealResults,
+  Selector,
+  UnitLog,
+  withBaselineInside,
+  type UnitResults,
+} from './results/index.ts'

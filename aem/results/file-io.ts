@@ -29,7 +29,7 @@ const readAsync = promisify(read)
 
 /** Yields the bytes of an open file from `start` up to `end`, or up to its end if it is shorter. */
 export async function* readRange(fd: number, start: number, end: number): AsyncGenerator<Uint8Array, void, void> {
-  for (let position = start; position < end; ) {
+  for (let position = start; position < end;) {
     const buffer = Buffer.allocUnsafe(Math.min(CHUNK_BYTES, end - position))
     const count =
       buffer.length < CHUNK_BYTES

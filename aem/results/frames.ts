@@ -55,7 +55,7 @@ export class FileDecoder {
    * is broken or the file exceeds `bytesMax`.
    */
   async next(bytesMax: number, write: (chunk: Uint8Array) => void): Promise<string | undefined> {
-    for (let left = bytesMax; ; ) {
+    for (let left = bytesMax; ;) {
       const header = await this.#take(HEADER_BYTES)
       const [type, length] = [header[0], header.readUInt32BE(1)]
       if (type === END && length === 0) return undefined
@@ -78,7 +78,7 @@ export class FileDecoder {
   }
 
   async #copy(length: number, write: (chunk: Uint8Array) => void): Promise<void> {
-    for (let left = length; left > 0; ) {
+    for (let left = length; left > 0;) {
       if (this.#rest.length === 0) {
         const { done, value } = await this.#chunks.next()
         if (done) throw new RoostError('CONNECTION_LOST', 'the connection closed before all files had arrived')

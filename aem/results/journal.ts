@@ -22,8 +22,8 @@ interface JournalRecord {
 export interface FetchedJob {
   readonly id: JobId
   readonly submittedAtMs: number
-  /** Whether the job ran in a copy of a folder. Other jobs only ever replace their own files. */
-  readonly hasFolder: boolean
+  /** Whether the job may replace its inputs and earlier jobs' results, or only files that came from itself. */
+  readonly updates: boolean
   /** The jobs whose results it started from. */
   readonly after: readonly JobId[]
 }
@@ -48,15 +48,15 @@ export class Journal {
   }
 
   /** Returns the policy that lets a job replace its unchanged inputs and untouched earlier results. */
-  policyFor({ id, submittedAtMs, hasFolder, after }: FetchedJob): Required<ReplacePolicy> {
+  policyFor({ id, submittedAtMs, updates, after }: FetchedJob): Required<ReplacePolicy> {
     return {
       decide: (local, entry) => {
-        if (hasFolder && isUnchangedInput(local, entry)) return 'replace'
+        if (updates && isUnchangedInput(local, entry)) return 'replace'
         const known = this.#records.get(local.name)
         if (known?.digest !== local.digest) return 'conflict'
         if (this.#records.get(`/${known.job}`)?.after?.some((earlier) => isPartOf(id, earlier))) return 'keep'
         const isEarlier = known.atMs <= submittedAtMs || after.some((earlier) => isPartOf(known.job, earlier))
-        return known.job === id || (hasFolder && isEarlier) ? 'replace' : 'conflict'
+        return known.job === id || (updates && isEarlier) ? 'replace' : 'conflict'
       },
       record: (name, digest) => {
         if (this.#records.get(name)?.digest !== digest) this.#add({ name, digest, job: id, atMs: Date.now() })

@@ -21,7 +21,15 @@ import {
 
 type Dependencies = Pick<
   BatchDependencies,
-  'fetchInput' | 'cipher' | 'folders' | 'fetchSaved' | 'sandboxSource' | 'inheritResults' | 'files' | 'hostOf' | 'onExit'
+  | 'fetchInput'
+  | 'cipher'
+  | 'folders'
+  | 'fetchSaved'
+  | 'sandboxSource'
+  | 'inheritResults'
+  | 'files'
+  | 'hostOf'
+  | 'onExit'
 >
 
 /** Opens the back end that runs this node's units: the configured batch system, or else local processes. */

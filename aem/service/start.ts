@@ -223,7 +223,17 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   const sandboxFiles = new SandboxFiles({ self, launcher, controllers, remoteJobs, check })
   const readers = new ReadAccess(check, host.runtime)
   const results: ResultService = new ResultService({
-    host, self, agent, launcher, controllers, logGroups, remoteJobs, readers, check, ...resultSettings, ...keep,
+    host,
+    self,
+    agent,
+    launcher,
+    controllers,
+    logGroups,
+    remoteJobs,
+    readers,
+    check,
+    ...resultSettings,
+    ...keep,
     jobs: { show: (prefix, call) => jobs.show(prefix, call) },
     localUnitIds: () => ports.units.list(),
   })

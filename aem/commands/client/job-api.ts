@@ -129,10 +129,13 @@ export async function* unitOutput(
   const open = async function* (): AsyncGenerator<Uint8Array, void, void> {
     const query = `stream=${stream}&from=${cursor.offset}&follow=${follow}${attempt === undefined ? '' : `&attempt=${attempt}`}`
     const headers = await readingHeaders(context, id)
-    const response = await context.fetch(`http://roost/aem/jobs/${id}/units/${index}/output?${query}${node ? `&node=${node}` : ''}`, {
-      headers,
-      signal,
-    })
+    const response = await context.fetch(
+      `http://roost/aem/jobs/${id}/units/${index}/output?${query}${node ? `&node=${node}` : ''}`,
+      {
+        headers,
+        signal,
+      },
+    )
     for await (const chunk of chunksOf(response) ?? []) {
       cursor.offset += chunk.length
       yield chunk

@@ -15,6 +15,7 @@ export function registerLaunch(program: Command, context: CommandContext): void 
     .addHelpText('after', examples('submit job.yaml', 'submit --dry-run train.sbatch'))
     .argument('[file]', 'YAML, JSON, JSDL, JDL or a script with directives; `-` reads standard input')
     .option('--key <key>', 'idempotency key; submitting the same job with the same key returns the original id')
+    .option('-W, --wait', 'wait for the job, fetch its results and exit with its status')
     .option('--dry-run', 'show the job and the nodes it would match, without submitting it')
     .action(async (file: string | undefined, options: SubmitOptions, command: Command) => {
       if (file === undefined && options.wrap === undefined) command.error("missing required argument 'file'")

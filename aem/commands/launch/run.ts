@@ -3,7 +3,7 @@ import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { readDescription, type JobFields } from '../../protocol/index.ts'
 import { sendJobAction, submitDescription, warnIfUnderReplicated, withReservation } from '../client/index.ts'
 import { jobFieldsOf, localInputs, type JobOptions } from '../job-options.ts'
-import { watchJob } from '../results/index.ts'
+import { awaitBackups, bringBack, watchJob } from '../results/index.ts'
 
 export interface RunOptions extends JobOptions {
   readonly label?: true
@@ -16,7 +16,7 @@ export interface RunOptions extends JobOptions {
 export async function run(context: CommandContext, words: readonly string[], options: RunOptions): Promise<void> {
   const inputs = localInputs(options)
   const described = descriptionFrom(words, options)
-  readDescription(described)
+  const { stage, array } = readDescription(described)
   const raw = await withReservation(context, described)
   const submitted = await submitDescription(context, { raw, yes: options.yes, inputs })
   const { id } = submitted
@@ -34,9 +34,10 @@ export async function run(context: CommandContext, words: readonly string[], opt
       (process.stdout.isTTY === true && ((options.nodes ?? 1) > 1 || options.array !== undefined)),
     signal: leaving.signal,
   })
-  context.output.document({ id, state: ended.state, exitCode: ended.exitCode, reason: ended.reason })
+  const [back] = await Promise.all([stage.here && bringBack(context, id), array && awaitBackups(context, id)])
+  context.output.document({ id, state: ended.state, exitCode: ended.exitCode, reason: ended.reason, ...back?.report })
   if (ended.state !== 'done') context.output.progress(`job ${id} ${ended.state}: ${ended.reason}`)
-  context.exit(ended.exitCode)
+  context.exit(ended.exitCode || Number(back?.isComplete === false))
 }
 
 /** Converts command-line options into a job description. Options that were not given are omitted. */

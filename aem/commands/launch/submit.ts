@@ -21,6 +21,7 @@ import { jobFieldsOf, localInputs, type JobOptions } from '../job-options.ts'
 import type { Submitted } from '../../service/index.ts'
 import type { SbatchFlags } from './sbatch-flags.ts'
 import { startFieldsOf } from './start-fields.ts'
+import { finishJob, withEarlierResults } from '../results/index.ts'
 
 /** Stands in for the id of another job when a dry run measures a submission. */
 const PLACEHOLDER_ID = 'a'.repeat(JOB_ID_CHARS)
@@ -28,6 +29,7 @@ const PLACEHOLDER_ID = 'a'.repeat(JOB_ID_CHARS)
 export interface SubmitOptions extends JobOptions, SbatchFlags {
   readonly key?: string
   readonly dryRun?: true
+  readonly wait?: true
 }
 
 /**
@@ -75,7 +77,8 @@ export async function submit(context: CommandContext, file: string, flags: Submi
       const raw = raws.get(job.text)!
       const idOf = ({ job: other }: Link): string =>
         typeof other === 'string' ? known.get(other)! : accepted.get(other)!.id
-      const submitted = await submitDescription(context, submissionOf(job.text, withLinks(raw, job, idOf)))
+      const linked = await withEarlierResults(context, submissionOf(job.text, withLinks(raw, job, idOf)))
+      const submitted = await submitDescription(context, linked)
       if (accepted.size === 0) warnIfUnderReplicated(context, submitted)
       accepted.set(job.text, submitted)
     } catch (thrown) {
@@ -91,10 +94,18 @@ export async function submit(context: CommandContext, file: string, flags: Submi
           )
       throw thrown
     }
+  for (const { id } of jobs.map((job) => accepted.get(job)!))
+    context.output.line(options.parsable ? String(jobNumberOf(id)) : id)
+  let status = 0
+  for (const [job, submitted] of options.wait ? accepted : []) {
+    const finished = await finishJob(context, submitted.id, job.description)
+    accepted.set(job, { ...submitted, ...finished.report })
+    status ||= finished.status
+  }
   const submitted = jobs.map((job) => ({ ...accepted.get(job)!, name: job.description.name }))
   const [first] = jobs
   context.output.document(jobs.length === 1 ? accepted.get(first!)! : { jobs: submitted })
-  for (const { id } of submitted) context.output.line(options.parsable ? String(jobNumberOf(id)) : id)
+  if (status !== 0) context.exit(status)
 }
 
 /** Maps the file's references to previously submitted jobs to their full ids. */

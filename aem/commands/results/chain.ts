@@ -42,7 +42,10 @@ export async function withEarlierResults(context: CommandContext, job: Submittab
   if (results.size === 0) return job
   if (results.size > EARLIER_JOBS_MAX)
     context.output.progress(`${name} sees only the files of the last ${EARLIER_JOBS_MAX} jobs in its chain`, 'warning')
-  return { ...job, raw: mergeFields(job.raw as JobFields, { stage: { results: [...results].slice(-EARLIER_JOBS_MAX) } }) }
+  return {
+    ...job,
+    raw: mergeFields(job.raw as JobFields, { stage: { results: [...results].slice(-EARLIER_JOBS_MAX) } }),
+  }
 }
 
 /** Finds the job that a singleton continues, unless its results are already in the folder. */

@@ -4,7 +4,15 @@ import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { missingOutputs } from '../../disk/index.ts'
 import { earlierJobFor, parseElementId } from '../../protocol/index.ts'
-import { Destination, download, Journal, listResults, type FetchedJob, type ResultUnit, type Selection } from '../../results/index.ts'
+import {
+  Destination,
+  download,
+  Journal,
+  listResults,
+  type FetchedJob,
+  type ResultUnit,
+  type Selection,
+} from '../../results/index.ts'
 import type { ResultPlan } from '../../service/index.ts'
 import { shortId, sizeText } from '../client/index.ts'
 import { findPlan } from './plan.ts'
@@ -17,6 +25,8 @@ interface FetchOptions {
   readonly to: string
   readonly force?: boolean | undefined
   readonly merge?: boolean | undefined
+  /** Replaces the untouched results of earlier jobs, even if the job has no folder. */
+  readonly updates?: boolean
   /** Absent for all results of the whole job. */
   readonly selection?: Selection
 }
@@ -40,7 +50,8 @@ export async function bringBack(interruptible: CommandContext, id: string): Prom
     const plan = await findPlan(context, id)
     const { folder, outputs = [] } = plan
     if (folder && !folder.isShared) await fetchFolder(context, plan, { to: folderPath(plan) }, report)
-    else if (!folder && outputs.length > 0) await fetchResults(context, plan, { to: '.', selection: { outputs } }, report)
+    else if (!folder && outputs.length > 0)
+      await fetchResults(context, plan, { to: '.', selection: { outputs }, updates: true }, report)
     const paths = report.files.map(({ path }) => path)
     if (paths.length > 0) context.output.progress(`fetched ${filesText(paths.length, paths)}`)
     report.throwIfIncomplete()
@@ -79,15 +90,18 @@ export async function fetchFolder(
 export async function fetchResults(
   context: CommandContext,
   plan: ResultPlan,
-  { to, force, merge, selection }: FetchOptions,
+  { to, force, merge, selection, updates = false }: FetchOptions,
   report: FetchReport,
 ): Promise<void> {
   const [job, source] = [jobOf(plan), resultSource(context, plan.id)]
   const listing = await listResults(source, plan.units, { ...selection, hashes: true })
   const journal = new Journal(context.stateDir, to)
-  const isMerged = job.hasFolder || merge
+  const isMerged = plan.folder !== undefined || merge
   const destination = new Destination(to, {
-    policy: { ...journal.policyFor(job), ...(force && { decide: () => 'replace' }) },
+    policy: {
+      ...journal.policyFor({ ...job, updates: job.updates || updates }),
+      ...(force && { decide: () => 'replace' }),
+    },
     suffix: isMerged ? `.roost-${shortId(plan.id)}` : undefined,
     followsLinks: !isMerged && selection?.outputs !== undefined,
   })
@@ -109,7 +123,7 @@ export async function fetchResults(
 
 function jobOf({ id, submittedAtMs, folder, after = [] }: ResultPlan): FetchedJob {
   const earlier = after.map((job) => earlierJobFor(job, parseElementId(id)?.element))
-  return { id, submittedAtMs, hasFolder: folder !== undefined, after: earlier }
+  return { id, submittedAtMs, updates: folder !== undefined, after: earlier }
 }
 
 /** Shows a long download on a terminal, in one line that is erased at the end. */

@@ -1,6 +1,6 @@
 import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
-import type { JobFields } from '../../protocol/index.ts'
+import type { JobDescription, JobFields } from '../../protocol/index.ts'
 import { jobEnd, requestJson, shortId, type Submittable } from '../client/index.ts'
 import type { BroughtBack } from './fetch.ts'
 
@@ -35,7 +35,8 @@ export interface FinishedJob {
 }
 
 /** `submit --wait`: waits for a job and fetches its results. Ctrl-C leaves the job running, as with sbatch. */
-export async function finishJob(context: CommandContext, id: string, fetches: boolean): Promise<FinishedJob> {
+export async function finishJob(context: CommandContext, id: string, { stage }: JobDescription): Promise<FinishedJob> {
+  const fetches = stage.here !== undefined || (stage.out.length > 0 && stage.to === undefined)
   const ended = await jobEnd(context, { id, lastNumber: 1 }).catch(async (thrown: unknown) => {
     if (!context.signal.aborted) throw asRoostError(thrown)
     const short = shortId(id)
@@ -49,5 +50,8 @@ export async function finishJob(context: CommandContext, id: string, fetches: bo
   const { state, exitCode, reason } = ended
   if (state !== 'done') context.output.progress(`job ${id} ${state}: ${reason}`)
   const [back] = await Promise.all([fetches ? bringBack(context, id) : undefined, awaitBackups(context, id)])
-  return { status: exitCode || Number(back?.isComplete === false), report: { state, exitCode, reason, ...back?.report } }
+  return {
+    status: exitCode || Number(back?.isComplete === false),
+    report: { state, exitCode, reason, ...back?.report },
+  }
 }

@@ -79,7 +79,12 @@ function selectionOf({ folder, outputs }: ResultPlan, names: readonly string[], 
   return paths.includes('.') ? {} : { paths }
 }
 
-async function list(context: CommandContext, plan: ResultPlan, selection: Selection, report: FetchReport): Promise<void> {
+async function list(
+  context: CommandContext,
+  plan: ResultPlan,
+  selection: Selection,
+  report: FetchReport,
+): Promise<void> {
   const listing = await listResults(resultSource(context, plan.id), plan.units, selection)
   const parents = new Set(listing.entries.map(({ entry }) => posix.dirname(entry.name)))
   const shown = listing.entries.filter(({ entry }) => entry.type !== 'directory' || !parents.has(entry.name))

@@ -1,3 +1,3 @@
 export { registerResults } from './register.ts'
 export { watchJob } from './watch.ts'
-export { awaitBackups, bringBack, finishJob, withEarlierResults, type FinishedJob } from './finish.ts'
+export { awaitBackups, bringBack, finishJob, withEarlierResults } from './finish.ts'

@@ -34,7 +34,16 @@ async function planFromJob(context: CommandContext, name: string, attempt: numbe
     }
   const { id, submittedAtMs, reason, description } = job
   const unitsCount = job.units.length || (description?.nodes ?? 1)
-  return { id, submittedAtMs, reason, units, unitsCount, isArray: job.array !== undefined, hasEnded: isFinal(job.state), outputs: description?.stage.out }
+  return {
+    id,
+    submittedAtMs,
+    reason,
+    units,
+    unitsCount,
+    isArray: job.array !== undefined,
+    hasEnded: isFinal(job.state),
+    outputs: description?.stage.out,
+  }
 }
 
 /** Returns the error for a plan that was rebuilt from backups and lacks some units. */

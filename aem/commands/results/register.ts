@@ -25,7 +25,10 @@ export function registerResults(program: Command, context: CommandContext): void
   program
     .command('get')
     .description('list or download the files that a job wrote')
-    .addHelpText('after', examples('get @last', 'get @last --list', "get @last model.pt 'plots/*.png'", 'get @last --all --to results'))
+    .addHelpText(
+      'after',
+      examples('get @last', 'get @last --list', "get @last model.pt 'plots/*.png'", 'get @last --all --to results'),
+    )
     .argument('<job>', JOB)
     .argument('[names...]', 'files, directories or patterns (default: all changes to a folder, or else `stage.out`)')
     .option('-l, --list', 'list the files instead of downloading them')
@@ -38,6 +41,5 @@ export function registerResults(program: Command, context: CommandContext): void
     .action(async (job: string, names: string[], options: GetOptions, command: Command) => {
       const to = command.getOptionValueSource('to') === 'default' ? undefined : options.to
       await (await import('./get.ts')).get(context, job, names, { ...options, to })
-    }
-    )
+    })
 }

@@ -64,7 +64,9 @@ export class FetchReport {
     const names = this.#addVariants(placed, to)
     const hint = 'give each unit its own file names, for example with $ROOST_ARRAY_INDEX'
     if (names.length > 0 && !force)
-      this.fail(new RoostError('CONFLICT', `units wrote different contents to ${filesText(names.length, names)}`, { hint }))
+      this.fail(
+        new RoostError('CONFLICT', `units wrote different contents to ${filesText(names.length, names)}`, { hint }),
+      )
   }
 
   /** Reports the changes that are never applied: deletions and caches. */
@@ -75,7 +77,10 @@ export class FetchReport {
     const deleted = folder ? namesOf('deleted') : []
     for (const name of deleted) this.#deleted.add(name)
     if (deleted.length > 0)
-      this.#output.progress(`the job deleted ${filesText(deleted.length, deleted)}; nothing was deleted here`, 'warning')
+      this.#output.progress(
+        `the job deleted ${filesText(deleted.length, deleted)}; nothing was deleted here`,
+        'warning',
+      )
     // Nearly every Python job writes bytecode, which is not worth a note.
     const caches = namesOf('cache').filter((name) => basename(name) !== '__pycache__')
     if (caches.length > 0)
@@ -107,7 +112,8 @@ export class FetchReport {
       const [local, path] = [join(to, name), join(to, placement.name)]
       const isKept = placement.outcome !== 'refused'
       this.#conflicts.push({ ...unitFields(unit), name: entry.name, cause: 'local', ...(isKept && { path }) })
-      if (isKept) this.#warn(`${local} ${conflictReason(name, placement.name, entry.base)}; the job's version is ${path}`)
+      if (isKept)
+        this.#warn(`${local} ${conflictReason(name, placement.name, entry.base)}; the job's version is ${path}`)
       else {
         if (conflicts.length > 1) this.#warn(`${local} already exists`)
         this.fail(new RoostError('CONFLICT', `${local} already exists`, { hint: 'use --force to overwrite it' }))

@@ -25,14 +25,16 @@ export function resultSource(context: CommandContext, id: string): ResultSource 
         if (asRoostError(thrown).code !== 'ROUTE_NOT_FOUND') throw thrown
         outdated.add(request.node)
       }
-      if (outdated.has(request.node)) for (const unitId of request.unitIds) yield* listDeclared(context, unitId, request)
+      if (outdated.has(request.node))
+        for (const unitId of request.unitIds) yield* listDeclared(context, unitId, request)
     },
     read(request) {
       if (!outdated.has(request.node)) return post('files', request)
       return encodeFiles(request.files, async function* ({ unitId, name, bytes }) {
         const url = `http://roost/aem${filesPath(unitId, `/${encodeURIComponent(name)}`)}`
         let left = bytes
-        for await (const chunk of chunksOf(await context.fetch(url, { headers: await readingHeaders(context, id) })) ?? []) {
+        for await (const chunk of chunksOf(await context.fetch(url, { headers: await readingHeaders(context, id) })) ??
+          []) {
           yield chunk.subarray(0, left)
           if ((left -= chunk.length) < 0) return
         }

@@ -1,5 +1,14 @@
 import { isUtf8 } from 'node:buffer'
-import { existsSync, lstatSync, readdirSync, readlinkSync, renameSync, rmSync, writeFileSync, type Stats } from 'node:fs'
+import {
+  existsSync,
+  lstatSync,
+  readdirSync,
+  readlinkSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+  type Stats,
+} from 'node:fs'
 import { open, readFile, rm } from 'node:fs/promises'
 import { dirname, join, relative } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
@@ -75,7 +84,10 @@ export function discardBaseline({ path }: Sandbox): void {
 }
 
 /** Puts the baseline into the sandbox while `pack` runs, so that a checkpoint still tells inputs from results. */
-export async function withBaselineInside<Result>({ path, work }: Sandbox, pack: () => Promise<Result>): Promise<Result> {
+export async function withBaselineInside<Result>(
+  { path, work }: Sandbox,
+  pack: () => Promise<Result>,
+): Promise<Result> {
   const stamps = await load(join(path, 'baseline'))
   const carried = join(work, CARRIED_NAME)
   await rm(carried, { force: true })
@@ -98,7 +110,10 @@ export async function restoreBaseline({ path, work }: Sandbox): Promise<void> {
   if (!stats?.isFile() || stats.size > CARRIED_BYTES_MAX) return
   const stamps = (await load<[string, Stamp][]>(carried)) ?? []
   rmSync(carried)
-  store(join(path, 'baseline'), stamps.map(([name, stamp]) => [name, stamp.with(INODE_AT, 0)]))
+  store(
+    join(path, 'baseline'),
+    stamps.map(([name, stamp]) => [name, stamp.with(INODE_AT, 0)]),
+  )
 }
 
 /** Returns what a running or ended unit has created, changed and deleted. Directories precede their contents. */
@@ -139,7 +154,8 @@ function changeOf(work: string, found: Found, before: Stamp | undefined): Result
   const mode = stats.mode & 0o777
   if (isPruned && stats.isDirectory()) return { type: 'cache', name }
   if (stats.isDirectory()) return before && isDirectory(before) ? undefined : { type: 'directory', name, mode }
-  if (before && stampOf(found).every((value, at) => value === before[at] || (at === INODE_AT && before[at] === 0))) return undefined
+  if (before && stampOf(found).every((value, at) => value === before[at] || (at === INODE_AT && before[at] === 0)))
+    return undefined
   const base = before && !isDirectory(before) && { base: baseOf(before) }
   if (stats.isFile()) return { type: 'file', name, bytes: stats.size, mode, mtimeMs: stats.mtimeMs, ...base }
   if (target === undefined) return { type: 'skipped', name, reason: 'it is not a regular file', isError: false }

@@ -75,7 +75,7 @@ export class UnitLog {
     const file = this.#directory.stream(this.#stream)
     const changes = new Changes(file, untilEnded, signal)
     try {
-      for (let position = from; !signal.aborted; ) {
+      for (let position = from; !signal.aborted;) {
         const [isLastRead, next] = [changes.haveEnded, changes.next()]
         const hasEnded = untilEnded ? isLastRead : Boolean(this.#directory.readExit() ?? this.#directory.readVerdict())
         for await (const chunk of this.read(position, Infinity, hasEnded)) {

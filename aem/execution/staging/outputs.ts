@@ -36,7 +36,11 @@ interface OutputListing {
 }
 
 /** Lists the files in a sandbox that match `stage.out`, and the matching entries that cannot be fetched. */
-export async function listOutputs(sandbox: string, patterns: readonly string[], countMax = OUTPUT_FILES_MAX): Promise<OutputListing> {
+export async function listOutputs(
+  sandbox: string,
+  patterns: readonly string[],
+  countMax = OUTPUT_FILES_MAX,
+): Promise<OutputListing> {
   if (patterns.length === 0) return { files: [], isWhole: true }
   const files: OutputFile[] = []
   const skipped: SkippedOutput[] = []

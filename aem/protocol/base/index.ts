@@ -91,7 +91,15 @@ export {
   USAGE_GAP_MS,
   WRITTEN_LOOK_MS,
 } from './timing.ts'
-export { OUTPUT_STREAMS, REDIRECT_VARIABLE, unitEndFields, unitExit, type OutputStream, type UnitEnd, type UnitExit } from './unit-exit.ts'
+export {
+  OUTPUT_STREAMS,
+  REDIRECT_VARIABLE,
+  unitEndFields,
+  unitExit,
+  type OutputStream,
+  type UnitEnd,
+  type UnitExit,
+} from './unit-exit.ts'
 export { cpuMsOf, mostOf, unitUsage, type UnitUsage } from './unit-usage.ts'
 export { parseUtc, utcText } from './utc.ts'
 export { RecentRequests, Waker, type Sleep } from './waiting.ts'

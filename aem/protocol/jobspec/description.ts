@@ -408,7 +408,11 @@ function readStage(job: FieldReader): JobDescription['stage'] {
   const stage = job.table('stage')
   if (!stage) return NO_STAGE
   const bounds = { countMax: STAGE_COUNT_MAX, charsMax: PATH_CHARS_MAX }
-  const read = { in: stage.paths('in', bounds, { mayBeRoot: true }), out: stage.paths('out', bounds), ...readEarlierJobs(stage) }
+  const read = {
+    in: stage.paths('in', bounds, { mayBeRoot: true }),
+    out: stage.paths('out', bounds),
+    ...readEarlierJobs(stage),
+  }
   const from = readRemoteFiles(stage, bounds)
   const to = readDestination(stage, PATH_CHARS_MAX)
   const folder = readFolderFields(stage)

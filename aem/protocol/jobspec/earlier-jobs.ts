@@ -22,5 +22,7 @@ export function earlierJobFor(reference: string, element?: number): JobId {
 }
 
 function isReference(value: unknown): value is string {
-  return typeof value === 'string' && (isJobId(value) || parseElementId(value.replace(SAME_ELEMENT, '_0')) !== undefined)
+  return (
+    typeof value === 'string' && (isJobId(value) || parseElementId(value.replace(SAME_ELEMENT, '_0')) !== undefined)
+  )
 }

@@ -9,6 +9,7 @@ import type {
   JobRequest,
   JobView,
   ReservationView,
+  UnitOrder,
 } from '../model/index.ts'
 import type { Launcher, Publisher, Saver, Suspender } from './launcher.ts'
 import type { ControllerStore, JobArchive, JobStore, LedgerStore, UnitStore } from './stores.ts'

@@ -24,7 +24,6 @@ import type { ApiDependencies, ApiRequest } from './context.ts'
 import type { ExecInput } from './exec-sessions.ts'
 import type { JobApi } from './jobs.ts'
 import type { LocalUnitApi } from './local-units.ts'
-import type { ResultService } from '../results/index.ts'
 
 /** Identifies a unit within a job. `attempt` defaults to the latest attempt. */
 export interface UnitAt {
@@ -32,7 +31,17 @@ export interface UnitAt {
   readonly attempt?: number | undefined
 }
 
-type Dependencies = Pick<ApiDependencies, 'self' | 'controllers' | 'remoteJobs'> & { readonly backups: Pick<ResultService['router'], 'output'> }
+/** Falls back to a unit's backup if `direct` cannot reach its node. */
+interface OutputBackups {
+  output(
+    unit: { readonly node: PeerId; readonly unitId: UnitId },
+    query: OutputQuery,
+    call: ApiRequest & { readonly jobId: string },
+    direct: () => Promise<ReadableStream<Uint8Array>>,
+  ): Promise<ReadableStream<Uint8Array>>
+}
+
+type Dependencies = Pick<ApiDependencies, 'self' | 'controllers' | 'remoteJobs'> & { readonly backups: OutputBackups }
 
 /** Routes a request for a unit's output, files or exec sessions to the node that ran the unit. */
 export class UnitApi {

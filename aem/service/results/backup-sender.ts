@@ -60,7 +60,8 @@ export class BackupSender {
   /** Starts a unit's backup, and resolves when the unit's exit may be reported. */
   async send(order: UnitOrder): Promise<void> {
     const { host, pack } = this.#dependencies
-    if (order.controller === host.self && !order.holders && host.nodes.list().every(({ id }) => id === host.self)) return
+    if (order.controller === host.self && !order.holders && host.nodes.list().every(({ id }) => id === host.self))
+      return
     if (this.#pending.size >= PENDING_COUNT_MAX) throw new RoostError('BUSY', 'too many backups are waiting to be sent')
     const backup = await pack(order)
     if (this.#stopped.signal.aborted) return

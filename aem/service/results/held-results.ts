@@ -53,7 +53,10 @@ export class HeldResults {
         const results = await this.#open(request.node, unitId, call)
         for (let entry of selector.select(await results.entries(selector))) {
           if (request.hashes && entry.type === 'file' && !entry.isOmitted && entry.sha256 === undefined)
-            entry = withHash(entry, await sha256Of(results.read(entry.name, entry.bytes)).catch((error: Error) => error))
+            entry = withHash(
+              entry,
+              await sha256Of(results.read(entry.name, entry.bytes)).catch((error: Error) => error),
+            )
           yield { type: 'entry', unitId, entry }
           if (slice.isOver) await slice.renew()
         }
@@ -99,7 +102,10 @@ export class HeldResults {
     if (call.submission === undefined) readers.require({ id, owner }, call)
     else {
       const later = VerifiedSubmission.verify(decodeStatement(Buffer.from(call.submission, 'base64')), check)
-      if (later.owner !== owner || !later.submission.description.stage.results?.some((job) => submittedIdOf(job) === id))
+      if (
+        later.owner !== owner ||
+        !later.submission.description.stage.results?.some((job) => submittedIdOf(job) === id)
+      )
         throw new RoostError('DENIED', `the results of job ${id} are available only to its owner's jobs that name it`)
     }
     this.#verified.set(call, owner)

@@ -68,7 +68,10 @@ async function apply({ plans, router }: Dependencies, sandbox: string, call: Res
   const exited = units.filter(({ hasExited }) => hasExited)
   const { entries, failures } = await listResults(source, exited, { hashes: true })
   if (failures[0]) throw failures[0].error
-  const destination = new Destination(sandbox, { policy: LAST_WRITER_WINS, suffix: `.roost-${call.jobId.slice(0, 10)}` })
+  const destination = new Destination(sandbox, {
+    policy: LAST_WRITER_WINS,
+    suffix: `.roost-${call.jobId.slice(0, 10)}`,
+  })
   for (const { entry } of entries) if (entry.type === 'deleted') await destination.remove(entry)
   const { placed, skipped } = await download(source, entries, destination)
   const failed = skipped.find(({ entry, error }) => error && entry.type !== 'skipped')

@@ -26,8 +26,10 @@ const LOG_GONE_CODES: ReadonlySet<string> = new Set([
   'CONNECTION_LOST',
 ])
 
-export interface ResultPlansDependencies
-  extends Pick<ApiDependencies, 'self' | 'agent' | 'logGroups' | 'remoteJobs' | 'readers'> {
+export interface ResultPlansDependencies extends Pick<
+  ApiDependencies,
+  'self' | 'agent' | 'logGroups' | 'remoteJobs' | 'readers'
+> {
   readonly jobs: Pick<JobApi, 'show'>
   readonly store: BackupStore
   /** Lists the units that this node has run. */
@@ -76,7 +78,7 @@ export class ResultPlans {
   async unitsOf(id: JobId, signal: AbortSignal, attempt?: number): Promise<ResultUnit[]> {
     const submittedId = submittedIdOf(id)
     const started = new Map<UnitId, StartedUnit>()
-    for (let from: number | undefined = 1; from !== undefined; ) {
+    for (let from: number | undefined = 1; from !== undefined;) {
       const page = await this.#dependencies.remoteJobs.events(submittedId, from, signal)
       for (const entry of page)
         for (const { element, event } of entry.type === 'elements' ? entry.events : [{ element: -1, event: entry }]) {
@@ -141,6 +143,10 @@ function chooseUnits(id: JobId, started: readonly StartedUnit[], attempt: number
   for (const one of parsed) latest.set(one.jobId, Math.max(one.attempt, latest.get(one.jobId) ?? 0))
   return parsed
     .filter((one) => one.attempt === (attempt ?? latest.get(one.jobId)))
-    .map(({ unit, jobId, index }) => ({ ...unit, index, element: jobId === id ? undefined : parseElementId(jobId)?.element }))
+    .map(({ unit, jobId, index }) => ({
+      ...unit,
+      index,
+      element: jobId === id ? undefined : parseElementId(jobId)?.element,
+    }))
     .sort((one, other) => (one.element ?? 0) - (other.element ?? 0) || one.index - other.index)
 }

@@ -23,7 +23,8 @@ const FLUSH_MS = 20_000
 const STATUS_BYTES_MAX = 1_024
 
 export interface ResultServiceDependencies
-  extends Omit<ResultPlansDependencies, 'store'>,
+  extends
+    Omit<ResultPlansDependencies, 'store'>,
     Pick<ApiDependencies, 'launcher' | 'controllers' | 'check'>,
     ResultSettings {
   readonly host: Host

@@ -111,7 +111,10 @@ export function resultRoutes({ results }: RouteHandlers) {
     .openapi(routes.backupOutput, async (context) => {
       const unitId = requireUnitId(context.req.valid('param').unitId)
       const query = context.req.valid('query')
-      const backup = await results.held.backup(query.node, unitId, { ...requestOf(context), jobId: submittedIdOf(unitId) })
+      const backup = await results.held.backup(query.node, unitId, {
+        ...requestOf(context),
+        jobId: submittedIdOf(unitId),
+      })
       return stream(context, OCTETS, ReadableStream.from(backup.log(query.stream, query.from)))
     })
 }

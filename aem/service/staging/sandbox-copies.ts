@@ -49,7 +49,8 @@ export class SandboxCopies implements Saver {
         directory.isBeingPacked = true
         await launcher.suspend(unitId)
       }
-      const pack = (): ReturnType<typeof packSandbox> => packSandbox(directory.work, path, directory.readConfinement()?.user)
+      const pack = (): ReturnType<typeof packSandbox> =>
+        packSandbox(directory.work, path, directory.readConfinement()?.user)
       const archive = await (launcher.orderOf(unitId)?.folder ? withBaselineInside(directory, pack) : pack())
       this.#offers.set(keyOf(unitId, checkpoint), { path, ...archive, keepers: [] })
       return archive.bytes

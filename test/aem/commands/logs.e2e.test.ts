@@ -3,8 +3,9 @@ import { logs } from '../../../aem/commands/results/logs.ts'
 import { run } from '../../../aem/commands/launch/run.ts'
 import { Grid, statusOf, terminalAt } from '../service/grid.ts'
 
-test('logs prints the output that it can reach, and fails if a node is down', async () => {
+test('logs prints the output that it can reach, and fails if a node without a backup is down', async () => {
   const grid = new Grid()
+  grid.settings = { resultBackup: 0 }
   const [origin, other] = [await grid.add(0), await grid.add(1)]
   const terminal = terminalAt(origin)
   expect(await statusOf(run(terminal.context, ['echo hello'], { nodes: 2 }))).toBe(0)

@@ -59,14 +59,7 @@ test('roost get reports directories and missing files, and --force replaces a li
   expect([status, read('link'), read('target')]).toEqual([0, 'new\n', 'old'])
 })
 
-test('roost get fails if the listing is truncated, and fetches the remaining files by name', async () => {
-  const id = await runJob({ run: 'touch $(seq 1001)', where: 'Name == "here"', stage: { out: ['*'] } })
-  expect(await here.run('get', id, '--to', 'many')).toMatchObject({
-    status: 1,
-    stderr: expect.stringContaining('more than 1000'),
-  })
-  const fetched = new Set(readdirSync(join(here.home, 'many')))
-  const missing = Array.from({ length: 1_001 }, (_, at) => String(at + 1)).filter((name) => !fetched.has(name))
-  await here.json('get', id, ...missing, '--to', 'many')
+test('roost get fetches more files than fit in one request', async () => {
+  await here.json('get', await runJob({ run: 'touch $(seq 1001)', stage: { out: ['*'] } }), '--to', 'many')
   expect(readdirSync(join(here.home, 'many'))).toHaveLength(1_001)
 })

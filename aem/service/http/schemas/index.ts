@@ -53,4 +53,13 @@ export {
   type UsageSums,
   type UsageTotalsQuery,
 } from './usage.ts'
-export { backupListSchema, backupStatusSchema, resultFilesRequestSchema, resultListRequestSchema, resultNodeSchema, resultPlanSchema, type BackupList, type ResultPlan } from './results.ts'
+export {
+  backupListSchema,
+  backupStatusSchema,
+  resultFilesRequestSchema,
+  resultListRequestSchema,
+  resultNodeSchema,
+  resultPlanSchema,
+  type BackupList,
+  type ResultPlan,
+} from './results.ts'

@@ -111,7 +111,9 @@ export const attemptQuerySchema = z.object({
 export const outputQuerySchema = attemptQuerySchema.extend({
   stream: z.enum(OUTPUT_STREAMS).default('stdout'),
   from: offset.default(0).openapi({ description: 'The byte offset to start at.' }),
-  node: peer.optional().openapi({ description: "With `attempt` and a full id: the unit's node, if the job's log is unavailable." }),
+  node: peer
+    .optional()
+    .openapi({ description: "With `attempt` and a full id: the unit's node, if the job's log is unavailable." }),
   follow: z.stringbool().default(false).openapi({ description: 'Keep streaming until the unit ends.' }),
 })
 

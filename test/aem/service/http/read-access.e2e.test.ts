@@ -147,11 +147,30 @@ test("a node cannot replay the owner's signed read request to another node", asy
 test('a worker cannot choose the names of the files that the owner downloads', async () => {
   const surface = nodes[1]!.surface.bind(nodes[1])
   nodes[1]!.surface = async (request, caller) => {
-    if (request.url.endsWith('/files')) return Response.json({ files: [{ name: '.bashrc', bytes: 1 }], isWhole: true })
-    return request.url.endsWith('/.bashrc') ? new Response('!') : surface(request, caller)
+    if (request.url.endsWith('/results/files')) return new Response(Uint8Array.of(1, 0, 0, 0, 0))
+    if (!request.url.endsWith('/results/list')) return surface(request, caller)
+    const [unitId] = ((await request.json()) as { unitIds: string[] }).unitIds
+    const entry = { type: 'file', name: '.bashrc', bytes: 0, mode: 0o644, mtimeMs: 0, isDeclared: true }
+    const lines = [
+      { type: 'entry', unitId, entry },
+      { type: 'end', unitId, holder: nodes[1]!.id },
+    ]
+    return new Response(lines.map((line) => `${JSON.stringify(line)}\n`).join(''))
   }
   await get(owner.context, id, [], { to: temporaryDirectory() })
   expect(owner.documents.at(-1)).toMatchObject({ files: [{ name: `${SECRET}.out` }] })
+})
+
+test('the file list of a single unit has only the names in stage.out, whatever its worker sends', async () => {
+  const surface = nodes[1]!.surface.bind(nodes[1])
+  const listing = { files: [{ name: '.bashrc', bytes: 1 }], isWhole: true }
+  nodes[1]!.surface = async (request, caller) =>
+    request.url.endsWith('/files') ? Response.json(listing) : surface(request, caller)
+  const headers = await readingHeaders(owner.context, id)
+  const listings = [0, 1].map(async (index) =>
+    (await nodes[0]!.fetch(`http://node/jobs/${id}/units/${index}/files`, { headers })).json(),
+  )
+  expect(await Promise.all(listings)).toContainEqual({ files: [], isWhole: true })
 })
 
 test("a worker cannot exhaust the memory of the owner's node with an endless file list", async () => {
