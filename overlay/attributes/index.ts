@@ -1,5 +1,6 @@
 export type { Attributes, AttributeValue } from './attributes.ts'
 export { isGlob, matchesGlob } from './glob.ts'
+export { gpuAttributes, gpuGroupsOf, gpuGroupText, groupGpus, type GpuDevice, type GpuGroup } from './gpus.ts'
 export { attributeOf, equalAttributes } from './lookup.ts'
 export {
   ATTRIBUTE_COUNT_MAX,

@@ -35,6 +35,10 @@ export const KNOWN_ATTRIBUTES: readonly KnownAttribute[] = [
   ...known(false, 'text', undefined, 'Maintenance'),
   ...known(false, 'integer', 'bytes', 'Memory', 'VirtualMemory', 'Disk', 'GpuMemory'),
   ...known(false, 'integer', undefined, 'Gpus'),
+  ...known(false, 'set', undefined, 'GpuDevices'),
+  // The resources offered to jobs, if the node's owner has set them.
+  ...known(false, 'integer', undefined, 'JobCores'),
+  ...known(false, 'integer', 'bytes', 'JobMemory'),
   ...known(false, 'version', undefined, 'OsVersion', 'Kernel'),
   ...known(false, 'set', undefined, 'Software'),
   // The features available to jobs, and the container images on the node.
@@ -49,6 +53,9 @@ export const KNOWN_ATTRIBUTES: readonly KnownAttribute[] = [
   ...known(false, 'set', undefined, 'Dynamic'),
   ...known(true, 'integer', undefined, 'FreeCores', 'RunningJobs', 'QueuedJobs', 'PreemptsAbove'),
   ...known(true, 'integer', 'bytes', 'FreeMemory', 'FreeDisk'),
+  // The number of unused GPUs, and the most unallocated memory on any one GPU.
+  ...known(true, 'integer', undefined, 'FreeGpus'),
+  ...known(true, 'integer', 'bytes', 'FreeGpuMemory'),
   // How long a job that starts now may run. Absent if there is no limit.
   ...known(true, 'integer', 's', 'FreeTime'),
   // The expected wait for a one-core unit. Absent if unknown.

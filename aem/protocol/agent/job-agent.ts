@@ -133,6 +133,14 @@ export class JobAgent implements Service<JobRequest, JobReply> {
   }
 
   answer(from: PeerId, request: JobRequest): Promise<JobReply> {
+    const size = request.type === 'hold' ? request : request.type === 'confirm' ? request.room : undefined
+    // A program outside roost may have started on a GPU since the last sample.
+    if (this.#ports.gpus && (size?.gpus?.count || size?.exclusive))
+      return this.#ports.gpus.refresh().then(() => this.#dispatch(from, request))
+    return this.#dispatch(from, request)
+  }
+
+  #dispatch(from: PeerId, request: JobRequest): Promise<JobReply> {
     return this.#isOpen ? this.#dispatcher!.dispatch(this.#host!, from, request) : Promise.reject(notReady())
   }
 
@@ -299,6 +307,7 @@ export class JobAgent implements Service<JobRequest, JobReply> {
     return {
       FreeCores: free.cores,
       FreeMemory: free.memoryBytes,
+      ...this.#host?.resources.inventory.gpuAttributes(free),
       ...(freeMs < Infinity && { FreeTime: Math.floor(freeMs / 1_000) }),
       ...(preemptsAbove !== undefined && { [PREEMPTS_ATTRIBUTE]: preemptsAbove }),
       RunningJobs: this.#host?.resources.running.length ?? 0,

@@ -7,7 +7,7 @@ import { ATTACHED_RETRIES, readAttached, type AttachedProcess } from './attached
 import { readCheckpointPlan, type CheckpointPlan } from './checkpoint-plan.ts'
 import { readAfter, type Dependency } from './dependencies.ts'
 import { FieldReader, malformedJob } from './field-reader.ts'
-import { readExclusive, readGpus, type GpuRequest } from './gpus.ts'
+import { readExclusive, readGpus, gpuExpressions, type GpuRequest } from './gpus.ts'
 import { readFolderFields, sharedNeed, type FolderFields } from './folder.ts'
 import { JOB_FORMAT_ATTRIBUTE, needsFormat2 } from './job-format.ts'
 import { readNotify, type Notify } from './notify.ts'
@@ -214,10 +214,23 @@ export function allocatedBytes(description: Pick<JobDescription, 'memoryBytes' |
   return description.memoryBytes ?? description.limits.memoryBytes ?? 0
 }
 
+/** The resources that a job requests for each unit. `memoryBytes` is 0 if no memory was requested. */
+export interface UnitSize {
+  readonly cores: number
+  readonly memoryBytes: number
+  readonly gpus?: GpuRequest
+  readonly exclusive?: boolean
+}
+
+export function unitSizeOf(description: JobDescription): UnitSize {
+  const { cores, gpus, exclusive } = description
+  return { cores, memoryBytes: allocatedBytes(description), ...(gpus && { gpus }), ...(exclusive && { exclusive }) }
+}
+
 /** Returns the job's requirements other than capacity: `where`, plus what its other fields imply. */
-export function requirementOf(description: RequirementFields & Pick<JobDescription, 'where'>): string {
-  return needsOf(description).reduce(
-    (requirement, { expression }) => `(${requirement}\n) && ${expression}`,
+export function requirementOf(description: RequirementFields & Pick<JobDescription, 'where' | 'gpus'>): string {
+ const implied = [...needsOf(description).map(({ expression }) => expression), ...gpuExpressions(description.gpus)]
+ return implied.reduce((requirement, expression) => `(${requirement}\n) && ${expression}`,
     description.where,
   )
 }

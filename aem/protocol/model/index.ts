@@ -57,6 +57,7 @@ export { isGrowing, isUnplaced, needsNodes, shortfallOf, type Shortfall } from '
 export { absentUnits, ownUnits, peerListOf, readSize, runningUnits, savedUnits, type Size } from './size.ts'
 export { STATE_NAMES, type StateNames } from './state-names.ts'
 export { orderOf, SUBMIT_ACTION, type CheckedStatement, type CheckStatement } from './submission.ts'
+export { fractionOf, type UnitGpu } from './unit-gpu.ts'
 export {
   applyUnitEvent,
   CONTROLLER_TIMEOUT_REASON,

@@ -13,7 +13,7 @@ import {
   unitUsage,
   wallMs,
 } from '../base/index.ts'
-import { CORES_MAX, PRIORITY_MAX, spanShape, TIME_LIMIT_MS_MAX } from '../jobspec/index.ts'
+import { CORES_MAX, PRIORITY_MAX, spanShape, TIME_LIMIT_MS_MAX, gpuRequest } from '../jobspec/index.ts'
 import { checkpointNumber, replicas } from './checkpoints.ts'
 import { REPLICAS_COUNT_MAX, delegationShape } from './delegation.ts'
 import { readSize } from './size.ts'
@@ -87,7 +87,7 @@ const right = { epoch: shape.integer(1), mandate: shape.optional(delegationShape
 
 const unitEvents = shape.list(reportedEvent, EVENTS_COUNT_MAX)
 
-const need = { cores: shape.integer(1, CORES_MAX), memoryBytes: shape.integer() } as const
+const need = { cores: shape.integer(1, CORES_MAX), memoryBytes: shape.integer(), gpus: shape.optional(gpuRequest), exclusive: shape.optional(shape.boolean) } as const
 
 /**
  * The resources to hold, and for how long. A request without a claim ranks last. `reserved` holds them for a future

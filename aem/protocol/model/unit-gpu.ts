@@ -1,27 +1,17 @@
-import { shape, type Shape } from '../../../overlay/index.ts'
+import { shape } from '../../../overlay/index.ts'
 import { GPUS_MAX, PATH_CHARS_MAX } from '../jobspec/index.ts'
 
-/** A GPU that is allocated to a unit. */
+/** A GPU that is allocated to a unit; see `GpuDevice`. */
 export type UnitGpu = ReturnType<typeof unitGpu>
 
 const FILES_COUNT_MAX = 8
 const text = shape.text(PATH_CHARS_MAX)
 
-const vendor: Shape<'nvidia' | 'amd'> = (value, at) => {
-  if (value !== 'nvidia' && value !== 'amd') throw shape.malformed(at, 'nvidia or amd')
-  return value
-}
 
-/** The fields that the scheduler needs of a `GpuDevice`. */
-export const gpuFields = {
-  id: text,
-  model: shape.optional(text),
-  memoryBytes: shape.optional(shape.integer(1)),
-} as const
 
 const unitGpu = shape.record({
-  ...gpuFields,
-  vendor,
+id: text, model: shape.optional(text), memoryBytes: shape.optional(shape.integer(1)),
+  vendor: shape.oneOf('nvidia', 'amd'),
   index: shape.integer(),
   selector: text,
   files: shape.list(text, FILES_COUNT_MAX),
@@ -30,3 +20,8 @@ const unitGpu = shape.record({
 })
 
 export const unitGpus = shape.list(unitGpu, GPUS_MAX)
+
+/** Returns the part of a device that a unit has, from 0 to 1. */
+export function fractionOf({ sharedBytes, memoryBytes }: Pick<UnitGpu, 'sharedBytes' | 'memoryBytes'>): number {
+  return sharedBytes && memoryBytes ? sharedBytes / memoryBytes : 1
+}

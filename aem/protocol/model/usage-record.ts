@@ -1,6 +1,7 @@
 import { shape, type Crypto, type PeerId, type Plain } from '../../../overlay/index.ts'
 import { unitExit, unitId, unitUsage, wallMs } from '../base/index.ts'
-import { CORES_MAX, NAME_CHARS_MAX } from '../jobspec/index.ts'
+import { CORES_MAX, NAME_CHARS_MAX, GPUS_MAX } from '../jobspec/index.ts'
+import { fractionOf } from './unit-gpu.ts'
 import type { UnitEvent } from './unit-log.ts'
 import type { UnitOrder } from './unit-order.ts'
 
@@ -25,6 +26,8 @@ const fields = {
   /** The allocated cores. */
   cores: shape.integer(1, CORES_MAX),
   memoryBytes: shape.optional(shape.integer()),
+  /** The allocated GPUs in thousandths. A shared device counts by the unit's part of its memory. */
+  milliGpus: shape.optional(shape.integer(1, 1_000 * GPUS_MAX)),
   /** By the worker's clock. Equal to `endedAtMs` if no process ever ran. */
   startedAtMs: wallMs,
   endedAtMs: wallMs,
@@ -56,6 +59,7 @@ export function recordOf(
       home: origin,
       cores,
       memoryBytes,
+      milliGpus: Math.ceil(1_000 * gpuCountOf(order)) || undefined,
       startedAtMs: find('started')?.atMs ?? exited.atMs,
       endedAtMs: exited.atMs,
       exit: exited.exit,
@@ -64,6 +68,11 @@ export function recordOf(
     'record',
   )
   return { ...signed, signature: crypto.sign(CONTEXT, signed as Plain) }
+}
+
+/** Counts a unit's GPUs. If a batch system chooses the devices, only the request is known. */
+function gpuCountOf({ devices, gpus }: UnitOrder): number {
+  return devices?.reduce((sum, device) => sum + fractionOf(device), 0) ?? gpus?.count ?? 0
 }
 
 /** Returns whether the record was signed by the node that it names. */

@@ -2,14 +2,7 @@ import { shuffle, type PeerId } from '../../../overlay/index.ts'
 import { AVOID_MS, FIND_MS } from '../base/index.ts'
 import type { ControlledJob } from '../log/index.ts'
 import { shortfallOf } from '../model/index.ts'
-import {
-  isStopping,
-  reasonOf,
-  type FindAnswer,
-  type JobInputs,
-  type JobContext,
-  type Leadership,
-} from '../ports/index.ts'
+import { isStopping, reasonOf, type FindAnswer, type JobInputs, type JobContext, type Leadership, type JobPorts } from '../ports/index.ts'
 import { arranged, unarrangedText, volumeInputsOf, environmentRank, type JobDescription } from '../jobspec/index.ts'
 import { CandidateCache } from './candidate-cache.ts'
 import { hasLargeFolder } from './folder-locality.ts'
@@ -39,7 +32,7 @@ const CHOSEN_COUNT = 50
 /** How many nodes with the same name are checked when looking for a migration target. */
 const SAME_NAME_COUNT_MAX = 16
 
-export interface PlacerPorts extends ReservedNodesPorts {
+export interface PlacerPorts extends ReservedNodesPorts, Pick<JobPorts, 'misfitOf'> {
   readonly blocklist: Pick<NodeBlocklist, 'avoided'>
   readonly inputs?: JobInputs | undefined
 }
@@ -110,7 +103,9 @@ export class NodeFinder {
       )
         answer = await nodes.find(query, { timeoutMs: FIND_MS, except: unfit })
       const counts = { takenCount: taken.size, unwillingCount: unwilling.size, badCount: bad.size }
-      const shortage = answer.candidates.length < countMin ? shortageOf(count, answer, counts) : undefined
+      let shortage = answer.candidates.length < countMin ? shortageOf(count, answer, counts) : undefined
+      if (shortage !== undefined && this.#ports.misfitOf && taken.size === 0)
+        shortage = (await this.#ports.misfitOf({ ...description, nodes: countMin })) ?? shortage
       if (takesAnyNode(job.view) && !asksForLive(description) && unwilling.size === 0)
         this.candidates.note(
           query.where,

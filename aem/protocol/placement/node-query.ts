@@ -10,8 +10,15 @@ import { hasLargeFolder } from './folder-locality.ts'
  * Builds the query for nodes that can start a unit now. The newline ends any trailing comment in the user's expression.
  */
 export function whereOf(description: JobDescription): string {
+  const { cores, gpus, exclusive } = description
   const memoryBytes = allocatedBytes(description)
-  const hold = `FreeCores >= ${description.cores}${memoryBytes > 0 ? ` && FreeMemory >= ${memoryBytes}` : ''}`
+  const hold = [
+    `FreeCores >= ${cores}`,
+    memoryBytes > 0 && `FreeMemory >= ${memoryBytes}`,
+    // A node that represents a batch cluster reports no free GPUs, and leaves exclusive use to its batch system.
+    gpus?.count && `(${gpus.memoryBytes ? `FreeGpuMemory >= ${gpus.memoryBytes}` : `FreeGpus >= ${gpus.count}`}) =!= false`,
+    exclusive && '(RunningJobs == 0 || BatchSystem =!= undefined)',
+  ].filter(Boolean).join(' && ')
   const seconds = Math.ceil((description.limits.timeMs ?? UNLIMITED_MS) / 1_000)
   return `(${requirementOf(description)}\n) && ${hold} && (FreeTime >= ${seconds}) =!= false`
 }

@@ -3,7 +3,7 @@ import { PREEMPT_TTL_MS } from '../base/index.ts'
 import type { ControlledJob } from '../log/index.ts'
 import { shortfallOf, WAIT_MS_MAX, type Claim, type JobReply, type QueuePlace } from '../model/index.ts'
 import { inBackground, unlessStopping, type JobContext } from '../ports/index.ts'
-import { allocatedBytes } from '../jobspec/index.ts'
+import { unitSizeOf } from '../jobspec/index.ts'
 
 /** How many more queues a job joins than it needs nodes. More queues start it sooner, but cost more messages. */
 const SPARE_PLACES_COUNT = 3
@@ -175,8 +175,7 @@ export class RemoteQueues {
       const reply = await this.#context.ask(node, {
         type: 'wait',
         jobId: job.id,
-        cores: description.cores,
-        memoryBytes: allocatedBytes(description),
+        ...unitSizeOf(description),
         claim: claimOf(job, this.#context),
         forMs: Math.min(WAIT_MS_MAX, RESTS_COUNT * this.#joins.get(job)!.restMs),
         ...(notBeforeInMs > 0 && { notBeforeInMs }),

@@ -3,7 +3,7 @@ import { HOLD_MS, shorten, unitIdOf } from '../base/index.ts'
 import type { ControlledJob } from '../log/index.ts'
 import { absentUnits, shortfallOf, savedStateOf, type JobReply, type JobRequest } from '../model/index.ts'
 import { inBackground, isStopping, reasonOf, type JobContext, type Leadership } from '../ports/index.ts'
-import { allocatedBytes } from '../jobspec/index.ts'
+import { unitSizeOf } from '../jobspec/index.ts'
 import type { NodeFinder } from './node-finder.ts'
 import type { Confirmed, PlacementGroup } from './placement-events.ts'
 import { claimOf } from './remote-queues.ts'
@@ -75,8 +75,7 @@ export class WorkerClient {
     const { reservation } = description
     const { reserved } = modification ?? job.view
     return {
-      cores: description.cores,
-      memoryBytes: allocatedBytes(description),
+      ...unitSizeOf(description),
       holdMs: HOLD_MS,
       claim: claimOf(job, this.#context),
       ...(reserved && { reserved }),

@@ -1,5 +1,6 @@
-import type { Attributes, PeerId, Plain, Runtime } from '../../../overlay/index.ts'
+import type { Attributes, PeerId, Plain, Runtime, GpuDevice } from '../../../overlay/index.ts'
 import type { JobId } from '../base/index.ts'
+import type { JobDescription } from '../jobspec/index.ts'
 import type {
   CheckStatement,
   ElementStates,
@@ -46,6 +47,12 @@ export interface JobPorts {
   readonly remoteReservation?: (jobId: JobId) => Promise<ReservationView>
   /** The resources that this node offers to jobs. */
   readonly capacity: Capacity
+  /** The GPUs that this node offers to jobs. Default: none. */
+  readonly gpus?: GpusPort | undefined
+  /** Whether the node represents a batch cluster, whose own scheduler assigns GPUs and whole hosts. */
+  readonly isCluster?: boolean
+  /** Explains why the grid could not run a job even if it were idle. Resolves to undefined if it could. */
+  readonly misfitOf?: (description: JobDescription) => Promise<string | undefined>
   /** Whether this node preempts units for jobs of higher priority. */
   readonly preempts?: boolean
   /** How long a finished unit's sandbox and output are kept. Default: `KEEP_MS`. */
@@ -61,6 +68,20 @@ export interface JobPorts {
 export interface Capacity {
   readonly cores: number
   readonly memoryBytes: number
+}
+
+export interface GpusPort {
+  /** Returns the offered devices and their last known state. */
+  list(): readonly OfferedGpu[]
+  /** Updates that state if it is stale. Resolves well within a call's timeout, and never rejects. */
+  refresh(): Promise<void>
+  /** Whether there are GPUs to hide from units that request none. */
+  readonly hidesDevices: boolean
+}
+
+export interface OfferedGpu extends GpuDevice {
+  /** Whether a program uses the device without an allocation. */
+  readonly isBusy: boolean
 }
 
 export interface BackgroundError {

@@ -1,20 +1,11 @@
 import type { Runtime } from '../../../overlay/index.ts'
 import { utcText, type JobId, type UnitId } from '../base/index.ts'
-import {
-  fits,
-  minus,
-  openFrom,
-  spareTimeline,
-  type Closure,
-  type Occupied,
-  type Resources,
-  type Taken,
-} from '../scheduling/index.ts'
+import { fits, minus, openFrom, spareTimeline, assignGpus, gpuShortage, narrowGpus, narrowGpusFrom, resourcesOf, WHOLE_GPU, type Closure, type Occupied, type Resources, type Taken, type Demand, type Limited } from '../scheduling/index.ts'
 import { spanFault, type Span } from '../jobspec/index.ts'
 import { inTheWayText, reservedText } from './text.ts'
 
 /** Resources of one node that are reserved for a member for a period. */
-export interface Reserved extends Resources {
+export interface Reserved extends Demand {
   readonly jobId: JobId
   readonly owner: string
   readonly span: Span
@@ -28,6 +19,8 @@ export interface Present extends Occupied {
 /** The node state that the calendar needs. Times are monotonic. */
 export interface ReservingNode {
   readonly capacity: Resources
+  /** The capacity without the GPUs that are busy outside roost, which are reserved last. */
+  readonly usable?: Resources
   present(): readonly Present[]
   /** Returns the maintenance windows. */
   closures(): readonly Closure[]
@@ -36,8 +29,14 @@ export interface ReservingNode {
 /** The maximum number of reservations on one node. */
 export const RESERVED_COUNT_MAX = 100
 
-/** One member's quota on a node: all cores for this long, or fewer cores for proportionally longer. */
+/** One member's quota on a node: all cores or all GPUs for this long, or fewer for proportionally longer. */
 export const RESERVED_MS_MAX = 7 * 86_400_000
+
+/** The resources to which `RESERVED_MS_MAX` applies. */
+const QUOTAS: Readonly<Record<string, (resources: Resources) => number>> = {
+  cores: ({ cores }) => cores,
+  GPUs: ({ gpus = {} }) => Object.values(gpus).reduce((sum, share) => sum + share / WHOLE_GPU, 0),
+}
 
 /**
  * The margin between a unit's time limit and the start of a reservation. It covers staging and the delay between TERM
@@ -71,18 +70,28 @@ export class ReservationCalendar {
     if (before && before.heldUntilMs === undefined) return undefined
     const others = this.#all().filter(([id, { jobId }]) => id !== unitId && jobId !== asked.jobId)
     const reason = this.#excess(asked, others.length) ?? this.#look(asked, others).reason
-    if (reason === undefined) this.#reserved.set(unitId, { ...asked, heldUntilMs })
-    return reason
+    if (reason !== undefined) return reason
+    const { capacity, usable = capacity } = this.#node
+    const { unit, startMs, closures } = this.#plan(asked, others)
+    const open = narrowGpusFrom(unit, startMs, closures)
+    const { gpus } = assignGpus(open, open.gpuChoice?.count !== 'all' && fits(open, usable) ? usable : capacity)
+    this.#reserved.set(unitId, { ...asked, gpus, gpuChoice: undefined, heldUntilMs })
+    return undefined
+  }
+
+  /** Returns a held or confirmed reservation. */
+  get(unitId: UnitId): Reserved | undefined {
+    return this.#all().find(([id]) => id === unitId)?.[1]
   }
 
   /** Confirms a hold. Returns the reason if it cannot. */
-  confirm(unitId: UnitId, { cores, memoryBytes, jobId, owner, span }: Reserved): string | undefined {
-    const held = this.#all().find(([id]) => id === unitId)?.[1]
+  confirm(unitId: UnitId, { jobId, owner, span, ...needed }: Reserved): string | undefined {
+    const held = this.get(unitId)
     if (!held) return 'the unit has no hold, or its hold has expired'
     const isHeld =
-      fits({ cores, memoryBytes }, held) && span.fromMs === held.span.fromMs && span.untilMs === held.span.untilMs
+      fits(needed, held) && span.fromMs === held.span.fromMs && span.untilMs === held.span.untilMs
     if (!isHeld || owner !== held.owner) return 'the hold does not match the signed reservation'
-    this.restore(unitId, { cores, memoryBytes, jobId, owner, span })
+    this.restore(unitId, { ...resourcesOf(assignGpus(needed, held)), jobId, owner, span })
     return undefined
   }
 
@@ -134,7 +143,7 @@ export class ReservationCalendar {
   }
 
   /** Returns why a reservation prevents this unit from starting now, if one does. */
-  startBlocker(unit: Resources & { readonly limitMs?: number | undefined }): string | undefined {
+  startBlocker(unit: Demand & Limited): string | undefined {
     const { wallMs } = this.#runtime
     const closures = this.#timeline().map((interval) => ({ ...interval, fromMs: interval.fromMs - CLEARANCE_MS }))
     if (openFrom(unit, wallMs, closures) === wallMs) return undefined
@@ -146,14 +155,28 @@ export class ReservationCalendar {
   }
 
   /** Returns why a unit of this size cannot start in its reservation now, if it cannot. */
-  reservationBlocker(jobId: JobId, needed: Resources): string | undefined {
+  reservationBlocker(jobId: JobId, needed: Demand): string | undefined {
     const { wallMs } = this.#runtime
     const reserved = this.list.find((one) => one.jobId === jobId && wallMs < one.span.untilMs)
     if (!reserved) return 'its reservation has ended or does not include this node'
     if (wallMs < reserved.span.fromMs) return `its reservation begins at ${utcText(reserved.span.fromMs)}`
-    const used = this.#node.present().filter(({ within }) => within === jobId)
-    const left = used.reduce<Resources>(minus, reserved)
-    return fits(needed, left) ? undefined : `${needed.cores} cores requested, ${left.cores} left in its reservation`
+    const left = this.#unitsIn(jobId).reduce<Resources>(minus, reserved)
+    if (fits(needed, left)) return undefined
+    const state = 'left in its reservation'
+    return gpuShortage(needed, left, state) ?? `${needed.cores} cores requested, ${left.cores} ${state}`
+  }
+
+  /** Restricts a starting unit to the GPUs left in its reservation, or else to those that no reservation needs. */
+  narrowGpus<Unit extends Demand & Limited>(unit: Unit, within: JobId | undefined): Unit {
+    if (!unit.gpuChoice) return unit
+    const { nowMs, wallMs } = this.#runtime
+    const reserved = this.list.find(({ jobId, span }) => jobId === within && wallMs < span.untilMs)
+    if (!reserved) return narrowGpusFrom(unit, nowMs, this.closures)
+    return narrowGpus(unit, this.#unitsIn(reserved.jobId).reduce<Resources>(minus, reserved))
+  }
+
+  #unitsIn(jobId: JobId): readonly Present[] {
+    return this.#node.present().filter(({ within }) => within === jobId)
   }
 
   /** Returns the intervals that have a reservation, with the spare resources in each. */
@@ -171,30 +194,36 @@ export class ReservationCalendar {
     return [...this.#reserved]
   }
 
-  #look(
-    asked: Reserved,
-    others: readonly (readonly [UnitId, Reserved])[],
-  ): { readonly atMs?: number; readonly reason?: string } {
-    const { cores, memoryBytes, span } = asked
+  /** Describes a requested reservation as a unit that must fit between closures. */
+  #plan(asked: Reserved, others: readonly (readonly [UnitId, Reserved])[]): { readonly unit: Demand & Limited; readonly startMs: number; readonly closures: readonly Closure[] } {
+    const { jobId, span } = asked
+    // A reservation that is rescheduled while units run in it must keep its GPUs.
+    const current = this.#unitsIn(jobId).some(({ gpus }) => gpus) && this.list.find((one) => one.jobId === jobId)
+    const needed = current ? narrowGpus(asked, current) : asked
     const startMs = Math.max(span.fromMs, this.#runtime.wallMs)
     const intervals = spareTimeline([...others.map(takenBy), ...this.#present()], this.#node.capacity)
     const maintenance = this.#node.closures().map((closure) => this.#inUnixTime(closure))
     const closures = [...intervals, ...maintenance].toSorted((one, other) => one.fromMs - other.fromMs)
-    const openMs = openFrom({ cores, memoryBytes, limitMs: span.untilMs - startMs }, startMs, closures)
-    if (openMs === startMs) return { atMs: span.fromMs }
+    return { unit: { ...needed, limitMs: span.untilMs - startMs }, startMs, closures }
+  }
+
+  #look(asked: Reserved, others: readonly (readonly [UnitId, Reserved])[]): { readonly atMs?: number; readonly reason?: string } {
+    const { unit, startMs, closures } = this.#plan(asked, others)
+    const openMs = openFrom(unit, startMs, closures)
+    if (openMs === startMs) return { atMs: asked.span.fromMs }
     const reason = this.#reasonAt(asked, others)
     return openMs === Infinity ? { reason } : { atMs: openMs, reason }
   }
 
   /** Describes the longest-lasting obstacle to a reservation. */
-  #reasonAt({ cores, memoryBytes, span }: Reserved, others: readonly (readonly [UnitId, Reserved])[]): string {
+  #reasonAt({ span, ...needed }: Reserved, others: readonly (readonly [UnitId, Reserved])[]): string {
     const { capacity } = this.#node
     const endless = this.#node
       .present()
       .filter(({ within, endsByMs }) => within === undefined && endsByMs === undefined)
     const left = endless.reduce<Resources>(minus, capacity)
-    if (!fits({ cores, memoryBytes }, left))
-      return `${capacity.cores - left.cores} of ${capacity.cores} cores are used by units without a time limit`
+    if (!fits(needed, left))
+ return gpuShortage(needed, left, 'not used by units without a time limit') ?? `${capacity.cores - left.cores} of ${capacity.cores} cores are used by units without a time limit`
     const [, reserved] = others.find(([, other]) => overlaps(other.span, span)) ?? []
     return reserved
       ? reservedText(reserved, this.#runtime.wallMs)
@@ -202,15 +231,18 @@ export class ReservationCalendar {
   }
 
   /** Returns the limit that a request exceeds, if any. */
-  #excess({ cores, memoryBytes, span, owner, jobId }: Reserved, othersCount: number): string | undefined {
+  #excess(asked: Reserved, othersCount: number): string | undefined {
+ const { cores, span, owner, jobId } = asked
     const { capacity } = this.#node
-    if (!fits({ cores, memoryBytes }, capacity)) return `${cores} cores requested, the node has ${capacity.cores}`
+    if (!fits(asked, capacity)) return gpuShortage(asked, capacity, 'suitable on the node') ?? `${cores} cores requested, the node has ${capacity.cores}`
     if (othersCount >= RESERVED_COUNT_MAX) return `the node has reached its limit of ${RESERVED_COUNT_MAX} reservations`
     const own = this.#all().filter(([, one]) => one.owner === owner && one.jobId !== jobId)
-    const lengthOf = ({ fromMs, untilMs }: Span): number => untilMs - fromMs
-    const coreMs = own.reduce((sum, [, one]) => sum + one.cores * lengthOf(one.span), cores * lengthOf(span))
-    if (coreMs > capacity.cores * RESERVED_MS_MAX)
-      return `the request exceeds the limit per member: all cores of a node for ${RESERVED_MS_MAX / 86_400_000} days in total`
+    const all = [assignGpus(asked, capacity), ...own.map(([, one]) => one)]
+    for (const [name, amountOf] of Object.entries(QUOTAS)) {
+      const total = all.reduce((sum, one) => sum + amountOf(one) * (one.span.untilMs - one.span.fromMs), 0)
+      if (total > amountOf(capacity) * RESERVED_MS_MAX)
+        return `the request exceeds the limit per member: all ${name} of a node for ${RESERVED_MS_MAX / 86_400_000} days in total`
+    }
     return spanFault(span, this.#runtime.wallMs)
   }
 
@@ -218,9 +250,9 @@ export class ReservationCalendar {
   #present(): Taken[] {
     const { nowMs } = this.#runtime
     const present = this.#node.present().filter(({ within }) => within === undefined)
-    return present.map(({ cores, memoryBytes, startedAtMs, endsByMs = Infinity }) => {
+    return present.map(({ cores, memoryBytes, gpus, startedAtMs, endsByMs = Infinity }) => {
       const untilMs = Math.max(endsByMs, nowMs) + CLEARANCE_MS
-      return { cores, memoryBytes, ...this.#inUnixTime({ fromMs: startedAtMs, untilMs }) }
+      return { cores, memoryBytes, gpus, ...this.#inUnixTime({ fromMs: startedAtMs, untilMs }) }
     })
   }
 
@@ -230,8 +262,8 @@ export class ReservationCalendar {
   }
 }
 
-function takenBy([, { cores, memoryBytes, span }]: readonly [UnitId, Reserved]): Taken {
-  return { cores, memoryBytes, ...span }
+function takenBy([, { cores, memoryBytes, gpus, span }]: readonly [UnitId, Reserved]): Taken {
+  return { cores, memoryBytes, gpus, ...span }
 }
 
 function overlaps(one: Span, other: Span): boolean {

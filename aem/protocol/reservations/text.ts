@@ -1,4 +1,4 @@
-import { utcText } from '../base/index.ts'
+import { utcText, countText } from '../base/index.ts'
 import type { Resources } from '../scheduling/index.ts'
 import type { Span } from '../jobspec/index.ts'
 
@@ -7,11 +7,13 @@ import type { Span } from '../jobspec/index.ts'
  * it is in the future.
  */
 export function reservedText(
-  { cores, span, owner }: Resources & { span: Span; owner: string },
+  { cores, gpus = {}, span, owner }: Resources & { span: Span; owner: string },
   wallMs: number,
 ): string {
   const from = span.fromMs > wallMs ? `from ${utcText(span.fromMs)} ` : ''
-  return `${cores} ${cores === 1 ? 'core' : 'cores'} reserved ${from}until ${utcText(span.untilMs)} for ${owner.slice(0, OWNER_CHARS_SHOWN)}`
+  const gpuCount = Object.keys(gpus).length
+ const amount = `${countText(cores, 'core')}${gpuCount > 0 ? ` and ${countText(gpuCount, 'GPU')}` : ''}`
+ return `${amount} reserved ${from}until ${utcText(span.untilMs)} for ${owner.slice(0, OWNER_CHARS_SHOWN)}`
 }
 
 /** Explains why a unit conflicts with a reservation. */

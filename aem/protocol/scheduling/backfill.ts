@@ -1,9 +1,9 @@
-import { closuresBeside, openFrom, type Closure } from './closures.ts'
+import { closuresBeside, openFrom, narrowGpusFrom, type Closure } from './closures.ts'
 import type { Order } from './queue-order.ts'
-import { fits, minus, plus, type Occupied, type Resources, type UnitRequest } from './request.ts'
+import { fits, minus, plus, assignGpus, narrowGpus, type Occupied, type Resources, type UnitRequest } from './request.ts'
 
 /**
- * Chooses the queued units to start now, using EASY backfill over cores and memory (Lifka, "The ANL/IBM SP scheduling
+ * Chooses the queued units to start now, using EASY backfill over all resources (Lifka, "The ANL/IBM SP scheduling
  * system", JSSPP 1995; Mu'alem and Feitelson, IEEE TPDS 12(6), 2001).
  *
  * Units start in order until one does not fit. That unit, the *head*, gets a reservation for the time when enough
@@ -23,15 +23,20 @@ export function planStarts(order: Order, node: NodeState): Plan {
   const starts: UnitRequest[] = []
   let { free, closures } = node
   let reserved: Reservation | undefined
+  const narrow = (request: UnitRequest): UnitRequest => {
+    const open = narrowGpusFrom(request, nowMs, closures)
+    return reserved && !endsBefore(request, nowMs, reserved.fromMs) ? narrowGpus(open, reserved.spare) : open
+  }
   const canStart = (request: UnitRequest): boolean =>
     (request.notBeforeMs ?? nowMs) <= nowMs &&
     openFrom(request, nowMs, closures) === nowMs &&
-    fits(request, free) &&
+    fits(narrow(request), free) &&
     (!reserved || endsBefore(request, nowMs, reserved.fromMs) || fits(request, reserved.spare))
   // Once the head is known, free resources only shrink, so units that cannot start now can be dropped from this plan.
   let isNarrowed = false
   for (let request = order.next(); request; request = order.next()) {
     if (canStart(request)) {
+      request = assignGpus(narrow(request), free)
       starts.push(request)
       free = minus(free, request)
       closures = closuresBeside(request, nowMs, closures)
@@ -57,7 +62,7 @@ export interface NodeState {
 }
 
 export interface Plan {
-  /** The units to start now, in order. They all fit together. */
+  /** The units to start now, in order, with their GPUs chosen. They all fit together. */
   readonly starts: readonly UnitRequest[]
   /** The reservation for the first waiting unit with a foreseeable start, if any. */
   readonly reserved?: Reservation
@@ -89,18 +94,18 @@ export interface End extends Resources {
 
 /** Returns the expected ends of running units, soonest first. An overdue unit is expected to end now. */
 export function endsOf(running: readonly Occupied[], nowMs: number): End[] {
-  const ends = running.map(({ cores, memoryBytes, startedAtMs, endsByMs }): End => {
+  const ends = running.map(({ cores, memoryBytes, gpus, startedAtMs, endsByMs }): End => {
     const isGuess = endsByMs === undefined
     const atMs = isGuess ? nowMs + Math.max(nowMs - startedAtMs, REMAINING_MS_MIN) : Math.max(endsByMs, nowMs)
-    return { cores, memoryBytes, atMs, isGuess }
+    return { cores, memoryBytes, gpus, atMs, isGuess }
   })
   return ends.sort((one, other) => one.atMs - other.atMs)
 }
 
 /** Returns the expected end of a unit that starts at `startMs`. */
 export function endOf(request: UnitRequest, startMs: number): End {
-  const { cores, memoryBytes, limitMs } = request
-  return { cores, memoryBytes, atMs: startMs + (limitMs ?? REMAINING_MS_MIN), isGuess: limitMs === undefined }
+  const { cores, memoryBytes, gpus, limitMs } = request
+  return { cores, memoryBytes, gpus, atMs: startMs + (limitMs ?? REMAINING_MS_MIN), isGuess: limitMs === undefined }
 }
 
 function reserve(head: UnitRequest, node: NodeState, starts: readonly UnitRequest[]): Reservation | undefined {
@@ -112,15 +117,16 @@ function reserve(head: UnitRequest, node: NodeState, starts: readonly UnitReques
   let fromMs = openFrom(head, Math.max(node.nowMs, head.notBeforeMs ?? node.nowMs), node.closures)
   let free = node.free
   let isGuess = false
+  const needed = (): UnitRequest => narrowGpusFrom(head, fromMs, node.closures)
   for (const end of endsOf([...node.running, ...started], node.nowMs)) {
-    if (end.atMs > fromMs && fits(head, free)) break
+    if (end.atMs > fromMs && fits(needed(), free)) break
     free = plus(free, end)
     fromMs = openFrom(head, Math.max(fromMs, end.atMs), node.closures)
     isGuess ||= end.isGuess
   }
   const isUnsure = isGuess || (head.notBeforeMs ?? 0) > node.nowMs
-  if (fromMs === Infinity || !fits(head, free) || (isUnsure && fromMs - node.nowMs > GUESS_MS_MAX)) return undefined
-  return { unitId: head.unitId, fromMs, isGuess, spare: minus(free, head) }
+  if (fromMs === Infinity || !fits(needed(), free) || (isUnsure && fromMs - node.nowMs > GUESS_MS_MAX)) return undefined
+  return { unitId: head.unitId, fromMs, isGuess, spare: minus(free, assignGpus(needed(), free)) }
 }
 
 function endsBefore({ limitMs }: UnitRequest, nowMs: number, fromMs: number): boolean {

@@ -1,4 +1,4 @@
-import { fits, minus, type Resources } from './request.ts'
+import { fits, minus, narrowGpus, type Resources, type Demand } from './request.ts'
 
 /**
  * A period of maintenance or advance reservation. A new unit may overlap it only if it fits in `spare`. Times are
@@ -12,7 +12,7 @@ export interface Closure {
 }
 
 /** A unit's time limit and size. A missing size counts as the whole node. */
-export interface Limited extends Partial<Resources> {
+export interface Limited extends Partial<Demand> {
   readonly limitMs?: number | undefined
 }
 
@@ -28,9 +28,19 @@ export const UNLIMITED_MS = 24 * 3_600_000
  */
 export function openFrom(unit: Limited, fromMs: number, closures: readonly Closure[] = []): number {
   let atMs = fromMs
-  for (const closure of closures)
-    if (atMs < closure.untilMs && reaches(unit, atMs, closure) && !isLeftBy(closure, unit)) atMs = closure.untilMs
-  return atMs
+  for (const closure of closures) if (overlaps(unit, atMs, closure) && !isLeftBy(closure, unit)) atMs = closure.untilMs
+  if (!unit.gpuChoice) return atMs
+  // Each closure leaves enough GPUs, but the unit needs the same ones throughout.
+  const narrowed = narrowGpusFrom({ cores: 0, memoryBytes: 0, ...unit }, atMs, closures)
+  const first = closures.find((closure) => overlaps(unit, atMs, closure))
+  return !first || isLeftBy(first, narrowed) ? atMs : openFrom(unit, first.untilMs, closures)
+}
+
+/** Restricts the choice of a unit that starts at `startMs` to the GPUs that no closure takes while it runs. */
+export function narrowGpusFrom<Unit extends Limited & Demand>(unit: Unit, startMs: number, closures: readonly Closure[] = []): Unit {
+  if (!unit.gpuChoice) return unit
+  const spares = closures.flatMap((closure) => (closure.spare && overlaps(unit, startMs, closure) ? closure.spare : []))
+  return spares.reduce<Unit>(narrowGpus, unit)
 }
 
 /** Subtracts a starting unit from the spare resources of the closures that it overlaps. */
@@ -45,10 +55,14 @@ export function closuresBeside(
   )
 }
 
+function overlaps(unit: Limited, startMs: number, closure: Closure): boolean {
+  return startMs < closure.untilMs && reaches(unit, startMs, closure)
+}
+
 function reaches({ limitMs }: Limited, startMs: number, { fromMs, spare }: Closure): boolean {
   return startMs + (limitMs ?? (spare ? Infinity : UNLIMITED_MS)) > fromMs
 }
 
-function isLeftBy({ spare }: Closure, { cores = Infinity, memoryBytes = Infinity }: Limited): boolean {
-  return spare !== undefined && fits({ cores, memoryBytes }, spare)
+function isLeftBy({ spare }: Closure, { cores = Infinity, memoryBytes = Infinity, gpus, gpuChoice }: Limited): boolean {
+  return spare !== undefined && fits({ cores, memoryBytes, gpus, gpuChoice }, spare)
 }

@@ -1,7 +1,7 @@
 import { endOf, endsOf, GUESS_MS_MAX, planStarts, type End, type NodeState } from './backfill.ts'
 import { openFrom } from './closures.ts'
 import { listed } from './queue-order.ts'
-import { fits, minus, plus, type UnitRequest } from './request.ts'
+import { fits, minus, plus, assignGpus, type UnitRequest } from './request.ts'
 
 export interface Estimate {
   readonly unitId: string
@@ -22,7 +22,7 @@ export interface Estimate {
 export function estimateStarts(order: readonly UnitRequest[], node: NodeState): Estimate[] {
   const { nowMs } = node
   const { starts } = planStarts(listed(order), node)
-  const startsNow = new Set(starts)
+  const startsNow = new Set(starts.map(({ unitId }) => unitId))
   const ends = endsOf(node.running, nowMs)
   let free = node.free
   for (const request of starts) {
@@ -33,7 +33,7 @@ export function estimateStarts(order: readonly UnitRequest[], node: NodeState): 
   let isGuess = false
   return order.map((request, aheadCount): Estimate => {
     const { unitId } = request
-    if (startsNow.has(request)) return { unitId, startMs: nowMs, roomAtMs: nowMs, isGuess: false, aheadCount }
+    if (startsNow.has(unitId)) return { unitId, startMs: nowMs, roomAtMs: nowMs, isGuess: false, aheadCount }
     let endCount = 0
     let resources = free
     while (endCount < ends.length && !fits(request, resources)) resources = plus(resources, ends[endCount++]!)
@@ -46,8 +46,9 @@ export function estimateStarts(order: readonly UnitRequest[], node: NodeState): 
     // Backfill reserves nothing further ahead than this, so such a gang does not delay later units.
     if ((request.notBeforeMs ?? nowMs) - nowMs <= GUESS_MS_MAX) {
       ends.splice(0, endCount)
-      free = minus(resources, request)
-      insert(ends, endOf(request, startMs))
+      const assigned = assignGpus(request, resources)
+ free = minus(resources, assigned)
+ insert(ends, endOf(assigned, startMs))
       availableAtMs = atMs
       isGuess = isGuessed
     }

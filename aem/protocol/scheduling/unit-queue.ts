@@ -1,4 +1,5 @@
 import { planStarts, type NodeState, type Plan } from './backfill.ts'
+import { gpuShortage } from './demand.ts'
 import { estimateStarts, type Estimate } from './estimate.ts'
 import { inOrder, QueueOrder } from './queue-order.ts'
 import { fits, type Resources, type UnitRequest } from './request.ts'
@@ -36,7 +37,7 @@ export class UnitQueue {
     if (this.#waiting.has(request.unitId)) return { isAccepted: true }
     const { capacity } = this.#node
     if (!fits(request, capacity)) {
-      const reason = `${request.cores} cores and ${request.memoryBytes} bytes of memory requested, the node has ${capacity.cores} and ${capacity.memoryBytes}`
+      const reason = gpuShortage(request, capacity, 'suitable on the node') ?? `${request.cores} cores and ${request.memoryBytes} bytes of memory requested, the node has ${capacity.cores} and ${capacity.memoryBytes}`
       return { isAccepted: false, reason }
     }
     const full = this.#waiting.size >= this.#countMax ? this.#displace(request.owner) : undefined

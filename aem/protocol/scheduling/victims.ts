@@ -1,7 +1,7 @@
 import type { NodeState } from './backfill.ts'
-import { openFrom } from './closures.ts'
+import { openFrom, narrowGpusFrom } from './closures.ts'
 import type { Order } from './queue-order.ts'
-import { fits, minus, plus, type Occupied, type Resources, type UnitRequest } from './request.ts'
+import { fits, minus, plus, assignGpus, type Occupied, type Resources, type UnitRequest } from './request.ts'
 
 /**
  * Chooses the units to preempt so that waiting units can start now. Each waiting unit takes free resources first, then
@@ -18,11 +18,13 @@ export function planPreemptions(order: Order, node: NodeState, preemptible: read
     if (openFrom(request, node.nowMs, node.closures) !== node.nowMs) break
     const { priority } = request
     const lesser = left.filter((unit) => unit.isLeaving || unit.priority < priority)
-    const victims = fewestOf(lesser, minus(request, free))
+    const needed = narrowGpusFrom(request, node.nowMs, node.closures)
+ const victims = fewestOf(lesser, needed, free)
     if (victims === undefined) break
     isFreeNow &&= victims.length === 0
     if (!isFreeNow) preemptions.push({ request, victims })
-    free = minus(victims.reduce<Resources>(plus, free), request)
+    free = victims.reduce<Resources>(plus, free)
+ free = minus(free, assignGpus(needed, free))
     left = left.filter((unit) => !victims.includes(unit))
   }
   return preemptions
@@ -45,11 +47,11 @@ export interface Preemption {
  * Returns a minimal set of units that covers the shortfall, preferring earlier ones, or undefined if all are not
  * enough.
  */
-function fewestOf(units: readonly Preemptible[], shortfall: Resources): readonly Preemptible[] | undefined {
-  let freed = units.reduce<Resources>(plus, { cores: 0, memoryBytes: 0 })
-  if (!fits(shortfall, freed)) return undefined
+function fewestOf(units: readonly Preemptible[], needed: UnitRequest, free: Resources): readonly Preemptible[] | undefined {
+  let freed = units.reduce<Resources>(plus, free)
+  if (!fits(needed, freed)) return undefined
   return units.toReversed().filter((unit) => {
-    if (!fits(shortfall, minus(freed, unit))) return true
+    if (!fits(needed, minus(freed, unit))) return true
     freed = minus(freed, unit)
     return false
   })

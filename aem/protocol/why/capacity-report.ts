@@ -1,34 +1,41 @@
 import { shape } from '../../../overlay/index.ts'
 import { wallMs } from '../base/index.ts'
 import type { UnitOrder } from '../model/index.ts'
-import type { Capacity } from '../ports/index.ts'
+import type { OfferedGpu } from '../ports/index.ts'
 import { RESERVED_COUNT_MAX } from '../reservations/index.ts'
-import type { Span } from '../jobspec/index.ts'
+import { GPUS_MAX, PATH_CHARS_MAX, type Span, type UnitSize } from '../jobspec/index.ts'
+import { allocatedTo, demandOn, fits, plus, type Demand, type Resources } from '../scheduling/index.ts'
 
 /** A node's total and free resources, and when its allocations end. */
 export interface CapacityReport {
-  readonly capacity: Capacity
-  readonly free: Capacity
+  readonly capacity: Resources
+  readonly free: Resources
   /** The allocations of confirmed and running units, up to `REPORTED_ALLOCATIONS_MAX`. Excludes holds. */
   readonly promises: readonly ReportedAllocation[]
   /** Current and future reservations, soonest first. Absent if there are none. */
   readonly reserved?: readonly ReportedReservation[]
   /** The backfill reservation for the head of the queue, if any. */
   readonly next?: BackfillWindow
+  /** The node's GPUs. Absent if it offers none. */
+  readonly devices?: readonly ReportedGpu[]
+  /** Whether a batch system assigns GPUs and whole hosts. */
+  readonly isCluster?: boolean
 }
+
+export type ReportedGpu = Pick<OfferedGpu, 'id' | 'model' | 'memoryBytes' | 'isBusy'>
 
 /** The limits on backfill: a unit must end within `startInMs` or fit in `spare`. */
 export interface BackfillWindow {
   readonly startInMs: number
-  readonly spare: Capacity
+  readonly spare: Resources
 }
 
-export interface ReportedReservation extends Capacity, Span {
+export interface ReportedReservation extends Resources, Span {
   /** The member's key id. */
   readonly owner: string
 }
 
-export interface ReportedAllocation extends Capacity {
+export interface ReportedAllocation extends Resources {
   /** When the unit's time limit expires, in Unix milliseconds by the node's clock. */
   readonly untilMs?: number
 }
@@ -36,7 +43,10 @@ export interface ReportedAllocation extends Capacity {
 /** The maximum number of allocations in a report. Any others count as having no known end. */
 export const REPORTED_ALLOCATIONS_MAX = 1_000
 
-const capacity = { cores: shape.integer(), memoryBytes: shape.integer() }
+const text = shape.text(PATH_CHARS_MAX)
+const gpuShares = shape.table(shape.integer(), { countMax: GPUS_MAX, keyCharsMax: PATH_CHARS_MAX })
+const capacity = { cores: shape.integer(), memoryBytes: shape.integer(), gpus: shape.optional(gpuShares) }
+const device = shape.record({ id: text, model: shape.optional(text), memoryBytes: shape.optional(shape.integer(1)), isBusy: shape.boolean })
 const report = shape.record({
   capacity: shape.record(capacity),
   free: shape.record(capacity),
@@ -44,6 +54,8 @@ const report = shape.record({
   reserved: shape.optional(
     shape.list(shape.record({ ...capacity, fromMs: wallMs, untilMs: wallMs, owner: shape.peerId }), RESERVED_COUNT_MAX),
   ),
+  devices: shape.optional(shape.list(device, GPUS_MAX)),
+ isCluster: shape.optional(shape.boolean),
   next: shape.optional(shape.record({ startInMs: shape.integer(), spare: shape.record(capacity) })),
 })
 
@@ -54,29 +66,32 @@ export function parseCapacityReport(value: unknown): CapacityReport {
 
 /** Describes a unit's allocation. `startedAtMs` is when its process started, if it has. */
 export function allocationOf(
-  order: Pick<UnitOrder, 'cores' | 'memoryBytes' | 'limits'>,
+  order: Pick<UnitOrder, 'cores' | 'memoryBytes' | 'devices' | 'limits'>,
   startedAtMs?: number,
 ): ReportedAllocation {
-  const { cores, memoryBytes = 0, limits } = order
+  const { limits } = order
   const isKnown = startedAtMs !== undefined && limits.timeMs !== undefined
-  return { cores, memoryBytes, ...(isKnown && { untilMs: startedAtMs + limits.timeMs! }) }
+  return { ...allocatedTo(order), ...(isKnown && { untilMs: startedAtMs + limits.timeMs! }) }
 }
 
-/** Returns whether a unit would fit on the node if it were idle. */
-export function isLargeEnough({ capacity: all }: CapacityReport, needed: Capacity): boolean {
-  return all.cores >= needed.cores && all.memoryBytes >= needed.memoryBytes
+export function reportedGpu(gpu: OfferedGpu): ReportedGpu {
+  return device(gpu, 'device')
+}
+
+/** Returns what a unit would take on the reporting node. */
+export function demandIn({ capacity: { cores }, devices = [], isCluster }: CapacityReport, size: UnitSize): Demand {
+  return demandOn({ cores, devices, isCluster }, size)
 }
 
 /**
  * Returns the time by which a unit will fit, given current allocations, or undefined if their time limits do not say.
  */
-export function availableAtMs({ free, promises: allocations }: CapacityReport, needed: Capacity): number | undefined {
-  let { cores, memoryBytes } = free
+export function availableAtMs({ free, promises: allocations }: CapacityReport, needed: Demand): number | undefined {
+  let available = free
   const ends = allocations.filter((promise) => promise.untilMs !== undefined)
   for (const { untilMs, ...given } of ends.toSorted((one, other) => one.untilMs! - other.untilMs!)) {
-    cores += given.cores
-    memoryBytes += given.memoryBytes
-    if (cores >= needed.cores && memoryBytes >= needed.memoryBytes) return untilMs
+    available = plus(available, given)
+ if (fits(needed, available)) return untilMs
   }
   return undefined
 }

@@ -1,24 +1,5 @@
-import {
-  attributeOf,
-  childrenOf,
-  conjunctsOf,
-  evaluate,
-  isDeterministic,
-  isTrue,
-  knownAttribute,
-  parseExpression,
-  referencedNames,
-  resolvedName,
-  SCOPE_NAMES,
-  scopeOf,
-  type Attributes,
-  type AttributeValue,
-  type BinaryOperator,
-  type Conjunct,
-  type Expression,
-  type Runtime,
-} from '../../../overlay/index.ts'
-import type { Arrangement, Need, Placed } from '../jobspec/index.ts'
+import { attributeOf, childrenOf, conjunctsOf, evaluate, isDeterministic, isTrue, knownAttribute, parseExpression, referencedNames, resolvedName, SCOPE_NAMES, scopeOf, gpuGroupsOf, gpuGroupText, type Attributes, type AttributeValue, type BinaryOperator, type Conjunct, type Expression, type Runtime } from '../../../overlay/index.ts'
+import { gpusText, isSuitableGpu, type Arrangement, type Need, type Placed, type GpuRequest, type UnitSize } from '../jobspec/index.ts'
 import { comparisonText, expressionText, numberText, type Comparison } from './text.ts'
 
 /** One requirement of a job: a conjunct of `where`, or a feature or size that its units need. */
@@ -30,11 +11,13 @@ export interface Condition {
   readonly isLive: boolean
   /** Set if the condition compares one attribute with a constant. */
   readonly comparison?: Comparison
+  /** Returns the value to show for a node, if it is not simply that of the named attribute. */
+  readonly found?: (attributes: Attributes) => AttributeValue | undefined
   holds(attributes: Attributes, runtime: Pick<Runtime, 'wallMs' | 'rng'>): boolean
 }
 
 /** A job's requirements. */
-export interface Wanted {
+export interface Wanted extends UnitSize {
   readonly where: string
   /** The requirements implied by fields other than `where`. */
   readonly needs?: readonly Need[]
@@ -43,9 +26,6 @@ export interface Wanted {
   readonly arrangement?: Arrangement | undefined
   /** The nodes that the job already has. */
   readonly beside?: readonly Placed[]
-  /** The cores per node. `memoryBytes` is 0 if no memory was requested. */
-  readonly cores: number
-  readonly memoryBytes: number
   /** The unit's time limit, if it has one. */
   readonly limitMs?: number | undefined
 }
@@ -54,7 +34,7 @@ export interface Wanted {
 const CONDITION_COUNT_MAX = 64
 
 /** Splits a job's requirements into conditions, keeping the order of `where`. */
-export function conditionsOf({ where, needs = [], cores, memoryBytes }: Wanted): Condition[] {
+export function conditionsOf({ where, needs = [], cores, memoryBytes, gpus }: Wanted): Condition[] {
   const written = conjunctsOf(parseExpression(where))
     .map(expressionCondition)
     .filter(({ text }) => text !== 'true')
@@ -65,15 +45,21 @@ export function conditionsOf({ where, needs = [], cores, memoryBytes }: Wanted):
     ...needs.map(needCondition),
     ...sizeConditions('Cores', 'cores', cores),
     ...sizeConditions('Memory', 'memory', memoryBytes),
+    ...(gpus?.count ? [gpuCondition(gpus)] : []),
   ]
 }
 
 /** Returns a node's value, if it has one, for each attribute that a condition reads. */
 export function valuesFor(condition: Condition, attributes: Attributes): { name: string; value?: AttributeValue }[] {
   return condition.names.slice(0, NAMES_SHOWN_MAX).map((name) => {
-    const value = attributeOf(attributes, name)
+    const value = foundIn(attributes, name, condition)
     return { name, ...(value !== undefined && { value }) }
   })
+}
+
+/** Returns a node's value for one of the attributes that a condition reads. */
+export function foundIn(attributes: Attributes, name: string, { found }: Condition): AttributeValue | undefined {
+  return found ? found(attributes) : attributeOf(attributes, name)
 }
 
 /** The maximum number of attribute values shown for one condition. */
@@ -114,18 +100,34 @@ function needCondition({ text, expression }: Need): Condition {
 function sizeConditions(name: string, field: string, least: number): Condition[] {
   if (least <= (field === 'cores' ? 1 : 0)) return []
   const comparison = { name, operator: '>=', constant: least } as const
+  const found: Condition['found'] = (attributes) => attributeOf(attributes, `Job${name}`) ?? attributeOf(attributes, name)
   return [
     {
       text: `${field}: ${numberText(name, least)}`,
       names: [name],
       isLive: false,
-      comparison,
-      holds(attributes) {
-        const value = attributeOf(attributes, name)
+      comparison, found,
+ holds(attributes) {
+ const value = found(attributes)
         return typeof value !== 'number' || value >= least
       },
     },
   ]
+}
+
+/** Builds the condition that a machine has enough GPUs of the right model and size. */
+function gpuCondition(request: GpuRequest): Condition {
+  const isCountOnly = Object.keys(request).length === 1
+  const countIn = (attributes: Attributes): number =>
+    gpuGroupsOf(attributes).reduce((sum, group) => sum + (isSuitableGpu(request, group) ? group.count : 0), 0)
+  return {
+    text: gpusText(request),
+    names: ['Gpus'],
+    isLive: false,
+    comparison: { name: 'Gpus', operator: '>=', constant: request.count },
+    found: isCountOnly ? countIn : (attributes) => gpuGroupsOf(attributes).map(gpuGroupText).join(', ') || 'no GPU',
+    holds: (attributes) => countIn(attributes) >= request.count,
+  }
 }
 
 function isMeasured(name: string): boolean {

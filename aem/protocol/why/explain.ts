@@ -1,6 +1,6 @@
 import type { PeerId, Runtime } from '../../../overlay/index.ts'
 import type { Shortfall } from '../model/index.ts'
-import { needsOf, allocatedBytes, type JobDescription } from '../jobspec/index.ts'
+import { needsOf, unitSizeOf, type JobDescription } from '../jobspec/index.ts'
 import { conditionsOf, type Wanted } from './condition.ts'
 import { groupVerdicts, type Group } from './group.ts'
 import {
@@ -89,14 +89,13 @@ export function explain(
 }
 
 export function wantedOf(description: JobDescription): Wanted {
-  const { where, nodes, arrangement, reserve, cores, limits } = description
+  const { where, nodes, arrangement, reserve, limits } = description
   return {
     where,
     needs: needsOf(description),
     nodes,
     arrangement: arrangement ?? reserve,
-    cores,
-    memoryBytes: allocatedBytes(description),
+...unitSizeOf(description),
     limitMs: limits.timeMs,
   }
 }

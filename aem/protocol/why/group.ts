@@ -1,6 +1,6 @@
-import { attributeOf, type PeerId } from '../../../overlay/index.ts'
+import type { PeerId } from '../../../overlay/index.ts'
 import { countText } from '../base/index.ts'
-import { NAMES_SHOWN_MAX, type Condition } from './condition.ts'
+import { NAMES_SHOWN_MAX, foundIn, type Condition } from './condition.ts'
 import { numberText, valueText } from './text.ts'
 import type { Verdict, VerdictKind } from './verdict.ts'
 
@@ -33,8 +33,9 @@ export function groupVerdicts(verdicts: readonly Verdict[], conditions: readonly
     .toSorted((one, other) => other.count - one.count)
 }
 
-/** Returns a verdict's group key. Nodes that fail the same condition share one, and so do all busy nodes. */
-function keyOf({ kind, failed, text, node }: Verdict): string {
+/** Returns a verdict's group key. Nodes that fail the same condition share one, and so do equally busy nodes. */
+function keyOf({ kind, failed, text, node, gpuShortfall }: Verdict): string {
+ if (gpuShortfall !== undefined) return gpuShortfall
   if (kind === 'condition') return `condition ${failed[0]}`
   if (kind === 'refused') return `refused ${node.refusal?.reason}`
   return kind === 'unreachable' || kind === 'draining' || kind === 'reserved' ? `${kind} ${text}` : kind
@@ -44,7 +45,7 @@ function textOf(members: readonly Verdict[], conditions: readonly Condition[]): 
   const [first] = members as readonly [Verdict, ...Verdict[]]
   if (members.length === 1) return first.text
   if (first.kind === 'condition') return conditionText(members, conditions[first.failed[0]!]!)
-  if (first.kind === 'busy') return 'busy: not enough free resources'
+  if (first.kind === 'busy') return `busy: ${first.gpuShortfall ?? 'not enough free resources'}`
   if (first.kind === 'avoided') return 'blocklisted: several jobs in a row failed within seconds'
   if (first.kind === 'too-small') return 'too small for a unit, even when idle'
   if (first.kind === 'refused') return `refused: ${first.node.refusal!.reason}`
@@ -54,15 +55,15 @@ function textOf(members: readonly Verdict[], conditions: readonly Condition[]): 
 function conditionText(members: readonly Verdict[], condition: Condition): string {
   const here = condition.names
     .slice(0, NAMES_SHOWN_MAX)
-    .map((name) => spreadText(members, name, condition.names.length > 1))
+    .map((name) => spreadText(members, name, condition))
   return here.length === 0 ? condition.text : `${condition.text}: ${here.join(', ')}`
 }
 
 /** Summarises one attribute's values across a group. */
-function spreadText(members: readonly Verdict[], name: string, isNamed: boolean): string {
-  const values = members.map(({ node }) => attributeOf(node.attributes, name)).filter((value) => value !== undefined)
+function spreadText(members: readonly Verdict[], name: string, condition: Condition): string {
+  const values = members.map(({ node }) => foundIn(node.attributes, name, condition)).filter((value) => value !== undefined)
   if (values.length === 0) return `${name} is not set`
-  const prefix = isNamed ? `${name} ` : ''
+  const prefix = condition.names.length > 1 ? `${name} ` : ''
   const rest = values.length < members.length ? `, not set on ${countText(members.length - values.length, 'node')}` : ''
   const numbers = values.filter((value) => typeof value === 'number')
   if (numbers.length === values.length) {

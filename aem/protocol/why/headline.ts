@@ -1,7 +1,7 @@
 import { attributeOf, KNOWN_ATTRIBUTES, knownAttribute, nearest, resolvedName } from '../../../overlay/index.ts'
 import { countText, listText, spanText } from '../base/index.ts'
 import { arranged, unarrangedText } from '../jobspec/index.ts'
-import type { Condition, Wanted } from './condition.ts'
+import { foundIn, type Condition, type Wanted } from './condition.ts'
 import { extremes } from './group.ts'
 import { numberText, valueText } from './text.ts'
 import type { Verdict, VerdictKind } from './verdict.ts'
@@ -97,7 +97,7 @@ export function isMatching({ kind }: Verdict): boolean {
 const MATCHING_KINDS: ReadonlySet<VerdictKind> = new Set(['free', 'reserved', 'busy', 'refused', 'draining', 'avoided'])
 
 /** Explains why these nodes cannot satisfy `spread` or `pack`, if they cannot. */
-function scatteredText(
+export function scatteredText(
   verdicts: readonly Verdict[],
   { nodes: count, arrangement, beside }: Wanted,
 ): string | undefined {
@@ -109,7 +109,7 @@ function scatteredText(
 }
 
 /** Explains why too few nodes match. */
-function shortfallOf(
+export function shortfallOf(
   verdicts: readonly Verdict[],
   conditions: readonly Condition[],
   { matchingCount, wanted, coverage }: { matchingCount: number; wanted: Wanted; coverage: Coverage },
@@ -134,7 +134,8 @@ function shortfallOf(
 const UNMET_SHOWN_MAX = 3
 
 /** Describes a condition that every node fails: `no node has Memory >= 512GiB; the largest has 64GiB`. */
-function unmetText(verdicts: readonly Verdict[], { text, names, comparison }: Condition, coverage: Coverage): string {
+function unmetText(verdicts: readonly Verdict[], condition: Condition, coverage: Coverage): string {
+ const { text, names, comparison } = condition
   const subject = coverage.isWhole ? 'no node' : `none of the ${coverage.nodesCount} sampled nodes`
   const unknownNames = names.filter((name) =>
     verdicts.every(({ node }) => attributeOf(node.attributes, name) === undefined),
@@ -145,12 +146,12 @@ function unmetText(verdicts: readonly Verdict[], { text, names, comparison }: Co
     return `${subject} satisfies \`${text}\` or has the attribute ${unknown}${guess === undefined ? '' : ` (did you mean ${guess}?)`}`
   }
   if (comparison === undefined) return `${subject} satisfies \`${text}\``
-  return `${subject} has ${text}${offerText(verdicts, comparison)}`
+  return `${subject} has ${text}${offerText(verdicts, condition, comparison)}`
 }
 
 /** Describes the values that come closest to satisfying a comparison. */
-function offerText(verdicts: readonly Verdict[], { name, operator }: NonNullable<Condition['comparison']>): string {
-  const values = verdicts.map(({ node }) => attributeOf(node.attributes, name)).filter((value) => value !== undefined)
+function offerText(verdicts: readonly Verdict[], condition: Condition, { name, operator }: NonNullable<Condition['comparison']>): string {
+  const values = verdicts.map(({ node }) => foundIn(node.attributes, name, condition)).filter((value) => value !== undefined)
   if (values.length === 0) return `, and none reports ${name}`
   const numbers = values.filter((value) => typeof value === 'number')
   if (numbers.length === values.length && operator !== '==' && operator !== '!=') {

@@ -1,13 +1,8 @@
-export {
-  allocationOf,
-  parseCapacityReport,
-  REPORTED_ALLOCATIONS_MAX,
-  type BackfillWindow,
-  type CapacityReport,
-} from './capacity-report.ts'
+export { allocationOf, parseCapacityReport, REPORTED_ALLOCATIONS_MAX, reportedGpu, type BackfillWindow, type CapacityReport } from './capacity-report.ts'
 export { conditionsOf } from './condition.ts'
 export { explain, wantedOf, type Explained } from './explain.ts'
 export { describeStatus } from './job-status.ts'
+export { findMisfit } from './misfit.ts'
 export { Refusals, type Refusal } from './refusals.ts'
 export { closingText } from './text.ts'
 export { VERDICT_KINDS, type NodeFacts } from './verdict.ts'

@@ -1,8 +1,9 @@
 import { attributeOf, type Attributes, type PeerId, type Runtime } from '../../../overlay/index.ts'
 import { bytesText, countText, spanText } from '../base/index.ts'
+import { gpusText } from '../jobspec/index.ts'
 import { inTheWayText } from '../reservations/index.ts'
-import { fits, UNLIMITED_MS } from '../scheduling/index.ts'
-import { isLargeEnough, availableAtMs, type CapacityReport } from './capacity-report.ts'
+import { fits, UNLIMITED_MS, gpuShortage, minus } from '../scheduling/index.ts'
+import { availableAtMs, demandIn, type CapacityReport } from './capacity-report.ts'
 import { valuesFor, type Condition, type Wanted } from './condition.ts'
 import { closingText, valueText } from './text.ts'
 
@@ -58,6 +59,8 @@ export interface Verdict {
   readonly failed: readonly number[]
   /** The Unix time in milliseconds by which the unit will fit, if known. */
   readonly roomAtMs?: number
+  /** The shortage of GPUs on a busy node, if that is an obstacle. */
+  readonly gpuShortfall?: string | undefined
 }
 
 /** Returns the longest-lasting obstacle to running the job on one node. */
@@ -76,12 +79,13 @@ export function verdictOf(
   if (!node.hasAnswered) return { ...about, kind: 'unreachable', text: UNREACHABLE[node.state] }
   const maintenance = maintenanceText(node.attributes, wanted)
   if (maintenance !== undefined) return { ...about, kind: 'draining', text: maintenance }
-  const shortfall = shortfallOf(node.attributes, wanted)
-  if (shortfall !== undefined && node.report !== undefined && !isLargeEnough(node.report, wanted))
+  const gpuShortfall = gpuShortfallOf(node, wanted)
+  const shortfall = shortfallOf(node.attributes, wanted) ?? gpuShortfall
+  if (shortfall !== undefined && node.report !== undefined && !fits(demandIn(node.report, wanted), node.report.capacity))
     return {
       ...about,
       kind: 'too-small',
-      text: `${needText(wanted)} requested; the node offers only ${capacityText(node.report)}`,
+      text: gpuShortage(demandIn(node.report, wanted), node.report.capacity, 'suitable on the node') ?? `${needText(wanted)} requested; the node offers only ${capacityText(node.report)}`,
     }
   if (node.avoided !== undefined) {
     const { jobsCount, leftMs } = node.avoided
@@ -90,8 +94,11 @@ export function verdictOf(
   }
   const reserved = node.report && reservedInTheWay(node.report, wanted, runtime.wallMs)
   if (reserved !== undefined) return { ...about, kind: 'reserved', text: reserved }
-  if (node.queued !== undefined) return { ...about, kind: 'busy', text: queueText(node.queued, node.attributes) }
-  if (shortfall !== undefined) return { ...about, ...busy(shortfall, node, wanted, runtime.wallMs) }
+  if (node.queued !== undefined) {
+    const place = queueText(node.queued, node.attributes)
+    return { ...about, kind: 'busy', gpuShortfall, text: gpuShortfall === undefined ? place : `${gpuShortfall}; ${place}` }
+  }
+  if (shortfall !== undefined) return { ...about, gpuShortfall, ...busy(shortfall, node, wanted, runtime.wallMs) }
   const kept = node.report && keptForNext(node.report, wanted)
   if (kept !== undefined) return { ...about, kind: 'busy', text: kept }
   if (node.refusal !== undefined) {
@@ -108,7 +115,7 @@ const UNREACHABLE: Readonly<Record<NodeFacts['state'], string>> = {
 }
 
 /** Returns whether a condition can be evaluated. Dynamic values are known only for nodes that replied. */
-function isKnowable(condition: Condition, { hasAnswered, attributes }: NodeFacts): boolean {
+export function isKnowable(condition: Condition, { hasAnswered, attributes }: NodeFacts): boolean {
   if (hasAnswered) return true
   if (condition.isLive) return false
   const announced = attributeOf(attributes, 'Dynamic')
@@ -135,34 +142,48 @@ function maintenanceText(attributes: Attributes, { limitMs }: Wanted): string | 
 }
 
 /** Describes the resource that is short, if any. A node that does not report a resource is assumed to have enough. */
-function shortfallOf(attributes: Attributes, { cores, memoryBytes }: Wanted): string | undefined {
+function shortfallOf(attributes: Attributes, { cores, memoryBytes, exclusive }: Wanted): string | undefined {
   const freeCores = attributeOf(attributes, 'FreeCores')
   const freeBytes = attributeOf(attributes, 'FreeMemory')
   if (typeof freeCores === 'number' && freeCores < cores)
     return `${countText(cores, 'core')} requested, ${freeCores} free`
   if (memoryBytes > 0 && typeof freeBytes === 'number' && freeBytes < memoryBytes)
     return `${bytesText(memoryBytes)} of memory requested, ${bytesText(freeBytes)} free`
+  const unitsCount = Number(attributeOf(attributes, 'RunningJobs'))
+  if (exclusive && unitsCount > 0 && attributeOf(attributes, 'BatchSystem') === undefined)
+    return `the whole node requested, ${countText(unitsCount, 'unit')} running`
   return undefined
+}
+
+/** Describes a shortage of GPUs, if any. Without a capacity report, only the node's totals can be compared. */
+function gpuShortfallOf({ attributes, report }: NodeFacts, wanted: Wanted): string | undefined {
+  const { gpus } = wanted
+  if (!gpus?.count) return undefined
+  if (!report) {
+    const free = Number(attributeOf(attributes, gpus.memoryBytes ? 'FreeGpuMemory' : 'FreeGpus'))
+    return free < (gpus.memoryBytes ?? gpus.count) ? `${gpusText(gpus)} requested, not enough free` : undefined
+  }
+  const shortage = gpuShortage(demandIn(report, wanted), report.free)
+  const busyCount = report.devices?.filter(({ isBusy }) => isBusy).length
+  return shortage && busyCount ? `${shortage}, ${busyCount} busy outside roost` : shortage
 }
 
 /** Describes a reservation that would block the unit even on an otherwise idle node. */
 function reservedInTheWay(
-  { capacity, reserved = [] }: CapacityReport,
+report: CapacityReport,
   wanted: Wanted,
   wallMs: number,
 ): string | undefined {
   const { limitMs = Infinity } = wanted
-  const one = reserved.find(
-    (each) =>
-      each.fromMs < wallMs + limitMs &&
-      (capacity.cores - each.cores < wanted.cores || capacity.memoryBytes - each.memoryBytes < wanted.memoryBytes),
-  )
+  const needed = demandIn(report, wanted)
+ const one = report.reserved?.find((each) => each.fromMs < wallMs + limitMs && !fits(needed, minus(report.capacity, each)))
   return one && inTheWayText({ ...one, span: one }, wanted.limitMs, wallMs)
 }
 
 /** Explains why the unit cannot be backfilled ahead of the node's next job, if it cannot. */
-function keptForNext({ next }: CapacityReport, wanted: Wanted): string | undefined {
-  if (!next || fits(wanted, next.spare) || (wanted.limitMs ?? Infinity) <= next.startInMs) return undefined
+function keptForNext(report: CapacityReport, wanted: Wanted): string | undefined {
+ const { next } = report
+  if (!next || fits(demandIn(report, wanted), next.spare) || (wanted.limitMs ?? Infinity) <= next.startInMs) return undefined
   const start = `free resources are reserved for the next job in its queue, which starts in about ${spanText(next.startInMs)}`
   return `${start}; another job can start now only if it ends by then or ranks higher`
 }
@@ -185,7 +206,7 @@ function busy(
   wanted: Wanted,
   wallMs: number,
 ): Pick<Verdict, 'kind' | 'text' | 'roomAtMs'> {
-  const atMs = report && availableAtMs(report, wanted)
+  const atMs = report && availableAtMs(report, demandIn(report, wanted))
   if (atMs === undefined) return { kind: 'busy', text: withForecast(shortfall, attributes) }
   return { kind: 'busy', text: `${shortfall}; available within ${spanText(atMs - wallMs)}`, roomAtMs: atMs }
 }

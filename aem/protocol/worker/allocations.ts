@@ -1,17 +1,17 @@
 import type { JobId, UnitId } from '../base/index.ts'
 import type { Claim } from '../model/index.ts'
-import type { Capacity } from '../ports/index.ts'
+import { assignGpus, fits, gpuShortage, minus, resourcesOf, type Demand, type Resources } from '../scheduling/index.ts'
 
 /**
  * Tracks the resources allocated to each unit. A hold expires; a confirmed allocation does not. The total never exceeds
- * the node's capacity, so two controllers never get the same core. Each allocation takes at least one core, which
- * bounds their number. `node-queue.ts` decides which unit gets free resources.
+ * the node's capacity, so two controllers never get the same core or GPU. Each allocation takes at least one core,
+ * which bounds their number. `node-queue.ts` decides which unit gets free resources.
  */
 export class Allocations {
-  readonly #capacity: Capacity
+  readonly #capacity: Resources
   readonly #allocations = new Map<UnitId, Allocation>()
 
-  constructor(capacity: Capacity) {
+  constructor(capacity: Resources) {
     this.#capacity = capacity
   }
 
@@ -20,7 +20,7 @@ export class Allocations {
    */
   hold(
     unitId: UnitId,
-    needed: Capacity,
+    needed: Demand,
     {
       nowMs,
       untilMs,
@@ -35,14 +35,16 @@ export class Allocations {
     if (free.cores < needed.cores) return `${needed.cores} cores requested, ${free.cores} free`
     if (free.memoryBytes < needed.memoryBytes)
       return `${needed.memoryBytes} bytes of memory requested, ${free.memoryBytes} free`
-    this.#allocations.set(unitId, { ...needed, untilMs, claim, within })
+    const shortage = gpuShortage(needed, free)
+ if (shortage !== undefined) return shortage
+ this.#allocations.set(unitId, { ...resourcesOf(assignGpus(needed, free)), untilMs, claim, within })
     return undefined
   }
 
-  /** Returns whether a unit has a hold or an allocation. */
-  has(unitId: UnitId, nowMs: number): boolean {
+  /** Returns the resources of a unit's hold or allocation, if it has one. */
+  get(unitId: UnitId, nowMs: number): Resources | undefined {
     this.#expire(nowMs)
-    return this.#allocations.has(unitId)
+    return this.#allocations.get(unitId)
   }
 
   /** Returns the queue claim that came with a unit's hold, if any. */
@@ -57,36 +59,32 @@ export class Allocations {
   }
 
   /** Makes a hold last until `release`. Returns the reason if the hold is missing, expired or does not match. */
-  confirm(unitId: UnitId, needed: Capacity, nowMs: number, within?: JobId): string | undefined {
+  confirm(unitId: UnitId, needed: Demand, nowMs: number, within?: JobId): string | undefined {
     this.#expire(nowMs)
     const held = this.#allocations.get(unitId)
     if (!held) return 'the unit has no hold, or its hold has expired'
-    if (held.cores < needed.cores || held.memoryBytes < needed.memoryBytes)
+    if (!fits(needed, held))
       return 'the hold is smaller than the unit needs'
     if (held.within !== within) return 'the hold is in a different reservation than the signed job names'
-    const { cores, memoryBytes } = needed
-    this.#allocations.set(unitId, { cores, memoryBytes, claim: held.claim, within })
+    this.#allocations.set(unitId, { ...resourcesOf(assignGpus(needed, held)), claim: held.claim, within })
     return undefined
   }
 
   /** Restores an allocation after a restart, even if the node's capacity has since been reduced. */
-  restore(unitId: UnitId, { cores, memoryBytes }: Capacity, within?: JobId): void {
-    this.#allocations.set(unitId, { cores, memoryBytes, within })
+  restore(unitId: UnitId, resources: Resources, within?: JobId): void {
+    this.#allocations.set(unitId, { ...resourcesOf(resources), within })
   }
 
   release(unitId: UnitId): void {
     this.#allocations.delete(unitId)
   }
 
-  /** Returns the unallocated resources. */
-  free(nowMs: number): Capacity {
+  /** Returns the unallocated resources. A GPU's share is negative if it became unusable while allocated. */
+  free(nowMs: number): Resources {
     this.#expire(nowMs)
-    let { cores, memoryBytes } = this.#capacity
-    for (const promise of this.#allocations.values()) {
-      cores -= promise.cores
-      memoryBytes -= promise.memoryBytes
-    }
-    return { cores: Math.max(0, cores), memoryBytes: Math.max(0, memoryBytes) }
+    let free = resourcesOf(this.#capacity)
+    for (const allocation of this.#allocations.values()) free = minus(free, allocation)
+    return { ...free, cores: Math.max(0, free.cores), memoryBytes: Math.max(0, free.memoryBytes) }
   }
 
   #expire(nowMs: number): void {
@@ -103,4 +101,4 @@ interface AllocationTerms {
   readonly within?: JobId | undefined
 }
 
-type Allocation = Capacity & AllocationTerms
+type Allocation = Resources & AllocationTerms

@@ -10,17 +10,8 @@ import {
   type JobId,
 } from '../base/index.ts'
 import type { Claim, JobReply, JobRequest, QueuePlace } from '../model/index.ts'
-import { inBackground, isStopping, unlessStopping, type Capacity, type JobContext } from '../ports/index.ts'
-import {
-  UnitQueue,
-  type Estimate,
-  type NodeState,
-  type Plan,
-  type Preemptible,
-  type Preemption,
-  type QueueNode,
-  type UnitRequest,
-} from '../scheduling/index.ts'
+import { inBackground, isStopping, unlessStopping, type JobContext } from '../ports/index.ts'
+import { UnitQueue, assignGpus, leastOf, minus, narrowGpus, type Estimate, type NodeState, type Plan, type Preemptible, type Preemption, type QueueNode, type UnitRequest, type Demand, type Resources } from '../scheduling/index.ts'
 import { PRIORITY_MAX } from '../jobspec/index.ts'
 import type { BackfillWindow } from '../why/index.ts'
 
@@ -58,26 +49,25 @@ export class NodeQueue {
   }
 
   /** Subtracts the resources offered to queued jobs from the given free resources. */
-  beside({ cores, memoryBytes }: Capacity): Capacity {
+  beside(free: Resources): Resources {
+    let left = free
     for (const entry of this.#offered) {
       const request = this.#backfilled.has(entry) ? undefined : this.#queue.get(entry.id)
-      if (!request) continue
-      cores -= request.cores
-      memoryBytes -= request.memoryBytes
+      if (request) left = minus(left, assignGpus(request, left))
     }
-    return { cores: Math.max(0, cores), memoryBytes: Math.max(0, memoryBytes) }
+    return leastOf(left, free)
   }
 
   /** The backfill reservation for the first job that cannot start yet. */
   get next(): BackfillWindow | undefined {
     const node = this.#node.state()
     const { reserved } = this.#queue.plan(node)
-    return reserved && { startInMs: Math.ceil(reserved.fromMs - node.nowMs), spare: reserved.spare }
+    return reserved && { startInMs: Math.ceil(reserved.fromMs - node.nowMs), spare: leastOf(reserved.spare, this.#node.capacity) }
   }
 
-  wait(from: PeerId, asked: JobRequest & { type: 'wait' }): JobReply {
+  wait(from: PeerId, asked: JobRequest & { type: 'wait' }, demand: Demand): JobReply {
     const { nowMs } = this.#context.runtime
-    const request = this.#requestOf(from, asked, asked.claim)
+    const request = this.#requestOf(from, { ...demand, jobId: asked.jobId }, asked.claim)
     const { unitId: id } = request
     const refusal = this.#node.queueBlocker(request) ?? this.#add(request)
     if (refusal !== undefined) return { type: 'refused', reason: shorten(refusal) }
@@ -102,21 +92,22 @@ export class NodeQueue {
   }
 
   /**
-   * Lets a unit take a hold and removes it from the queue, or returns why others go first. A gang asks only when its
-   * other nodes are ready.
+   * Removes a unit from the queue and returns the resources that it may hold, or returns why others go first. A gang
+   * asks only when its other nodes are ready.
    */
-  admit(from: PeerId, asked: Wanted, claim: Claim = lowestClaim(from)): string | undefined {
+  admit(from: PeerId, asked: Wanted, claim: Claim = lowestClaim(from)): Demand | string {
     const count = this.#queue.count
-    if (count === 0) return undefined
+    if (count === 0) return asked
     const id = idOf(from, asked.jobId)
     const entry = this.#entries.get(id)
     if (entry) this.#queue.expect(id, undefined)
     const newcomer = entry ? undefined : this.#requestOf(from, asked, claim)
     const { starts } = this.#queue.plan(this.#node.state(), newcomer)
-    if (!starts.some(({ unitId }) => unitId === id))
+    const planned = starts.find(({ unitId }) => unitId === id)
+ if (!planned)
       return `other jobs go first: ${count} ${count === 1 ? 'unit is' : 'units are'} queued`
     this.#forget(id)
-    return undefined
+    return narrowGpus(asked, planned)
   }
 
   /** Replans and sends offers. Call it whenever free resources change. */
@@ -226,7 +217,7 @@ export class NodeQueue {
     entry.waker.wake()
   }
 
-  /** Replans periodically, because holds expire and gangs become ready without any message. */
+  /** Replans periodically, because holds expire, GPUs become idle and gangs become ready without any message. */
   #startPolling(): void {
     if (this.#isPolling) return
     this.#isPolling = true
@@ -276,13 +267,14 @@ export class NodeQueue {
     }
   }
 
-  #requestOf(from: PeerId, { jobId, cores, memoryBytes }: Wanted, claim: Claim): UnitRequest {
+  #requestOf(from: PeerId, { jobId, cores, memoryBytes, gpuChoice }: Wanted, claim: Claim): UnitRequest {
     const { owner, priority, limitMs, waitedMs, gangSinceMs } = claim
     return {
       unitId: idOf(from, jobId),
       owner,
       cores,
       memoryBytes,
+      ...(gpuChoice && { gpuChoice }),
       priority,
       queuedAtMs: this.#context.runtime.nowMs - waitedMs,
       ...(limitMs !== undefined && { limitMs }),
@@ -291,7 +283,7 @@ export class NodeQueue {
   }
 }
 
-interface Wanted extends Capacity {
+interface Wanted extends Demand {
   readonly jobId: JobId
 }
 

@@ -1,12 +1,13 @@
 import { RoostError, type PeerId } from '../../../overlay/index.ts'
 import { parseUnitId, shorten, type JobId, type UnitId } from '../base/index.ts'
 import { HOLD_MS_MAX, type Claim, type JobReply, type UnitOrder } from '../model/index.ts'
-import type { Capacity, JobPorts, JobContext } from '../ports/index.ts'
+import type { JobPorts, JobContext } from '../ports/index.ts'
 import { RESERVED_COUNT_MAX, type Present } from '../reservations/index.ts'
-import { fits, type NodeState } from '../scheduling/index.ts'
-import { allocationOf, REPORTED_ALLOCATIONS_MAX, type CapacityReport } from '../why/index.ts'
+import { fits, allocatedTo, assignGpus, leastOf, narrowGpus, resourcesOf, type NodeState, type Demand, type Resources } from '../scheduling/index.ts'
+import { allocationOf, REPORTED_ALLOCATIONS_MAX, reportedGpu, type CapacityReport } from '../why/index.ts'
 import { Allocations } from './allocations.ts'
 import { Maintenance } from './maintenance.ts'
+import { NodeInventory } from './node-inventory.ts'
 import { NodeQueue } from './node-queue.ts'
 import { Preemptor } from './preemptor.ts'
 import { RecentUsage, type PastUse } from './recent-usage.ts'
@@ -20,13 +21,14 @@ interface UnitControl extends Pick<ReservedUnitsNode, 'ask' | 'end' | 'exited'> 
 }
 
 /**
- * Decides which units get this node's cores and memory. It combines current allocations, reservations, maintenance
- * windows, the local queue and preemption.
+ * Decides which units get this node's cores, memory and GPUs. It combines current allocations, reservations,
+ * maintenance windows, the local queue and preemption.
  */
 export class NodeResources {
   readonly #context: JobContext
   readonly #ports: JobPorts
   readonly #units: ReadonlyMap<UnitId, UnitRecord>
+  readonly inventory: NodeInventory
   readonly #allocations: Allocations
   readonly maintenance: Maintenance
   /** The advance reservations. */
@@ -42,10 +44,12 @@ export class NodeResources {
     this.#ports = ports
     this.#units = units
     const { controllerOf, ask, end, exited } = control
-    this.#allocations = new Allocations(ports.capacity)
+    this.inventory = new NodeInventory(ports)
+ this.#allocations = new Allocations(this.inventory.usable)
     this.maintenance = new Maintenance(context.runtime, ports.maintenance)
     this.reserved = new ReservedUnits(context, {
-      capacity: ports.capacity,
+      capacity: this.inventory.total,
+usable: this.inventory.usable,
       present: () => this.#present(),
       closures: () => this.maintenance.closures,
       closedDuring: (span) => this.maintenance.closedDuring(span),
@@ -56,7 +60,7 @@ export class NodeResources {
     })
     this.#usage = new RecentUsage(context.runtime.nowMs)
     this.#queue = new NodeQueue(context, {
-      capacity: ports.capacity,
+      capacity: this.inventory.total,
       state: () => this.#nodeState(),
       factorOf: (owner, nowMs) => this.#usage.factorOf(owner, nowMs),
       queueBlocker: (request) => this.maintenance.queueBlocker(request),
@@ -72,14 +76,10 @@ export class NodeResources {
   }
 
   /** The resources available to a new job: not allocated, reserved or offered. Zero while the node drains. */
-  get free(): Capacity {
+  get free(): Resources {
     if (this.maintenance.isOn) return { cores: 0, memoryBytes: 0 }
-    const { cores, memoryBytes } = this.#queue.beside(this.#allocations.free(this.#context.runtime.nowMs))
-    const spare = this.reserved.calendar.spareAt(this.#context.runtime.wallMs) ?? { cores, memoryBytes }
-    return {
-      cores: Math.max(0, Math.min(cores, spare.cores)),
-      memoryBytes: Math.max(0, Math.min(memoryBytes, spare.memoryBytes)),
-    }
+    const free = this.#queue.beside(this.#allocations.free(this.#context.runtime.nowMs))
+    return leastOf(free, this.reserved.calendar.spareAt(this.#context.runtime.wallMs) ?? free)
   }
 
   /** The time until the next maintenance window. */
@@ -98,8 +98,11 @@ export class NodeResources {
     const allocations = [...this.#units.values()].filter(isAllocated).slice(0, REPORTED_ALLOCATIONS_MAX)
     const reserved = this.reserved.calendar.list.slice(0, RESERVED_COUNT_MAX)
     const { next } = this.#queue
+    const devices = this.inventory.devices.map(reportedGpu)
     return {
-      capacity: this.#ports.capacity,
+      capacity: resourcesOf(this.inventory.total),
+...(devices.length > 0 && { devices }),
+...(this.#ports.isCluster && { isCluster: true }),
       free: this.free,
       ...(next && { next }),
       promises: allocations.map((unit) => allocationOf(unit.order, startOf(unit))),
@@ -122,8 +125,8 @@ export class NodeResources {
 
   /** Takes a hold. Queued jobs go before new ones, but a job in its own reservation bypasses the queue. */
   hold(from: PeerId, asked: RequestOf<'hold'>): JobReply {
-    const { unitId, cores, memoryBytes, holdMs, claim, reservation } = asked
-    const need = { cores, memoryBytes }
+    const { unitId, holdMs, claim, reservation } = asked
+    const need = this.inventory.demandOf(asked)
     if (this.#isDraining) return refused('the node is shutting down')
     const { nowMs } = this.#context.runtime
     const untilMs = nowMs + Math.min(holdMs, HOLD_MS_MAX)
@@ -132,14 +135,20 @@ export class NodeResources {
       const reserved = { ...need, jobId, owner: claim?.owner ?? from, span: asked.reserved }
       return this.#held(this.reserved.calendar.hold(unitId, reserved, untilMs))
     }
-    const isNew = !this.#allocations.has(unitId, nowMs)
-    const closed = isNew ? this.#startBlocker({ ...need, limitMs: claim?.limitMs, reservation }) : undefined
-    if (closed !== undefined) return refused(closed)
-    if (isNew && reservation === undefined && fits(need, this.#allocations.free(nowMs))) {
-      const reason = this.#queue.admit(from, { ...need, jobId }, claim)
-      if (reason !== undefined) return refused(reason)
-    }
-    return this.#held(this.#allocations.hold(unitId, need, { nowMs, untilMs, claim, within: reservation }))
+    const held = this.#allocations.get(unitId, nowMs)
+    const admitted = held ? narrowGpus(need, held) : this.#admit(from, { ...need, jobId }, asked)
+    if (typeof admitted === 'string') return refused(admitted)
+    return this.#held(this.#allocations.hold(unitId, admitted, { nowMs, untilMs, claim, within: reservation }))
+  }
+
+  /** Returns what a new unit may hold without taking reserved GPUs or delaying the queue, or why it must wait. */
+  #admit(from: PeerId, need: Demand & { readonly jobId: JobId }, { claim, reservation }: RequestOf<'hold'>): Demand | string {
+    const unit = { ...need, limitMs: claim?.limitMs }
+    const closed = this.#startBlocker({ ...unit, reservation })
+    if (closed !== undefined) return closed
+    const open = this.reserved.calendar.narrowGpus(unit, reservation)
+    const isQueueAsked = reservation === undefined && fits(open, this.#allocations.free(this.#context.runtime.nowMs))
+    return isQueueAsked ? this.#queue.admit(from, open, claim) : open
   }
 
   #held(reason: string | undefined): JobReply {
@@ -148,14 +157,18 @@ export class NodeResources {
     return { type: 'held' }
   }
 
-  /** Turns a unit's hold into a lasting allocation. Returns the reason if it cannot. */
-  confirm(order: UnitOrder): string | undefined {
-    const { unitId } = order
-    return order.reserved
-      ? this.reserved.calendar.confirm(unitId, reservedBy(order))
+  /** Turns a unit's hold into a lasting allocation. Returns the order with that allocation, or the reason for failing. */
+  confirm(order: UnitOrder): UnitOrder | string {
+    const { unitId, jobId, owner, reserved: span } = order
+    const { nowMs } = this.#context.runtime
+    const need = this.inventory.demandOf({ memoryBytes: 0, ...order })
+    const held = span ? this.reserved.calendar.get(unitId) : this.#allocations.get(unitId, nowMs)
+    const reason = span
+      ? this.reserved.calendar.confirm(unitId, { ...need, jobId, owner, span })
       : (this.#ports.launcher.refusalFor?.(order) ??
-          this.#confirmBlocker(order) ??
-          this.#allocations.confirm(unitId, needOf(order), this.#context.runtime.nowMs, order.reservation))
+        this.#confirmBlocker(order) ??
+        this.#allocations.confirm(unitId, need, nowMs, order.reservation))
+    return reason ?? this.inventory.completeOrder(order, assignGpus(need, held!))
   }
 
   /** Returns the queue claim that came with a unit's hold. */
@@ -168,8 +181,8 @@ export class NodeResources {
     this.#usage = new RecentUsage(this.#context.runtime.nowMs, this.#pastUse())
   }
 
-  whenFree({ jobId, cores, memoryBytes, owner, reserved: span }: RequestOf<'when-free'>): JobReply {
-    const { atMs, reason } = this.reserved.calendar.freeFrom({ jobId, cores, memoryBytes, owner, span })
+  whenFree({ jobId, owner, reserved: span, ...size }: RequestOf<'when-free'>): JobReply {
+    const { atMs, reason } = this.reserved.calendar.freeFrom({ ...this.inventory.demandOf(size), jobId, owner, span })
     return {
       type: 'free-from',
       ...(atMs !== undefined && { atMs }),
@@ -178,7 +191,7 @@ export class NodeResources {
   }
 
   wait(from: PeerId, asked: RequestOf<'wait'>): JobReply {
-    return this.#isDraining ? refused('the node is shutting down') : this.#queue.wait(from, asked)
+    return this.#isDraining ? refused('the node is shutting down') : this.#queue.wait(from, asked, this.inventory.demandOf(asked))
   }
 
   leave(from: PeerId, { jobId }: RequestOf<'leave'>): JobReply {
@@ -188,7 +201,7 @@ export class NodeResources {
 
   restore(order: UnitOrder): void {
     if (order.reserved) this.reserved.calendar.restore(order.unitId, reservedBy(order))
-    else this.#allocations.restore(order.unitId, needOf(order), order.reservation)
+    else this.#allocations.restore(order.unitId, allocatedTo(order), order.reservation)
   }
 
   /** Frees a unit's resources and offers them to the queue. */
@@ -248,14 +261,14 @@ export class NodeResources {
   /** Returns the units that have resources now, with their latest end times. */
   #present(): readonly Present[] {
     const { nowMs } = this.#context.runtime
-    return this.#allocations.allocated(nowMs).map(([unitId, { cores, memoryBytes, claim, within }]) => {
+    return this.#allocations.allocated(nowMs).map(([unitId, { cores, memoryBytes, gpus, claim, within }]) => {
       const unit = this.#units.get(unitId)
       const startedAtMs = steadyMs(this.#context.runtime, unit && startOf(unit))
       const limitMs = unit ? unit.order.limits.timeMs : claim?.limitMs
       const limitedMs = limitMs === undefined ? undefined : startedAtMs + limitMs
       // Treat a preempted unit as ending now, so that nothing is backfilled into its resources.
       const endsByMs = unit && this.#preemptor?.isLeaving(unit) ? nowMs : limitedMs
-      return { unitId, cores, memoryBytes, startedAtMs, within, ...(endsByMs !== undefined && { endsByMs }) }
+      return { unitId, cores, memoryBytes, gpus, startedAtMs, within, ...(endsByMs !== undefined && { endsByMs }) }
     })
   }
 
@@ -276,11 +289,7 @@ export class NodeResources {
 }
 
 /** The properties of a unit that determine whether it may start. */
-interface Starting extends Capacity {
+interface Starting extends Demand {
   readonly limitMs?: number | undefined
   readonly reservation?: JobId | undefined
-}
-
-function needOf(order: UnitOrder): Capacity {
-  return { cores: order.cores, memoryBytes: order.memoryBytes ?? 0 }
 }

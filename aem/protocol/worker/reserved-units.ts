@@ -3,6 +3,7 @@ import type { UnitOrder } from '../model/index.ts'
 import { inBackground, type JobContext } from '../ports/index.ts'
 import { ReservationCalendar, type Reserved, type ReservingNode } from '../reservations/index.ts'
 import type { Span } from '../jobspec/index.ts'
+import { allocatedTo, plus, shareIn } from '../scheduling/index.ts'
 import type { UnitRecord } from './unit-record.ts'
 
 /**
@@ -71,14 +72,14 @@ export class ReservedUnits {
    */
   #clear(atMs: number): void {
     const { wallMs } = this.#context.runtime
-    let { cores, memoryBytes } = this.calendar.spareAt(atMs) ?? { cores: 0, memoryBytes: 0 }
+    let spare = this.calendar.spareAt(atMs) ?? { cores: 0, memoryBytes: 0 }
     for (const unit of this.#node.units()) {
-      if (cores >= 0 && memoryBytes >= 0) return
       const { limits, reserved, reservation } = unit.order
       const isLate = unit.unitEvents[0]!.atMs + (limits.timeMs ?? Infinity) <= wallMs
       if (unit.hasEnded || !isLate || reserved || reservation !== undefined) continue
-      cores += unit.order.cores
-      memoryBytes += unit.order.memoryBytes ?? 0
+      const hasReservedGpu = unit.order.devices?.some(({ id }) => shareIn(spare, id) < 0)
+      if (spare.cores >= 0 && spare.memoryBytes >= 0 && !hasReservedGpu) continue
+      spare = plus(spare, allocatedTo(unit.order))
       inBackground(
         this.#context,
         unit.id,
@@ -100,6 +101,6 @@ export interface ReservedUnitsNode extends ReservingNode {
 }
 
 /** Returns the calendar entry for a reservation's unit. */
-export function reservedBy({ jobId, owner, cores, memoryBytes = 0, reserved }: UnitOrder): Reserved {
-  return { jobId, owner, cores, memoryBytes, span: reserved! }
+export function reservedBy(order: UnitOrder): Reserved {
+ return { jobId: order.jobId, owner: order.owner, ...allocatedTo(order), span: order.reserved! }
 }

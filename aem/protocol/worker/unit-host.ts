@@ -133,9 +133,9 @@ export class UnitHost {
       return refused('the owner, time limit or priority of the queue entry does not match the signed job')
     if (this.#units.size >= UNITS_COUNT_MAX) return refused('the node has reached its limit of units')
     const { uptimeMs } = this.#ports.launcher
-    const reason = this.resources.confirm(order)
-    if (reason !== undefined) return refused(reason)
-    const confirming = this.#admit(order, uptimeMs)
+    const allocated = this.resources.confirm(order)
+ if (typeof allocated === 'string') return refused(allocated)
+ const confirming = this.#admit(allocated, uptimeMs)
     this.#confirming.set(unitId, confirming)
     try {
       return await confirming
