@@ -16,6 +16,8 @@ export const plugin: Plugin = {
     'disk',
     'environments',
     'folders',
+    'gpus',
+    'hideGpus',
     'images',
     'keep',
     'lease',

@@ -25,6 +25,7 @@ const COLUMNS: Readonly<Record<string, (record: UsageRecord) => string | number 
   read_bytes: ({ usage }) => usage.readBytes,
   written_bytes: ({ usage }) => usage.writtenBytes,
   processes: ({ usage }) => usage.processesCount,
+  gpus: ({ milliGpus = 0 }) => milliGpus / 1_000,
 }
 
 /** The CSV header line (RFC 4180). */

@@ -18,6 +18,8 @@ export interface UsageTotal {
   readonly cpuMs: number
   /** Allocated cores multiplied by the time for which they were allocated, whether or not they were busy. */
   readonly coreMs: number
+  /** Allocated GPUs multiplied by the time for which they were allocated. Absent if there were none. */
+  readonly gpuMs?: number
   /** The highest peak memory of any one unit. */
   readonly memoryBytes: number
   readonly readBytes: number
@@ -37,9 +39,10 @@ export class Totals {
     const jobId = submittedIdOf(parseUnitId(record.unitId)!.jobId)
     const key = keyOf(record, jobId, this.#grouping)
     const group = this.#groups.get(key) ?? { total: { ...ZERO_TOTAL, key }, jobs: new Set() }
-    const { usage, cores, exit, name } = record
+    const { usage, cores, milliGpus = 0, exit, name } = record
     const { total, jobs } = group
     jobs.add(jobId)
+const gpuMs = (total.gpuMs ?? 0) + Math.ceil((milliGpus * wallMsOf(record)) / 1_000)
     group.total = {
       key,
       ...(this.#grouping === 'job' && { name }),
@@ -48,6 +51,7 @@ export class Totals {
       failedCount: total.failedCount + (exitCodeOf({ state: 'exited', exit }) === 0 ? 0 : 1),
       cpuMs: total.cpuMs + (cpuMsOf(usage) ?? 0),
       coreMs: total.coreMs + cores * wallMsOf(record),
+...(gpuMs > 0 && { gpuMs }),
       memoryBytes: Math.max(total.memoryBytes, usage.memoryBytes ?? 0),
       readBytes: total.readBytes + (usage.readBytes ?? 0),
       writtenBytes: total.writtenBytes + (usage.writtenBytes ?? 0),

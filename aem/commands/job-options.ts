@@ -15,6 +15,10 @@ export interface JobOptions {
   readonly array?: string
   readonly cores?: number
   readonly memory?: string
+  readonly gpus?: string
+ readonly gpuMemory?: string
+ readonly gpuModel?: string
+ readonly exclusive?: true
   readonly memoryLimit?: string
   readonly diskLimit?: string
   readonly time?: string
@@ -100,6 +104,10 @@ const JOB_OPTIONS: Readonly<Record<string, readonly JobOption[]>> = {
     },
     { flags: '-c, --cores <count>', help: 'cores to allocate to each unit', parse: wholeNumber, field: 'cores' },
     { flags: '--memory <size>', help: 'memory to allocate to each unit, for example 8GiB', field: 'memory' },
+    { flags: '-G, --gpus <count>', help: 'GPUs to allocate to each unit, for example 2 or a100:2', fields: gpuFields },
+    { flags: '--gpu-memory <size>', help: 'memory to allocate on each GPU; other jobs may share the rest', field: 'gpus.memory' },
+    { flags: '--gpu-model <model>', help: 'use only these GPU models, for example rtx_3090 or a100,h100', field: 'gpus.model' },
+    { flags: '--exclusive', help: 'give each unit a whole node, with all its cores and GPUs', field: 'exclusive' },
     { flags: '--time <duration>', help: 'time limit for each unit, for example 90s or 2h', field: 'limits.time' },
     { flags: '--grace <duration>', help: 'time between TERM and KILL when the job is stopped', field: 'grace' },
     {
@@ -290,6 +298,16 @@ function inputFields(options: JobOptions): JobFields {
     ...(remote.length > 0 && { from: Object.fromEntries(remote) }),
   }
   return { stage }
+}
+
+/** Parses `--gpus [MODEL:]COUNT`. */
+function gpuFields({ gpus = '' }: JobOptions): JobFields {
+  const [, model, count] = /^(?:([^:]+):)?(\d+)$/.exec(gpus) ?? []
+  if (count === undefined)
+    throw new RoostError('USAGE', `--gpus ${gpus}: expected a whole number, or a model and a number such as a100:2`, {
+      hint: 'use --gpu-memory for part of a GPU, or --exclusive for all GPUs of a node',
+    })
+  return { gpus: model === undefined ? Number(count) : { count: Number(count), model } }
 }
 
 function variable(text: string): [string, string] {

@@ -8,6 +8,7 @@ export {
   type BatchDependencies,
   type BatchSystem,
 } from './batch/index.ts'
+export { GpuMonitor, type GpuSettings } from './gpus/index.ts'
 export {
   accessTo,
   connectTo,

@@ -41,7 +41,7 @@ export async function openBackEnd(host: Host, dependencies: Dependencies): Promi
     const root = directory ?? join(dataDir, 'batch')
     const isolationProblem = `${queue.name} runs all units as the daemon's user, on hosts that the daemon cannot inspect`
     const capabilities = { users: usersOf(host), isolationProblem }
-    const launcher = new BatchLauncher({ self, log, queue, root, capabilities, ...dependencies })
+    const launcher = new BatchLauncher({ self, log, queue, gpus: host.gpus, root, capabilities, ...dependencies })
     await launcher.ready()
     return launcher
   }

@@ -55,7 +55,9 @@ import {
 import { offerAttributes } from './attribute-offer.ts'
 import { openBackEnd, usersOf } from './back-end.ts'
 import { FolderService } from './folders/index.ts'
+import { checkFit } from './fit-check.ts'
 import { expiredJobs, forgetOldJobs } from './forget-old-jobs.ts'
+import { monitorGpus } from './gpus.ts'
 import { checkWith, LogNotifier, originOf, keptForm, ReadAccess } from './http/index.ts'
 import { checkJobRights } from './job-rights.ts'
 import { ControllerClient, DirectoryPublisher, RemoteJobs } from './peers/index.ts'
@@ -156,6 +158,8 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     controllers,
     keep: (jobId, saved, write) => checkpoints.keep(jobId, saved, write),
   })
+  const gpus = monitorGpus(host, () => agent.running())
+ const misfitOf: JobPorts['misfitOf'] = (description) => checkFit(description, host)
   const ports: JobPorts = {
     nodes: host.nodes,
     launcher,
@@ -185,6 +189,9 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     remoteJobsOf: (owner) => remoteJobs.unfinishedOf(owner),
     remoteReservation: (jobId) => remoteJobs.reservation(jobId),
     capacity: capacityOf(host, launcher),
+    gpus,
+ isCluster: host.config['batch'] !== undefined,
+ misfitOf,
     preempts: preemptsOf(host),
     ...keep,
     maintenance: () => host.maintenance.windows(),
@@ -200,7 +207,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   }
   // Apply the replicated size limit even while this node is alone, because its jobs move to a replicated log later.
   const statementBytesMax = copiesCount > 1 ? REPLICATED_STATEMENT_BYTES_MAX : STATEMENT_BYTES_MAX
-  const agent = new JobAgent(ports, { ...leaseOf(host), statementBytesMax })
+  const agent: JobAgent = new JobAgent(ports, { ...leaseOf(host), statementBytesMax })
   const records = new DirectoryPublisher(host, agent, controllers)
   const notifier = new Notifier({ host, service: agent, store: cursorStore, mailCommand })
   const env: CallEnv<JobRequest, JobReply> = host.serve(jobWire, agent)
@@ -243,12 +250,15 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   // jobs are not in the local list.
   if (logGroups.isEmpty && !localJobs.isClosed) await inputs.sweep(new Set(await jobLogs.list()))
   void records.refresh()
+  void gpus?.refresh()
   void archive.trim()
   checkpoints.collectGarbage(env).catch(() => {})
 
   const stopWatching = host.nodes.watch(({ id }) => launcher.nodeChanged(id))
   const stopOffering = offerAttributes(host, launcher, (measured = {}) => ({
     ...offerOf(agent, launcher, measured),
+    ...(host.config['cores'] !== undefined && { JobCores: ports.capacity.cores }),
+    ...(host.config['memoryBytes'] !== undefined && { JobMemory: ports.capacity.memoryBytes }),
     [JOB_FORMAT_ATTRIBUTE]: JOB_FORMAT,
     ...folders.shared.attributes(usersOf(host) && (trust.user ?? '')),
     ...(files && { [VOLUMES_ATTRIBUTE]: true }),
@@ -264,6 +274,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     archive,
     growth,
     check,
+    misfitOf,
     sendsMail: mailCommand !== undefined,
     readers,
     crypto: host.runtime.crypto,
@@ -275,7 +286,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   const jobs = new JobApi(api, resolver)
   const localUnits = new LocalUnitApi(api)
   const { nodes, runtime } = host
-  const watch = new TopSampler({ self, nodes, agent, launcher, controllers })
+  const watch = new TopSampler({ self, gpus, nodes, agent, launcher, controllers })
   const { crypto } = runtime
   const usageSync = new UsageSync({ self, ledger, controllers, crypto, runtime, log, kept: () => logGroups.kept })
   const accounts = new UsageAccounts({ ledger, controllers, crypto, vo: trust.vo })
@@ -301,7 +312,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
         sandboxFiles,
       }),
     ),
-    checks: () => [...launcher.checks(), ...checkJobRights(host.config, process.getuid?.())],
+    checks: () => [...launcher.checks(), ...(gpus?.checks() ?? []), ...checkJobRights(host.config, process.getuid?.())],
     drain: () => agent.drain(),
     async stop() {
       stopWatching()
@@ -310,6 +321,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
       records.stop()
       notifier.stop()
       usageSync.stop()
+      gpus?.stop()
       agent.stop()
       launcher.close()
       await results.stop()

@@ -93,9 +93,11 @@ async function start(
   const maintenance = new MaintenancePlan(stateStore, runtime)
   await maintenance.load()
   const self = new SelfDescription(stateStore, options, maintenance)
+  cleanups.push(() => self.gpus.stop())
   await self.load()
   const discovery = await startDiscovery({ name: options.name, contacts, self, stateStore, network, log })
   knownNodes = discovery
+  self.gpus.watch(() => discovery.update({ attributes: self.attributes() }))
   cleanups.push(() => stateStore.saveDiscovery(discovery.kept()))
   discovery.offer('node', () => measureDynamic({ dataDir: data.path, production: !maintenance.isOn }))
   const sensors = new Sensors(options.sensors, { discovery, log })
@@ -132,6 +134,7 @@ async function start(
       trust: vo.trust,
       policy,
       maintenance,
+      gpus: self.gpus,
       applications,
       groups,
       serveJob: (path, job) => jobSockets.serve(path, job),

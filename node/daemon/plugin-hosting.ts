@@ -1,17 +1,7 @@
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Logger } from 'pino'
-import type {
-  Directory,
-  Host,
-  JobCaller,
-  JobSocket,
-  Maintenance,
-  Nodes,
-  Plugin,
-  Policy,
-  Trust,
-} from '../../overlay/contract/index.ts'
+import type { Directory, Host, JobCaller, JobSocket, Maintenance, Nodes, Plugin, Policy, Trust, Gpus } from '../../overlay/contract/index.ts'
 import type { HostLease } from '../host/index.ts'
 import type { Network } from '../net/index.ts'
 import type { DaemonGroups } from '../replica/index.ts'
@@ -25,6 +15,7 @@ export interface PluginHostingDependencies {
   readonly trust: Trust
   readonly policy: Omit<Policy, 'demand'>
   readonly maintenance: Maintenance
+  readonly gpus: Gpus
   readonly applications: DaemonApplications
   readonly groups: DaemonGroups
   /** Serves the API to a unit. `close` closes the socket but keeps the unit's publications. */
@@ -87,6 +78,7 @@ export async function leaseHost(
       demand: (request) => policy.authorize(request),
     },
     maintenance: dependencies.maintenance,
+    gpus: dependencies.gpus,
     mount(wire, protocol, onEvent) {
       track(() => network.unmount(wire.id))
       return network.mount(wire, protocol, onEvent)

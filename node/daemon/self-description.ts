@@ -1,5 +1,5 @@
 import { Mutex, type Attributes, type AttributeValue } from '../../overlay/index.ts'
-import { measureStatic, withLabels } from '../measure/index.ts'
+import { measureStatic, withLabels, MachineGpus } from '../measure/index.ts'
 import type { NodeStateStore, LabelChanges } from './state-store.ts'
 import type { MaintenancePlan } from './maintenance.ts'
 import type { DaemonOptions } from './options.ts'
@@ -9,10 +9,11 @@ import type { DaemonOptions } from './options.ts'
  * the maintenance state.
  */
 export class SelfDescription {
+  readonly gpus = new MachineGpus()
   readonly #stateStore: NodeStateStore
   readonly #options: Pick<DaemonOptions, 'name' | 'dataDir' | 'software' | 'labels'>
   readonly #maintenance: Pick<MaintenancePlan, 'attributes'>
-  #measured: Attributes = {}
+  #static: Attributes = {}
   #changes: LabelChanges = { set: {}, removed: [] }
   readonly #mutex = new Mutex()
 
@@ -34,7 +35,12 @@ export class SelfDescription {
   /** Measures the machine again, since software and disks can change. */
   async measure(): Promise<void> {
     const { name, dataDir, software } = this.#options
-    this.#measured = { Name: name, ...(await measureStatic({ dataDir, software, labels: {} })) }
+    const [measured] = await Promise.all([measureStatic({ dataDir, software, labels: {} }), this.gpus.detect()])
+    this.#static = { Name: name, ...measured }
+  }
+
+  get #measured(): Attributes {
+    return { ...this.#static, ...this.gpus.attributes() }
   }
 
   attributes(): Attributes {

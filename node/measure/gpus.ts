@@ -1,54 +1,96 @@
-import { readdir, readFile } from 'node:fs/promises'
-import { run } from './run.ts'
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { GpuLoad, Gpus } from '../../overlay/contract/index.ts'
+import { equalAttributes, gpuAttributes, groupGpus, type Attributes, type GpuDevice } from '../../overlay/index.ts'
+import { readAmdCards, sampleAmdCard, type AmdCard } from './amd-gpus.ts'
+import { NvidiaSmi, readNvidiaDriver } from './nvidia-gpus.ts'
 
-export interface Gpus {
-  Gpus: number
-  GpuModel?: string
-  /** The memory of one GPU, in bytes. */
-  GpuMemory?: number
+export interface GpuOptions {
+  /** The directories in which to look for nvidia-smi. */
+  readonly path: string
+  /** The directory that contains `proc` and `sys`. */
+  readonly root: string
+  /** How long `detect` waits. It delays start-up, so a slower detection finishes in the background. */
+  readonly waitMs: number
+  /** The timeout for nvidia-smi, which can take 10 s to wake eight idle cards. */
+  readonly timeoutMs: number
+  /** The delay before a failed detection is repeated. The driver may load after the daemon has started. */
+  readonly retryMs: number
 }
 
-/** The timeout for nvidia-smi, which takes about 1 s on a busy machine. */
-const NVIDIA_MS_MAX = 3_000
+const DEFAULTS = { root: '/', waitMs: 3_000, timeoutMs: 20_000, retryMs: 30_000 }
 
-const AMD_VENDOR = '0x1002'
+/** Detects and samples this machine's NVIDIA and AMD GPUs. */
+export class MachineGpus implements Gpus {
+  readonly #options: GpuOptions
+  readonly #stopping = new AbortController()
+  #smi: NvidiaSmi | undefined
+  #nvidia: readonly GpuDevice[] = []
+  #amd: readonly AmdCard[] = []
+  #select: Parameters<Gpus['advertise']>[0] = groupGpus
+  #published: Attributes = {}
+  #onChange: (() => void) | undefined
+  #detecting: Promise<void> | undefined
+  #retry: NodeJS.Timeout | undefined
+  devices: readonly GpuDevice[] = []
+  problem: string | undefined
 
-/**
- * Detects GPUs. NVIDIA cards are read with nvidia-smi, or from /proc without their memory size. AMD cards are read from
- * /sys.
- */
-export async function measureGpus(): Promise<Gpus> {
-  const boards = await nvidiaBoards()
-  if (boards.length > 0) return (await askNvidia()) ?? (await readNvidia(boards))
-  return readAmd()
-}
-
-async function nvidiaBoards(): Promise<string[]> {
-  return readdir('/proc/driver/nvidia/gpus').catch(() => [])
-}
-
-async function askNvidia(): Promise<Gpus | undefined> {
-  const query = ['--query-gpu=name,memory.total', '--format=csv,noheader,nounits']
-  const output = await run('nvidia-smi', query, { timeoutMs: NVIDIA_MS_MAX })
-  const cards = (output ?? '').split('\n').filter((line) => line.includes(','))
-  const match = /^(.*),\s*(\d+)\s*$/.exec(cards[0] ?? '')
-  return match ? { Gpus: cards.length, GpuModel: match[1]!.trim(), GpuMemory: Number(match[2]) * 1_048_576 } : undefined
-}
-
-async function readNvidia(boards: readonly string[]): Promise<Gpus> {
-  const about = await readFile(`/proc/driver/nvidia/gpus/${boards[0]}/information`, 'utf8').catch(() => '')
-  const model = /^Model:\s*(.+)$/m.exec(about)?.[1]
-  return { Gpus: boards.length, ...(model && { GpuModel: model.trim() }) }
-}
-
-async function readAmd(): Promise<Gpus> {
-  const cards = (await readdir('/sys/class/drm').catch(() => [])).filter((name) => /^card\d+$/.test(name))
-  const memories: number[] = []
-  for (const card of cards) {
-    const vendor = await readFile(`/sys/class/drm/${card}/device/vendor`, 'utf8').catch(() => '')
-    if (vendor.trim() !== AMD_VENDOR) continue
-    const bytes = await readFile(`/sys/class/drm/${card}/device/mem_info_vram_total`, 'utf8').catch(() => '0')
-    memories.push(Number(bytes))
+  constructor(options: Partial<GpuOptions> = {}) {
+    this.#options = { ...DEFAULTS, path: process.env['PATH'] ?? '', ...options }
   }
-  return { Gpus: memories.length, ...(memories[0] && { GpuMemory: memories[0] }) }
+
+  attributes(): Attributes {
+    return gpuAttributes(this.#select(this.devices))
+  }
+
+  /** Sets the function to call when the attributes change. */
+  watch(onChange: () => void): void {
+    this.#onChange = onChange
+  }
+
+  advertise(select: Parameters<Gpus['advertise']>[0]): void {
+    this.#select = select
+    this.#publish()
+  }
+
+  /** Updates the list of devices. If nvidia-smi fails, the cards that it reported earlier are kept. */
+  async detect(): Promise<void> {
+    this.#detecting ??= this.#detect().finally(() => (this.#detecting = undefined))
+    await Promise.race([this.#detecting, sleep(this.#options.waitMs, undefined, { ref: false })])
+  }
+
+  async sample(): Promise<ReadonlyMap<string, GpuLoad>> {
+    const loads = new Map(await this.#smi?.sample(this.#nvidia))
+    if (this.#smi && this.#nvidia.length > 0)
+      this.problem = loads.size > 0 ? undefined : 'nvidia-smi does not report the load'
+    for (const card of this.#amd) loads.set(card.device.id, sampleAmdCard(card))
+    return loads
+  }
+
+  stop(): void {
+    this.#stopping.abort()
+    clearTimeout(this.#retry)
+  }
+
+  async #detect(): Promise<void> {
+    const { root, retryMs } = this.#options
+    const { signal } = this.#stopping
+    clearTimeout(this.#retry)
+    this.#smi = NvidiaSmi.find({ ...this.#options, signal })
+    this.problem = this.#smi && 'nvidia-smi has not answered yet'
+    const listed = await this.#smi?.list()
+    if (signal.aborted) return
+    this.problem = this.#smi && !listed ? 'nvidia-smi fails or lists no GPU' : undefined
+    if (this.problem !== undefined) this.#retry = setTimeout(() => void this.detect(), retryMs).unref()
+    this.#nvidia = listed ?? (this.#nvidia.length > 0 ? this.#nvidia : readNvidiaDriver(root))
+    this.#amd = readAmdCards(root)
+    this.devices = [...this.#nvidia, ...this.#amd.map(({ device }) => device)]
+    this.#publish()
+  }
+
+  #publish(): void {
+    const attributes = this.attributes()
+    if (equalAttributes(attributes, this.#published)) return
+    this.#published = attributes
+    this.#onChange?.()
+  }
 }

@@ -1,2 +1,3 @@
 export { measureDynamic, type DynamicOptions } from './dynamic.ts'
+export { MachineGpus } from './gpus.ts'
 export { measureStatic, withLabels, type StaticOptions } from './static.ts'

@@ -7,13 +7,13 @@ const OUTPUT_BYTES_MAX = 65_536
 export function run(
   program: string,
   args: readonly string[],
-  { timeoutMs }: { readonly timeoutMs: number },
+  { timeoutMs, signal }: { readonly timeoutMs: number; readonly signal?: AbortSignal },
 ): Promise<string | undefined> {
   return new Promise((resolve) => {
     const child = execFile(
       program,
       args,
-      { timeout: timeoutMs, killSignal: 'SIGKILL', maxBuffer: OUTPUT_BYTES_MAX, cwd: '/' },
+      { timeout: timeoutMs, signal, killSignal: 'SIGKILL', maxBuffer: OUTPUT_BYTES_MAX, cwd: '/' },
       (error, stdout, stderr) => resolve(error ? undefined : stdout + stderr),
     )
     child.stdin?.end()

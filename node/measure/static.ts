@@ -1,6 +1,5 @@
 import { statfs } from 'node:fs/promises'
 import type { Attributes, AttributeValue } from '../../overlay/index.ts'
-import { measureGpus } from './gpus.ts'
 import { measureMemory } from './memory.ts'
 import { measurePlatform } from './platform.ts'
 import { measureProcessors } from './processors.ts'
@@ -20,16 +19,14 @@ export interface StaticOptions {
  * rather than a wrong value. The duration is dominated by the version checks, which take at most `SOFTWARE_MS_MAX`.
  */
 export async function measureStatic(options: StaticOptions): Promise<Attributes> {
-  const [software, gpus, disk] = await Promise.all([
+  const [software, disk] = await Promise.all([
     measureSoftware(options.software, process.env['PATH'] ?? ''),
-    measureGpus(),
     statfs(options.dataDir),
   ])
   const measured = {
     ...measureProcessors(),
     ...measureMemory(),
     Disk: disk.blocks * disk.bsize,
-    ...gpus,
     ...measurePlatform(),
     Software: software,
   }

@@ -28,6 +28,7 @@ export type {
   ReplicatedService,
 } from '../replica/index.ts'
 export type { Log } from '../env/index.ts'
+export type { GpuLoad, GpuProcess, Gpus } from './gpus.ts'
 export type { Maintenance, MaintenanceWindow } from './maintenance.ts'
 export type {
   Candidate,

@@ -5,6 +5,7 @@ import type { Policy } from '../vo/index.ts'
 import type { Directory } from './directory.ts'
 import type { Events } from './events.ts'
 import type { Fetch } from './fetch.ts'
+import type { Gpus } from './gpus.ts'
 import type { Maintenance } from './maintenance.ts'
 import type { Nodes } from './nodes.ts'
 import type { Caller, JobCaller, Trust } from './trust.ts'
@@ -100,6 +101,8 @@ export interface Host extends ProtocolHost {
   readonly policy: Policy
   /** The periods in which this machine accepts no work. */
   readonly maintenance: Maintenance
+  /** This machine's GPUs. Absent on hosts that do not detect them. */
+  readonly gpus?: Gpus
   /**
    * Returns an HTTP client for a node's routes: over libp2p, or in process for this node. The URL's host is ignored.
    * The remote side sees this node as the caller.

@@ -13,9 +13,10 @@ import {
   submitDescription,
   warnIfUnderReplicated,
 } from '../client/index.ts'
+import { jobFieldsOf, type JobOptions } from '../job-options.ts'
 import { show } from '../status/index.ts'
 
-export interface ReserveOptions {
+export interface ReserveOptions extends Pick<JobOptions, 'gpus' | 'gpuMemory' | 'gpuModel' | 'exclusive'> {
   readonly for: string
   readonly from?: string
   readonly where?: string
@@ -36,7 +37,7 @@ export async function createReservation(context: CommandContext, options: Reserv
   const { from = '0s', for: length, spread, pack, ...resources } = options
   const fromMs = timeOf(from, '--from')
   const reserve = { from: isoText(fromMs), for: length, ...(spread && { spread }), ...(pack && { pack }) }
-  const raw: Plain = { reserve, ...definedIn(resources) }
+  const raw: Plain = { reserve, ...jobFieldsOf(resources) }
   readDescription(raw)
   const submitted = await submitDescription(context, { raw, inputs: [], kind: 'reservation' })
   const { id } = submitted
@@ -149,8 +150,4 @@ function lengthOf(text: string): number {
 /** Formats a time as `2026-11-22T08:00:00Z`. */
 function isoText(wallMs: number): string {
   return `${new Date(wallMs).toISOString().slice(0, 19)}Z`
-}
-
-function definedIn(options: Readonly<Record<string, string | number | undefined>>): Readonly<Record<string, Plain>> {
-  return Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined)) as Record<string, Plain>
 }

@@ -1,14 +1,5 @@
 import type { CommandContext } from '../../../overlay/contract/index.ts'
-import {
-  attemptsOf,
-  bytesText,
-  isFinal,
-  STATE_NAMES,
-  timesText,
-  type Attempt,
-  type JobEvent,
-  type StateNames,
-} from '../../protocol/index.ts'
+import { attemptsOf, bytesText, isFinal, STATE_NAMES, timesText, gpusText, type Attempt, type JobEvent, type StateNames, type GpuRequest } from '../../protocol/index.ts'
 import type { Job } from '../../service/index.ts'
 import {
   after,
@@ -186,6 +177,8 @@ function summaryLines(job: Job & Pick<JobDetails, 'why'>, names: Names): string[
     ['reserved', job.reserved && timesText(job.reserved)],
     ['run', description && !job.reserved ? commandText(description.run) : undefined],
     ['reservation', description?.reservation],
+    ['gpus', description?.gpus && gpusText(description.gpus as GpuRequest)],
+ ['exclusive', description?.exclusive ? 'each unit has a whole node' : undefined],
     ['where', description?.where],
     ['owner', names.members.full(job.owner)],
     ['controller', `${job.controller} (${names.node(job.controller)})`],

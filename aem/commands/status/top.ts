@@ -36,7 +36,7 @@ export async function top(context: CommandContext, { every, once }: TopOptions):
 
 const EVERY_MS = 2_000
 
-/** Prints the machines, then their units in order of CPU usage. */
+/** Prints the machines, their GPUs, then their units in order of CPU usage. */
 function show({ output }: CommandContext, { nodes }: Top, members: MemberNames): void {
   const machines = nodes.map(({ id, name, cores, busyCores, load, memoryBytes, freeMemoryBytes, units }) => ({
     node: name || shortId(id),
@@ -48,16 +48,22 @@ function show({ output }: CommandContext, { nodes }: Top, members: MemberNames):
     units: units.length,
   }))
   output.table(machines, ['node', 'cores', 'busy', 'load', 'memory', 'free', 'units'])
+  const devices = nodes.flatMap(gpuRows)
+  if (devices.length > 0) {
+    output.line('')
+    output.table(devices, ['node', 'gpu', 'model', 'busy', 'memory', 'used', 'jobs'])
+  }
   const units = nodes.flatMap((node) => node.units.map((unit) => ({ ...unit, node: node.name || shortId(node.id) })))
   if (units.length > 0) output.line('')
   const busiest = units.toSorted((one, other) => (other.reading?.cores ?? 0) - (one.reading?.cores ?? 0))
-  const rows = busiest.map(({ jobId, index, name, node, owner, cores, startedAtMs, reading, usage = {} }) => ({
+  const rows = busiest.map(({ jobId, index, name, node, owner, cores, gpus = [], startedAtMs, reading, usage = {} }) => ({
     job: shortId(jobId),
     unit: index,
     name,
     node,
     user: members.short(owner),
     cores,
+...(devices.length > 0 && { gpus: gpus.length }),
     busy: reading?.cores.toFixed(2) ?? '',
     memory: reading ? sizeText(reading.memoryBytes) : '',
     processes: reading?.processesCount ?? '',
@@ -67,4 +73,22 @@ function show({ output }: CommandContext, { nodes }: Top, members: MemberNames):
     time: startedAtMs === undefined ? '' : duration(Date.now() - startedAtMs),
   }))
   if (rows.length > 0) output.table(rows, Object.keys(rows[0]!))
+}
+
+function gpuRows({ id: node, name, gpus = [], units }: Top['nodes'][number]): Record<string, string>[] {
+  return gpus.map(({ id, model = '', memoryBytes, usedBytes, utilizationPercent, isBusy }) => {
+    const jobs = units.flatMap((unit) => {
+      const share = unit.gpus?.find((device) => device.id === id)
+      return share ? `${shortId(unit.jobId)}${share.sharedBytes ? ` (${sizeText(share.sharedBytes)})` : ''}` : []
+    })
+    return {
+      node: name || shortId(node),
+      gpu: id,
+      model,
+      busy: utilizationPercent === undefined ? '' : `${utilizationPercent} %`,
+      memory: memoryBytes === undefined ? '' : sizeText(memoryBytes),
+      used: usedBytes === undefined ? '' : sizeText(usedBytes),
+      jobs: [...jobs, ...(isBusy ? ['busy outside roost'] : [])].join(', '),
+    }
+  })
 }

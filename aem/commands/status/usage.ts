@@ -87,6 +87,7 @@ function show(
     units: total.unitsCount,
     failed: total.failedCount,
     'core time': timeText(total.coreMs),
+    'gpu time': timeText(total.gpuMs ?? 0),
     'cpu time': timeText(total.cpuMs),
     used: total.coreMs === 0 ? '' : `${Math.round((100 * total.cpuMs) / total.coreMs)} %`,
     memory: sizeText(total.memoryBytes),
@@ -94,7 +95,8 @@ function show(
     written: sizeText(total.writtenBytes),
   }))
   const names = by === 'job' ? ['name'] : ['jobs']
-  const sums = ['units', 'failed', 'core time', 'cpu time', 'used', 'memory', 'read', 'written']
+  const gpus = totals.some(({ gpuMs }) => gpuMs) ? ['gpu time'] : []
+  const sums = ['units', 'failed', ...gpus, 'core time', 'cpu time', 'used', 'memory', 'read', 'written']
   output.table(rows, [by, ...names, ...sums])
 }
 

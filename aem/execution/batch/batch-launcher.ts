@@ -1,7 +1,7 @@
 import { mkdirSync } from 'node:fs'
 import { uptime } from 'node:os'
 import { setImmediate as turn } from 'node:timers/promises'
-import type { PluginCheck } from '../../../overlay/contract/index.ts'
+import type { PluginCheck, Gpus } from '../../../overlay/contract/index.ts'
 import { RoostError, type Attributes, type PeerId } from '../../../overlay/index.ts'
 import { diskError } from '../../disk/index.ts'
 import type {
@@ -35,6 +35,7 @@ import { maskSecrets } from './masked-secrets.ts'
 
 export interface BatchDependencies extends Omit<SetupDependencies, 'serveJob'> {
   readonly queue: BatchQueue
+  readonly gpus?: Gpus | undefined
   /**
    * Called once for each unit that ends while the launcher is open, but not for those that `recover` returns as ended.
    */
@@ -87,7 +88,7 @@ export class BatchLauncher implements BackEnd {
     this.#dependencies = dependencies
     this.#options = options
     this.#setup = new UnitSetup(dependencies, options.graceMs)
-    this.#cluster = new ClusterView(dependencies.queue, dependencies.log)
+    this.#cluster = new ClusterView(dependencies.queue, dependencies.log, dependencies.gpus)
     const { signal: closing } = this.#closing
     this.#submitter = new Submitter(dependencies.queue, this.#cluster, { pollMs: options.pollMs, closing })
     mkdirSync(dependencies.root, { recursive: true, mode: 0o700 })

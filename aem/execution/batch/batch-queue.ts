@@ -1,6 +1,7 @@
 import { spawn } from 'node:child_process'
-import { Mutex, RoostError } from '../../../overlay/index.ts'
+import { Mutex, RoostError, type GpuGroup } from '../../../overlay/index.ts'
 import type { BatchJob, BatchRequest, BatchSystem, Cluster, Command, Join, BatchTarget } from './batch-system.ts'
+import { mostPerHost } from './cluster-gpus.ts'
 
 /** Timeout for a batch system command. Most of them retry for a while if their server is down. */
 const COMMAND_MS_MAX = 60_000
@@ -93,6 +94,12 @@ export class BatchQueue {
     this.#isSpreadAbove = cluster.hostCores
     const freeAtMs = cluster.partition !== undefined && cluster.freeCores === 0 ? await this.#forecast() : undefined
     return { ...cluster, ...(freeAtMs !== undefined && { freeAtMs }) }
+  }
+
+  /** Lists the GPUs that a unit can get in a partition. */
+  async listGpus(partition: string): Promise<readonly GpuGroup[]> {
+    const { gpus } = this.#system
+    return mostPerHost(gpus.read(await this.#run(gpus.command), partition))
   }
 
   /** Estimates when a core will be free. The result is advisory, so errors are ignored. */

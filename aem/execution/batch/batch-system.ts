@@ -1,3 +1,5 @@
+import type { GpuGroup } from '../../../overlay/index.ts'
+
 /**
  * An adapter for a batch system: which commands to run and how to parse their output (see systems/). Each unit is one
  * batch job named after it. Everything else, notably the exit code, comes from the unit's directory.
@@ -26,8 +28,16 @@ export interface BatchSystem {
   readonly cluster: readonly Command[]
   /** Parses the outputs of the `cluster` commands, in the same order. */
   readCluster(outputs: readonly string[], target: BatchTarget): Cluster
+  readonly gpus: GpuQuery
   /** Estimates when a new one-core job would start. Used while no core is free. */
   readonly forecast?: Forecast
+}
+
+/** Lists a cluster's GPUs. The command may fail on a cluster that has none. */
+export interface GpuQuery {
+  readonly command: Command
+  /** Returns the GPUs of each host, with the batch system's own names for models. */
+  read(output: string, partition: string): readonly GpuGroup[]
 }
 
 export interface Join {
@@ -79,6 +89,10 @@ export interface BatchRequest {
   readonly isSpread: boolean
   readonly memoryBytes?: number
   readonly timeMs?: number
+  /** The GPUs, the least memory of each, and a model from `GpuQuery`. */
+  readonly gpus?: GpuGroup
+  /** Whether no other job may run on the same hosts. */
+  readonly isExclusive?: boolean
   /** If set, submits an array of this many tasks, numbered from 1, each with the requested resources. */
   readonly tasksCount?: number
 }

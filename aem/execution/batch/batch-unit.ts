@@ -1,10 +1,12 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import type { GpuGroup } from '../../../overlay/index.ts'
 import type { UnitOrder } from '../../protocol/index.ts'
 import type { UnitDirectory } from '../unit-directory.ts'
 import { newUnit, type Unit } from '../unit.ts'
 import type { BatchRequest } from './batch-system.ts'
+import { batchGpusOf } from './cluster-gpus.ts'
 import { ControlRequests } from './control-requests.ts'
 
 /** The file name of a unit's wrapper script (script.ts). */
@@ -73,9 +75,10 @@ export function hasScript({ path }: UnitDirectory): boolean {
   return existsSync(join(path, SCRIPT))
 }
 
-export function requestOf(unit: BatchUnit): Omit<BatchRequest, 'isSpread'> {
+export function requestOf(unit: BatchUnit, clusterGpus: readonly GpuGroup[]): Omit<BatchRequest, 'isSpread'> {
   const { path } = unit.directory!
   const { cores, limits, memoryBytes = 0 } = unit.order
+  const gpus = batchGpusOf(unit.order, clusterGpus)
   const memory = Math.max(memoryBytes, limits.memoryBytes ?? 0)
   return {
     name: nameOf(unit.order),
@@ -83,6 +86,8 @@ export function requestOf(unit: BatchUnit): Omit<BatchRequest, 'isSpread'> {
     directory: path,
     output: join(path, OUTPUT),
     cores,
+...(gpus && { gpus }),
+...(unit.order.exclusive && { isExclusive: true }),
     ...(memory > 0 && { memoryBytes: memory }),
     ...(limits.timeMs !== undefined && { timeMs: limits.timeMs }),
   }

@@ -1,11 +1,13 @@
-import type { Log, PluginCheck } from '../../../overlay/contract/index.ts'
-import { asRoostError, type Attributes, type RoostError } from '../../../overlay/index.ts'
+import type { Log, PluginCheck, Gpus } from '../../../overlay/contract/index.ts'
+import { asRoostError, type Attributes, type RoostError, type GpuGroup } from '../../../overlay/index.ts'
 import type { Capacity, UnitWait } from '../../protocol/index.ts'
 import type { BatchQueue, Listing } from './batch-queue.ts'
 import type { Cluster } from './batch-system.ts'
 
 /** The length at which a queued job's wait reason is truncated, because Slurm may list every unavailable host. */
 const REASON_CHARS_MAX = 500
+/** How often the cluster's GPUs are listed. They rarely change. */
+const GPUS_POLL_MS = 60_000
 
 /** The last known state of a cluster. While the batch system is unreachable, no resources are reported as free. */
 export class ClusterView {
@@ -15,10 +17,20 @@ export class ClusterView {
   #lastError: RoostError | undefined
   #pendingListing: Promise<Listing | undefined> | undefined
   #jobs: Listing['jobs'] = new Map()
+  readonly #frontGpus: Gpus | undefined
+  #gpus: readonly GpuGroup[] = []
+  #gpusListedMs = -Infinity
 
-  constructor(queue: BatchQueue, log: Log) {
+  /** `frontGpus` are those of this machine. Units cannot use them, so the cluster's are advertised instead. */
+  constructor(queue: BatchQueue, log: Log, frontGpus?: Gpus) {
     this.#queue = queue
     this.#log = log
+    this.#frontGpus = frontGpus
+    frontGpus?.advertise(() => this.#gpus)
+  }
+
+  get gpus(): readonly GpuGroup[] {
+    return this.#gpus
   }
 
   get capacity(): Capacity {
@@ -49,6 +61,15 @@ export class ClusterView {
 
   async refresh(): Promise<void> {
     this.#cluster = (await this.#trackHealth(this.#queue.refresh())) ?? this.#cluster
+    const { partition } = this.#cluster
+    if (partition === undefined || this.#lastError || performance.now() - this.#gpusListedMs < GPUS_POLL_MS) return
+    this.#gpusListedMs = performance.now()
+    try {
+      this.#gpus = await this.#queue.listGpus(partition)
+      this.#frontGpus?.advertise(() => this.#gpus)
+    } catch (cause) {
+      this.#log.debug({ cause }, "failed to list the cluster's GPUs")
+    }
   }
 
   attributes(): Attributes {

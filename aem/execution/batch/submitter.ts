@@ -94,7 +94,7 @@ export class Submitter {
 
   async #requestFor(units: readonly BatchUnit[]): Promise<Omit<BatchRequest, 'isSpread'>> {
     const [first] = units
-    const request = requestOf(first!)
+    const request = requestOf(first!, this.#cluster.gpus)
     if (units.length === 1) {
       await relabel(first!, nameOf(first!.order))
       return request

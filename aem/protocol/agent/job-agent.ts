@@ -135,7 +135,7 @@ export class JobAgent implements Service<JobRequest, JobReply> {
   answer(from: PeerId, request: JobRequest): Promise<JobReply> {
     const size = request.type === 'hold' ? request : request.type === 'confirm' ? request.room : undefined
     // A program outside roost may have started on a GPU since the last sample.
-    if (this.#ports.gpus && (size?.gpus?.count || size?.exclusive))
+    if (this.#isOpen && this.#ports.gpus && (size?.gpus?.count || size?.exclusive))
       return this.#ports.gpus.refresh().then(() => this.#dispatch(from, request))
     return this.#dispatch(from, request)
   }

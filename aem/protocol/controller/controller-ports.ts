@@ -12,7 +12,7 @@ export interface JobOptions {
   readonly statementBytesMax?: number
 }
 
-export interface ControllerPorts extends ReservedNodesPorts, Pick<JobPorts, 'check' | 'onJobEvent'> {
+export interface ControllerPorts extends ReservedNodesPorts, Pick<JobPorts, 'check' | 'onJobEvent' | 'misfitOf'> {
   readonly jobs: JobStore
   readonly blocklist: NodeBlocklist
   readonly ends: EndWatcher

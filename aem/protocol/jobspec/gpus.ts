@@ -117,7 +117,7 @@ function modelPattern(model: string): string {
       .map((word) => word.match(/[a-z]+|\d+/g)!.join(`${GAP}?`))
       .join(`(${GAP}(.*${GAP})?)?`)
   })
-  return `(^|${GAP}|[rg]tx)(${alternatives.join('|')})(${GAP}|$)`
+  return `(^|${GAP}|[rg]tx|nvidia|tesla|geforce)(${alternatives.join('|')})(${GAP}|$)`
 }
 
 function alternativesOf(model: string): string[][] {

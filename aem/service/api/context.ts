@@ -1,6 +1,6 @@
 import type { Crypto, PeerId } from '../../../overlay/index.ts'
 import type { BackEnd } from '../../execution/index.ts'
-import type { LogGroups, CheckStatement, JobAgent } from '../../protocol/index.ts'
+import type { LogGroups, CheckStatement, JobAgent, JobPorts } from '../../protocol/index.ts'
 import type { DiskArchive, InputFiles } from '../../store/index.ts'
 import type { LogNotifier, ReadAccess, Reading } from '../http/index.ts'
 import type { ControllerClient, RemoteJobs } from '../peers/index.ts'
@@ -21,6 +21,7 @@ export interface ApiDependencies {
   readonly remoteJobs: RemoteJobs
   readonly sessions: ExecSessions
   readonly sendsMail: boolean
+  readonly misfitOf: JobPorts['misfitOf']
   /** Whether this node can access volumes. */
   readonly hasVolumes: boolean
 }

@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { asRoostError, RoostError, type PeerId } from '../../../overlay/index.ts'
-import { VerifiedSubmission, type JobId, type JobView } from '../../protocol/index.ts'
+import { VerifiedSubmission, type JobView, type JobDescription } from '../../protocol/index.ts'
 import { boundedJson, formOf, JOB_BYTES_MAX, readForm, type Submitted } from '../http/index.ts'
 import type { ApiDependencies, ApiRequest } from './context.ts'
 import { copyInputs, submitJob, type SubmitDependencies } from './submission.ts'
@@ -21,7 +21,7 @@ const RETRYABLE_CODES: ReadonlySet<string> = new Set([
 
 const NO_MAIL = 'this node is not set up to send mail; see `plugins.aem.mail` in docs/reference/configuration.md'
 
-type Dependencies = SubmitDependencies & Pick<ApiDependencies, 'sendsMail'>
+type Dependencies = SubmitDependencies & Pick<ApiDependencies, 'sendsMail' | 'misfitOf'>
 
 /** Receives submissions, and forwards them if another node leads the job log. */
 export class SubmitApi {
@@ -37,12 +37,10 @@ export class SubmitApi {
     const form = await readForm(request)
     // Verify before storing anything. The nonce is used up only when the job is accepted.
     const verified = VerifiedSubmission.verify(form.statement, check)
-    const submitted = ({ id, description }: Pick<JobView, 'id'> & Partial<JobView>, origin = self): Submitted => ({
-      id,
-      copies: logGroups.copiesOf(origin),
-      copiesWanted: logGroups.copiesWanted,
-      ...(description?.notify?.mail !== undefined && !sendsMail && { lacks: NO_MAIL }),
-    })
+    const submitted = async (job: Pick<Submitted, 'id' | 'lacks'> & Partial<JobView>, origin = self): Promise<Submitted> => {
+      const lacks = job.description ? await this.#warningFor(job.description) : job.lacks
+      return { id: job.id, copies: logGroups.copiesOf(origin), copiesWanted: logGroups.copiesWanted, ...(lacks && { lacks }) }
+    }
     if (caller.via === 'peer') {
       this.#requireLeader(caller.peer)
       const view = await submitJob(form, verified, this.#dependencies)
@@ -57,13 +55,25 @@ export class SubmitApi {
         const init = { method: 'POST', body: formOf(form) }
         const inTime = AbortSignal.any([signal, AbortSignal.timeout(LEADER_REQUEST_MS)])
         const response = await controllers.ask(leader, '/jobs', { ...init, signal: inTime })
-        return submitted((await boundedJson(response, JOB_BYTES_MAX)) as { id: JobId })
+        return submitted((await boundedJson(response, JOB_BYTES_MAX)) as Submitted)
       } catch (thrown) {
         const { code, certain } = asRoostError(thrown)
         const isRetryable = RETRYABLE_CODES.has(code) || (code === 'GROUP_UNREACHABLE' && !certain)
         if (late.aborted || signal.aborted || !isRetryable) throw thrown
         await pause(LEADER_RETRY_MS, undefined, { signal })
       }
+  }
+
+  /** Returns a line for each thing that a job needs and the grid lacks. */
+  async #warningFor(description: JobDescription): Promise<string> {
+    const { sendsMail, misfitOf } = this.#dependencies
+    // A reservation does not wait: it is refused with its own reason.
+    const misfit = description.reserve ? undefined : await misfitOf?.(description)
+    const warnings = [
+      description.notify?.mail !== undefined && !sendsMail && NO_MAIL,
+      misfit && `the job cannot start until the grid changes: ${misfit}`,
+    ]
+    return warnings.filter(Boolean).join('\n')
   }
 
   /** Rejects a submission forwarded by a submit node that wrongly believes this node leads its job log. */

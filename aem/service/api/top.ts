@@ -2,7 +2,7 @@ import { availableParallelism, cpus, freemem, loadavg, totalmem } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Nodes } from '../../../overlay/contract/index.ts'
 import type { PeerId } from '../../../overlay/index.ts'
-import type { BackEnd } from '../../execution/index.ts'
+import type { BackEnd, GpuMonitor } from '../../execution/index.ts'
 import { CONTROLLERS_ASKED_MAX, type JobAgent } from '../../protocol/index.ts'
 import { boundedJson, topSchema, type Top, type TopNode } from '../http/index.ts'
 import { unreachedNode, type ControllerClient } from '../peers/index.ts'
@@ -20,6 +20,7 @@ const SHARED_MS = 900
 export interface TopDependencies {
   readonly self: PeerId
   readonly nodes: Pick<Nodes, 'get'>
+  readonly gpus?: GpuMonitor | undefined
   readonly agent: Pick<JobAgent, 'running'>
   readonly launcher: Pick<BackEnd, 'readings' | 'usageOf'>
   readonly controllers: Pick<ControllerClient, 'of' | 'ask' | 'nodeCoverage'>
@@ -71,9 +72,20 @@ export class TopSampler {
     return { nodes: [own, ...nodes], ...controllers.nodeCoverage([...unreached, ...notAsked]) }
   }
 
+  async #gpus(): Promise<NonNullable<TopNode['gpus']>> {
+    const { gpus } = this.#dependencies
+    if (!gpus) return []
+    // A slow driver must not make this node miss the caller's timeout.
+    await Promise.race([gpus.refresh(), sleep(ASK_TIMEOUT_MS / 2, undefined, { ref: false })])
+    return gpus.list().map(({ id, model, memoryBytes, isBusy }) => {
+      const { usedBytes, utilizationPercent } = gpus.loadOf(id) ?? {}
+      return { id, model, memoryBytes, isBusy, usedBytes, utilizationPercent }
+    })
+  }
+
   async #own(): Promise<TopNode> {
     const { self, nodes, agent, launcher } = this.#dependencies
-    const busyCores = await this.#processors.busy()
+    const [busyCores, gpus] = await Promise.all([this.#processors.busy(), this.#gpus()])
     const readings = launcher.readings()
     return {
       id: self,
@@ -83,8 +95,9 @@ export class TopSampler {
       load: loadavg()[0]!,
       memoryBytes: totalmem(),
       freeMemoryBytes: freemem(),
+...(gpus.length > 0 && { gpus }),
       units: agent.running().map(({ order, startedAtMs, metrics }) => {
-        const { unitId, jobId, index, name, owner, cores } = order
+        const { unitId, jobId, index, name, owner, cores, devices = [] } = order
         const reading = readings.get(unitId)
         const usage = launcher.usageOf?.(unitId)
         return {
@@ -94,6 +107,7 @@ export class TopSampler {
           name,
           owner,
           cores,
+...(devices.length > 0 && { gpus: devices.map(({ id, sharedBytes }) => ({ id, sharedBytes })) }),
           ...(startedAtMs !== undefined && { startedAtMs }),
           ...(reading && { reading: { ...reading } }),
           ...(usage && { usage: { ...usage } }),

@@ -1,8 +1,13 @@
 import { parseXml, type XmlElement } from '@rgrove/parse-xml'
+import type { GpuGroup } from '../../../../overlay/index.ts'
 import type { BatchJob, BatchRequest, BatchSystem, Cluster, BatchTarget } from '../batch-system.ts'
 import { bytesOf, mebibytesOf, secondsOf } from './amounts.ts'
 import { clusterOf, type Host } from './hosts.ts'
 import { option } from './option.ts'
+
+/** Prints the settings of the hosts that have GPUs. qhost finds them, but reports only how many are free. */
+const LIST_HOSTS = `hosts=$(qhost -l gpu=0) || exit
+for host in $(echo "$hosts" | awk 'NR > 2 && $1 != "global" { print $1 }'); do qconf -se "$host"; done`
 
 /** The adapter for Grid Engine (Sun's 6.2 and its successors). Uses qsub, qstat, qacct, qdel and qhost. */
 export const gridengine: BatchSystem = {
@@ -33,6 +38,7 @@ export const gridengine: BatchSystem = {
     { program: 'qstat', arguments: ['-u', '*', '-s', 'p'] },
   ],
   readCluster: ([hosts = '', waiting = ''], target) => readCluster(hosts, waiting, target),
+  gpus: { command: { program: '/bin/sh', arguments: ['-c', LIST_HOSTS] }, read: readGpus },
 }
 
 /** The queue to use if none is configured. Grid Engine has no default queue, but its installer creates this one. */
@@ -41,13 +47,15 @@ const FIRST_QUEUE = 'all.q'
 /**
  * Returns the resource options. Several cores need a parallel environment from the operator: by convention `smp` for
  * one host and `mpi` for several. Memory uses `mem_free`, because `h_vmem` counts address space, which many programs
- * reserve without using.
+ * reserve without using. GPUs and whole hosts need the complexes `gpu` and `exclusive`.
  */
-function resourceOptions({ cores, isSpread, memoryBytes = 0, timeMs }: BatchRequest): string[] {
+function resourceOptions({ cores, isSpread, memoryBytes = 0, timeMs, gpus, isExclusive }: BatchRequest): string[] {
   const hostBytes = isSpread ? memoryBytes / cores : memoryBytes
   return [
     ...(cores === 1 ? [] : ['-pe', isSpread ? 'mpi' : 'smp', String(cores)]),
     ...option('-l', memoryBytes > 0 && `mem_free=${mebibytesOf(hostBytes)}M`),
+...option('-l', gpus && `gpu=${gpus.count}`),
+...option('-l', isExclusive && 'exclusive=true'),
     ...option('-l', timeMs !== undefined && `h_rt=${secondsOf(timeMs)}`),
   ]
 }
@@ -98,6 +106,11 @@ function readHost(host: ReadonlyMap<string, string>, queue: ReadonlyMap<string, 
     memoryBytes,
     freeMemoryBytes: memoryBytes - bytesOf(host.get('mem_used')),
   }
+}
+
+function readGpus(output: string): GpuGroup[] {
+  const counts = output.replaceAll('\\\n', '').matchAll(/^complex_values.*[\s,]gpu=(\d+)/gm)
+  return Array.from(counts, ([, count]) => ({ count: Number(count) }))
 }
 
 function valuesOf(element: XmlElement, name: string): ReadonlyMap<string, string> {

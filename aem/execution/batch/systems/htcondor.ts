@@ -1,10 +1,11 @@
-import { RoostError } from '../../../../overlay/index.ts'
+import { RoostError, type GpuGroup } from '../../../../overlay/index.ts'
 import type { BatchJob, BatchRequest, BatchSystem, Cluster, BatchTarget } from '../batch-system.ts'
 import { mebibytesOf, MIB, secondsOf } from './amounts.ts'
 import { clusterOf, type Host } from './hosts.ts'
 
 const JOB_FIELDS =
   'ClusterId,ProcId,JobBatchName,JobStatus,ExitCode,ExitSignal,HoldReason,HoldReasonCode,LastHoldReason,LastHoldReasonCode'
+const GPU_FIELDS = 'TotalGPUs,GPUs_DeviceName,GPUs_GlobalMemoryMb'
 
 /** The adapter for HTCondor 9 and later. Uses condor_submit, condor_q, condor_history, condor_rm and condor_status. */
 export const htcondor: BatchSystem = {
@@ -30,11 +31,12 @@ export const htcondor: BatchSystem = {
     { program: 'condor_status', arguments: ['-schedd', '-json', '-attributes', 'Name,TotalIdleJobs'] },
   ],
   readCluster: ([slots = '', schedulers = ''], { partition }) => readCluster(slots, schedulers, partition),
+  gpus: { command: { program: 'condor_status', arguments: ['-json', '-attributes', GPU_FIELDS] }, read: (output) => readAds(output).map(readGpus) },
 }
 
 /** Returns the lines of a submit description, which condor_submit also accepts as arguments. */
 function descriptionOf(request: BatchRequest, { account, options }: BatchTarget): string[] {
-  const { name, script, directory, output, cores, isSpread, memoryBytes = 0, timeMs } = request
+  const { name, script, directory, output, cores, isSpread, memoryBytes = 0, timeMs, gpus, isExclusive } = request
   if (isSpread)
     throw new RoostError('UNIT_FAILED', `HTCondor has no host with ${cores} cores, and a job cannot span hosts`)
   return [
@@ -47,12 +49,23 @@ function descriptionOf(request: BatchRequest, { account, options }: BatchTarget)
     'notification=never',
     // A job held by the system has failed and would otherwise stay in the queue.
     `periodic_remove=JobStatus == ${HELD} && HoldReasonCode =!= ${BY_USER}`,
-    `request_cpus=${cores}`,
+    `request_cpus=${isExclusive ? `max({${cores}, int(TARGET.TotalCpus)})` : cores}`,
+...(gpus ? gpuLines(gpus) : []),
     ...(memoryBytes > 0 ? [`request_memory=${mebibytesOf(memoryBytes)}`] : []),
     ...(timeMs === undefined ? [] : [`allowed_execute_duration=${secondsOf(timeMs)}`]),
     ...(account === undefined ? [] : [`accounting_group=${account}`]),
     ...options,
   ]
+}
+
+/** Returns the lines that request GPUs. A model or memory size needs HTCondor 10. */
+function gpuLines({ count, model, memoryBytes }: GpuGroup): string[] {
+  const conditions = [model && `DeviceName == ${JSON.stringify(model)}`, memoryBytes && `GlobalMemoryMb >= ${mebibytesOf(memoryBytes)}`].filter(Boolean)
+  return [`request_gpus=${count}`, ...(conditions.length > 0 ? [`require_gpus=${conditions.join(' && ')}`] : [])]
+}
+
+function readGpus({ TotalGPUs: count = 0, GPUs_DeviceName: model, GPUs_GlobalMemoryMb: memory }: Ad): GpuGroup {
+  return { count: Number(count), ...(typeof model === 'string' && { model }), ...(typeof memory === 'number' && { memoryBytes: memory * MIB }) }
 }
 
 /** A ClassAd as JSON. Undefined attributes are absent. */

@@ -26,13 +26,15 @@ export const loadleveler: BatchSystem = {
     { program: 'llq', arguments: ['-r', '%c', '%st'], emptyMessage: NOTHING },
   ],
   readCluster,
+  // The operator defines GPUs as a consumable resource, which is listed as `gpu(FREE,TOTAL)`.
+  gpus: { command: { program: 'llstatus', arguments: ['-R'] }, read: (output) => Array.from(output.matchAll(/\bgpu\(\d+,(\d+)\)/gi), ([, count]) => ({ count: Number(count) })) },
 }
 
 /** LoadLeveler's default class. */
 const NO_CLASS = 'No_Class'
 
 function keywordsOf(request: BatchRequest, { partition = NO_CLASS, account, options }: BatchTarget): string[] {
-  const { name, script, directory, output, cores, isSpread, memoryBytes = 0, timeMs } = request
+  const { name, script, directory, output, cores, isSpread, memoryBytes = 0, timeMs, gpus, isExclusive } = request
   // The script runs once, on the first host. Each task reserves one processor.
   const tasks = isSpread
     ? [`total_tasks = ${cores}`, 'blocking = unlimited']
@@ -48,6 +50,8 @@ function keywordsOf(request: BatchRequest, { partition = NO_CLASS, account, opti
     'restart = no',
     ...(cores === 1 ? ['job_type = serial'] : ['job_type = parallel', ...tasks]),
     ...(memoryBytes > 0 ? [`resources = ConsumableMemory(${mebibytesOf(memoryBytes / cores)}mb)`] : []),
+...(gpus ? [`node_resources = gpu(${gpus.count})`] : []),
+...(isExclusive ? ['node_usage = not_shared'] : []),
     ...(timeMs === undefined ? [] : [`wall_clock_limit = ${secondsOf(timeMs)}`]),
     ...(account === undefined ? [] : [`account_no = ${account}`]),
     ...options,

@@ -1,3 +1,4 @@
+import { groupGpus, type GpuGroup } from '../../../../overlay/index.ts'
 import type { BatchJob, BatchRequest, BatchSystem, Cluster } from '../batch-system.ts'
 import { bytesOf, mebibytesOf, minutesOf } from './amounts.ts'
 import { clusterOf, type Host } from './hosts.ts'
@@ -40,9 +41,10 @@ export const lsf: BatchSystem = {
     { program: 'lsload', arguments: ['-w', '-I', 'mem'] },
   ],
   readCluster: (outputs, { partition }) => readCluster(outputs, partition),
+  gpus: { command: { program: 'lshosts', arguments: ['-gpu', '-w'] }, read: readGpus },
 }
 
-function resourceOptions({ cores, isSpread, memoryBytes = 0, timeMs }: BatchRequest): string[] {
+function resourceOptions({ cores, isSpread, memoryBytes = 0, timeMs, gpus, isExclusive }: BatchRequest): string[] {
   const memory = isSpread ? `${mebibytesOf(memoryBytes / cores)}MB/task` : `${mebibytesOf(memoryBytes)}MB/host`
   return [
     ...option('-n', String(cores)),
@@ -50,8 +52,20 @@ function resourceOptions({ cores, isSpread, memoryBytes = 0, timeMs }: BatchRequ
     // -R reserves the memory, and -M enforces the limit.
     ...option('-R', memoryBytes > 0 && `rusage[mem=${memory}]`),
     ...option('-M', memoryBytes > 0 && `${mebibytesOf(memoryBytes)}MB!`),
+...option('-gpu', gpus && gpuRequirement(gpus)),
+...(isExclusive ? ['-x'] : []),
     ...option('-W', timeMs !== undefined && String(minutesOf(timeMs))),
   ]
+}
+
+function gpuRequirement({ count, model, memoryBytes }: GpuGroup): string {
+  const parts = [`num=${count}`, 'j_exclusive=yes', model && `gmodel=${model}`, memoryBytes && `gmem=${mebibytesOf(memoryBytes)}M`]
+  return parts.filter(Boolean).join(':')
+}
+
+/** Parses a table with a row per GPU: host, index and model. Only a host's first row has its name. */
+function readGpus(output: string): GpuGroup[] {
+  return output.split(/^(?=\S)/m).flatMap((host) => groupGpus(Array.from(host.matchAll(/^\S* +\d+ +(\S+)/gm), ([, model = '']) => ({ model }))))
 }
 
 type Fields = Readonly<Record<string, string>>

@@ -8,7 +8,7 @@ interface PbsKind {
   readonly mark: string
   /** Whether `qstat -x` lists finished jobs. */
   readonly hasHistory: boolean
-  /** Returns the qsub options for cores, memory and time. */
+  /** Returns the qsub options for cores, memory, GPUs and time. */
   resourceOptions(request: BatchRequest): string[]
   /** The exit statuses that mean a limit was exceeded. */
   readonly ends: Readonly<Record<string, BatchJob['end']>>
@@ -46,6 +46,10 @@ export function pbsSystem(kind: PbsKind): BatchSystem {
       { program: 'pbsnodes', arguments: ['-a'] },
     ],
     readCluster: (outputs, { partition }) => readCluster(outputs, partition, kind),
+    gpus: {
+      command: { program: 'pbsnodes', arguments: ['-a'] },
+      read: (nodes, partition) => hostsOf(nodes, partition).map((host) => ({ count: Number(host['resources_available.ngpus'] ?? host['gpus'] ?? 0) })),
+    },
   }
 }
 
@@ -89,7 +93,13 @@ const ENDED: ReadonlySet<string> = new Set(['C', 'F'])
 /** The prefix of PBS Pro's comment on a job that requests more than the cluster has. */
 const IMPOSSIBLE = 'Can Never Run'
 
-/** Sums a queue's resources. A queue uses its dedicated nodes if it has any, and otherwise the unassigned nodes. */
+/** Returns a queue's dedicated nodes if it has any, and otherwise the unassigned nodes. */
+function hostsOf(nodes: string, queue: string | undefined): Attributes[] {
+  const all = readRecords(nodes).map(({ attributes }) => attributes)
+  const own = all.filter((node) => node['queue'] === queue)
+  return own.length > 0 ? own : all.filter((node) => node['queue'] === undefined)
+}
+
 function readCluster(
   [servers = '', queues = '', nodes = '']: readonly string[],
   partition: string | undefined,
@@ -97,9 +107,6 @@ function readCluster(
 ): Cluster {
   const wanted = partition ?? readRecords(servers)[0]?.attributes['default_queue']
   const queue = readRecords(queues).find(({ name }) => name === wanted)
-  const all = readRecords(nodes).map(({ attributes }) => attributes)
-  const own = all.filter((node) => node['queue'] === wanted)
-  const hosts = own.length > 0 ? own : all.filter((node) => node['queue'] === undefined)
   const [, queuedCount = 0] = /Queued:(\d+)/.exec(queue?.attributes['state_count'] ?? '') ?? []
-  return clusterOf(queue?.name, hosts.map(readHost), Number(queuedCount))
+  return clusterOf(queue?.name, hostsOf(nodes, wanted).map(readHost), Number(queuedCount))
 }

@@ -16,11 +16,15 @@ export const pbs = pbsSystem({
 })
 
 /** Returns the resource options. PBS places each chunk on a single host. */
-function resourceOptions({ cores, isSpread, memoryBytes = 0, timeMs }: BatchRequest): string[] {
+function resourceOptions({ cores, isSpread, memoryBytes = 0, timeMs, gpus, isExclusive }: BatchRequest): string[] {
   const chunks = isSpread ? cores : 1
   const memory = memoryBytes > 0 ? `:mem=${mebibytesOf(memoryBytes / chunks)}mb` : ''
+  const chunk = `ncpus=${cores / chunks}${memory}`
+  // The script runs on the first chunk's host, so that chunk gets the GPUs.
+  const others = chunks > 1 ? `+${chunks - 1}:${chunk}` : ''
   return [
-    ...option('-l', `select=${chunks}:ncpus=${cores / chunks}${memory}`),
+    ...option('-l', gpus ? `select=1:${chunk}:ngpus=${gpus.count}${others}` : `select=${chunks}:${chunk}`),
+    ...option('-l', isExclusive && 'place=exclhost'),
     ...option('-l', timeMs !== undefined && `walltime=${secondsOf(timeMs)}`),
   ]
 }

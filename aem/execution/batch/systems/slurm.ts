@@ -1,3 +1,4 @@
+import type { GpuGroup } from '../../../../overlay/index.ts'
 import type { BatchJob, BatchRequest, BatchSystem, Cluster, BatchTarget } from '../batch-system.ts'
 import { mebibytesOf, MIB, minutesOf } from './amounts.ts'
 import { clusterOf, type Host } from './hosts.ts'
@@ -41,6 +42,7 @@ export const slurm: BatchSystem = {
     { program: 'squeue', arguments: ['--noheader', '--states=PENDING', '--format=%P'] },
   ],
   readCluster: ([hosts = '', waiting = ''], { partition }) => readCluster(hosts, waiting, partition),
+  gpus: { command: { program: 'sinfo', arguments: ['--noheader', '--exact', '--format=%R %G'] }, read: readGpus },
   forecast: {
     ask: (target) => ({
       program: 'sbatch',
@@ -51,10 +53,12 @@ export const slurm: BatchSystem = {
   },
 }
 
-function resourceOptions({ cores, isSpread, memoryBytes = 0, timeMs }: BatchRequest): string[] {
+function resourceOptions({ cores, isSpread, memoryBytes = 0, timeMs, gpus, isExclusive }: BatchRequest): string[] {
   const memory = isSpread ? `--mem-per-cpu=${mebibytesOf(memoryBytes / cores)}` : `--mem=${mebibytesOf(memoryBytes)}`
   return [
     ...(isSpread ? [`--ntasks=${cores}`] : ['--nodes=1', '--ntasks=1', `--cpus-per-task=${cores}`]),
+    ...(gpus ? [`${isSpread ? '--gpus=' : '--gres=gpu:'}${gpus.model ? `${gpus.model}:` : ''}${gpus.count}`] : []),
+    ...(isExclusive ? ['--exclusive'] : []),
     // 0 would request all memory.
     ...(memoryBytes > 0 ? [memory] : []),
     ...(timeMs === undefined ? [] : [`--time=${minutesOf(timeMs)}`]),
@@ -117,6 +121,14 @@ function readHost([, states, memory, allocated]: readonly string[]): Host {
   const [, freeCores = 0, , cores = 0] = states!.split('/').map(Number)
   const memoryBytes = Number(memory) * MIB
   return { cores, freeCores, memoryBytes, freeMemoryBytes: memoryBytes - Number(allocated) * MIB }
+}
+
+/** Parses generic resources such as `gpu:a100:4(S:0-1),gpu:2,mps:400`. */
+function readGpus(output: string, partition: string): GpuGroup[] {
+  return rowsOf(output)
+    .filter(([name]) => name === partition)
+    .flatMap(([, resources = '']) => [...resources.matchAll(/(?:^|,)gpu:(?:([^:,(]+):)?(\d+)(?=[,(]|$)/g)])
+    .map(([, model, count]) => ({ count: Number(count), ...(model && { model }) }))
 }
 
 /** Parses a time in the local time zone. Returns undefined for `N/A`. */

@@ -1,3 +1,4 @@
+import { RoostError } from '../../../../overlay/index.ts'
 import type { BatchRequest } from '../batch-system.ts'
 import { bytesOf, mebibytesOf, secondsOf } from './amounts.ts'
 import type { Host } from './hosts.ts'
@@ -15,9 +16,11 @@ export const torque = pbsSystem({
   readHost,
 })
 
-function resourceOptions({ cores, isSpread, memoryBytes = 0, timeMs }: BatchRequest): string[] {
+function resourceOptions({ cores, isSpread, memoryBytes = 0, timeMs, gpus, isExclusive }: BatchRequest): string[] {
+  if (gpus && isSpread) throw new RoostError('UNIT_FAILED', `Torque has no host with ${cores} cores, and a job with GPUs cannot span hosts`)
   return [
-    ...option('-l', isSpread ? `procs=${cores}` : `nodes=1:ppn=${cores}`),
+    ...option('-l', isSpread ? `procs=${cores}` : `nodes=1:ppn=${cores}${gpus ? `:gpus=${gpus.count}` : ''}`),
+...(isExclusive ? ['-n'] : []),
     ...option('-l', memoryBytes > 0 && `mem=${mebibytesOf(memoryBytes)}mb`),
     ...option('-l', timeMs !== undefined && `walltime=${secondsOf(timeMs)}`),
   ]

@@ -59,12 +59,21 @@ export const avoidedSchema = z
   })
   .openapi('AvoidedNodes')
 
-const capacitySchema = z.object({ cores: count, memoryBytes: count })
+const capacitySchema = z.object({ cores: count, memoryBytes: count, gpus: z.record(z.string(), count).optional().openapi({ description: 'Shares of GPUs by device id, out of 2^40.' }) })
+
+export const gpuSchema = z.object({
+  id: z.string(),
+  model: z.string().optional(),
+  memoryBytes: count.optional(),
+  isBusy: z.boolean().openapi({ description: 'Whether a program uses the device without an allocation.' }),
+})
 
 export const capacityReportSchema = z
   .object({
     capacity: capacitySchema,
     free: capacitySchema,
+    devices: z.array(gpuSchema).optional(),
+ isCluster: z.boolean().optional().openapi({ description: 'Whether a batch system assigns GPUs and whole hosts.' }),
     promises: z.array(capacitySchema.extend({ untilMs: z.number().optional() })).max(REPORTED_ALLOCATIONS_MAX),
     reserved: z
       .array(capacitySchema.extend({ fromMs: z.number(), untilMs: z.number(), owner: peer }))

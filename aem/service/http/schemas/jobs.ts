@@ -19,7 +19,7 @@ export const submittedSchema = z
     lacks: z
       .string()
       .optional()
-      .openapi({ description: 'A warning about a requested feature that this node does not provide.' }),
+      .openapi({ description: 'Warnings, one per line: a feature that this node lacks, or why no node can run the job.' }),
   })
   .openapi('Submitted')
 

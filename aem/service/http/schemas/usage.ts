@@ -1,6 +1,7 @@
 import { z } from '@hono/zod-openapi'
 import { FORMAT_NAMES, GROUPINGS } from '../../../accounting/index.ts'
 import { count, isDegraded, jobId, peer, unreachedNode } from './common.ts'
+import { gpuSchema } from './diagnostics.ts'
 import { unitUsageSchema } from './units.ts'
 
 const wallMs = z.coerce.number().int().min(0).max(Number.MAX_SAFE_INTEGER)
@@ -33,6 +34,7 @@ export const usageSumsSchema = z
         failedCount: count.openapi({ description: 'Units that did not exit with 0.' }),
         cpuMs: z.number().openapi({ description: 'CPU time.' }),
         coreMs: z.number().openapi({ description: 'Allocated cores multiplied by the time they were allocated.' }),
+gpuMs: z.number().optional().openapi({ description: 'Allocated GPUs multiplied by their time. Omitted if 0.' }),
         memoryBytes: z.number().openapi({ description: 'The highest peak memory use of any unit.' }),
         readBytes: z.number(),
         writtenBytes: z.number(),
@@ -59,6 +61,7 @@ export const topSchema = z
         load: z.number(),
         memoryBytes: z.number(),
         freeMemoryBytes: z.number(),
+gpus: z.array(gpuSchema.extend({ usedBytes: z.number().optional(), utilizationPercent: z.number().optional() })).optional(),
         units: z.array(
           z.object({
             unitId: z.string().max(64),
@@ -67,6 +70,7 @@ export const topSchema = z
             name: z.string(),
             owner: peer,
             cores: z.int(),
+gpus: z.array(z.object({ id: z.string(), sharedBytes: z.number().optional() })).optional().openapi({ description: "The allocated devices, with the unit's memory on shared ones." }),
             startedAtMs: z.number().optional(),
             reading: z
               .object({ cores: z.number(), memoryBytes: z.number(), processesCount: z.int() })

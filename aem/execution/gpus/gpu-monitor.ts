@@ -1,0 +1,118 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { GpuLoad, Gpus, PluginCheck } from '../../../overlay/contract/index.ts'
+import { gpuGroupsOf, gpuGroupText, groupGpus, type Attributes, type GpuDevice } from '../../../overlay/index.ts'
+import { GPUS_MAX, type GpusPort, type OfferedGpu, type UnitGpu } from '../../protocol/index.ts'
+import { isUsedOutside } from './outside-use.ts'
+
+export interface GpuSettings {
+  readonly isOffered: (device: GpuDevice) => boolean
+  /** Whether units that request no GPU see none. */
+  readonly hidesDevices: boolean
+}
+
+interface MonitorDependencies extends GpuSettings {
+  readonly machine: Gpus
+  /** Returns the node's static attributes, including its labels. */
+  readonly attributes: () => Attributes
+  /** Returns the GPUs of the running units. */
+  readonly allocated: () => readonly UnitGpu[]
+}
+
+/** How long a sample is reused, so that a burst of jobs shares it. */
+const FRESH_MS = 250
+/** How long after its start a sample is waited for. A hung driver then delays nothing further. */
+const WAIT_MS = 2_000
+/** How often a busy GPU is sampled. Idle ones are sampled only on demand, so that they can stay in a low-power state. */
+const BUSY_POLL_MS = 3_000
+
+/** Tracks the GPUs that a node offers, and which of them are busy outside roost. */
+export class GpuMonitor implements GpusPort {
+  readonly #dependencies: MonitorDependencies
+  readonly #busy = new Set<string>()
+  #loads: ReadonlyMap<string, GpuLoad> = new Map()
+  #declared: { readonly attributes: Attributes; readonly devices: readonly GpuDevice[] } | undefined
+  #sampling: Promise<void> | undefined
+  #sampledMs = -Infinity
+  #timer: NodeJS.Timeout | undefined
+  #isStopped = false
+
+  constructor(dependencies: MonitorDependencies) {
+    this.#dependencies = dependencies
+    dependencies.machine.advertise((devices) => groupGpus(devices.filter(dependencies.isOffered)))
+  }
+
+  get hidesDevices(): boolean {
+    return this.#dependencies.hidesDevices && this.#devices().length > 0
+  }
+
+  list(): readonly OfferedGpu[] {
+    const offered = this.#devices().filter(this.#dependencies.isOffered).slice(0, GPUS_MAX)
+    return offered.map((device) => ({ ...device, isBusy: this.#busy.has(device.id) }))
+  }
+
+  /** Returns a device's load at the last sample, if it could be measured. */
+  loadOf(id: string): GpuLoad | undefined {
+    return this.#loads.get(id)
+  }
+
+  async refresh(): Promise<void> {
+    if (this.#dependencies.machine.devices.length === 0 || performance.now() - this.#sampledMs < FRESH_MS) return
+    this.#sampling ??= Promise.race([
+      this.#sample().finally(() => (this.#sampling = undefined)),
+      sleep(WAIT_MS, undefined, { ref: false }),
+    ])
+    await this.#sampling
+  }
+
+  /** Returns the checks shown by `roost doctor`. */
+  checks(): PluginCheck[] {
+    const { problem } = this.#dependencies.machine
+    if (problem !== undefined)
+      return [{ name: 'GPUs', state: 'warning', detail: problem, hint: "run `nvidia-smi` as the daemon's user" }]
+    if (this.#devices().length === 0) return []
+    const detail = groupGpus(this.list()).map(gpuGroupText).join(', ')
+    return [{ name: 'GPUs', state: 'ok', detail: detail || 'none offered; see `plugins.aem.gpus`' }]
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    clearTimeout(this.#timer)
+  }
+
+  /** Returns the detected devices or, if there are none, those that the owner has declared with the label `Gpus`. */
+  #devices(): readonly GpuDevice[] {
+    const { devices } = this.#dependencies.machine
+    if (devices.length > 0) return devices
+    const attributes = this.#dependencies.attributes()
+    if (this.#declared?.attributes !== attributes) this.#declared = { attributes, devices: declaredIn(attributes) }
+    return this.#declared.devices
+  }
+
+  /** Samples all devices. One that cannot be measured keeps its last state. */
+  async #sample(): Promise<void> {
+    const { machine, allocated } = this.#dependencies
+    const before = allocated()
+    this.#loads = await machine.sample()
+    this.#sampledMs = performance.now()
+    if (this.#isStopped) return
+    // The load may include a unit that started or ended during the sample.
+    const shares = [...new Set([...before, ...allocated()])]
+    for (const device of this.list()) {
+      const load = this.#loads.get(device.id)
+      const own = shares.filter(({ id }) => id === device.id)
+      const allocatedBytes = own.reduce((sum, { sharedBytes = Infinity }) => sum + sharedBytes, 0)
+      if (load && isUsedOutside(load, { ...device, allocatedBytes })) this.#busy.add(device.id)
+      else if (load) this.#busy.delete(device.id)
+    }
+    clearTimeout(this.#timer)
+    if (this.list().some(({ isBusy }) => isBusy)) this.#timer = setTimeout(() => void this.refresh(), BUSY_POLL_MS).unref()
+  }
+}
+
+function declaredIn(attributes: Attributes): GpuDevice[] {
+  const [{ count, ...kind } = { count: 0 }] = gpuGroupsOf(attributes)
+  return Array.from({ length: Math.min(count, GPUS_MAX) }, (_, index) => {
+    const id = String(index)
+    return { ...kind, id, vendor: 'nvidia', index, selector: id, files: [`/dev/nvidia${id}`] }
+  })
+}

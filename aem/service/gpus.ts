@@ -1,0 +1,39 @@
+import type { Host } from '../../overlay/contract/index.ts'
+import { RoostError, type GpuDevice } from '../../overlay/index.ts'
+import { GpuMonitor, type GpuSettings } from '../execution/index.ts'
+import type { UnitOrder } from '../protocol/index.ts'
+
+/** Starts tracking this machine's GPUs. Returns undefined if a batch system runs the units. */
+export function monitorGpus(
+  { gpus: machine, config, nodes, self }: Host,
+  running: () => readonly { readonly order: UnitOrder }[],
+): GpuMonitor | undefined {
+  const settings = readGpuSettings(config, process.env)
+  if (!machine || config['batch'] !== undefined) return undefined
+  return new GpuMonitor({
+    ...settings,
+    machine,
+    attributes: () => nodes.get(self)?.attributes ?? {},
+    allocated: () => running().flatMap(({ order }) => order.devices ?? []),
+  })
+}
+
+/** Reads `plugins.aem.gpus` and `hideGpus`. By default, a node offers the GPUs that its own environment lets it see. */
+export function readGpuSettings({ gpus, hideGpus = true }: Host['config'], env: NodeJS.ProcessEnv): GpuSettings {
+  if (typeof hideGpus !== 'boolean') throw new RoostError('CONFIG_MALFORMED', 'plugins.aem.hideGpus must be true or false')
+  if (gpus !== undefined && typeof gpus !== 'boolean' && !isDeviceList(gpus))
+    throw new RoostError('CONFIG_MALFORMED', 'plugins.aem.gpus must be true, false or a list of devices, such as [0, 2]', {
+      hint: '`roost top` lists the devices',
+    })
+  const isOffered = ({ id, vendor, index, uuid }: GpuDevice): boolean => {
+    if (typeof gpus === 'boolean') return gpus
+    const visible = env[vendor === 'amd' ? 'ROCR_VISIBLE_DEVICES' : 'CUDA_VISIBLE_DEVICES']
+    const names = gpus?.map(String) ?? visible?.split(/\s*,\s*/)
+    return names?.some((name) => name === id || name === String(index) || (name !== '' && uuid?.startsWith(name))) ?? true
+  }
+  return { isOffered, hidesDevices: hideGpus }
+}
+
+function isDeviceList(value: unknown): value is readonly (string | number)[] {
+  return Array.isArray(value) && value.every((name) => /^(\d+(\.\d+)?|amd\d+|(GPU|MIG)-.+)$/.test(String(name)))
+}
