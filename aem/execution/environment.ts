@@ -1,6 +1,7 @@
 import type { PeerId } from '../../overlay/index.ts'
 import type { UnitOrder } from '../protocol/index.ts'
 import type { Confinement } from './confinement.ts'
+import { withGpuVariables } from './gpus/index.ts'
 import type { UnitDirectory } from './unit-directory.ts'
 import type { JobSecrets } from '../secrets/index.ts'
 import { activate, type BuiltEnvironment } from './environments/index.ts'
@@ -61,7 +62,7 @@ export function unitEnvironment(
     ...(order.folder?.directory !== undefined && { ROOST_SUBMIT_DIR: order.folder.directory }),
     ...(socketPath !== undefined && { ROOST_SOCKET: socketPath }),
   }
-  return activate(env, environment, order.env)
+  return withGpuVariables(activate(env, environment, order.env), order, confinement)
 }
 
 /** Returns the directory that holds a unit's files: its sandbox, or the submit directory if it runs in place. */

@@ -8,6 +8,7 @@ import { isRegistryImage, environmentToolOf, type PeerList, type UnitId, type Un
 import { Confinements, type ResidentUnits } from './confinement.ts'
 import { UnitFolders, type FolderAccess } from './folders/index.ts'
 import { savedNumberOf, unitEnvironment, folderOf } from './environment.ts'
+import { gpuMountsOf } from './gpus/index.ts'
 import {
   fetchInputs,
   fetchRemoteInputs,
@@ -341,7 +342,7 @@ function needsCgroup({ limits, cores }: UnitOrder): boolean {
   return limits.memoryBytes !== undefined || limits.processesCount !== undefined || cores > 1
 }
 
-function viewOf({ environment, directory, confinement, socket }: Unit, cwd: string): IsolatedView {
+function viewOf({ order, environment, directory, confinement, socket }: Unit, cwd: string): IsolatedView {
   const { work, tmp, view, peers } = directory!
   const { hasNetwork, user, image } = confinement!
   return {
@@ -355,5 +356,6 @@ function viewOf({ environment, directory, confinement, socket }: Unit, cwd: stri
     user,
     imageRoot: image?.root,
     environmentDirectory: environment?.root,
+    hostMounts: gpuMountsOf(order, confinement),
   }
 }

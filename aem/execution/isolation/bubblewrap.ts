@@ -32,6 +32,7 @@ export class Bubblewrap implements Isolator {
       ...links.flatMap(({ path, target }) => ['--symlink', target, path]),
       ...(imageRoot === undefined ? [] : imageEntries(imageRoot, view)),
       ...ownEntries(view, root),
+      ...hostEntries(view, root),
       ...['--remount-ro', `${root}/dev`, '--remount-ro', '/', '--chdir', '/', '--'],
       ...(root
         ? enterCommand(perl!, { ...view, isContainer: true })
@@ -53,6 +54,10 @@ function ownEntries(
       .filter((path) => path !== undefined)
       .flatMap((path) => [...above(`${root}${path}`), '--ro-bind', path, `${root}${path}`]),
   ]
+}
+
+function hostEntries({ hostMounts = [] }: IsolatedView, root: string): string[] {
+  return hostMounts.flatMap(({ source, path, isDevice }) => [...above(`${root}${path}`), isDevice ? '--dev-bind' : '--ro-bind', source, `${root}${path}`])
 }
 
 function imageEntries(imageRoot: string, view: IsolatedView): string[] {

@@ -1,4 +1,4 @@
 export { packEnvironment } from './environment.ts'
 export { enterView } from './enter.ts'
 export { findIsolation } from './find.ts'
-export { NOBODY, type IsolatedView, type Isolator, type UnitUser } from './isolator.ts'
+export { NOBODY, type IsolatedView, type Isolator, type UnitUser, type HostMount } from './isolator.ts'

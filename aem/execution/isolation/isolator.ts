@@ -25,6 +25,15 @@ export interface IsolatedView {
   readonly user: UnitUser | undefined
   /** The image directory to mount read-only as `/`. It is never modified. */
   readonly imageRoot: string | undefined
+  /** The device files and drivers of the unit's GPUs. */
+  readonly hostMounts?: readonly HostMount[]
+}
+
+/** A file or directory of the host that a unit sees at `path`. Only devices are writable. */
+export interface HostMount {
+  readonly source: string
+  readonly path: string
+  readonly isDevice?: boolean
 }
 
 export interface Isolator {

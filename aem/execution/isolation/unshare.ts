@@ -30,11 +30,19 @@ export class Unshare implements Isolator {
       view.environmentDirectory ?? '',
       directories.join('\n'),
       links.map(({ path, target }) => `${path} ${target}`).join('\n'),
+      ...hostSteps(view),
       ...(imageRoot === undefined
         ? ['--', ...withoutPrivileges(setpriv!, user), ...asCommand(env, view.cwd)]
         : [...containerSteps(imageRoot, view), '--', ...enterCommand(perl!, { ...view, isContainer: true })]),
     ]
   }
+}
+
+/** Returns the steps that mount host files in the view: first each `host` file or directory, then each `device`. */
+function hostSteps({ hostMounts = [] }: IsolatedView): string[] {
+  return hostMounts
+    .toSorted((one, other) => Number(one.isDevice ?? false) - Number(other.isDevice ?? false))
+    .flatMap(({ source, path, isDevice }) => [isDevice ? 'device' : 'host', source, path])
 }
 
 /**
@@ -48,6 +56,7 @@ function containerSteps(imageRoot: string, view: IsolatedView): string[] {
     ...entries.map((path) => ['bind', `${IMAGE_PATH}${path}`, path]),
     ...[...links, { path: '/var/tmp', target: '/tmp' }].map(({ path, target }) => ['link', target, path]),
     ...[...hostPaths, ...own].filter((path) => path !== undefined).map((path) => ['bind', path, path]),
+    ...(view.hostMounts ?? []).filter(({ isDevice }) => !isDevice).map(({ path }) => ['bind', path, path]),
   ].flatMap(([kind, source, path]) => [kind!, source!, `${CONTAINER_ROOT}${path}`])
 }
 

@@ -17,7 +17,12 @@ umask 022
 mount --make-rprivate /
 mount -t tmpfs -o mode=755,size=1m tmpfs "$root"
 bind() {
-  mkdir -p "$root$2"
+  if [ -d "$1" ]; then
+    mkdir -p "$root$2"
+  else
+    mkdir -p "$root${2%/*}"
+    true >"$root$2"
+  fi
   mount --rbind "$1" "$root$2"
 }
 while read -r directory; do
@@ -25,6 +30,11 @@ while read -r directory; do
 done <<END
 $directories
 END
+# The steps from `hostSteps` come first. Devices are mounted later, because the loop below would disable them.
+while [ "$1" = host ]; do
+  bind "$2" "$3"
+  shift 3
+done
 [ -z "$image" ] || bind "$image" /image
 while read -r _ _ _ _ point _; do
   case $point in
@@ -46,6 +56,10 @@ mkdir -p "$root/dev" "$root/proc" "$root/var"
 for device in null zero full random urandom tty; do
   true >"$root/dev/$device"
   mount --bind "/dev/$device" "$root/dev/$device"
+done
+while [ "$1" = device ]; do
+  bind "$2" "$3"
+  shift 3
 done
 for link in fd: stdin:/0 stdout:/1 stderr:/2; do
   ln -s "/proc/self/fd${link#*:}" "$root/dev/${link%%:*}"

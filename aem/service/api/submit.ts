@@ -33,7 +33,7 @@ export class SubmitApi {
 
   /** Accepts a job, or forwards it if another node currently controls this node's jobs. */
   async submit(request: Request, { caller, signal }: ApiRequest): Promise<Submitted> {
-    const { logGroups, self, controllers, sendsMail, check } = this.#dependencies
+    const { logGroups, self, controllers, check } = this.#dependencies
     const form = await readForm(request)
     // Verify before storing anything. The nonce is used up only when the job is accepted.
     const verified = VerifiedSubmission.verify(form.statement, check)
