@@ -42,7 +42,7 @@ export class Totals {
     const { usage, cores, milliGpus = 0, exit, name } = record
     const { total, jobs } = group
     jobs.add(jobId)
-const gpuMs = (total.gpuMs ?? 0) + Math.ceil((milliGpus * wallMsOf(record)) / 1_000)
+    const gpuMs = (total.gpuMs ?? 0) + Math.ceil((milliGpus * wallMsOf(record)) / 1_000)
     group.total = {
       key,
       ...(this.#grouping === 'job' && { name }),
@@ -51,7 +51,7 @@ const gpuMs = (total.gpuMs ?? 0) + Math.ceil((milliGpus * wallMsOf(record)) / 1_
       failedCount: total.failedCount + (exitCodeOf({ state: 'exited', exit }) === 0 ? 0 : 1),
       cpuMs: total.cpuMs + (cpuMsOf(usage) ?? 0),
       coreMs: total.coreMs + cores * wallMsOf(record),
-...(gpuMs > 0 && { gpuMs }),
+      ...(gpuMs > 0 && { gpuMs }),
       memoryBytes: Math.max(total.memoryBytes, usage.memoryBytes ?? 0),
       readBytes: total.readBytes + (usage.readBytes ?? 0),
       writtenBytes: total.writtenBytes + (usage.writtenBytes ?? 0),

@@ -16,9 +16,9 @@ export interface JobOptions {
   readonly cores?: number
   readonly memory?: string
   readonly gpus?: string
- readonly gpuMemory?: string
- readonly gpuModel?: string
- readonly exclusive?: true
+  readonly gpuMemory?: string
+  readonly gpuModel?: string
+  readonly exclusive?: true
   readonly memoryLimit?: string
   readonly diskLimit?: string
   readonly time?: string
@@ -105,8 +105,16 @@ const JOB_OPTIONS: Readonly<Record<string, readonly JobOption[]>> = {
     { flags: '-c, --cores <count>', help: 'cores to allocate to each unit', parse: wholeNumber, field: 'cores' },
     { flags: '--memory <size>', help: 'memory to allocate to each unit, for example 8GiB', field: 'memory' },
     { flags: '-G, --gpus <count>', help: 'GPUs to allocate to each unit, for example 2 or a100:2', fields: gpuFields },
-    { flags: '--gpu-memory <size>', help: 'memory to allocate on each GPU; other jobs may share the rest', field: 'gpus.memory' },
-    { flags: '--gpu-model <model>', help: 'use only these GPU models, for example rtx_3090 or a100,h100', field: 'gpus.model' },
+    {
+      flags: '--gpu-memory <size>',
+      help: 'memory to allocate on each GPU; other jobs may share the rest',
+      field: 'gpus.memory',
+    },
+    {
+      flags: '--gpu-model <model>',
+      help: 'use only these GPU models, for example rtx_3090 or a100,h100',
+      field: 'gpus.model',
+    },
     { flags: '--exclusive', help: 'give each unit a whole node, with all its cores and GPUs', field: 'exclusive' },
     { flags: '--time <duration>', help: 'time limit for each unit, for example 90s or 2h', field: 'limits.time' },
     { flags: '--grace <duration>', help: 'time between TERM and KILL when the job is stopped', field: 'grace' },

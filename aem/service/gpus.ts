@@ -20,16 +20,23 @@ export function monitorGpus(
 
 /** Reads `plugins.aem.gpus` and `hideGpus`. By default, a node offers the GPUs that its own environment lets it see. */
 export function readGpuSettings({ gpus, hideGpus = true }: Host['config'], env: NodeJS.ProcessEnv): GpuSettings {
-  if (typeof hideGpus !== 'boolean') throw new RoostError('CONFIG_MALFORMED', 'plugins.aem.hideGpus must be true or false')
+  if (typeof hideGpus !== 'boolean')
+    throw new RoostError('CONFIG_MALFORMED', 'plugins.aem.hideGpus must be true or false')
   if (gpus !== undefined && typeof gpus !== 'boolean' && !isDeviceList(gpus))
-    throw new RoostError('CONFIG_MALFORMED', 'plugins.aem.gpus must be true, false or a list of devices, such as [0, 2]', {
-      hint: '`roost top` lists the devices',
-    })
+    throw new RoostError(
+      'CONFIG_MALFORMED',
+      'plugins.aem.gpus must be true, false or a list of devices, such as [0, 2]',
+      {
+        hint: '`roost top` lists the devices',
+      },
+    )
   const isOffered = ({ id, vendor, index, uuid }: GpuDevice): boolean => {
     if (typeof gpus === 'boolean') return gpus
     const visible = env[vendor === 'amd' ? 'ROCR_VISIBLE_DEVICES' : 'CUDA_VISIBLE_DEVICES']
     const names = gpus?.map(String) ?? visible?.split(/\s*,\s*/)
-    return names?.some((name) => name === id || name === String(index) || (name !== '' && uuid?.startsWith(name))) ?? true
+    return (
+      names?.some((name) => name === id || name === String(index) || (name !== '' && uuid?.startsWith(name))) ?? true
+    )
   }
   return { isOffered, hidesDevices: hideGpus }
 }

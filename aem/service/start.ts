@@ -159,7 +159,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     keep: (jobId, saved, write) => checkpoints.keep(jobId, saved, write),
   })
   const gpus = monitorGpus(host, () => agent.running())
- const misfitOf: JobPorts['misfitOf'] = (description) => checkFit(description, host)
+  const misfitOf: JobPorts['misfitOf'] = (description) => checkFit(description, host)
   const ports: JobPorts = {
     nodes: host.nodes,
     launcher,
@@ -190,8 +190,8 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     remoteReservation: (jobId) => remoteJobs.reservation(jobId),
     capacity: capacityOf(host, launcher),
     gpus,
- isCluster: host.config['batch'] !== undefined,
- misfitOf,
+    isCluster: host.config['batch'] !== undefined,
+    misfitOf,
     preempts: preemptsOf(host),
     ...keep,
     maintenance: () => host.maintenance.windows(),

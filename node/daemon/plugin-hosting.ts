@@ -1,7 +1,18 @@
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Logger } from 'pino'
-import type { Directory, Host, JobCaller, JobSocket, Maintenance, Nodes, Plugin, Policy, Trust, Gpus } from '../../overlay/contract/index.ts'
+import type {
+  Directory,
+  Host,
+  JobCaller,
+  JobSocket,
+  Maintenance,
+  Nodes,
+  Plugin,
+  Policy,
+  Trust,
+  Gpus,
+} from '../../overlay/contract/index.ts'
 import type { HostLease } from '../host/index.ts'
 import type { Network } from '../net/index.ts'
 import type { DaemonGroups } from '../replica/index.ts'

@@ -68,7 +68,9 @@ function isIntegrated(directory: string, memoryBytes: number): boolean {
 /** Looks up a card in libdrm's table, because only server cards report their own name. */
 function lookUpModel(root: string, directory: string): string {
   const [device, revision] = ['device', 'revision'].map((name) => readText(directory, name).slice(2).toUpperCase())
-  const rows = readText(root, 'usr/share/libdrm/amdgpu.ids').split('\n').map((line) => line.split(/,\s*/))
+  const rows = readText(root, 'usr/share/libdrm/amdgpu.ids')
+    .split('\n')
+    .map((line) => line.split(/,\s*/))
   return rows.find((row) => row[0] === device && row[1] === revision)?.[2] ?? 'AMD GPU'
 }
 

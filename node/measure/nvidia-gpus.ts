@@ -100,7 +100,12 @@ export class NvidiaSmi {
     const output = await this.#run('--query-compute-apps=gpu_uuid,pid,used_memory,process_name', CSV)
     return rowsOf(output)
       .filter(([, pid]) => numberOf(pid) !== undefined)
-      .map(([uuid = '', pid, used, ...name]) => ({ uuid, pid: Number(pid), usedBytes: bytesOf(used), name: name.join(',') }))
+      .map(([uuid = '', pid, used, ...name]) => ({
+        uuid,
+        pid: Number(pid),
+        usedBytes: bytesOf(used),
+        name: name.join(','),
+      }))
   }
 
   async #query(...fields: string[]): Promise<string[][]> {
@@ -156,7 +161,10 @@ function parseListing(listing: string): (Card & { readonly instances: readonly M
     index: Number(index),
     model,
     uuid,
-    instances: Array.from(rest.matchAll(/MIG (\S+) +Device +(\d+): \(UUID: (.*)\)/g), ([, profile = '', number = '', id = '']) => ({ profile, number, uuid: id })),
+    instances: Array.from(
+      rest.matchAll(/MIG (\S+) +Device +(\d+): \(UUID: (.*)\)/g),
+      ([, profile = '', number = '', id = '']) => ({ profile, number, uuid: id }),
+    ),
   }))
 }
 

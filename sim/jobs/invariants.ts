@@ -93,17 +93,25 @@ export const ALWAYS: Readonly<Record<string, Check>> = {
     return used > cores ? `${node} has ${cores} cores, and with ${order.unitId} ${used} are used` : undefined
   }),
   'no core is reserved twice': checkEachWrite((id, machine) => {
-    const allocated = allocationsOn(machine)
-    const reserved = allocated.flatMap((order) => order.reserved ?? [])
-    if (reserved.length === 0) return undefined
-    // Check a reservation that has already begun at the time of the latest allocation.
-    const sinceMs = Math.max(...allocated.map(({ unitId }) => machine.unitLogs.get(unitId)![0]!.atMs))
-    for (const { fromMs } of reserved) {
-      const atMs = Math.max(fromMs, sinceMs)
-      const cores = allocated.reduce((sum, order) => sum + coresAt(order, atMs, machine), 0)
+    for (const { atMs, orders } of reservationStarts(machine)) {
+      const cores = orders.reduce((sum, order) => sum + order.cores, 0)
       if (cores > machine.cores) return `${id} has ${machine.cores} cores and allocated ${cores} at ${atMs}`
     }
     return undefined
+  }),
+  'no GPU is allocated twice': checkEachWrite((id, machine) => {
+    if (machine.gpus.length === 0) return undefined
+    return gpuConflict(
+      id,
+      machine,
+      allocationsOn(machine).filter(({ reserved }) => !reserved),
+    )
+  }),
+  'no GPU is reserved twice': checkEachWrite((id, machine) => {
+    if (machine.gpus.length === 0) return undefined
+    return reservationStarts(machine)
+      .map(({ orders }) => gpuConflict(id, machine, orders))
+      .find(Boolean)
   }),
   'a confirmed reservation holds unless its node dies': incremental((grid) => {
     const others = new Set<JobId>()
@@ -384,18 +392,40 @@ function allocationsOn({ unitLogs }: Machine): readonly UnitOrder[] {
   return orders.filter(isLatest)
 }
 
+/** Describes a unit without the GPUs that it requested, or a GPU that these units cannot all have at once. */
+function gpuConflict(node: PeerId, machine: Machine, orders: readonly UnitOrder[]): string | undefined {
+  const short = orders.find(({ gpus, devices = [] }) => gpus && gpus.count !== devices.length)
+  if (short) return `${short.unitId} does not have the number of GPUs that it requested`
+  for (const { id, memoryBytes = 1 } of machine.gpus) {
+    const users = orders.filter(({ devices }) => devices?.some((device) => device.id === id))
+    const bytes = users.reduce((sum, { gpus }) => sum + (gpus?.memoryBytes ?? memoryBytes), 0)
+    if (bytes > memoryBytes) return `GPU ${id} of ${node} went to ${users.map(({ unitId }) => unitId).join(' and ')}`
+  }
+  return undefined
+}
+
+/** Returns the start of each reservation on a machine, with the units that may occupy resources then. */
+function reservationStarts(machine: Machine): { readonly atMs: number; readonly orders: readonly UnitOrder[] }[] {
+  const allocated = allocationsOn(machine)
+  // Check a reservation that has already begun at the time of the latest allocation.
+  const sinceMs = Math.max(...allocated.map(({ unitId }) => machine.unitLogs.get(unitId)![0]!.atMs))
+  return allocated
+    .flatMap(({ reserved }) => (reserved ? Math.max(reserved.fromMs, sinceMs) : []))
+    .map((atMs) => ({ atMs, orders: allocated.filter((order) => occupiesAt(order, atMs, machine)) }))
+}
+
 /**
- * Returns the cores that a unit may occupy at a future Unix time. A unit inside a reservation counts as 0, because it
- * uses the reservation's cores.
+ * Returns whether a unit may occupy resources at a future Unix time. A unit inside a reservation does not count, because
+ * it uses those of the reservation.
  */
-function coresAt(
-  { unitId, cores, reserved, reservation, limits }: UnitOrder,
+function occupiesAt(
+  { unitId, reserved, reservation, limits }: UnitOrder,
   atMs: number,
   { unitLogs }: Machine,
-): number {
-  if (reservation !== undefined) return 0
-  if (reserved) return reserved.fromMs <= atMs && atMs < reserved.untilMs ? cores : 0
-  return unitLogs.get(unitId)![0]!.atMs + (limits.timeMs ?? Infinity) > atMs ? cores : 0
+): boolean {
+  if (reservation !== undefined) return false
+  if (reserved) return reserved.fromMs <= atMs && atMs < reserved.untilMs
+  return unitLogs.get(unitId)![0]!.atMs + (limits.timeMs ?? Infinity) > atMs
 }
 
 function sameExit(one: unknown, other: unknown): boolean {

@@ -19,6 +19,7 @@ import {
   type UnitOrder,
   type UnitStore,
   type UsageRecord,
+  type OfferedGpu,
 } from '../../aem/protocol/index.ts'
 import type { Simulation } from '../engine/index.ts'
 import { fetchWork, saverOf, SavedWork, type Reach } from './checkpoints.ts'
@@ -40,6 +41,8 @@ export interface MachineBugs {
   readonly slowClocks?: boolean
   /** Machines acknowledge checkpoints without storing them. */
   readonly forgetfulSavers?: boolean
+  /** A restarted daemon does not learn which GPUs its units have. */
+  readonly forgetsGpus?: boolean
 }
 
 /** The timers and random source of one incarnation of the daemon. Its sleeps never finish after a crash. */
@@ -62,6 +65,7 @@ export interface Process {
 /** The parts of a machine that survive daemon restarts: its stores and its processes. */
 export class Machine {
   readonly cores: number
+  gpus: readonly OfferedGpu[] = []
   readonly jobLogs = new Map<JobId, JobEvent[]>()
   readonly unitLogs = new Map<UnitId, UnitEvent[]>()
   /** The virtual time of each unit's first log entry. */
@@ -191,7 +195,7 @@ export class Machine {
       },
       read: async (id, from) => {
         await moment()
-        return (logs.get(id) ?? []).filter((event) => event.number >= from).map((event) => structuredClone(event))
+        return (logs.get(id) ?? []).filter((event) => event.number >= from).map((event) => this.#readBack(event))
       },
       list: async () => [...logs.keys()],
       remove: async (id) => {
@@ -204,6 +208,12 @@ export class Machine {
     const kept = structuredClone(event) as Event & { events?: unknown[] }
     if (this.#bugs.halfWrites && kept.events && kept.events.length > 1) kept.events.pop()
     return kept
+  }
+
+  #readBack<Event>(event: Event): Event {
+    const copy = structuredClone(event) as Event & { order?: { devices?: unknown } }
+    if (this.#bugs.forgetsGpus) delete copy.order?.devices
+    return copy
   }
 
   #controllerStore(env: MachineTime): ControllerStore {

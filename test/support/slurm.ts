@@ -33,6 +33,8 @@ const PHASES: Readonly<Record<string, JobPhase>> = { PENDING: 'waits', RUNNING: 
 export class SlurmCluster implements TestCluster {
   readonly system = 'slurm'
   readonly directory = clusterDirectory('slurm')
+  /** Whether each host has two stand-in GPUs of type `a100_40gb`. Set it before `start`. */
+  hasGpus = false
   readonly #daemons = new ClusterDaemons()
 
   async start(): Promise<void> {
@@ -83,9 +85,11 @@ export class SlurmCluster implements TestCluster {
     writeFileSync(this.#file('key'), randomBytes(64), { mode: 0o400 })
     const host = hostname().split('.')[0]
     const [controllerPort, ...ports] = await freePorts(3)
+    const gres = this.hasGpus ? ' Gres=gpu:a100_40gb:2' : ''
+    if (this.hasGpus) writeFileSync(this.#file('gres.conf'), 'Name=gpu Type=a100_40gb File=/dev/zero,/dev/full\n')
     const nodes = ports.map(
       (port, index) =>
-        `NodeName=n${index + 1} NodeHostname=${host} NodeAddr=127.0.0.1 Port=${port} CPUs=4 RealMemory=1000`,
+        `NodeName=n${index + 1} NodeHostname=${host} NodeAddr=127.0.0.1 Port=${port} CPUs=4 RealMemory=1000${gres}`,
     )
     const settings = `
 ClusterName=test
@@ -112,6 +116,7 @@ KillWait=1
 ReturnToService=2
 PropagateResourceLimits=NONE
 MpiDefault=none
+GresTypes=gpu
 ${nodes.join('\n')}
 PartitionName=main Nodes=n1,n2 Default=YES
 PartitionName=short Nodes=n1 MaxTime=10

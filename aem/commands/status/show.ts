@@ -1,5 +1,16 @@
 import type { CommandContext } from '../../../overlay/contract/index.ts'
-import { attemptsOf, bytesText, isFinal, STATE_NAMES, timesText, gpusText, type Attempt, type JobEvent, type StateNames, type GpuRequest } from '../../protocol/index.ts'
+import {
+  attemptsOf,
+  bytesText,
+  isFinal,
+  STATE_NAMES,
+  timesText,
+  gpusText,
+  type Attempt,
+  type JobEvent,
+  type StateNames,
+  type GpuRequest,
+} from '../../protocol/index.ts'
 import type { Job } from '../../service/index.ts'
 import {
   after,
@@ -178,7 +189,7 @@ function summaryLines(job: Job & Pick<JobDetails, 'why'>, names: Names): string[
     ['run', description && !job.reserved ? commandText(description.run) : undefined],
     ['reservation', description?.reservation],
     ['gpus', description?.gpus && gpusText(description.gpus as GpuRequest)],
- ['exclusive', description?.exclusive ? 'each unit has a whole node' : undefined],
+    ['exclusive', description?.exclusive ? 'each unit has a whole node' : undefined],
     ['where', description?.where],
     ['owner', names.members.full(job.owner)],
     ['controller', `${job.controller} (${names.node(job.controller)})`],

@@ -56,22 +56,24 @@ function show({ output }: CommandContext, { nodes }: Top, members: MemberNames):
   const units = nodes.flatMap((node) => node.units.map((unit) => ({ ...unit, node: node.name || shortId(node.id) })))
   if (units.length > 0) output.line('')
   const busiest = units.toSorted((one, other) => (other.reading?.cores ?? 0) - (one.reading?.cores ?? 0))
-  const rows = busiest.map(({ jobId, index, name, node, owner, cores, gpus = [], startedAtMs, reading, usage = {} }) => ({
-    job: shortId(jobId),
-    unit: index,
-    name,
-    node,
-    user: members.short(owner),
-    cores,
-...(devices.length > 0 && { gpus: gpus.length }),
-    busy: reading?.cores.toFixed(2) ?? '',
-    memory: reading ? sizeText(reading.memoryBytes) : '',
-    processes: reading?.processesCount ?? '',
-    read: usage.readBytes === undefined ? '' : sizeText(usage.readBytes),
-    written: usage.writtenBytes === undefined ? '' : sizeText(usage.writtenBytes),
-    'cpu time': `${((cpuMsOf(usage) ?? 0) / 1_000).toFixed(1)}s`,
-    time: startedAtMs === undefined ? '' : duration(Date.now() - startedAtMs),
-  }))
+  const rows = busiest.map(
+    ({ jobId, index, name, node, owner, cores, gpus = [], startedAtMs, reading, usage = {} }) => ({
+      job: shortId(jobId),
+      unit: index,
+      name,
+      node,
+      user: members.short(owner),
+      cores,
+      ...(devices.length > 0 && { gpus: gpus.length }),
+      busy: reading?.cores.toFixed(2) ?? '',
+      memory: reading ? sizeText(reading.memoryBytes) : '',
+      processes: reading?.processesCount ?? '',
+      read: usage.readBytes === undefined ? '' : sizeText(usage.readBytes),
+      written: usage.writtenBytes === undefined ? '' : sizeText(usage.writtenBytes),
+      'cpu time': `${((cpuMsOf(usage) ?? 0) / 1_000).toFixed(1)}s`,
+      time: startedAtMs === undefined ? '' : duration(Date.now() - startedAtMs),
+    }),
+  )
   if (rows.length > 0) output.table(rows, Object.keys(rows[0]!))
 }
 

@@ -86,8 +86,8 @@ export function requestOf(unit: BatchUnit, clusterGpus: readonly GpuGroup[]): Om
     directory: path,
     output: join(path, OUTPUT),
     cores,
-...(gpus && { gpus }),
-...(unit.order.exclusive && { isExclusive: true }),
+    ...(gpus && { gpus }),
+    ...(unit.order.exclusive && { isExclusive: true }),
     ...(memory > 0 && { memoryBytes: memory }),
     ...(limits.timeMs !== undefined && { timeMs: limits.timeMs }),
   }

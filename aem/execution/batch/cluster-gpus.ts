@@ -11,7 +11,10 @@ export function mostPerHost(groups: readonly GpuGroup[]): GpuGroup[] {
  * Translates a unit's GPU request into the cluster's terms. A job that only selects GPU nodes gets one device, because
  * the batch system would otherwise hide them all.
  */
-export function batchGpusOf({ gpus, seesGpus }: Pick<UnitOrder, 'gpus' | 'seesGpus'>, cluster: readonly GpuGroup[]): GpuGroup | undefined {
+export function batchGpusOf(
+  { gpus, seesGpus }: Pick<UnitOrder, 'gpus' | 'seesGpus'>,
+  cluster: readonly GpuGroup[],
+): GpuGroup | undefined {
   if (!gpus?.count) return seesGpus && cluster.length > 0 ? { count: 1 } : undefined
   const { count } = gpus
   const memoryBytes = Math.max(gpus.memoryBytes ?? 0, gpus.minMemoryBytes ?? 0)

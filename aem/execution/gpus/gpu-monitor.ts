@@ -105,7 +105,8 @@ export class GpuMonitor implements GpusPort {
       else if (load) this.#busy.delete(device.id)
     }
     clearTimeout(this.#timer)
-    if (this.list().some(({ isBusy }) => isBusy)) this.#timer = setTimeout(() => void this.refresh(), BUSY_POLL_MS).unref()
+    if (this.list().some(({ isBusy }) => isBusy))
+      this.#timer = setTimeout(() => void this.refresh(), BUSY_POLL_MS).unref()
   }
 }
 

@@ -8,7 +8,8 @@ const BUSY_PERCENT = 50
 /** The memory below which a compute process is ignored. A CUDA context alone takes more. */
 const PROCESS_BYTES_MIN = 100 * 1024 ** 2
 /** Desktop programs and system services that keep a compute context open. */
-const DESKTOP_PROGRAM = /(^|\/)(Xorg|Xwayland|gnome-[\w-]+|kwin_\w+|plasmashell|firefox(-\w+)?|chrome|chromium|nvidia-cuda-mps-server)( |$)|--type=gpu-process/
+const DESKTOP_PROGRAM =
+  /(^|\/)(Xorg|Xwayland|gnome-[\w-]+|kwin_\w+|plasmashell|firefox(-\w+)?|chrome|chromium|nvidia-cuda-mps-server)( |$)|--type=gpu-process/
 /** How many ancestors of a process are searched for its unit. */
 const ANCESTORS_COUNT_MAX = 32
 

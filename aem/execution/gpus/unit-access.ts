@@ -22,7 +22,15 @@ const CONTROL_FILES = {
 } as const
 
 /** The directories in which GPU libraries look up the topology and, on WSL2 and NixOS, the rest of the driver. */
-const SHARED_DIRECTORIES = ['/sys/bus', '/sys/class', '/sys/dev', '/sys/devices', '/sys/module', WSL_PATH, '/run/opengl-driver']
+const SHARED_DIRECTORIES = [
+  '/sys/bus',
+  '/sys/class',
+  '/sys/dev',
+  '/sys/devices',
+  '/sys/module',
+  WSL_PATH,
+  '/run/opengl-driver',
+]
 
 /** The libraries that must match the kernel driver's version, and which images therefore leave out. */
 const DRIVER_LIBRARY = /^lib(cuda|cudadebugger|nvcuvid|nvoptix|dxcore|nvidia-[\w-]+)\.so/

@@ -57,7 +57,12 @@ function ownEntries(
 }
 
 function hostEntries({ hostMounts = [] }: IsolatedView, root: string): string[] {
-  return hostMounts.flatMap(({ source, path, isDevice }) => [...above(`${root}${path}`), isDevice ? '--dev-bind' : '--ro-bind', source, `${root}${path}`])
+  return hostMounts.flatMap(({ source, path, isDevice }) => [
+    ...above(`${root}${path}`),
+    isDevice ? '--dev-bind' : '--ro-bind',
+    source,
+    `${root}${path}`,
+  ])
 }
 
 function imageEntries(imageRoot: string, view: IsolatedView): string[] {

@@ -229,10 +229,8 @@ export function unitSizeOf(description: JobDescription): UnitSize {
 
 /** Returns the job's requirements other than capacity: `where`, plus what its other fields imply. */
 export function requirementOf(description: RequirementFields & Pick<JobDescription, 'where' | 'gpus'>): string {
- const implied = [...needsOf(description).map(({ expression }) => expression), ...gpuExpressions(description.gpus)]
- return implied.reduce((requirement, expression) => `(${requirement}\n) && ${expression}`,
-    description.where,
-  )
+  const implied = [...needsOf(description).map(({ expression }) => expression), ...gpuExpressions(description.gpus)]
+  return implied.reduce((requirement, expression) => `(${requirement}\n) && ${expression}`, description.where)
 }
 
 type RequirementFields = Supervision &

@@ -1,4 +1,4 @@
-import { parseBytes, shape, type Shape } from '../../../overlay/index.ts'
+import { parseBytes, shape, evaluate, formatValue, parseExpression, type Shape } from '../../../overlay/index.ts'
 import { bytesText, countText } from '../base/index.ts'
 import { FieldReader, malformedJob } from './field-reader.ts'
 
@@ -79,7 +79,9 @@ export function isSuitableGpu(
   { model = '', memoryBytes = Infinity }: { readonly model?: string; readonly memoryBytes?: number },
 ): boolean {
   if (memoryBytes < leastBytesOf(request)) return false
-  return request.model === undefined || new RegExp(modelPattern(request.model), 'i').test(model)
+  if (request.model === undefined) return true
+  // ClassAd patterns match in linear time, whatever a job or a peer calls its GPU.
+  return evaluate(parseExpression(`regexp("${modelPattern(request.model)}", ${formatValue(model)}, "i")`)) === true
 }
 
 /**
@@ -114,7 +116,7 @@ function modelPattern(model: string): string {
   const alternatives = alternativesOf(model).map((words) => {
     const specific = words.filter((word) => !BRANDS.has(word))
     return (specific.length > 0 ? specific : words)
-      .map((word) => word.match(/[a-z]+|\d+/g)!.join(`${GAP}?`))
+      .map((word) => word.match(/[rg]tx|[a-z]+|\d+/g)!.join(`${GAP}?`))
       .join(`(${GAP}(.*${GAP})?)?`)
   })
   return `(^|${GAP}|[rg]tx|nvidia|tesla|geforce)(${alternatives.join('|')})(${GAP}|$)`

@@ -12,7 +12,37 @@ export {
 export { attachedProcess, type AttachedProcess } from './attached.ts'
 export { CHECKPOINTED_CODE, checkpointPlan, type CheckpointPlan } from './checkpoint-plan.ts'
 export { DEPENDENCY_TYPES, type Dependency } from './dependencies.ts'
-export { allocatedBytes, ARGUMENTS_COUNT_MAX, CHECKPOINTERS_ATTRIBUTE, CONTAINERS_ATTRIBUTE, CORES_MAX, ENV_CHARS_MAX, ENV_COUNT_MAX, IMAGES_ATTRIBUTE, isImageName, isLabelName, ISOLATION_ATTRIBUTE, LABEL_NAME_RULE, NAME_CHARS_MAX, needsOf, PATH_CHARS_MAX, PRIORITY_MAX, readDescription, requirementOf, RUN_CHARS_MAX, STAGE_COUNT_MAX, TIME_LIMIT_MS_MAX, USER_IDS_ATTRIBUTE, VOLUMES_ATTRIBUTE, unitSizeOf, type Isolation, type JobDescription, type Need, type UnitLimits, type UnitSize } from './description.ts'
+export {
+  allocatedBytes,
+  ARGUMENTS_COUNT_MAX,
+  CHECKPOINTERS_ATTRIBUTE,
+  CONTAINERS_ATTRIBUTE,
+  CORES_MAX,
+  ENV_CHARS_MAX,
+  ENV_COUNT_MAX,
+  IMAGES_ATTRIBUTE,
+  isImageName,
+  isLabelName,
+  ISOLATION_ATTRIBUTE,
+  LABEL_NAME_RULE,
+  NAME_CHARS_MAX,
+  needsOf,
+  PATH_CHARS_MAX,
+  PRIORITY_MAX,
+  readDescription,
+  requirementOf,
+  RUN_CHARS_MAX,
+  STAGE_COUNT_MAX,
+  TIME_LIMIT_MS_MAX,
+  USER_IDS_ATTRIBUTE,
+  VOLUMES_ATTRIBUTE,
+  unitSizeOf,
+  type Isolation,
+  type JobDescription,
+  type Need,
+  type UnitLimits,
+  type UnitSize,
+} from './description.ts'
 export { malformedJob, type FieldPath } from './field-reader.ts'
 export {
   folderOrder,

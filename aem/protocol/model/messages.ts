@@ -87,7 +87,12 @@ const right = { epoch: shape.integer(1), mandate: shape.optional(delegationShape
 
 const unitEvents = shape.list(reportedEvent, EVENTS_COUNT_MAX)
 
-const need = { cores: shape.integer(1, CORES_MAX), memoryBytes: shape.integer(), gpus: shape.optional(gpuRequest), exclusive: shape.optional(shape.boolean) } as const
+const need = {
+  cores: shape.integer(1, CORES_MAX),
+  memoryBytes: shape.integer(),
+  gpus: shape.optional(gpuRequest),
+  exclusive: shape.optional(shape.boolean),
+} as const
 
 /**
  * The resources to hold, and for how long. A request without a claim ranks last. `reserved` holds them for a future

@@ -7,10 +7,10 @@ export type UnitGpu = ReturnType<typeof unitGpu>
 const FILES_COUNT_MAX = 8
 const text = shape.text(PATH_CHARS_MAX)
 
-
-
 const unitGpu = shape.record({
-id: text, model: shape.optional(text), memoryBytes: shape.optional(shape.integer(1)),
+  id: text,
+  model: shape.optional(text),
+  memoryBytes: shape.optional(shape.integer(1)),
   vendor: shape.oneOf('nvidia', 'amd'),
   index: shape.integer(),
   selector: text,

@@ -2,7 +2,15 @@ import { shuffle, type PeerId } from '../../../overlay/index.ts'
 import { AVOID_MS, FIND_MS } from '../base/index.ts'
 import type { ControlledJob } from '../log/index.ts'
 import { shortfallOf } from '../model/index.ts'
-import { isStopping, reasonOf, type FindAnswer, type JobInputs, type JobContext, type Leadership, type JobPorts } from '../ports/index.ts'
+import {
+  isStopping,
+  reasonOf,
+  type FindAnswer,
+  type JobInputs,
+  type JobContext,
+  type Leadership,
+  type JobPorts,
+} from '../ports/index.ts'
 import { arranged, unarrangedText, volumeInputsOf, environmentRank, type JobDescription } from '../jobspec/index.ts'
 import { CandidateCache } from './candidate-cache.ts'
 import { hasLargeFolder } from './folder-locality.ts'

@@ -16,9 +16,12 @@ export function whereOf(description: JobDescription): string {
     `FreeCores >= ${cores}`,
     memoryBytes > 0 && `FreeMemory >= ${memoryBytes}`,
     // A node that represents a batch cluster reports no free GPUs, and leaves exclusive use to its batch system.
-    gpus?.count && `(${gpus.memoryBytes ? `FreeGpuMemory >= ${gpus.memoryBytes}` : `FreeGpus >= ${gpus.count}`}) =!= false`,
+    gpus?.count &&
+      `(${gpus.memoryBytes ? `FreeGpuMemory >= ${gpus.memoryBytes}` : `FreeGpus >= ${gpus.count}`}) =!= false`,
     exclusive && '(RunningJobs == 0 || BatchSystem =!= undefined)',
-  ].filter(Boolean).join(' && ')
+  ]
+    .filter(Boolean)
+    .join(' && ')
   const seconds = Math.ceil((description.limits.timeMs ?? UNLIMITED_MS) / 1_000)
   return `(${requirementOf(description)}\n) && ${hold} && (FreeTime >= ${seconds}) =!= false`
 }

@@ -3,7 +3,17 @@ import { FIND_MS, REPLACE_MS, shorten, utcText, type JobId } from '../base/index
 import type { ControlledJob } from '../log/index.ts'
 import { isFinal, shortfallOf, runningUnits, type ReservationView } from '../model/index.ts'
 import { isStopping, reasonOf, type JobContext, type NodesPort } from '../ports/index.ts'
-import { arranged, requirementOf, spanFault, spanOf, timesText, unarrangedText, unitSizeOf, type Placed, type Span } from '../jobspec/index.ts'
+import {
+  arranged,
+  requirementOf,
+  spanFault,
+  spanOf,
+  timesText,
+  unarrangedText,
+  unitSizeOf,
+  type Placed,
+  type Span,
+} from '../jobspec/index.ts'
 import { conditionsOf, wantedOf } from '../why/index.ts'
 
 export interface ReservedNodesPorts {

@@ -1,5 +1,17 @@
 export { inBackground, isStopping, reasonOf, retryForever, unlessStopping } from './background.ts'
 export type { Launcher, Publisher, RecoveredUnit, Saver, Saving, Suspender } from './launcher.ts'
 export { LeaderContext, type Leadership } from './leadership.ts'
-export type { Capacity, FindAnswer, InputBytes, JobContext, JobInputs, JobPorts, JobProgress, MaintenanceWindow, NodesPort, GpusPort, OfferedGpu } from './ports.ts'
+export type {
+  Capacity,
+  FindAnswer,
+  InputBytes,
+  JobContext,
+  JobInputs,
+  JobPorts,
+  JobProgress,
+  MaintenanceWindow,
+  NodesPort,
+  GpusPort,
+  OfferedGpu,
+} from './ports.ts'
 export type { ControllerEntry, ControllerStore, JobArchive, JobStore, LedgerStore, UnitStore } from './stores.ts'

@@ -1,6 +1,23 @@
 import type { Runtime } from '../../../overlay/index.ts'
 import { utcText, type JobId, type UnitId } from '../base/index.ts'
-import { fits, minus, openFrom, spareTimeline, assignGpus, gpuShortage, narrowGpus, narrowGpusFrom, resourcesOf, WHOLE_GPU, type Closure, type Occupied, type Resources, type Taken, type Demand, type Limited } from '../scheduling/index.ts'
+import {
+  fits,
+  minus,
+  openFrom,
+  spareTimeline,
+  assignGpus,
+  gpuShortage,
+  narrowGpus,
+  narrowGpusFrom,
+  resourcesOf,
+  WHOLE_GPU,
+  type Closure,
+  type Occupied,
+  type Resources,
+  type Taken,
+  type Demand,
+  type Limited,
+} from '../scheduling/index.ts'
 import { spanFault, type Span } from '../jobspec/index.ts'
 import { inTheWayText, reservedText } from './text.ts'
 
@@ -88,8 +105,7 @@ export class ReservationCalendar {
   confirm(unitId: UnitId, { jobId, owner, span, ...needed }: Reserved): string | undefined {
     const held = this.get(unitId)
     if (!held) return 'the unit has no hold, or its hold has expired'
-    const isHeld =
-      fits(needed, held) && span.fromMs === held.span.fromMs && span.untilMs === held.span.untilMs
+    const isHeld = fits(needed, held) && span.fromMs === held.span.fromMs && span.untilMs === held.span.untilMs
     if (!isHeld || owner !== held.owner) return 'the hold does not match the signed reservation'
     this.restore(unitId, { ...resourcesOf(assignGpus(needed, held)), jobId, owner, span })
     return undefined
@@ -195,7 +211,10 @@ export class ReservationCalendar {
   }
 
   /** Describes a requested reservation as a unit that must fit between closures. */
-  #plan(asked: Reserved, others: readonly (readonly [UnitId, Reserved])[]): { readonly unit: Demand & Limited; readonly startMs: number; readonly closures: readonly Closure[] } {
+  #plan(
+    asked: Reserved,
+    others: readonly (readonly [UnitId, Reserved])[],
+  ): { readonly unit: Demand & Limited; readonly startMs: number; readonly closures: readonly Closure[] } {
     const { jobId, span } = asked
     // A reservation that is rescheduled while units run in it must keep its GPUs.
     const current = this.#unitsIn(jobId).some(({ gpus }) => gpus) && this.list.find((one) => one.jobId === jobId)
@@ -207,7 +226,10 @@ export class ReservationCalendar {
     return { unit: { ...needed, limitMs: span.untilMs - startMs }, startMs, closures }
   }
 
-  #look(asked: Reserved, others: readonly (readonly [UnitId, Reserved])[]): { readonly atMs?: number; readonly reason?: string } {
+  #look(
+    asked: Reserved,
+    others: readonly (readonly [UnitId, Reserved])[],
+  ): { readonly atMs?: number; readonly reason?: string } {
     const { unit, startMs, closures } = this.#plan(asked, others)
     const openMs = openFrom(unit, startMs, closures)
     if (openMs === startMs) return { atMs: asked.span.fromMs }
@@ -223,7 +245,10 @@ export class ReservationCalendar {
       .filter(({ within, endsByMs }) => within === undefined && endsByMs === undefined)
     const left = endless.reduce<Resources>(minus, capacity)
     if (!fits(needed, left))
- return gpuShortage(needed, left, 'not used by units without a time limit') ?? `${capacity.cores - left.cores} of ${capacity.cores} cores are used by units without a time limit`
+      return (
+        gpuShortage(needed, left, 'not used by units without a time limit') ??
+        `${capacity.cores - left.cores} of ${capacity.cores} cores are used by units without a time limit`
+      )
     const [, reserved] = others.find(([, other]) => overlaps(other.span, span)) ?? []
     return reserved
       ? reservedText(reserved, this.#runtime.wallMs)
@@ -232,9 +257,13 @@ export class ReservationCalendar {
 
   /** Returns the limit that a request exceeds, if any. */
   #excess(asked: Reserved, othersCount: number): string | undefined {
- const { cores, span, owner, jobId } = asked
+    const { cores, span, owner, jobId } = asked
     const { capacity } = this.#node
-    if (!fits(asked, capacity)) return gpuShortage(asked, capacity, 'suitable on the node') ?? `${cores} cores requested, the node has ${capacity.cores}`
+    if (!fits(asked, capacity))
+      return (
+        gpuShortage(asked, capacity, 'suitable on the node') ??
+        `${cores} cores requested, the node has ${capacity.cores}`
+      )
     if (othersCount >= RESERVED_COUNT_MAX) return `the node has reached its limit of ${RESERVED_COUNT_MAX} reservations`
     const own = this.#all().filter(([, one]) => one.owner === owner && one.jobId !== jobId)
     const all = [assignGpus(asked, capacity), ...own.map(([, one]) => one)]

@@ -12,8 +12,8 @@ export function reservedText(
 ): string {
   const from = span.fromMs > wallMs ? `from ${utcText(span.fromMs)} ` : ''
   const gpuCount = Object.keys(gpus).length
- const amount = `${countText(cores, 'core')}${gpuCount > 0 ? ` and ${countText(gpuCount, 'GPU')}` : ''}`
- return `${amount} reserved ${from}until ${utcText(span.untilMs)} for ${owner.slice(0, OWNER_CHARS_SHOWN)}`
+  const amount = `${countText(cores, 'core')}${gpuCount > 0 ? ` and ${countText(gpuCount, 'GPU')}` : ''}`
+  return `${amount} reserved ${from}until ${utcText(span.untilMs)} for ${owner.slice(0, OWNER_CHARS_SHOWN)}`
 }
 
 /** Explains why a unit conflicts with a reservation. */

@@ -1,6 +1,15 @@
 import { closuresBeside, openFrom, narrowGpusFrom, type Closure } from './closures.ts'
 import type { Order } from './queue-order.ts'
-import { fits, minus, plus, assignGpus, narrowGpus, type Occupied, type Resources, type UnitRequest } from './request.ts'
+import {
+  fits,
+  minus,
+  plus,
+  assignGpus,
+  narrowGpus,
+  type Occupied,
+  type Resources,
+  type UnitRequest,
+} from './request.ts'
 
 /**
  * Chooses the queued units to start now, using EASY backfill over all resources (Lifka, "The ANL/IBM SP scheduling

@@ -37,7 +37,11 @@ export function openFrom(unit: Limited, fromMs: number, closures: readonly Closu
 }
 
 /** Restricts the choice of a unit that starts at `startMs` to the GPUs that no closure takes while it runs. */
-export function narrowGpusFrom<Unit extends Limited & Demand>(unit: Unit, startMs: number, closures: readonly Closure[] = []): Unit {
+export function narrowGpusFrom<Unit extends Limited & Demand>(
+  unit: Unit,
+  startMs: number,
+  closures: readonly Closure[] = [],
+): Unit {
   if (!unit.gpuChoice) return unit
   const spares = closures.flatMap((closure) => (closure.spare && overlaps(unit, startMs, closure) ? closure.spare : []))
   return spares.reduce<Unit>(narrowGpus, unit)

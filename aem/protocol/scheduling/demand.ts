@@ -12,10 +12,7 @@ interface Machine {
 }
 
 /** Translates a unit's size into the cores and devices of one machine. */
-export function demandOn(
-machine: Machine,
-  { cores, memoryBytes, gpus, exclusive }: UnitSize,
-): Demand {
+export function demandOn(machine: Machine, { cores, memoryBytes, gpus, exclusive }: UnitSize): Demand {
   if (machine.isCluster) return { cores, memoryBytes }
   const demand = { cores: exclusive ? Math.max(cores, machine.cores) : cores, memoryBytes }
   const count = gpus?.count ?? (exclusive ? 'all' : 0)
@@ -27,7 +24,11 @@ machine: Machine,
 }
 
 /** Returns the resources of a confirmed unit. */
-export function allocatedTo({ cores, memoryBytes = 0, devices }: Pick<UnitOrder, 'cores' | 'memoryBytes' | 'devices'>): Resources {
+export function allocatedTo({
+  cores,
+  memoryBytes = 0,
+  devices,
+}: Pick<UnitOrder, 'cores' | 'memoryBytes' | 'devices'>): Resources {
   if (!devices?.length) return { cores, memoryBytes }
   return { cores, memoryBytes, gpus: Object.fromEntries(devices.map((device) => [device.id, shareOf(device)])) }
 }

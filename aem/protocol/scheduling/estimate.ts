@@ -47,8 +47,8 @@ export function estimateStarts(order: readonly UnitRequest[], node: NodeState): 
     if ((request.notBeforeMs ?? nowMs) - nowMs <= GUESS_MS_MAX) {
       ends.splice(0, endCount)
       const assigned = assignGpus(request, resources)
- free = minus(resources, assigned)
- insert(ends, endOf(assigned, startMs))
+      free = minus(resources, assigned)
+      insert(ends, endOf(assigned, startMs))
       availableAtMs = atMs
       isGuess = isGuessed
     }

@@ -3,7 +3,22 @@ export { openFrom, UNLIMITED_MS, narrowGpusFrom, type Closure, type Limited } fr
 export { allocatedTo, demandOn, gpuShortage } from './demand.ts'
 export type { Estimate } from './estimate.ts'
 export { FairShare } from './fair-share.ts'
-export { fits, minus, assignGpus, gpusFit, leastOf, narrowGpus, plus, resourcesOf, shareIn, WHOLE_GPU, type Occupied, type Resources, type UnitRequest, type Demand } from './request.ts'
+export {
+  fits,
+  minus,
+  assignGpus,
+  gpusFit,
+  leastOf,
+  narrowGpus,
+  plus,
+  resourcesOf,
+  shareIn,
+  WHOLE_GPU,
+  type Occupied,
+  type Resources,
+  type UnitRequest,
+  type Demand,
+} from './request.ts'
 export { spareTimeline, type Taken } from './timeline.ts'
 export { UnitQueue, type QueueNode } from './unit-queue.ts'
 export type { Preemptible, Preemption } from './victims.ts'

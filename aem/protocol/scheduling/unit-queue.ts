@@ -37,7 +37,9 @@ export class UnitQueue {
     if (this.#waiting.has(request.unitId)) return { isAccepted: true }
     const { capacity } = this.#node
     if (!fits(request, capacity)) {
-      const reason = gpuShortage(request, capacity, 'suitable on the node') ?? `${request.cores} cores and ${request.memoryBytes} bytes of memory requested, the node has ${capacity.cores} and ${capacity.memoryBytes}`
+      const reason =
+        gpuShortage(request, capacity, 'suitable on the node') ??
+        `${request.cores} cores and ${request.memoryBytes} bytes of memory requested, the node has ${capacity.cores} and ${capacity.memoryBytes}`
       return { isAccepted: false, reason }
     }
     const full = this.#waiting.size >= this.#countMax ? this.#displace(request.owner) : undefined

@@ -19,12 +19,12 @@ export function planPreemptions(order: Order, node: NodeState, preemptible: read
     const { priority } = request
     const lesser = left.filter((unit) => unit.isLeaving || unit.priority < priority)
     const needed = narrowGpusFrom(request, node.nowMs, node.closures)
- const victims = fewestOf(lesser, needed, free)
+    const victims = fewestOf(lesser, needed, free)
     if (victims === undefined) break
     isFreeNow &&= victims.length === 0
     if (!isFreeNow) preemptions.push({ request, victims })
     free = victims.reduce<Resources>(plus, free)
- free = minus(free, assignGpus(needed, free))
+    free = minus(free, assignGpus(needed, free))
     left = left.filter((unit) => !victims.includes(unit))
   }
   return preemptions
@@ -47,7 +47,11 @@ export interface Preemption {
  * Returns a minimal set of units that covers the shortfall, preferring earlier ones, or undefined if all are not
  * enough.
  */
-function fewestOf(units: readonly Preemptible[], needed: UnitRequest, free: Resources): readonly Preemptible[] | undefined {
+function fewestOf(
+  units: readonly Preemptible[],
+  needed: UnitRequest,
+  free: Resources,
+): readonly Preemptible[] | undefined {
   let freed = units.reduce<Resources>(plus, free)
   if (!fits(needed, freed)) return undefined
   return units.toReversed().filter((unit) => {

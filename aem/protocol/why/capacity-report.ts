@@ -46,7 +46,12 @@ export const REPORTED_ALLOCATIONS_MAX = 1_000
 const text = shape.text(PATH_CHARS_MAX)
 const gpuShares = shape.table(shape.integer(), { countMax: GPUS_MAX, keyCharsMax: PATH_CHARS_MAX })
 const capacity = { cores: shape.integer(), memoryBytes: shape.integer(), gpus: shape.optional(gpuShares) }
-const device = shape.record({ id: text, model: shape.optional(text), memoryBytes: shape.optional(shape.integer(1)), isBusy: shape.boolean })
+const device = shape.record({
+  id: text,
+  model: shape.optional(text),
+  memoryBytes: shape.optional(shape.integer(1)),
+  isBusy: shape.boolean,
+})
 const report = shape.record({
   capacity: shape.record(capacity),
   free: shape.record(capacity),
@@ -55,7 +60,7 @@ const report = shape.record({
     shape.list(shape.record({ ...capacity, fromMs: wallMs, untilMs: wallMs, owner: shape.peerId }), RESERVED_COUNT_MAX),
   ),
   devices: shape.optional(shape.list(device, GPUS_MAX)),
- isCluster: shape.optional(shape.boolean),
+  isCluster: shape.optional(shape.boolean),
   next: shape.optional(shape.record({ startInMs: shape.integer(), spare: shape.record(capacity) })),
 })
 
@@ -91,7 +96,7 @@ export function availableAtMs({ free, promises: allocations }: CapacityReport, n
   const ends = allocations.filter((promise) => promise.untilMs !== undefined)
   for (const { untilMs, ...given } of ends.toSorted((one, other) => one.untilMs! - other.untilMs!)) {
     available = plus(available, given)
- if (fits(needed, available)) return untilMs
+    if (fits(needed, available)) return untilMs
   }
   return undefined
 }

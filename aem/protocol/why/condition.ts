@@ -1,5 +1,34 @@
-import { attributeOf, childrenOf, conjunctsOf, evaluate, isDeterministic, isTrue, knownAttribute, parseExpression, referencedNames, resolvedName, SCOPE_NAMES, scopeOf, gpuGroupsOf, gpuGroupText, type Attributes, type AttributeValue, type BinaryOperator, type Conjunct, type Expression, type Runtime } from '../../../overlay/index.ts'
-import { gpusText, isSuitableGpu, type Arrangement, type Need, type Placed, type GpuRequest, type UnitSize } from '../jobspec/index.ts'
+import {
+  attributeOf,
+  childrenOf,
+  conjunctsOf,
+  evaluate,
+  isDeterministic,
+  isTrue,
+  knownAttribute,
+  parseExpression,
+  referencedNames,
+  resolvedName,
+  SCOPE_NAMES,
+  scopeOf,
+  gpuGroupsOf,
+  gpuGroupText,
+  type Attributes,
+  type AttributeValue,
+  type BinaryOperator,
+  type Conjunct,
+  type Expression,
+  type Runtime,
+} from '../../../overlay/index.ts'
+import {
+  gpusText,
+  isSuitableGpu,
+  type Arrangement,
+  type Need,
+  type Placed,
+  type GpuRequest,
+  type UnitSize,
+} from '../jobspec/index.ts'
 import { comparisonText, expressionText, numberText, type Comparison } from './text.ts'
 
 /** One requirement of a job: a conjunct of `where`, or a feature or size that its units need. */
@@ -100,15 +129,17 @@ function needCondition({ text, expression }: Need): Condition {
 function sizeConditions(name: string, field: string, least: number): Condition[] {
   if (least <= (field === 'cores' ? 1 : 0)) return []
   const comparison = { name, operator: '>=', constant: least } as const
-  const found: Condition['found'] = (attributes) => attributeOf(attributes, `Job${name}`) ?? attributeOf(attributes, name)
+  const found: Condition['found'] = (attributes) =>
+    attributeOf(attributes, `Job${name}`) ?? attributeOf(attributes, name)
   return [
     {
       text: `${field}: ${numberText(name, least)}`,
       names: [name],
       isLive: false,
-      comparison, found,
- holds(attributes) {
- const value = found(attributes)
+      comparison,
+      found,
+      holds(attributes) {
+        const value = found(attributes)
         return typeof value !== 'number' || value >= least
       },
     },

@@ -95,7 +95,7 @@ export function wantedOf(description: JobDescription): Wanted {
     needs: needsOf(description),
     nodes,
     arrangement: arrangement ?? reserve,
-...unitSizeOf(description),
+    ...unitSizeOf(description),
     limitMs: limits.timeMs,
   }
 }

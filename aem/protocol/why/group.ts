@@ -35,7 +35,7 @@ export function groupVerdicts(verdicts: readonly Verdict[], conditions: readonly
 
 /** Returns a verdict's group key. Nodes that fail the same condition share one, and so do equally busy nodes. */
 function keyOf({ kind, failed, text, node, gpuShortfall }: Verdict): string {
- if (gpuShortfall !== undefined) return gpuShortfall
+  if (gpuShortfall !== undefined) return gpuShortfall
   if (kind === 'condition') return `condition ${failed[0]}`
   if (kind === 'refused') return `refused ${node.refusal?.reason}`
   return kind === 'unreachable' || kind === 'draining' || kind === 'reserved' ? `${kind} ${text}` : kind
@@ -53,15 +53,15 @@ function textOf(members: readonly Verdict[], conditions: readonly Condition[]): 
 }
 
 function conditionText(members: readonly Verdict[], condition: Condition): string {
-  const here = condition.names
-    .slice(0, NAMES_SHOWN_MAX)
-    .map((name) => spreadText(members, name, condition))
+  const here = condition.names.slice(0, NAMES_SHOWN_MAX).map((name) => spreadText(members, name, condition))
   return here.length === 0 ? condition.text : `${condition.text}: ${here.join(', ')}`
 }
 
 /** Summarises one attribute's values across a group. */
 function spreadText(members: readonly Verdict[], name: string, condition: Condition): string {
-  const values = members.map(({ node }) => foundIn(node.attributes, name, condition)).filter((value) => value !== undefined)
+  const values = members
+    .map(({ node }) => foundIn(node.attributes, name, condition))
+    .filter((value) => value !== undefined)
   if (values.length === 0) return `${name} is not set`
   const prefix = condition.names.length > 1 ? `${name} ` : ''
   const rest = values.length < members.length ? `, not set on ${countText(members.length - values.length, 'node')}` : ''

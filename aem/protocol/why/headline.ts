@@ -135,7 +135,7 @@ const UNMET_SHOWN_MAX = 3
 
 /** Describes a condition that every node fails: `no node has Memory >= 512GiB; the largest has 64GiB`. */
 function unmetText(verdicts: readonly Verdict[], condition: Condition, coverage: Coverage): string {
- const { text, names, comparison } = condition
+  const { text, names, comparison } = condition
   const subject = coverage.isWhole ? 'no node' : `none of the ${coverage.nodesCount} sampled nodes`
   const unknownNames = names.filter((name) =>
     verdicts.every(({ node }) => attributeOf(node.attributes, name) === undefined),
@@ -150,8 +150,14 @@ function unmetText(verdicts: readonly Verdict[], condition: Condition, coverage:
 }
 
 /** Describes the values that come closest to satisfying a comparison. */
-function offerText(verdicts: readonly Verdict[], condition: Condition, { name, operator }: NonNullable<Condition['comparison']>): string {
-  const values = verdicts.map(({ node }) => foundIn(node.attributes, name, condition)).filter((value) => value !== undefined)
+function offerText(
+  verdicts: readonly Verdict[],
+  condition: Condition,
+  { name, operator }: NonNullable<Condition['comparison']>,
+): string {
+  const values = verdicts
+    .map(({ node }) => foundIn(node.attributes, name, condition))
+    .filter((value) => value !== undefined)
   if (values.length === 0) return `, and none reports ${name}`
   const numbers = values.filter((value) => typeof value === 'number')
   if (numbers.length === values.length && operator !== '==' && operator !== '!=') {

@@ -1,4 +1,11 @@
-export { allocationOf, parseCapacityReport, REPORTED_ALLOCATIONS_MAX, reportedGpu, type BackfillWindow, type CapacityReport } from './capacity-report.ts'
+export {
+  allocationOf,
+  parseCapacityReport,
+  REPORTED_ALLOCATIONS_MAX,
+  reportedGpu,
+  type BackfillWindow,
+  type CapacityReport,
+} from './capacity-report.ts'
 export { conditionsOf } from './condition.ts'
 export { explain, wantedOf, type Explained } from './explain.ts'
 export { describeStatus } from './job-status.ts'

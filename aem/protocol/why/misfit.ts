@@ -25,12 +25,19 @@ export function findMisfit(
       isKnowable(condition, node) && !condition.holds(node.attributes, runtime) ? index : [],
     )
     if (failed.length === 0 && ++matchingCount >= wanted.nodes && !wanted.arrangement) return undefined
-    verdicts.push({ node: { ...node, hasAnswered: true }, failed, kind: failed.length > 0 ? 'condition' : 'free', text: '' })
+    verdicts.push({
+      node: { ...node, hasAnswered: true },
+      failed,
+      kind: failed.length > 0 ? 'condition' : 'free',
+      text: '',
+    })
   }
   if (verdicts.length === 0) return 'no node offers cores to jobs'
   if (matchingCount >= wanted.nodes) return scatteredText(verdicts.filter(isMatching), wanted)
   const coverage = { nodesCount: verdicts.length, isWhole: true }
   const shortfall = shortfallOf(verdicts, conditions, { matchingCount, wanted, coverage })
   const cause = relaxationOf(verdicts, talliesOf(verdicts, conditions), wanted)?.condition
-  return cause === undefined || shortfall.includes(cause) ? shortfall : `${shortfall}; enough would match without \`${cause}\``
+  return cause === undefined || shortfall.includes(cause)
+    ? shortfall
+    : `${shortfall}; enough would match without \`${cause}\``
 }

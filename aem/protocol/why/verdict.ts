@@ -81,11 +81,17 @@ export function verdictOf(
   if (maintenance !== undefined) return { ...about, kind: 'draining', text: maintenance }
   const gpuShortfall = gpuShortfallOf(node, wanted)
   const shortfall = shortfallOf(node.attributes, wanted) ?? gpuShortfall
-  if (shortfall !== undefined && node.report !== undefined && !fits(demandIn(node.report, wanted), node.report.capacity))
+  if (
+    shortfall !== undefined &&
+    node.report !== undefined &&
+    !fits(demandIn(node.report, wanted), node.report.capacity)
+  )
     return {
       ...about,
       kind: 'too-small',
-      text: gpuShortage(demandIn(node.report, wanted), node.report.capacity, 'suitable on the node') ?? `${needText(wanted)} requested; the node offers only ${capacityText(node.report)}`,
+      text:
+        gpuShortage(demandIn(node.report, wanted), node.report.capacity, 'suitable on the node') ??
+        `${needText(wanted)} requested; the node offers only ${capacityText(node.report)}`,
     }
   if (node.avoided !== undefined) {
     const { jobsCount, leftMs } = node.avoided
@@ -96,7 +102,12 @@ export function verdictOf(
   if (reserved !== undefined) return { ...about, kind: 'reserved', text: reserved }
   if (node.queued !== undefined) {
     const place = queueText(node.queued, node.attributes)
-    return { ...about, kind: 'busy', gpuShortfall, text: gpuShortfall === undefined ? place : `${gpuShortfall}; ${place}` }
+    return {
+      ...about,
+      kind: 'busy',
+      gpuShortfall,
+      text: gpuShortfall === undefined ? place : `${gpuShortfall}; ${place}`,
+    }
   }
   if (shortfall !== undefined) return { ...about, gpuShortfall, ...busy(shortfall, node, wanted, runtime.wallMs) }
   const kept = node.report && keptForNext(node.report, wanted)
@@ -169,21 +180,20 @@ function gpuShortfallOf({ attributes, report }: NodeFacts, wanted: Wanted): stri
 }
 
 /** Describes a reservation that would block the unit even on an otherwise idle node. */
-function reservedInTheWay(
-report: CapacityReport,
-  wanted: Wanted,
-  wallMs: number,
-): string | undefined {
+function reservedInTheWay(report: CapacityReport, wanted: Wanted, wallMs: number): string | undefined {
   const { limitMs = Infinity } = wanted
   const needed = demandIn(report, wanted)
- const one = report.reserved?.find((each) => each.fromMs < wallMs + limitMs && !fits(needed, minus(report.capacity, each)))
+  const one = report.reserved?.find(
+    (each) => each.fromMs < wallMs + limitMs && !fits(needed, minus(report.capacity, each)),
+  )
   return one && inTheWayText({ ...one, span: one }, wanted.limitMs, wallMs)
 }
 
 /** Explains why the unit cannot be backfilled ahead of the node's next job, if it cannot. */
 function keptForNext(report: CapacityReport, wanted: Wanted): string | undefined {
- const { next } = report
-  if (!next || fits(demandIn(report, wanted), next.spare) || (wanted.limitMs ?? Infinity) <= next.startInMs) return undefined
+  const { next } = report
+  if (!next || fits(demandIn(report, wanted), next.spare) || (wanted.limitMs ?? Infinity) <= next.startInMs)
+    return undefined
   const start = `free resources are reserved for the next job in its queue, which starts in about ${spanText(next.startInMs)}`
   return `${start}; another job can start now only if it ends by then or ranks higher`
 }

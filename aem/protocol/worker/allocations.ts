@@ -36,8 +36,8 @@ export class Allocations {
     if (free.memoryBytes < needed.memoryBytes)
       return `${needed.memoryBytes} bytes of memory requested, ${free.memoryBytes} free`
     const shortage = gpuShortage(needed, free)
- if (shortage !== undefined) return shortage
- this.#allocations.set(unitId, { ...resourcesOf(assignGpus(needed, free)), untilMs, claim, within })
+    if (shortage !== undefined) return shortage
+    this.#allocations.set(unitId, { ...resourcesOf(assignGpus(needed, free)), untilMs, claim, within })
     return undefined
   }
 
@@ -63,8 +63,7 @@ export class Allocations {
     this.#expire(nowMs)
     const held = this.#allocations.get(unitId)
     if (!held) return 'the unit has no hold, or its hold has expired'
-    if (!fits(needed, held))
-      return 'the hold is smaller than the unit needs'
+    if (!fits(needed, held)) return 'the hold is smaller than the unit needs'
     if (held.within !== within) return 'the hold is in a different reservation than the signed job names'
     this.#allocations.set(unitId, { ...resourcesOf(assignGpus(needed, held)), claim: held.claim, within })
     return undefined

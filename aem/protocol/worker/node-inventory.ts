@@ -43,7 +43,9 @@ export class NodeInventory {
   gpuAttributes(free: Resources): Readonly<Record<string, number>> {
     const { devices } = this
     if (devices.length === 0) return {}
-    const freeBytes = Math.max(...devices.map(({ id, memoryBytes = NaN }) => (shareIn(free, id) / WHOLE_GPU) * memoryBytes))
+    const freeBytes = Math.max(
+      ...devices.map(({ id, memoryBytes = NaN }) => (shareIn(free, id) / WHOLE_GPU) * memoryBytes),
+    )
     return {
       FreeGpus: devices.filter(({ id }) => shareIn(free, id) === WHOLE_GPU).length,
       ...(!Number.isNaN(freeBytes) && { FreeGpuMemory: Math.round(freeBytes) }),

@@ -11,7 +11,22 @@ import {
 } from '../base/index.ts'
 import type { Claim, JobReply, JobRequest, QueuePlace } from '../model/index.ts'
 import { inBackground, isStopping, unlessStopping, type JobContext } from '../ports/index.ts'
-import { UnitQueue, assignGpus, leastOf, minus, narrowGpus, type Estimate, type NodeState, type Plan, type Preemptible, type Preemption, type QueueNode, type UnitRequest, type Demand, type Resources } from '../scheduling/index.ts'
+import {
+  UnitQueue,
+  assignGpus,
+  leastOf,
+  minus,
+  narrowGpus,
+  type Estimate,
+  type NodeState,
+  type Plan,
+  type Preemptible,
+  type Preemption,
+  type QueueNode,
+  type UnitRequest,
+  type Demand,
+  type Resources,
+} from '../scheduling/index.ts'
 import { PRIORITY_MAX } from '../jobspec/index.ts'
 import type { BackfillWindow } from '../why/index.ts'
 
@@ -62,7 +77,12 @@ export class NodeQueue {
   get next(): BackfillWindow | undefined {
     const node = this.#node.state()
     const { reserved } = this.#queue.plan(node)
-    return reserved && { startInMs: Math.ceil(reserved.fromMs - node.nowMs), spare: leastOf(reserved.spare, this.#node.capacity) }
+    return (
+      reserved && {
+        startInMs: Math.ceil(reserved.fromMs - node.nowMs),
+        spare: leastOf(reserved.spare, this.#node.capacity),
+      }
+    )
   }
 
   wait(from: PeerId, asked: JobRequest & { type: 'wait' }, demand: Demand): JobReply {
@@ -104,8 +124,7 @@ export class NodeQueue {
     const newcomer = entry ? undefined : this.#requestOf(from, asked, claim)
     const { starts } = this.#queue.plan(this.#node.state(), newcomer)
     const planned = starts.find(({ unitId }) => unitId === id)
- if (!planned)
-      return `other jobs go first: ${count} ${count === 1 ? 'unit is' : 'units are'} queued`
+    if (!planned) return `other jobs go first: ${count} ${count === 1 ? 'unit is' : 'units are'} queued`
     this.#forget(id)
     return narrowGpus(asked, planned)
   }

@@ -3,7 +3,17 @@ import { parseUnitId, shorten, type JobId, type UnitId } from '../base/index.ts'
 import { HOLD_MS_MAX, type Claim, type JobReply, type UnitOrder } from '../model/index.ts'
 import type { JobPorts, JobContext } from '../ports/index.ts'
 import { RESERVED_COUNT_MAX, type Present } from '../reservations/index.ts'
-import { fits, allocatedTo, assignGpus, leastOf, narrowGpus, resourcesOf, type NodeState, type Demand, type Resources } from '../scheduling/index.ts'
+import {
+  fits,
+  allocatedTo,
+  assignGpus,
+  leastOf,
+  narrowGpus,
+  resourcesOf,
+  type NodeState,
+  type Demand,
+  type Resources,
+} from '../scheduling/index.ts'
 import { allocationOf, REPORTED_ALLOCATIONS_MAX, reportedGpu, type CapacityReport } from '../why/index.ts'
 import { Allocations } from './allocations.ts'
 import { Maintenance } from './maintenance.ts'
@@ -45,11 +55,11 @@ export class NodeResources {
     this.#units = units
     const { controllerOf, ask, end, exited } = control
     this.inventory = new NodeInventory(ports)
- this.#allocations = new Allocations(this.inventory.usable)
+    this.#allocations = new Allocations(this.inventory.usable)
     this.maintenance = new Maintenance(context.runtime, ports.maintenance)
     this.reserved = new ReservedUnits(context, {
       capacity: this.inventory.total,
-usable: this.inventory.usable,
+      usable: this.inventory.usable,
       present: () => this.#present(),
       closures: () => this.maintenance.closures,
       closedDuring: (span) => this.maintenance.closedDuring(span),
@@ -101,8 +111,8 @@ usable: this.inventory.usable,
     const devices = this.inventory.devices.map(reportedGpu)
     return {
       capacity: resourcesOf(this.inventory.total),
-...(devices.length > 0 && { devices }),
-...(this.#ports.isCluster && { isCluster: true }),
+      ...(devices.length > 0 && { devices }),
+      ...(this.#ports.isCluster && { isCluster: true }),
       free: this.free,
       ...(next && { next }),
       promises: allocations.map((unit) => allocationOf(unit.order, startOf(unit))),
@@ -142,7 +152,11 @@ usable: this.inventory.usable,
   }
 
   /** Returns what a new unit may hold without taking reserved GPUs or delaying the queue, or why it must wait. */
-  #admit(from: PeerId, need: Demand & { readonly jobId: JobId }, { claim, reservation }: RequestOf<'hold'>): Demand | string {
+  #admit(
+    from: PeerId,
+    need: Demand & { readonly jobId: JobId },
+    { claim, reservation }: RequestOf<'hold'>,
+  ): Demand | string {
     const unit = { ...need, limitMs: claim?.limitMs }
     const closed = this.#startBlocker({ ...unit, reservation })
     if (closed !== undefined) return closed
@@ -191,7 +205,9 @@ usable: this.inventory.usable,
   }
 
   wait(from: PeerId, asked: RequestOf<'wait'>): JobReply {
-    return this.#isDraining ? refused('the node is shutting down') : this.#queue.wait(from, asked, this.inventory.demandOf(asked))
+    return this.#isDraining
+      ? refused('the node is shutting down')
+      : this.#queue.wait(from, asked, this.inventory.demandOf(asked))
   }
 
   leave(from: PeerId, { jobId }: RequestOf<'leave'>): JobReply {

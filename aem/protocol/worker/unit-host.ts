@@ -134,8 +134,8 @@ export class UnitHost {
     if (this.#units.size >= UNITS_COUNT_MAX) return refused('the node has reached its limit of units')
     const { uptimeMs } = this.#ports.launcher
     const allocated = this.resources.confirm(order)
- if (typeof allocated === 'string') return refused(allocated)
- const confirming = this.#admit(allocated, uptimeMs)
+    if (typeof allocated === 'string') return refused(allocated)
+    const confirming = this.#admit(allocated, uptimeMs)
     this.#confirming.set(unitId, confirming)
     try {
       return await confirming

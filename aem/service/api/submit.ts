@@ -37,9 +37,17 @@ export class SubmitApi {
     const form = await readForm(request)
     // Verify before storing anything. The nonce is used up only when the job is accepted.
     const verified = VerifiedSubmission.verify(form.statement, check)
-    const submitted = async (job: Pick<Submitted, 'id' | 'lacks'> & Partial<JobView>, origin = self): Promise<Submitted> => {
+    const submitted = async (
+      job: Pick<Submitted, 'id' | 'lacks'> & Partial<JobView>,
+      origin = self,
+    ): Promise<Submitted> => {
       const lacks = job.description ? await this.#warningFor(job.description) : job.lacks
-      return { id: job.id, copies: logGroups.copiesOf(origin), copiesWanted: logGroups.copiesWanted, ...(lacks && { lacks }) }
+      return {
+        id: job.id,
+        copies: logGroups.copiesOf(origin),
+        copiesWanted: logGroups.copiesWanted,
+        ...(lacks && { lacks }),
+      }
     }
     if (caller.via === 'peer') {
       this.#requireLeader(caller.peer)

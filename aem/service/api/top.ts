@@ -95,7 +95,7 @@ export class TopSampler {
       load: loadavg()[0]!,
       memoryBytes: totalmem(),
       freeMemoryBytes: freemem(),
-...(gpus.length > 0 && { gpus }),
+      ...(gpus.length > 0 && { gpus }),
       units: agent.running().map(({ order, startedAtMs, metrics }) => {
         const { unitId, jobId, index, name, owner, cores, devices = [] } = order
         const reading = readings.get(unitId)
@@ -107,7 +107,7 @@ export class TopSampler {
           name,
           owner,
           cores,
-...(devices.length > 0 && { gpus: devices.map(({ id, sharedBytes }) => ({ id, sharedBytes })) }),
+          ...(devices.length > 0 && { gpus: devices.map(({ id, sharedBytes }) => ({ id, sharedBytes })) }),
           ...(startedAtMs !== undefined && { startedAtMs }),
           ...(reading && { reading: { ...reading } }),
           ...(usage && { usage: { ...usage } }),

@@ -52,7 +52,16 @@ function formatAttribute(name: string, value: AttributeValue): string {
   return BYTES.has(name) && typeof value === 'number' ? `${value} (${formatBytes(value)})` : String(value)
 }
 
-const BYTES: ReadonlySet<string> = new Set(['Memory', 'VirtualMemory', 'Disk', 'GpuMemory', 'JobMemory', 'FreeGpuMemory', 'FreeMemory', 'FreeDisk'])
+const BYTES: ReadonlySet<string> = new Set([
+  'Memory',
+  'VirtualMemory',
+  'Disk',
+  'GpuMemory',
+  'JobMemory',
+  'FreeGpuMemory',
+  'FreeMemory',
+  'FreeDisk',
+])
 
 function attributeRows(attributes: Attributes): { attribute: string; value: string }[] {
   return Object.entries(attributes)

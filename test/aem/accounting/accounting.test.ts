@@ -85,7 +85,8 @@ describe('a record', () => {
     const { head, write } = RECORD_FORMATS.csv
     expect(write(usageRecordOf()).split(',')).toHaveLength(head.split(',').length)
     expect(write(awkward)).toContain(`,"'=1+1, ""<b>&\u0001",`)
-    expect(write(usageRecordOf({ usage: {} }))).toMatch(/,2,60,,,,,,\r\n$/)
+    expect(write(usageRecordOf({ usage: {} }))).toMatch(/,2,60,,,,,,,0\r\n$/)
+    expect(write(usageRecordOf({ milliGpus: 250 }))).toMatch(/,0\.25\r\n$/)
   })
 
   test('exports the XML blocks of OGF Usage Record 2.0', () => {

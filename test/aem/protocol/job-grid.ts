@@ -31,6 +31,7 @@ import {
   type Publisher,
   type UnitExit,
   type UnitId,
+  type OfferedGpu,
 } from '../../../aem/protocol/index.ts'
 import { Simulation, uniformLatency, type NodeHost } from '../../../sim/engine/index.ts'
 import { GridLogGroups, type LogBugs } from './grid-log-groups.ts'
@@ -72,6 +73,8 @@ export interface GridOptions {
   readonly seed: number
   readonly machineCount: number
   readonly cores: number
+  /** The GPUs of each machine. */
+  readonly gpus?: readonly OfferedGpu[]
   readonly lossShare?: number
   readonly duplicateShare?: number
   readonly bugs?: Bugs
@@ -251,7 +254,7 @@ export class JobGrid {
   /** Submits a reservation, rounding its start up to a whole second. Default: one core on one node for one minute. */
   reserve(
     at: PeerId,
-    { inMs, forMs = 60_000, ...asked }: { inMs: number; forMs?: number; nodes?: number; cores?: number },
+    { inMs, forMs = 60_000, ...asked }: { inMs: number; forMs?: number; nodes?: number; cores?: number; gpus?: Plain },
     how: Watching & { watched?: boolean } = {},
   ): JobId {
     const from = new Date(Math.ceil((this.wallMs + inMs) / 1_000) * 1_000).toISOString()
@@ -336,6 +339,7 @@ export class JobGrid {
       seededRng(this.#options.seed + this.machines.size),
       this.#bugs,
     )
+    machine.gpus = this.#options.gpus ?? []
     this.machines.set(id, machine)
     this.sim.addNode({ id, mount: (node) => this.#mount(node, machine) })
   }
@@ -372,6 +376,7 @@ export class JobGrid {
       remoteEnd: (jobId) => this.#endOf(jobId, env),
       remoteReservation: (jobId) => this.#reservationOf(jobId, env),
       capacity: { cores: this.#options.cores * (this.#bugs.overcommitFactor ?? 1), memoryBytes: 2 ** 34 },
+      ...(this.#options.gpus && { gpus: { list: () => machine.gpus, refresh: async () => {}, hidesDevices: true } }),
       preempts: this.ids.indexOf(self) >= this.#options.machineCount - (this.#options.preemptingCount ?? 0),
       ...(this.#options.keepMs !== undefined && { keepMs: this.#options.keepMs }),
       ...(!this.#bugs.ignoresMaintenance && { maintenance: () => machine.maintenance }),

@@ -54,8 +54,8 @@ function resourceOptions({ cores, isSpread, memoryBytes = 0, timeMs, gpus, isExc
   return [
     ...(cores === 1 ? [] : ['-pe', isSpread ? 'mpi' : 'smp', String(cores)]),
     ...option('-l', memoryBytes > 0 && `mem_free=${mebibytesOf(hostBytes)}M`),
-...option('-l', gpus && `gpu=${gpus.count}`),
-...option('-l', isExclusive && 'exclusive=true'),
+    ...option('-l', gpus && `gpu=${gpus.count}`),
+    ...option('-l', isExclusive && 'exclusive=true'),
     ...option('-l', timeMs !== undefined && `h_rt=${secondsOf(timeMs)}`),
   ]
 }

@@ -31,7 +31,10 @@ export const htcondor: BatchSystem = {
     { program: 'condor_status', arguments: ['-schedd', '-json', '-attributes', 'Name,TotalIdleJobs'] },
   ],
   readCluster: ([slots = '', schedulers = ''], { partition }) => readCluster(slots, schedulers, partition),
-  gpus: { command: { program: 'condor_status', arguments: ['-json', '-attributes', GPU_FIELDS] }, read: (output) => readAds(output).map(readGpus) },
+  gpus: {
+    command: { program: 'condor_status', arguments: ['-json', '-attributes', GPU_FIELDS] },
+    read: (output) => readAds(output).map(readGpus),
+  },
 }
 
 /** Returns the lines of a submit description, which condor_submit also accepts as arguments. */
@@ -50,7 +53,7 @@ function descriptionOf(request: BatchRequest, { account, options }: BatchTarget)
     // A job held by the system has failed and would otherwise stay in the queue.
     `periodic_remove=JobStatus == ${HELD} && HoldReasonCode =!= ${BY_USER}`,
     `request_cpus=${isExclusive ? `max({${cores}, int(TARGET.TotalCpus)})` : cores}`,
-...(gpus ? gpuLines(gpus) : []),
+    ...(gpus ? gpuLines(gpus) : []),
     ...(memoryBytes > 0 ? [`request_memory=${mebibytesOf(memoryBytes)}`] : []),
     ...(timeMs === undefined ? [] : [`allowed_execute_duration=${secondsOf(timeMs)}`]),
     ...(account === undefined ? [] : [`accounting_group=${account}`]),
@@ -60,12 +63,19 @@ function descriptionOf(request: BatchRequest, { account, options }: BatchTarget)
 
 /** Returns the lines that request GPUs. A model or memory size needs HTCondor 10. */
 function gpuLines({ count, model, memoryBytes }: GpuGroup): string[] {
-  const conditions = [model && `DeviceName == ${JSON.stringify(model)}`, memoryBytes && `GlobalMemoryMb >= ${mebibytesOf(memoryBytes)}`].filter(Boolean)
+  const conditions = [
+    model && `DeviceName == ${JSON.stringify(model)}`,
+    memoryBytes && `GlobalMemoryMb >= ${mebibytesOf(memoryBytes)}`,
+  ].filter(Boolean)
   return [`request_gpus=${count}`, ...(conditions.length > 0 ? [`require_gpus=${conditions.join(' && ')}`] : [])]
 }
 
 function readGpus({ TotalGPUs: count = 0, GPUs_DeviceName: model, GPUs_GlobalMemoryMb: memory }: Ad): GpuGroup {
-  return { count: Number(count), ...(typeof model === 'string' && { model }), ...(typeof memory === 'number' && { memoryBytes: memory * MIB }) }
+  return {
+    count: Number(count),
+    ...(typeof model === 'string' && { model }),
+    ...(typeof memory === 'number' && { memoryBytes: memory * MIB }),
+  }
 }
 
 /** A ClassAd as JSON. Undefined attributes are absent. */

@@ -27,7 +27,10 @@ export const loadleveler: BatchSystem = {
   ],
   readCluster,
   // The operator defines GPUs as a consumable resource, which is listed as `gpu(FREE,TOTAL)`.
-  gpus: { command: { program: 'llstatus', arguments: ['-R'] }, read: (output) => Array.from(output.matchAll(/\bgpu\(\d+,(\d+)\)/gi), ([, count]) => ({ count: Number(count) })) },
+  gpus: {
+    command: { program: 'llstatus', arguments: ['-R'] },
+    read: (output) => Array.from(output.matchAll(/\bgpu\(\d+,(\d+)\)/gi), ([, count]) => ({ count: Number(count) })),
+  },
 }
 
 /** LoadLeveler's default class. */
@@ -50,8 +53,8 @@ function keywordsOf(request: BatchRequest, { partition = NO_CLASS, account, opti
     'restart = no',
     ...(cores === 1 ? ['job_type = serial'] : ['job_type = parallel', ...tasks]),
     ...(memoryBytes > 0 ? [`resources = ConsumableMemory(${mebibytesOf(memoryBytes / cores)}mb)`] : []),
-...(gpus ? [`node_resources = gpu(${gpus.count})`] : []),
-...(isExclusive ? ['node_usage = not_shared'] : []),
+    ...(gpus ? [`node_resources = gpu(${gpus.count})`] : []),
+    ...(isExclusive ? ['node_usage = not_shared'] : []),
     ...(timeMs === undefined ? [] : [`wall_clock_limit = ${secondsOf(timeMs)}`]),
     ...(account === undefined ? [] : [`account_no = ${account}`]),
     ...options,

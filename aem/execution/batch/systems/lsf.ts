@@ -52,20 +52,27 @@ function resourceOptions({ cores, isSpread, memoryBytes = 0, timeMs, gpus, isExc
     // -R reserves the memory, and -M enforces the limit.
     ...option('-R', memoryBytes > 0 && `rusage[mem=${memory}]`),
     ...option('-M', memoryBytes > 0 && `${mebibytesOf(memoryBytes)}MB!`),
-...option('-gpu', gpus && gpuRequirement(gpus)),
-...(isExclusive ? ['-x'] : []),
+    ...option('-gpu', gpus && gpuRequirement(gpus)),
+    ...(isExclusive ? ['-x'] : []),
     ...option('-W', timeMs !== undefined && String(minutesOf(timeMs))),
   ]
 }
 
 function gpuRequirement({ count, model, memoryBytes }: GpuGroup): string {
-  const parts = [`num=${count}`, 'j_exclusive=yes', model && `gmodel=${model}`, memoryBytes && `gmem=${mebibytesOf(memoryBytes)}M`]
+  const parts = [
+    `num=${count}`,
+    'j_exclusive=yes',
+    model && `gmodel=${model}`,
+    memoryBytes && `gmem=${mebibytesOf(memoryBytes)}M`,
+  ]
   return parts.filter(Boolean).join(':')
 }
 
 /** Parses a table with a row per GPU: host, index and model. Only a host's first row has its name. */
 function readGpus(output: string): GpuGroup[] {
-  return output.split(/^(?=\S)/m).flatMap((host) => groupGpus(Array.from(host.matchAll(/^\S* +\d+ +(\S+)/gm), ([, model = '']) => ({ model }))))
+  return output
+    .split(/^(?=\S)/m)
+    .flatMap((host) => groupGpus(Array.from(host.matchAll(/^\S* +\d+ +(\S+)/gm), ([, model = '']) => ({ model }))))
 }
 
 type Fields = Readonly<Record<string, string>>

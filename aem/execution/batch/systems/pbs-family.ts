@@ -48,7 +48,10 @@ export function pbsSystem(kind: PbsKind): BatchSystem {
     readCluster: (outputs, { partition }) => readCluster(outputs, partition, kind),
     gpus: {
       command: { program: 'pbsnodes', arguments: ['-a'] },
-      read: (nodes, partition) => hostsOf(nodes, partition).map((host) => ({ count: Number(host['resources_available.ngpus'] ?? host['gpus'] ?? 0) })),
+      read: (nodes, partition) =>
+        hostsOf(nodes, partition).map((host) => ({
+          count: Number(host['resources_available.ngpus'] ?? host['gpus'] ?? 0),
+        })),
     },
   }
 }

@@ -17,10 +17,11 @@ export const torque = pbsSystem({
 })
 
 function resourceOptions({ cores, isSpread, memoryBytes = 0, timeMs, gpus, isExclusive }: BatchRequest): string[] {
-  if (gpus && isSpread) throw new RoostError('UNIT_FAILED', `Torque has no host with ${cores} cores, and a job with GPUs cannot span hosts`)
+  if (gpus && isSpread)
+    throw new RoostError('UNIT_FAILED', `Torque has no host with ${cores} cores, and a job with GPUs cannot span hosts`)
   return [
     ...option('-l', isSpread ? `procs=${cores}` : `nodes=1:ppn=${cores}${gpus ? `:gpus=${gpus.count}` : ''}`),
-...(isExclusive ? ['-n'] : []),
+    ...(isExclusive ? ['-n'] : []),
     ...option('-l', memoryBytes > 0 && `mem=${mebibytesOf(memoryBytes)}mb`),
     ...option('-l', timeMs !== undefined && `walltime=${secondsOf(timeMs)}`),
   ]

@@ -59,7 +59,11 @@ export const avoidedSchema = z
   })
   .openapi('AvoidedNodes')
 
-const capacitySchema = z.object({ cores: count, memoryBytes: count, gpus: z.record(z.string(), count).optional().openapi({ description: 'Shares of GPUs by device id, out of 2^40.' }) })
+const capacitySchema = z.object({
+  cores: count,
+  memoryBytes: count,
+  gpus: z.record(z.string(), count).optional().openapi({ description: 'Shares of GPUs by device id, out of 2^40.' }),
+})
 
 export const gpuSchema = z.object({
   id: z.string(),
@@ -73,7 +77,7 @@ export const capacityReportSchema = z
     capacity: capacitySchema,
     free: capacitySchema,
     devices: z.array(gpuSchema).optional(),
- isCluster: z.boolean().optional().openapi({ description: 'Whether a batch system assigns GPUs and whole hosts.' }),
+    isCluster: z.boolean().optional().openapi({ description: 'Whether a batch system assigns GPUs and whole hosts.' }),
     promises: z.array(capacitySchema.extend({ untilMs: z.number().optional() })).max(REPORTED_ALLOCATIONS_MAX),
     reserved: z
       .array(capacitySchema.extend({ fromMs: z.number(), untilMs: z.number(), owner: peer }))

@@ -19,7 +19,9 @@ export const submittedSchema = z
     lacks: z
       .string()
       .optional()
-      .openapi({ description: 'Warnings, one per line: a feature that this node lacks, or why no node can run the job.' }),
+      .openapi({
+        description: 'Warnings, one per line: a feature that this node lacks, or why no node can run the job.',
+      }),
   })
   .openapi('Submitted')
 

@@ -34,7 +34,7 @@ export const usageSumsSchema = z
         failedCount: count.openapi({ description: 'Units that did not exit with 0.' }),
         cpuMs: z.number().openapi({ description: 'CPU time.' }),
         coreMs: z.number().openapi({ description: 'Allocated cores multiplied by the time they were allocated.' }),
-gpuMs: z.number().optional().openapi({ description: 'Allocated GPUs multiplied by their time. Omitted if 0.' }),
+        gpuMs: z.number().optional().openapi({ description: 'Allocated GPUs multiplied by their time. Omitted if 0.' }),
         memoryBytes: z.number().openapi({ description: 'The highest peak memory use of any unit.' }),
         readBytes: z.number(),
         writtenBytes: z.number(),
@@ -61,7 +61,9 @@ export const topSchema = z
         load: z.number(),
         memoryBytes: z.number(),
         freeMemoryBytes: z.number(),
-gpus: z.array(gpuSchema.extend({ usedBytes: z.number().optional(), utilizationPercent: z.number().optional() })).optional(),
+        gpus: z
+          .array(gpuSchema.extend({ usedBytes: z.number().optional(), utilizationPercent: z.number().optional() }))
+          .optional(),
         units: z.array(
           z.object({
             unitId: z.string().max(64),
@@ -70,7 +72,10 @@ gpus: z.array(gpuSchema.extend({ usedBytes: z.number().optional(), utilizationPe
             name: z.string(),
             owner: peer,
             cores: z.int(),
-gpus: z.array(z.object({ id: z.string(), sharedBytes: z.number().optional() })).optional().openapi({ description: "The allocated devices, with the unit's memory on shared ones." }),
+            gpus: z
+              .array(z.object({ id: z.string(), sharedBytes: z.number().optional() }))
+              .optional()
+              .openapi({ description: "The allocated devices, with the unit's memory on shared ones." }),
             startedAtMs: z.number().optional(),
             reading: z
               .object({ cores: z.number(), memoryBytes: z.number(), processesCount: z.int() })

@@ -1,4 +1,6 @@
+import { writeFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
+import { BATCH_SYSTEMS, BatchQueue } from '../../../../aem/execution/index.ts'
 import { GridEngineCluster, whyNoGridEngine } from '../../../support/gridengine.ts'
 import { until } from '../../../support/machine.ts'
 import { ask } from '../../../support/test-cluster.ts'
@@ -16,6 +18,18 @@ withCluster(cluster, whyNoGridEngine(), () => {
     const order = orderFor('sleep 300')
     await launcher.start(order)
     expect(() => launcher.runningUnit(order.unitId)).toThrow('cannot run a command inside a gridengine job')
+  })
+
+  test('consume GPUs, which still count towards the total', async () => {
+    const complexes = `${cluster.directory}/complexes`
+    writeFileSync(complexes, `${ask('qconf', '-sc')}\ngpu gpu INT <= YES JOB 0 0\n`)
+    ask('qconf', '-Mc', complexes)
+    ask('qconf', '-aattr', 'exechost', 'complex_values', 'gpu=2', 'localhost')
+    const { launcher } = await startBatchLauncher('gridengine')
+    await launcher.start(orderFor('sleep 300', { gpus: { count: 2 } }))
+    expect(ask('qhost', '-F', 'gpu')).toContain('gpu=0')
+    const queue = new BatchQueue(BATCH_SYSTEMS['gridengine']!, { options: [] })
+    expect(await queue.listGpus('all.q')).toEqual([{ count: 2 }])
   })
 
   test('report the time limit of their queue', async () => {

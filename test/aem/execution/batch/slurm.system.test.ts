@@ -1,6 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
+import { BATCH_SYSTEMS, BatchQueue } from '../../../../aem/execution/index.ts'
 import { Machine, until } from '../../../support/machine.ts'
 import { ENFORCES_MEMORY, whyNoSlurm, SlurmCluster } from '../../../support/slurm.ts'
 import { ask } from '../../../support/test-cluster.ts'
@@ -9,6 +10,7 @@ import { runInBatch, startBatchLauncher } from './fixture.ts'
 import { testUnitsIn, withCluster } from './suite.ts'
 
 const cluster = new SlurmCluster()
+cluster.hasGpus = true
 const MIB = 1_048_576
 
 withCluster(cluster, whyNoSlurm(), () => {
@@ -26,6 +28,16 @@ withCluster(cluster, whyNoSlurm(), () => {
     const started = await startBatchLauncher('slurm')
     const order = orderFor('exit "$SLURM_JOB_NUM_NODES"', { cores: 6 })
     expect(await runInBatch(started, order)).toEqual({ kind: 'exited', code: 2 })
+  })
+
+  test('get GPUs of the requested model, and a whole host', async () => {
+    const started = await startBatchLauncher('slurm')
+    const run = '[ "$CUDA_VISIBLE_DEVICES" = 0,1 ] && exit "$SLURM_CPUS_ON_NODE"'
+    const gpus = { count: 2, model: 'A100' }
+    expect(await runInBatch(started, orderFor(run, { gpus }))).toEqual({ kind: 'exited', code: 1 })
+    expect(await runInBatch(started, orderFor(run, { gpus, exclusive: true }))).toEqual({ kind: 'exited', code: 4 })
+    const queue = new BatchQueue(BATCH_SYSTEMS['slurm']!, { options: [] })
+    expect(await queue.listGpus('main')).toEqual([{ count: 2, model: 'a100_40gb' }])
   })
 
   test('support exec, with and without a terminal', async () => {

@@ -1,0 +1,53 @@
+import { expect, test } from 'vitest'
+import { withGpuVariables } from '../../../aem/execution/gpus/index.ts'
+import { isUsedOutside } from '../../../aem/execution/gpus/outside-use.ts'
+import { readGpuSettings } from '../../../aem/service/gpus.ts'
+import { GIB, gpu } from '../../support/gpus.ts'
+
+const running = (name: string, pid = 1): object => ({ processes: [{ pid, name, usedBytes: GIB / 2 }] })
+
+test.each([
+  ['a desktop', { usedBytes: 1.5 * GIB, utilizationPercent: 20, ...running('/usr/bin/gnome-shell') }, 0, false],
+  ['no readings', {}, 0, false],
+  ['a compute process', running('python3'), 0, true],
+  ['full memory', { usedBytes: 20 * GIB }, 0, true],
+  ['a high utilization', { utilizationPercent: 90 }, 0, true],
+  ['a unit within its share', { usedBytes: 8 * GIB, utilizationPercent: 100 }, 8 * GIB, false],
+  ['far more memory in use than is allocated', { usedBytes: 20 * GIB }, 8 * GIB, true],
+  ['a unit and a process that has ended', running('python3', 2 ** 30), 8 * GIB, false],
+  ['a unit and an outside process', running('python3'), 8 * GIB, process.platform === 'linux'],
+])('decides whether a GPU with %s is busy', (_what, load, allocatedBytes, isBusy) => {
+  expect(isUsedOutside({ processes: [], ...load }, { memoryBytes: 24 * GIB, allocatedBytes })).toBe(isBusy)
+})
+
+test.each([
+  [{}, { CUDA_VISIBLE_DEVICES: '7' }],
+  [{ devices: [] }, { CUDA_VISIBLE_DEVICES: '7', ROCR_VISIBLE_DEVICES: '' }],
+  [
+    { gpus: { count: 0 }, devices: [] },
+    { CUDA_VISIBLE_DEVICES: '', ROCR_VISIBLE_DEVICES: '' },
+  ],
+  [{ gpus: { count: 1 } }, {}],
+  [{ devices: [gpu(1), gpu(3)] }, { CUDA_VISIBLE_DEVICES: '1,3', CUDA_DEVICE_ORDER: 'PCI_BUS_ID', ROOST_GPUS: '2' }],
+  [
+    { devices: [{ ...gpu(1), vendor: 'amd' as const, sharedBytes: 9 }] },
+    { ROCR_VISIBLE_DEVICES: '1', ROOST_GPUS: '1', ROOST_GPU_MEMORY: '9' },
+  ],
+])("a job's own choice of devices applies only if it requests none (%#)", (order, env) => {
+  expect(withGpuVariables({ CUDA_VISIBLE_DEVICES: '7' }, order, undefined)).toEqual(env)
+})
+
+test.each([
+  [{}, {}, ['0', '1']],
+  [{}, { CUDA_VISIBLE_DEVICES: '1' }, ['1']],
+  [{ gpus: [0] }, { CUDA_VISIBLE_DEVICES: '1' }, ['0']],
+  [{ gpus: ['GPU-b'] }, {}, ['1']],
+  [{ gpus: false }, {}, []],
+])('the settings %j and environment %j offer the devices %j', (config, env, ids) => {
+  const devices = [gpu(0), { ...gpu(1), uuid: 'GPU-b2' }]
+  expect(devices.filter(readGpuSettings(config, env).isOffered).map(({ id }) => id)).toEqual(ids)
+})
+
+test('refuses a number of GPUs as the setting, which could also be an index', () => {
+  expect(() => readGpuSettings({ gpus: 1 }, {})).toThrow('a list of devices')
+})
