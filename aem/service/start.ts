@@ -131,7 +131,10 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     sandboxSource: (order, file) => (FILE_URL.test(file.url) ? submitterFiles : sandboxFiles).source(order, file),
     files,
     hostOf: (node) => hostIn(host.nodes.get(node)?.addresses ?? []),
-    onExit: (unitId, exit) => agent.unitExited(unitId, exit),
+    onExit: (unitId, exit) => {
+ gpus?.released(agent.unit(unitId)?.order.devices)
+ agent.unitExited(unitId, exit)
+},
   })
   const checkpointFiles = new CheckpointFiles(join(dataDir, 'inputs'), checkpointBytesOf(host))
   await checkpointFiles.sweep()

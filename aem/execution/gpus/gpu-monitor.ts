@@ -19,7 +19,9 @@ interface MonitorDependencies extends GpuSettings {
 }
 
 /** How long a sample is reused, so that a burst of jobs shares it. */
-const FRESH_MS = 250
+const FRESH_MS = 50
+/** How long a finished unit still shows in a GPU's utilization, which drivers average over up to 1 s. */
+const UTILIZATION_LAG_MS = 2_000
 /** How long after its start a sample is waited for. A hung driver then delays nothing further. */
 const WAIT_MS = 2_000
 /** How often a busy GPU is sampled. Idle ones are sampled only on demand, so that they can stay in a low-power state. */
@@ -29,6 +31,7 @@ const BUSY_POLL_MS = 3_000
 export class GpuMonitor implements GpusPort {
   readonly #dependencies: MonitorDependencies
   readonly #busy = new Set<string>()
+  readonly #releasedMs = new Map<string, number>()
   #loads: ReadonlyMap<string, GpuLoad> = new Map()
   #declared: { readonly attributes: Attributes; readonly devices: readonly GpuDevice[] } | undefined
   #sampling: Promise<void> | undefined
@@ -64,6 +67,11 @@ export class GpuMonitor implements GpusPort {
     await this.#sampling
   }
 
+  /** Notes that a unit has stopped using these devices. */
+  released(devices: readonly UnitGpu[] = []): void {
+    for (const { id } of devices) this.#releasedMs.set(id, performance.now())
+  }
+
   /** Returns the checks shown by `roost doctor`. */
   checks(): PluginCheck[] {
     const { problem } = this.#dependencies.machine
@@ -91,6 +99,7 @@ export class GpuMonitor implements GpusPort {
   /** Samples all devices. One that cannot be measured keeps its last state. */
   async #sample(): Promise<void> {
     const { machine, allocated } = this.#dependencies
+    const startedMs = performance.now()
     const before = allocated()
     this.#loads = await machine.sample()
     this.#sampledMs = performance.now()
@@ -99,10 +108,13 @@ export class GpuMonitor implements GpusPort {
     const shares = [...new Set([...before, ...allocated()])]
     for (const device of this.list()) {
       const load = this.#loads.get(device.id)
+      if (!load) continue
+      const isLagging = startedMs - (this.#releasedMs.get(device.id) ?? -Infinity) < UTILIZATION_LAG_MS
+ const current = isLagging ? { ...load, utilizationPercent: 0 } : load
       const own = shares.filter(({ id }) => id === device.id)
       const allocatedBytes = own.reduce((sum, { sharedBytes = Infinity }) => sum + sharedBytes, 0)
-      if (load && isUsedOutside(load, { ...device, allocatedBytes })) this.#busy.add(device.id)
-      else if (load) this.#busy.delete(device.id)
+      if (isUsedOutside(current, { ...device, allocatedBytes })) this.#busy.add(device.id)
+      else this.#busy.delete(device.id)
     }
     clearTimeout(this.#timer)
     if (this.list().some(({ isBusy }) => isBusy))

@@ -14,6 +14,7 @@ export { attemptsOf, type Attempt } from './attempts.ts'
 export { hasSavedItself, savedStateOf } from './checkpoint-events.ts'
 export { checkpointNumber, type AfterCheckpoint, type SavedState } from './checkpoints.ts'
 export { allows, delegationShape, REPLICAS_COUNT_MAX, signDelegation, type Delegation } from './delegation.ts'
+export { allocatedTo, demandOn } from './demand.ts'
 export {
   ELEMENT_EVENTS_COUNT_MAX,
   FINAL_STATES,
@@ -57,7 +58,7 @@ export { isGrowing, isUnplaced, needsNodes, shortfallOf, type Shortfall } from '
 export { absentUnits, ownUnits, peerListOf, readSize, runningUnits, savedUnits, type Size } from './size.ts'
 export { STATE_NAMES, type StateNames } from './state-names.ts'
 export { orderOf, SUBMIT_ACTION, type CheckedStatement, type CheckStatement } from './submission.ts'
-export { fractionOf, type UnitGpu } from './unit-gpu.ts'
+export { type UnitGpu } from './unit-gpu.ts'
 export {
   applyUnitEvent,
   CONTROLLER_TIMEOUT_REASON,

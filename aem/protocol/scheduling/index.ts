@@ -1,13 +1,12 @@
 export type { NodeState, Plan } from './backfill.ts'
 export { openFrom, UNLIMITED_MS, narrowGpusFrom, type Closure, type Limited } from './closures.ts'
-export { allocatedTo, demandOn, gpuShortage } from './demand.ts'
 export type { Estimate } from './estimate.ts'
 export { FairShare } from './fair-share.ts'
 export {
   fits,
   minus,
   assignGpus,
-  gpusFit,
+  gpuShortage,
   leastOf,
   narrowGpus,
   plus,

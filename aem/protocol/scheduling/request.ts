@@ -61,7 +61,7 @@ export function fits(needed: Demand, free: Resources): boolean {
   return needed.cores <= free.cores && needed.memoryBytes <= free.memoryBytes && gpusFit(needed, free)
 }
 
-export function gpusFit({ gpus, gpuChoice }: Demand, free: Resources): boolean {
+function gpusFit({ gpus, gpuChoice }: Demand, free: Resources): boolean {
   if (gpuChoice) return gpuChoice.count === 'all' || availableIn(gpuChoice.options, free).length >= gpuChoice.count
   return !gpus || availableIn(gpus, free).length === Object.keys(gpus).length
 }
@@ -80,6 +80,14 @@ export function assignGpus<Needed extends Demand>(needed: Needed, free: Resource
   const fullestFirst = availableIn(options, free).sort(([one], [other]) => shareIn(free, one) - shareIn(free, other))
   const chosen = count === 'all' ? fullestFirst : fullestFirst.slice(0, count)
   return { ...needed, gpus: Object.fromEntries(chosen), gpuChoice: undefined }
+}
+
+/** Describes a shortage of GPUs as `2 GPUs requested, 1 free`, ending in `state`. Returns undefined if there is none. */
+export function gpuShortage(needed: Demand, free: Resources, state = 'free'): string | undefined {
+  if (gpusFit(needed, free)) return undefined
+  const { count = 'all', options = {} } = narrowGpus(needed, free).gpuChoice ?? {}
+  if (count === 'all') return `its GPUs are not ${state}`
+  return `${count} ${count === 1 ? 'GPU' : 'GPUs'} requested, ${Object.keys(options).length} ${state}`
 }
 
 export function shareIn({ gpus }: Resources, id: string): number {

@@ -1,8 +1,7 @@
 import { planStarts, type NodeState, type Plan } from './backfill.ts'
-import { gpuShortage } from './demand.ts'
 import { estimateStarts, type Estimate } from './estimate.ts'
 import { inOrder, QueueOrder } from './queue-order.ts'
-import { fits, type Resources, type UnitRequest } from './request.ts'
+import { fits, gpuShortage, type Resources, type UnitRequest } from './request.ts'
 import { planPreemptions, type Preemptible, type Preemption } from './victims.ts'
 
 /**

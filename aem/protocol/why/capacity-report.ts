@@ -1,10 +1,10 @@
 import { shape } from '../../../overlay/index.ts'
 import { wallMs } from '../base/index.ts'
-import type { UnitOrder } from '../model/index.ts'
+import { allocatedTo, demandOn, type UnitOrder } from '../model/index.ts'
 import type { OfferedGpu } from '../ports/index.ts'
 import { RESERVED_COUNT_MAX } from '../reservations/index.ts'
 import { GPUS_MAX, PATH_CHARS_MAX, type Span, type UnitSize } from '../jobspec/index.ts'
-import { allocatedTo, demandOn, fits, plus, type Demand, type Resources } from '../scheduling/index.ts'
+import { fits, plus, type Demand, type Resources } from '../scheduling/index.ts'
 
 /** A node's total and free resources, and when its allocations end. */
 export interface CapacityReport {

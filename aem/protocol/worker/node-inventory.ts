@@ -1,7 +1,7 @@
 import type { UnitSize } from '../jobspec/index.ts'
-import type { UnitGpu, UnitOrder } from '../model/index.ts'
+import { demandOn, type UnitGpu, type UnitOrder } from '../model/index.ts'
 import type { JobPorts, OfferedGpu } from '../ports/index.ts'
-import { demandOn, shareIn, WHOLE_GPU, type Demand, type Resources } from '../scheduling/index.ts'
+import { shareIn, WHOLE_GPU, type Demand, type Resources } from '../scheduling/index.ts'
 
 type InventoryPorts = Pick<JobPorts, 'capacity' | 'gpus' | 'isCluster'>
 

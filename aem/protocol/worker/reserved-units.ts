@@ -1,9 +1,9 @@
 import { EVICT_MS, RESERVED_LOOK_MS, Waker, type UnitExit } from '../base/index.ts'
-import type { UnitOrder } from '../model/index.ts'
+import { allocatedTo, type UnitOrder } from '../model/index.ts'
 import { inBackground, type JobContext } from '../ports/index.ts'
 import { ReservationCalendar, type Reserved, type ReservingNode } from '../reservations/index.ts'
 import type { Span } from '../jobspec/index.ts'
-import { allocatedTo, plus, shareIn } from '../scheduling/index.ts'
+import { plus, shareIn } from '../scheduling/index.ts'
 import type { UnitRecord } from './unit-record.ts'
 
 /**

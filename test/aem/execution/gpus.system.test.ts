@@ -41,8 +41,8 @@ describe.runIf(process.getuid?.() === 0).each(isolators)('with $name', ({ name }
     const look = 'echo /dev/nvidia* "[$CUDA_VISIBLE_DEVICES]"'
     const use = `${look} && echo >/dev/nvidia1 && nvidia-smi --version`
     const seen = '/dev/nvidia1 /dev/nvidiactl [0]\nsmi\n'
-    expect((await machine.run('doctor')).stdout).toContain(name)
-    expect(await run('--isolate', '--', look)).toBe('/dev/nvidia* []\n')
+    const outermost = name === 'unshare' ? 'sh' : 'bwrap'
+    expect(await run('--isolate', '--', `cat /proc/1/comm; ${look}`)).toBe(`${outermost}\n/dev/nvidia* []\n`)
     expect(await run('--isolate', '--gpu-model', 'a100', '--', use)).toBe(seen)
     const libraries = 'cd "$LD_LIBRARY_PATH" && echo * && cat libcuda.so.1 && ! (echo >libcuda.so.1)'
     expect(await run('--container', 'little', '--gpu-model', 'a100', '--', `${use} && ${libraries}`)).toBe(

@@ -1,7 +1,8 @@
-import { expect, test } from 'vitest'
-import { withGpuVariables } from '../../../aem/execution/gpus/index.ts'
+import { expect, test, onTestFinished, vi } from 'vitest'
+import { withGpuVariables, GpuMonitor } from '../../../aem/execution/gpus/index.ts'
 import { isUsedOutside } from '../../../aem/execution/gpus/outside-use.ts'
 import { readGpuSettings } from '../../../aem/service/gpus.ts'
+import type { Gpus } from '../../../overlay/contract/index.ts'
 import { GIB, gpu } from '../../support/gpus.ts'
 
 const running = (name: string, pid = 1): object => ({ processes: [{ pid, name, usedBytes: GIB / 2 }] })
@@ -50,4 +51,30 @@ test.each([
 
 test('refuses a number of GPUs as the setting, which could also be an index', () => {
   expect(() => readGpuSettings({ gpus: 1 }, {})).toThrow('a list of devices')
+})
+
+function monitorOf(machine: Partial<Gpus>): GpuMonitor {
+  const monitor = new GpuMonitor({
+    ...readGpuSettings({}, {}),
+    machine: { devices: [], problem: undefined, sample: async () => new Map(), advertise() {}, ...machine },
+    attributes: () => ({ Gpus: 2, GpuModel: 'Jetson' }),
+    allocated: () => [],
+  })
+  onTestFinished(() => monitor.stop())
+  return monitor
+}
+
+test('labels declare the devices of a machine on which none is detected', () => {
+  expect(monitorOf({}).list()).toMatchObject([{ id: '0', model: 'Jetson' }, { id: '1' }])
+})
+
+test('the utilization that a finished unit leaves behind does not delay the next one', async () => {
+  vi.useFakeTimers({ toFake: ['performance'] })
+  onTestFinished(() => void vi.useRealTimers())
+  const devices = [gpu(0), gpu(1)]
+  const loads = new Map(devices.map(({ id }) => [id, { utilizationPercent: 100, processes: [] }]))
+  const monitor = monitorOf({ devices, sample: async () => loads })
+  monitor.released([gpu(0)])
+  await monitor.refresh()
+  expect(monitor.list().map(({ isBusy }) => isBusy)).toEqual([false, true])
 })

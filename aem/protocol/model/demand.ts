@@ -1,8 +1,8 @@
 import type { GpuDevice } from '../../../overlay/index.ts'
-import { countText } from '../base/index.ts'
 import { isSuitableGpu, type UnitSize } from '../jobspec/index.ts'
-import { fractionOf, type UnitOrder } from '../model/index.ts'
-import { gpusFit, narrowGpus, WHOLE_GPU, type Demand, type Resources } from './request.ts'
+import { WHOLE_GPU, type Demand, type Resources } from '../scheduling/index.ts'
+import { fractionOf } from './unit-gpu.ts'
+import type { UnitOrder } from './unit-order.ts'
 
 interface Machine {
   readonly cores: number
@@ -31,14 +31,6 @@ export function allocatedTo({
 }: Pick<UnitOrder, 'cores' | 'memoryBytes' | 'devices'>): Resources {
   if (!devices?.length) return { cores, memoryBytes }
   return { cores, memoryBytes, gpus: Object.fromEntries(devices.map((device) => [device.id, shareOf(device)])) }
-}
-
-/** Describes a shortage of GPUs as `2 GPUs requested, 1 free`, ending in `state`. Returns undefined if there is none. */
-export function gpuShortage(needed: Demand, free: Resources, state = 'free'): string | undefined {
-  if (gpusFit(needed, free)) return undefined
-  const { count = 'all', options = {} } = narrowGpus(needed, free).gpuChoice ?? {}
-  if (count === 'all') return `its GPUs are not ${state}`
-  return `${countText(count, 'GPU')} requested, ${Object.keys(options).length} ${state}`
 }
 
 /** Rounds down, so that three thirds fit on one device. */
