@@ -132,9 +132,9 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     files,
     hostOf: (node) => hostIn(host.nodes.get(node)?.addresses ?? []),
     onExit: (unitId, exit) => {
- gpus?.released(agent.unit(unitId)?.order.devices)
- agent.unitExited(unitId, exit)
-},
+      gpus?.released(agent.unit(unitId)?.order.devices)
+      agent.unitExited(unitId, exit)
+    },
   })
   const checkpointFiles = new CheckpointFiles(join(dataDir, 'inputs'), checkpointBytesOf(host))
   await checkpointFiles.sweep()

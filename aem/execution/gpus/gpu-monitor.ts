@@ -110,7 +110,7 @@ export class GpuMonitor implements GpusPort {
       const load = this.#loads.get(device.id)
       if (!load) continue
       const isLagging = startedMs - (this.#releasedMs.get(device.id) ?? -Infinity) < UTILIZATION_LAG_MS
- const current = isLagging ? { ...load, utilizationPercent: 0 } : load
+      const current = isLagging ? { ...load, utilizationPercent: 0 } : load
       const own = shares.filter(({ id }) => id === device.id)
       const allocatedBytes = own.reduce((sum, { sharedBytes = Infinity }) => sum + sharedBytes, 0)
       if (isUsedOutside(current, { ...device, allocatedBytes })) this.#busy.add(device.id)

@@ -3,7 +3,16 @@ import { parseUnitId, shorten, type JobId, type UnitId } from '../base/index.ts'
 import { HOLD_MS_MAX, allocatedTo, type Claim, type JobReply, type UnitOrder } from '../model/index.ts'
 import type { JobPorts, JobContext } from '../ports/index.ts'
 import { RESERVED_COUNT_MAX, type Present } from '../reservations/index.ts'
-import { fits, assignGpus, leastOf, narrowGpus, resourcesOf, type NodeState, type Demand, type Resources } from '../scheduling/index.ts'
+import {
+  fits,
+  assignGpus,
+  leastOf,
+  narrowGpus,
+  resourcesOf,
+  type NodeState,
+  type Demand,
+  type Resources,
+} from '../scheduling/index.ts'
 import { allocationOf, REPORTED_ALLOCATIONS_MAX, reportedGpu, type CapacityReport } from '../why/index.ts'
 import { Allocations } from './allocations.ts'
 import { Maintenance } from './maintenance.ts'

@@ -16,12 +16,9 @@ export const submittedSchema = z
     id: jobId,
     copies,
     copiesWanted: z.int(),
-    lacks: z
-      .string()
-      .optional()
-      .openapi({
-        description: 'Warnings, one per line: a feature that this node lacks, or why no node can run the job.',
-      }),
+    lacks: z.string().optional().openapi({
+      description: 'Warnings, one per line: a feature that this node lacks, or why no node can run the job.',
+    }),
   })
   .openapi('Submitted')
 
