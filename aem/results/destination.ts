@@ -155,10 +155,17 @@ export class Destination {
       if (temporary !== undefined) {
         fs.renameSync(temporary, path)
         policy.record?.(name, digest)
+        if (local) await this.#removeCopy(name, digest)
       }
       return { name, outcome: 'written' }
     }
     return { name: wanted, outcome: 'refused' }
+  }
+
+  /** Removes the copy that an earlier conflict left, now that the same contents have their own name. */
+  async #removeCopy(name: string, digest: string): Promise<void> {
+    const [, copy] = this.#candidates(name)
+    if (copy !== undefined && (await this.#inspect(copy))?.digest === digest) fs.unlinkSync(join(this.root, copy))
   }
 
   /** Yields the name itself and then its alternatives, after creating their directory. */

@@ -1,9 +1,9 @@
 import { posix } from 'node:path'
 import { asRoostError, RoostError } from '../../overlay/index.ts'
 import { diskError, isSafeName } from '../disk/index.ts'
+import { TimeSlice } from '../folders/index.ts'
 import { linkDigest, staysInside, withSuffix, type Destination, type Placement } from './destination.ts'
 import type { FileEntry, LinkEntry } from './entries.ts'
-import { TimeSlice } from './file-io.ts'
 import { FileDecoder } from './frames.ts'
 import {
   FILES_PER_REQUEST_MAX,
@@ -72,7 +72,7 @@ class Downloader implements Download {
     const slice = new TimeSlice()
     for (const listed of entries) {
       await this.#plan(listed).catch((thrown: unknown) => this.#fail(listed, writeError(thrown)))
-      if (slice.isOver) await slice.renew()
+      if (slice.isOver) await slice.next()
     }
     const groups = Map.groupBy(this.#missing, ({ holder, unit }) => `${holder} ${unit.node}`)
     await inBatches(groups.values(), FILES_PER_REQUEST_MAX, (batch) => this.#fetch(batch))

@@ -1,6 +1,5 @@
 import { createHash } from 'node:crypto'
 import { read, readSync } from 'node:fs'
-import { setImmediate } from 'node:timers/promises'
 import { promisify } from 'node:util'
 
 /**
@@ -8,22 +7,7 @@ import { promisify } from 'node:util'
  * it makes, so small operations are synchronous, and loops yield to the event loop through a `TimeSlice`.
  */
 
-const SLICE_MS = 10
 export const CHUNK_BYTES = 256 * 1024
-
-export class TimeSlice {
-  #endMs = performance.now() + SLICE_MS
-
-  get isOver(): boolean {
-    return performance.now() > this.#endMs
-  }
-
-  /** Lets other tasks run, and starts the next slice. */
-  async renew(): Promise<void> {
-    await setImmediate()
-    this.#endMs = performance.now() + SLICE_MS
-  }
-}
 
 const readAsync = promisify(read)
 

@@ -1,5 +1,6 @@
 import { RoostError } from '../../overlay/index.ts'
-import { CHUNK_BYTES, TimeSlice } from './file-io.ts'
+import { TimeSlice } from '../folders/index.ts'
+import { CHUNK_BYTES } from './file-io.ts'
 
 /**
  * Many files in one stream, in the order in which they were requested. A frame is a type byte, a 32-bit big-endian
@@ -36,7 +37,7 @@ export async function* encodeFiles<File>(
     } catch (thrown) {
       add(FAILED, Buffer.from((thrown as Error).message).subarray(0, MESSAGE_BYTES_MAX))
     }
-    if (slice.isOver) await slice.renew()
+    if (slice.isOver) await slice.next()
   }
   yield Buffer.concat(pending)
 }

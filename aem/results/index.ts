@@ -10,7 +10,7 @@ export {
   type ResultEntry,
   type Selection,
 } from './entries.ts'
-export { readRange, sha256Of, TimeSlice } from './file-io.ts'
+export { readRange, sha256Of } from './file-io.ts'
 export { encodeFiles } from './frames.ts'
 export { Journal, type FetchedJob } from './journal.ts'
 export {

@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs'
 import { relative } from 'node:path'
 import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
+import { barText, ProgressLine } from '../../../terminal/index.ts'
 import { missingOutputs } from '../../disk/index.ts'
 import { earlierJobFor, parseElementId } from '../../protocol/index.ts'
 import {
@@ -14,12 +15,10 @@ import {
   type Selection,
 } from '../../results/index.ts'
 import type { ResultPlan } from '../../service/index.ts'
-import { shortId, sizeText } from '../client/index.ts'
+import { shortId } from '../client/index.ts'
 import { findPlan } from './plan.ts'
 import { FetchReport, filesText } from './report.ts'
 import { resultSource } from './source.ts'
-
-const PROGRESS_MS = 1_000
 
 interface FetchOptions {
   readonly to: string
@@ -107,8 +106,11 @@ export async function fetchResults(
   })
   const directoryOf = ({ element, index }: ResultUnit): string =>
     isMerged ? '' : [element ?? [], plan.unitsCount > 1 ? index : []].flat().join('/')
-  const onProgress = progressPrinter(context)
+  const line = new ProgressLine(context.output)
+  const onProgress = (doneBytes: number, totalBytes: number): void =>
+    line.update(() => `fetching ${barText(doneBytes, totalBytes, line.tookMs)}`)
   const downloaded = await download(source, listing.entries, destination, { directoryOf, onProgress })
+  line.end()
   const isComplete = listing.failures.length === 0 && downloaded.skipped.every(({ error }) => !error)
   if (!selection && plan.hasEnded && isComplete && downloaded.placed.length > 0) journal.markFetched(job)
   journal.save()
@@ -124,18 +126,4 @@ export async function fetchResults(
 function jobOf({ id, submittedAtMs, folder, after = [] }: ResultPlan): FetchedJob {
   const earlier = after.map((job) => earlierJobFor(job, parseElementId(id)?.element))
   return { id, submittedAtMs, updates: folder !== undefined, after: earlier }
-}
-
-/** Shows a long download on a terminal, in one line that is erased at the end. */
-function progressPrinter({ output }: CommandContext): (doneBytes: number, totalBytes: number) => void {
-  let dueMs = performance.now() + PROGRESS_MS
-  let isShown = false
-  return (doneBytes, totalBytes) => {
-    const isDone = doneBytes === totalBytes
-    if (!process.stderr.isTTY || (isDone ? !isShown : performance.now() < dueMs)) return
-    dueMs = performance.now() + PROGRESS_MS
-    isShown = true
-    const text = isDone ? '' : `fetching results: ${sizeText(doneBytes)} of ${sizeText(totalBytes)}`
-    output.write('stderr', Buffer.from(`\u001B[K${text}\r`))
-  }
 }

@@ -30,16 +30,19 @@ export async function logs(context: CommandContext, name: string, options: LogsO
     throw new RoostError('UNIT_NOT_FOUND', `job ${job.id} has no unit ${unit} (it has ${job.units.length})`)
   const isSeveral = (job.array !== undefined || job.units.length > 1) && unit === undefined
   const label = options.label === true || (isSeveral && process.stdout.isTTY === true)
+  const failures: RoostError[] = []
   if (options.follow) {
     await watchJob(context, job.id, {
       label,
       record: true,
       signal: context.signal,
+      onReadError: (error) => failures.push(error),
       ...(unit !== undefined && { unit }),
     })
+    const truncation = failures.find(({ code }) => code === 'RESULTS_UNAVAILABLE')
+    if (truncation) throw truncation
     return
   }
-  const failures: RoostError[] = []
   for await (const { job: placed, element } of placedOf(context, job))
     for (const { index, state, reason, unitId } of placed.units) {
       if (unit !== undefined && unit !== index) continue

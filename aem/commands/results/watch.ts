@@ -13,6 +13,8 @@ export interface WatchOptions {
   /** Follows only the unit with this index. */
   readonly unit?: number
   readonly signal: AbortSignal
+  /** Called, after a warning, for each stream that could not be read in full. */
+  readonly onReadError?: (error: RoostError) => void
 }
 
 type Ended = Extract<JobEvent, { type: 'ended' }>
@@ -155,11 +157,12 @@ class UnitFollower {
       })
       for await (const chunk of chunks) writer.write(chunk)
     } catch (thrown) {
-      if (!signal.aborted)
-        output.progress(
-          `unit ${unitName(index, element)}: cannot read ${stream}: ${asRoostError(thrown).message}`,
-          'warning',
-        )
+      if (signal.aborted) return
+      output.progress(
+        `unit ${unitName(index, element)}: cannot read ${stream}: ${asRoostError(thrown).message}`,
+        'warning',
+      )
+      this.#options.onReadError?.(asRoostError(thrown))
     } finally {
       writer.end()
     }

@@ -6,6 +6,7 @@ import { diskError } from '../../disk/index.ts'
 import type { Manifest, TransferProgress } from '../../folders/index.ts'
 import { bytesText, type Snapshot, type UnitOrder } from '../../protocol/index.ts'
 import { HOME_NAME } from '../environment.ts'
+import { sealResults } from '../results/index.ts'
 import { Patterns } from '../staging/index.ts'
 import { Remover } from '../system/index.ts'
 import { requireNotCancelled, type Unit } from '../unit.ts'
@@ -88,6 +89,8 @@ export class UnitFolders {
     // The sandbox of a unit that exits for a checkpoint is archived afterwards.
     if (copy === undefined || unit.order.checkpoint) return
     if (copy.manifest.bytes < REUSED_BYTES_MIN && copy.manifest.entries.length < REUSED_ENTRIES_MIN) return
+    // Without a stored list of results, the files that are taken back would look deleted.
+    if (!(await sealResults(unit.directory!).catch(() => undefined))) return
     const outputs = unit.order.outputs.length > 0 ? Patterns.of(unit.order.outputs) : undefined
     await this.#spares.put(reuseKey(unit), unit.directory!.work, copy, (path) => outputs?.matches(path) === true)
   }

@@ -13,7 +13,8 @@ import { open, readFile, rm } from 'node:fs/promises'
 import { dirname, join, relative } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import { NAME_CHARS_MAX } from '../../disk/index.ts'
-import { ENTRIES_COUNT_MAX, TimeSlice, type Base, type ResultEntry } from '../../results/index.ts'
+import { TimeSlice } from '../../folders/index.ts'
+import { ENTRIES_COUNT_MAX, type Base, type ResultEntry } from '../../results/index.ts'
 import type { UnitDirectory } from '../unit-directory.ts'
 
 /**
@@ -63,7 +64,7 @@ export async function recordBaseline({ path, work }: Sandbox): Promise<void> {
     if ('problem' in found) continue
     stamps.push([found.name, stampOf(found)])
     isRecent ||= found.stats.isFile() && Math.abs(Date.now() - found.stats.mtimeMs) < CLOCK_TICK_MS
-    if (slice.isOver) await slice.renew()
+    if (slice.isOver) await slice.next()
   }
   if (stamps.length > 0) store(join(path, 'baseline'), stamps)
   // A write within the same tick would leave the file's time unchanged.
@@ -141,7 +142,7 @@ async function compare(work: string, start: string, baseline: Map<string, Stamp>
     const entry = 'problem' in found ? skipped(name, found.problem) : changeOf(work, found, baseline.get(name))
     if (entry) entries.push(entry)
     baseline.delete(name)
-    if (slice.isOver) await slice.renew()
+    if (slice.isOver) await slice.next()
   }
   for (const [name, stamp] of baseline)
     if (!isDirectory(stamp) && entries.length < ENTRIES_COUNT_MAX)

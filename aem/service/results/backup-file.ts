@@ -2,13 +2,13 @@ import { closeSync, openSync } from 'node:fs'
 import { buffer } from 'node:stream/consumers'
 import { RoostError, shape, type ShapeOf } from '../../../overlay/index.ts'
 import { keptFrom, SandboxResults, UnitLog, type UnitDirectory, type UnitResults } from '../../execution/index.ts'
+import { TimeSlice } from '../../folders/index.ts'
 import { OUTPUT_STREAMS, type OutputStream, type UnitOrder } from '../../protocol/index.ts'
 import {
   ENTRIES_COUNT_MAX,
   readRange,
   resultEntry,
   sha256Of,
-  TimeSlice,
   type FileEntry,
   type ResultEntry,
 } from '../../results/index.ts'
@@ -115,7 +115,7 @@ async function fitFiles(results: UnitResults, bytesMax: number): Promise<ResultE
   for (const { name, bytes } of storedFiles(entries).sort((one, other) => one.bytes - other.bytes)) {
     if ((left -= bytes) < 0) break
     hashes.set(name, await sha256Of(results.read(name, bytes)).catch((error: Error) => error))
-    if (slice.isOver) await slice.renew()
+    if (slice.isOver) await slice.next()
   }
   return entries.map((entry) => (entry.type === 'file' ? withHash(entry, hashes.get(entry.name)) : entry))
 }

@@ -2,8 +2,8 @@ import * as fs from 'node:fs'
 import { join } from 'node:path'
 import { RoostError, shape, type PeerId, type ShapeOf } from '../../../overlay/index.ts'
 import { diskError } from '../../disk/index.ts'
+import { TimeSlice } from '../../folders/index.ts'
 import { parseUnitId, type UnitId } from '../../protocol/index.ts'
-import { TimeSlice } from '../../results/index.ts'
 
 /** The most data in one request, which must stay below the API's limit on a request body. */
 export const BATCH_BYTES_MAX = 4 * 1024 ** 2
@@ -102,7 +102,7 @@ export class BackupStore {
       for (const backup of backups.values()) {
         if (backup.untilMs > nowMs) continue
         this.#remove(backup)
-        if (slice.isOver) await slice.renew()
+        if (slice.isOver) await slice.next()
       }
   }
 

@@ -1,5 +1,6 @@
 import { asRoostError, RoostError, type PeerId } from '../../../overlay/index.ts'
 import { SandboxResults, Selector, type BackEnd, type UnitResults } from '../../execution/index.ts'
+import { TimeSlice } from '../../folders/index.ts'
 import {
   parseUnitId,
   submittedIdOf,
@@ -8,14 +9,7 @@ import {
   type JobId,
   type UnitId,
 } from '../../protocol/index.ts'
-import {
-  encodeFiles,
-  sha256Of,
-  TimeSlice,
-  type FileRequest,
-  type ListLine,
-  type ListRequest,
-} from '../../results/index.ts'
+import { encodeFiles, sha256Of, type FileRequest, type ListLine, type ListRequest } from '../../results/index.ts'
 import { decodeStatement, type ReadAccess, type Reading } from '../http/index.ts'
 import { BackupFile, withHash } from './backup-file.ts'
 import type { BackupStore } from './backup-store.ts'
@@ -58,7 +52,7 @@ export class HeldResults {
               await sha256Of(results.read(entry.name, entry.bytes)).catch((error: Error) => error),
             )
           yield { type: 'entry', unitId, entry }
-          if (slice.isOver) await slice.renew()
+          if (slice.isOver) await slice.next()
         }
         yield { type: 'end', unitId, holder: this.#dependencies.self }
       } catch (thrown) {
