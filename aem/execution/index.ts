@@ -50,3 +50,4 @@ export {
   withBaselineInside,
   type UnitResults,
 } from './results/index.ts'
+export { ModuleCatalog, stepMessageSchema, StepService, type SendToUnit } from './tasks/index.ts'

@@ -218,6 +218,7 @@ export class LocalLauncher implements BackEnd {
     const { isolator, images, users, checkpointers = [] } = this.#dependencies.capabilities ?? {}
     return {
       ...this.#dependencies.environments?.attributes(),
+      ...this.#dependencies.modules?.attributes(),
       ...(isolator && { [ISOLATION_ATTRIBUTE]: true }),
       ...(images && { [CONTAINERS_ATTRIBUTE]: true }),
       ...(images && images.names.length > 0 && { [IMAGES_ATTRIBUTE]: images.names }),

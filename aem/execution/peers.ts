@@ -30,7 +30,10 @@ export class PeersFiles {
       .map((node, index) => ({ index, node, host: hostOf(node) }))
       .filter(({ index }) => !absent?.includes(index))
     const lines = units.map(({ index, node, host = '-' }) => `${index} ${node} ${host}\n`)
-    const slots = units.flatMap(({ host }) => (host === undefined ? [] : [`${host} slots=${cores}\n`]))
+    // Open MPI refuses a host that is listed twice.
+    const slots = [...Map.groupBy(units, ({ host }) => host)].flatMap(([host, { length }]) =>
+      host === undefined ? [] : [`${host} slots=${cores * length}\n`],
+    )
     put(this.peers, lines.join(''))
     put(this.hosts, slots.join(''))
   }

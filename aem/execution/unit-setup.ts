@@ -24,6 +24,7 @@ import type { HostCapabilities } from './host-capabilities.ts'
 import { startShellShim, type StartedShim, type ShimOptions } from './shim/index.ts'
 import type { HostOf } from './peers.ts'
 import { savableCommand } from './process-checkpointers.ts'
+import { supervise, type ModuleCatalog, type StepService } from './tasks/index.ts'
 import { requireNotCancelled, type Unit } from './unit.ts'
 import { UnitDirectory } from './unit-directory.ts'
 import { UnitSocket } from './unit-socket.ts'
@@ -58,6 +59,9 @@ export interface SetupDependencies {
   readonly files?: GridFiles | undefined
   /** Resolves node addresses for the peer files, which have none without it. */
   readonly hostOf?: HostOf
+  /** Required for `srun` inside units. */
+  readonly steps?: StepService
+  readonly modules?: ModuleCatalog
   /** The result of `probeHost`. Default: no capabilities. */
   readonly capabilities?: HostCapabilities
   /** Serves the job API on a Unix socket at `path`. If absent, units get no socket. */
@@ -92,7 +96,7 @@ export class UnitSetup {
       return `this node has no ${tool}`
     if (order.envFrom && !this.#dependencies.environments?.canBuild(order.envFrom))
       return `this node cannot build environments with ${environmentToolOf(order.envFrom)}`
-    return this.#confinements.refusalFor(order)
+    return this.#dependencies.modules?.refusalFor(order) ?? this.#confinements.refusalFor(order)
   }
 
   /** Creates the sandbox from input files or a checkpoint. Returns the working directory. */
@@ -211,9 +215,11 @@ export class UnitSetup {
       ...(unit.cgroup && { cgroup: unit.cgroup.shimLines }),
       ...(isolator && { wrapper: [...isolator.wrap(viewOf(unit, cwd)), ...(confinement.image ? [] : unpack)] }),
     }
+    const supervised = { ...shim, ...supervise(unit, shim, this.#dependencies) }
+    if (order.tasks) await this.#dependencies.steps?.serve(unit)
     if (unit.leasedUntilMs !== undefined) directory.lease(unit.leasedUntilMs)
     const outerEnv = isolator ? { ...packed, ROOST_SANDBOX: directory.work } : env
-    const beginning = { shim, cwd, env: { ...outerEnv, PATH: outerPath } }
+    const beginning = { shim: supervised, cwd, env: { ...outerEnv, PATH: outerPath } }
     return capabilities.forkServer ? capabilities.forkServer.begin(beginning) : startShellShim(beginning)
   }
 
@@ -232,6 +238,7 @@ export class UnitSetup {
   async rejoin(unit: Unit): Promise<void> {
     await this.#openSocket(unit, unit.directory!.readSocketPath())
     this.writePeerFiles(unit)
+    await this.#dependencies.steps?.serve(unit)
   }
 
   /**

@@ -28,7 +28,7 @@ type Dependencies = Pick<
   | 'sandboxSource'
   | 'inheritResults'
   | 'files'
-  | 'hostOf'
+  | 'steps' | 'modules' | 'hostOf'
   | 'onExit'
 >
 

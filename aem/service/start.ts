@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import type { GridFiles, Host, RunningPlugin } from '../../overlay/contract/index.ts'
 import { parseBytes, parseDurationMs, RoostError, type Attributes, type CallEnv } from '../../overlay/index.ts'
-import { hostIn, readSecrets, type BackEnd, type FetchInput } from '../execution/index.ts'
+import { hostIn, ModuleCatalog, StepService, readSecrets, type BackEnd, type FetchInput } from '../execution/index.ts'
 import { Notifier } from '../notices/index.ts'
 import {
   REPLICATED_STATEMENT_BYTES_MAX,
@@ -60,7 +60,7 @@ import { expiredJobs, forgetOldJobs } from './forget-old-jobs.ts'
 import { monitorGpus } from './gpus.ts'
 import { checkWith, LogNotifier, originOf, keptForm, ReadAccess } from './http/index.ts'
 import { checkJobRights } from './job-rights.ts'
-import { ControllerClient, DirectoryPublisher, RemoteJobs } from './peers/index.ts'
+import { ControllerClient, DirectoryPublisher, RemoteJobs, stepSender } from './peers/index.ts'
 import { asRoutes, jobRoutes } from './routes/index.ts'
 import {
   Checkpoints,
@@ -122,8 +122,11 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     controllerOf: (origin) => agent.controllerOf(origin),
     logGroups: () => logGroups,
   })
+  const steps = new StepService(stepSender(controllers), log)
   const launcher = await openBackEnd(host, {
     folders,
+    steps,
+    modules: new ModuleCatalog(),
     fetchInput,
     cipher,
     fetchSaved: (order, path, signal) => checkpoints.fetch(order, path, signal),
@@ -312,6 +315,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
         submitterFiles,
         checkpoints,
         sandboxCopies,
+        steps,
         sandboxFiles,
       }),
     ),
@@ -328,6 +332,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
       agent.stop()
       launcher.close()
       await results.stop()
+      steps.close()
       await archive.close()
       await database.close()
     },

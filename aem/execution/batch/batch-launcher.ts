@@ -19,6 +19,7 @@ import { unitEnvironment } from '../environment.ts'
 import type { RunningUnit } from '../exec/index.ts'
 import { endPacking, resume, suspend, type Freezer } from '../suspension.ts'
 import { Remover } from '../system/index.ts'
+import { supervise } from '../tasks/index.ts'
 import { UnloadedUnits } from '../unloaded-units.ts'
 import { UnitDirectory } from '../unit-directory.ts'
 import { UnitSetup, type SetupDependencies } from '../unit-setup.ts'
@@ -113,6 +114,9 @@ export class BatchLauncher implements BackEnd {
 
   refusalFor(order: UnitOrder): string | undefined {
     if (order.attached) return NO_ATTACHING
+    const { queue } = this.#dependencies
+    if (order.tasks && queue.spreads(order.cores) && !(queue.name === 'slurm' && order.tasks.count === order.cores))
+      return 'the tasks do not fit on one batch host, and only Slurm can spread them, with one core each'
     return this.#setup.refusalFor(order)
   }
 
@@ -126,6 +130,7 @@ export class BatchLauncher implements BackEnd {
       const cwd = await this.#setup.prepare(unit)
       this.#setup.writePeerFiles(unit)
       await writeScript(unit.directory!, this.#scriptFor(unit, cwd))
+      await this.#dependencies.steps?.serve(unit)
       requireNotCancelled(unit)
       void this.#runLogged(this.#submit(unit, { isNew: true }))
     } catch (thrown) {
@@ -198,7 +203,7 @@ export class BatchLauncher implements BackEnd {
   }
 
   attributes(): Attributes {
-    return this.#cluster.attributes()
+    return { ...this.#cluster.attributes(), ...this.#dependencies.modules?.attributes() }
   }
 
   checks(): readonly PluginCheck[] {
@@ -270,6 +275,8 @@ export class BatchLauncher implements BackEnd {
     const { order, directory } = unit
     const env = this.#environmentOf(unit)
     const isSecret = ([name]: [string, string]): boolean => Object.hasOwn(unit.secrets?.variables ?? {}, name)
+    const launch = { run: order.run, timeMs: order.limits.timeMs, graceMs: this.#options.graceMs }
+    const batch = this.#dependencies.queue.spreads(order.cores) ? 'slurm' : 'one-host'
     return batchScript({
       order,
       idVariable: this.#dependencies.queue.join?.idVariable,
@@ -278,11 +285,10 @@ export class BatchLauncher implements BackEnd {
       exportSecrets: maskSecrets(directory!.path, Object.fromEntries(Object.entries(env).filter(isSecret))),
       dir: directory!.path,
       path: env['PATH']!,
-      timeMs: order.limits.timeMs,
       // The batch system enforces the memory limit across all hosts.
       memoryBytes: undefined,
-      graceMs: this.#options.graceMs,
-      run: order.run,
+      ...launch,
+      ...supervise(unit, launch, { batch }),
     })
   }
 
@@ -293,6 +299,8 @@ export class BatchLauncher implements BackEnd {
     this.#setup.recoverVariables(unit)
     this.#units.set(order.unitId, unit)
     const exit = directory.readVerdict()
+    const { steps } = this.#dependencies
+    if (exit === undefined && steps) void this.#runLogged(steps.serve(unit))
     if (exit === undefined && !hasBegun(directory)) {
       void this.#runLogged(this.#submit(unit, { isNew: false }))
       return { order, state: 'never-started' }
@@ -401,7 +409,9 @@ export class BatchLauncher implements BackEnd {
   /** Asks whether an unexpected failure was caused by a limit of the batch system. */
   async #explainExit(unit: BatchUnit, exit: UnitExit): Promise<UnitExit> {
     const isFailure = exit.kind === 'signalled' || (exit.kind === 'exited' && exit.code !== 0)
-    if (!isFailure || unit.isStopRequested) return exit
+    // A script can succeed although one of its children was killed for memory.
+    const mayHideKill = exit.kind === 'exited' && unit.order.tasks && unit.order.limits.memoryBytes !== undefined
+    if (!(isFailure || mayHideKill) || unit.isStopRequested) return exit
     for (let polls = 0; polls < EXPLANATION_POLLS_MAX; polls++) {
       const listed = (await this.#cluster.list())?.jobs.get(unit.label)
       // History queries can be slow, so use one only after a signal, which is how limits end a job.

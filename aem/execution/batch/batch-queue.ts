@@ -51,8 +51,13 @@ export class BatchQueue {
     return this.#system.join
   }
 
+  /** Checks whether a job with this many cores needs several hosts. */
+  spreads(cores: number): boolean {
+    return cores > this.#isSpreadAbove
+  }
+
   async submit(request: Omit<BatchRequest, 'isSpread'>): Promise<void> {
-    const isSpread = request.cores > this.#isSpreadAbove
+    const isSpread = this.spreads(request.cores)
     await this.#run(this.#system.submit({ ...request, isSpread }, this.#target))
   }
 

@@ -19,6 +19,8 @@ sub WNOHANG() { 1 }
 
 # How long an expired lease can go unnoticed.
 sub LEASE_POLL_S() { 3 }
+# The longest grace period after a lease has expired. The controller counts on it before it starts the job elsewhere.
+sub LEASE_GRACE_S() { 5 }
 # How often to check a unit that is suspended past its time limit.
 sub SUSPENDED_POLL_S() { 0.2 }
 # If the disk is full, the unit blocks and the write is retried at this interval, this many times.
@@ -144,19 +146,23 @@ sub supervise {
   my $signal = sub { kill $_[0], -$unit or kill $_[0], $unit };
   my ($now, $status) = (0, defined $unit ? undef : 126 << 8);
   my $end = sub {
-    make "$dir/$_[0]";
-    $signal->('TERM');
-    delete @due{qw(lease limit)};
-    $due{kill} = $now + $grace;
+    my ($why, $wait) = @_;
+    delete $due{limit};
+    if (!exists $due{kill}) { make "$dir/$why"; $signal->('TERM') }
+    $due{kill} = $now + $wait if !exists $due{kill} || $now + $wait < $due{kill};
   };
   my %handlers = (
-    lease => sub { $is_leased->() ? $due{lease} = $now + LEASE_POLL_S : $end->('unleased') },
+    lease => sub {
+      return $due{lease} = $now + LEASE_POLL_S if $is_leased->();
+      delete $due{lease};
+      $end->('unleased', $grace < LEASE_GRACE_S ? $grace : LEASE_GRACE_S);
+    },
     limit => sub {
       return $due{limit} = $now + SUSPENDED_POLL_S if -e "$dir/suspended";
       my $ends = $limit + (read_line("$dir/paused") || 0) / 1000;
-      $now < $ends ? $due{limit} = $ends : $end->('timeout');
+      $now < $ends ? $due{limit} = $ends : $end->('timeout', $grace);
     },
-    kill => sub { $signal->('KILL'); delete $due{kill} },
+    kill => sub { $signal->('KILL'); delete @due{qw(kill lease)} },
   );
   for my $name (keys %streams) {
     my $stream = $streams{$name};
@@ -208,7 +214,7 @@ sub supervise {
   $status ||= SIGPIPE if grep { length $_->{rest} } values %streams;
   my $code = $status & 127 ? 128 + ($status & 127) : $status >> 8;
   my $how = 'exited';
-  if ($code && $cgroup{oom} && open my $events, '<', $cgroup{oom}) { /^oom_kill [1-9]/ and $how = 'oom' while <$events> }
+  if ($cgroup{oom} && open my $events, '<', $cgroup{oom}) { /^oom_kill [1-9]/ and $how = 'oom' while <$events> }
   for ('timeout', 'unleased') { $how = $_ if -e "$dir/$_" }
   # $ignored is set if there is a wrapper, which reports death by signal N as status 128 + N.
   my $itself = $status & 127 || $ignored ? '' : ' itself';

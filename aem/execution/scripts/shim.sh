@@ -45,6 +45,8 @@ enforce_lease() {
     wait "$!"
   done
   true >"$dir/unleased"
+  # The controller counts on this limit before it starts the job elsewhere.
+  [ "${grace%.*}" -lt 5 ] || grace=5
   until [ -e "$dir/group" ] || [ ! -e "$dir" ]; do sleep 0.1; done
   read -r group begun <"$dir/group" || exit
   kill -s TERM -- "-$group"
@@ -108,7 +110,7 @@ reap
   while read -r line; do echo "$line"; done </proc/$$/io
 } 1<>"$dir/usage" 2>/dev/null
 how=exited
-while [ "$oom" ] && [ $status -ne 0 ] && read -r what count; do
+while [ "$oom" ] && read -r what count; do
   [ "$what" = oom_kill ] && [ "$count" -gt 0 ] && how=oom
 done <"${oom:-/dev/null}" 2>/dev/null
 [ -e "$dir/timeout" ] && how=timeout

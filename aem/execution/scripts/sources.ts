@@ -16,6 +16,14 @@ const NAMES = [
   'shim.pl',
   'shim.sh',
   'start-unit.sh',
+  'tasks/exec-task.sh',
+  'tasks/hold.sh',
+  'tasks/module.sh',
+  'tasks/mpi.sh',
+  'tasks/spool.sh',
+  'tasks/srun.sh',
+  'tasks/step.sh',
+  'tasks/supervise.sh',
   'unpack-environment.sh',
 ] as const
 

@@ -25,6 +25,7 @@ export function resized(view: JobView, size: Size, requester: Requester): JobEve
       'only running jobs can be resized; wait until it starts',
     )
   if (view.description.attached) throw refusal('an attached process cannot be resized', HINT)
+  if (view.description.tasks) throw refusal('a job with tasks cannot be resized', 'submit it again with other `nodes`')
   const running = runningUnits(view)
   if (running.length === 0) throw refusal(`job ${view.id} is finishing: all of its units have ended`, HINT)
   const missingBefore = view.growth?.count ?? 0

@@ -122,9 +122,10 @@ export class ActionHandler {
   protected async signal({ jobId, requestId, owned, by, body }: AuthorizedAction): Promise<JobView> {
     const { signal, units: wanted } = readSignal(body)
     const silent: PeerId[] = []
-    const isSelected = ({ index, state }: UnitView): boolean =>
-      state === 'running' && (wanted === undefined || wanted.includes(index))
     const jobs = this.#requireRunning(owned, jobId)
+    // In a job with tasks, srun passes signals on to the other nodes.
+    const selected = wanted ?? (jobs[0]?.view.description.tasks && [0])
+    const isSelected = ({ index, state }: UnitView): boolean => state === 'running' && (selected?.includes(index) ?? true)
     if (wanted !== undefined && !jobs.some(({ view }) => view.units.some(isSelected)))
       throw new RoostError('CONFLICT', `job ${jobId} has no running unit ${wanted.join(' or ')}`)
     for (const job of jobs) {

@@ -2,7 +2,9 @@ import { asRoostError, type PeerId } from '../../../overlay/index.ts'
 import { Backoff, FOLLOW_MS, REPEAT_BACKOFF, shorten, utcText } from '../base/index.ts'
 import type { ControlledJob } from '../log/index.ts'
 import {
+  allocationEndOf,
   isFinal,
+  isHeldForCommand,
   isUnitOver,
   peerListOf,
   type JobEventPayload,
@@ -190,8 +192,10 @@ function isUnwanted({ cancelling }: JobView, unit: UnitView | undefined): boolea
 }
 
 /** Returns the reason why the unit must stop, if any. */
-function endingOf({ cancelling, retrying }: JobView, { isGivenBack }: UnitView): { reason: string } | undefined {
-  return cancelling ?? retrying ?? (isGivenBack ? { reason: 'the unit was removed from the job' } : undefined)
+function endingOf(view: JobView, unit: UnitView): { reason: string } | undefined {
+  if (isHeldForCommand(view, unit)) return undefined
+  const removal = unit.isGivenBack && { reason: 'the unit was removed from the job' }
+  return view.cancelling ?? view.retrying ?? allocationEndOf(view) ?? removal
 }
 
 /**

@@ -129,6 +129,8 @@ export class UnitReports {
    * an event, so the job's tasks and the waiting jobs are woken first.
    */
   async advance(job: ControlledJob, isFurther = false): Promise<void> {
+    // In a job with tasks, the end of one unit stops the others.
+    if (job.view.description.tasks) job.wakeMonitors()
     for (let isOn = isFurther; ; isOn = true) {
       if (isOn) {
         job.wakeAll()

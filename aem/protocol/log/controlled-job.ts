@@ -8,7 +8,7 @@ import {
   type Sleep,
   type UnitId,
 } from '../base/index.ts'
-import { applyEvent, isUnitWanted, viewOf, type JobEvent, type JobEventPayload, type JobView } from '../model/index.ts'
+import { applyEvent, mayHoldLease, viewOf, type JobEvent, type JobEventPayload, type JobView } from '../model/index.ts'
 import type { JobStore } from '../ports/index.ts'
 
 /** Chooses the event to log for a job in the given state, or undefined if none applies any more. */
@@ -103,7 +103,7 @@ export class ControlledJob {
   renew({ index, unitId, node }: { index: number; unitId: UnitId; node: PeerId }): Promise<boolean> {
     return this.#mutex.run(async () => {
       const unit = this.#view.units[index]
-      const isWanted = unit?.unitId === unitId && unit.node === node && isUnitWanted(this.#view, unit)
+      const isWanted = unit?.unitId === unitId && unit.node === node && mayHoldLease(this.#view, unit)
       if (isWanted) this.#leasedMs[index] = this.#runtime.nowMs
       return isWanted
     })

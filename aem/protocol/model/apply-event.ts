@@ -11,6 +11,7 @@ import {
 } from './array-progress.ts'
 import { arrived, checkpointed, withoutPending } from './checkpoint-events.ts'
 import type { JobEvent, JobState, RetryCause } from './events.ts'
+import { releaseHeldUnits } from './held-units.ts'
 import { describeExit } from './exit-text.ts'
 import type { JobView, UnitState, UnitView } from './job-view.ts'
 import { ownUnits, sizeAfter, sizeForRetry } from './size.ts'
@@ -241,7 +242,7 @@ function placedUnit(unit: UnitView, { leaseMs, unleased = [] }: JobEvent & { typ
 }
 
 function withUnit(view: JobView, unit: UnitView): JobView {
-  return progressed({ ...view, units: view.units.with(unit.index, unit) })
+  return progressed(releaseHeldUnits({ ...view, units: view.units.with(unit.index, unit) }))
 }
 
 /** Derives a placed job's state and reason from its units. */

@@ -36,6 +36,7 @@ export {
   isRunning,
   isUnitOver,
   isUnitWanted,
+  mayHoldLease,
   jobNotFound,
   type JobView,
   type ReservationView,
@@ -82,3 +83,4 @@ export {
   missedDependency,
   openConditions,
 } from './eligibility.ts'
+export { allocationEndOf, isHeldForCommand } from './held-units.ts'

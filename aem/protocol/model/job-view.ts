@@ -101,6 +101,13 @@ export function isUnitWanted(view: JobView, unit: UnitView): boolean {
   return isActive(view) && !unit.isGivenBack && !isUnitOver(unit)
 }
 
+/** Returns whether a unit's lease may be renewed. A grace period can outlast a lease, so renewals continue during it. */
+export function mayHoldLease(view: JobView, unit: UnitView): boolean {
+  const { graceMs, tasks } = view.description
+  if (graceMs === undefined && !tasks) return isUnitWanted(view, unit)
+  return view.placement === 'placed' && !isFinal(view.state) && !isUnitOver(unit)
+}
+
 /** The units that a resize has yet to add. */
 export interface Growth {
   readonly count: number

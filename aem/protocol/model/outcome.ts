@@ -1,6 +1,7 @@
 import { shorten, SIGNAL_NUMBERS } from '../base/index.ts'
 import { progressText, type ArrayProgress } from './array-progress.ts'
 import type { FinalState } from './events.ts'
+import { failedHeldUnit } from './held-units.ts'
 import type { JobView, UnitView } from './job-view.ts'
 import { ownUnits } from './size.ts'
 
@@ -34,7 +35,7 @@ export const EXIT_CODES = {
 export function outcomeOf(view: JobView): Outcome {
   if (view.array) return outcomeOfArray(view, view.array)
   const units = ownUnits(view)
-  const failed = units.find((unit) => exitCodeOf(unit) !== 0)
+  const failed = failedHeldUnit(view) ?? units.find((unit) => exitCodeOf(unit) !== 0)
   const failedCode = failed ? exitCodeOf(failed) : 0
   if (view.cancelling)
     return { state: 'cancelled', exitCode: failedCode || EXIT_CODES.cancelled, reason: view.cancelling.reason }

@@ -112,6 +112,7 @@ export class UnitLeases {
 
   /** Stops unwanted units. If that cannot be logged, their leases still expire. */
   async #giveUp(units: readonly UnitRecord[]): Promise<void> {
+    for (const unit of units) unit.isEvicted = true
     for (const unit of units)
       await retryForever(this.#context, unit.id, () =>
         this.#actions.giveUp(unit, 'the controller no longer wants this unit'),

@@ -62,7 +62,7 @@ export class ReservedUnits {
     for (const unit of this.#node.units()) {
       const { reservation } = unit.order
       if (unit.status.phase === 'running' && reservation !== undefined && !reservations.has(reservation))
-        inBackground(this.#context, unit.id, this.#node.end(unit, 'its reservation has ended'))
+        this.#evict(unit, 'its reservation has ended')
     }
   }
 
@@ -80,12 +80,13 @@ export class ReservedUnits {
       const hasReservedGpu = unit.order.devices?.some(({ id }) => shareIn(spare, id) < 0)
       if (spare.cores >= 0 && spare.memoryBytes >= 0 && !hasReservedGpu) continue
       spare = plus(spare, allocatedTo(unit.order))
-      inBackground(
-        this.#context,
-        unit.id,
-        this.#node.end(unit, 'it is past its time limit, and its resources are reserved'),
-      )
+      this.#evict(unit, 'it is past its time limit, and its resources are reserved')
     }
+  }
+
+  #evict(unit: UnitRecord, reason: string): void {
+    unit.isEvicted = true
+    inBackground(this.#context, unit.id, this.#node.end(unit, reason))
   }
 }
 

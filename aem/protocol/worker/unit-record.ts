@@ -33,6 +33,8 @@ export class UnitRecord {
   /** When the lease expires, by `Launcher.uptimeMs`. Unknown after a restart, until the next renewal. */
   leasedUntilMs: number | undefined
   isKilling = false
+  /** Whether the unit has lost its lease or its resources, so that it cannot have a long grace period. */
+  isEvicted = false
   isSampled = false
   isWatched = false
   /** Whether the process has exited and the exit is being handled. */

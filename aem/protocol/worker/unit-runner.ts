@@ -146,7 +146,11 @@ export class UnitRunner {
     this.#ports.publisher?.stop(unit.id)
     for (let signal = 'TERM'; !unit.hasEnded; signal = 'KILL') {
       inBackground(this.#context, unit.id, this.#signalAndResume(unit.id, signal))
-      await this.#context.sleep(KILL_AFTER_MS)
+      let leftMs = signal === 'TERM' ? (unit.order.graceMs ?? KILL_AFTER_MS) : KILL_AFTER_MS
+      do {
+        await this.#context.sleep(Math.min(leftMs, KILL_AFTER_MS))
+        leftMs -= KILL_AFTER_MS
+      } while (leftMs > 0 && !unit.hasEnded && !unit.isEvicted)
     }
   }
 
@@ -197,7 +201,8 @@ export class UnitRunner {
 }
 
 /** Returns whether a unit's lease needs renewing. */
-function isLeased({ order, status }: UnitRecord): boolean {
+function isLeased({ order, status, isEvicted }: UnitRecord): boolean {
   const { phase, stopping } = status
-  return order.leaseMs !== undefined && stopping === undefined && (phase === 'starting' || phase === 'running')
+  const needsTime = stopping === undefined || (order.graceMs !== undefined && !isEvicted)
+  return order.leaseMs !== undefined && needsTime && (phase === 'starting' || phase === 'running')
 }

@@ -7,6 +7,7 @@ import type { RouteHandlers } from './handlers.ts'
 import { inJobRoutes } from './in-job.ts'
 import { submitAndInspectRoutes } from './jobs.ts'
 import { createRouter } from './openapi.ts'
+import { stepRoutes } from './steps.ts'
 import { submitterFileRoutes } from './submitter-files.ts'
 import { unitRoutes } from './units.ts'
 import { resultRoutes } from './results.ts'
@@ -19,6 +20,7 @@ export function jobRoutes(handlers: RouteHandlers) {
     .route('/', actionRoutes(handlers))
     .route('/', diagnosticRoutes(handlers))
     .route('/', inJobRoutes(handlers))
+    .route('/', stepRoutes(handlers))
     .route('/', submitterFileRoutes(handlers))
     .route('/', checkpointRoutes(handlers))
     .route('/', resultRoutes(handlers))

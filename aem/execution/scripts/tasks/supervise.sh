@@ -1,0 +1,57 @@
+# Runs a job's command inside its unit, sends the warning signal, and lets other processes use the grace period.
+# ../../tasks/supervisor.ts prepends the settings. The names of variables in this folder start with `_`, because an
+# assignment would otherwise change a variable that the job has exported.
+#
+# Arguments: the command.
+
+# Waits until the unit has run for this many seconds. A long gap means that it was suspended, which does not count.
+wait_run_time() {
+  _left=$1 _then=$(date +%s)
+  while [ "$_left" -gt 0 ]; do
+    sleep $((_left > 10 ? 5 : 1))
+    _now=$(date +%s) || continue
+    _gap=$((_now - _then)) _then=$_now
+    _left=$((_left - (_gap < 0 || _gap > 10 ? 5 : _gap)))
+  done
+}
+
+warn() {
+  trap : $_signals
+  trap - TERM
+  wait_run_time "$_warn_after"
+  case $_warn_to in
+    script) read -r _pid <"$_spool/script" && kill "-$_warn_signal" "$_pid" ;;
+    group) kill "-$_warn_signal" 0 ;;
+    tasks) for _events in "$_spool"/*.events; do [ -p "$_events" ] && echo "warn $_warn_signal" 1<>"$_events"; done ;;
+  esac
+}
+
+# Checks whether the process group has live members other than this shell and the wrappers around it.
+has_processes() {
+  read -r _stat <"/proc/$$/stat" || return
+  set -- ${_stat##*) }
+  _group=$3
+  for _file in /proc/[0-9]*/stat; do
+    read -r _stat <"$_file" || continue
+    case ${_stat%% *} in 1 | "$$" | "$PPID") continue ;; esac
+    set -- ${_stat##*) }
+    [ "$1" != Z ] && [ "$3" = "$_group" ] && return
+  done
+  false
+}
+
+[ "$_warn_signal" ] && warn </dev/null >/dev/null 2>&1 &
+_received=
+for _signal in $_signals; do trap "_received=\"\$_received $_signal \"" "$_signal"; done
+# Hide this shell's own reports, such as "Terminated".
+exec 9>&2 2>/dev/null
+[ "$_received" ] && exit 143
+$_shell -c 'exec 2>&9 9>&-; echo $$ >"$1"; shift; exec "$@"' roost "$_spool/script" "$@"
+_status=$?
+# A shell dies of TERM at once, but its children may be saving their state. KILL ends this wait.
+case $_received in *TERM*) while has_processes; do sleep 0.2; done ;; esac
+if [ -e "$_spool/has-remote-files" ] && ! (ask collect) 2>&9 && [ $_status = 0 ]; then _status=1; fi
+if [ $_status -gt 128 ] && _signal=$(kill -l $_status); then
+  case $_received in *" $_signal "*) trap - "$_signal" && kill -s "$_signal" $$ ;; esac
+fi
+exit $_status

@@ -1,0 +1,185 @@
+import { chmodSync, chownSync, lstatSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
+import { basename, join } from 'node:path'
+import { RoostError } from '../../../overlay/index.ts'
+import { taskCountOf, tasksPerNode, type UnitOrder } from '../../protocol/index.ts'
+import { folderOf } from '../environment.ts'
+import type { HostOf } from '../peers.ts'
+import { SCRIPTS } from '../scripts/index.ts'
+import type { ShimOptions } from '../shim/index.ts'
+import { quoted } from '../system/index.ts'
+import type { UnitDirectory } from '../unit-directory.ts'
+import type { Unit } from '../unit.ts'
+import { nodeNamesOf } from './host-list.ts'
+import { mpiDefaults } from './mpi-variables.ts'
+import { moduleSystemSetup } from './module-catalog.ts'
+import { exportsOf, type Variables } from './shell-text.ts'
+import { allocationVariables, jobVariables } from './slurm-variables.ts'
+import { spoolPathsOf } from './spool-paths.ts'
+
+/**
+ * Wraps the command of a job that has `tasks`, `modules`, `grace` or `signal` in a supervisor, and installs `srun` and
+ * the other tools next to the peer files. They are shell scripts, because an isolated unit, a container or a batch host
+ * cannot see roost's installation.
+ */
+
+type Launch = Pick<ShimOptions, 'run' | 'timeMs' | 'graceMs'>
+
+interface SupervisorOptions {
+  readonly hostOf?: HostOf | undefined
+  /** Set in a batch system. `slurm` leaves the tasks to the cluster's own srun. */
+  readonly batch?: 'one-host' | 'slurm'
+}
+
+/** How long the other units may outlast the first one's time limit, since it may have started later. */
+const START_SKEW_MS = 30 * 60_000
+/** The signals that the supervisor survives and that srun passes on. */
+const SIGNALS = 'HUP INT QUIT ABRT USR1 USR2 ALRM TERM URG XCPU'
+const UNAVAILABLE = `sacct sacctmgr salloc sattach sbatch sbcast scancel seff sgather sinfo sprio squeue sreport sshare
+  sstat strigger`.split(/\s+/)
+
+/** Returns the changes to a unit's launch. Call it after the peer files are written. */
+export function supervise(unit: Unit, launch: Launch, options: SupervisorOptions): Partial<Launch> {
+  const { order, directory } = unit
+  const { tasks, modules, signal, graceMs = launch.graceMs } = order
+  if (!directory || !(tasks || modules || signal || order.graceMs !== undefined)) return {}
+  const shell = shellOf(unit)
+  if (shell === undefined) {
+    if (!tasks && !modules && !signal) return { graceMs }
+    throw new RoostError('UNIT_FAILED', '`tasks`, `modules` and `signal` need /bin/sh, which the image does not have')
+  }
+  const tools = new Tools(unit, directory, shell, options)
+  const isHolder = tasks !== undefined && order.index > 0
+  const supervisor = tools.writeProgram('supervisor', [
+    ...(tasks || modules ? moduleSetup(order, tools) : []),
+    ...(tasks ? taskSetup(order, directory, tools, options) : []),
+    warningSettings(order),
+    SCRIPTS[isHolder ? 'tasks/hold.sh' : 'tasks/supervise.sh'],
+  ])
+  if (isHolder) return { run: [supervisor], timeMs: launch.timeMs && launch.timeMs + graceMs + START_SKEW_MS }
+  const prefix = tasks || modules ? '. "$ROOST_TOOLS/module.sh"; ' : ''
+  return { run: [supervisor, ...(typeof launch.run === 'string' ? ['sh', '-c', prefix + launch.run] : launch.run)], graceMs }
+}
+
+/**
+ * Returns the shell for the tools. Only bash passes exported functions on, and with `-p` it neither imports them nor
+ * reads BASH_ENV.
+ */
+function shellOf({ confinement }: Unit): string | undefined {
+  const root = confinement?.image?.root ?? ''
+  const has = (path: string): boolean => lstatSync(root + path, { throwIfNoEntry: false }) !== undefined
+  if (has('/bin/bash')) return '/bin/bash -p'
+  return has('/bin/sh') ? '/bin/sh' : undefined
+}
+
+/** The directory of a unit's tools, which is read-only in isolation. */
+class Tools {
+  readonly path: string
+  readonly #shell: string
+
+  constructor({ confinement, secrets }: Unit, directory: UnitDirectory, shell: string, { batch }: SupervisorOptions) {
+    this.path = directory.peers.directory
+    this.#shell = shell
+    const spool = spoolPathsOf(directory, confinement)
+    mkdirSync(spool.outside, { mode: 0o700 })
+    if (confinement?.user) chownSync(spool.outside, confinement.user.uid, confinement.user.gid)
+    mkdirSync(join(this.path, 'bin'), { recursive: true })
+    for (const path of [this.path, join(this.path, 'bin')]) chmodSync(path, 0o755)
+    const settings = {
+      tools: this.path,
+      spool: spool.inside,
+      shell,
+      signals: SIGNALS,
+      polls: batch ?? '',
+      secrets: Object.keys(secrets?.variables ?? {}).join(' '),
+    }
+    this.write('library.sh', [
+      ...Object.entries(settings).map(([name, value]) => `_${name}=${quoted(value)}`),
+      SCRIPTS['tasks/spool.sh'] + SCRIPTS['tasks/step.sh'] + SCRIPTS['tasks/mpi.sh'],
+    ])
+  }
+
+  write(name: string, lines: readonly string[]): string {
+    const path = join(this.path, name)
+    writeFileSync(path, `${lines.join('\n')}\n`)
+    chmodSync(path, 0o755)
+    return path
+  }
+
+  writeProgram(name: string, lines: readonly string[], aliases: readonly string[] = []): string {
+    const path = this.write(name, [`#!${this.#shell}`, `. ${quoted(join(this.path, 'library.sh'))}`, ...lines])
+    for (const alias of aliases) symlinkSync(basename(name), join(path, '..', alias))
+    return path
+  }
+}
+
+function moduleSetup({ modules }: UnitOrder, tools: Tools): string[] {
+  tools.write('module.sh', [SCRIPTS['tasks/module.sh']])
+  const otherShell = 'module: this shell has no module function; use bash, or run: . "$ROOST_TOOLS/module.sh"'
+  tools.writeProgram('bin/module', ['[ "$ROOST_MODULES" = ignore ] && exit', `echo ${quoted(otherShell)} >&2`, 'exit 1'], ['ml'])
+  const loaded = modules?.mode === 'load' ? modules.names : []
+  return [
+    'export ROOST_TOOLS="$_tools"',
+    modules?.mode === 'ignore' ? 'export ROOST_MODULES=ignore' : moduleSystemSetup(),
+    // The module system exports its functions, which would not work without those in module.sh.
+    'unset -f module ml',
+    'export BASH_ENV="$_tools/module.sh"',
+    '. "$BASH_ENV"',
+    ...(loaded.length > 0 ? [`module load ${loaded.map(quoted).join(' ')} || exit`] : []),
+  ]
+}
+
+function taskSetup(order: UnitOrder, directory: UnitDirectory, tools: Tools, options: SupervisorOptions): string[] {
+  const { tasks = {}, count, env, limits } = order
+  const defaults = (variables: Variables, quote?: (text: string) => string): string =>
+    exportsOf(Object.fromEntries(Object.entries(variables).filter(([name]) => !Object.hasOwn(env, name))), quote)
+  const common = [
+    defaults({ ...jobVariables(order), SLURM_SUBMIT_DIR: folderOf(order, directory) }),
+    `export ROOST_TASKS=${taskCountOf(tasks, count)} ROOST_TASKFILE="$_spool/task-hosts" ROOST_TMPDIR="$TMPDIR"`,
+  ]
+  if (options.batch === 'slurm') return [...common, 'srun printenv SLURMD_NODENAME | sort >"$ROOST_TASKFILE"']
+  installSlurmTools(tools, count)
+  // The names are safe in double quotes. In a batch system, only the unit knows its host.
+  const names = count > 1 ? nodeNamesOf(order.peers.map((node) => options.hostOf?.(node))) : ['${_host%%.*}']
+  const taskHosts = tasksPerNode(tasks, count).map((tasksCount, index) => ` "${names[index]}"`.repeat(tasksCount))
+  const computed = {
+    SLURM_JOB_NODELIST: names.join(','),
+    SLURM_NODELIST: names.join(','),
+    SLURMD_NODENAME: names[order.index],
+    SLURM_TOPOLOGY_ADDR: names[order.index],
+    SLURM_SUBMIT_HOST: '$_host',
+    SLURM_JOB_UID: '$(id -u)',
+    SLURM_JOB_GID: '$(id -g)',
+    SLURM_JOB_USER: '${USER:-$(id -un 2>/dev/null)}',
+    SLURM_JOB_START_TIME: '$_now',
+    SLURM_JOB_END_TIME: limits.timeMs && `$((_now + ${Math.ceil(limits.timeMs / 1_000)}))`,
+    SLURM_TASK_PID: '$$',
+  }
+  return [
+    ...common,
+    '_host=$(uname -n) _now=$(date +%s)',
+    defaults({ ...allocationVariables(order), ...mpiDefaults(names) }),
+    defaults(computed, (text) => `"${text}"`),
+    // A real Slurm command that is called by its path must not act on another job with the same number.
+    'export SLURM_CONF=/dev/null',
+    `printf '%s\\n'${taskHosts.join('')} >"$ROOST_TASKFILE"`,
+    'print_environment >"$_spool/environment"',
+  ]
+}
+
+function installSlurmTools(tools: Tools, nodesCount: number): void {
+  tools.writeProgram('exec-task', [SCRIPTS['tasks/exec-task.sh']])
+  tools.writeProgram('bin/srun', [SCRIPTS['tasks/srun.sh']])
+  tools.writeProgram('bin/scontrol', ['ask scontrol "$@"'])
+  const [first, ...others] = UNAVAILABLE
+  const refusal = 'not available inside a roost job, which has only srun and scontrol show; use roost outside the job'
+  tools.writeProgram(`bin/${first}`, [`echo "\${0##*/}: ${refusal}" >&2`, 'exit 1'], others)
+  if (nodesCount > 1) tools.writeProgram('bin/mpirun', ['run_launcher "${0##*/}" "$@"'], ['mpiexec'])
+}
+
+function warningSettings({ signal, limits, tasks }: UnitOrder): string {
+  if (signal === undefined || limits.timeMs === undefined) return '_warn_signal='
+  // Give the command time to install its handler, even if the signal is due at the start.
+  const afterS = Math.max(2, Math.floor((limits.timeMs - signal.beforeMs) / 1_000))
+  const to = signal.to === 'tasks' && !tasks ? 'group' : signal.to
+  return `_warn_signal=${quoted(signal.name)} _warn_after=${afterS} _warn_to=${to}`
+}

@@ -1,0 +1,2 @@
+export { SandboxReplica } from './sandbox-replica.ts'
+export { SandboxSync } from './sandbox-sync.ts'
