@@ -28,7 +28,9 @@ type Dependencies = Pick<
   | 'sandboxSource'
   | 'inheritResults'
   | 'files'
-  | 'steps' | 'modules' | 'hostOf'
+  | 'steps'
+  | 'modules'
+  | 'hostOf'
   | 'onExit'
 >
 

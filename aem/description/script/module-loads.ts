@@ -28,6 +28,17 @@ export function modulesLoadedBy(script: string): string[] {
   return [...names].filter(isModuleName)
 }
 
+/**
+ * Returns a command prefix that runs a `#!/bin/sh` script with bash if it uses `module`. On clusters, sh is usually bash
+ * and inherits that function, which no other sh can.
+ */
+export function moduleShellOf(script: string): string {
+  const [line, flags = ''] = /^#! ?(?:\/usr)?\/bin\/(?:env +)?sh( +-[a-z]+)? *$/m.exec(script) ?? []
+  const isSh = line !== undefined && script.startsWith(line)
+  const usesModule = isSh && [...codeLines(script)].some((code) => /(^|[\s;&|(])(module|ml) /.test(code))
+  return usesModule ? `"$(command -v bash || echo sh)"${flags} ` : ''
+}
+
 /** Checks whether a line has a fallback for a failed load, or loads only after a test. */
 function isOptional(line: string): boolean {
   const hasFallback = line.includes('||') && !/\bexit\b/.test(line)

@@ -1,4 +1,14 @@
-import { closeSync, constants, existsSync, fchownSync, fstatSync, lchownSync, mkdirSync, openSync, readSync } from 'node:fs'
+import {
+  closeSync,
+  constants,
+  existsSync,
+  fchownSync,
+  fstatSync,
+  lchownSync,
+  mkdirSync,
+  openSync,
+  readSync,
+} from 'node:fs'
 import { RoostError } from '../../../overlay/index.ts'
 import { asBytes } from './shell-text.ts'
 

@@ -57,7 +57,13 @@ export class StepAgent {
     this.#spool = new Spool(spoolPath)
     this.#queue = new StepQueue(join(directory.path, 'steps'))
     this.#sandbox = new SandboxReplica(directory)
-    this.#tools = new ToolServer({ order, directory, spool: this.#spool, queue: this.#queue, unitAt: (index) => this.#linkTo(index).ask })
+    this.#tools = new ToolServer({
+      order,
+      directory,
+      spool: this.#spool,
+      queue: this.#queue,
+      unitAt: (index) => this.#linkTo(index).ask,
+    })
   }
 
   async start(): Promise<void> {
@@ -141,7 +147,9 @@ export class StepAgent {
       if (this.#openCalls.size >= OPEN_CALLS_COUNT_MAX || openBytes >= OPEN_CALLS_BYTES_MAX) return
       openBytes += size
       this.#openCalls.set(id, size)
-      this.#answer(id).catch(this.#report).finally(() => this.#openCalls.delete(id))
+      this.#answer(id)
+        .catch(this.#report)
+        .finally(() => this.#openCalls.delete(id))
     }
   }
 

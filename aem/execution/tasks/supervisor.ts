@@ -57,7 +57,10 @@ export function supervise(unit: Unit, launch: Launch, options: SupervisorOptions
   ])
   if (isHolder) return { run: [supervisor], timeMs: launch.timeMs && launch.timeMs + graceMs + START_SKEW_MS }
   const prefix = tasks || modules ? '. "$ROOST_TOOLS/module.sh"; ' : ''
-  return { run: [supervisor, ...(typeof launch.run === 'string' ? ['sh', '-c', prefix + launch.run] : launch.run)], graceMs }
+  return {
+    run: [supervisor, ...(typeof launch.run === 'string' ? ['sh', '-c', prefix + launch.run] : launch.run)],
+    graceMs,
+  }
 }
 
 /**
@@ -115,7 +118,11 @@ class Tools {
 function moduleSetup({ modules }: UnitOrder, tools: Tools): string[] {
   tools.write('module.sh', [SCRIPTS['tasks/module.sh']])
   const otherShell = 'module: this shell has no module function; use bash, or run: . "$ROOST_TOOLS/module.sh"'
-  tools.writeProgram('bin/module', ['[ "$ROOST_MODULES" = ignore ] && exit', `echo ${quoted(otherShell)} >&2`, 'exit 1'], ['ml'])
+  tools.writeProgram(
+    'bin/module',
+    ['[ "$ROOST_MODULES" = ignore ] && exit', `echo ${quoted(otherShell)} >&2`, 'exit 1'],
+    ['ml'],
+  )
   const loaded = modules?.mode === 'load' ? modules.names : []
   return [
     'export ROOST_TOOLS="$_tools"',
@@ -162,7 +169,8 @@ function taskSetup(order: UnitOrder, directory: UnitDirectory, tools: Tools, opt
     // A real Slurm command that is called by its path must not act on another job with the same number.
     'export SLURM_CONF=/dev/null',
     `printf '%s\\n'${taskHosts.join('')} >"$ROOST_TASKFILE"`,
-    'print_environment >"$_spool/environment"',
+    'keep_secrets',
+    'print_call >"$_spool/environment"',
   ]
 }
 

@@ -84,7 +84,9 @@ export class ToolServer {
   #directories(): Map<string, string> {
     const { work, tmp, peers } = this.#dependencies.directory
     const variables = Object.entries({ ROOST_SANDBOX: work, ROOST_TOOLS: peers.directory, ROOST_TMPDIR: tmp })
-    return new Map(variables.flatMap(([name, path]) => [realpathSync(path), path].map((form) => [asBytes(form), name] as const)))
+    return new Map(
+      variables.flatMap(([name, path]) => [realpathSync(path), path].map((form) => [asBytes(form), name] as const)),
+    )
   }
 
   /** Fetches what tasks wrote on these nodes, or on all. Returns warnings. */
@@ -100,7 +102,8 @@ export class ToolServer {
   #syncWith(index: number): SandboxSync {
     const { directory, unitAt } = this.#dependencies
     const units = { first: unitAt(0), other: unitAt(index) }
-    const sync = this.#syncs.get(index) ?? new SandboxSync({ units, index, statePath: join(directory.path, `synced-${index}`) })
+    const sync =
+      this.#syncs.get(index) ?? new SandboxSync({ units, index, statePath: join(directory.path, `synced-${index}`) })
     this.#syncs.set(index, sync)
     return sync
   }

@@ -125,7 +125,8 @@ export class ActionHandler {
     const jobs = this.#requireRunning(owned, jobId)
     // In a job with tasks, srun passes signals on to the other nodes.
     const selected = wanted ?? (jobs[0]?.view.description.tasks && [0])
-    const isSelected = ({ index, state }: UnitView): boolean => state === 'running' && (selected?.includes(index) ?? true)
+    const isSelected = ({ index, state }: UnitView): boolean =>
+      state === 'running' && (selected?.includes(index) ?? true)
     if (wanted !== undefined && !jobs.some(({ view }) => view.units.some(isSelected)))
       throw new RoostError('CONFLICT', `job ${jobId} has no running unit ${wanted.join(' or ')}`)
     for (const job of jobs) {

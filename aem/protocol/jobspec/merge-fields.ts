@@ -6,7 +6,10 @@ export type JobFields = Readonly<Record<string, Plain>>
 /** Lists that an override extends. It replaces any other list. */
 const EXTENDED_LISTS: ReadonlySet<string> = new Set(['stage.in', 'stage.out', 'secrets'])
 /** Fields whose scalar form is short for a mapping with this key. */
-const SHORT_FORMS: ReadonlyMap<string, string> = new Map([['gpus', 'count'], ['tasks', 'count']])
+const SHORT_FORMS: ReadonlyMap<string, string> = new Map([
+  ['gpus', 'count'],
+  ['tasks', 'count'],
+])
 /** Fields that cannot be combined: overriding one removes the other. */
 const ALTERNATIVES: ReadonlyMap<string, string> = new Map([
   ['spread', 'pack'],

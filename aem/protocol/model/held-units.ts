@@ -28,5 +28,7 @@ export function allocationEndOf({ description, units }: JobView): { readonly rea
  */
 export function failedHeldUnit({ description, units }: JobView): UnitView | undefined {
   if (!description.tasks) return undefined
-  return units.slice(1).find(({ exit, isGivenBack }) => exit?.kind === 'oom' || (!isGivenBack && exit?.kind !== 'exited'))
+  return units
+    .slice(1)
+    .find(({ exit, isGivenBack }) => exit?.kind === 'oom' || (!isGivenBack && exit?.kind !== 'exited'))
 }

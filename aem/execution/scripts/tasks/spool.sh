@@ -1,9 +1,36 @@
 # The unit's side of the spool, the directory through which it talks to its daemon (../../tasks/spool.ts).
 
-# Prints the environment without the values of secrets, which must not reach the disk.
-print_environment() (
-  for _name in $_secrets; do [ "$_name" = PATH ] || export "$_name="; done
-  exec env -0
+# Secrets must not reach the disk. Every unit keeps their first values, so that the spool need only hold their names.
+keep_secrets() {
+  for _name in $_secrets; do eval "export ROOST_SECRET_$_name=\"\$$_name\""; done
+}
+
+# Replaces the secrets in `_text` with references. Short values and paths could match by chance, so they are replaced
+# only in their own variable. Argument: the name of the variable that the text is from, if any.
+hide_secrets() {
+  for _name in $_secrets; do
+    eval "_value=\$ROOST_SECRET_$_name"
+    case $_value in '') continue ;; [!/]???????*) ;; *) [ "$_name" = "$1" ] || continue ;; esac
+    _rest=$_text _text=
+    while case $_rest in *"$_value"*) ;; *) false ;; esac; do
+      _text="$_text${_rest%%"$_value"*}<ROOST_SECRET_$_name>" _rest=${_rest#*"$_value"}
+    done
+    _text=$_text$_rest
+  done
+}
+
+# Prints the arguments and then the environment, each ended by NUL.
+print_call() (
+  _env=$(command -v env) || _env=/usr/bin/env
+  for _text; do hide_secrets; printf '%s\0' "$_text"; done
+  for _variable in ${_secrets:+$(env | LC_ALL=C sed -n 's/^\([A-Za-z_][A-Za-z0-9_]*\)=.*/\1/p')}; do
+    case $_variable in ROOST_SECRET_*) continue ;; esac
+    eval "_text=\$$_variable _before=\$$_variable"
+    hide_secrets "$_variable"
+    [ "$_text" = "$_before" ] || export "$_variable=$_text"
+  done
+  for _name in $_secrets; do unset "ROOST_SECRET_$_name"; done
+  exec "$_env" -0
 )
 
 # Waits until the FIFO on descriptor 5 is written to. A daemon on another host cannot do that, so the unit then polls.
@@ -55,8 +82,8 @@ ask() {
   exec 7>"$_step.guard" 8<>"$_step.events"
   {
     [ /dev/stdin -ef /dev/null ] && _input=none || _input=some
-    printf '%s\0' "$PWD" "$(umask)" "$_input" $# "$@"
-    print_environment
+    printf '%s\0' "$PWD" "$(umask)" "$_input" $#
+    print_call "$@"
   } >"$_step.new" && mv "$_step.new" "$_step.request" || exit 1
   until [ -e "$_step.reply" ]; do await_bell; done 5<>"$_step.reply.bell"
   . "$_step.reply"

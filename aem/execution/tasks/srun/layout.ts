@@ -59,7 +59,12 @@ interface Offer {
   readonly tasksMax: number
 }
 
-function fit(demand: Demand, cores: number, nodes: readonly NodeResources[], busy: readonly Share[]): Share[] | undefined {
+function fit(
+  demand: Demand,
+  cores: number,
+  nodes: readonly NodeResources[],
+  busy: readonly Share[],
+): Share[] | undefined {
   const { gpusPerTask, gpusCount, nodesCount, perNode = Infinity } = demand
   const gpusPerNode = demand.gpusPerNode ?? (gpusCount && Math.ceil(gpusCount / nodesCount))
   const offers = demand.candidates.map((node): Offer => {
@@ -73,7 +78,11 @@ function fit(demand: Demand, cores: number, nodes: readonly NodeResources[], bus
   })
   const chosen = choose(demand, offers)
   if (!chosen) return undefined
-  const counts = deal(demand.tasksCount, chosen.map(({ tasksMax }) => tasksMax), 1).map(({ length }) => length)
+  const counts = deal(
+    demand.tasksCount,
+    chosen.map(({ tasksMax }) => tasksMax),
+    1,
+  ).map(({ length }) => length)
   const dealt = deal(demand.tasksCount, counts, demand.planeSize)
   return chosen.map(({ node, freeCores, freeGpus }, position) => {
     const ranks = dealt[position] ?? []
@@ -97,7 +106,7 @@ function choose({ required, nodesCount, tasksCount }: Demand, offers: readonly O
 /** Deals ranks to the nodes in turn, `atOnce` at a time, up to each node's limit. */
 function deal(count: number, limits: readonly number[], atOnce: number): number[][] {
   const hands = limits.map((limit) => ({ limit, ranks: [] as number[] }))
-  for (let rank = 0; rank < count; )
+  for (let rank = 0; rank < count;)
     for (const { limit, ranks } of hands)
       for (let left = Math.min(atOnce, limit - ranks.length, count - rank); left > 0; left--) ranks.push(rank++)
   return hands.map(({ ranks }) => ranks)

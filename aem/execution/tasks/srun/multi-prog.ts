@@ -5,7 +5,10 @@ import { usageError } from './options.ts'
 export function readMultiProg(text: string, tasksCount: number): string[][] {
   const commands = new Map<number, string[]>()
   const all = Array.from({ length: tasksCount }, (_, rank) => rank)
-  const lines = text.replace(/^\xEF\xBB\xBF/, '').replaceAll(/\\\r?\n/g, '').split(/\r?\n/)
+  const lines = text
+    .replace(/^\xEF\xBB\xBF/, '')
+    .replaceAll(/\\\r?\n/g, '')
+    .split(/\r?\n/)
   for (const line of lines) {
     const [list, ...words] = line.match(/(?:'[^']*'|\\.|[^ \t])+/g) ?? []
     if (list === undefined || list.startsWith('#')) continue
@@ -17,7 +20,10 @@ export function readMultiProg(text: string, tasksCount: number): string[][] {
       if (commands.has(rank)) throw usageError(`--multi-prog: task ${rank} is listed twice`)
       const expand = (match: string, literal?: string, escaped?: string): string =>
         literal ?? escaped ?? String(match === '%t' ? rank : position)
-      commands.set(rank, words.map((word) => word.replaceAll(/'([^']*)'|\\(.)|%[to]/g, expand)))
+      commands.set(
+        rank,
+        words.map((word) => word.replaceAll(/'([^']*)'|\\(.)|%[to]/g, expand)),
+      )
     }
     if (list === '*') break
   }

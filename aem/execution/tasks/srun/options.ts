@@ -66,11 +66,20 @@ function longOption(written: string): Option {
   const matches = OPTIONS.filter((option) => option.name.startsWith(name))
   const option = matches.length === 1 ? matches[0] : matches.find((match) => match.name === name)
   if (option) return option
-  const guess = matches[0]?.name ?? nearest(name, OPTIONS.map((known) => known.name))
+  const guess =
+    matches[0]?.name ??
+    nearest(
+      name,
+      OPTIONS.map((known) => known.name),
+    )
   const hint = guess === undefined ? 'see srun --help' : `did you mean --${guess}?`
   throw usageError(`${matches.length > 1 ? 'ambiguous' : 'unknown'} option --${written}; ${hint}`)
 }
 
 function optionsIn(table: string): Option[] {
-  return Array.from(table.matchAll(/([\w-]+)(?:\/(\w))?([=?])?/g), ([, name = '', letter, value]) => ({ name, letter, value }))
+  return Array.from(table.matchAll(/([\w-]+)(?:\/(\w))?([=?])?/g), ([, name = '', letter, value]) => ({
+    name,
+    letter,
+    value,
+  }))
 }

@@ -1,12 +1,19 @@
 import { posix } from 'node:path'
 import { slurmSeconds } from '../../../description/index.ts'
 import { quoted } from '../../system/index.ts'
-import { exportsOf } from '../shell-text.ts'
+import { exportsOf, quotedWithSecrets } from '../shell-text.ts'
 import type { Environment } from '../tool-call.ts'
 import type { Share } from './layout.ts'
 import { usageError } from './options.ts'
 import { countOf } from './step.ts'
-import { changedVariables, exportedVariables, gpusOfTask, nodeVariables, stepVariables, type PlacedStep } from './task-environment.ts'
+import {
+  changedVariables,
+  exportedVariables,
+  gpusOfTask,
+  nodeVariables,
+  stepVariables,
+  type PlacedStep,
+} from './task-environment.ts'
 import { TaskStreams } from './task-streams.ts'
 
 /** The unit in which srun was called. */
@@ -36,7 +43,9 @@ export class StepScripts {
     this.#streams = new TaskStreams(step, this.#quote)
     const shares = step.kind === 'ranks' ? [] : step.shares
     this.remoteShares = shares.filter(({ node }) => node !== origin.index)
-    const readers = shares.flatMap(({ node, ranks }) => ranks.filter((rank) => this.#streams.readsInput(rank)).map(() => node))
+    const readers = shares.flatMap(({ node, ranks }) =>
+      ranks.filter((rank) => this.#streams.readsInput(rank)).map(() => node),
+    )
     this.#sharesInput = readers.length > 1 || readers.some((node) => node !== origin.index)
   }
 
@@ -133,7 +142,9 @@ export class StepScripts {
   /** Starts the tasks as one MPI world. mpirun sees the step as its allocation, and each rank turns into its task. */
   #mpirun(): string[] {
     const { shares, demand, command } = this.#step
-    const nodes = shares.map((share) => shellFunction(`node${share.node}`, [exportsOf(nodeVariables(this.#step, share))]))
+    const nodes = shares.map((share) =>
+      shellFunction(`node${share.node}`, [exportsOf(nodeVariables(this.#step, share))]),
+    )
     const cases = shares.flatMap((share) =>
       share.ranks.map((rank, localId) => `${rank}) node${share.node}; ${this.#enterTask(share, localId)} ;;`),
     )
@@ -165,7 +176,7 @@ export class StepScripts {
   readonly #quote = (text: string): string => {
     for (const [path, variable] of this.#origin.directories)
       if (text.includes(path)) return text.split(path).map(this.#quote).join(`"$${variable}"`)
-    return quoted(text)
+    return quotedWithSecrets(text)
   }
 }
 

@@ -64,7 +64,11 @@ export function readStep(call: ToolCall, nodeNames: readonly string[]): Step | s
   const options = new Map([...defaultsIn(env), ...given])
   if (options.has('multi-prog')) options.set('multi-prog', program)
   const files = [...options].filter(namesFile)
-  if (texts.length < files.length) return askWithFiles(files.map(([, file]) => file), words)
+  if (texts.length < files.length)
+    return askWithFiles(
+      files.map(([, file]) => file),
+      words,
+    )
   for (const [index, [name]] of files.entries()) options.set(name, texts[index] ?? '')
   if (isDaemons || env.has('SLURM_STEP_ID')) options.set('overlap', '')
   const demand = demandOf(options, env, nodeNames)
@@ -109,7 +113,11 @@ function demandOf(options: Options, env: Environment, nodeNames: readonly string
   const count = (name: string): number | undefined => countOf(options.get(name), `--${name}`)
   const inherited = (name: string): number | undefined => countOf(env.get(name) || undefined, name)
   const { candidates, required } = nodesOf(options, nodeNames)
-  const [least, most = least] = options.get('nodes')?.split('-').map((text) => countOf(text, '--nodes')) ?? []
+  const [least, most = least] =
+    options
+      .get('nodes')
+      ?.split('-')
+      .map((text) => countOf(text, '--nodes')) ?? []
   const offered = Math.min(most ?? (required.length || Infinity), candidates.length)
   const perNode = count('ntasks-per-node')
   const gpus = gpusOf(options, env)
@@ -124,7 +132,8 @@ function demandOf(options: Options, env: Environment, nodeNames: readonly string
   return {
     tasksCount,
     nodesCount,
-    candidates: required.length >= nodesCount ? required : candidates.slice(0, options.has('relative') ? nodesCount : undefined),
+    candidates:
+      required.length >= nodesCount ? required : candidates.slice(0, options.has('relative') ? nodesCount : undefined),
     required: required.length >= nodesCount ? [] : required,
     perNode,
     cores: count('cpus-per-task'),
@@ -150,9 +159,15 @@ function nodesOf(options: Options, nodeNames: readonly string[]): Pick<Demand, '
 }
 
 function gpusOf(options: Options, env: Environment): Pick<Demand, 'gpusPerTask' | 'gpusPerNode' | 'gpusCount'> {
-  const count = (name: string, text = options.get(name)): number | undefined => countOf(text?.split(':').at(-1), `--${name}`, 0)
-  const gres = options.get('gres')?.replace(/^none$/i, 'gpu:0').split(',').find((item) => /^(gres[:/])?gpu\b/.test(item))
-  const gpusPerNode = count('gpus-per-node') ?? (gres === undefined ? undefined : Number(/:(\d+)$/.exec(gres)?.[1] ?? 1))
+  const count = (name: string, text = options.get(name)): number | undefined =>
+    countOf(text?.split(':').at(-1), `--${name}`, 0)
+  const gres = options
+    .get('gres')
+    ?.replace(/^none$/i, 'gpu:0')
+    .split(',')
+    .find((item) => /^(gres[:/])?gpu\b/.test(item))
+  const gpusPerNode =
+    count('gpus-per-node') ?? (gres === undefined ? undefined : Number(/:(\d+)$/.exec(gres)?.[1] ?? 1))
   const gpusCount = count('gpus')
   const inherited = gpusPerNode === undefined && gpusCount === undefined ? env.get('SLURM_GPUS_PER_TASK') : undefined
   return { gpusPerNode, gpusCount, gpusPerTask: count('gpus-per-task', options.get('gpus-per-task') ?? inherited) }

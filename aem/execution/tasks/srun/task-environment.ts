@@ -23,7 +23,9 @@ const ALWAYS_EXPORTED = /^(SLURM|ROOST_|OMPI_|PRTE_|(PATH|HOME|TMPDIR|BASH_ENV|(
 /** Returns what the script has changed in its environment. Other nodes keep their own values for the rest. */
 export function changedVariables(initial: Environment, env: Environment): Variables {
   const names = [...new Set([...initial.keys(), ...env.keys()])].filter(isAssignable)
-  return Object.fromEntries(names.flatMap((name) => (initial.get(name) === env.get(name) ? [] : [[name, env.get(name)]])))
+  return Object.fromEntries(
+    names.flatMap((name) => (initial.get(name) === env.get(name) ? [] : [[name, env.get(name)]])),
+  )
 }
 
 /** Returns the changes that `--export` asks for. */
@@ -57,7 +59,7 @@ export function stepVariables(step: PlacedStep): Variables {
   const echoes = {
     SLURM_CPUS_PER_TASK: demand.cores,
     SLURM_JOB_NAME: options.get('job-name'),
-    SLURM_DISTRIBUTION: options.get('distribution'),
+    SLURM_DISTRIBUTION: options.get('distribution') ?? (demand.tasksCount > shares.length ? 'block' : 'cyclic'),
     SLURM_CPU_FREQ_REQ: options.get('cpu-freq'),
     SLURM_OVERCOMMIT: demand.overcommits ? 1 : undefined,
   }
@@ -111,7 +113,11 @@ export function nodeVariables({ shares, nodeNames, nodes, options }: PlacedStep,
 }
 
 /** Returns the positions of a task's GPUs among its unit's, or undefined if it sees them all. */
-export function gpusOfTask({ demand, options, nodes }: PlacedStep, share: Share, localId: number): readonly number[] | undefined {
+export function gpusOfTask(
+  { demand, options, nodes }: PlacedStep,
+  share: Share,
+  localId: number,
+): readonly number[] | undefined {
   const gpus = share.gpus ?? Array.from({ length: nodes[share.node]?.gpus ?? 0 }, (_, at) => at)
   const perGpu = options.get('ntasks-per-gpu')
   const implied = demand.gpusPerTask ? `per_task:${demand.gpusPerTask}` : perGpu ? `single:${perGpu}` : 'none'

@@ -60,7 +60,9 @@ export class TaskStreams {
   connectTask(): string[] {
     const { options, demand } = this.#step
     const discards = this.#outputs.flatMap((route, at) =>
-      route.to === 'srun' && route.rank !== undefined ? [`[ "$SLURM_PROCID" = ${route.rank} ] || exec ${at + 1}>/dev/null`] : [],
+      route.to === 'srun' && route.rank !== undefined
+        ? [`[ "$SLURM_PROCID" = ${route.rank} ] || exec ${at + 1}>/dev/null`]
+        : [],
     )
     const label = options.has('label') && `"$(printf '%${String(demand.tasksCount - 1).length}d: ' "$SLURM_PROCID")"`
     return [

@@ -73,7 +73,8 @@ export class SandboxSync {
   #reconcile(from: Side, apply: (difference: Difference) => Promise<void>): Promise<void> {
     return this.#mutex.run(async () => {
       const all = await this.#differences(from)
-      const ofKind = (...kinds: Entry['kind'][]): Difference[] => all.filter(({ source }) => kinds.includes(source.kind))
+      const ofKind = (...kinds: Entry['kind'][]): Difference[] =>
+        all.filter(({ source }) => kinds.includes(source.kind))
       const failures: string[] = []
       const applyAll = async (differences: Iterable<Difference>): Promise<void> => {
         for (const difference of differences)
@@ -153,7 +154,7 @@ export class SandboxSync {
     const upload = randomUUID()
     let bytes = offset ?? 0
     // A file that shrinks meanwhile gets a new version, so it is copied again next time.
-    for (let hasMore = source.kind === 'file'; hasMore; ) {
+    for (let hasMore = source.kind === 'file'; hasMore;) {
       const wanted = Math.min(CHUNK_BYTES, source.bytes - bytes)
       const { data } = await sender({ type: 'read', path, offset: bytes, bytes: wanted })
       await receiver({ type: 'upload', upload, offset: bytes - (offset ?? 0), data })
