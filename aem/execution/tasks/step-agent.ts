@@ -113,7 +113,8 @@ export class StepAgent {
   }
 
   #scanSoon(): void {
-    this.#scanTimer ??= setTimeout(() => {
+    if (this.#scanTimer) return
+    this.#scanTimer = setTimeout(() => {
       this.#scanTimer = undefined
       try {
         if (!this.#dependencies.ended.aborted) this.#scan()

@@ -1,5 +1,5 @@
 #!/bin/bash
-#SBATCH --job-name=steps --nodes=2 --ntasks=4 --mem=400 --time=5 --output=steps.out
+#SBATCH --job-name=steps --nodes=2 --ntasks-per-node=2 --mem=400 --time=5 --output=steps.out
 # Prints the same under Slurm and roost. Node names and job ids differ, so they are left out.
 hosts=($(scontrol show hostnames))
 place() { echo "$SLURM_PROCID/$SLURM_NTASKS node $SLURM_NODEID/$SLURM_NNODES local $SLURM_LOCALID of $SLURM_GTIDS"; }
@@ -18,7 +18,7 @@ srun -n3 --distribution=cyclic -l bash -c place | sort
 srun -N1 -n2 -r1 bash -c 'place; [ "$SLURMD_NODENAME" = "$0" ] && echo second' "${hosts[1]}" | sort
 [ "$(srun -N1 -n1 -w "${hosts[1]}" printenv SLURMD_NODENAME)" = "${hosts[1]}" ] && echo named
 srun -n5 true 2>/dev/null; echo "too many: $?"
-srun -n5 --overcommit printenv SLURM_STEP_TASKS_PER_NODE | uniq
+srun -n6 --ntasks-per-node=3 --overcommit printenv SLURM_STEP_TASKS_PER_NODE | uniq
 printf '# roles\n0 echo leader\n1-3 echo worker %%t %%o\n' >roles
 srun --multi-prog roles extra | sort
 scontrol show hostnames 'a[08-10],b'
@@ -39,7 +39,7 @@ cat 'sub dir'/made-* log
 srun -N1 -n1 -r1 sh -c 'wc -l <log; rm -r "sub dir"'
 [ -e 'sub dir' ] || echo removed
 srun -n2 -o 'o-%x-%2t-%n-%s-%%' -e 'e-%J' sh -c 'echo out; echo err >&2'
-grep . o-* e-* | sed "s/$SLURM_JOB_ID/ID/"
+grep . o-* e-* | sed "s/^e-$SLURM_JOB_ID/e-ID/"
 
 echo '== exit codes'
 srun sh -c 'exit $((SLURM_PROCID * 2))' 2>/dev/null; echo "highest: $?"
