@@ -38,8 +38,9 @@ const GRACE_MS = 5 * 60_000
 /** Limits on the snapshots that no unfinished job needs. Garbage collection reads the manifest of each. */
 const UNUSED_MS_MAX = 7 * 86_400_000
 const SNAPSHOTS_COUNT_MAX = 200
-/** Disk space that folders leave free, so that the daemon can still write its logs. */
-const FREE_BYTES_MIN = 64 * 1024 ** 2
+/** Disk space that folders leave free, so that the daemon can still write its logs: the smaller of these. */
+const FREE_BYTES_MIN = 1024 ** 3
+const FREE_SHARE_MIN = 0.05
 /** Limits on the manifests in memory, not counting the one that was read last. */
 const LOADED_COUNT_MAX = 16
 const LOADED_ENTRIES_MAX = 200_000
@@ -78,11 +79,16 @@ export class FolderStore {
     this.touch(name)
     if (this.#loaded.get(snapshotKey(name))?.isComplete) return { chunks: [], bytes: 0 }
     const missing = await this.#mutex.run(() => this.#findMissing(name))
-    if (missing.bytes <= (await this.#freeBytes())) return missing
+    await this.#requireSpace(missing.bytes)
+    return missing
+  }
+
+  async #requireSpace(bytes: number): Promise<void> {
+    if (bytes <= (await this.#freeBytes())) return
     await this.collectGarbage(0)
     const freeBytes = await this.#freeBytes()
-    if (missing.bytes <= freeBytes) return missing
-    const sizes = `it needs ${bytesText(missing.bytes)}, and ${this.#root} has ${bytesText(freeBytes)} free`
+    if (bytes <= freeBytes) return
+    const sizes = `it needs ${bytesText(bytes)}, and ${this.#root} has ${bytesText(freeBytes)} to spare`
     throw new RoostError('DISK_FULL', `cannot store the folder: ${sizes}`, {
       hint: 'free some disk space, or list large files in .roostignore',
     })
@@ -90,6 +96,7 @@ export class FolderStore {
 
   async write(name: SnapshotName, chunks: readonly Uint8Array[]): Promise<void> {
     this.touch(name)
+    await this.#requireSpace(chunks.reduce((sum, { length }) => sum + length, 0))
     await this.#mutex.run(async () => {
       const slice = new TimeSlice()
       for (const data of chunks) {
@@ -271,8 +278,8 @@ export class FolderStore {
   }
 
   async #freeBytes(): Promise<number> {
-    const { bavail, bsize } = await statfs(this.#root)
-    return Math.max(0, bavail * bsize - FREE_BYTES_MIN)
+    const { bavail, blocks, bsize } = await statfs(this.#root)
+    return Math.max(0, bavail * bsize - Math.min(FREE_BYTES_MIN, FREE_SHARE_MIN * blocks * bsize))
   }
 }
 

@@ -151,8 +151,9 @@ class Upload {
   #bar(label: string): (bytes: number, totalBytes: number) => void {
     let startMs: number | undefined
     return (bytes, totalBytes) => {
+      if (totalBytes === 0) return
       const tookMs = performance.now() - (startMs ??= performance.now())
-      if (bytes > 0 && tookMs > 0) this.#line?.update(() => `${label} ${barText(bytes, totalBytes, tookMs)}`)
+      if (tookMs > 0) this.#line?.update(() => `${label} ${barText(bytes, totalBytes, tookMs)}`)
     }
   }
 }

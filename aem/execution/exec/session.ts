@@ -6,6 +6,7 @@ import type { TerminalSize } from '../../protocol/index.ts'
 import { spawnClean } from '../system/index.ts'
 import { wrapForUnit, type RunningUnit } from './command.ts'
 import { onTerminal, resizeTerminal } from './terminal.ts'
+import { folderOf } from '../environment.ts'
 
 /** An event from an exec session. `exitCode` comes last, and is 128 + N after signal N. */
 export type ExecOutput =
@@ -28,7 +29,7 @@ export class ExecSession {
     this.#hasTerminal = terminal !== undefined
     unit.directory.markEntered()
     this.#child = spawnClean(program!, words, {
-      cwd: unit.directory.work,
+      cwd: folderOf(unit.order, unit.directory),
       env: { ...env, SHELL: '/bin/sh' },
       detached: true,
     })

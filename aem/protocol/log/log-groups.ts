@@ -371,7 +371,8 @@ export class LogGroups {
       const given = [id, ...others].join(' ')
       if (first?.type !== 'submitted' || view === undefined) continue
       if (isFinal(view.state) || this.#given.has(given)) continue
-      if (view.description.stage.snapshot) await inputs.spreadFolder?.(first.statement!, others)
+      if (view.description.stage.snapshot && !view.description.checkpoint?.from)
+        await inputs.spreadFolder?.(first.statement!, others)
       if (view.inputs.length === 0) continue
       const copiesCount = 1 + (await inputs.spread({ id, statement: first.statement!, inputs: view.inputs }, others))
       host.log.info({ job: id, copiesCount }, 'replicated input files')

@@ -54,7 +54,8 @@ export async function submitJob(
   requireFeasible(description)
   const submitted = await agent.submitted(verified)
   if (submitted) return submitted
-  if (description.stage.snapshot)
+  // A job that resumes from a checkpoint finds its folder there.
+  if (description.stage.snapshot && !description.checkpoint?.from)
     await dependencies.folders.keep(form.statement, dependencies.logGroups.replicasOf(origin))
   await inputs.write(jobId, files, bytesByName(files, form))
   if (files.length > 0) await spread(form, origin, dependencies)
