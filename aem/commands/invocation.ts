@@ -1,8 +1,10 @@
-import { closeSync, openSync, readSync, realpathSync, statSync, type Stats } from 'node:fs'
+import { closeSync, globSync, openSync, readSync, realpathSync, statSync, type Stats } from 'node:fs'
 import { hostname, userInfo } from 'node:os'
 import { RoostError, type Attributes } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import type { Invocation } from '../description/index.ts'
+import { isFinal } from '../protocol/index.ts'
+import type { JobList } from '../service/index.ts'
 import { requestJson, unreadable } from './client/index.ts'
 
 /** The size limit for a host list or a file of variables. */
@@ -10,8 +12,8 @@ const SIDE_FILE_BYTES_MAX = 1024 * 1024
 const STICKY_BIT = 0o1000
 
 /**
- * Parses a job file in this process's directory and environment. If the result depends on the grid's nodes, fetches
- * them and parses it again.
+ * Parses a job file in this process's directory and environment. If the result depends on the grid's nodes or
+ * the user's jobs, fetches them and parses it again.
  */
 export async function withInvocation<Result>(
   context: CommandContext,
@@ -19,18 +21,35 @@ export async function withInvocation<Result>(
 ): Promise<Result> {
   const invocation = currentInvocation()
   let needsNodes = false
+  let needsJobs = false
   const first = parse({
     ...invocation,
+    jobs: () => void (needsJobs = true),
     nodes: () => {
       needsNodes = true
       return []
     },
   })
-  if (!needsNodes) return first
-  const answer = await requestJson<{ nodes: Attributes[] }>(context, '/offers').catch(() => undefined)
-  if (answer) return parse({ ...invocation, nodes: () => answer.nodes })
-  context.output.progress("cannot look up the nodes' sizes, so the job uses as few nodes as it can", 'warning')
-  return first
+  if (!needsNodes && !needsJobs) return first
+  const answer = needsNodes
+    ? await requestJson<{ nodes: Attributes[] }>(context, '/offers').catch(() => undefined)
+    : undefined
+  if (needsNodes && !answer)
+    context.output.progress("cannot look up the nodes' sizes, so the job uses as few nodes as it can", 'warning')
+  const jobs = needsJobs ? await ownJobs(context) : undefined
+  return parse({ ...invocation, nodes: () => answer?.nodes ?? [], jobs: () => jobs })
+}
+
+/** Returns undefined if no daemon runs, which only a dry run gets past. */
+async function ownJobs(context: CommandContext): Promise<ReturnType<NonNullable<Invocation['jobs']>>> {
+  try {
+    const { signer } = await context.sign('job.list', {})
+    const { jobs } = await requestJson<JobList>(context, `/jobs?all=true&reserved=false&user=${signer}`)
+    return jobs.map(({ id, name, state }) => ({ id, name, hasEnded: isFinal(state) }))
+  } catch (thrown) {
+    if (thrown instanceof RoostError && ['DAEMON_UNREACHABLE', 'NOT_MEMBER'].includes(thrown.code)) return undefined
+    throw thrown
+  }
 }
 
 function currentInvocation(): Invocation {
@@ -47,6 +66,8 @@ function currentInvocation(): Invocation {
     files: {
       read: (path) => texts.get(path) ?? texts.set(path, readSideFile(path)).get(path)!,
       isFile: (path) => statOf(path)?.isFile() === true,
+      isDirectory: (path) => statOf(path)?.isDirectory() === true,
+      match: (pattern) => globSync(pattern).toSorted(),
       isOwnDirectory: (path) => {
         const stats = statOf(path)
         return (

@@ -8,7 +8,7 @@ import {
   RoostError,
   type CallNode,
 } from '../../overlay/index.ts'
-import { malformedJob, type FieldPath } from '../protocol/index.ts'
+import { malformedJob, type FieldPath, type RemoteFile } from '../protocol/index.ts'
 import type { JobText } from './job-text.ts'
 
 // These checks apply to job files only. Daemons must keep accepting the descriptions that they have already stored.
@@ -66,4 +66,19 @@ export function withWarnings(job: JobText): JobText {
   if (typeof run === 'string' && run.includes('\u00A0'))
     warn('run', 'the command contains a no-break space (U+00A0), which does not separate words')
   return { ...job, notes }
+}
+
+/** Warns if all elements of an array upload to the same file. */
+export function withUploadWarnings(job: JobText): JobText {
+  const { array, stage } = job.description
+  const isShared = ({ name, url }: RemoteFile): boolean =>
+    !/\{(?!job\}|unit\})/.test(url.endsWith('/') ? url + name : url)
+  const notes = (array ? (stage.upload ?? []) : [])
+    .filter(isShared)
+    .map(
+      ({ name }) =>
+        job.placed(malformedJob(['stage', 'upload', name], 'every element of the array overwrites this same file'))
+          .message,
+    )
+  return { ...job, notes: [...job.notes, ...notes] }
 }

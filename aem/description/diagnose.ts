@@ -32,18 +32,6 @@ export function diagnose(error: RoostError, { file, text }: Source, parse: (text
   const fence = text.search(/^(```|~~~)/m)
   if (fence !== -1 && changesOutcome(text.replaceAll(/^(```|~~~).*/gm, '')))
     return errorAt(fence, 'unexpected Markdown code fence', 'keep only the text between the fences')
-  const queue = text.search(/^[ \t]*queue\b(?![ \t]*[=:-])/im)
-  if (
-    queue !== -1 &&
-    !text.startsWith('#!') &&
-    /^[ \t]*(executable|universe)[ \t]*=/im.test(text) &&
-    !/^run:/m.test(text)
-  )
-    return errorAt(
-      queue,
-      'HTCondor submit files are not supported',
-      'rewrite the job in YAML; see docs/reference/job-file.md',
-    )
   const first = text.search(SPECIAL_SPACES)
   if (first === -1 || !changesOutcome(text.replaceAll(SPECIAL_SPACES, ' '))) return error
   const lineStart = text.split('\n', (error.line ?? 1) - 1).join('\n').length
@@ -57,10 +45,15 @@ export function diagnose(error: RoostError, { file, text }: Source, parse: (text
 /** Masks URL passwords in an error's message, hint and source text, keeping columns aligned. */
 export function maskPasswords(error: RoostError): RoostError {
   const mask = (text: string): string =>
-    text.replaceAll(
-      /(:\/\/[^\s/:<>"]*:)([^\s/<>"]+)@/g,
-      (_, start: string, password: string) => `${start}${'*'.repeat(password.length)}@`,
-    )
+    text
+      .replaceAll(
+        /(:\/\/[^\s/:<>"]*:)([^\s/<>"]+)@/g,
+        (_, start: string, password: string) => `${start}${'*'.repeat(password.length)}@`,
+      )
+      .replaceAll(
+        /(<(?:[\w.-]{1,99}:)?Password\b[^<>]*>)([^<]+)/g,
+        (_, tag: string, password: string) => tag + password.replaceAll(/\S/g, '*'),
+      )
   const source = error.data?.['source']
   if (typeof source !== 'string' || mask(source) === source) return error
   return new RoostError(error.code, mask(error.message), {

@@ -14,6 +14,7 @@ export interface Origin extends Position {
 
 /** The longest list in the native format, apart from program arguments, which drafts do not build. */
 const LIST_COUNT_MAX = 1_000
+const PROBLEMS_SHOWN_MAX = 20
 
 /** Native job fields by name. */
 export type Fields = Readonly<Record<string, Plain>>
@@ -27,7 +28,8 @@ export class Draft {
   readonly #text: string
   readonly #origins = new Map<string, Origin>()
   readonly #conditions: string[] = []
-  readonly #notes: string[] = []
+  readonly #notes = new Set<string>()
+  readonly #problems: RoostError[] = []
   readonly #remarks: string[] = []
   readonly #inputs: JobInput[] = []
   readonly #secrets = new Map<string, string>()
@@ -144,7 +146,7 @@ export class Draft {
 
   /** Warns that a setting is ignored or handled differently. */
   note(origin: Origin, text: string): void {
-    this.#notes.push(where(origin.source?.file ?? this.#file, origin, `${origin.name}: ${text}`))
+    this.#notes.add(where(origin.source?.file ?? this.#file, origin, `${origin.name}: ${text}`))
   }
 
   /** Tells the submitter something that is not a warning. */
@@ -171,8 +173,44 @@ export class Draft {
     return this.fault(origin, message, { code: 'JOB_FIELD_UNSUPPORTED', ...(hint !== undefined && { hint }) })
   }
 
+  get hasProblems(): boolean {
+    return this.#problems.length > 0
+  }
+
+  /** Records a problem, so that reading can continue and all problems are reported at once. */
+  report(problem: RoostError): void {
+    this.#problems.push(problem)
+  }
+
+  /** Returns the result of `read`, or records its error and returns undefined. */
+  attempt<Result>(read: () => Result): Result | undefined {
+    try {
+      return read()
+    } catch (thrown) {
+      if (!(thrown instanceof RoostError)) throw thrown
+      this.report(thrown)
+      return undefined
+    }
+  }
+
+  /** Throws one error with a line for each recorded problem, if there are any. */
+  requireValid(subject = 'file', guide = 'docs/reference/formats.md'): void {
+    const problems = this.#problems.toSorted((one, other) => (one.line ?? 0) - (other.line ?? 0))
+    const [first] = problems
+    if (!first) return
+    if (problems.length === 1) throw first
+    const lines = problems.slice(0, PROBLEMS_SHOWN_MAX).map(({ message }) => message)
+    throw new RoostError(first.code, [`the ${subject} has ${problems.length} problems:`, ...lines].join('\n  '), {
+      ...first,
+      cause: undefined,
+      data: { problems: lines },
+      hint: `correct or remove these options; see ${guide}`,
+    })
+  }
+
   /** Validates and returns the job. Errors in fields without an origin are reported at `whole`. */
   finish(whole: Origin): JobText {
+    this.requireValid()
     const [first, ...others] = this.#conditions
     const all = others.length === 0 ? first : this.#conditions.map((condition) => `(${condition})`).join(' && ')
     const raw = { ...this.#fields, ...(all !== undefined && { where: all }) }
@@ -181,7 +219,7 @@ export class Draft {
       return {
         raw,
         description: readDescription(raw),
-        notes: this.#notes,
+        notes: [...this.#notes],
         placed,
         remarks: this.#remarks,
         inputs: this.#inputs,

@@ -1,13 +1,14 @@
 import { asRoostError, RoostError } from '../../overlay/index.ts'
 import { malformedJob } from '../protocol/index.ts'
-import { checkCalls, withWarnings } from './checks.ts'
+import { checkCalls, withUploadWarnings, withWarnings } from './checks.ts'
+import { isCondor, parseCondor } from './condor/index.ts'
 import { diagnose, maskPasswords } from './diagnose.ts'
 import { isJdl, parseJdlJobs } from './jdl/index.ts'
 import { JOB_TEXT_BYTES_MAX, jobTextTooLong, type JobText, type ReadIncluded, type ReadOptions } from './job-text.ts'
 import { isXml, parseJsdl } from './jsdl/index.ts'
 import { parseNative } from './native.ts'
 import { withOverrides } from './overrides.ts'
-import { hasForeignDirectives, isScript, parseScript, SCRIPT_BYTES_MAX } from './script/index.ts'
+import { hasDialectDirectives, isScript, parseScript, SCRIPT_BYTES_MAX } from './script/index.ts'
 
 /** Parses a file with exactly one job. Throws `JOB_MALFORMED` if it has several. */
 export function parseJobText(text: string, file: string, include?: ReadIncluded, options?: ReadOptions): JobText {
@@ -37,7 +38,7 @@ function parseChecked(
   try {
     const jobs = parseByFormat(text, file, include, options)
     for (const job of jobs) checkCalls(job)
-    return jobs
+    return jobs.map(withUploadWarnings)
   } catch (thrown) {
     const parse = (repaired: string): void => parseByFormat(repaired, file, include, options).forEach(checkCalls)
     throw maskPasswords(diagnose(asRoostError(thrown), { file, text }, parse))
@@ -50,10 +51,10 @@ function parseByFormat(
   include: ReadIncluded | undefined,
   options: ReadOptions,
 ): readonly JobText[] {
+  if (isCondor(text) && !options.sbatch?.length) return parseCondor(text, file, options)
   if (isScript(text)) return parseScript(text, file, options).map(withWarnings)
   // LSF and PBS scripts often lack `#!`. In a YAML job, such lines are comments or part of `run`.
-  if (text.startsWith('#') && hasForeignDirectives(text) && !/\brun["']?\s*:/.test(text))
-    return parseScript(text, file, options)
+  if (hasDialectDirectives(text) && !/\brun["']?\s*:/.test(text)) return parseScript(text, file, options)
   const [flag] = options.sbatch ?? []
   if (flag !== undefined)
     throw new RoostError(
@@ -61,7 +62,7 @@ function parseByFormat(
       `${flag.replace(/=[^]*/, '')} applies only to scripts, and ${file} does not start with \`#!\``,
       { hint: 'see `roost help submit` for the options of other job files' },
     )
-  if (isJdl(text)) return parseJdlJobs(text, file, include)
-  if (isXml(text)) return parseJsdl(text, file)
-  return parseNative(text, file).map(withWarnings)
+  if (isJdl(text)) return parseJdlJobs(text, file, include, options.uriMap)
+  if (isXml(text)) return parseJsdl(text, file, options.uriMap)
+  return parseNative(text, file, options.uriMap).map(withWarnings)
 }

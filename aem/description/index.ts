@@ -6,3 +6,4 @@ export { decodeScript, dependencyFields, SBATCH_OPTIONS, SCRIPT_BYTES_MAX } from
 export { parseSlurmTime, TIME_EXAMPLES } from './start-time.ts'
 export type { Invocation } from './invocation.ts'
 export { slurmSeconds } from './batch-time.ts'
+export type { UriMap } from './uri.ts'

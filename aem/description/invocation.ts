@@ -13,6 +13,10 @@ export interface Invocation {
   readonly sbatch?: readonly string[]
   /** Returns the attributes of the grid's nodes. It is called only if the job depends on them. */
   readonly nodes?: () => readonly Attributes[]
+  /** Returns the submitter's jobs, newest first, if they are known. It is called only to resolve a job's name. */
+  readonly jobs?: () =>
+    | readonly { readonly id: string; readonly name: string; readonly hasEnded: boolean }[]
+    | undefined
   readonly files?: LocalFiles
 }
 
@@ -21,6 +25,9 @@ export interface LocalFiles {
   /** Throws a `RoostError` if the file cannot be read. */
   read(path: string): string
   isFile(path: string): boolean
+  isDirectory(path: string): boolean
+  /** Returns the sorted paths that match a pattern. A relative one starts in the submit directory. */
+  match(pattern: string): readonly string[]
   /** Returns whether this is a directory of the submitter's, as opposed to a common one such as `/tmp`. */
   isOwnDirectory(path: string): boolean
 }

@@ -5,6 +5,7 @@ import { where, type JobText } from './job-text.ts'
 import { positionIn, positionOf, type Position } from './position.ts'
 import { normalizeSpellings } from './spellings.ts'
 import { keepTypedText } from './typed-text.ts'
+import { mapStagingUris, type UriMap } from './uri.ts'
 import { NESTED_TOO_DEEPLY, resolveTrees } from './yaml-tree.ts'
 
 /**
@@ -12,9 +13,11 @@ import { NESTED_TOO_DEEPLY, resolveTrees } from './yaml-tree.ts'
  * under `jobs`. Throws like `readDescription`, adding file, line and column. Duplicate keys, foreign tags and alias
  * bombs are `JOB_MALFORMED`.
  */
-export function parseNative(text: string, file: string): readonly JobText[] {
+export function parseNative(text: string, file: string, uriMap: UriMap = []): readonly JobText[] {
   // A lone CR is a line break in YAML, but not to this parser: a comment would swallow the rest of the file.
-  return parsePlain(text.replaceAll(/\r(?!\n)/g, '\n'), file).flatMap(({ raw, source }) => jobsIn(raw, source))
+  return parsePlain(text.replaceAll(/\r(?!\n)/g, '\n'), file).flatMap(({ raw, source }) =>
+    jobsIn(mapStagingUris(raw, uriMap), source),
+  )
 }
 
 export interface PlacedFields {

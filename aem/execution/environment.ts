@@ -1,5 +1,5 @@
 import type { PeerId } from '../../overlay/index.ts'
-import type { UnitOrder } from '../protocol/index.ts'
+import { jobNumberOf, submittedIdOf, type UnitOrder } from '../protocol/index.ts'
 import type { Confinement } from './confinement.ts'
 import { withGpuVariables } from './gpus/index.ts'
 import type { UnitDirectory } from './unit-directory.ts'
@@ -59,6 +59,7 @@ export function unitEnvironment(
     ROOST_SANDBOX: directory.work,
     ...redirectVariables(order),
     ...(order.folder && { ROOST_FOLDER: folderOf(order, directory) }),
+    ...((order.folder ?? order.tasks) && { ROOST_JOB_NUMBER: String(jobNumberOf(submittedIdOf(order.jobId))) }),
     ...(order.folder?.directory !== undefined && { ROOST_SUBMIT_DIR: order.folder.directory }),
     ...(socketPath !== undefined && { ROOST_SOCKET: socketPath }),
   }

@@ -189,7 +189,7 @@ export {
   timesText,
   USER_IDS_ATTRIBUTE,
   FILE_URL,
-  type Login,
+  indexesText,
   isStagingUrl,
   publicUrl,
   serverOf,

@@ -1,11 +1,17 @@
 import type { Command } from 'commander'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
-import { examples } from '../arguments.ts'
+import { collect, examples } from '../arguments.ts'
 import { addJobOptions } from '../job-options.ts'
 import { withExpandedInputs } from './expanded-inputs.ts'
 import type { RunOptions } from './run.ts'
 import { addSbatchFlags } from './sbatch-flags.ts'
 import type { SubmitOptions } from './submit.ts'
+
+const MAP_URI = [
+  '--map-uri <from=to>',
+  'replace a prefix of staging URIs with a URL, volume path or local directory; repeatable',
+  collect,
+] as const
 
 /** Declares the commands that start jobs. */
 export function registerLaunch(program: Command, context: CommandContext): void {
@@ -13,8 +19,14 @@ export function registerLaunch(program: Command, context: CommandContext): void 
     .command('submit')
     .description('submit a job file without waiting for it')
     .addHelpText('after', examples('submit job.yaml', 'submit --dry-run train.sbatch'))
-    .argument('[file]', 'YAML, JSON, JSDL, JDL or a script with directives; `-` reads standard input')
+    .argument('[file]', 'YAML, JSON, JSDL, JDL, an HTCondor submit file or a batch script; `-` reads standard input')
     .option('--key <key>', 'idempotency key; submitting the same job with the same key returns the original id')
+    .option(...MAP_URI)
+    .option(
+      '--login <[user@]host=variable>',
+      'log in to a staging server with the password or SSH key in this variable',
+      collect,
+    )
     .option('-W, --wait', 'wait for the job, fetch its results and exit with its status')
     .option('--dry-run', 'show the job and the nodes it would match, without submitting it')
     .action(async (file: string | undefined, options: SubmitOptions, command: Command) => {
@@ -31,6 +43,7 @@ export function registerLaunch(program: Command, context: CommandContext): void 
     .addHelpText('after', examples('job convert job.jdl --to yaml'))
     .argument('<file>', 'a job file in any format that `roost submit` accepts')
     .requiredOption('--to <format>', 'yaml, jsdl or jdl')
+    .option(...MAP_URI)
     .action(async (file: string, options: { to: string }) =>
       (await import('./convert.ts')).convert(context, file, options),
     )

@@ -20,13 +20,14 @@ import { readSubmittedJobs } from '../job-file.ts'
 import { jobFieldsOf, localInputs, type JobOptions } from '../job-options.ts'
 import type { Submitted } from '../../service/index.ts'
 import type { SbatchFlags } from './sbatch-flags.ts'
+import { uriMapOf, warnAboutLogins, withLogins, type StagingOptions } from './staging-options.ts'
 import { startFieldsOf } from './start-fields.ts'
 import { finishJob, withEarlierResults } from '../results/index.ts'
 
 /** Stands in for the id of another job when a dry run measures a submission. */
 const PLACEHOLDER_ID = 'a'.repeat(JOB_ID_CHARS)
 
-export interface SubmitOptions extends JobOptions, SbatchFlags {
+export interface SubmitOptions extends JobOptions, SbatchFlags, StagingOptions {
   readonly key?: string
   readonly dryRun?: true
   readonly wait?: true
@@ -39,7 +40,12 @@ export interface SubmitOptions extends JobOptions, SbatchFlags {
  */
 export async function submit(context: CommandContext, file: string, flags: SubmitOptions = {}): Promise<void> {
   const overrides = { ...jobFieldsOf(flags), ...startFieldsOf(flags) }
-  const jobs = await readSubmittedJobs(context, file, { overrides, sbatch: flags.sbatch ?? [], wrap: flags.wrap })
+  const jobs = await readSubmittedJobs(context, file, {
+    overrides,
+    sbatch: flags.sbatch ?? [],
+    wrap: flags.wrap,
+    uriMap: uriMapOf(flags),
+  })
   const options = { ...jobs[0]?.flags, ...flags }
   const { key, dryRun } = options
   const directory = file === '-' ? process.cwd() : dirname(resolve(file))
@@ -62,6 +68,7 @@ export async function submit(context: CommandContext, file: string, flags: Submi
   })
   for (const job of jobs) await checkEnvironment(submissionOf(job, job.raw))
   if (dryRun) {
+    for (const { raw } of jobs) warnAboutLogins(context, raw, options)
     for (const job of ordered) {
       const raw = withLinks(job.text.raw, job, () => PLACEHOLDER_ID)
       await checkSize(context, submissionOf(job.text, raw))
@@ -70,7 +77,7 @@ export async function submit(context: CommandContext, file: string, flags: Submi
   }
   const known = await findOthers(context, ordered)
   const raws = new Map<JobText, Plain>()
-  for (const { text } of ordered) raws.set(text, await withReservation(context, text.raw))
+  for (const { text } of ordered) raws.set(text, await withReservation(context, withLogins(text.raw, options)))
   const accepted = new Map<JobText, Submitted>()
   for (const job of ordered)
     try {

@@ -1,7 +1,8 @@
 import { posix } from 'node:path'
 import type { Draft } from '../draft.ts'
+import { isRelative, type Locations } from '../locations.ts'
 import { makeDirectories, patternOf, quote, redirections, shellWord, type Streams, type Template } from '../shell.ts'
-import { fetchedUrl, fileNameOf, hasScheme } from '../uri.ts'
+import { fileNameOf, hasScheme } from '../uri.ts'
 import type { JobAd } from './job-ad.ts'
 import type { Parameters } from './parameters.ts'
 
@@ -13,19 +14,20 @@ interface Context {
 interface CommandContext extends Context {
   /** A command prefix such as `mpirun -np 4`, if the program needs one. */
   readonly launcher: string | undefined
+  readonly locations: Locations
 }
 
 /**
  * Builds the job's shell command. As in gLite's wrapper, arguments are split and variables are expanded at run time.
  */
-export function readCommand(ad: JobAd, { draft, parameters, launcher }: CommandContext): string {
+export function readCommand(ad: JobAd, { draft, parameters, launcher, locations }: CommandContext): string {
   const executable = ad.text('Executable')
   if (executable === undefined || executable.trim() === '')
     throw draft.fault(
       ad.origin('Executable'),
       'this attribute is required; name a program on the nodes or in the InputSandbox',
     )
-  const staged = stageInputs(ad, { draft, parameters })
+  const { staged, moves } = stageInputs(ad, { draft, parameters }, locations)
   const program = expandingWord(staged.includes(executable) ? `./${executable}` : executable, parameters)
   const words = readArguments(ad, { draft, parameters })
   const command = [launcher, program, words].filter(Boolean).join(' ')
@@ -34,7 +36,7 @@ export function readCommand(ad: JobAd, { draft, parameters, launcher }: CommandC
   const directories = makeDirectories(streams)
   return [
     ...parameters.before,
-    ...moveInputs(ad, parameters),
+    ...moves,
     ...readEnvironment(ad, { draft, parameters }),
     ...(before ? [`${before} || exit`] : []),
     ...(after
@@ -52,27 +54,38 @@ function hook(ad: JobAd, name: 'Prologue' | 'Epilogue', staged: readonly string[
 }
 
 /**
- * Stages the InputSandbox and returns the staged names. JDL puts all files in the working directory, whatever their
- * source paths.
+ * Stages the InputSandbox. JDL puts all files in the working directory, whatever their source paths. Returns their names
+ * there, and the commands that move them.
  */
-function stageInputs(ad: JobAd, { draft, parameters }: Context): readonly string[] {
+function stageInputs(
+  ad: JobAd,
+  { draft, parameters }: Context,
+  locations: Locations,
+): { staged: string[]; moves: string[] } {
   const origin = ad.origin('InputSandbox')
-  return readInputs(ad).map((file) => {
-    if (hasScheme(file) && fetchedUrl(file) === undefined)
-      throw draft.unsupported(
-        origin,
-        `cannot fetch \`${file}\`: unsupported URL scheme`,
-        'use `https:`, `http:`, `lfn:` or a path relative to the job file, or have the job fetch the file itself',
-      )
-    if (!hasScheme(file) && /[*?[\]]/.test(file))
-      throw draft.unsupported(origin, `\`${file}\` is a pattern, which is not supported here`, 'list each file')
-    for (const one of parameters.all(file)) {
-      const url = fetchedUrl(one)
-      if (url !== undefined) draft.fetch(fileNameOf(one), url, origin)
-      else draft.append(['stage', 'in'], posix.normalize(one), origin)
+  const [files, names] = [readInputs(ad), ad.texts('InputSandboxDestFileName')]
+  if (names.length > 0 && names.length !== files.length)
+    throw draft.fault(ad.origin('InputSandboxDestFileName'), 'expected one name for each file in the InputSandbox')
+  const moves: string[] = []
+  const staged = files.map((file, index) => {
+    const name = names[index] ?? fileNameOf(file)
+    if (!isRelative(file)) {
+      if (/^[^?]*\*/.test(file))
+        throw draft.unsupported(origin, 'only a relative path can be a pattern', 'list each file')
+      const allNames = parameters.all(name)
+      const urls = parameters.all(file).map((one) => locations.resolve(one, origin))
+      if (allNames.length !== urls.length) locations.fetch(allNames, urls, origin)
+      else for (const [at, url] of urls.entries()) draft.fetch(allNames[at] ?? name, url, origin)
+      return name
     }
-    return fileNameOf(file)
+    const path = posix.normalize(file)
+    for (const one of parameters.all(path)) draft.append(['stage', 'in'], one, origin)
+    const word = (text: string): string => shellWord(parameters.template(text))
+    const pattern = path.split(/([*?]|\[[\w!-]+\])/).map((part, at) => (at % 2 === 1 ? part : word(part)))
+    if (path !== name) moves.push(`mv ${pattern.join('')} ${names.length > 0 ? word(name) : '.'}`)
+    return name
   })
+  return { staged, moves }
 }
 
 /** Returns the input files, resolving relative names against `InputSandboxBaseURI` if it is set. */
@@ -80,14 +93,6 @@ function readInputs(ad: JobAd): readonly string[] {
   const base = ad.text('InputSandboxBaseURI')?.replace(/\/+$/, '')
   const files = ad.texts('InputSandbox').filter(Boolean)
   return base ? files.map((file) => (hasScheme(file) ? file : `${base}/${file}`)) : files
-}
-
-function moveInputs(ad: JobAd, parameters: Parameters): string[] {
-  const deep = readInputs(ad)
-    .filter((file) => fetchedUrl(file) === undefined)
-    .map((file) => posix.normalize(file))
-    .filter((file) => file.includes('/'))
-  return deep.length === 0 ? [] : [`mv ${deep.map((file) => shellWord(parameters.template(file))).join(' ')} .`]
 }
 
 function readStreams(ad: JobAd, parameters: Parameters): Streams {

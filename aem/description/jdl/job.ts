@@ -3,7 +3,6 @@ import {
   conjunctsOf,
   formatExpression,
   isExpressionEqual,
-  isList,
   nearest,
   parseExpression,
   referencedNames,
@@ -11,24 +10,18 @@ import {
 } from '../../../overlay/index.ts'
 import { EXTENSION_ATTRIBUTE, readExtensionFields } from '../extension-fields.ts'
 import type { Draft, Origin } from '../draft.ts'
-import { requireOneHost } from '../mpi.ts'
+import { Locations } from '../locations.ts'
+import { allocateProcesses, type Processes } from '../mpi.ts'
+import type { UriMap } from '../uri.ts'
 import { readCommand, readOutputs } from './command.ts'
-import { readData, readDestination } from './data.ts'
+import { readData, readDestinations } from './data.ts'
 import type { JobAd } from './job-ad.ts'
 import { Parameters } from './parameters.ts'
-
-/** Attributes that need storage elements or other services that roost does not have. */
-const REFUSED: Readonly<Record<string, string>> = {
-  OutputData: 'storage elements are not supported; use `OutputSandboxBaseDestURI`',
-  OutputSE: 'storage elements are not supported; use `OutputSandboxBaseDestURI`',
-  OutputSandboxDestURI: 'per-file destinations are not supported; use `OutputSandboxBaseDestURI` or `roost get`',
-  InputSandboxDestFileName: 'renaming input files is not supported',
-  WholeNodes: 'exclusive use of a node is not supported',
-}
 
 /** Attributes that are ignored with a warning, because they do not change what the job computes. */
 const NOTES: Readonly<Record<string, string>> = {
   DataAccessProtocol: 'ignored; volume files are staged before the job starts',
+  OutputSE: 'ignored; volumes choose where their files are stored',
   VirtualOrganisation: 'ignored; the job runs in the grid that it is submitted to',
   MyProxyServer: 'ignored; jobs do not need a proxy certificate',
   FuzzyRank: 'ignored; the node with the highest rank is always tried first',
@@ -54,19 +47,15 @@ const KNOWN = [
     'RetryCount',
   ],
   ...['StdError', 'StdInput', 'StdOutput', 'Type'],
-  ...Object.keys(REFUSED),
+  ...['InputSandboxDestFileName', 'OutputData', 'OutputSandboxDestURI', 'SMPGranularity', 'WholeNodes'],
   ...Object.keys(NOTES),
 ]
 
 const JOB_TYPES = ['normal', 'parametric', 'mpich', 'mpi', 'interactive']
 
 /** Translates one job. `name` is its node name in a DAG. */
-export function readJob(ad: JobAd, draft: Draft, name?: string): void {
-  for (const [refused, why] of Object.entries(REFUSED)) {
-    const value = ad.value(refused)
-    const isEmpty = value === undefined || value === false || (isList(value) && value.length === 0)
-    if (!isEmpty) throw draft.unsupported(ad.origin(refused), why)
-  }
+export function readJob(ad: JobAd, draft: Draft, uriMap?: UriMap, name?: string): void {
+  const locations = new Locations(draft, uriMap)
   const types = readTypes(ad, draft)
   const parameters = types.has('parametric') ? Parameters.read(ad, draft) : Parameters.NONE
   const given = name ?? ad.text('NodeName') ?? ad.text('JobName')
@@ -75,17 +64,19 @@ export function readJob(ad: JobAd, draft: Draft, name?: string): void {
     given ?? posix.basename(ad.text('Executable') ?? ''),
     ad.origin(given ? 'NodeName' : 'Executable'),
   )
-  const launcher = readResources(ad, draft, types.has('mpich') || types.has('mpi'))
-  draft.set(['run'], readCommand(ad, { draft, parameters, launcher }), ad.origin('Executable'))
-  readData(ad, { draft, parameters })
+  const isMpi = types.has('mpich') || types.has('mpi')
+  const processes = readResources(ad, draft, isMpi)
+  const launcher = isMpi && processes ? `mpirun -np ${processes.count}` : undefined
+  draft.set(['run'], readCommand(ad, { draft, parameters, launcher, locations }), ad.origin('Executable'))
+  readData(ad, { draft, parameters, locations })
   readOutputs(ad, { draft, parameters })
-  readDestination(ad, { draft, parameters })
+  readDestinations(ad, { draft, parameters, locations })
   readNodeSelection(ad, draft, parameters)
   const retries = ad.has('RetryCount') ? 'RetryCount' : 'DefaultNodeRetryCount'
   if (ad.has(retries)) draft.set(['retry', 'node-loss'], ad.integer(retries), ad.origin(retries))
   const beyond = ad.text(EXTENSION_ATTRIBUTE)
   if (beyond !== undefined) readExtensionFields(beyond, draft, ad.origin(EXTENSION_ATTRIBUTE))
-  if (launcher !== undefined) requireOneHost(draft, ad.origin('JobType'))
+  if (processes) allocateProcesses(draft, processes, ad.origin(ad.has('CPUNumber') ? 'CPUNumber' : 'NodeNumber'))
 }
 
 function readTypes(ad: JobAd, draft: Draft): ReadonlySet<string> {
@@ -102,19 +93,29 @@ function readTypes(ad: JobAd, draft: Draft): ReadonlySet<string> {
   return new Set(types)
 }
 
-/** Sets the core count. For an MPI job, returns the command that starts its processes, all on one node. */
-function readResources(ad: JobAd, draft: Draft, isMpi: boolean): string | undefined {
+/** Reads the numbers of CPUs and hosts. Returns the processes of an MPI or multi-host job. */
+function readResources(ad: JobAd, draft: Draft, isMpi: boolean): Processes | undefined {
   const name = ad.has('CPUNumber') ? 'CPUNumber' : 'NodeNumber'
-  const [count, hosts] = [ad.integer(name), ad.integer('HostNumber')]
   const origin = ad.origin(name)
-  if (hosts !== undefined && hosts !== 1) throw draft.unsupported(ad.origin('HostNumber'), 'only one host is supported')
-  if (isMpi && count === undefined) throw draft.fault(origin, 'an MPI job must give its number of processes')
-  if (count === undefined) return undefined
-  if (!isMpi && name === 'NodeNumber') draft.note(origin, 'ignored unless JobType is "mpich"')
-  else draft.set(['cores'], count, origin)
-  if (!isMpi) return undefined
-  draft.require('member("mpi", Software)', ad.origin('JobType'))
-  return `mpirun -np ${count}`
+  const [total, hosts, perHost] = [name, 'HostNumber', 'SMPGranularity'].map((attribute) => {
+    const value = ad.integer(attribute)
+    if (value !== undefined && value < 1)
+      throw draft.fault(ad.origin(attribute), 'expected a whole number of at least 1')
+    return value
+  })
+  const wholeNodes = ad.value('WholeNodes') ?? false
+  if (typeof wholeNodes !== 'boolean') throw draft.fault(ad.origin('WholeNodes'), 'expected true or false')
+  if (wholeNodes) draft.set(['exclusive'], true, ad.origin('WholeNodes'))
+  if (isMpi) draft.require('member("mpi", Software)', ad.origin('JobType'))
+  if (hosts !== undefined) draft.set(['nodes'], hosts, ad.origin('HostNumber'))
+  if (hosts !== undefined) return { count: total ?? hosts * (perHost ?? 1) }
+  if (perHost !== undefined) return { count: total ?? perHost, perHost }
+  if (isMpi && total === undefined) throw draft.fault(origin, 'an MPI job must give its number of processes')
+  if (total === undefined) return undefined
+  if (isMpi) return { count: total }
+  if (name === 'NodeNumber') draft.note(origin, 'ignored unless JobType is "mpich"')
+  else draft.set(['cores'], total, origin)
+  return undefined
 }
 
 function readNodeSelection(ad: JobAd, draft: Draft, parameters: Parameters): void {

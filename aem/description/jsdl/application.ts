@@ -1,7 +1,8 @@
 import type { Draft } from '../draft.ts'
+import type { Processes } from '../mpi.ts'
 import { makeDirectories, redirections, shellWord, type Streams, type Template } from '../shell.ts'
 import type { Files } from './files.ts'
-import { countIn, HPC, IGNORE, POSIX, readChildren, SPMD } from './names.ts'
+import { countIn, GRIDSAM_MPI, HPC, IGNORE, POSIX, readChildren, SPMD } from './names.ts'
 import { readSpmdCounts } from './spmd.ts'
 import type { Sweep } from './sweep.ts'
 import type { Element } from './xml.ts'
@@ -16,8 +17,8 @@ interface ApplicationContext {
 export interface Application {
   readonly before: readonly string[]
   readonly command: string
-  /** The total number of cores, for an SPMD application. */
-  readonly cores?: number
+  /** Set for a parallel application. */
+  readonly processes?: Processes
 }
 
 /** Per-process limits set with `ulimit`: the option letter and the size of its unit. */
@@ -36,6 +37,7 @@ const APPLICATIONS: Readonly<Record<string, string>> = {
   POSIXApplication: POSIX,
   HPCProfileApplication: HPC,
   SPMDApplication: SPMD,
+  MPIApplication: GRIDSAM_MPI,
 }
 
 export function isApplication(element: Element): boolean {
@@ -49,6 +51,7 @@ export function readApplication(application: Element, { draft, sweep, files }: A
   const words: string[] = []
   const before: string[] = []
   const streams: { -readonly [Name in keyof Streams]: Streams[Name] } = {}
+  const isParallel = [SPMD, GRIDSAM_MPI].includes(application.namespace)
   let program: Template | undefined
   const limitReaders = Object.entries(SHELL_LIMITS).map(([name, [letter, unit]]) => [
     name,
@@ -62,10 +65,7 @@ export function readApplication(application: Element, { draft, sweep, files }: A
     Input: (element) => void (streams.input = files.named(element)),
     Output: (element) => void (streams.output = files.named(element)),
     Error: (element) => void (streams.error = files.named(element)),
-    WorkingDirectory: (element) => {
-      if (sweep.text(element) !== '.')
-        throw draft.unsupported(element.origin, 'only `.` is supported; a job runs in its sandbox')
-    },
+    WorkingDirectory: (element) => void before.push(...files.enter(element)),
     Environment: (element) => readVariable(element, { draft, sweep, files }, before),
     WallTimeLimit: (element) => draft.set(['limits', 'time'], countIn(element, draft), element.origin),
     MemoryLimit: (element) => draft.set(['limits', 'memory'], countIn(element, draft), element.origin),
@@ -76,7 +76,8 @@ export function readApplication(application: Element, { draft, sweep, files }: A
     UserName: (element) => draft.note(element.origin, 'ignored; the node chooses the user that a job runs as'),
     GroupName: (element) => draft.note(element.origin, 'ignored; the node chooses the group that a job runs as'),
     ...Object.fromEntries(limitReaders),
-    ...(application.namespace === SPMD && {
+    ...(isParallel && {
+      ProcessorCount: IGNORE,
       NumberOfProcesses: IGNORE,
       ProcessesPerHost: IGNORE,
       ThreadsPerProcess: IGNORE,
@@ -90,10 +91,10 @@ export function readApplication(application: Element, { draft, sweep, files }: A
     )
   const command = [shellWord(program), ...words].join(' ') + redirections(streams)
   const made = makeDirectories(streams)
-  if (application.namespace !== SPMD) return { before, command: `${made}exec ${command}` }
-  const { processes, cores } = readSpmdCounts(application, draft)
+  if (!isParallel) return { before, command: `${made}exec ${command}` }
+  const processes = readSpmdCounts(application, draft)
   draft.require('member("mpi", Software)', application.origin)
-  return { before, command: `${made}exec mpirun -np ${processes} ${command}`, cores }
+  return { before, command: `${made}exec mpirun -np ${processes.count} ${command}`, processes }
 }
 
 function readVariable(element: Element, { draft, files }: ApplicationContext, before: string[]): void {

@@ -1,7 +1,9 @@
 import { posix } from 'node:path'
+import { volumePathOf } from '../../protocol/index.ts'
 import type { Draft, Origin } from '../draft.ts'
+import { isRelative, type Credential, type Locations, type PerElement } from '../locations.ts'
 import { patternOf, shellWord, type Template } from '../shell.ts'
-import { decoded, fetchedUrl, hasScheme } from '../uri.ts'
+import { decoded } from '../uri.ts'
 import { child, isTrue, readChildren, IGNORE } from './names.ts'
 import type { Sweep } from './sweep.ts'
 import type { Element } from './xml.ts'
@@ -17,6 +19,17 @@ const ROOTS: Readonly<Record<string, Template>> = {
 interface Context {
   readonly draft: Draft
   readonly sweep: Sweep
+  readonly locations: Locations
+}
+
+/** An output file with a destination. */
+interface Target {
+  readonly names: PerElement
+  readonly urls: PerElement
+  readonly isMapped: boolean
+  /** The `CreationFlag`, unless it allows overwriting. */
+  readonly flag: Element | undefined
+  readonly origin: Origin
 }
 
 /** Resolves the file names in a JSDL document and translates its data staging. */
@@ -26,9 +39,12 @@ export class Files {
   readonly #sweep: Sweep
   readonly #moves: string[] = []
   readonly #staged = new Set<string>()
-  #destination: string | undefined
+  readonly #locations: Locations
+  readonly #targets: Target[] = []
+  #hasStaging = false
 
-  constructor({ draft, sweep }: Context) {
+  constructor({ draft, sweep, locations }: Context) {
+    this.#locations = locations
     this.#draft = draft
     this.#sweep = sweep
   }
@@ -71,79 +87,108 @@ export class Files {
     else if (!this.#roots.has(name)) this.#roots.set(name, ROOTS['SCRATCH']!)
   }
 
-  /**
-   * Translates a `DataStaging` element. A relative URI refers to a file next to the document, and defaults to the file
-   * name. Sources may also be on the web or in volumes; targets only in volumes.
-   */
-  stage(staging: Element): void {
+  /** Returns the commands that change to a `WorkingDirectory`. */
+  enter(element: Element): string[] {
+    const directory = this.named(element)
+    const path = patternOf(directory)
+    if (path === '.' || path === '') return []
+    if (this.#hasStaging) {
+      this.#draft.note(element.origin, "the job's sandbox, which holds the staged files, is used instead")
+      return []
+    }
+    if (path.startsWith('/'))
+      this.#draft.note(element.origin, '`roost get` cannot fetch files from outside the sandbox')
+    return [`mkdir -p ${shellWord(directory)} && cd ${shellWord(directory)} || exit`]
+  }
+
+  /** Translates the `DataStaging` elements. A relative URI refers to a file next to the document. */
+  stageAll(stagings: readonly Element[]): void {
+    this.#hasStaging = stagings.length > 0
+    for (const staging of stagings) this.#stage(staging)
+    const [directory, ...others] = new Set(this.#targets.map(volumeDirectoryOf))
+    const [first] = this.#targets
+    const isOneUnit = !this.#draft.has('array') && (this.#draft.get(['nodes']) ?? 1) === 1
+    // One new volume directory is published atomically.
+    if (first && directory !== undefined && others.length === 0 && isOneUnit)
+      return this.#draft.set(['stage', 'to'], directory, first.origin)
+    for (const { names, urls, flag, origin } of this.#targets) {
+      if (flag) throw this.#draft.unsupported(flag.origin, 'an upload always replaces its target', 'use `overwrite`')
+      this.#locations.upload(names, urls, origin)
+    }
+  }
+
+  #stage(staging: Element): void {
     const file = child(staging, 'FileName')
     if (!file) throw this.#draft.fault(staging.origin, 'expected a `FileName`')
-    let source: Element | undefined
+    const credential = credentialOf(staging)
+    const children = staging.children.filter(({ name }) => !(credential && name === 'Credential'))
+    let [source, target, flag]: (Element | undefined)[] = []
     let isKept = false
-    readChildren(staging, this.#draft, {
+    readChildren({ ...staging, children }, this.#draft, {
       FileName: IGNORE,
       FilesystemName: (element) => {
-        if (this.#sweep.text(element) !== 'SCRATCH')
-          throw this.#draft.unsupported(element.origin, 'files can only be staged into `SCRATCH`, the sandbox')
+        const root = this.#roots.get(this.#sweep.text(element))
+        if (root !== ROOTS['SCRATCH'] && root !== ROOTS['HOME'])
+          throw this.#draft.unsupported(
+            element.origin,
+            'files can only be staged into the sandbox: `SCRATCH` or `HOME`',
+          )
       },
       CreationFlag: (element) => {
         if (!['overwrite', 'append', 'dontOverwrite'].includes(this.#sweep.text(element)))
           throw this.#draft.fault(element.origin, 'expected `overwrite`, `append` or `dontOverwrite`')
+        if (this.#sweep.text(element) !== 'overwrite') flag = element
       },
       DeleteOnTermination: (element) => {
         isKept ||= !isTrue(element, this.#draft)
       },
-      Source: (element) => {
-        source = element
-      },
-      Target: (element) => {
-        isKept = true
-        const uri = child(element, 'URI')
-        if (uri && !isRelative(uri.text.trim())) this.#publish(file, uri)
-      },
+      Source: (element) => void (source = element),
+      Target: (element) => void (target = element),
     })
-    if (source) this.#stageInput(file, source)
-    if (isKept) this.#draft.append(['stage', 'out'], patternOf(this.#sweep.name(file)), file.origin)
+    if (source) this.#stageInput(file, child(source, 'URI'), credential)
+    if (isKept || target) this.#draft.append(['stage', 'out'], patternOf(this.#sweep.name(file)), file.origin)
+    const uri = target && child(target, 'URI')
+    if (!uri) return
+    const { origin } = uri
+    const [names, uris] = [this.#sweep.texts(file), this.#sweep.texts(uri)]
+    if (!uris.every(isRelative)) {
+      const urls = uris.map((one) => this.#locations.resolve(one, origin, credential))
+      this.#targets.push({ names, urls, flag, origin, isMapped: uris.some((one) => this.#locations.isMapped(one)) })
+    } else if (uris[0] && uris[0] !== names[0])
+      this.#draft.note(origin, `\`roost get\` fetches the file as \`${names[0]}\`; use a file: URI to rename it`)
   }
 
-  /** Sets `stage.to`. All outputs must go to one directory and keep their sandbox names. */
-  #publish(file: Element, uri: Element): void {
-    const [name, target] = [this.#sweep.text(file), this.#sweep.text(uri)]
-    const url = /^https?:/i.test(target) ? undefined : fetchedUrl(target)
-    const directory = url?.endsWith(`/${name}`) ? url.slice(0, -name.length - 1) : undefined
-    if (directory === undefined || (this.#destination ?? directory) !== directory)
-      throw this.#draft.unsupported(
-        uri.origin,
-        'all output files must go to one volume directory and keep their names',
-        `use a URI such as \`lfn:/home/results/${name}\`, or remove the URI and use \`roost get\``,
-      )
-    this.#destination = directory
-    this.#draft.set(['stage', 'to'], directory, uri.origin)
-  }
-
-  #stageInput(file: Element, source: Element): void {
-    const name = posix.normalize(this.#sweep.text(file))
-    const uri = child(source, 'URI')
-    const from = uri ? this.#sweep.text(uri) : name
-    const origin: Origin = uri?.origin ?? file.origin
-    this.#staged.add(name)
-    const url = fetchedUrl(from)
-    if (url !== undefined) return this.#draft.fetch(name, url, origin)
-    if (!isRelative(from))
-      throw this.#draft.unsupported(
+  #stageInput(file: Element, uri: Element | undefined, credential: Credential | undefined): void {
+    const names = this.#sweep.texts(file).map((name) => posix.normalize(name))
+    const uris = uri ? this.#sweep.texts(uri) : names
+    const { origin } = uri ?? file
+    for (const name of names) this.#staged.add(name)
+    if (!uris.every(isRelative))
+      return this.#locations.fetch(
+        names,
+        uris.map((one) => this.#locations.resolve(one, origin, credential)),
         origin,
-        `cannot fetch \`${from}\`: unsupported location`,
-        'use `https:`, `http:`, `lfn:` or a path relative to the job file, such as `<URI>words.txt</URI>`',
       )
-    const path = posix.normalize(decoded(from))
-    this.#draft.append(['stage', 'in'], path, origin)
-    if (path === name) return
-    const directory = posix.dirname(name)
-    const [to, made] = [shellWord([name]), directory === '.' ? '' : `mkdir -p ${shellWord([directory])} && `]
-    this.#moves.push(`${made}cp ${shellWord([path])} ${to}`)
+    const paths = uris.map((one) => posix.normalize(decoded(one)))
+    for (const path of new Set(paths)) this.#draft.append(['stage', 'in'], path, origin)
+    if (paths.join('\0') === names.join('\0')) return
+    const from = this.#sweep.name(uri ?? file).map((part) => (typeof part === 'string' ? decoded(part) : part))
+    const to = shellWord(this.#sweep.name(file))
+    const made = names.some((name) => name.includes('/')) ? `mkdir -p "$(dirname ${to})" && ` : ''
+    this.#moves.push(`${made}cp -R ${shellWord(from)} ${to}`)
   }
 }
 
-function isRelative(uri: string): boolean {
-  return !hasScheme(uri) && !uri.startsWith('/')
+/** Returns the volume directory of a target that the document itself puts there under its sandbox name. */
+function volumeDirectoryOf({ names: [name = ''], urls: [url = ''], isMapped }: Target): string | undefined {
+  const directory = url.slice(0, -name.length - 1)
+  return !isMapped && volumePathOf(directory) && url.endsWith(`/${name}`) ? directory : undefined
+}
+
+/** Reads the user name and password of the HPC File Staging Profile. */
+function credentialOf(staging: Element): Credential | undefined {
+  const credential = child(staging, 'Credential')
+  const token = credential && child(credential, 'UsernameToken')
+  const [user, password] = ['Username', 'Password'].map((name) => token && child(token, name)?.text.trim())
+  return user === undefined || password === undefined ? undefined : { user, password }
 }

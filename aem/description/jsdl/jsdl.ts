@@ -2,7 +2,9 @@ import { posix } from 'node:path'
 import { readExtensionFields } from '../extension-fields.ts'
 import { Draft } from '../draft.ts'
 import type { JobText } from '../job-text.ts'
-import { requireOneHost } from '../mpi.ts'
+import { Locations } from '../locations.ts'
+import { allocateProcesses } from '../mpi.ts'
+import type { UriMap } from '../uri.ts'
 import { isApplication, readApplication, type Application } from './application.ts'
 import { Files } from './files.ts'
 import { child, IGNORE, JSDL, readChildren } from './names.ts'
@@ -19,14 +21,15 @@ export function isXml(text: string): boolean {
  * Parses the Job Submission Description Language 1.0 (GFD.136), with POSIX, HPC Profile (GFD.111) and SPMD (GFD.115)
  * applications and parameter sweeps (GFD.149). Elements may appear in any order.
  */
-export function parseJsdl(text: string, file: string): readonly JobText[] {
+export function parseJsdl(text: string, file: string, uriMap?: UriMap): readonly JobText[] {
   const draft = new Draft({ file, text })
   const root = parseDocument(text.replace(/^\uFEFF/, ''), file)
   const description = child(root, 'JobDescription')
   if (root.namespace !== JSDL || root.name !== 'JobDefinition' || !description)
     throw draft.fault(root.origin, `expected a \`JobDefinition\` in the namespace ${JSDL}, with a \`JobDescription\``)
   const sweep = new Sweep(root, draft)
-  const files = new Files({ draft, sweep })
+  const files = new Files({ draft, sweep, locations: new Locations(draft, uriMap) })
+  const stagings: Element[] = []
   let limits: readonly string[] = []
   let application: Element | undefined
   let beyond: Element | undefined
@@ -39,19 +42,19 @@ export function parseJsdl(text: string, file: string): readonly JobText[] {
     Resources: (element) => {
       limits = readResources(element, { draft, sweep, files })
     },
-    DataStaging: (element) => files.stage(element),
+    DataStaging: (element) => void stagings.push(element),
     Fields: (element) => {
       beyond = element
     },
   })
-  const { before, command, cores } = readProgram(application ?? description, { draft, sweep, files })
+  files.stageAll(stagings)
+  const { before, command, processes } = readProgram(application ?? description, { draft, sweep, files })
   sweep.refuseOthers()
   const run = [...sweep.before, ...files.before, ...limits, ...before, command].join('\n')
   const origin = (application ?? description).origin
   draft.set(['run'], run, origin)
-  if (cores !== undefined) draft.set(['cores'], cores, origin)
   if (beyond) readExtensionFields(beyond.text, draft, beyond.origin)
-  if (cores !== undefined) requireOneHost(draft, origin)
+  if (processes) allocateProcesses(draft, processes, origin)
   return [draft.finish(description.origin)]
 }
 

@@ -7,6 +7,7 @@ export const JSDL = 'http://schemas.ggf.org/jsdl/2005/11/jsdl'
 export const POSIX = 'http://schemas.ggf.org/jsdl/2005/11/jsdl-posix'
 export const HPC = 'http://schemas.ggf.org/jsdl/2006/07/jsdl-hpcpa'
 export const SPMD = 'http://schemas.ogf.org/jsdl/2007/02/jsdl-spmd'
+export const GRIDSAM_MPI = 'urn:gridsam:mpi'
 export const SWEEP = 'http://schemas.ogf.org/jsdl/2009/03/sweep'
 
 type Read = (element: Element) => void
@@ -18,7 +19,7 @@ type Read = (element: Element) => void
 export function readChildren(element: Element, draft: Draft, readers: Readonly<Record<string, Read>>): void {
   const seen = new Set<string>()
   for (const child of element.children) {
-    const isOurs = [JSDL, POSIX, HPC, SPMD, SWEEP, EXTENSION_NAMESPACE].includes(child.namespace)
+    const isOurs = [JSDL, POSIX, HPC, SPMD, GRIDSAM_MPI, SWEEP, EXTENSION_NAMESPACE].includes(child.namespace)
     if (isOurs && seen.has(child.name) && !REPEATED.includes(child.name))
       throw draft.fault(child.origin, `this element may appear only once in \`${element.name}\``)
     seen.add(child.name)

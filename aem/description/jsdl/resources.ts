@@ -52,7 +52,7 @@ export function readResources(resources: Element, { draft, sweep, files }: Conte
       if (space) draft.require(new Range(space, draft).condition('IndividualDiskSpace'), space.origin)
     },
     ExclusiveExecution: (element) => {
-      if (isTrue(element, draft)) throw draft.unsupported(element.origin, 'exclusive use of a node is not supported')
+      if (isTrue(element, draft)) draft.set(['exclusive'], true, element.origin)
     },
     OperatingSystem: (element) => readSystem(element, { draft, sweep, files }),
     CPUArchitecture: (element) => {

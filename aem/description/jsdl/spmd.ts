@@ -1,9 +1,10 @@
 import type { Draft } from '../draft.ts'
+import type { Processes } from '../mpi.ts'
 import { child, countIn, hasFlag } from './names.ts'
 import type { Element } from './xml.ts'
 
-/** Returns the process and core counts of an `SPMDApplication`. The draft must already contain the job's resources. */
-export function readSpmdCounts(application: Element, draft: Draft): { processes: number; cores: number } {
+/** Returns the processes of an `SPMDApplication`. The draft must already contain the job's resources. */
+export function readSpmdCounts(application: Element, draft: Draft): Processes {
   const allocated = draft.get(['cores']) as number | undefined
   const readCount = (name: string, flag?: string): number | 'allocated' | undefined => {
     const element = child(application, name)
@@ -16,11 +17,10 @@ export function readSpmdCounts(application: Element, draft: Draft): { processes:
     if (count === 0) throw draft.fault(element.origin, 'expected at least 1')
     return count
   }
-  const total = readCount('NumberOfProcesses', 'actualTotalCPUCount')
+  const hosts = Number(draft.get(['nodes']) ?? 1)
+  const total = readCount('NumberOfProcesses', 'actualTotalCPUCount') ?? readCount('ProcessorCount')
   const perHost = readCount('ProcessesPerHost') as number | undefined
   const threads = readCount('ThreadsPerProcess', 'actualIndividualCPUCount') ?? 1
-  const processes = (total === 'allocated' ? allocated : total) ?? perHost ?? 1
-  if (perHost !== undefined && perHost < processes)
-    throw draft.unsupported(application.origin, 'all processes must run on one host')
-  return { processes, cores: Math.max(allocated ?? 1, processes * (threads === 'allocated' ? 1 : threads)) }
+  const count = (total === 'allocated' ? allocated && allocated * hosts : total) ?? (perHost ?? 1) * hosts
+  return { count, perHost, threads: threads === 'allocated' ? 1 : threads }
 }

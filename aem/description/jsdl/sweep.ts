@@ -10,6 +10,7 @@ interface Values {
   readonly count: number
   /** Returns shell text for the value at `position`, a shell arithmetic expression. */
   readonly at: (position: string) => string
+  readonly valueAt: (position: number) => string
 }
 
 interface Change extends Target {
@@ -23,6 +24,9 @@ interface Change extends Target {
 export class Sweep {
   readonly #changes = new Map<Element, Change[]>()
   readonly #used = new Set<Element>()
+  /** For each variable, a function from an array index to its value. */
+  readonly #values = new Map<string, (index: number) => string>()
+  readonly #count: number
   readonly #draft: Draft
   /** Shell commands that set the variables. */
   readonly before: readonly string[]
@@ -43,6 +47,7 @@ export class Sweep {
         for (const target of targetsOf(assignment, root, draft)) this.#add({ ...target, variable })
         const round = innerCount === 1 ? 'ROOST_ARRAY_INDEX' : `ROOST_ARRAY_INDEX / ${innerCount}`
         before.push(`${variable}=${values.at(isOutermost ? round : `${round} % ${values.count}`)}`)
+        this.#values.set(variable, (index) => values.valueAt(Math.floor(index / innerCount) % values.count))
         return values.count
       })
       if (new Set(counts).size > 1)
@@ -51,7 +56,8 @@ export class Sweep {
     }
     if (sweeps[1])
       throw draft.unsupported(sweeps[1].origin, 'only one top-level sweep is supported; sweeps can be nested')
-    if (sweeps[0]) draft.set(['array'], `0-${read(sweeps[0], true) - 1}`, sweeps[0].origin)
+    this.#count = sweeps[0] ? read(sweeps[0], true) : 1
+    if (sweeps[0]) draft.set(['array'], `0-${this.#count - 1}`, sweeps[0].origin)
     this.before = before
   }
 
@@ -85,6 +91,16 @@ export class Sweep {
       .map((part, index) => (typeof part === 'string' && index === 0 ? part.trimStart() : part))
       .map((part, index) => (typeof part === 'string' && index === last ? part.trimEnd() : part))
       .filter((part) => part !== '')
+  }
+
+  /** Returns an element's trimmed text for each array index, or just once if the sweep does not change it. */
+  texts(element: Element): string[] {
+    const template = this.name(element)
+    // An oversized array is reported when the description is validated.
+    const length = this.#changes.has(element) ? Math.min(this.#count, ELEMENTS_COUNT_MAX) : 1
+    return Array.from({ length }, (_, index) =>
+      template.map((part) => (typeof part === 'string' ? part : this.#values.get(part.variable)?.(index))).join(''),
+    )
   }
 
   /** Returns an element's trimmed text. Throws if the sweep changes it. */
@@ -148,7 +164,11 @@ function valuesOf(assignment: Element, draft: Draft): Values {
     given.children.filter((one) => one.name === 'Exception').map((one) => Number(one.attributes['value'])),
   )
   if (isInteger && left.size === 0)
-    return { count, at: (position) => `$((${start} + ${step === 1 ? position : `${step} * (${position})`}))` }
+    return {
+      count,
+      valueAt: (position) => String(start + step * position),
+      at: (position) => `$((${start} + ${step === 1 ? position : `${step} * (${position})`}))`,
+    }
   const values = Array.from({ length: count }, (_, index) => Number((start + step * index).toPrecision(12)))
   return listed(values.filter((value) => !left.has(value)).map(String), given, draft)
 }
@@ -156,5 +176,9 @@ function valuesOf(assignment: Element, draft: Draft): Values {
 function listed(values: readonly string[], given: Element, draft: Draft): Values {
   if (values.length === 0) throw draft.fault(given.origin, 'expected at least one value')
   const cases = values.map((value, index) => `(${index}) printf %s ${quote(value)};;`)
-  return { count: values.length, at: (position) => `$(case $((${position})) in ${cases.join(' ')} esac)` }
+  return {
+    count: values.length,
+    valueAt: (position) => values[position] ?? '',
+    at: (position) => `$(case $((${position})) in ${cases.join(' ')} esac)`,
+  }
 }

@@ -1,5 +1,6 @@
 export { isScript } from './directives.ts'
 export { parseScript } from './script.ts'
-export { hasForeignDirectives } from './foreign-directives.ts'
+export { hasDialectDirectives } from './dialects/index.ts'
+export { exportVariables } from './exported-variables.ts'
 export { dependencyFields, SBATCH_OPTIONS } from './sbatch/index.ts'
 export { decodeScript, SCRIPT_BYTES_MAX } from './script-bytes.ts'

@@ -27,6 +27,7 @@ export interface Login {
 }
 
 interface StagedJob {
+  readonly tasks?: object
   readonly array?: ArrayDescription
   readonly stage: Transfers & { readonly from?: readonly RemoteFile[]; readonly to?: string }
 }
@@ -126,7 +127,7 @@ interface UnitTransfers {
 }
 
 /** Returns the files that one unit fetches and sends. Only unit 0 uploads to a URL that has no `{unit}`. */
-export function transfersOf({ array, stage }: StagedJob, unitId: UnitId): UnitTransfers {
+export function transfersOf({ array, stage, tasks }: StagedJob, unitId: UnitId): UnitTransfers {
   const { from, to, upload = [], logins, parameters } = stage
   if (!from && to === undefined && upload.length === 0) return {}
   const { jobId = '', index } = parseUnitId(unitId) ?? {}
@@ -139,10 +140,12 @@ export function transfersOf({ array, stage }: StagedJob, unitId: UnitId): UnitTr
       const [name, url] = [fill(destinationOf(file.name, unitId)), fill(destinationOf(file.url, unitId))]
       return { name, url: /^[^?]*\/$/.test(file.url) ? urlBelow(url, name.slice(name.lastIndexOf('/') + 1)) : url }
     })
+  // In a job with tasks, unit 0 collects the files of all units.
+  const hasResults = index === 0 || !tasks
   return {
     ...(from && { remoteInputs: from.map((file) => ({ ...file, name: fill(file.name), url: fill(file.url) })) }),
-    ...(to !== undefined && { publishTo: destinationOf(to, unitId) }),
-    ...(uploads.length > 0 && { uploads }),
+    ...(hasResults && to !== undefined && { publishTo: destinationOf(to, unitId) }),
+    ...(hasResults && uploads.length > 0 && { uploads }),
     ...(logins && { logins }),
   }
 }

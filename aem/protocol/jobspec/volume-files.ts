@@ -64,7 +64,8 @@ export function checkVolumes({
   stage,
   nodes,
   array,
-}: Staging & { readonly nodes: number; readonly array?: ArrayDescription }): void {
+  tasks,
+}: Staging & { readonly tasks?: object; readonly nodes: number; readonly array?: ArrayDescription }): void {
   if (volumesOf({ stage }).length > VOLUMES_COUNT_MAX)
     throw malformedJob(['stage'], `a job can use at most ${VOLUMES_COUNT_MAX} volumes`)
   if (stage.to === undefined) return
@@ -73,7 +74,7 @@ export function checkVolumes({
   const omits = (placeholder: string): boolean => !stage.to!.includes(placeholder)
   if (array && omits('{element}'))
     throw malformedJob(['stage', 'to'], 'each element needs a directory of its own: put `{element}` into the path')
-  if (nodes > 1 && omits('{unit}'))
+  if (nodes > 1 && !tasks && omits('{unit}'))
     throw malformedJob(['stage', 'to'], 'each unit needs a directory of its own: put `{unit}` into the path')
 }
 

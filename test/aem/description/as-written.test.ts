@@ -48,7 +48,6 @@ describe('YAML', () => {
     ['deep nesting', `run: ${'['.repeat(110)}${']'.repeat(110)}`, /nested more than 100/],
     ['nesting that overflows the stack', `run: ${'['.repeat(9_000)}${']'.repeat(9_000)}`, /nested more than 100/],
     ['oversized aliases', `run: [&a ${'x'.repeat(10_000)}${', *a'.repeat(500)}]`, /job:1:\d+: aliases expand/],
-    ['an HTCondor file', 'executable = /bin/date\nqueue 3', /job:2:1: HTCondor/],
   ])('the error for %s names the cause', (_, text, message) => {
     expect(() => read(text)).toThrow(message)
   })
@@ -79,9 +78,11 @@ describe('JSDL', () => {
       <SPMDApplication xmlns="${SPMD}"><Executable>a</Executable>${counts}</SPMDApplication>
       </Application><Resources>${resources}</Resources></JobDescription></JobDefinition>`)
 
-  test('MPI on several hosts is rejected', () => {
+  test('MPI processes that do not fit on the requested hosts are rejected', () => {
     const hosts = '<TotalResourceCount><Exact>3</Exact></TotalResourceCount>'
-    expect(() => spmd('<NumberOfProcesses>6</NumberOfProcesses>', hosts)).toThrow('asks for 3 hosts')
+    expect(() => spmd('<NumberOfProcesses>6</NumberOfProcesses><ProcessesPerHost>1</ProcessesPerHost>', hosts)).toThrow(
+      'need 6 hosts',
+    )
   })
 
   test.each([

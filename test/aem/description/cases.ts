@@ -1,6 +1,6 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { parseJobTexts, type JobText } from '../../../aem/description/index.ts'
+import { parseJobTexts, type JobText, type ReadOptions } from '../../../aem/description/index.ts'
 import { asRoostError, type RoostError } from '../../../overlay/index.ts'
 
 /** Lists the third-party job files in a folder of `../shared/cases` or `ROOST_CASES`, with their expected results. */
@@ -18,9 +18,13 @@ export function caseFiles(folder: string): { readonly file: string; readonly exp
 }
 
 /** Parses a case file and returns its jobs or the error. */
-export function readCase(folder: string, file: string): { jobs: readonly JobText[]; error?: RoostError } {
+export function readCase(
+  folder: string,
+  file: string,
+  options?: ReadOptions,
+): { jobs: readonly JobText[]; error?: RoostError } {
   try {
-    return { jobs: parseJobTexts(readFileSync(join(folderOf(folder), file), 'utf8'), file) }
+    return { jobs: parseJobTexts(readFileSync(join(folderOf(folder), file), 'utf8'), file, undefined, options) }
   } catch (thrown) {
     return { jobs: [], error: asRoostError(thrown) }
   }

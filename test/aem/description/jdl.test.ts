@@ -201,7 +201,7 @@ describe('reports errors with their position', () => {
       'JOB_FIELD_UNSUPPORTED',
       2,
       1,
-      'cannot fetch',
+      'cannot stage',
     ],
     [
       'a file named by GUID',
@@ -237,16 +237,17 @@ describe('reports errors with their position', () => {
 /** Valid files that use unsupported features, with the expected message. See also docs/reference/formats.md. */
 const REFUSED: Readonly<Record<string, string>> = {
   'glite__WMS_regression_35250.jdl': 'including other files is not supported',
-  'glite__wms.core_examples_inputclassad.od': 'storage elements are not supported',
-  'lblog__perf_collection_avg_events__DG.REGJOB.JDL_62.jdl': 'per-file destinations are not supported',
-  'lblog__perf_collection_avg_events__DG.REGJOB.JDL_65.jdl': 'per-file destinations are not supported',
-  'lblog__perf_simple_avg_events__DG.REGJOB.JDL_58.jdl': 'per-file destinations are not supported',
 }
 
 const files = caseFiles('jdl')
 describe.skipIf(files.length === 0)('real gLite files (../shared/cases/jdl, or ROOST_CASES)', () => {
   test.each(files)('$file: $expected', ({ file }) => {
-    const { jobs, error } = readCase('jdl', file)
+    const { jobs, error } = readCase('jdl', file, {
+      uriMap: [
+        ['gsiftp:', 'sftp:'],
+        ['lfn:', 'home:/'],
+      ],
+    })
     if (REFUSED[file] === undefined) {
       expect(error).toBeUndefined()
       expect(jobs.length).toBeGreaterThan(0)

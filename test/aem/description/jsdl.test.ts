@@ -104,6 +104,38 @@ describe('JSDL', () => {
     expect(nodes.map(isFor)).toEqual([true, false, false, false, false])
   })
 
+  test.each([
+    ['', '<Resources><TotalResourceCount><Exact>3</Exact></TotalResourceCount></Resources>'],
+    ['<m:ProcessesPerHost>2</m:ProcessesPerHost>', ''],
+  ])('runs MPI processes on several hosts as one world (%#)', (perHost, resources) => {
+    const elements = `<p:Executable>/opt/a</p:Executable><m:NumberOfProcesses>6</m:NumberOfProcesses>${perHost}`
+    const { description } = read(
+      document(`<Application><m:SPMDApplication>${elements}</m:SPMDApplication></Application>${resources}`),
+    )
+    expect(description).toMatchObject({ nodes: 3, cores: 2, tasks: { count: 6 }, run: 'exec mpirun -np 6 /opt/a' })
+  })
+
+  test('moves a password out of the description', () => {
+    const job = read(
+      document(
+        `${TRUE}<DataStaging><FileName>a</FileName><Target><URI>sftp://ada:p%40ss@lab.example/b</URI></Target></DataStaging>`,
+      ),
+    )
+    expect(job.description.stage).toMatchObject({
+      upload: [{ name: 'a', url: 'sftp://lab.example/b' }],
+      logins: { 'lab.example': { user: 'ada' } },
+    })
+    expect(Object.values(job.secrets ?? {})).toEqual(['p@ss'])
+    expect(JSON.stringify(job.raw)).not.toMatch(/p(@|%40)ss/)
+  })
+
+  test('can ask for whole nodes', () => {
+    expect(
+      read(document(`${TRUE}<Resources><ExclusiveExecution>true</ExclusiveExecution></Resources>`)).description
+        .exclusive,
+    ).toBe(true)
+  })
+
   test('runs MPI processes on one host', () => {
     const elements =
       '<p:Executable>/opt/a</p:Executable><m:NumberOfProcesses>4</m:NumberOfProcesses><m:ThreadsPerProcess>2</m:ThreadsPerProcess>'
@@ -183,6 +215,18 @@ describe('a sweep', () => {
     )
   })
 
+  test('can change the URIs of staged files', () => {
+    const staging = '<DataStaging><FileName>a</FileName><Source><URI>lfn:/home/N.in</URI></Source></DataStaging>'
+    const sweep = assign('substring(//q:URI, 11, 1)', '<f:LoopInteger start="10" end="11"/>').replace(
+      'jsdl-posix',
+      'jsdl',
+    )
+    expect(read(document(echo + staging, `<s:Sweep>${sweep}</s:Sweep>`)).description.stage).toMatchObject({
+      from: [{ name: 'a', url: 'home:/{p1}.in' }],
+      parameters: { p1: ['10', '11'] },
+    })
+  })
+
   test('can loop over fractions with exceptions', () => {
     const values = '<f:LoopDouble start="0.1" end="0.4" step="0.1"><f:Exception value="0.2"/></f:LoopDouble>'
     const job = read(document(echo, `<s:Sweep>${assign('//q:Argument[2]', values)}</s:Sweep>`))
@@ -238,7 +282,7 @@ describe('reports errors with their position', () => {
       'JOB_FIELD_UNSUPPORTED',
       3,
       44,
-      'cannot fetch',
+      'cannot stage',
     ],
     [
       'one name for two files',
@@ -254,7 +298,7 @@ describe('reports errors with their position', () => {
       'JOB_FIELD_UNSUPPORTED',
       3,
       44,
-      'must go to one volume directory',
+      'cannot stage',
     ],
     [
       'a path outside the sandbox',
@@ -263,14 +307,6 @@ describe('reports errors with their position', () => {
       3,
       44,
       'a relative path',
-    ],
-    [
-      'exclusive execution',
-      `${TRUE}\n<Resources><ExclusiveExecution>true</ExclusiveExecution></Resources>`,
-      'JOB_FIELD_UNSUPPORTED',
-      3,
-      12,
-      'exclusive use',
     ],
   ])('%s', (_what, text, code, line, column, words) => {
     const error = errorOf(document(text))
@@ -298,21 +334,15 @@ const REFUSED: readonly (readonly [pattern: RegExp, code: string, words: string]
   [/range2/, 'JOB_MALFORMED', 'a `JobDefinition`'],
   [/staging_3/, 'JOB_MALFORMED', 'a `FileName`'],
   [/DryRun|with_resources|testConditional/, 'JOB_FIELD_UNSUPPORTED', 'nothing to run'],
-  [/jsdl_spmd/, 'JOB_FIELD_UNSUPPORTED', 'all processes must run on one host'],
-  [/netstat/, 'JOB_FIELD_UNSUPPORTED', 'a job runs in its sandbox'],
   [/mv-files|sweep-mpi/, 'JOB_FIELD_UNSUPPORTED', 'must be numbers'],
-  [/code-hess|gridsam__(date|mpi-sample|uname)/, 'JOB_FIELD_UNSUPPORTED', 'must go to one volume directory'],
-  [
-    /^genesis__(?!grid|.*sweep-1000|.*besFunc)|^gridsam|stage-?in|staging|wsse/,
-    'JOB_FIELD_UNSUPPORTED',
-    'cannot fetch',
-  ],
+  [/invalid-input|stagein_problem|inline/, 'JOB_FIELD_UNSUPPORTED', 'cannot stage'],
 ]
 
+const uriMap = ['ftp:', 'gsiftp:', 'rns:', 'test:'].map((scheme) => [scheme, 'home:/'] as const)
 const files = caseFiles('jsdl')
 describe.skipIf(files.length === 0)('real documents from four grids (../shared/cases/jsdl, or ROOST_CASES)', () => {
   test.each(files)('$file', ({ file }) => {
-    const { jobs, error } = readCase('jsdl', file)
+    const { jobs, error } = readCase('jsdl', file, { uriMap })
     const [, code, words] = REFUSED.find(([pattern]) => pattern.test(file)) ?? []
     if (code === undefined) expect({ error, count: jobs.length }).toEqual({ error: undefined, count: 1 })
     else expect(error).toMatchObject({ code, message: expect.stringContaining(words!) })

@@ -59,9 +59,8 @@ describe('directives of other batch systems', () => {
     ['#BSUB -n 8', '#BSUB: this LSF directive is ignored'],
     ['# @ job_name = a\n#@queue', '# @: 2 LoadLeveler directives are ignored'],
     ['#OAR -l core=2', '#OAR: this OAR directive is ignored'],
-  ])('are reported: %j', (directives, note) => {
-    expect(read(directives).notes).toEqual([expect.stringContaining(`job:2:1: ${note}`)])
-    expect(() => parseJobText(`${directives}\ndate`, 'job')).toThrow('#!/bin/sh')
+  ])('are reported in a Slurm script: %j', (directives, note) => {
+    expect(read(directives, '#SBATCH -c 1').notes).toEqual([expect.stringContaining(`job:2:1: ${note}`)])
     expect(parseJobText(`${directives}\nrun: date`, 'job').description.run).toBe('date')
   })
 

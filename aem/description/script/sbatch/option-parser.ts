@@ -20,8 +20,10 @@ export function parseOptions(
   directives: readonly Directive[],
   draft: Draft,
   { env = {}, sbatch = [] }: Invocation,
+  translated: ReadonlyMap<string, OptionValue> = new Map(),
 ): Options {
   const options = new Options(draft)
+  for (const [name, option] of translated) options.set(name, option)
   const sources = [
     directives.flatMap((directive) => options.attempt(() => wordsOf(directive, draft)) ?? []),
     Object.entries(INPUT_VARIABLES).flatMap(([variable, name]) => variableWords(variable, name, env[variable])),

@@ -6,12 +6,9 @@ export interface OptionValue {
   readonly origin: Origin
 }
 
-const PROBLEMS_SHOWN_MAX = 20
-
-/** The options of a Slurm script by long name. Collects the problems found in them, so that all are reported at once. */
+/** The options of a Slurm script by long name. Problems go to the draft, so that all are reported at once. */
 export class Options extends Map<string, OptionValue> {
   readonly draft: Draft
-  readonly #problems: RoostError[] = []
 
   constructor(draft: Draft) {
     super()
@@ -20,13 +17,7 @@ export class Options extends Map<string, OptionValue> {
 
   /** Returns the result of `read`, or records its error and returns undefined. */
   attempt<Result>(read: () => Result): Result | undefined {
-    try {
-      return read()
-    } catch (thrown) {
-      if (!(thrown instanceof RoostError)) throw thrown
-      this.#problems.push(thrown)
-      return undefined
-    }
+    return this.draft.attempt(read)
   }
 
   /** Reads an option if it is given. An error without a position is reported at the option. */
@@ -60,21 +51,6 @@ export class Options extends Map<string, OptionValue> {
     this.with(name, ({ value, origin }) => {
       const converted = convert(value, origin)
       if (converted !== undefined) this.draft.setChecked(path, converted, origin)
-    })
-  }
-
-  /** Throws one error with a line for each problem, if there are any. */
-  requireValid(): void {
-    const problems = this.#problems.toSorted((one, other) => (one.line ?? 0) - (other.line ?? 0))
-    const [first] = problems
-    if (!first) return
-    if (problems.length === 1) throw first
-    const lines = problems.slice(0, PROBLEMS_SHOWN_MAX).map(({ message }) => message)
-    throw new RoostError(first.code, [`the script has ${problems.length} problems:`, ...lines].join('\n  '), {
-      ...first,
-      cause: undefined,
-      data: { problems: lines },
-      hint: 'correct or remove these options; see docs/guides/slurm.md',
     })
   }
 }

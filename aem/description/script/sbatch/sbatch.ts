@@ -13,7 +13,7 @@ import { readGeometry } from './geometry.ts'
 import { NodeSelection } from './node-selection.ts'
 import { parseOptions } from './option-parser.ts'
 import { REFUSED_OPTIONS, SBATCH_OPTIONS } from './option-table.ts'
-import { invalid, unsupported, type Options } from './options.ts'
+import { invalid, unsupported, type Options, type OptionValue } from './options.ts'
 import { readExport, setSlurmVariables } from './variables.ts'
 
 export interface SlurmScript extends Required<Pick<JobText, 'flags'>> {
@@ -35,21 +35,25 @@ const DIFFERENCES: Readonly<Record<string, readonly [RegExp, string]>> = {
   exclusive: [/^(user|mcs|topo)/i, 'the job shares its nodes with no other job'],
 }
 
-/** Translates a Slurm script's options. `native` are the fields of its `#ROOST` lines, which the caller applies. */
+/**
+ * Translates a Slurm script's options. `native` are the fields of its `#ROOST` lines, which the caller applies.
+ * `translated` are the options that stand for another batch system's directives.
+ */
 export function readSbatch(
   directives: readonly Directive[],
   draft: Draft,
   invocation: ReadOptions,
   native: JobFields,
+  translated?: ReadonlyMap<string, OptionValue>,
 ): SlurmScript {
   const { overrides = {} } = invocation
   const given = mergeFields(native, overrides)
   const sbatch = [...equivalentOptions({ ...overrides, tasks: given['tasks'] ?? null }), ...(invocation.sbatch ?? [])]
-  const options = parseOptions(directives, draft, { ...invocation, sbatch })
+  const options = parseOptions(directives, draft, { ...invocation, sbatch, ...(translated && { env: {} }) }, translated)
   for (const name of ['array', 'begin', 'deadline', 'reservation', 'signal'])
     if (name in overrides) options.delete(name)
   if ('after' in overrides) options.delete('dependency')
-  noteUnused(options)
+  noteUnused(options, translated)
   // VISHNU's directives come first, and stand unless an option replaces them.
   const [nodes, cores] = [draft.get(['nodes']), draft.get(['cores'])]
   const earlier = {
@@ -74,7 +78,7 @@ export function readSbatch(
     chdir: options.get('chdir'),
     exported: readExport(options, invocation),
   }
-  options.requireValid()
+  draft.requireValid('script', translated ? undefined : 'docs/guides/slurm.md')
   setSlurmVariables(options, invocation)
   const flags = {
     ...(options.has('wait') && { wait: true as const }),
@@ -108,7 +112,7 @@ function remainingOverrides(draft: Draft, { where, ...overrides }: JobFields): J
   }
 }
 
-function noteUnused(options: Options): void {
+function noteUnused(options: Options, translated?: ReadonlyMap<string, OptionValue>): void {
   const ignored = [...options].filter(([name]) => SBATCH_OPTIONS.some((spec) => spec.name === name && spec.isIgnored))
   const [first] = ignored
   if (first)
@@ -119,7 +123,7 @@ function noteUnused(options: Options): void {
     options.with(name, () => {
       throw unsupported(message)
     })
-  for (const name of ['output', 'error', 'input', 'chdir', 'job-name'])
+  for (const name of ['output', 'error', 'input', 'chdir', 'job-name'].filter((one) => !translated?.has(one)))
     options.with(
       name,
       ({ value, origin }) =>

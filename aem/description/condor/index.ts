@@ -1,0 +1,1 @@
+export { isCondor, parseCondor } from './condor.ts'

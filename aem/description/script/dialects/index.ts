@@ -1,0 +1,1 @@
+export { findDialect, hasDialectDirectives, noteIgnoredDialects, readDialect, type DialectJob } from './dialects.ts'
