@@ -3,7 +3,6 @@ import { machine } from 'node:os'
 import { dirname, join } from 'node:path'
 import type { UnitGpu, UnitOrder } from '../../protocol/index.ts'
 import type { HostMount } from '../isolation/index.ts'
-import { findProgram } from '../system/index.ts'
 
 /** How a unit is confined. Undefined for a unit that sees the host. */
 type Confined = { readonly image?: unknown } | undefined
@@ -85,7 +84,7 @@ export function gpuMountsOf({ devices = [] }: Pick<UnitOrder, 'devices'>, confin
 }
 
 function nvidiaDriver(confined: Confined): HostMount[] {
-  const smi = findProgram('nvidia-smi', `${process.env['PATH'] ?? ''}:${WSL_PATH}/lib`)
+  const smi = findFile('nvidia-smi', 'PATH', [`${WSL_PATH}/lib`])
   const libraries = confined?.image === undefined ? [] : [...findDriverLibraries()]
   return [
     ...(smi === undefined ? [] : [{ source: smi, path: `${DRIVER_PATH}/bin/nvidia-smi` }]),
@@ -95,14 +94,22 @@ function nvidiaDriver(confined: Confined): HostMount[] {
 
 /** Returns the paths of the driver's libraries by file name. They are next to libcuda, or to the file it links to. */
 function findDriverLibraries(): ReadonlyMap<string, string> {
-  const cuda = [
-    ...(process.env['LD_LIBRARY_PATH'] ?? '').split(':').filter((path) => path.startsWith('/')),
-    ...[`${WSL_PATH}/lib`, `/usr/lib/${machine()}-linux-gnu`, '/usr/lib64', '/usr/lib', '/run/opengl-driver/lib'],
+  const usual = [
+    `${WSL_PATH}/lib`,
+    `/usr/lib/${machine()}-linux-gnu`,
+    '/usr/lib64',
+    '/usr/lib',
+    '/run/opengl-driver/lib',
   ]
-    .map((directory) => join(directory, 'libcuda.so.1'))
-    .find(existsSync)
+  const cuda = findFile('libcuda.so.1', 'LD_LIBRARY_PATH', usual)
   const libraries = new Map<string, string>()
   for (const directory of cuda === undefined ? [] : [dirname(realpathSync(cuda)), dirname(cuda)])
     for (const name of readdirSync(directory)) if (DRIVER_LIBRARY.test(name)) libraries.set(name, join(directory, name))
   return libraries
+}
+
+/** Looks for a file in the search path that one of the daemon's variables holds, and then in other directories. */
+function findFile(name: string, variable: string, others: readonly string[]): string | undefined {
+  const listed = (process.env[variable] ?? '').split(':').filter((path) => path.startsWith('/'))
+  return [...listed, ...others].map((directory) => join(directory, name)).find(existsSync)
 }

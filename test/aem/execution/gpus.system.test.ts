@@ -23,11 +23,11 @@ describe.runIf(process.getuid?.() === 0).each(isolators)('with $name', ({ name }
       'nvidia-smi': nvidiaSmi({ [CARDS]: '0, GPU-a, A10, 1024\n1, GPU-b, A100, 1024', '--version': 'smi' }),
       'libcuda.so.550.1': 'driver\n',
       'libother.so.1': '',
-      ...(name === 'unshare' && { bwrap: '#!/bin/sh\nexit 1' }),
     })
     symlinkSync('libcuda.so.550.1', join(host, 'libcuda.so.1'))
     makeMinimalRoot(join(host, 'images/little'))
-    const through = ['unshare', '--mount', 'sh', '-c', WITH_DEVICES, temporaryDirectory()]
+    const disableBubblewrap = name === 'unshare' ? 'mount --bind /bin/false "$(command -v bwrap)"\n' : ''
+    const through = ['unshare', '--mount', 'sh', '-c', disableBubblewrap + WITH_DEVICES, temporaryDirectory()]
     const machine = new Machine({ PATH: `${host}:${process.env['PATH']}`, LD_LIBRARY_PATH: host }, through)
     onTestFinished(() => machine.end())
     machine.configure(`plugins: { aem: { copies: 1, images: ${host}/images } }`)
