@@ -1,5 +1,5 @@
 import { chmodSync, chownSync, lstatSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
-import { basename, join } from 'node:path'
+import { join } from 'node:path'
 import { RoostError } from '../../../overlay/index.ts'
 import { taskCountOf, tasksPerNode, type UnitOrder } from '../../protocol/index.ts'
 import { folderOf } from '../environment.ts'
@@ -85,8 +85,10 @@ class Tools {
     const spool = spoolPathsOf(directory, confinement)
     mkdirSync(spool.outside, { mode: 0o700 })
     if (confinement?.user) chownSync(spool.outside, confinement.user.uid, confinement.user.gid)
-    mkdirSync(join(this.path, 'bin'), { recursive: true })
-    for (const path of [this.path, join(this.path, 'bin')]) chmodSync(path, 0o755)
+    for (const path of [this.path, join(this.path, 'bin'), join(this.path, 'slurm')]) {
+      mkdirSync(path, { recursive: true })
+      chmodSync(path, 0o755)
+    }
     const settings = {
       tools: this.path,
       spool: spool.inside,
@@ -110,7 +112,7 @@ class Tools {
 
   writeProgram(name: string, lines: readonly string[], aliases: readonly string[] = []): string {
     const path = this.write(name, [`#!${this.#shell}`, `. ${quoted(join(this.path, 'library.sh'))}`, ...lines])
-    for (const alias of aliases) symlinkSync(basename(name), join(path, '..', alias))
+    for (const alias of aliases) symlinkSync(path, join(path, '..', alias))
     return path
   }
 }
@@ -176,8 +178,8 @@ function taskSetup(order: UnitOrder, directory: UnitDirectory, tools: Tools, opt
 
 function installSlurmTools(tools: Tools, nodesCount: number): void {
   tools.writeProgram('exec-task', [SCRIPTS['tasks/exec-task.sh']])
-  tools.writeProgram('bin/srun', [SCRIPTS['tasks/srun.sh']])
-  tools.writeProgram('bin/scontrol', ['ask scontrol "$@"'])
+  tools.writeProgram('bin/srun', [SCRIPTS['tasks/srun.sh']], ['../slurm/srun'])
+  tools.writeProgram('bin/scontrol', ['ask scontrol "$@"'], ['../slurm/scontrol'])
   const [first, ...others] = UNAVAILABLE
   const refusal = 'not available inside a roost job, which has only srun and scontrol show; use roost outside the job'
   tools.writeProgram(`bin/${first}`, [`echo "\${0##*/}: ${refusal}" >&2`, 'exit 1'], others)

@@ -10,6 +10,16 @@ find_launcher() {
   false
 }
 
+# Replaces roost's tools on the PATH with srun and scontrol alone, so that the real mpirun can be called by its name.
+# Called by its path, Open MPI puts its own directory first, where it may find the srun of a real Slurm.
+skip_wrapper() {
+  _rest=$PATH: PATH=$_tools/slurm
+  while [ "$_rest" ]; do
+    [ "${_rest%%:*}" = "$_tools/bin" ] || PATH=$PATH:${_rest%%:*}
+    _rest=${_rest#*:}
+  done
+}
+
 # Checks whether one of srun's arguments is a program that is linked with MPI, or a script that imports mpi4py.
 names_mpi_program() {
   for _word; do
@@ -54,10 +64,11 @@ run_launcher() {
   done
   case " $* " in *-wdir\ "$_directory"/* | *-wd\ * | '  ') ;; *) set -- ${_directory:+-wdir "$_directory"} "$@" ;; esac
   export ROOST_MPIRUN=1
+  skip_wrapper
   { true 9<&0; } 2>/dev/null || exec </dev/null
   exec 9<&0
   find_detach
-  $_detach "$_launcher" "$@" <&9 9<&- &
+  $_detach "${_launcher##*/}" "$@" <&9 9<&- &
   _pid=$!
   for _signal in $_signals; do trap "_interrupted=1; kill -$_signal $_pid 2>/dev/null" "$_signal"; done
   _interrupted=1

@@ -74,7 +74,7 @@ export function readStep(call: ToolCall, nodeNames: readonly string[]): Step | s
   const demand = demandOf(options, env, nodeNames)
   const table = options.get('multi-prog')
   const programs = table === undefined ? undefined : readMultiProg(table, demand.tasksCount)
-  const kind = isDaemons ? 'daemons' : demand.tasksCount > 1 && usesMpi(options, mpi) ? 'ranks' : 'tasks'
+  const kind = isDaemons ? 'daemons' : usesMpi(options, mpi, demand.tasksCount) ? 'ranks' : 'tasks'
   // mpirun numbers its ranks node by node.
   const planeSize = kind === 'ranks' ? TASKS_MAX : demand.planeSize
   return { call, options, demand: { ...demand, planeSize }, command: command.slice(programs ? 1 : 0), programs, kind }
@@ -99,12 +99,12 @@ function namesFile([name, value]: readonly [string, string]): boolean {
 }
 
 /** Decides whether to start the tasks through mpirun. `found` says what srun.sh has found in the unit. */
-function usesMpi(options: Options, found: string): boolean {
+function usesMpi(options: Options, found: string, tasksCount: number): boolean {
   const type = options.get('mpi')
   if (type !== undefined && !MPI_TYPES.test(type)) throw usageError(`--mpi=${type}: expected none, pmi2 or pmix`)
   if (type === 'none') return false
   if (found.includes('launcher')) return type !== undefined || found.includes('program')
-  if (found.includes('program'))
+  if (found.includes('program') && tasksCount > 1)
     throw usageError('an MPI program needs mpirun on the PATH; load its module, or use --mpi=none for separate copies')
   return false
 }

@@ -1,4 +1,4 @@
-import { MPI_GUARD, MPI_SINGLETON } from '../mpi-variables.ts'
+import { MPI_GUARD } from '../mpi-variables.ts'
 import type { Variables } from '../shell-text.ts'
 import { countsText } from '../slurm-variables.ts'
 import type { Environment } from '../tool-call.ts'
@@ -96,7 +96,7 @@ function mpiVariables({ kind, demand, options, call }: Step): Variables {
   if (kind === 'ranks') return {}
   // Without roost's wrapper, mpirun names a directory on the first node. Open MPI then falls back to HOME.
   if (kind === 'daemons') return call.env.has('ROOST_MPIRUN') ? {} : { HOME: call.cwd }
-  return { ...MPI_SINGLETON, ...(demand.tasksCount > 1 && options.get('mpi') !== 'none' && MPI_GUARD) }
+  return demand.tasksCount > 1 && options.get('mpi') !== 'none' ? MPI_GUARD : {}
 }
 
 /** Returns the variables of srun(1) that are the same for the tasks on one node. */
