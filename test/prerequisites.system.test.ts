@@ -1,6 +1,8 @@
 import { expect, test } from 'vitest'
 import { isolators } from './aem/execution/isolators.ts'
 import { cgroupsV1, cgroupsV2 } from './aem/execution/host-capabilities.ts'
+import { findEnvironmentTools } from '../aem/execution/environments/tools.ts'
+import { hasRegistry } from './support/registry.ts'
 
 // Some suites are generated from what the machine offers, so a missing tool leaves no skipped test for CI to notice.
 test.runIf(process.env['ROOST_TEST_STRICT'])('the machine has cgroups, and both isolators can run containers', () => {
@@ -9,4 +11,8 @@ test.runIf(process.env['ROOST_TEST_STRICT'])('the machine has cgroups, and both 
     ['bubblewrap', undefined],
     ['unshare', undefined],
   ])
+})
+
+test.runIf(process.env['ROOST_TEST_STRICT'])('the machine has uv, micromamba and docker-registry', () => {
+ expect([...findEnvironmentTools(process.env).keys(), hasRegistry]).toEqual(['uv', 'micromamba', true])
 })

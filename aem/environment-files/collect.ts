@@ -99,7 +99,7 @@ class Collector {
     if (kind === 'include') this.#addRequirements(path)
     else if (kind === 'links') this.#addLinks(path)
     else this.#addPackage(path)
-    return reference.withPath(relativePath(kind === 'include' ? dirname(file) : this.#base, path))
+    return reference.withPath(relativePath(kind === 'package' ? this.#base : dirname(file), path))
   }
 
   #addLinks(path: string): void {

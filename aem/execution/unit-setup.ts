@@ -110,7 +110,6 @@ export class UnitSetup {
     if (order.saved || order.checkpoint?.from) await this.#restore(unit)
     else await this.#fetchInputs(unit)
     await this.#contain(unit)
-    await this.#prepareResults(unit, directory)
     if (order.envFrom)
       await this.#dependencies.environments?.provide({
         unit,
@@ -119,6 +118,7 @@ export class UnitSetup {
         folder: folderOf(order, directory),
         units: () => this.#residents.units(),
       })
+    await this.#prepareResults(unit, directory)
     requireNotCancelled(unit)
     if (order.workdir === undefined) return folderOf(order, directory)
     return makeWorkdir(folderOf(order, directory), order.workdir)

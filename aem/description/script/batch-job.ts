@@ -81,8 +81,8 @@ function mapVariables(draft: Draft, { overrides }: ReadOptions, paths: FolderPat
   })
   if (typeof path !== 'string' || 'PATH' in overridden) return commands
   draft.setDefault(['env'], others)
-  // The first entry holds roost's srun and mpirun, which must hide those of an installed Slurm.
-  return [...commands, `PATH="\${PATH%%:*}":${shellWord(paths.map(path))}:"\${PATH#*:}"`]
+  // The first entry holds roost's srun and mpirun, which must hide those of an installed Slurm. `env-from` comes next.
+  return [...commands, `PATH="\${PATH%%:*}\${ROOST_ENV:+:$ROOST_ENV/bin}":${shellWord(paths.map(path))}:"\${PATH#*:}"`]
 }
 
 interface StreamContext {

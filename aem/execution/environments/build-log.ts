@@ -23,8 +23,9 @@ export function lastLineOf(log: string): string {
   return oneLine(log.trimEnd().split('\n').at(-1) ?? '').slice(0, SUMMARY_CHARS)
 }
 
-/** Returns the tool's error on one line, or else the end of its output. */
-export function errorOf(log: string): string {
+/** Returns the tool's error on one line, or else the end of its output. All members see it, so URLs are cut. */
+export function errorOf(output: string): string {
+  const log = output.replaceAll(/(:\/\/)(?:[^\s/]*@)?([^\s/?]*)\S*/g, '$1$2/...')
   const start = log.search(/^ *(error|critical|×)/im)
   return start === -1 ? oneLine(log).slice(-SUMMARY_CHARS) : oneLine(log.slice(start)).slice(0, SUMMARY_CHARS)
 }
