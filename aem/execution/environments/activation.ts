@@ -21,9 +21,12 @@ export function activate(
   own: Readonly<Record<string, string>>,
 ): Record<string, string> {
   if (environment === undefined) return env
-  const active: Record<string, string> = { ...env, ROOST_ENV: join(environment.root, 'env') }
+  // These would point to the environment that was active where the job was submitted.
+  const { PYTHONHOME: _home, VIRTUAL_ENV: _venv, CONDA_PREFIX: _conda, ...others } = env
+  const active: Record<string, string> = { ...others, ROOST_ENV: join(environment.root, 'env') }
   for (const [name, value] of Object.entries(environment.variables))
-    active[name] = SEARCH_PATHS.has(name) && env[name] ? `${value}:${env[name]}` : (own[name] ?? value)
+    if (SEARCH_PATHS.has(name)) active[name] = env[name] ? `${value}:${env[name]}` : value
+ else if (!(name in own && name in others)) active[name] = value
   return active
 }
 

@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { onTestFinished } from 'vitest'
-import { BATCH_SYSTEMS, BatchLauncher, BatchQueue } from '../../../../aem/execution/index.ts'
+import { BATCH_SYSTEMS, BatchLauncher, BatchQueue, type BatchDependencies } from '../../../../aem/execution/index.ts'
 import type { UnitExit, UnitOrder } from '../../../../aem/protocol/index.ts'
 import { NODE, quiet, temporaryDirectory } from '../fixture.ts'
 
@@ -18,7 +18,8 @@ export async function startBatchLauncher(
   {
     root = join(temporaryDirectory(), 'units'),
     partition,
-  }: { readonly root?: string; readonly partition?: string } = {},
+ ...changes
+  }: Partial<BatchDependencies> & { readonly partition?: string } = {},
 ): Promise<StartedBatch> {
   const exits = new Map<string, PromiseWithResolvers<UnitExit>>()
   const exitFor = (unitId: string): PromiseWithResolvers<UnitExit> => {
@@ -34,6 +35,7 @@ export async function startBatchLauncher(
       queue: new BatchQueue(BATCH_SYSTEMS[system]!, { partition, options: [] }),
       fetchInput: () => Promise.reject(new Error('no inputs here')),
       onExit: (unitId, exit) => exitFor(unitId).resolve(exit),
+...changes,
     },
     { pollMs: 1_000, graceMs: 300 },
   )

@@ -1,12 +1,15 @@
+import { hash } from 'node:crypto'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { BATCH_SYSTEMS } from '../../../../aem/execution/index.ts'
-import { elementIdOf, unitIdOf, type UnitOrder } from '../../../../aem/protocol/index.ts'
+import { elementIdOf, unitIdOf, SECRETS_INPUT, type UnitOrder } from '../../../../aem/protocol/index.ts'
 import { until } from '../../../support/machine.ts'
 import type { TestCluster } from '../../../support/test-cluster.ts'
 import { orderFor, temporaryDirectory } from '../fixture.ts'
 import { providePrograms, runInBatch, startBatchLauncher, type StartedBatch } from './fixture.ts'
+import { DiskCipher, encodeSecrets } from '../../../../aem/secrets/index.ts'
+import { leaksOf } from '../../../support/leaks.ts'
 
 /** Runs tests against a started cluster, or skips them if this machine cannot run one. */
 export function withCluster(cluster: TestCluster, missing: string | undefined, tests: () => void): void {
@@ -49,6 +52,22 @@ export function testUnitsIn(cluster: TestCluster, words: Words): void {
     expect(await runInBatch(started, order)).toEqual({ kind: 'exited', code: 7 })
     const { work } = started.launcher.directoryOf(order.unitId)
     expect(stdoutOf(started, order)).toBe(`it's red ${order.unitId} ${batchNameOf(order)}\n${work}\n`)
+  })
+
+  test('get their secrets, which are in no script or file while they are queued', async () => {
+    const TOKEN = `Vd2hS7pLq0 'é" $HOME \\n\n%s\n`
+    const bytes = encodeSecrets({ variables: { TOKEN } })
+    const cipher = new DiskCipher({ sign: () => new Uint8Array(64) })
+    const started = await startBatchLauncher(system, { cipher, fetchInput: async () => new Blob([bytes]).stream() })
+    const secrets = { name: SECRETS_INPUT, bytes: bytes.length, sha256: hash('sha256', bytes) }
+    const order = orderFor('printf %s "$TOKEN" | sha256sum', { secrets })
+    const reopen = close()
+    const running = runInBatch(started, order)
+    await until('it is queued', () => jobsOf(order).length > 0)
+    expect(leaksOf('Vd2hS7pLq0', [started.root])).toEqual([])
+    reopen()
+    await running
+    expect(stdoutOf(started, order)).toContain(hash('sha256', TOKEN))
   })
 
   test('distinguish a signal from a timeout', async () => {
