@@ -1,15 +1,13 @@
-import { existsSync } from 'node:fs'
-import { readdir } from 'node:fs/promises'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
+import { selectFiles } from '../folder-scan/index.ts'
 
-/** Returns the absolute paths of a local package's source files. */
+/** Directories that Python's tools generate. They change with every local run, which would cause a rebuild. */
+const GENERATED = /(^|\/)(\.git|__pycache__|\.\w+_cache|[^/]*\.egg-info)\//
+
+/** Returns the absolute paths of a local package's source files, under the ignore rules of a job's folder. */
 export async function listSources(directory: string): Promise<string[]> {
-  if (existsSync(join(directory, 'pyvenv.cfg'))) return []
-  const files: string[] = []
-  for (const entry of await readdir(directory, { withFileTypes: true })) {
-    const path = join(directory, entry.name)
-    if (/^(\.git|__pycache__|.*\.egg-info)$/.test(entry.name)) continue
-    files.push(...(entry.isDirectory() ? await listSources(path) : [path]))
-  }
-  return files
+  const { entries, outwardLinks } = await selectFiles([{ name: '.', file: directory }])
+  const paths = entries.map(({ path }) => path).filter((path) => !GENERATED.test(path) && !outwardLinks.includes(path))
+  const environments = paths.filter((path) => path.endsWith('/pyvenv.cfg')).map((path) => `${dirname(path)}/`)
+  return paths.filter((path) => !environments.some((one) => path.startsWith(one))).map((path) => join(directory, path))
 }
