@@ -14,5 +14,5 @@ test.runIf(process.env['ROOST_TEST_STRICT'])('the machine has cgroups, and both 
 })
 
 test.runIf(process.env['ROOST_TEST_STRICT'])('the machine has uv, micromamba and docker-registry', () => {
- expect([...findEnvironmentTools(process.env).keys(), hasRegistry]).toEqual(['uv', 'micromamba', true])
+  expect([...findEnvironmentTools(process.env).keys(), hasRegistry]).toEqual(['uv', 'micromamba', true])
 })

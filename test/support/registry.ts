@@ -59,7 +59,12 @@ export async function startRegistry(directory: string): Promise<Registry> {
 async function createIssuer(certificateFile: string): Promise<(name: string, actions: string[]) => string> {
   const signingAlgorithm = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' }
   const keys = await crypto.subtle.generateKey(signingAlgorithm, true, ['sign', 'verify'])
-  const certificate = await X509CertificateGenerator.createSelfSigned({ name: 'CN=test', serialNumber: '01', keys, signingAlgorithm })
+  const certificate = await X509CertificateGenerator.createSelfSigned({
+    name: 'CN=test',
+    serialNumber: '01',
+    keys,
+    signingAlgorithm,
+  })
   writeFileSync(certificateFile, certificate.toString('pem'))
   return (name, actions) => {
     const header = { typ: 'JWT', alg: 'ES256', x5c: [certificate.toString('base64')] }

@@ -1,5 +1,17 @@
 import type { CommandContext } from '../../../overlay/contract/index.ts'
-import { attemptsOf, bytesText, isFinal, STATE_NAMES, timesText, gpusText, withoutSecrets, type Attempt, type JobEvent, type StateNames, type GpuRequest } from '../../protocol/index.ts'
+import {
+  attemptsOf,
+  bytesText,
+  isFinal,
+  STATE_NAMES,
+  timesText,
+  gpusText,
+  withoutSecrets,
+  type Attempt,
+  type JobEvent,
+  type StateNames,
+  type GpuRequest,
+} from '../../protocol/index.ts'
 import type { Job } from '../../service/index.ts'
 import {
   after,
@@ -179,6 +191,9 @@ function summaryLines(job: Job & Pick<JobDetails, 'why'>, names: Names): string[
     ['reservation', description?.reservation],
     ['gpus', description?.gpus && gpusText(description.gpus as GpuRequest)],
     ['exclusive', description?.exclusive ? 'each unit has a whole node' : undefined],
+    ['container', description?.container],
+    ['env-from', description?.envFrom?.file],
+    ['secrets', description?.secrets?.join(' ')],
     ['where', description?.where],
     ['owner', names.members.full(job.owner)],
     ['controller', `${job.controller} (${names.node(job.controller)})`],
@@ -188,7 +203,12 @@ function summaryLines(job: Job & Pick<JobDetails, 'why'>, names: Names): string[
     ['started', job.startedAtMs === undefined ? undefined : time(job.startedAtMs)],
     ['ended', job.endedAtMs === undefined ? undefined : time(job.endedAtMs)],
     ['folder', description && folderText(description.stage)],
-    ['inputs', withoutSecrets(inputs).map((input) => `${input.name} (${input.bytes} bytes)`).join(', ') || undefined],
+    [
+      'inputs',
+      withoutSecrets(inputs)
+        .map((input) => `${input.name} (${input.bytes} bytes)`)
+        .join(', ') || undefined,
+    ],
   ]
   if (description === undefined) parts.push(['details', "only the job's owner can see its command and output"])
   return parts.filter(([, value]) => value !== undefined).map(([label, value]) => `${label.padEnd(12)}${value}`)

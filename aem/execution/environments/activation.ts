@@ -26,7 +26,7 @@ export function activate(
   const active: Record<string, string> = { ...others, ROOST_ENV: join(environment.root, 'env') }
   for (const [name, value] of Object.entries(environment.variables))
     if (SEARCH_PATHS.has(name)) active[name] = env[name] ? `${value}:${env[name]}` : value
- else if (!(name in own && name in others)) active[name] = value
+    else if (!(name in own && name in others)) active[name] = value
   return active
 }
 

@@ -35,19 +35,36 @@ test.each([
   expect([reference?.path, reference?.withPath('./x')]).toEqual([path, rewritten])
 })
 
-test.each(['numpy>=2', '-i https://a.test/simple', '-f https://a.test', 'a @ https://a.test/a.whl', '-e git+ssh://git@a.test/a', '-r ${BASE}', ''])(
-  '%j names no local file',
-  (line) => expect(localReferenceOf(line)).toBeUndefined(),
-)
+test.each([
+  'numpy>=2',
+  '-i https://a.test/simple',
+  '-f https://a.test',
+  'a @ https://a.test/a.whl',
+  '-e git+ssh://git@a.test/a',
+  '-r ${BASE}',
+  '',
+])('%j names no local file', (line) => expect(localReferenceOf(line)).toBeUndefined())
 
 test('follows includes, also in a cycle, and sends only the packages in a links directory', async () => {
-  const tree = { 'app/requirements.txt': '-r \\\n ../base.txt # all', 'base.txt': '-c app/requirements.txt\n-f w', 'w/a.whl': '', 'w/data.csv': '' }
+  const tree = {
+    'app/requirements.txt': '-r \\\n ../base.txt # all',
+    'base.txt': '-c app/requirements.txt\n-f w',
+    'w/a.whl': '',
+    'w/data.csv': '',
+  }
   expect(await sentFrom(tree)).toEqual(['app/requirements.txt', 'base.txt', 'w/.keep', 'w/a.whl'])
 })
 
 test("sends a project's lock file and local dependencies, but not its code", async () => {
   const project = '[project]\nname = "a"\n[tool.uv.sources]\nb = [{ path = "b" }]'
-  const tree = { 'pyproject.toml': project, 'uv.lock': '', '.python-version': '3', 'a.py': '', 'b/setup.py': '', 'b/__pycache__/x': '' }
+  const tree = {
+    'pyproject.toml': project,
+    'uv.lock': '',
+    '.python-version': '3',
+    'a.py': '',
+    'b/setup.py': '',
+    'b/__pycache__/x': '',
+  }
   expect(await sentFrom(tree)).toEqual(['.python-version', 'b/setup.py', 'pyproject.toml', 'uv.lock'])
 })
 

@@ -6,7 +6,13 @@ import { describe, expect, test } from 'vitest'
 import { archiveOf, collectEnvironmentFiles } from '../../../aem/environment-files/index.ts'
 import { findEnvironmentTools } from '../../../aem/execution/environments/tools.ts'
 import { Environments, type HostCapabilities } from '../../../aem/execution/index.ts'
-import { elementIdOf, ENVIRONMENT_ARCHIVE, SECRETS_INPUT,  type InputFile, type UnitOrder } from '../../../aem/protocol/index.ts'
+import {
+  elementIdOf,
+  ENVIRONMENT_ARCHIVE,
+  SECRETS_INPUT,
+  type InputFile,
+  type UnitOrder,
+} from '../../../aem/protocol/index.ts'
 import { DiskCipher, encodeSecrets } from '../../../aem/secrets/index.ts'
 import { leaksOf } from '../../support/leaks.ts'
 import { until } from '../../support/machine.ts'
@@ -40,7 +46,12 @@ interface NodeOptions {
 }
 
 async function startNode(options: NodeOptions = {}): Promise<Started & { data: string; cached(): string[] }> {
-  const { data = temporaryDirectory(), capabilities = {}, env = { ...process.env, UV_OFFLINE: '1' }, bytesMax } = options
+  const {
+    data = temporaryDirectory(),
+    capabilities = {},
+    env = { ...process.env, UV_OFFLINE: '1' },
+    bytesMax,
+  } = options
   const root = join(data, 'environments')
   const started = startLauncher({
     root: join(data, 'units'),
@@ -98,7 +109,9 @@ describe.runIf(findEnvironmentTools(process.env).has('uv'))('with uv', () => {
     const fields = { ...(await building(script)), secrets }
     writeFileSync(`${node.data}/broken`, '')
     const { jobId } = orderFor('')
-    const orders = [1, 2, 3, 4].map((index) => orderFor('true', { ...fields, jobId: elementIdOf(jobId, index), attempt: 1, array: { index, count: 4 } }))
+    const orders = [1, 2, 3, 4].map((index) =>
+      orderFor('true', { ...fields, jobId: elementIdOf(jobId, index), attempt: 1, array: { index, count: 4 } }),
+    )
     for (const order of orders) await expect(node.launcher.start(order)).rejects.toThrow('cannot build the environment')
     expect(text(node, orders[0]!.unitId, 'stderr')).toContain('refused ***')
     expect([readFileSync(`${node.data}/builds`, 'utf8'), node.cached()]).toEqual(['xxx', []])

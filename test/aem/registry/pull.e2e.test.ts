@@ -27,8 +27,11 @@ beforeEach(() => {
 afterEach(() => void vi.unstubAllEnvs())
 
 const serve = async (answer: RequestListener): Promise<string> => new URL((await serveFile(answer)).url).host
-const blobs: RequestListener = ({ url = '' }, response) => void response.end(readFileSync(join(layout, 'blobs', basename(url).replace(':', '/'))))
-const behindLogin = (answer: RequestListener): RequestListener => (request, response) => {
+const blobs: RequestListener = ({ url = '' }, response) =>
+  void response.end(readFileSync(join(layout, 'blobs', basename(url).replace(':', '/'))))
+const behindLogin =
+  (answer: RequestListener): RequestListener =>
+  (request, response) => {
     if (request.headers.authorization === `Basic ${btoa('me:word')}`) answer(request, response)
     else response.writeHead(401, { 'www-authenticate': 'Basic realm="test"' }).end()
   }
@@ -36,7 +39,9 @@ const behindLogin = (answer: RequestListener): RequestListener => (request, resp
 function pullFrom(host: string, options: Partial<PullOptions> = {}, owner = 'member'): Promise<PulledLayers> {
   const { digest } = JSON.parse(readFileSync(join(layout, 'index.json'), 'utf8')).manifests[0]
   const defaults = { signal: new AbortController().signal, bytesMax: Infinity, report() {}, note() {} }
-  return cache.use(owner, (get) => pull(`docker://${host}/app@${digest}`, get, { localAccess: 'allow', ...defaults, ...options }))
+  return cache.use(owner, (get) =>
+    pull(`docker://${host}/app@${digest}`, get, { localAccess: 'allow', ...defaults, ...options }),
+  )
 }
 
 test('uses basic authentication, and drops it at a redirect to another origin', async () => {
@@ -45,14 +50,18 @@ test('uses basic authentication, and drops it at a redirect to another origin', 
     sent.push(request.headers.authorization)
     blobs(request, response)
   })
-  const host = await serve(behindLogin(({ url }, response) => void response.writeHead(307, { location: `http://${storage}${url}` }).end()))
+  const host = await serve(
+    behindLogin(({ url }, response) => void response.writeHead(307, { location: `http://${storage}${url}` }).end()),
+  )
   expect((await pullFrom(host, { login })).files).toHaveLength(1)
   expect(sent).toEqual([undefined, undefined, undefined])
 })
 
 test('ignores a challenge from the target of a redirect', async () => {
   const tokens = await serveFile((_, response) => void response.end('{}'))
-  const storage = await serve((_, response) => void response.writeHead(401, { 'www-authenticate': `Bearer realm="${tokens.url}"` }).end())
+  const storage = await serve(
+    (_, response) => void response.writeHead(401, { 'www-authenticate': `Bearer realm="${tokens.url}"` }).end(),
+  )
   const host = await serve((_, response) => void response.writeHead(307, { location: `http://${storage}/` }).end())
   await expect(pullFrom(host, { login })).rejects.toThrow('401')
   expect(tokens.asked).toEqual([])
@@ -61,7 +70,9 @@ test('ignores a challenge from the target of a redirect', async () => {
 test('renews an expired token with a refresh token', async () => {
   let served = 0
   const tokens = await serveFile(async (request, response) => {
-    response.end(JSON.stringify({ access_token: `${new URLSearchParams(await text(request)).get('refresh_token')}${served}` }))
+    response.end(
+      JSON.stringify({ access_token: `${new URLSearchParams(await text(request)).get('refresh_token')}${served}` }),
+    )
   })
   const host = await serve((request, response) => {
     if (request.headers.authorization !== `Bearer word${served}`)

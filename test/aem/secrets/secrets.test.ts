@@ -15,7 +15,8 @@ test('encoded secrets reveal neither equal values nor their exact length', () =>
 
 test.each(['{"variables":{"A;id":""}}', '{"variables":{"ROOST_JOB":""}}', '{"variables":{"A":"\\u0000"}}', 'hunter2'])(
   'refuses %s without quoting it',
-  (json) => expect(() => decodeSecrets(Buffer.from(json))).toThrow(/^the job's secrets are not in the expected format$/),
+  (json) =>
+    expect(() => decodeSecrets(Buffer.from(json))).toThrow(/^the job's secrets are not in the expected format$/),
 )
 
 test('only the node that stored a secret can decrypt it, and only if it is intact', () => {
@@ -26,7 +27,9 @@ test('only the node that stored a secret can decrypt it, and only if it is intac
 })
 
 test('a job with secrets cannot take process checkpoints, which contain its memory', () => {
-  expect(() => readDescription({ run: 'x', secrets: 'A', checkpoint: { with: 'dmtcp' } })).toThrow('would save the secrets')
+  expect(() => readDescription({ run: 'x', secrets: 'A', checkpoint: { with: 'dmtcp' } })).toThrow(
+    'would save the secrets',
+  )
 })
 
 test("other members' builds get the daemon's mirrors but not its logins", () => {
@@ -37,5 +40,7 @@ test("other members' builds get the daemon's mirrors but not its logins", () => 
 })
 
 test('the public reason for a failed build has only the hosts of URLs', () => {
-  expect(errorOf('Resolving\nerror: https://me:word@index.test/t/token?key=1\n  failed\n')).toBe('error: https://index.test/... failed')
+  expect(errorOf('Resolving\nerror: https://me:word@index.test/t/token?key=1\n  failed\n')).toBe(
+    'error: https://index.test/... failed',
+  )
 })

@@ -40,11 +40,16 @@ function expectOutput(outcome: Outcome, stdout: string, note = ''): void {
 
 describe.runIf(tools.size === 2 && isolators.length > 0)('--env-from', () => {
   test('builds once, prefers the node that has the environment, and builds again if a wheel changes', async () => {
-    writeTree(at('a b'), { 'requirements.txt': '-r more/base.txt\r\n', 'more/base.txt': '--no-index\n-f ../wheels\nhello' })
+    writeTree(at('a b'), {
+      'requirements.txt': '-r more/base.txt\r\n',
+      'more/base.txt': '--no-index\n-f ../wheels\nhello',
+    })
     writeWheel(at('a b/wheels'), 'hello', 'one')
     const file = 'a b/requirements.txt'
     expectOutput(await runIn(file, 'python -m hello; ls -A', ...ON_WORKER), 'one\n', BUILT)
-    await until('it is advertised', async () => (await user.run('find', 'size(Environments) > 0')).stdout.includes('n2'))
+    await until('it is advertised', async () =>
+      (await user.run('find', 'size(Environments) > 0')).stdout.includes('n2'),
+    )
     for (let round = 0; round < 3; round++) {
       const again = await runIn(file, 'echo $ROOST_NODE')
       expectOutput(again, `${worker.id}\n`)
@@ -60,7 +65,12 @@ describe.runIf(tools.size === 2 && isolators.length > 0)('--env-from', () => {
       'pyproject.toml': `[project]\nname = "app"\nversion = "1"\nreadme = "README"\ndependencies = ["hello"]\n${sources}`,
       'src/app.py': 'import hello',
       '.gitignore': 'dist',
-      'job.yaml': JSON.stringify({ run: 'python -Bm app', 'env-from': 'pyproject.toml', stage: { here: true, directory: at('project') }, isolate: true }),
+      'job.yaml': JSON.stringify({
+        run: 'python -Bm app',
+        'env-from': 'pyproject.toml',
+        stage: { here: true, directory: at('project') },
+        isolate: true,
+      }),
     })
     writeWheel(at('project/dist'), 'hello', 'project')
     expectOutput(await runIn('project/pyproject.toml', 'python -m hello'), 'project\n', BUILT)
@@ -70,7 +80,10 @@ describe.runIf(tools.size === 2 && isolators.length > 0)('--env-from', () => {
   })
 
   test('builds and activates a conda environment', async () => {
-    writeFileSync(at('environment.yml'), 'channels: [conda-forge]\ndependencies: [tzdata]\nvariables: { COLOUR: red }\n')
+    writeFileSync(
+      at('environment.yml'),
+      'channels: [conda-forge]\ndependencies: [tzdata]\nvariables: { COLOUR: red }\n',
+    )
     const command = 'test -e "$CONDA_PREFIX/share/zoneinfo/UTC" && echo $COLOUR'
     expectOutput(await runIn('environment.yml', command, '--isolate', '--network'), 'red\n', BUILT)
   })
@@ -106,9 +119,20 @@ describe.runIf(hasRegistry && isolators.length > 0)('--container docker://', () 
   let registry: Registry
   const image = (name: string): string => `docker://${registry.host}/${name}`
   const runOn = (name: string, ...options: string[]): Promise<Outcome> =>
-    user.run('run', '--container', image(name), ...ON_WORKER, ...options, '--', 'cat /word; echo " $SET${TOKEN:+ secret}"')
+    user.run(
+      'run',
+      '--container',
+      image(name),
+      ...ON_WORKER,
+      ...options,
+      '--',
+      'cat /word; echo " $SET${TOKEN:+ secret}"',
+    )
   const layout = (word: string, platform = {}): string =>
-    makeLayout(at(`images/${word}`), [at('images/base'), writeTree(at(`images/${word}.top`), { word })], { env: ['SET=set'], ...platform })
+    makeLayout(at(`images/${word}`), [at('images/base'), writeTree(at(`images/${word}.top`), { word })], {
+      env: ['SET=set'],
+      ...platform,
+    })
 
   beforeAll(async () => {
     mkdirSync(at('images'))

@@ -23,7 +23,11 @@ afterAll(async () => {
   for (const machine of machines) await machine.end()
 })
 
-const leaks = (value = MARKER): string[] => leaksOf(value, machines.map(({ home }) => home))
+const leaks = (value = MARKER): string[] =>
+  leaksOf(
+    value,
+    machines.map(({ home }) => home),
+  )
 
 async function submit(job: object, ...options: string[]): Promise<string> {
   writeFileSync(join(origin.machine.home, 'job.json'), JSON.stringify({ secrets: ['TOKEN'], ...job }))

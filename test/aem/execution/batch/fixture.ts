@@ -18,7 +18,7 @@ export async function startBatchLauncher(
   {
     root = join(temporaryDirectory(), 'units'),
     partition,
- ...changes
+    ...changes
   }: Partial<BatchDependencies> & { readonly partition?: string } = {},
 ): Promise<StartedBatch> {
   const exits = new Map<string, PromiseWithResolvers<UnitExit>>()
@@ -35,7 +35,7 @@ export async function startBatchLauncher(
       queue: new BatchQueue(BATCH_SYSTEMS[system]!, { partition, options: [] }),
       fetchInput: () => Promise.reject(new Error('no inputs here')),
       onExit: (unitId, exit) => exitFor(unitId).resolve(exit),
-...changes,
+      ...changes,
     },
     { pollMs: 1_000, graceMs: 300 },
   )
