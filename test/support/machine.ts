@@ -73,12 +73,12 @@ export class Machine {
     return this.runWith({}, ...args)
   }
 
-  runWith(options: { stdin?: string; onSpawn?: (child: ChildProcess) => void }, ...args: string[]): Promise<Outcome> {
+  runWith(options: { cwd?: string; stdin?: string; onSpawn?: (child: ChildProcess) => void }, ...args: string[]): Promise<Outcome> {
     return new Promise((resolve, reject) => {
       const [program, ...before] = this.#command
       const child = spawn(program!, [...before, ...args], {
         env: this.env,
-        cwd: this.home,
+        cwd: options.cwd ?? this.home,
         stdio: 'pipe',
         timeout: COMMAND_MS_MAX,
         killSignal: 'SIGKILL',
