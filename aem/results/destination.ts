@@ -50,8 +50,7 @@ export interface IncomingFile {
 }
 
 /**
- * A directory that receives untrusted results. Files appear atomically, by a rename. Nothing is written through a link,
- * and no link is created that leads outside.
+ * A directory that receives untrusted results. Files appear atomically, by a rename. Nothing is written through a link.
  */
 export class Destination {
   readonly root: string
@@ -117,7 +116,7 @@ export class Destination {
     }
   }
 
-  /** Creates a link. The caller must have checked it with `staysInside`. */
+  /** Creates a link. Its target is not checked; see `staysInside`. */
   async link(name: string, entry: LinkEntry): Promise<Placement> {
     const temporary = this.#temporaryFor(name)
     fs.symlinkSync(entry.target, temporary)

@@ -17,6 +17,8 @@ import {
 export interface DownloadOptions {
   /** Returns the subdirectory for a unit's files. Default: none, which merges all units into one tree. */
   readonly directoryOf?: ((unit: ResultUnit) => string) | undefined
+  /** Also creates links that lead outside. They are harmless in a sandbox, whose unit could create them itself. */
+  readonly keepsAllLinks?: boolean
   readonly onProgress?: (doneBytes: number, totalBytes: number) => void
 }
 
@@ -90,7 +92,7 @@ class Downloader implements Download {
     const name = posix.join(this.#options.directoryOf?.(unit) ?? '', entry.name)
     if (entry.type === 'directory') this.#destination.makeDirectory(name, entry.mode)
     else if (entry.type === 'file') await this.#planFile({ ...listed, entry }, name)
-    else if (entry.type === 'link' && !staysInside(entry))
+    else if (entry.type === 'link' && !this.#options.keepsAllLinks && !staysInside(entry))
       this.skipped.push({ ...listed, reason: `the link points outside the job's directory, to ${entry.target}` })
     else if (entry.type === 'link') {
       const target = this.#targetOf({ ...listed, entry }, name, linkDigest(entry.target))
@@ -169,5 +171,8 @@ const SKIPPED_HINT = 'the remaining files are still in the sandbox; have the job
 const RETRY_HINT = 'repeat `roost get` to fetch the remaining files'
 
 function writeError(thrown: unknown): RoostError {
-  return diskError(thrown, 'it could not be written', 'DIRECTORY_UNWRITABLE')
+  if (thrown instanceof RoostError) return thrown
+  const { code, message } = diskError(thrown, 'it could not be written', 'DIRECTORY_UNWRITABLE')
+  const hint = "check the destination's permissions and free space, or choose another with --to"
+  return new RoostError(code, message, { cause: thrown, hint })
 }

@@ -14,6 +14,7 @@ export { readRange, sha256Of } from './file-io.ts'
 export { encodeFiles } from './frames.ts'
 export { Journal, type FetchedJob } from './journal.ts'
 export {
+  cachesIn,
   FILES_PER_REQUEST_MAX,
   listResults,
   unitLabel,

@@ -112,3 +112,9 @@ export function unitLabel({ element, index }: ResultUnit): string {
   if (element === undefined) return `unit ${index}`
   return index === 0 ? `element ${element}` : `element ${element} unit ${index}`
 }
+
+/** Returns the caches that are worth a note. Nearly every Python job writes bytecode, so that is left out. */
+export function cachesIn(entries: readonly ListedEntry[]): string[] {
+  const names = new Set(entries.flatMap(({ entry }) => (entry.type === 'cache' ? entry.name : [])))
+  return [...names].filter((name) => !name.endsWith('__pycache__'))
+}

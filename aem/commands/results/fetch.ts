@@ -106,11 +106,13 @@ export async function fetchResults(
   })
   const directoryOf = ({ element, index }: ResultUnit): string =>
     isMerged ? '' : [element ?? [], plan.unitsCount > 1 ? index : []].flat().join('/')
-  const line = new ProgressLine(context.output)
-  const onProgress = (doneBytes: number, totalBytes: number): void =>
-    line.update(() => `fetching ${barText(doneBytes, totalBytes, line.tookMs)}`)
+  let line: ProgressLine | undefined
+  const onProgress = (doneBytes: number, totalBytes: number): void => {
+    const { tookMs } = (line ??= new ProgressLine(context.output))
+    line.update(() => `fetching ${barText(doneBytes, totalBytes, tookMs)}`)
+  }
   const downloaded = await download(source, listing.entries, destination, { directoryOf, onProgress })
-  line.end()
+  line?.end()
   const isComplete = listing.failures.length === 0 && downloaded.skipped.every(({ error }) => !error)
   if (!selection && plan.hasEnded && isComplete && downloaded.placed.length > 0) journal.markFetched(job)
   journal.save()

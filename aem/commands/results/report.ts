@@ -1,7 +1,7 @@
 import { basename, join } from 'node:path'
 import { RoostError, type Plain } from '../../../overlay/index.ts'
 import type { Output } from '../../../overlay/contract/index.ts'
-import { unitLabel, type Download, type Listing, type ResultUnit } from '../../results/index.ts'
+import { cachesIn, unitLabel, type Download, type Listing, type ResultUnit } from '../../results/index.ts'
 import type { ResultPlan } from '../../service/index.ts'
 import { shortId } from '../client/index.ts'
 import { missingUnitsError } from './plan.ts'
@@ -62,7 +62,7 @@ export class FetchReport {
     }
     this.#addLocalConflicts(plan, placed, to)
     const names = this.#addVariants(placed, to)
-    const hint = 'give each unit its own file names, for example with $ROOST_ARRAY_INDEX'
+    const hint = `give each unit its own file names, for example with $ROOST_${plan.isArray ? 'ARRAY_' : ''}INDEX`
     if (names.length > 0 && !force)
       this.fail(
         new RoostError('CONFLICT', `units wrote different contents to ${filesText(names.length, names)}`, { hint }),
@@ -71,18 +71,14 @@ export class FetchReport {
 
   /** Reports the changes that are never applied: deletions and caches. */
   addLeftBehind({ id, folder }: ResultPlan, { entries }: Listing): void {
-    const namesOf = (type: string): string[] => [
-      ...new Set(entries.flatMap(({ entry }) => (entry.type === type ? entry.name : []))),
-    ]
-    const deleted = folder ? namesOf('deleted') : []
+    const deleted = [...new Set(entries.flatMap(({ entry }) => (folder && entry.type === 'deleted' ? entry.name : [])))]
     for (const name of deleted) this.#deleted.add(name)
     if (deleted.length > 0)
       this.#output.progress(
         `the job deleted ${filesText(deleted.length, deleted)}; nothing was deleted here`,
         'warning',
       )
-    // Nearly every Python job writes bytecode, which is not worth a note.
-    const caches = namesOf('cache').filter((name) => basename(name) !== '__pycache__')
+    const caches = cachesIn(entries)
     if (caches.length > 0)
       this.#output.progress(`left behind: ${someOf(caches)}; fetch with \`roost get ${shortId(id)} PATH\``, 'warning')
   }

@@ -2,6 +2,7 @@ import { setTimeout } from 'node:timers/promises'
 import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import { earlierJobFor, type JobId, type UnitOrder } from '../../protocol/index.ts'
 import {
+  cachesIn,
   Destination,
   download,
   isUnchangedInput,
@@ -73,11 +74,12 @@ async function apply({ plans, router }: Dependencies, sandbox: string, call: Res
     suffix: `.roost-${call.jobId.slice(0, 10)}`,
   })
   for (const { entry } of entries) if (entry.type === 'deleted') await destination.remove(entry)
-  const { placed, skipped } = await download(source, entries, destination)
+  const { placed, skipped } = await download(source, entries, destination, { keepsAllLinks: true })
   const failed = skipped.find(({ entry, error }) => error && entry.type !== 'skipped')
   if (failed) throw new RoostError('TRANSFER_FAILED', `${JSON.stringify(failed.entry.name)}: ${failed.reason}`)
   return [
     ...(exited.length < units.length ? ['the files of its unfinished units are not included'] : []),
+    ...cachesIn(entries).map((name) => `the cache directory ${name} is not included`),
     ...skipped.map(({ entry, reason }) => `skipped ${JSON.stringify(entry.name)}: ${reason}`),
     ...placed
       .filter(({ entry, placement }) => placement.name !== entry.name)
