@@ -59,7 +59,7 @@ function mayCoincide(one: Template, other: Template): boolean {
 }
 
 /** Returns a command prefix that creates the output files with their directories, and names them for `roost logs`. */
-export function makeDirectories({ output, error, isAppended }: Streams): string {
+export function prepareStreams({ output, error, isAppended }: Streams): string {
   const directories = [output, error].flatMap((file) => directoryOf(file ?? []) ?? [])
   const isSameFile = output && error && normalised(output) === normalised(error)
   const markers = [...markerFor(output, '', isAppended), ...(isSameFile ? [] : markerFor(error, ' >&2', isAppended))]

@@ -73,7 +73,10 @@ export class Machine {
     return this.runWith({}, ...args)
   }
 
-  runWith(options: { cwd?: string; stdin?: string; onSpawn?: (child: ChildProcess) => void }, ...args: string[]): Promise<Outcome> {
+  runWith(
+    options: { cwd?: string; stdin?: string; onSpawn?: (child: ChildProcess) => void },
+    ...args: string[]
+  ): Promise<Outcome> {
     return new Promise((resolve, reject) => {
       const [program, ...before] = this.#command
       const child = spawn(program!, [...before, ...args], {

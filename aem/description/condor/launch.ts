@@ -1,7 +1,7 @@
 import { posix } from 'node:path'
 import { urlBelow } from '../../protocol/index.ts'
 import type { Origin } from '../draft.ts'
-import { makeDirectories, redirections, type Template } from '../shell.ts'
+import { prepareStreams, redirections, type Template } from '../shell.ts'
 import { fileNameOf } from '../uri.ts'
 import { argumentsOf, environmentOf } from './arguments.ts'
 import { line, type Command } from './command.ts'
@@ -168,7 +168,7 @@ export class Launch {
       output: stream('output', 'stdout'),
       error: stream('error', 'stderr'),
     }
-    return { setup: setup.flat(), prefix: makeDirectories(streams), suffix: redirections(streams) }
+    return { setup: setup.flat(), prefix: prepareStreams(streams), suffix: redirections(streams) }
   }
 
   /** Returns the name of a transferred file at its destination. A trailing slash selects a directory's contents. */

@@ -1,7 +1,7 @@
 import { posix } from 'node:path'
 import type { Draft } from '../draft.ts'
 import { isRelative, type Locations } from '../locations.ts'
-import { makeDirectories, patternOf, quote, redirections, shellWord, type Streams, type Template } from '../shell.ts'
+import { prepareStreams, patternOf, quote, redirections, shellWord, type Streams, type Template } from '../shell.ts'
 import { fileNameOf, hasScheme } from '../uri.ts'
 import type { JobAd } from './job-ad.ts'
 import type { Parameters } from './parameters.ts'
@@ -33,7 +33,7 @@ export function readCommand(ad: JobAd, { draft, parameters, launcher, locations 
   const command = [launcher, program, words].filter(Boolean).join(' ')
   const streams = readStreams(ad, parameters)
   const [before, after] = [hook(ad, 'Prologue', staged), hook(ad, 'Epilogue', staged)]
-  const directories = makeDirectories(streams)
+  const directories = prepareStreams(streams)
   return [
     ...parameters.before,
     ...moves,

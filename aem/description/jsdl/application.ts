@@ -1,6 +1,6 @@
 import type { Draft } from '../draft.ts'
 import type { Processes } from '../mpi.ts'
-import { makeDirectories, redirections, shellWord, type Streams, type Template } from '../shell.ts'
+import { prepareStreams, redirections, shellWord, type Streams, type Template } from '../shell.ts'
 import type { Files } from './files.ts'
 import { countIn, GRIDSAM_MPI, HPC, IGNORE, POSIX, readChildren, SPMD } from './names.ts'
 import { readSpmdCounts } from './spmd.ts'
@@ -90,7 +90,7 @@ export function readApplication(application: Element, { draft, sweep, files }: A
       'nothing to run; add an `Executable`, because application names are not mapped to programs',
     )
   const command = [shellWord(program), ...words].join(' ') + redirections(streams)
-  const made = makeDirectories(streams)
+  const made = prepareStreams(streams)
   if (!isParallel) return { before, command: `${made}exec ${command}` }
   const processes = readSpmdCounts(application, draft)
   draft.require('member("mpi", Software)', application.origin)

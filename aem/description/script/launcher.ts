@@ -1,6 +1,6 @@
 import type { Draft, Origin } from '../draft.ts'
 import type { ReadOptions } from '../job-text.ts'
-import { makeDirectories, redirections, shellWord, type Template } from '../shell.ts'
+import { prepareStreams, redirections, shellWord, type Template } from '../shell.ts'
 import type { Batch } from './batch.ts'
 import { isLiteral, type FolderPaths } from './folder-paths.ts'
 import { moduleShellOf } from './module-loads.ts'
@@ -38,7 +38,7 @@ export function setLauncher(draft: Draft, launch: ScriptLaunch, origin: Origin, 
   const words = mapped.every(isLiteral)
     ? ['"$@"']
     : mapped.map((arg, index) => (isLiteral(arg) ? `"\${${index + 1}}"` : shellWord(arg)))
-  const prepare = `${write} >"$TMPDIR/$0" && chmod 700 "$TMPDIR/$0" && shift && ${makeDirectories(streams)}`
+  const prepare = `${write} >"$TMPDIR/$0" && chmod 700 "$TMPDIR/$0" && shift && ${prepareStreams(streams)}`
   const command = [
     ...before,
     `${prepare}exec ${moduleShellOf(text)}"$TMPDIR/$0" ${words.join(' ')}${redirections(streams)}`,

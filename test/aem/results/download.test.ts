@@ -4,7 +4,17 @@ import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { beforeEach, expect, test } from 'vitest'
 import { Selector } from '../../../aem/execution/results/index.ts'
-import { Destination, download, encodeFiles, Journal, type Download, type FetchedJob, type FileEntry, type ResultEntry, type ResultSource } from '../../../aem/results/index.ts'
+import {
+  Destination,
+  download,
+  encodeFiles,
+  Journal,
+  type Download,
+  type FetchedJob,
+  type FileEntry,
+  type ResultEntry,
+  type ResultSource,
+} from '../../../aem/results/index.ts'
 import { temporaryDirectory } from '../execution/fixture.ts'
 import { treeOf } from './tree.ts'
 
@@ -41,7 +51,11 @@ async function fetch(elements: readonly Result[][], fields: Partial<FetchedJob> 
   })
   const job = { id: 'a', submittedAtMs: Infinity, updates: true, after: [], ...fields }
   const journal = new Journal(stateDir, root)
-  const result = await download(source, entries, new Destination(root, { policy: journal.policyFor(job), suffix: '.job' }))
+  const result = await download(
+    source,
+    entries,
+    new Destination(root, { policy: journal.policyFor(job), suffix: '.job' }),
+  )
   journal.markFetched(job)
   journal.save()
   return result
@@ -50,14 +64,23 @@ async function fetch(elements: readonly Result[][], fields: Partial<FetchedJob> 
 test('merges elements, keeps each different version, and transfers nothing twice', async () => {
   const elements = ['x', 'y', 'x'].map((text, at) => [file(`own/${at}`, ''), file('same', 's'), file('log', text)])
   for (const _ of [1, 2]) await fetch(elements)
-  expect(treeOf(root)).toEqual({ 'own/0': '', 'own/1': '', 'own/2': '', same: 's', log: 'x', 'log.roost-element-1': 'y' })
+  expect(treeOf(root)).toEqual({
+    'own/0': '',
+    'own/1': '',
+    'own/2': '',
+    same: 's',
+    log: 'x',
+    'log.roost-element-1': 'y',
+  })
   expect(requested).toHaveLength(6)
 })
 
 test('replaces an input only if it is the one that the job started with', async () => {
   for (const name of ['sent', 'edited', 'unsent']) writeFileSync(join(root, name), 'old')
   const base = { bytes: 3, mtimeMs: statSync(join(root, 'sent')).mtimeMs }
-  await fetch([[file('sent', 'new', { base }), file('edited', 'new', { base: { ...base, mtimeMs: 1 } }), file('unsent', 'new')]])
+  await fetch([
+    [file('sent', 'new', { base }), file('edited', 'new', { base: { ...base, mtimeMs: 1 } }), file('unsent', 'new')],
+  ])
   expect(treeOf(root)).toEqual({ sent: 'new', edited: 'old', 'edited.job': 'new', unsent: 'old', 'unsent.job': 'new' })
 })
 
@@ -70,7 +93,8 @@ test("replaces an earlier job's result, but not one that was edited or that arri
 })
 
 test('the later job of a chain wins, in whatever order they are fetched', async () => {
-  for (const id of ['a', 'b', 'a']) await fetch([[file('state', id)]], { id, submittedAtMs: 0, after: id === 'b' ? ['a'] : [] })
+  for (const id of ['a', 'b', 'a'])
+    await fetch([[file('state', id)]], { id, submittedAtMs: 0, after: id === 'b' ? ['a'] : [] })
   expect(treeOf(root)).toEqual({ state: 'b' })
 })
 
@@ -86,7 +110,10 @@ test('neither names nor links lead out of the directory', async () => {
 
 test('keeps a result whose name is a directory here, or leaves no room for a suffix', async () => {
   const long = 'é'.repeat(127)
-  await fetch([[file('d/x', '1'), file(long, '2')], [file('d', '3'), file(long, '4')]])
+  await fetch([
+    [file('d/x', '1'), file(long, '2')],
+    [file('d', '3'), file(long, '4')],
+  ])
   expect(Object.values(treeOf(root)).toSorted()).toEqual(['1', '2', '3', '4'])
 })
 

@@ -21,7 +21,8 @@ function put(node: string, index: number, fields: object = {}, keepMs = 5_000): 
   return store.put(node, { keepMs, parts: [{ ...part, receipt: new Uint8Array(64), ...fields }] })
 }
 
-const stored = async (): Promise<string[]> => (await store.find(() => true)).map(({ node, unitId }) => node + unitId.at(-1))
+const stored = async (): Promise<string[]> =>
+  (await store.find(() => true)).map(({ node, unitId }) => node + unitId.at(-1))
 
 test('backups survive a restart, and expire with the shorter retention of the two nodes', async () => {
   await put('A', 0, {}, 500)
