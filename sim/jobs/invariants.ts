@@ -10,6 +10,7 @@ import {
   parseElementId,
   submittedIdOf,
   viewOf,
+  type Dependency,
   type JobEvent,
   type JobId,
   type JobAgent,
@@ -73,13 +74,11 @@ export const ALWAYS: Readonly<Record<string, Check>> = {
   }),
   'a job starts after its dependencies': checkEachStart((grid) => ({ order }) => {
     const [submitted] = grid.logOf(submittedIdOf(order.jobId)) ?? []
-    for (const { job, on } of (submitted && viewOf([submitted])?.description.after) ?? []) {
-      const end = grid.logOf(job)?.at(-1)
-      if (end?.type !== 'ended') return `${order.unitId} was started before ${job} had ended`
-      if (on !== 'any' && (on === 'done') !== (end.state === 'done'))
-        return `${order.unitId} was started though ${job} ended as ${end.state}`
-    }
-    return undefined
+    const { after = [], afterMode, singleton } = (submitted && viewOf([submitted])?.description) ?? {}
+    const problems = after.flatMap(
+      (one) => unmetDependency(one, order, grid.logOf(submittedIdOf(one.job)) ?? []) ?? [],
+    )
+    return afterMode === 'any' && (singleton || problems.length < after.length) ? undefined : problems[0]
   }),
   'no core is allocated twice': checkEachWrite((id, machine) => {
     const cores = allocationsOn(machine).reduce((sum, order) => sum + (order.reserved ? 0 : order.cores), 0)
@@ -434,4 +433,16 @@ function sameExit(one: unknown, other: unknown): boolean {
 
 function words(events: readonly JobEvent[]): string {
   return events.map((event) => `${event.number}:${event.type}`).join(' ')
+}
+
+/** Says how a unit's start breaks a dependency, given the log of the other job or of its array. */
+function unmetDependency({ job, on }: Dependency, order: UnitOrder, log: readonly JobEvent[]): string | undefined {
+  const element = parseElementId(job)?.element ?? (on === 'corresponding' ? order.array?.index : undefined)
+  const isElement = element !== undefined && viewOf(log.slice(0, 1))?.array?.indexes.includes(element)
+  const events = isElement ? elementEvents(log, element) : log
+  if (on === 'started' && viewOf(events)?.startedAtMs !== undefined) return undefined
+  const end = events.at(-1)
+  if (end?.type !== 'ended') return `${order.unitId} was started before ${job} had ended`
+  const isMet = on === 'any' || on === 'started' || (on === 'failed') !== (end.state === 'done')
+  return isMet ? undefined : `${order.unitId} was started though ${job} ended as ${end.state}`
 }

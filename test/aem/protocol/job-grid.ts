@@ -374,7 +374,8 @@ export class JobGrid {
       check: this.#check,
       ...(this.#options.publish && { publisher: { publish: this.#options.publish, stop: () => {} } }),
       remoteEnd: (jobId) => this.#endOf(jobId, env),
-      remoteReservation: (jobId) => this.#reservationOf(jobId, env),
+      remoteProgress: (jobId) => this.#remoteView(jobId, env),
+      remoteReservation: (jobId) => this.#remoteView(jobId, env),
       capacity: { cores: this.#options.cores * (this.#bugs.overcommitFactor ?? 1), memoryBytes: 2 ** 34 },
       ...(this.#options.gpus && { gpus: { list: () => machine.gpus, refresh: async () => {}, hidesDevices: true } }),
       preempts: this.ids.indexOf(self) >= this.#options.machineCount - (this.#options.preemptingCount ?? 0),
@@ -422,8 +423,8 @@ export class JobGrid {
     return state!
   }
 
-  /** Fetches a reservation from its controller. Fails if the controller is unreachable. */
-  async #reservationOf(jobId: JobId, env: CallEnv<JobRequest, JobReply>): Promise<JobView> {
+  /** Fetches a job or reservation from its controller. Fails if the controller is unreachable. */
+  async #remoteView(jobId: JobId, env: CallEnv<JobRequest, JobReply>): Promise<JobView> {
     await env.sleep(1 + env.rng.below(50))
     const origin = this.#origins.get(jobId)!
     const view = this.#areTogether(env.self, origin) ? this.#findController(origin)?.view(jobId) : undefined

@@ -1,0 +1,135 @@
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, expect, test } from 'vitest'
+import { decodeScript, parseJobText, parseSlurmTime, type JobText, type ReadOptions } from '../../../aem/description/index.ts'
+import { evaluate, isTrue, parseExpression, scopeOf, type Attributes } from '../../../overlay/index.ts'
+import { runText } from './run-text.ts'
+
+const GIB = 2 ** 30
+const NODES: readonly Attributes[] = [
+  { Name: 'n01', Cores: 8, FreeCores: 8, Features: ['fast', 'rack1'], CpuModel: 'Intel(R) Xeon(R)' },
+  { Name: 'n02', Cores: 4, FreeCores: 4, Features: 'rack2', Gpus: 2, GpuModel: 'NVIDIA A100-SXM4-40GB' },
+  { Name: 'n03.lab', Cores: 4, FreeCores: 0, rack2: true, fast: true, Gpus: 2, GpuModel: 'NVIDIA A10' },
+]
+
+function read(options: string, invocation: ReadOptions = {}, body = 'date'): JobText {
+  const text = `#!/bin/sh\n${options.replaceAll(/^/gm, '#SBATCH ')}\n${body}\n`
+  return parseJobText(text, 'job.sh', undefined, { directory: '/home/u/fit', nodes: () => NODES, ...invocation })
+}
+
+/** Runs a job and returns one of its files, with the sandbox's path replaced by `COPY`. */
+function outputOf(job: JobText, file = 'slurm-1234.out'): string {
+  const inputs = Object.fromEntries((job.inputs ?? []).map(({ name, bytes }) => [name, new TextDecoder().decode(bytes)]))
+  const { sandbox } = runText(job, { inputs })
+  return readFileSync(join(sandbox, file), 'latin1').replaceAll(sandbox, 'COPY')
+}
+
+test.each<[string, object]>([
+  ['-n 8', { nodes: 1, cores: 8 }],
+  ['-n 10', { nodes: 3, cores: 4, tasks: { count: 10 } }],
+  ['-n 8 -x n01', { nodes: 2, cores: 4 }],
+  ['-n 6 --tasks-per-node 2 -c2', { nodes: 3, cores: 4, tasks: { count: 6, perNode: 2, cores: 2 } }],
+  ['-N 1-3', { nodes: 2 }],
+  ['-N 1-3 --use-min-nodes', { nodes: 1 }],
+  ['-N 3 -n 2', { nodes: 2 }],
+  ['-HOn16', { hold: true, nodes: 1, cores: 1, tasks: { count: 16 } }],
+  ['-N 2 --gpus=2', { gpus: { count: 1 } }],
+  ['-G 4 --cpus-per-gpu=2 --mem-per-gpu=1gb', { nodes: 2, cores: 4, limits: { memoryBytes: 2 * GIB } }],
+  ['-G 2 --gpus-per-task=a100:1', { tasks: { count: 2, gpus: 1 }, gpus: { count: 2, model: 'a100' } }],
+  ['--gres=gpu:2,gpumem:20g --ntasks-per-gpu=2', { cores: 4, gpus: { count: 2, minMemoryBytes: 20 * GIB } }],
+  ['--tres-per-task=cpu=3,gres/gpu=1', { cores: 3, gpus: { count: 1 } }],
+  ['--job=a#b -c 2', { name: 'a', cores: 1 }],
+  ["-J a\\ 'b #'\"c\"", { name: 'a b #c' }],
+  ['--array=[42,7,5-8]%2', { array: { indexes: '5-8,42', atOnce: 2 } }],
+  ['--nice --exclusive', { priority: -100, exclusive: true, graceMs: 30_000 }],
+  ['--mail-user=a@b --mail-type=begin\n--mail-type=end', { notify: { on: ['begin', 'end'] } }],
+  ['-D /home/u/fit/sub/', { workdir: 'sub' }],
+  ['-d after:7+5?afterok:8_1?singleton', { afterMode: 'any', singleton: true, after: [{ job: '7', on: 'started', delayMs: 300_000 }, { job: '8_1', on: 'done' }] }],
+])('translates %j', (options, expected) => {
+  expect(read(options).description).toMatchObject(expected)
+})
+
+test.each([
+  ['-C fast', 'n01 n03.lab'],
+  ['-C a10', 'n03.lab'],
+  ['-C intel|a100', 'n01 n02'],
+  ['-C rack1|rack2&gpu', 'n02 n03.lab'],
+  ['-C rack1|(rack2&fast)', 'n01 n03.lab'],
+  ['-N 2 -C [rack1|rack2]', 'n02 n03.lab'],
+  ['-C [rack1*1&rack2*1]', 'n01 n02'],
+  ['-w n[02-03]', 'n02 n03.lab'],
+  ['-N 2 -w n03', 'n01 n03.lab'],
+  ['-x n0[1,3],other[1-5000]', 'n02'],
+])('%s selects %s', (options, names) => {
+  const where = parseExpression(read(options).description.where)
+  const selected = NODES.filter((node) => isTrue(evaluate(where, { my: scopeOf(node), target: scopeOf(node) })))
+  expect(selected.map((node) => node['Name']).join(' ')).toBe(names)
+})
+
+test('reports every problem with its line', () => {
+  expect(() => read('--mem=lots\n--tme 3\n--signal=NOPE\n--cpus=2\nhetjob\n-C a&')).toThrow(
+    /6 problems:\n.*:2:9: --mem.*\n.*:3:9: .*\n.*:4:9: --signal.*\n.*:5:9: .*ambiguous.*\n.*:6:9: hetjob.*\n.*:7:9: --constraint/,
+  )
+})
+
+test('lists the options without effect in one note', () => {
+  expect(read('-p gpu\n-A lab --hint=nomultithread').notes).toEqual(['job.sh:2:9: --partition, --account, --hint: no effect here'])
+})
+
+test('variables override directives, and the command line overrides both', () => {
+  const env = { SBATCH_JOB_NAME: 'b', SBATCH_MEM_PER_NODE: '9G' }
+  const job = read('-J a -c 2 -t 1', { env, sbatch: ['--mem-per-cpu=1G'], overrides: { limits: { time: '10' } } })
+  expect(job.description).toMatchObject({ name: 'b', limits: { memoryBytes: 2 * GIB, timeMs: 600_000 } })
+})
+
+test.each([
+  ['now+90', new Date(2030, 5, 10, 13, 1, 30)],
+  ['now+2hours', new Date(2030, 5, 10, 15)],
+  ['4:30 PM', new Date(2030, 5, 10, 16, 30)],
+  ['noon', new Date(2030, 5, 11, 12)],
+  ['tomorrow', new Date(2030, 5, 11)],
+  ['01/02-08:00', new Date(2031, 0, 2, 8)],
+  ['123130', new Date(2030, 11, 31)],
+  ['2030-07-01T01:02:03', new Date(2030, 6, 1, 1, 2, 3)],
+  ['2030-02-30', undefined],
+  ['25:00', undefined],
+  ['soon', undefined],
+])('reads the time %s', (text, date) => {
+  expect(parseSlurmTime(text, new Date(2030, 5, 10, 13).getTime())).toBe(date?.getTime())
+})
+
+describe('exported variables', () => {
+  const env = { SEED: '7', HF_TOKEN: 'hidden1', DB: 'pg://u:hidden2@host', CODE: 'hidden3', DISPLAY: ':0' }
+
+  test('leave out credentials, secrets and the session', () => {
+    const job = read('-t 1', { env, overrides: { secrets: ['CODE'] } })
+    expect(job.description.env).toEqual({ SEED: '7' })
+    expect(job.remarks).toEqual(['exporting 1 variable: SEED', expect.stringContaining('DB, HF_TOKEN')])
+  })
+
+  test('send a named credential as a secret', () => {
+    const job = read('-t 1', { env, sbatch: ['--export=HF_TOKEN,A=1,API_KEY=hidden4'] })
+    expect(job.secrets).toEqual({ HF_TOKEN: 'hidden1', API_KEY: 'hidden4' })
+    expect(job.description.env).toEqual({ A: '1', SLURM_EXPORT_ENV: 'HF_TOKEN,A,API_KEY' })
+    expect(JSON.stringify(job.raw)).not.toContain('hidden')
+  })
+})
+
+describe.each([['short', ''], ['long', `\n#${'x'.repeat(200_000)}`]])('a %s script', (_, padding) => {
+  test('has paths under the submit directory mapped, and no others', () => {
+    const invocation = { env: { HOME: '/home/u', DATA: '/home/u/fit/d' }, args: ['$(a) b', '--in=/home/u/fit'] }
+    const body = `echo '/home/u/fit/a' ~/fit "$HOME/fit" -I/home/u/fit $DATA "$@" /home/u/fit2 /x/home/u/fit u@h:/home/u/fit`
+    expect(outputOf(read('-o /home/u/fit/logs/%6j.out', invocation, body + padding), 'logs/001234.out')).toBe(
+      'COPY/a COPY COPY -ICOPY COPY/d $(a) b --in=COPY /home/u/fit2 /x/home/u/fit u@h:/home/u/fit\n',
+    )
+  })
+
+  test('keeps bytes that are not UTF-8', () => {
+    const body = `tail -n +3 "$0" # gr\xF6\xDF1 \xC3\xA9 \\c %s ' /home/u/fit${padding}`
+    expect(outputOf(read('-t 1', {}, decodeScript(Buffer.from(body, 'latin1'))))).toBe(`${body.replace('/home/u/fit', 'COPY')}\n`)
+  })
+})
+
+test('output goes to the submit directory if the node lacks the requested one', () => {
+  expect(outputOf(read('-D /nonexistent -o /nonexistent/%j.log', {}, 'pwd'), '1234.log')).toBe('COPY\n')
+})
