@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { elementEvents, elementIdOf, groupsOf, viewOf, type JobFields, type JobId, type JobView } from '../../../../aem/protocol/index.ts'
+import { elementEvents, elementIdOf, groupsOf, parseElementId, viewOf, type JobFields, type JobId, type JobView } from '../../../../aem/protocol/index.ts'
 import { JobGrid } from '../job-grid.ts'
 
 const MINUTE_MS = 60_000
@@ -30,10 +30,16 @@ class Scenario extends JobGrid {
     return new Date(this.wallMs + count * MINUTE_MS).toISOString()
   }
 
-  /** Returns the minutes between a job's submission and a later time of its own or of one of its elements. */
-  minutesTo(time: keyof JobView & `${string}AtMs`, id: JobId, element?: number): number {
-    const view = element === undefined ? this.view(id) : viewOf(elementEvents(this.logOf(id)!, element))
-    return Math.round((view![time]! - this.view(id)!.submittedAtMs) / MINUTE_MS)
+  /** Returns the minutes from the end of `other`, or else from the job's submission, until it started or was given up. */
+  minutesWaited(id: JobId, other?: JobId): number {
+    const { startedAtMs, endedAtMs, submittedAtMs } = this.#find(id)
+    const sinceMs = other ? this.#find(other).endedAtMs! : submittedAtMs
+    return Math.abs(Math.round(((startedAtMs ?? endedAtMs!) - sinceMs) / MINUTE_MS))
+  }
+
+  #find(id: JobId): JobView {
+    const parts = parseElementId(id)
+    return (parts ? viewOf(elementEvents(this.logOf(parts.arrayId)!, parts.element)) : this.view(id))!
   }
 }
 
@@ -44,8 +50,8 @@ test.each([{}, { array: '1-2' }])('begin, deadline and hold apply to %j', async 
   const held = await grid.add({ ...fields, hold: true })
   expect(grid.view(later)!.reason).toMatch(/^starts at /)
   await grid.finish()
-  expect(grid.minutesTo('startedAtMs', later)).toBe(5)
-  expect(grid.minutesTo('endedAtMs', late)).toBe(15)
+  expect(grid.minutesWaited(later)).toBe(5)
+  expect(grid.minutesWaited(late)).toBe(15)
   expect([later, late, held].map((id) => grid.view(id)!.state)).toEqual(['done', 'timeout', 'held'])
   grid.sign('release', held, grid.ids[0]!)
   await grid.sim.run(MINUTE_MS)
@@ -60,8 +66,9 @@ test.each([0, 1])('jobs wait for the start or the elements of an array at node %
   const paired = await grid.add({ array: '0-3', after: { job, on: 'corresponding' } })
   grid.cancel(elementIdOf(job, 2), grid.ids[node]!)
   await grid.finish()
-  expect([delayed, single].map((id) => grid.minutesTo('startedAtMs', id))).toEqual([3, 10])
-  expect([1, 3].map((element) => grid.minutesTo('startedAtMs', paired, element))).toEqual([10, 20])
+  expect(grid.minutesWaited(delayed)).toBe(3)
+  expect(grid.minutesWaited(single, elementIdOf(job, 1))).toBe(0)
+  expect([1, 3].map((element) => grid.minutesWaited(elementIdOf(paired, element), elementIdOf(job, element)))).toEqual([0, 0])
   expect(groupsOf(grid.view(paired)!.array!)).toMatchObject([{ state: 'done', indexes: '1,3' }, { state: 'cancelled', indexes: '0,2' }])
 })
 
@@ -71,7 +78,7 @@ test('one of several alternatives is enough, and the job is cancelled only if al
   const met = await grid.add({ 'after-mode': 'any', after: [failed, slow, held] })
   const missed = await grid.add({ 'after-mode': 'any', after: [failed, { job: slow, on: 'failed' }] })
   await grid.finish()
-  expect([met, missed].map((id) => [grid.view(id)!.state, grid.minutesTo('endedAtMs', id)])).toEqual([['done', 10], ['cancelled', 10]])
+  expect([met, missed].map((id) => [grid.view(id)!.state, grid.minutesWaited(id, slow)])).toEqual([['done', 0], ['cancelled', 0]])
 })
 
 test('singletons of one name run in the order of submission', async () => {
@@ -79,5 +86,6 @@ test('singletons of one name run in the order of submission', async () => {
   const ids: JobId[] = []
   for (const name of ['a', 'a', 'b', 'a']) ids.push(await grid.add({ ...LONG, name, singleton: true }))
   await grid.finish()
-  expect(ids.map((id) => grid.minutesTo('startedAtMs', id))).toEqual([0, 10, 0, 20])
+  const predecessors = [undefined, ids[0], undefined, ids[1]]
+  expect(ids.map((id, index) => grid.minutesWaited(id, predecessors[index]))).toEqual([0, 0, 0, 0])
 })
