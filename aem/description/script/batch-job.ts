@@ -7,13 +7,10 @@ import { exportVariables } from './exported-variables.ts'
 import { FolderPaths, isLiteral } from './folder-paths.ts'
 import { setLauncher, type ScriptLaunch } from './launcher.ts'
 import { modulesLoadedBy } from './module-loads.ts'
+import { noteSiteAssumptions } from './site-assumptions.ts'
 
 /** The time between TERM and KILL, which is Slurm's default `KillWait`. */
 const GRACE_SECONDS = 30
-
-/** Paths that exist on the submitter's machine or cluster, but probably not on other nodes. */
-const PERSONAL_PATH =
-  /^[^#]*?(?<![\w./}])((?:~|\$HOME|\$\{HOME\}|\/(?:home|Users|scratch|work|projects?|gpfs|lustre))\/[^\s"';:)]{0,60})/
 
 /**
  * Completes a job that runs a batch script once, in a copy of the submit directory. Call it after all directives have
@@ -42,7 +39,7 @@ export function setBatchJob(draft: Draft, { text, batch, invocation }: ScriptLau
       })
   }
   setLauncher(draft, { text, batch: { ...batch, streams, before }, invocation }, origin, paths)
-  if (invocation.directory !== undefined) notePersonalPath(draft, paths.mapScript(text))
+  if (invocation.directory !== undefined) noteSiteAssumptions(draft, paths.splitScript(text), invocation)
 }
 
 /** Applies the requested working directory. One of the user's outside the submit directory is sent in its place. */
@@ -120,7 +117,7 @@ function locateStream(stream: (typeof STREAM_NAMES)[number], file: Template, con
   )
   draft.note(
     origin,
-    'this is outside the submit directory: the file stays on the node if the directory exists there, and comes back otherwise',
+    'outside the submit directory; if the node has that directory, the file stays there',
   )
   return [{ variable }, ...withPlaceholders(posix.basename(path), file)]
 }
@@ -134,13 +131,3 @@ function withPlaceholders(path: string, original: Template): Template {
   )
 }
 
-function notePersonalPath(draft: Draft, script: Template): void {
-  const lines = script
-    .map((part) => (typeof part === 'string' ? part : '.'))
-    .join('')
-    .split('\n')
-  const index = lines.findIndex((line) => PERSONAL_PATH.test(line))
-  const name = PERSONAL_PATH.exec(lines[index] ?? '')?.[1]
-  if (name)
-    draft.note({ line: index + 1, column: 1, name }, 'files outside the submit directory are not sent with the job')
-}

@@ -12,7 +12,7 @@ export interface ExportRequest {
 
 /** The part of a signed submission that inherited variables may fill. The rest travels like secrets, outside it. */
 const INHERITED_CHARS_MAX = 8 * 1024
-const NAMES_SHOWN_MAX = 8
+const NAMES_SHOWN_MAX = 20
 
 const anyOf = (patterns: string): RegExp => new RegExp(`^(${patterns.trim().split(/\s+/).join('|')})$`, 'i')
 

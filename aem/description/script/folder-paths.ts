@@ -40,11 +40,11 @@ export class FolderPaths {
 
   /** Replaces each mention of the directory in an argument or a variable's value. */
   map(text: string): Template {
-    return replaceNames(text, this.#names)
+    return splitAtNames(text, this.#names).map((piece, index) => (index % 2 ? FOLDER : piece)).filter((part) => part !== '')
   }
 
-  /** Replaces each mention of the directory in a script, including those that use `~`, `$HOME` or `$USER`. */
-  mapScript(text: string): Template {
+  /** Splits a script so that its odd pieces name the directory, perhaps with `~`, `$HOME` or `$USER`. */
+  splitScript(text: string): string[] {
     const { env, user } = this.#invocation
     const home = env?.['HOME']
     const spellings = this.#names.flatMap((name) => [
@@ -56,7 +56,7 @@ export class FolderPaths {
         : []),
       ...(user ? ['$USER', '${USER}'].map((variable) => name.replace(`/${user}/`, () => `/${variable}/`)) : []),
     ])
-    return replaceNames(text, [...spellings, ...spellings.map((name) => name.replaceAll(/[ ()'&]/g, '\\$&'))])
+    return splitAtNames(text, [...spellings, ...spellings.map((name) => name.replaceAll(/[ ()'&]/g, '\\$&'))])
   }
 }
 
@@ -64,13 +64,12 @@ export function isLiteral(template: Template): boolean {
   return template.every((part) => typeof part === 'string')
 }
 
-function replaceNames(text: string, names: readonly string[]): Template {
+function splitAtNames(text: string, names: readonly string[]): string[] {
   const present = [...new Set(names)].filter((name) => text.includes(name))
   if (present.length === 0) return [text]
   const alternatives = present
     .toSorted((one, other) => other.length - one.length)
     .map((name) => name.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&'))
     .join('|')
-  const pieces = text.split(new RegExp(`${PATH_START}${NOT_REMOTE}(?:${alternatives})${PATH_END}`))
-  return pieces.flatMap((piece, index) => (index === 0 ? [piece] : [FOLDER, piece])).filter((part) => part !== '')
+  return text.split(new RegExp(`${PATH_START}${NOT_REMOTE}(${alternatives})${PATH_END}`))
 }

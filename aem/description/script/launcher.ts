@@ -1,6 +1,6 @@
 import type { Draft, Origin } from '../draft.ts'
 import type { ReadOptions } from '../job-text.ts'
-import { prepareStreams, redirections, shellWord, type Template } from '../shell.ts'
+import { prepareStreams, redirections, shellWord } from '../shell.ts'
 import type { Batch } from './batch.ts'
 import { isLiteral, type FolderPaths } from './folder-paths.ts'
 import { moduleShellOf } from './module-loads.ts'
@@ -9,6 +9,15 @@ import { encodeScript, printfEscaped } from './script-bytes.ts'
 /** A longer script is sent as an input file, because a signed submission has to fit in one job log entry. */
 const INLINE_BYTES_MAX = 12 * 1024
 const ATTACHED_NAME = '.roost-script'
+
+/**
+ * Defines a shell function that prints the copy's path, or the script's own spelling if the job runs in place. The
+ * script's language is unknown, so a path that would need quoting cannot be inserted.
+ */
+const PRINT_FOLDER = `roost_folder() { case $ROOST_FOLDER in
+"$ROOST_SUBMIT_DIR") printf %s "$1" ;;
+*[\\ \\"\\'\\$\\&\\(\\;\\*]*) echo "roost: cannot map the script's paths to $ROOST_FOLDER; use relative paths" >&2; exit 126 ;;
+*) printf %s "$ROOST_FOLDER" ;; esac; }`
 
 export interface ScriptLaunch {
   readonly text: string
@@ -26,9 +35,9 @@ export function setLauncher(draft: Draft, launch: ScriptLaunch, origin: Origin, 
     batch: { streams, before },
     invocation: { args = [], directory },
   } = launch
-  const script = paths?.mapScript(text) ?? [text]
+  const script = paths?.splitScript(text) ?? [text]
   const isAttached = directory !== undefined && Buffer.byteLength(text) > INLINE_BYTES_MAX
-  const isVerbatim = isLiteral(script) && (isAttached || (text.isWellFormed() && !text.includes('\0')))
+  const isVerbatim = script.length === 1 && (isAttached || (text.isWellFormed() && !text.includes('\0')))
   const source = isVerbatim ? text : printingCommands(script)
   if (isAttached) draft.addInput({ name: ATTACHED_NAME, file: 'the script', bytes: encodeScript(source) }, origin)
   const write = isAttached
@@ -46,11 +55,8 @@ export function setLauncher(draft: Draft, launch: ScriptLaunch, origin: Origin, 
   draft.set(['run'], ['/bin/sh', '-c', command, 'script', isAttached ? ATTACHED_NAME : source, ...args], origin)
 }
 
-/** Returns shell commands that print a script byte for byte, with its variables filled in. */
-function printingCommands(script: Template): string {
-  return script
-    .map((part) =>
-      typeof part === 'string' ? `printf %b ${shellWord([printfEscaped(part)])}` : `printf %s ${shellWord([part])}`,
-    )
-    .join('\n')
+/** Returns shell commands that print a script byte for byte. Its odd pieces name the submit directory. */
+function printingCommands(pieces: readonly string[]): string {
+  const commands = pieces.map((piece, index) => index % 2 ? `roost_folder ${shellWord([piece])}` : `printf %b ${shellWord([printfEscaped(piece)])}`)
+  return [...(pieces.length > 1 ? [PRINT_FOLDER] : []), ...commands].join('\n')
 }

@@ -14,6 +14,7 @@ const NUMBERS: Readonly<Record<string, string>> = {
   j: 'SLURM_JOB_ID',
   n: 'SLURM_NODEID',
   r: '{SLURM_RESTART_COUNT:-0}',
+  S: 'SLURM_JOB_ID',
   s: 'SLURM_STEP_ID',
   t: 'SLURM_PROCID',
 }

@@ -38,6 +38,7 @@ test.each<[string, object]>([
   ['-G 2 --gpus-per-task=a100:1', { tasks: { count: 2, gpus: 1 }, gpus: { count: 2, model: 'a100' } }],
   ['--gres=gpu:2,gpumem:20g --ntasks-per-gpu=2', { cores: 4, gpus: { count: 2, minMemoryBytes: 20 * GIB } }],
   ['--tres-per-task=cpu=3,gres/gpu=1', { cores: 3, gpus: { count: 1 } }],
+  ['--exclusive --mem-per-cpu=1G', { memoryBytes: GIB }],
   ['--job=a#b -c 2', { name: 'a', cores: 1 }],
   ["-J a\\ 'b #'\"c\"", { name: 'a b #c' }],
   ['--array=[42,7,5-8]%2', { array: { indexes: '5-8,42', atOnce: 2 } }],
@@ -132,4 +133,16 @@ describe.each([['short', ''], ['long', `\n#${'x'.repeat(200_000)}`]])('a %s scri
 
 test('output goes to the submit directory if the node lacks the requested one', () => {
   expect(outputOf(read('-D /nonexistent -o /nonexistent/%j.log', {}, 'pwd'), '1234.log')).toBe('COPY\n')
+})
+
+test('a script that runs in place keeps its own spelling of the directory', () => {
+  const job = read('-t 1', { directory: '/my dir' }, String.raw`printf '[%s]' /my\ dir/a "/my dir/b"`)
+  const { sandbox } = runText(job, { env: { ROOST_FOLDER: '/my dir', ROOST_SUBMIT_DIR: '/my dir' } })
+  expect(readFileSync(join(sandbox, 'slurm-1234.out'), 'utf8')).toBe('[/my dir/a][/my dir/b]')
+  expect(outputOf(job)).toBe('[COPY/a][COPY/b]')
+})
+
+test('notes what a script probably will not find on the node', () => {
+  const { notes } = read('-t 1', {}, 'cd /home/u/fit\n. ~/.bashrc\nconda activate ml\nsbatch next.sh # ~/a')
+  expect(notes.map((note) => note.split(': ', 2).join(' '))).toEqual(['job.sh:4:1 ~/.bashrc', 'job.sh:5:1 conda activate', 'job.sh:6:1 sbatch'])
 })

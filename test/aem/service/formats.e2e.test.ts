@@ -23,7 +23,7 @@ function fileOf(text: string | Uint8Array, name = 'job'): string {
 test('a script is submitted and runs', async () => {
   const terminal = terminalAt(await new Grid().add(0))
   const file = fileOf(SCRIPT)
-  await submit(terminal.context, file)
+  await submit(terminal.context, file, { sbatch: [`--chdir=${temporaryDirectory()}`] })
   expect(terminal.progress.join('\n')).toContain(`${file}:2:27: --partition: no effect here`)
   expect(await statusOf(wait(terminal.context, ['@last']))).toBe(0)
 })

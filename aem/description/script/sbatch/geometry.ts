@@ -45,8 +45,10 @@ export function readGeometry(options: Options, selection: NodeSelection, given: 
   selection.finish(layout.nodes, sizeExpression(layout, request))
   setTasks(options, request, layout, given)
   setGpus(options, request, layout)
+  // An exclusive job gets all of a node's cores and GPUs, so an amount for each of them is only a lower bound.
+  const isLimit = request.memory?.option === 'mem' || !options.has('exclusive')
   if (request.memory)
-    options.translate(request.memory.option, ['limits', 'memory'], (_, origin) => {
+    options.translate(request.memory.option, isLimit ? ['limits', 'memory'] : ['memory'], (_, origin) => {
       if (layout.memoryBytes > 0) return layout.memoryBytes
       if (!options.has('exclusive'))
         options.draft.note(origin, 'the job has no memory limit; add --exclusive to keep other jobs off its nodes')
