@@ -75,9 +75,7 @@ export const ALWAYS: Readonly<Record<string, Check>> = {
   'a job starts after its dependencies': checkEachStart((grid) => ({ order }) => {
     const [submitted] = grid.logOf(submittedIdOf(order.jobId)) ?? []
     const { after = [], afterMode, singleton } = (submitted && viewOf([submitted])?.description) ?? {}
-    const problems = after.flatMap(
-      (one) => unmetDependency(one, order, grid.logOf(submittedIdOf(one.job)) ?? []) ?? [],
-    )
+    const problems = after.flatMap((one) => unmetDependency(one, order, grid.logOf(submittedIdOf(one.job)) ?? []) ?? [])
     return afterMode === 'any' && (singleton || problems.length < after.length) ? undefined : problems[0]
   }),
   'no core is allocated twice': checkEachWrite((id, machine) => {

@@ -115,10 +115,7 @@ function locateStream(stream: (typeof STREAM_NAMES)[number], file: Template, con
   before.push(
     `${variable}=${shellWord(outside)}; ${variable}=\${${variable}%/*}/; [ -w "$${variable}" ] || ${variable}=./`,
   )
-  draft.note(
-    origin,
-    'outside the submit directory; if the node has that directory, the file stays there',
-  )
+  draft.note(origin, 'outside the submit directory; if the node has that directory, the file stays there')
   return [{ variable }, ...withPlaceholders(posix.basename(path), file)]
 }
 
@@ -130,4 +127,3 @@ function withPlaceholders(path: string, original: Template): Template {
     index === 0 ? [piece] : [placeholders.at(index - pieces.length) ?? '', piece],
   )
 }
-

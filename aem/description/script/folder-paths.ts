@@ -40,7 +40,9 @@ export class FolderPaths {
 
   /** Replaces each mention of the directory in an argument or a variable's value. */
   map(text: string): Template {
-    return splitAtNames(text, this.#names).map((piece, index) => (index % 2 ? FOLDER : piece)).filter((part) => part !== '')
+    return splitAtNames(text, this.#names)
+      .map((piece, index) => (index % 2 ? FOLDER : piece))
+      .filter((part) => part !== '')
   }
 
   /** Splits a script so that its odd pieces name the directory, perhaps with `~`, `$HOME` or `$USER`. */

@@ -57,6 +57,8 @@ export function setLauncher(draft: Draft, launch: ScriptLaunch, origin: Origin, 
 
 /** Returns shell commands that print a script byte for byte. Its odd pieces name the submit directory. */
 function printingCommands(pieces: readonly string[]): string {
-  const commands = pieces.map((piece, index) => index % 2 ? `roost_folder ${shellWord([piece])}` : `printf %b ${shellWord([printfEscaped(piece)])}`)
+  const commands = pieces.map((piece, index) =>
+    index % 2 ? `roost_folder ${shellWord([piece])}` : `printf %b ${shellWord([printfEscaped(piece)])}`,
+  )
   return [...(pieces.length > 1 ? [PRINT_FOLDER] : []), ...commands].join('\n')
 }

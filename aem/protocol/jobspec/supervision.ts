@@ -51,9 +51,9 @@ export function supervisionOrderOf(job: Supervision & { readonly array?: ArrayDe
 
 function rangeOf(array: ArrayDescription): NonNullable<SupervisionOrder['arrayRange']> {
   const indexes = indexesOf(array)
-  const [min = 0, second = min + 1] = indexes
-  const isEven = indexes.every((index, position) => index === min + position * (second - min))
-  return { min, max: indexes.at(-1) ?? min, step: isEven ? second - min : 1 }
+  const [min = 0] = indexes
+  // Slurm reports the first step that was written, however the indexes are spaced.
+  return { min, max: indexes.at(-1) ?? min, step: Number(/:(\d+)/.exec(array.indexes)?.[1] ?? 1) }
 }
 
 /** Returns the node requirements that these fields imply. */

@@ -22,7 +22,7 @@ interface Case {
 const CASES: Readonly<Record<string, Case>> = {
   'defaults, arguments, paths and bytes': {
     status: 3,
-    args: ['a b', '--mem=1'],
+    args: ['a b', '--epochs=1'],
     script: `#!/bin/bash
   # An indented comment does not end the directives.
 #SBATCH --job "two words"#comment
@@ -58,7 +58,11 @@ describe.skipIf(whyNoSlurm())('Slurm scripts', () => {
   async function outcomeOf([program, ...words]: readonly string[], { script, options = [], args = [] }: Case) {
     const cwd = mkdtempSync(join(machines[0]!.home, 'project-'))
     mkdirSync(join(cwd, 'sub'))
-    for (const [name, content] of Object.entries({ job: `${script.replaceAll('@DIR@', cwd)}\n`, data: '1\n', 'sub/log': 'old\n' }))
+    for (const [name, content] of Object.entries({
+      job: `${script.replaceAll('@DIR@', cwd)}\n`,
+      data: '1\n',
+      'sub/log': 'old\n',
+    }))
       writeFileSync(join(cwd, name), content, 'latin1')
     const env = { ...machines[0]!.env, SLURM_CONF: process.env['SLURM_CONF'], MY_VALUE: 'x y' }
     const child = spawn(program!, [...words, '--wait', '--parsable', ...options, 'job', ...args], { cwd, env })
@@ -69,7 +73,10 @@ describe.skipIf(whyNoSlurm())('Slurm scripts', () => {
       .filter((name) => name !== 'job' && statSync(join(cwd, name)).isFile())
       .map((name) => {
         const content = readFileSync(join(cwd, name), 'latin1')
-        return [name.replace(new RegExp(`(?<=slurm-|part-)${number}`), 'ID'), name.endsWith('.err') ? content.replace(number, 'ID') : content]
+        return [
+          name.replace(new RegExp(`(?<=slurm-|part-)${number}`), 'ID'),
+          name.endsWith('.err') ? content.replace(number, 'ID') : content,
+        ]
       })
     return { status, files: Object.fromEntries(files) }
   }

@@ -1,7 +1,13 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import { decodeScript, parseJobText, parseSlurmTime, type JobText, type ReadOptions } from '../../../aem/description/index.ts'
+import {
+  decodeScript,
+  parseJobText,
+  parseSlurmTime,
+  type JobText,
+  type ReadOptions,
+} from '../../../aem/description/index.ts'
 import { evaluate, isTrue, parseExpression, scopeOf, type Attributes } from '../../../overlay/index.ts'
 import { runText } from './run-text.ts'
 
@@ -19,7 +25,9 @@ function read(options: string, invocation: ReadOptions = {}, body = 'date'): Job
 
 /** Runs a job and returns one of its files, with the sandbox's path replaced by `COPY`. */
 function outputOf(job: JobText, file = 'slurm-1234.out'): string {
-  const inputs = Object.fromEntries((job.inputs ?? []).map(({ name, bytes }) => [name, new TextDecoder().decode(bytes)]))
+  const inputs = Object.fromEntries(
+    (job.inputs ?? []).map(({ name, bytes }) => [name, new TextDecoder().decode(bytes)]),
+  )
   const { sandbox } = runText(job, { inputs })
   return readFileSync(join(sandbox, file), 'latin1').replaceAll(sandbox, 'COPY')
 }
@@ -40,12 +48,22 @@ test.each<[string, object]>([
   ['--tres-per-task=cpu=3,gres/gpu=1', { cores: 3, gpus: { count: 1 } }],
   ['--exclusive --mem-per-cpu=1G', { memoryBytes: GIB }],
   ['--job=a#b -c 2', { name: 'a', cores: 1 }],
-  ["-J a\\ 'b #'\"c\"", { name: 'a b #c' }],
+  ['-J a\\ \'b #\'"c"', { name: 'a b #c' }],
   ['--array=[42,7,5-8]%2', { array: { indexes: '5-8,42', atOnce: 2 } }],
   ['--nice --exclusive', { priority: -100, exclusive: true, graceMs: 30_000 }],
   ['--mail-user=a@b --mail-type=begin\n--mail-type=end', { notify: { on: ['begin', 'end'] } }],
   ['-D /home/u/fit/sub/', { workdir: 'sub' }],
-  ['-d after:7+5?afterok:8_1?singleton', { afterMode: 'any', singleton: true, after: [{ job: '7', on: 'started', delayMs: 300_000 }, { job: '8_1', on: 'done' }] }],
+  [
+    '-d after:7+5?afterok:8_1?singleton',
+    {
+      afterMode: 'any',
+      singleton: true,
+      after: [
+        { job: '7', on: 'started', delayMs: 300_000 },
+        { job: '8_1', on: 'done' },
+      ],
+    },
+  ],
 ])('translates %j', (options, expected) => {
   expect(read(options).description).toMatchObject(expected)
 })
@@ -74,7 +92,9 @@ test('reports every problem with its line', () => {
 })
 
 test('lists the options without effect in one note', () => {
-  expect(read('-p gpu\n-A lab --hint=nomultithread').notes).toEqual(['job.sh:2:9: --partition, --account, --hint: no effect here'])
+  expect(read('-p gpu\n-A lab --hint=nomultithread').notes).toEqual([
+    'job.sh:2:9: --partition, --account, --hint: no effect here',
+  ])
 })
 
 test('variables override directives, and the command line overrides both', () => {
@@ -116,7 +136,10 @@ describe('exported variables', () => {
   })
 })
 
-describe.each([['short', ''], ['long', `\n#${'x'.repeat(200_000)}`]])('a %s script', (_, padding) => {
+describe.each([
+  ['short', ''],
+  ['long', `\n#${'x'.repeat(200_000)}`],
+])('a %s script', (_, padding) => {
   test('has paths under the submit directory mapped, and no others', () => {
     const invocation = { env: { HOME: '/home/u', DATA: '/home/u/fit/d' }, args: ['$(a) b', '--in=/home/u/fit'] }
     const body = `echo '/home/u/fit/a' ~/fit "$HOME/fit" -I/home/u/fit $DATA "$@" /home/u/fit2 /x/home/u/fit u@h:/home/u/fit`
@@ -127,7 +150,9 @@ describe.each([['short', ''], ['long', `\n#${'x'.repeat(200_000)}`]])('a %s scri
 
   test('keeps bytes that are not UTF-8', () => {
     const body = `tail -n +3 "$0" # gr\xF6\xDF1 \xC3\xA9 \\c %s ' /home/u/fit${padding}`
-    expect(outputOf(read('-t 1', {}, decodeScript(Buffer.from(body, 'latin1'))))).toBe(`${body.replace('/home/u/fit', 'COPY')}\n`)
+    expect(outputOf(read('-t 1', {}, decodeScript(Buffer.from(body, 'latin1'))))).toBe(
+      `${body.replace('/home/u/fit', 'COPY')}\n`,
+    )
   })
 })
 
@@ -144,5 +169,9 @@ test('a script that runs in place keeps its own spelling of the directory', () =
 
 test('notes what a script probably will not find on the node', () => {
   const { notes } = read('-t 1', {}, 'cd /home/u/fit\n. ~/.bashrc\nconda activate ml\nsbatch next.sh # ~/a')
-  expect(notes.map((note) => note.split(': ', 2).join(' '))).toEqual(['job.sh:4:1 ~/.bashrc', 'job.sh:5:1 conda activate', 'job.sh:6:1 sbatch'])
+  expect(notes.map((note) => note.split(': ', 2).join(' '))).toEqual([
+    'job.sh:4:1 ~/.bashrc',
+    'job.sh:5:1 conda activate',
+    'job.sh:6:1 sbatch',
+  ])
 })

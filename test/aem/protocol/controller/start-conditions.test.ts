@@ -1,5 +1,14 @@
 import { expect, test } from 'vitest'
-import { elementEvents, elementIdOf, groupsOf, parseElementId, viewOf, type JobFields, type JobId, type JobView } from '../../../../aem/protocol/index.ts'
+import {
+  elementEvents,
+  elementIdOf,
+  groupsOf,
+  parseElementId,
+  viewOf,
+  type JobFields,
+  type JobId,
+  type JobView,
+} from '../../../../aem/protocol/index.ts'
 import { JobGrid } from '../job-grid.ts'
 
 const MINUTE_MS = 60_000
@@ -68,17 +77,29 @@ test.each([0, 1])('jobs wait for the start or the elements of an array at node %
   await grid.finish()
   expect(grid.minutesWaited(delayed)).toBe(3)
   expect(grid.minutesWaited(single, elementIdOf(job, 1))).toBe(0)
-  expect([1, 3].map((element) => grid.minutesWaited(elementIdOf(paired, element), elementIdOf(job, element)))).toEqual([0, 0])
-  expect(groupsOf(grid.view(paired)!.array!)).toMatchObject([{ state: 'done', indexes: '1,3' }, { state: 'cancelled', indexes: '0,2' }])
+  expect([1, 3].map((element) => grid.minutesWaited(elementIdOf(paired, element), elementIdOf(job, element)))).toEqual([
+    0, 0,
+  ])
+  expect(groupsOf(grid.view(paired)!.array!)).toMatchObject([
+    { state: 'done', indexes: '1,3' },
+    { state: 'cancelled', indexes: '0,2' },
+  ])
 })
 
 test('one of several alternatives is enough, and the job is cancelled only if all fail', async () => {
   const grid = new Scenario()
-  const [failed, slow, held] = [await grid.add({ run: 'exit 1 after 10' }), await grid.add(LONG), await grid.add({ hold: true })]
+  const [failed, slow, held] = [
+    await grid.add({ run: 'exit 1 after 10' }),
+    await grid.add(LONG),
+    await grid.add({ hold: true }),
+  ]
   const met = await grid.add({ 'after-mode': 'any', after: [failed, slow, held] })
   const missed = await grid.add({ 'after-mode': 'any', after: [failed, { job: slow, on: 'failed' }] })
   await grid.finish()
-  expect([met, missed].map((id) => [grid.view(id)!.state, grid.minutesWaited(id, slow)])).toEqual([['done', 0], ['cancelled', 0]])
+  expect([met, missed].map((id) => [grid.view(id)!.state, grid.minutesWaited(id, slow)])).toEqual([
+    ['done', 0],
+    ['cancelled', 0],
+  ])
 })
 
 test('singletons of one name run in the order of submission', async () => {
