@@ -43,6 +43,7 @@ export const plugin: Plugin = {
       events: "print a job's events",
       wait: 'wait for jobs to finish',
       exec: 'run a command or a shell inside a running unit',
+      ssh: 'connect ssh, scp or VS Code to a running job',
       cancel: 'cancel jobs',
       hold: 'prevent queued jobs from starting',
       release: 'allow held jobs to start',

@@ -9,6 +9,7 @@ import { Confinements, type ResidentUnits } from './confinement.ts'
 import { UnitFolders, type FolderAccess } from './folders/index.ts'
 import { savedNumberOf, unitEnvironment, folderOf } from './environment.ts'
 import { gpuMountsOf } from './gpus/index.ts'
+import { consolePrefix, consoleRefusal, createConsole } from './exec/index.ts'
 import {
   fetchInputs,
   fetchRemoteInputs,
@@ -96,7 +97,7 @@ export class UnitSetup {
       return `this node has no ${tool}`
     if (order.envFrom && !this.#dependencies.environments?.canBuild(order.envFrom))
       return `this node cannot build environments with ${environmentToolOf(order.envFrom)}`
-    return this.#dependencies.modules?.refusalFor(order) ?? this.#confinements.refusalFor(order)
+    return consoleRefusal(order) ?? this.#dependencies.modules?.refusalFor(order) ?? this.#confinements.refusalFor(order)
   }
 
   /** Creates the sandbox from input files or a checkpoint. Returns the working directory. */
@@ -119,6 +120,7 @@ export class UnitSetup {
         units: () => this.#residents.units(),
       })
     await this.#prepareResults(unit, directory)
+    if (order.console) await createConsole(directory)
     requireNotCancelled(unit)
     if (order.workdir === undefined) return folderOf(order, directory)
     return makeWorkdir(folderOf(order, directory), order.workdir)
@@ -211,6 +213,7 @@ export class UnitSetup {
       memoryBytes: isMemoryLimited ? undefined : order.limits.memoryBytes,
       graceMs: this.#graceMs,
       run: order.checkpoint?.tool === undefined ? order.run : savableCommand(order.run, order.checkpoint.tool),
+      console: consolePrefix(order, directory),
       needsFiles: order.checkpoint?.tool !== undefined,
       ...(unit.cgroup && { cgroup: unit.cgroup.shimLines }),
       ...(isolator && { wrapper: [...isolator.wrap(viewOf(unit, cwd)), ...(confinement.image ? [] : unpack)] }),

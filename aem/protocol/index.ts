@@ -1,5 +1,5 @@
 export {
-  EXEC_ACTION,
+  EXEC_ACTION, NETWORK_ID_SCRIPT, type Exec,
   JOB_ACTIONS,
   READ_ACTION,
   readExec,
@@ -206,6 +206,8 @@ export {
   VOLUMES_ATTRIBUTE,
   volumesOf,
   mergeFields,
+  type Interactive,
+  type PortMapping,
   GPUS_MAX,
   gpusText,
   isSuitableGpu,

@@ -1,1 +1,2 @@
 export { registerInteractive } from './register.ts'
+export { prepareAttachment } from './lazy.ts'

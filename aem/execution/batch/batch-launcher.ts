@@ -16,7 +16,7 @@ import type {
 } from '../../protocol/index.ts'
 import type { BackEnd } from '../back-end.ts'
 import { unitEnvironment } from '../environment.ts'
-import type { RunningUnit } from '../exec/index.ts'
+import { consolePrefix, type RunningUnit } from '../exec/index.ts'
 import { endPacking, resume, suspend, type Freezer } from '../suspension.ts'
 import { Remover } from '../system/index.ts'
 import { supervise } from '../tasks/index.ts'
@@ -279,6 +279,7 @@ export class BatchLauncher implements BackEnd {
     const batch = this.#dependencies.queue.spreads(order.cores) ? 'slurm' : 'one-host'
     return batchScript({
       order,
+      console: consolePrefix(order, directory!),
       idVariable: this.#dependencies.queue.join?.idVariable,
       cwd,
       env: Object.fromEntries(Object.entries(env).filter((entry) => !isSecret(entry))),

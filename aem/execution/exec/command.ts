@@ -17,6 +17,8 @@ export interface RunningUnit {
   readonly env: Readonly<Record<string, string>>
   /** How to reach the unit if it runs on another host. */
   readonly remoteAccess?: RemoteAccess
+  /** Keeps the command outside the root of the unit's container, where the node's programs are visible. */
+  readonly usesHostPrograms?: boolean
 }
 
 interface RemoteAccess {
@@ -46,6 +48,7 @@ export function wrapForUnit(
         isContainer: confinement.image !== undefined,
         cwd: directory.work,
         user: confinement.user,
+        ...(unit.usesHostPrograms && { isContainer: false, cwd: '/' }),
       })
     : unpack
   const before = remote?.before({ hasTerminal }) ?? []

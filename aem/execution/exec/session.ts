@@ -1,5 +1,4 @@
 import type { ChildProcessWithoutNullStreams } from 'node:child_process'
-import { once } from 'node:events'
 import { constants } from 'node:os'
 import { RoostError } from '../../../overlay/index.ts'
 import type { TerminalSize } from '../../protocol/index.ts'
@@ -72,15 +71,14 @@ export class ExecSession {
   async write(input: Uint8Array): Promise<void> {
     if (this.#child.stdin.writableNeedDrain)
       throw new RoostError('BUSY', 'the command has not read its previous input yet')
-    if (this.#child.stdin.writable && !this.#child.stdin.write(input))
-      await Promise.race([once(this.#child.stdin, 'drain'), once(this.#child, 'close')])
+    if (this.#child.stdin.writable) await new Promise((resolve) => this.#child.stdin.write(input, resolve))
   }
 
-  endInput(): void {
+  endInput(): void | Promise<void> {
     this.#child.stdin.end()
   }
 
-  resize(size: TerminalSize): void {
+  resize(size: TerminalSize): void | Promise<void> {
     if (this.#hasTerminal && this.#child.pid !== undefined) resizeTerminal(this.#child.pid, size)
   }
 

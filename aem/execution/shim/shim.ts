@@ -52,6 +52,8 @@ export interface ShimOptions {
   readonly run: string | readonly string[]
   /** A command prefix that starts with signals ignored and must restore them for the command. */
   readonly wrapper?: readonly string[]
+  /** A prefix that sets up standard input before the wrapper starts (../exec/console.ts). */
+  readonly console?: readonly string[]
 }
 
 /** Returns the `sh` arguments that start a unit under the shell shim. */
@@ -79,9 +81,9 @@ export function cgroupLines(cgroup: readonly ShimLine[] = []): string {
 }
 
 /** Returns the command that a shim runs and the signals to ignore when starting it. */
-export function commandOf({ run, wrapper }: ShimOptions): { readonly ignored: string; readonly command: string[] } {
+export function commandOf({ run, wrapper, console = [] }: ShimOptions): { readonly ignored: string; readonly command: string[] } {
   const command = typeof run === 'string' ? ['sh', '-c', run] : run
-  return { ignored: wrapper ? IGNORED_SIGNALS : '', command: [...(wrapper ?? []), ...command] }
+  return { ignored: wrapper ? IGNORED_SIGNALS : '', command: [...console, ...(wrapper ?? []), ...command] }
 }
 
 /** The ignorable signals that would kill a wrapper. */

@@ -11,6 +11,19 @@ export interface TerminalSize {
   readonly columns: number
 }
 
+/**
+ * What a session can run instead of a command:
+ *
+ * - `console` passes input and terminal sizes to the unit's own command.
+ * - `connect` opens a socket from inside the unit. `command` holds a host and a port, or a path.
+ * - `sftp` serves the unit's files.
+ * - `network` prints the output of `NETWORK_ID_SCRIPT`, or nothing if the unit has a private network.
+ */
+const SERVICES = ['console', 'connect', 'sftp', 'network'] as const
+
+/** A shell script that prints the same text for two processes if they share a loopback interface. */
+export const NETWORK_ID_SCRIPT = 'cat /proc/sys/kernel/random/boot_id && readlink /proc/self/ns/net || uname -n'
+
 /** An owner's request to run a command inside a unit. */
 export interface Exec {
   readonly jobId: JobId
@@ -21,6 +34,7 @@ export interface Exec {
   readonly command: readonly string[]
   /** The terminal to allocate. Without one, the command uses pipes. */
   readonly terminal?: TerminalSize & { readonly type: string }
+  readonly service?: (typeof SERVICES)[number]
 }
 
 const side = shape.integer(1, 10_000)
@@ -34,4 +48,5 @@ export const readExec: shape.Shape<Exec> = shape.record({
   via: shape.peerId,
   command: shape.list(shape.text(RUN_CHARS_MAX), ARGUMENTS_COUNT_MAX),
   terminal: shape.optional(shape.record({ rows: side, columns: side, type: terminalType })),
+  service: shape.optional(shape.oneOf(...SERVICES)),
 })

@@ -10,6 +10,7 @@ import { FieldReader, malformedJob } from './field-reader.ts'
 import { readExclusive, readGpus, gpuExpressions, type GpuRequest } from './gpus.ts'
 import { readFolderFields, sharedNeed, type FolderFields } from './folder.ts'
 import { JOB_FORMAT_ATTRIBUTE, needsFormat2 } from './job-format.ts'
+import { readInteractive, type Interactive } from './interactive.ts'
 import { readNotify, type Notify } from './notify.ts'
 import { readRemoteFiles, type RemoteFile } from './remote-files.ts'
 import { readPassiveView, RESERVE_TRY_MS, type Reserve } from './reserve.ts'
@@ -46,6 +47,8 @@ export interface JobDescription extends StartConditions, Supervision {
   readonly arrangement?: Arrangement
   /** If set, the job runs once per index, with `nodes` units each time. */
   readonly array?: ArrayDescription
+  /** Set if the submitting client provides input, a terminal or forwarded ports. */
+  readonly interactive?: Interactive
   /** The dependencies that must be met before the job starts. */
   readonly after?: readonly Dependency[]
   /** The queue priority, from `-PRIORITY_MAX` to `PRIORITY_MAX`. Higher goes first. Default: 0. */
@@ -184,6 +187,7 @@ export function readDescription(value: unknown): JobDescription {
     ...(workdir !== undefined && { workdir }),
     ...(arrangement !== undefined && { arrangement }),
     ...(array !== undefined && { array }),
+    ...readInteractive(job),
     ...(after !== undefined && { after }),
     ...readStartConditions(job, after),
     ...(queueTimeoutMs !== undefined && { queueTimeoutMs }),

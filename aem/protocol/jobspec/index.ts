@@ -88,3 +88,4 @@ export {
   type EnvironmentTool,
 } from './env-from.ts'
 export { EARLIER_JOBS_MAX, earlierJobFor, SAME_ELEMENT } from './earlier-jobs.ts'
+export { consoleOf, type Interactive, type PortMapping } from './interactive.ts'

@@ -10,6 +10,7 @@ import {
 import { isJobId, parseElementId, unitIdOf, type JobId } from '../base/index.ts'
 import {
   FILE_URL,
+  consoleOf,
   elementCountOf,
   folderOrderOf,
   hasElement,
@@ -119,6 +120,7 @@ export function orderOf(submission: Submission, owner: string, assignment: Assig
   const { jobId, attempt, index, peers, absent, controller, holders: replicas, leaseMs, saved } = assignment
   const memoryBytes = allocatedBytes(description)
   const array = elementOf(description, jobId)
+  const consoleMode = index === 0 ? consoleOf(description.interactive) : undefined
   const unitId = unitIdOf(jobId, attempt, index)
   const folder = folderOrderOf(description)
   const secrets = inputs.find(({ name }) => name === SECRETS_INPUT)
@@ -131,6 +133,7 @@ export function orderOf(submission: Submission, owner: string, assignment: Assig
     ...(array && { array }),
     attempt,
     run: description.run,
+    ...(consoleMode && { console: consoleMode }),
     ...(description.attached && { attached: description.attached }),
     env: description.env,
     cores: description.cores,

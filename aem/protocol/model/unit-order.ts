@@ -77,6 +77,8 @@ export interface UnitOrder extends SupervisionOrder {
   readonly attempt: number
   /** Text for `/bin/sh -c`, or a program with its arguments. */
   readonly run: string | readonly string[]
+  /** Set if the command's standard input comes from the job's owner. */
+  readonly console?: 'pipe' | 'terminal'
   /** An existing process to adopt, instead of starting one. */
   readonly attached?: AttachedProcess
   readonly env: Readonly<Record<string, string>>
@@ -194,6 +196,7 @@ export const unitOrder: Shape<UnitOrder> = shape.record({
   ),
   attempt: attemptNumber,
   run: (value: unknown, at: string) => (typeof value === 'string' ? shellText(value, at) : words(value, at)),
+  console: shape.optional(shape.oneOf('pipe', 'terminal')),
   attached: shape.optional(attachedProcess),
   env: shape.table(shape.text(ENV_CHARS_MAX), { countMax: ENV_COUNT_MAX, keyCharsMax: ENV_CHARS_MAX }),
   cores: shape.integer(1, CORES_MAX),

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto'
 import type { Caller } from '../../../overlay/contract/index.ts'
 import { RoostError, type PeerId } from '../../../overlay/index.ts'
-import { ExecSession, type BackEnd, type ExecOutput } from '../../execution/index.ts'
+import { startSession, type ExecSession, type BackEnd, type ExecOutput } from '../../execution/index.ts'
 import { EXEC_ACTION, readExec, type CheckStatement, type TerminalSize, type UnitId } from '../../protocol/index.ts'
 import { arrivedVia } from '../http/index.ts'
 
@@ -37,13 +37,14 @@ export class ExecSessions {
   open(unitId: UnitId, statement: Parameters<CheckStatement>[0], caller: Caller): ReadableStream<Uint8Array> {
     const unit = this.#launcher.runningUnit(unitId)
     const { owner, body } = this.#check(statement, EXEC_ACTION, { fresh: true })
-    const { jobId, unit: index, via, command, terminal } = readExec(body, 'exec')
+    const request = readExec(body, 'exec')
+    const { jobId, unit: index, via } = request
     const { order } = unit
     if (owner !== order.owner || jobId !== order.jobId || index !== order.index || !arrivedVia(via, caller, this.#self))
       throw new RoostError('DENIED', `only its owner may run commands in job ${order.jobId}`)
     if (this.#sessions.size >= SESSIONS_COUNT_MAX)
       throw new RoostError('BUSY', `this node has reached its limit of ${SESSIONS_COUNT_MAX} exec sessions`)
-    const session = new ExecSession(unit, command, terminal)
+    const session = startSession(unit, request)
     const name = randomUUID()
     this.#sessions.set(name, session)
     void this.#launcher.whenEnded(unitId).then(() => session.end())
@@ -62,9 +63,9 @@ export class ExecSessions {
   async write(name: string, { input, isOver, terminal }: ExecInput): Promise<void> {
     const session = this.#sessions.get(name)
     if (session === undefined) throw new RoostError('RECORD_NOT_FOUND', 'the program has ended')
-    if (terminal !== undefined) session.resize(terminal)
+    if (terminal !== undefined) await session.resize(terminal)
     if (input !== undefined) await session.write(Buffer.from(input, 'base64'))
-    if (isOver === true) session.endInput()
+    if (isOver === true) await session.endInput()
   }
 }
 

@@ -1,0 +1,1 @@
+export { ssh, type SshOptions } from './ssh.ts'
