@@ -42,6 +42,11 @@ const job = table({
   array: either(text, z.array(either(text, z.number()))).describe(
     'Run the job once per index, such as 1-100, or 1-100%5 for five at a time.',
   ),
+  only: either(text, z.int(), z.array(either(text, z.number()))).describe('Run only these elements of the array.'),
+  each: either(text, texts, table({ files: either(text, texts), lines: text, arguments: z.int().min(0) })).describe(
+    'Run once per matching file, or per line of a file. {} in `run` stands for the item.',
+  ),
+  interactive: table({ input: z.boolean(), terminal: z.boolean(), ports: texts }).describe('Set by `roost run` for -i, -t and --port.'),
   after: either(condition, z.array(condition)).describe('Names or ids of jobs that must finish first.'),
   'after-mode': z.enum(['all', 'any']).describe('Whether all dependencies are required (default), or any one.'),
   singleton: z.boolean().describe('Wait for your earlier jobs of the same name.'),

@@ -13,6 +13,8 @@ export interface JobOptions {
   readonly spread?: string
   readonly pack?: string
   readonly array?: string
+  readonly each?: readonly string[]
+  readonly eachLine?: string
   readonly cores?: number
   readonly memory?: string
   readonly gpus?: string
@@ -180,6 +182,8 @@ const JOB_OPTIONS: Readonly<Record<string, readonly JobOption[]>> = {
     { flags: '--network', help: 'allow network access with --isolate', field: 'isolate.network' },
   ],
   Arrays: [
+    { flags: '--each <pattern>', help: 'run once per matching file, which replaces {} in the command; implies --here (repeatable)', parse: collect, field: 'each.files' },
+    { flags: '--each-line <file>', help: 'like --each, but once per line of this file; `-` reads standard input', field: 'each.lines' },
     {
       flags: '-a, --array <indexes>',
       help: 'run once per index, for example 1-100, 0-99:2 or 1-10000%50 (50 at a time)',
@@ -261,6 +265,7 @@ export function jobFieldsOf(options: JobOptions): JobFields {
   if (options.network && !options.isolate) throw new RoostError('USAGE', '--network requires --isolate')
   if (options.spread !== undefined && options.pack !== undefined)
     throw malformedJob(['pack'], '`spread` and `pack` cannot be combined')
+  if (options.each && options.eachLine !== undefined) throw new RoostError('USAGE', '--each and --each-line cannot be combined')
   let job: JobFields = {}
   for (const row of Object.values(JOB_OPTIONS).flat()) {
     const value = valueOf(row, options)

@@ -14,6 +14,7 @@ import {
   fetchInputs,
   fetchRemoteInputs,
   INPUTS_TIMEOUT_MS,
+  ItemLists,
   Staging,
   unpackSandbox,
   type FetchInput,
@@ -73,6 +74,7 @@ export interface SetupDependencies {
 export class UnitSetup {
   readonly folders: UnitFolders
   readonly #dependencies: SetupDependencies
+  readonly #items: ItemLists
   readonly #graceMs: number
   readonly #confinements: Confinements
   readonly #residents: ResidentUnits
@@ -84,6 +86,7 @@ export class UnitSetup {
     residents: ResidentUnits = { units: () => [], unloaded: () => [] },
   ) {
     this.#dependencies = dependencies
+    this.#items = new ItemLists(dependencies.fetchInput)
     this.#graceMs = graceMs
     this.folders = new UnitFolders(dependencies)
     this.#residents = residents
@@ -102,6 +105,7 @@ export class UnitSetup {
 
   /** Creates the sandbox from input files or a checkpoint. Returns the working directory. */
   async prepare(unit: Unit): Promise<string> {
+    if (unit.order.items) unit.order = await this.#items.fillIn(unit.order, unit.order.items, unit.preparation.signal)
     const { order } = unit
     unit.confinement = this.#confinements.confine(order)
     const directory = UnitDirectory.create(this.#dependencies.root, order)

@@ -106,7 +106,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   if (!localJobs.isClosed) await forgetOldJobs(localJobs, { wallMs: host.runtime.wallMs, log })
 
   const fetchInput: FetchInput = async (order, name, signal) => {
-    const input = [...order.inputs, order.secrets].find((file) => file?.name === name)!
+    const input = [...order.inputs, order.secrets, order.items?.input].find((file) => file?.name === name)!
     const { controller: origin, holders: replicas = [] } = order
     const path = `/jobs/${order.jobId}/inputs/${encodeURIComponent(name)}`
     return firstOf(new Set([agent.controllerOf(origin), origin, ...replicas]), async (node) => {

@@ -12,7 +12,7 @@ export interface Target {
   readonly signal: AbortSignal
 }
 
-export type SessionRequest = Partial<Pick<Exec, 'command' | 'terminal' | 'service'>>
+export type SessionRequest = Partial<Pick<Exec, 'command' | 'terminal' | 'service' | 'address'>>
 
 /** Receives output. The session waits for a returned promise before it reads more. */
 export type OutputSink = (stream: OutputStream, bytes: Uint8Array) => unknown
@@ -24,6 +24,8 @@ export type OutputSink = (stream: OutputStream, bytes: Uint8Array) => unknown
 export const SESSIONS_COUNT_MAX = 30
 /** The most input in one request. In base64, it stays within the route's limit. */
 const INPUT_BYTES_MAX = 768 * 1024
+/** The command of a request for a service. Only a node that does not know services runs it. */
+const OUTDATED = ['/bin/sh', '-c', `echo "the job's node needs a newer version of roost" >&2; exit 1`]
 
 /** The client's side of a command or service that runs inside a unit. */
 export class Session {
@@ -42,8 +44,8 @@ export class Session {
   /** Starts a session. Throws `DENIED` unless the user owns the job, and `CONFLICT` unless the unit is running. */
   static async open(target: Target, request: SessionRequest): Promise<Session> {
     const { context, id, unit } = target
-    const { command = [], terminal, service } = request
-    const what = { command, ...(terminal && { terminal: { ...terminal } }), ...(service && { service }) }
+    const { command = OUTDATED, terminal, service, address } = request
+    const what = { command, ...(terminal && { terminal: { ...terminal } }), ...(service && { service }), ...(address && { address }) }
     const statement = await context.sign(EXEC_ACTION, { jobId: id, unit, via: await context.node(), ...what })
     const closing = new AbortController()
     const signal = AbortSignal.any([target.signal, closing.signal])
@@ -111,7 +113,7 @@ export interface Connection {
 
 /** Connects to a host and port, or to a path, from inside a unit. Throws `UNIT_FAILED` if nothing listens there. */
 export async function connect(target: Target, address: readonly string[]): Promise<Connection> {
-  const session = await Session.open(target, { service: 'connect', command: address })
+  const session = await Session.open(target, { service: 'connect', address })
   const opened = Promise.withResolvers<void>()
   const receiver = Promise.withResolvers<OutputSink>()
   let isOpen = false

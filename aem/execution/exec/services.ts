@@ -12,7 +12,7 @@ const FEED_CONSOLE = '[ -p "$0" ] && exec cat >"$0"; echo "the job has no consol
 const DEFAULT_SIZE: TerminalSize = { rows: 24, columns: 80 }
 
 /** Starts the command or the built-in service that an owner's request names. */
-export function startSession(unit: RunningUnit, { service, command, terminal }: Exec): ExecSession {
+export function startSession(unit: RunningUnit, { service, address = [], command, terminal }: Exec): ExecSession {
   const root = unit.confinement?.image ? CONTAINER_ROOT : ''
   switch (service) {
     case undefined:
@@ -22,7 +22,7 @@ export function startSession(unit: RunningUnit, { service, command, terminal }: 
     case 'network':
       return new ExecSession(beside(unit), ['/bin/sh', '-c', unit.confinement?.hasNetwork === false ? '' : NETWORK_ID_SCRIPT])
     case 'connect':
-      return perlSession(unit, SCRIPTS['connect.pl'], command.length === 1 ? [`${root}${command[0]}`] : command)
+      return perlSession(unit, SCRIPTS['connect.pl'], address.length === 1 ? [`${root}${address[0]}`] : address)
     case 'sftp':
       return perlSession(unit, SCRIPTS['sftp-server.pl'], [root, join(unit.directory.work, unit.order.workdir ?? '')])
   }

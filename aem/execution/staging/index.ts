@@ -1,3 +1,4 @@
+export { ItemLists } from './items.ts'
 export { DOWNLOAD_OPTIONS, downloadFrom, type FileSource } from './download.ts'
 export {
   fetchInputs,

@@ -1,6 +1,6 @@
 import { shape, type PeerId } from '../../../overlay/index.ts'
 import { placedJobId, unitIndex, type JobId } from '../base/index.ts'
-import { ARGUMENTS_COUNT_MAX, RUN_CHARS_MAX } from '../jobspec/index.ts'
+import { ARGUMENTS_COUNT_MAX, PATH_CHARS_MAX, RUN_CHARS_MAX } from '../jobspec/index.ts'
 
 /** The signed action that runs a command inside a running unit. Its body is an `Exec`. */
 export const EXEC_ACTION = 'job.exec'
@@ -15,7 +15,7 @@ export interface TerminalSize {
  * What a session can run instead of a command:
  *
  * - `console` passes input and terminal sizes to the unit's own command.
- * - `connect` opens a socket from inside the unit. `command` holds a host and a port, or a path.
+ * - `connect` opens a socket from inside the unit. `address` holds a host and a port, or a path.
  * - `sftp` serves the unit's files.
  * - `network` prints the output of `NETWORK_ID_SCRIPT`, or nothing if the unit has a private network.
  */
@@ -35,6 +35,7 @@ export interface Exec {
   /** The terminal to allocate. Without one, the command uses pipes. */
   readonly terminal?: TerminalSize & { readonly type: string }
   readonly service?: (typeof SERVICES)[number]
+  readonly address?: readonly string[]
 }
 
 const side = shape.integer(1, 10_000)
@@ -49,4 +50,5 @@ export const readExec: shape.Shape<Exec> = shape.record({
   command: shape.list(shape.text(RUN_CHARS_MAX), ARGUMENTS_COUNT_MAX),
   terminal: shape.optional(shape.record({ rows: side, columns: side, type: terminalType })),
   service: shape.optional(shape.oneOf(...SERVICES)),
+  address: shape.optional(shape.list(shape.text(PATH_CHARS_MAX), 2)),
 })

@@ -3,6 +3,8 @@ import { NODES_MAX } from '../base/index.ts'
 import { readAlerts, type Alerts } from './alerts.ts'
 import { readArrangement, type Arrangement } from './arrangement.ts'
 import { readArray, type ArrayDescription } from './array-indexes.ts'
+import { readArraySubset } from './array-subset.ts'
+import { readEach, type Each } from './each.ts'
 import { ATTACHED_RETRIES, readAttached, type AttachedProcess } from './attached.ts'
 import { readCheckpointPlan, type CheckpointPlan } from './checkpoint-plan.ts'
 import { readAfter, type Dependency } from './dependencies.ts'
@@ -47,6 +49,10 @@ export interface JobDescription extends StartConditions, Supervision {
   readonly arrangement?: Arrangement
   /** If set, the job runs once per index, with `nodes` units each time. */
   readonly array?: ArrayDescription
+  /** If only some elements run: the array that they belong to. */
+  readonly wholeArray?: ArrayDescription
+  /** Set if each element works on one file or line. */
+  readonly each?: Each
   /** Set if the submitting client provides input, a terminal or forwarded ports. */
   readonly interactive?: Interactive
   /** The dependencies that must be met before the job starts. */
@@ -187,6 +193,8 @@ export function readDescription(value: unknown): JobDescription {
     ...(workdir !== undefined && { workdir }),
     ...(arrangement !== undefined && { arrangement }),
     ...(array !== undefined && { array }),
+    ...readArraySubset(job, array),
+    ...readEach(job),
     ...readInteractive(job),
     ...(after !== undefined && { after }),
     ...readStartConditions(job, after),

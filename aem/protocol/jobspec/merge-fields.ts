@@ -10,8 +10,9 @@ const SHORT_FORMS: ReadonlyMap<string, string> = new Map([
   ['gpus', 'count'],
   ['tasks', 'count'],
 ])
-/** Fields that cannot be combined: overriding one removes the other. */
+/** Fields that cannot be combined: overriding one removes the other. `each` is replaced as a whole. */
 const ALTERNATIVES: ReadonlyMap<string, string> = new Map([
+  ['each', 'each'],
   ['spread', 'pack'],
   ['pack', 'spread'],
 ])

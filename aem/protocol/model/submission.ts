@@ -14,6 +14,8 @@ import {
   elementCountOf,
   folderOrderOf,
   hasElement,
+  ITEMS_INPUT,
+  itemsOrderOf,
   malformedJob,
   allocatedBytes,
   readDescription,
@@ -97,6 +99,7 @@ export function readSubmission(value: unknown): Submission {
   const named = new Set(description.stage.in)
   if (inputs.some(({ name }) => name === SECRETS_INPUT)) named.add(SECRETS_INPUT)
   else if (description.secrets) throw malformedJob(['secrets'], 'the values were not sent with the job')
+  if (itemsOrderOf(description, inputs).items) named.add(ITEMS_INPUT)
   const given = new Set(inputs.map((input) => input.name))
   if (
     given.size !== inputs.length ||
@@ -145,7 +148,8 @@ export function orderOf(submission: Submission, owner: string, assignment: Assig
     limits: description.limits,
     ...(description.isolate !== undefined && { isolate: description.isolate }),
     ...(description.container !== undefined && { container: description.container }),
-    inputs: withoutSecrets(inputs),
+    inputs: withoutSecrets(inputs).filter(({ name }) => name !== ITEMS_INPUT),
+    ...itemsOrderOf(description, inputs),
     ...(description.envFrom && { envFrom: description.envFrom }),
     ...(secrets && { secrets }),
     ...(folder && { folder }),
@@ -183,10 +187,10 @@ function usesOtherJobsFiles({ stage, checkpoint }: JobDescription): boolean {
 }
 
 /** Returns an element's index and its array's size. Throws `DENIED` if the signed submission does not cover this id. */
-function elementOf({ array }: JobDescription, jobId: JobId): UnitOrder['array'] {
+function elementOf({ array, wholeArray }: JobDescription, jobId: JobId): UnitOrder['array'] {
   const element = parseElementId(jobId)?.element
   if (element === undefined && array === undefined) return undefined
   if (element === undefined || array === undefined || !hasElement(array, element))
     throw new RoostError('DENIED', `the signed submission does not include job ${jobId}`)
-  return { index: element, count: elementCountOf(array) }
+  return { index: element, count: elementCountOf(wholeArray ?? array) }
 }

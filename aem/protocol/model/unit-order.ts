@@ -32,6 +32,8 @@ import {
   ENV_COUNT_MAX,
   folderOrder,
   loginsShape,
+  itemsOrder,
+  type ItemsOrder,
   NAME_CHARS_MAX,
   PATH_CHARS_MAX,
   PRIORITY_MAX,
@@ -77,6 +79,8 @@ export interface UnitOrder extends SupervisionOrder {
   readonly attempt: number
   /** Text for `/bin/sh -c`, or a program with its arguments. */
   readonly run: string | readonly string[]
+  /** Set if `run` has placeholders for an item. */
+  readonly items?: ItemsOrder
   /** Set if the command's standard input comes from the job's owner. */
   readonly console?: 'pipe' | 'terminal'
   /** An existing process to adopt, instead of starting one. */
@@ -196,6 +200,7 @@ export const unitOrder: Shape<UnitOrder> = shape.record({
   ),
   attempt: attemptNumber,
   run: (value: unknown, at: string) => (typeof value === 'string' ? shellText(value, at) : words(value, at)),
+  items: shape.optional(itemsOrder),
   console: shape.optional(shape.oneOf('pipe', 'terminal')),
   attached: shape.optional(attachedProcess),
   env: shape.table(shape.text(ENV_CHARS_MAX), { countMax: ENV_COUNT_MAX, keyCharsMax: ENV_CHARS_MAX }),

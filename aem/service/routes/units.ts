@@ -46,7 +46,7 @@ const routes = {
     path: '/jobs/{id}/units/{index}/sessions',
     summary: 'Run a command inside a running unit (owner only)',
     description:
-      'Send a CBOR-encoded SignedStatement `job.exec` with the body `{ jobId, unit, via, command: [...], terminal?: { rows, columns, type }, service? }`. A `service` replaces the command: `console` feeds the input of an interactive job, `connect` opens the socket that `command` names (host and port, or a path), `sftp` serves files, and `network` identifies the network namespace. Closing the response stops the command.',
+      'Send a CBOR-encoded SignedStatement `job.exec` with the body `{ jobId, unit, via, command: [...], terminal?: { rows, columns, type }, service?, address? }`. A `service` replaces the command: `console` feeds the input of an interactive job, `connect` opens the socket that `address` names (host and port, or a path), `sftp` serves files, and `network` identifies the network namespace. Closing the response stops the command.',
     request: { params: unitParamsSchema },
     responses: bytes(
       'application/x-ndjson',

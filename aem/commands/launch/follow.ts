@@ -1,0 +1,107 @@
+import { asRoostError } from '../../../overlay/index.ts'
+import type { CommandContext } from '../../../overlay/contract/index.ts'
+import { elementCountOf, readDescription, type JobDescription } from '../../protocol/index.ts'
+import { sendJobAction } from '../client/index.ts'
+import { prepareAttachment } from '../interactive/index.ts'
+import { watchJob } from '../results/index.ts'
+import type { ItemProgress } from './item-progress.ts'
+import { submitPlan, type Plan } from './plan.ts'
+
+/** The status of a program that was ended by SIGPIPE. */
+const EXIT_BROKEN_PIPE = 141
+/** A signal that never aborts, for requests that must be sent after Ctrl-C. */
+const NEVER = new AbortController().signal
+
+/**
+ * Submits a job, streams its output and exits with its status. The first Ctrl-C cancels the job and waits for it to
+ * end; the second exits at once. The job is also cancelled if nothing reads its output any more.
+ */
+export async function runInForeground(context: CommandContext, plan: Plan, options: { readonly label?: true }): Promise<void> {
+  const description = readDescription(plan.raw)
+  const { interactive, array, nodes } = description
+  const attachment = interactive && (await prepareAttachment(context, interactive))
+  using streams = new OutputGuard()
+  const { id } = await submitPlan(context, plan)
+  context.output.progress(`job ${id}`)
+  const progress = await progressOf(context, description, plan)
+  const watching = progress ? { ...context, output: progress.output } : context
+  const leaving = new AbortController()
+  const stop = async (reason: string, note = `: ${reason}`): Promise<void> => {
+    watching.output.progress(`cancelling job ${id}${note}`)
+    // If the cancellation fails, the job might never end, so stop waiting for it.
+    if (!(await cancel(watching, id, reason))) leaving.abort()
+  }
+  whenAborted(context.signal, () => stop('interrupted at the terminal', '; press Ctrl-C again to exit without waiting'))
+  whenAborted(streams.closed, () => stop(String(streams.closed.reason)))
+  void attachment?.failed.then(stop)
+  const isShared = (nodes > 1 && !description.tasks) || array !== undefined
+  const ended = await watchJob(watching, id, {
+    label: options.label === true || (process.stdout.isTTY === true && isShared && !interactive?.terminal),
+    items: plan.items,
+    signal: leaving.signal,
+    muted: streams.closed,
+    onEvent(event) {
+      attachment?.handleEvent(id, event)
+      progress?.handleEvent(event)
+    },
+  }).finally(() => {
+    attachment?.close()
+    progress?.close()
+  })
+  const { state, exitCode, reason } = ended
+  context.output.document({ id, state, exitCode, reason, ...(progress && { failed: progress.failed }) })
+  if (state !== 'done') context.output.progress(`job ${id} ${state}: ${reason}`)
+  progress?.report(id)
+  context.exit(streams.statusFor(ended) ?? exitCode)
+}
+
+async function progressOf({ output }: CommandContext, { array, wholeArray }: JobDescription, { items }: Plan): Promise<ItemProgress | undefined> {
+  if (!array || !(items || wholeArray)) return undefined
+  return new (await import('./item-progress.ts')).ItemProgress(output, elementCountOf(array), items)
+}
+
+function whenAborted(signal: AbortSignal, action: () => Promise<void>): void {
+  if (signal.aborted) void action()
+  else signal.addEventListener('abort', () => void action(), { once: true })
+}
+
+async function cancel(context: CommandContext, id: string, reason: string): Promise<boolean> {
+  try {
+    await sendJobAction(context, 'cancel', { id, reason }, { signal: NEVER })
+    return true
+  } catch (thrown) {
+    const error = asRoostError(thrown)
+    context.output.progress(`job ${id} was not cancelled: ${error.message}; try \`roost cancel ${id}\``, 'warning')
+    return false
+  }
+}
+
+/** Notices when stdout or stderr can no longer be written, which would otherwise end the process at once. */
+class OutputGuard {
+  readonly #closed = new AbortController()
+  #code: string | undefined
+
+  constructor() {
+    for (const stream of [process.stdout, process.stderr]) stream.on('error', this.#onError)
+  }
+
+  get closed(): AbortSignal {
+    return this.#closed.signal
+  }
+
+  /** Returns the exit status that replaces the job's own, if any. */
+  statusFor({ state }: { readonly state: string }): number | undefined {
+    if (this.#code === 'EPIPE') return state === 'cancelled' ? EXIT_BROKEN_PIPE : undefined
+    return this.closed.aborted ? 1 : undefined
+  }
+
+  [Symbol.dispose](): void {
+    // A broken stream fails again when it is flushed at exit.
+    if (!this.closed.aborted) for (const stream of [process.stdout, process.stderr]) stream.off('error', this.#onError)
+  }
+
+  readonly #onError = ({ code }: NodeJS.ErrnoException): void => {
+    this.#code ??= code
+    this.#closed.abort(code === 'EPIPE' ? 'its output is no longer read' : `its output cannot be written (${code})`)
+  }
+}

@@ -1,0 +1,104 @@
+import type { Output } from '../../../overlay/contract/index.ts'
+import type { JobEvent } from '../../protocol/index.ts'
+import { duration, shortId } from '../client/index.ts'
+
+export interface FailedElement {
+  readonly index: number
+  readonly item?: string | undefined
+  readonly exitCode: number
+  readonly reason: string
+}
+
+const BAR_CELLS = 20
+const REDRAW_MS = 200
+/** Without a terminal, a line is printed each time another 10% has finished. */
+const LINES_COUNT = 10
+const FAILURES_LISTED_MAX = 20
+/** Returns to the start of the line and erases it. */
+const ERASE = '\r\u001b[K'
+
+/** Shows how many elements of an array have finished, and lists those that failed. */
+export class ItemProgress {
+  /** Prints above the bar. */
+  readonly output: Output
+  readonly #plain: Output
+  readonly #count: number
+  readonly #items: readonly string[] | undefined
+  readonly #running = new Set<number>()
+  readonly #failed: FailedElement[] = []
+  readonly #timer: NodeJS.Timeout | undefined
+  #doneCount = 0
+  #startedAtMs: number | undefined
+  #shown = ''
+  #printedStep = 0
+
+  constructor(output: Output, count: number, items: readonly string[] | undefined) {
+    this.#plain = output
+    this.#count = count
+    this.#items = items
+    const above = <Args extends unknown[]>(print: (...args: Args) => void) => (...args: Args): void => {
+      this.#draw('')
+      print(...args)
+    }
+    this.output = { ...output, write: above(output.write.bind(output)), progress: above(output.progress.bind(output)) }
+    if (process.stderr.isTTY) this.#timer = setInterval(() => this.#draw(this.#bar()), REDRAW_MS)
+  }
+
+  get failed(): readonly FailedElement[] {
+    return this.#failed.toSorted((one, other) => one.index - other.index)
+  }
+
+  handleEvent(batch: JobEvent): void {
+    if (batch.type !== 'elements') return
+    for (const { element: index, event } of batch.events) {
+      if (event.type === 'unit-started') {
+        this.#startedAtMs ??= Date.now()
+        this.#running.add(index)
+      }
+      if (event.type === 'ended' || event.type === 'retrying') this.#running.delete(index)
+      if (event.type !== 'ended' || event.state === 'cancelled') continue
+      if (event.state === 'done') this.#doneCount++
+      else this.#failed.push({ index, item: this.#items?.[index - 1], exitCode: event.exitCode, reason: event.reason })
+    }
+    const step = Math.floor(this.#share * LINES_COUNT)
+    if (!this.#timer && step > this.#printedStep && step < LINES_COUNT) this.#plain.progress(this.#bar())
+    this.#printedStep = step
+  }
+
+  /** Leaves the final state on the screen. */
+  close(): void {
+    clearInterval(this.#timer)
+    this.#running.clear()
+    this.output.progress(this.#bar())
+  }
+
+  /** Lists the failures, and says how to look at them and repeat them. */
+  report(id: string): void {
+    const [output, failed, job] = [this.#plain, this.failed, shortId(id)]
+    for (const { index, item = `element ${index}`, reason } of failed.slice(0, FAILURES_LISTED_MAX))
+      output.progress(`failed: ${item}: ${reason} (roost logs ${job}_${index})`)
+    if (failed.length > FAILURES_LISTED_MAX) output.progress(`and ${failed.length - FAILURES_LISTED_MAX} more; see \`roost show ${job}\``)
+    if (this.#doneCount < this.#count) output.progress(`repeat the ${this.#count - this.#doneCount} that did not succeed with \`roost rerun ${job} --failed\``)
+  }
+
+  get #share(): number {
+    return (this.#doneCount + this.#failed.length) / this.#count
+  }
+
+  #bar(): string {
+    const share = this.#share
+    const leftMs = ((Date.now() - (this.#startedAtMs ?? NaN)) * (1 - share)) / share
+    const parts = [
+      `[${'#'.repeat(share * BAR_CELLS).padEnd(BAR_CELLS, '-')}] ${this.#doneCount}/${this.#count} done`,
+      this.#failed.length > 0 && `${this.#failed.length} failed`,
+      this.#running.size > 0 && `${this.#running.size} running`,
+      this.#running.size > 0 && share > 0 && leftMs > 5_000 && `about ${duration(leftMs)} left`,
+    ]
+    return parts.filter(Boolean).join(', ')
+  }
+
+  #draw(text: string): void {
+    if (text !== this.#shown) this.#plain.write('stderr', Buffer.from(ERASE + text.slice(0, (process.stderr.columns || 80) - 1)))
+    this.#shown = text
+  }
+}
