@@ -50,8 +50,8 @@ function enableCompileCache(): void {
 async function run(): Promise<void> {
   // A closed pipe, as in `roost nodes | head -1`, is not an error. A command that must clean up adds its own listener.
   process.stdout.on('error', (error: NodeJS.ErrnoException) => {
- if (process.stdout.listenerCount('error') === 1) process.exit(error.code === 'EPIPE' ? 0 : 1)
-})
+    if (process.stdout.listenerCount('error') === 1) process.exit(error.code === 'EPIPE' ? 0 : 1)
+  })
   enableCompileCache()
   const [{ builtInPlugins }, { runCommandLine }] = await Promise.all([
     import('./node/main.ts'),

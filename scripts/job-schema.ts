@@ -46,7 +46,9 @@ const job = table({
   each: either(text, texts, table({ files: either(text, texts), lines: text, arguments: z.int().min(0) })).describe(
     'Run once per matching file, or per line of a file. {} in `run` stands for the item.',
   ),
-  interactive: table({ input: z.boolean(), terminal: z.boolean(), ports: texts }).describe('Set by `roost run` for -i, -t and --port.'),
+  interactive: table({ input: z.boolean(), terminal: z.boolean(), ports: texts }).describe(
+    'Set by `roost run` for -i, -t and --port.',
+  ),
   after: either(condition, z.array(condition)).describe('Names or ids of jobs that must finish first.'),
   'after-mode': z.enum(['all', 'any']).describe('Whether all dependencies are required (default), or any one.'),
   singleton: z.boolean().describe('Wait for your earlier jobs of the same name.'),

@@ -14,7 +14,7 @@ import {
   type ReadIncluded,
   type ReadOptions,
 } from '../description/index.ts'
-import { unreadable } from './client/index.ts'
+import { encodingOf, unreadable } from './client/index.ts'
 import { withInvocation } from './invocation.ts'
 
 /** Reads a file that contains one job. `-` is standard input. */
@@ -101,10 +101,4 @@ function decode(bytes: Uint8Array, file: string): string {
   } catch (cause) {
     throw new RoostError('JOB_MALFORMED', `${file}: a job file must be UTF-8 text`, { cause, file })
   }
-}
-
-/** Detects a UTF-16 byte order mark, which Windows editors write when saving as "Unicode". */
-function encodingOf(bytes: Uint8Array): 'utf-8' | 'utf-16le' | 'utf-16be' {
-  if (bytes[0] === 0xff && bytes[1] === 0xfe) return 'utf-16le'
-  return bytes[0] === 0xfe && bytes[1] === 0xff ? 'utf-16be' : 'utf-8'
 }

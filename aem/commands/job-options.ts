@@ -182,8 +182,17 @@ const JOB_OPTIONS: Readonly<Record<string, readonly JobOption[]>> = {
     { flags: '--network', help: 'allow network access with --isolate', field: 'isolate.network' },
   ],
   Arrays: [
-    { flags: '--each <pattern>', help: 'run once per matching file, which replaces {} in the command; implies --here (repeatable)', parse: collect, field: 'each.files' },
-    { flags: '--each-line <file>', help: 'like --each, but once per line of this file; `-` reads standard input', field: 'each.lines' },
+    {
+      flags: '--each <pattern>',
+      help: 'run once per matching file, which replaces {} in the command; implies --here (repeatable)',
+      parse: collect,
+      field: 'each.files',
+    },
+    {
+      flags: '--each-line <file>',
+      help: 'like --each, but once per line of this file; `-` reads standard input',
+      field: 'each.lines',
+    },
     {
       flags: '-a, --array <indexes>',
       help: 'run once per index, for example 1-100, 0-99:2 or 1-10000%50 (50 at a time)',
@@ -251,10 +260,10 @@ const JOB_OPTIONS: Readonly<Record<string, readonly JobOption[]>> = {
   ],
 }
 
-/** Declares the job options on a command, after its own. */
-export function addJobOptions(command: Command): void {
+/** Declares the job options on a command, after its own, except for one section. */
+export function addJobOptions(command: Command, except?: string): void {
   for (const [section, rows] of Object.entries(JOB_OPTIONS))
-    for (const { flags, help, parse } of rows) {
+    for (const { flags, help, parse } of section === except ? [] : rows) {
       const option = command.createOption(flags, help).helpGroup(`${section}:`)
       command.addOption(parse ? option.argParser((value, before) => parse(value, before as never)) : option)
     }
@@ -265,7 +274,8 @@ export function jobFieldsOf(options: JobOptions): JobFields {
   if (options.network && !options.isolate) throw new RoostError('USAGE', '--network requires --isolate')
   if (options.spread !== undefined && options.pack !== undefined)
     throw malformedJob(['pack'], '`spread` and `pack` cannot be combined')
-  if (options.each && options.eachLine !== undefined) throw new RoostError('USAGE', '--each and --each-line cannot be combined')
+  if (options.each && options.eachLine !== undefined)
+    throw new RoostError('USAGE', '--each and --each-line cannot be combined')
   let job: JobFields = {}
   for (const row of Object.values(JOB_OPTIONS).flat()) {
     const value = valueOf(row, options)

@@ -7,7 +7,7 @@ import { isJdl, parseJdlJobs } from './jdl/index.ts'
 import { JOB_TEXT_BYTES_MAX, jobTextTooLong, type JobText, type ReadIncluded, type ReadOptions } from './job-text.ts'
 import { isXml, parseJsdl } from './jsdl/index.ts'
 import { parseNative } from './native.ts'
-import { withOverrides } from './overrides.ts'
+import { withArguments, withOverrides } from './overrides.ts'
 import { hasDialectDirectives, isScript, parseScript, SCRIPT_BYTES_MAX } from './script/index.ts'
 
 /** Parses a file with exactly one job. Throws `JOB_MALFORMED` if it has several. */
@@ -24,7 +24,9 @@ export function parseJobTexts(
   include?: ReadIncluded,
   options: ReadOptions = {},
 ): readonly JobText[] {
-  return parseChecked(text, file, include, options).map((job) => withOverrides(job, options.overrides))
+  return parseChecked(text, file, include, options).map((job) =>
+    withArguments(withOverrides(job, options.overrides), options.args),
+  )
 }
 
 function parseChecked(

@@ -16,6 +16,8 @@ export interface JobText {
   readonly notes: readonly string[]
   /** Returns a copy of `error` with the file position that corresponds to its `data.path`. */
   readonly placed: (error: RoostError) => RoostError
+  /** Set if `run` holds a script's text, followed by its arguments. */
+  readonly isScript?: true
   /** The overridden fields that the reader has already applied in its format's own way. */
   readonly consumed?: readonly string[]
   /** Information for the submitter that is not a warning, such as which variables are sent. */

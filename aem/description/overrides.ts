@@ -1,5 +1,13 @@
-import { mergeFields, readDescription, type JobFields } from '../protocol/index.ts'
+import {
+  malformedJob,
+  mergeFields,
+  readDescription,
+  takesMoreWords,
+  usesParameters,
+  type JobFields,
+} from '../protocol/index.ts'
 import type { JobText } from './job-text.ts'
+import { quote } from './shell.ts'
 
 /** Applies command-line overrides to a job that was read from a file, and validates the result. */
 export function withOverrides(job: JobText, overrides: JobFields = {}): JobText {
@@ -7,4 +15,21 @@ export function withOverrides(job: JobText, overrides: JobFields = {}): JobText 
   if (remaining.length === 0) return job
   const raw = mergeFields(job.raw as JobFields, Object.fromEntries(remaining))
   return { ...job, raw, description: readDescription(raw) }
+}
+
+/**
+ * Passes command-line arguments to a job. They are appended to its command, or become the positional parameters of
+ * shell code that uses them. Throws `JOB_MALFORMED` if they would be lost.
+ */
+export function withArguments(job: JobText, args: readonly string[] = []): JobText {
+  const { run, each } = job.description
+  const override = (fields: JobFields): JobText => withOverrides({ ...job, consumed: [] }, fields)
+  // A script's reader has placed them already. Its text may contain `{}` for other reasons.
+  if (job.isScript) return each ? override({ each: { ...each, arguments: args.length } }) : job
+  if (args.length === 0) return job
+  if (typeof run !== 'string') return override({ run: [...run, ...args] })
+  const words = args.map(quote).join(' ')
+  if (usesParameters(run)) return override({ run: `set -- ${words}; ${run}` })
+  if (run !== '' && takesMoreWords(run)) return override({ run: `${run.trimEnd()} ${words}` })
+  throw job.placed(malformedJob(['run'], `the command has no place for the arguments ${words}; use "$@" or "$1" in it`))
 }

@@ -100,7 +100,9 @@ export class UnitSetup {
       return `this node has no ${tool}`
     if (order.envFrom && !this.#dependencies.environments?.canBuild(order.envFrom))
       return `this node cannot build environments with ${environmentToolOf(order.envFrom)}`
-    return consoleRefusal(order) ?? this.#dependencies.modules?.refusalFor(order) ?? this.#confinements.refusalFor(order)
+    return (
+      consoleRefusal(order) ?? this.#dependencies.modules?.refusalFor(order) ?? this.#confinements.refusalFor(order)
+    )
   }
 
   /** Creates the sandbox from input files or a checkpoint. Returns the working directory. */

@@ -1,5 +1,7 @@
 export {
-  EXEC_ACTION, NETWORK_ID_SCRIPT, type Exec,
+  EXEC_ACTION,
+  NETWORK_ID_SCRIPT,
+  type Exec,
   JOB_ACTIONS,
   READ_ACTION,
   readExec,
@@ -213,7 +215,6 @@ export {
   commandForItem,
   takesMoreWords,
   usesParameters,
-  indexesText,
   elementCountOf,
   mergeFields,
   type Interactive,

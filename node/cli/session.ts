@@ -7,7 +7,6 @@ import { SOCKET_NAME } from '../data/index.ts'
 import type { BuiltInPlugins } from '../host/index.ts'
 import { QuietExit } from './failure.ts'
 import type { Globals } from './globals.ts'
-import { historyIn } from './history.ts'
 import { interruptSignal } from './interrupt.ts'
 import { lastIds, type Last } from './last.ts'
 import { createOutput, type Streams } from './output.ts'
@@ -90,7 +89,6 @@ export function createSession(host: CommandLineHost, globals: Globals, warnings?
     get stateDir() {
       return dirname(lastFile(host.env))
     },
-    history: historyIn(() => join(lastFile(host.env), '..', 'history')),
     exit: (exitStatus) => {
       throw new QuietExit(exitStatus)
     },

@@ -26,8 +26,6 @@ export interface CommandContext {
   readonly last: { get(kind: string): string | undefined; set(kind: string, id: string): void }
   /** The directory for the user's own state between commands. It may not exist yet. */
   readonly stateDir?: string
-  /** Private JSON notes about the user's recent commands. Old ones are dropped, and writing may fail silently. */
-  readonly history?: { get(key: string): unknown; set(key: string, value: unknown): void }
   /** Aborts on Ctrl-C. It cancels all requests except those that pass their own signal. */
   readonly signal: AbortSignal
   /** Ends the command with this exit status, typically a job's, after flushing the output. */

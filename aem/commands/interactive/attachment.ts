@@ -56,7 +56,9 @@ export class Attachment {
     const { input, terminal, ports } = this.#interactive
     if (ports.length > 0) await onceRunning(target, () => forwardPorts(target, ports))
     if (!input && !terminal) return
-    const session = await onceRunning(target, () => Session.open(target, { service: 'console', terminal: localTerminal() }))
+    const session = await onceRunning(target, () =>
+      Session.open(target, { service: 'console', terminal: localTerminal() }),
+    )
     this.#hasReadInput = input
     try {
       // The command's output arrives through the job's log.

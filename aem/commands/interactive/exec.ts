@@ -29,5 +29,9 @@ export async function exec(
   const command = words.length === 0 ? SHELL : words.length === 1 ? ['/bin/sh', '-c', words[0]!] : words
   const request = { command, ...(hasTerminal && { terminal: localTerminal() }) }
   const session = await Session.open({ context, id, unit, signal: context.signal }, request)
-  context.exit(await attachTo(session, { input: true, terminal: hasTerminal }, (stream, bytes) => context.output.write(stream, bytes)))
+  context.exit(
+    await attachTo(session, { input: true, terminal: hasTerminal }, (stream, bytes) =>
+      context.output.write(stream, bytes),
+    ),
+  )
 }

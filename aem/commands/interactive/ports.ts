@@ -104,9 +104,13 @@ async function listen({ local, remote }: PortMapping, signal?: AbortSignal): Pro
     return server
   } catch (cause) {
     const { code, message } = cause as NodeJS.ErrnoException
-    throw new RoostError('PORT_TAKEN', `cannot use port ${local} on this machine: ${code === 'EADDRINUSE' ? 'it is in use' : message}`, {
-      cause,
-      hint: `choose another with --port LOCAL:${remote}, or any free one with --port 0:${remote}`,
-    })
+    throw new RoostError(
+      'PORT_TAKEN',
+      `cannot use port ${local} on this machine: ${code === 'EADDRINUSE' ? 'it is in use' : message}`,
+      {
+        cause,
+        hint: `choose another with --port LOCAL:${remote}, or any free one with --port 0:${remote}`,
+      },
+    )
   }
 }

@@ -45,12 +45,21 @@ export class Session {
   static async open(target: Target, request: SessionRequest): Promise<Session> {
     const { context, id, unit } = target
     const { command = OUTDATED, terminal, service, address } = request
-    const what = { command, ...(terminal && { terminal: { ...terminal } }), ...(service && { service }), ...(address && { address }) }
+    const what = {
+      command,
+      ...(terminal && { terminal: { ...terminal } }),
+      ...(service && { service }),
+      ...(address && { address }),
+    }
     const statement = await context.sign(EXEC_ACTION, { jobId: id, unit, via: await context.node(), ...what })
     const closing = new AbortController()
     const signal = AbortSignal.any([target.signal, closing.signal])
     const path = `/jobs/${id}/units/${unit}/sessions`
-    const response = await context.fetch(`http://roost/aem${path}`, { method: 'POST', body: encodeStatement(statement), signal })
+    const response = await context.fetch(`http://roost/aem${path}`, {
+      method: 'POST',
+      body: encodeStatement(statement),
+      signal,
+    })
     const lines = linesOf(response.body)
     const first = await lines.next()
     if (first.done) throw connectionLost(id)
@@ -96,7 +105,9 @@ export class Session {
     if (signal.aborted) return
     const init = { method: 'POST', headers: { 'content-type': 'application/json' }, signal }
     try {
-      await this.#mutex.run(() => requestJson(context, this.#path, { ...init, body: Buffer.from(JSON.stringify(message)) }))
+      await this.#mutex.run(() =>
+        requestJson(context, this.#path, { ...init, body: Buffer.from(JSON.stringify(message)) }),
+      )
     } catch (thrown) {
       // A program that has exited accepts no input. After any other failure, the input would have a gap.
       if (!signal.aborted && asRoostError(thrown).code !== 'RECORD_NOT_FOUND') this.#closing.abort()

@@ -1,10 +1,13 @@
 import { asRoostError, type Plain } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { formatJobs, type JobText } from '../../description/index.ts'
-import { REPLICATED_STATEMENT_BYTES_MAX, requireSizeLimit } from '../../protocol/index.ts'
+import { REPLICATED_STATEMENT_BYTES_MAX, requirementOf, requireSizeLimit } from '../../protocol/index.ts'
 import type { Why } from '../../service/index.ts'
 import { requestJson, signJob, withFolder, type Submittable } from '../client/index.ts'
 import { whyNot } from '../status/index.ts'
+
+/** The most searches of the grid for one file. */
+const SEARCHES_COUNT_MAX = 50
 
 /**
  * Prints the jobs as YAML without submitting them, each with a comment on the nodes it would match. Succeeds even if
@@ -12,8 +15,7 @@ import { whyNot } from '../status/index.ts'
  */
 export async function showJobs(context: CommandContext, jobs: readonly JobText[]): Promise<void> {
   const { output } = context
-  const answers: (Why | undefined)[] = []
-  for (const job of jobs) answers.push(await matchesOf(context, job))
+  const answers = await matchesOf(context, jobs)
   output.document({ jobs: jobs.map(({ raw, notes }, index) => ({ description: raw, notes, matches: answers[index] })) })
   for (const [index, job] of jobs.entries()) {
     if (index > 0) output.line('---')
@@ -27,21 +29,51 @@ export async function showJobs(context: CommandContext, jobs: readonly JobText[]
  * Throws if the daemon would refuse a job as too large. Without a daemon, the job cannot be signed, so its description
  * alone is compared with the default limit.
  */
-export async function checkSize(context: CommandContext, given: Submittable): Promise<void> {
-  const job = await withFolder(context, given, { isDryRun: true })
+export async function checkSizes(context: CommandContext, jobs: readonly Submittable[]): Promise<void> {
   const limits = await requestJson<{ statementBytesMax: number }>(context, '/limits').catch(() => undefined)
-  const signed = await signJob(context, job).catch((thrown: unknown) => {
-    if (asRoostError(thrown).code === 'FILE_UNREADABLE') throw thrown
-    return undefined
-  })
-  requireSizeLimit((signed?.statement ?? job.raw) as Plain, limits?.statementBytesMax ?? REPLICATED_STATEMENT_BYTES_MAX)
+  for (const given of jobs) {
+    const job = await withFolder(context, given, { isDryRun: true })
+    const signed = await signJob(context, job).catch((thrown: unknown) => {
+      if (['FILE_UNREADABLE', 'CANCELLED'].includes(asRoostError(thrown).code)) throw thrown
+      return undefined
+    })
+    requireSizeLimit(
+      (signed?.statement ?? job.raw) as Plain,
+      limits?.statementBytesMax ?? REPLICATED_STATEMENT_BYTES_MAX,
+    )
+  }
 }
 
-async function matchesOf(context: CommandContext, { raw }: JobText): Promise<Why | undefined> {
+/** Searches once for each distinct set of requirements, and stops at the first failure. */
+async function matchesOf(context: CommandContext, jobs: readonly JobText[]): Promise<readonly (Why | undefined)[]> {
+  const answers = new Map<string, Why>()
+  const distinct = [...new Map(jobs.map((job) => [searchKey(job), job.raw]))]
   try {
-    return await whyNot(context, raw)
+    for (const [key, raw] of distinct.slice(0, SEARCHES_COUNT_MAX)) answers.set(key, await whyNot(context, raw))
+    if (distinct.length > SEARCHES_COUNT_MAX)
+      context.output.progress(
+        `checked for matching nodes for the first ${SEARCHES_COUNT_MAX} of ${distinct.length} sets of requirements`,
+        'warning',
+      )
   } catch (thrown) {
-    context.output.progress(`cannot check for matching nodes: ${asRoostError(thrown).message}`, 'warning')
-    return undefined
+    const { code, message } = asRoostError(thrown)
+    if (code === 'CANCELLED') throw thrown
+    context.output.progress(`cannot check for matching nodes: ${message}`, 'warning')
   }
+  return jobs.map((job) => answers.get(searchKey(job)))
+}
+
+/** Returns the same text for jobs that differ only in what they run. */
+function searchKey({ description }: JobText): string {
+  const {
+    name: _name,
+    run: _run,
+    env: _env,
+    labels: _labels,
+    after: _after,
+    stage: _stage,
+    workdir: _workdir,
+    ...rest
+  } = description
+  return JSON.stringify([requirementOf(description), rest])
 }

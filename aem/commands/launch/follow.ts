@@ -3,7 +3,7 @@ import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { elementCountOf, readDescription, type JobDescription } from '../../protocol/index.ts'
 import { sendJobAction } from '../client/index.ts'
 import { prepareAttachment } from '../interactive/index.ts'
-import { watchJob } from '../results/index.ts'
+import { awaitBackups, bringBack, watchJob } from '../results/index.ts'
 import type { ItemProgress } from './item-progress.ts'
 import { submitPlan, type Plan } from './plan.ts'
 
@@ -16,9 +16,13 @@ const NEVER = new AbortController().signal
  * Submits a job, streams its output and exits with its status. The first Ctrl-C cancels the job and waits for it to
  * end; the second exits at once. The job is also cancelled if nothing reads its output any more.
  */
-export async function runInForeground(context: CommandContext, plan: Plan, options: { readonly label?: true }): Promise<void> {
+export async function runInForeground(
+  context: CommandContext,
+  plan: Plan,
+  options: { readonly label?: true },
+): Promise<void> {
   const description = readDescription(plan.raw)
-  const { interactive, array, nodes } = description
+  const { interactive, array, nodes, stage } = description
   const attachment = interactive && (await prepareAttachment(context, interactive))
   using streams = new OutputGuard()
   const { id } = await submitPlan(context, plan)
@@ -49,13 +53,25 @@ export async function runInForeground(context: CommandContext, plan: Plan, optio
     progress?.close()
   })
   const { state, exitCode, reason } = ended
-  context.output.document({ id, state, exitCode, reason, ...(progress && { failed: progress.failed }) })
+  const [back] = await Promise.all([stage.here && bringBack(context, id), array && awaitBackups(context, id)])
+  context.output.document({
+    id,
+    state,
+    exitCode,
+    reason,
+    ...back?.report,
+    ...(progress && { failed: progress.failed }),
+  })
   if (state !== 'done') context.output.progress(`job ${id} ${state}: ${reason}`)
   progress?.report(id)
-  context.exit(streams.statusFor(ended) ?? exitCode)
+  context.exit(streams.statusFor(ended) ?? (exitCode || Number(back?.isComplete === false)))
 }
 
-async function progressOf({ output }: CommandContext, { array, wholeArray }: JobDescription, { items }: Plan): Promise<ItemProgress | undefined> {
+async function progressOf(
+  { output }: CommandContext,
+  { array, wholeArray }: JobDescription,
+  { items }: Plan,
+): Promise<ItemProgress | undefined> {
   if (!array || !(items || wholeArray)) return undefined
   return new (await import('./item-progress.ts')).ItemProgress(output, elementCountOf(array), items)
 }

@@ -9,6 +9,7 @@ export interface FailedElement {
   readonly reason: string
 }
 
+const NEWLINE = 0x0a
 const BAR_CELLS = 20
 const REDRAW_MS = 200
 /** Without a terminal, a line is printed each time another 10% has finished. */
@@ -29,6 +30,7 @@ export class ItemProgress {
   readonly #timer: NodeJS.Timeout | undefined
   #doneCount = 0
   #startedAtMs: number | undefined
+  #isMidLine = false
   #shown = ''
   #printedStep = 0
 
@@ -36,11 +38,18 @@ export class ItemProgress {
     this.#plain = output
     this.#count = count
     this.#items = items
-    const above = <Args extends unknown[]>(print: (...args: Args) => void) => (...args: Args): void => {
-      this.#draw('')
-      print(...args)
+    this.output = {
+      ...output,
+      write: (stream, bytes) => {
+        this.#draw('')
+        output.write(stream, bytes)
+        if (process[stream].isTTY) this.#isMidLine = bytes.at(-1) !== NEWLINE
+      },
+      progress: (text, level) => {
+        this.#draw('')
+        output.progress(text, level)
+      },
     }
-    this.output = { ...output, write: above(output.write.bind(output)), progress: above(output.progress.bind(output)) }
     if (process.stderr.isTTY) this.#timer = setInterval(() => this.#draw(this.#bar()), REDRAW_MS)
   }
 
@@ -77,8 +86,12 @@ export class ItemProgress {
     const [output, failed, job] = [this.#plain, this.failed, shortId(id)]
     for (const { index, item = `element ${index}`, reason } of failed.slice(0, FAILURES_LISTED_MAX))
       output.progress(`failed: ${item}: ${reason} (roost logs ${job}_${index})`)
-    if (failed.length > FAILURES_LISTED_MAX) output.progress(`and ${failed.length - FAILURES_LISTED_MAX} more; see \`roost show ${job}\``)
-    if (this.#doneCount < this.#count) output.progress(`repeat the ${this.#count - this.#doneCount} that did not succeed with \`roost rerun ${job} --failed\``)
+    if (failed.length > FAILURES_LISTED_MAX)
+      output.progress(`and ${failed.length - FAILURES_LISTED_MAX} more; see \`roost show ${job}\``)
+    if (this.#doneCount < this.#count)
+      output.progress(
+        `repeat the ${this.#count - this.#doneCount} that did not succeed with \`roost rerun ${job} --failed\``,
+      )
   }
 
   get #share(): number {
@@ -98,7 +111,9 @@ export class ItemProgress {
   }
 
   #draw(text: string): void {
-    if (text !== this.#shown) this.#plain.write('stderr', Buffer.from(ERASE + text.slice(0, (process.stderr.columns || 80) - 1)))
+    if (text !== '' && this.#isMidLine) this.output.write('stderr', Uint8Array.of(NEWLINE))
+    if (text !== this.#shown)
+      this.#plain.write('stderr', Buffer.from(ERASE + text.slice(0, (process.stderr.columns || 80) - 1)))
     this.#shown = text
   }
 }

@@ -4,76 +4,92 @@ import type { Command } from 'commander'
 import { nearest, RoostError } from '../../../overlay/index.ts'
 import type { Output } from '../../../overlay/contract/index.ts'
 import type { JobOptions } from '../job-options.ts'
+import { withExpandedInputs } from './expanded-inputs.ts'
 
 /** Options of `run` that many programs have too. After the program's name, they were probably meant for it. */
 const AMBIGUOUS = /^(?:-[it]+|--(?:port|tty|interactive)(?:=.*)?)$/
-/** Splits the command line at `--`, which Commander does not report. */
-function splitLine(command: Command): { readonly before: readonly string[]; readonly after?: readonly string[] } {
-  const { rawArgs } = command.parent as Command & { readonly rawArgs: readonly string[] }
-  const words = rawArgs.slice(rawArgs.indexOf(command.name()) + 1)
-  const at = words.indexOf('--')
-  return at === -1 ? { before: words } : { before: words.slice(0, at), after: words.slice(at + 1) }
+/** sbatch's options that many scripts have too. After the file, they go to the script. */
+const SCRIPT_FLAGS: ReadonlySet<string> = new Set(['--output', '-o', '-b', '-d', '-H'])
+const HELP_FLAGS: ReadonlySet<string> = new Set(['-h', '--help'])
+
+/** Makes `run` accept unquoted patterns, and refuse a command line that it could misread. */
+export function guardCommandWords(command: Command): void {
+  const parse = command.parseOptions.bind(command)
+  command.parseOptions = (words) => {
+    const parsed = parse(withExpandedInputs(withExpandedInputs(words, '--in'), '--each'))
+    const earlier = earlierOperands(command, words)
+    const [program = '', ...args] = [...earlier, ...parsed.operands]
+    const before = words.includes('--') ? words.slice(0, words.indexOf('--')) : words
+    if (args.length + 2 === words.length - before.length || program === '') return parsed
+    requireQuotedPattern(program, command.opts())
+    const late = before.slice(earlier.length > 0 ? 0 : before.lastIndexOf(program)).find((word) => AMBIGUOUS.test(word))
+    if (late === undefined) return parsed
+    throw new RoostError('USAGE', `${late} could be an option of roost or of ${program}`, {
+      hint: "put roost's options first, then `--`, then the command",
+    })
+  }
 }
 
-/** Returns the command and options of `run`. The names that a shell made of an unquoted pattern go to its option. */
-export function runOperands<Options extends JobOptions>(command: Command, options: Options): [readonly string[], Options] {
-  const { before, after = [] } = splitLine(command)
-  const each = after.length > 0 ? extraValues(before, '--each') : []
-  const inputs = after.length > 0 ? extraValues(before, '--in').filter((file) => existsSync(file)) : []
-  if (each.length + inputs.length + after.length === command.args.length)
-    return [after, { ...options, ...(options.each && { each: [...options.each, ...each] }), ...(options.in && { in: [...options.in, ...inputs] }) }]
-  const [program = ''] = command.args
-  requireQuotedPattern(program, options)
-  const late = before.slice(before.lastIndexOf(program)).find((word) => AMBIGUOUS.test(word))
-  if (late !== undefined)
-    throw new RoostError('USAGE', `${late} could be an option of roost or of ${program}`, {
-      hint: `put roost's options first, then \`--\`, then the command`,
-    })
-  return [command.args, options]
+/** Returns the operands before a command's first option, which its parent has already set aside. */
+function earlierOperands({ parent }: Command, words: readonly string[]): string[] {
+  return parent?.args.slice(1, -words.length || undefined) ?? []
 }
 
 /**
- * Returns the file and the job's arguments for `submit`. An option that roost does not have goes to the job, unless it
- * looks like a misspelling of one that it has.
+ * Makes `submit` hand the options after its file to the job, as sbatch does. The exceptions are the options in its
+ * help, which it reads anywhere before `--`, and misspellings of them, which it refuses.
  */
-export function submitOperands(command: Command, output: Output): { readonly file: string; readonly args: readonly string[] } {
-  const { after = [] } = splitLine(command)
-  const loose = command.args.slice(0, command.args.length - after.length).filter((word) => word !== '--')
-  const [file = '', ...args] = [...loose, ...after]
-  const known = [...command.options, ...(command.parent?.options ?? [])].flatMap(({ long }) => long?.slice(2) ?? [])
-  const unknown = loose.filter((word) => /^--?[a-z]/i.test(word))
-  for (const word of unknown) {
-    const name = word.replaceAll(/^-+|=.*/gs, '')
-    const guess = name.length > 3 ? nearest(name, known) : undefined
-    if (word === file || (guess !== undefined && isTypo(name, guess)))
-      throw new RoostError('USAGE', `unknown option '${word}'`, {
-        hint: `${guess === undefined ? '' : `did you mean --${guess}? `}arguments for the job go after FILE and \`--\``,
-      })
+export function passArgumentsThrough(command: Command, output: Output): void {
+  const parse = command.parseOptions.bind(command)
+  command.parseOptions = (words) => {
+    const operands = earlierOperands(command, words)
+    const earlierCount = operands.length
+    const own: string[] = []
+    const rest = [...words]
+    let isMixed = false
+    for (let word; (word = rest.shift()) !== undefined && word !== '--';) {
+      const flag = word.replace(/=.*/s, '')
+      const option = command.options.find(({ short, long }) => flag === short || flag === long)
+      const isAfterFile = operands.length > 0
+      const isFlag = /^--?[a-z]/i.test(word)
+      const isOwn =
+        isFlag && (!isAfterFile || HELP_FLAGS.has(flag) || (option?.hidden === false && !SCRIPT_FLAGS.has(flag)))
+      if (isFlag && !isOwn && !option) refuseTypo(flag, command)
+      isMixed ||= isFlag && isAfterFile && (!isOwn || option?.helpGroupHeading !== undefined)
+      if (isOwn) own.push(word, ...rest.splice(0, option?.required && flag === word ? 1 : 0))
+      else operands.push(word)
+    }
+    if (isMixed && operands.length > 1)
+      output.progress(
+        `arguments for the job: ${[...operands.slice(1), ...rest].join(' ')} (roost reads its own options anywhere before \`--\`)`,
+        'warning',
+      )
+    return { ...parse(own), operands: [...operands.slice(earlierCount), ...rest] }
   }
-  requireQuotedPattern(file, command.opts())
-  if (unknown.length > 0)
-    output.progress(`arguments for the job: ${args.join(' ')} (roost reads its own options anywhere before \`--\`)`, 'warning')
-  return { file, args }
 }
 
-/** Tells `--dryrun` from `--model`: a typo rarely changes the first two letters, or the length by more than one. */
-function isTypo(name: string, guess: string): boolean {
-  return name.slice(0, 2) === guess.slice(0, 2) && Math.abs(name.length - guess.length) <= 1
-}
-
-/** Returns the words that follow the value of each use of an option, up to the next option. */
-function extraValues(words: readonly string[], flag: string): readonly string[] {
-  return words.flatMap((word, at) => {
-    const rest = word === flag ? words.slice(at + 2) : []
-    const end = rest.findIndex((next) => next.startsWith('-'))
-    return end === -1 ? rest : rest.slice(0, end)
-  })
+/** Throws for `--dryrun`, but not for `--model`: a typo rarely changes the first two letters, or the length by much. */
+function refuseTypo(flag: string, { options, parent }: Command): void {
+  const name = flag.replace(/^-+/, '')
+  const similar = [...options, ...(parent?.options ?? [])]
+    .filter(({ hidden, long = '' }) => !hidden && !SCRIPT_FLAGS.has(long))
+    .map((option) => option.name())
+    .filter((known) => known.startsWith(name.slice(0, 2)) && Math.abs(known.length - name.length) <= 1)
+  const guess = name.length > 3 ? nearest(name, similar) : undefined
+  if (guess !== undefined)
+    throw new RoostError('USAGE', `unknown option '${flag}'`, {
+      hint: `did you mean --${guess}? If it is for the job, put it after \`--\``,
+    })
 }
 
 /** Throws if the first operand looks like the second match of an unquoted `--each` pattern. */
-function requireQuotedPattern(operand: string, { each = [] }: JobOptions): void {
+export function requireQuotedPattern(operand: string, { each = [] }: JobOptions): void {
   if (existsSync(operand) && each.some((file) => existsSync(file) && extname(file) === extname(operand)))
-    throw new RoostError('USAGE', `the shell seems to have expanded the pattern of --each, so ${operand} would be run`, {
-      hint: "put the pattern in quotes, as in --each 'data/*.csv'",
-    })
+    throw new RoostError(
+      'USAGE',
+      `the shell seems to have expanded the pattern of --each, so ${operand} would be run`,
+      {
+        hint: "put the pattern in quotes, as in --each 'data/*.csv'",
+      },
+    )
 }

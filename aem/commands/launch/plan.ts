@@ -3,6 +3,8 @@ import { commandForItem, readDescription, type JobFields } from '../../protocol/
 import type { Submitted } from '../../service/index.ts'
 import { submitDescription, warnIfUnderReplicated, withReservation, type Submittable } from '../client/index.ts'
 import type { JobOptions } from '../job-options.ts'
+import { readHistory, writeHistory } from './history.ts'
+import type { StagingOptions } from './staging-options.ts'
 
 /** A job that is ready to be submitted. */
 export interface Plan extends Submittable {
@@ -18,7 +20,7 @@ export interface Plan extends Submittable {
 /** The command line behind a job. It stays on this machine, so that `roost rerun` can read the same files again. */
 export interface Recipe {
   readonly directory: string
-  readonly options: JobOptions
+  readonly options: JobOptions & StagingOptions
   readonly source:
     | { readonly words: readonly string[] }
     /** `position` counts the jobs in the file from 0. */
@@ -39,17 +41,17 @@ export async function submitPlan(context: CommandContext, plan: Plan): Promise<S
   return submitted
 }
 
-export function remember({ history }: CommandContext, id: string, { recipe, repeats }: Plan): void {
-  if (recipe) history?.set(id, recipe)
-  if (repeats !== undefined) history?.set(`${repeats}.rerun`, id)
+export function remember(context: CommandContext, id: string, { recipe, repeats }: Plan): void {
+  if (recipe) writeHistory(context, id, recipe)
+  if (repeats !== undefined) writeHistory(context, `${repeats}.rerun`, id)
 }
 
-export function recipeOf({ history }: CommandContext, id: string): Recipe | undefined {
-  return history?.get(id) as Recipe | undefined
+export function recipeOf(context: CommandContext, id: string): Recipe | undefined {
+  return readHistory(context, id) as Recipe | undefined
 }
 
 /** Returns the id of the job's latest rerun from this machine, or its own if it has none. */
 export function latestRunOf(context: CommandContext, id: string): string {
-  const next = context.history?.get(`${id}.rerun`)
+  const next = readHistory(context, `${id}.rerun`)
   return typeof next === 'string' ? latestRunOf(context, next) : id
 }

@@ -1,8 +1,9 @@
 import type { Command } from 'commander'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
-import { collect, examples } from '../arguments.ts'
+import { collect, examples, JOB } from '../arguments.ts'
 import { addJobOptions } from '../job-options.ts'
-import { withExpandedInputs } from './expanded-inputs.ts'
+import { guardCommandWords, passArgumentsThrough, requireQuotedPattern } from './operands.ts'
+import type { RerunOptions } from './rerun.ts'
 import type { RunOptions } from './run.ts'
 import { addSbatchFlags } from './sbatch-flags.ts'
 import type { SubmitOptions } from './submit.ts'
@@ -18,8 +19,12 @@ export function registerLaunch(program: Command, context: CommandContext): void 
   const submit = program
     .command('submit')
     .description('submit a job file without waiting for it')
-    .addHelpText('after', examples('submit job.yaml', 'submit --dry-run train.sbatch'))
+    .addHelpText(
+      'after',
+      examples('submit job.yaml', 'submit --dry-run train.sbatch', 'submit --time 4h train.sbatch -- --epochs 50'),
+    )
     .argument('[file]', 'YAML, JSON, JSDL, JDL, an HTCondor submit file or a batch script; `-` reads standard input')
+    .argument('[args...]', "arguments for the job's script or program; roost reads none of those after `--`")
     .option('--key <key>', 'idempotency key; submitting the same job with the same key returns the original id')
     .option(...MAP_URI)
     .option(
@@ -29,10 +34,11 @@ export function registerLaunch(program: Command, context: CommandContext): void 
     )
     .option('-W, --wait', 'wait for the job, fetch its results and exit with its status')
     .option('--dry-run', 'show the job and the nodes it would match, without submitting it')
-    .action(async (file: string | undefined, options: SubmitOptions, command: Command) => {
+    .action(async (file: string | undefined, args: string[], options: SubmitOptions, command: Command) => {
       if (file === undefined && options.wrap === undefined) command.error("missing required argument 'file'")
       if (file !== undefined && options.wrap !== undefined) command.error('give either a file or --wrap')
-      await (await import('./submit.ts')).submit(context, file ?? 'wrap', options)
+      requireQuotedPattern(file ?? '', options)
+      await (await import('./submit.ts')).submit(context, file ?? 'wrap', { ...options, args })
     })
   program
     .command('job')
@@ -52,14 +58,35 @@ export function registerLaunch(program: Command, context: CommandContext): void 
     .description('run a command on the grid; streams its output and exits with its status')
     .addHelpText(
       'after',
-      examples('run -- hostname', "run -n 4 --where 'Memory >= 16GiB' --in data.csv -- wc -l data.csv"),
+      examples(
+        'run -- hostname',
+        "run -n 4 --where 'Memory >= 16GiB' --in data.csv -- wc -l data.csv",
+        "run --each 'data/*.csv' -- python3 fit.py {}",
+        'run -it bash',
+        'run --port 8888 -- jupyter lab --no-browser',
+      ),
     )
     .argument('<command...>', 'a program and its arguments; a single argument is run by the shell')
+    .option('-i, --interactive', 'forward standard input to the command')
+    .option('-t, --tty', 'run the command on a terminal; use -it for a shell')
+    .option('--port <port>', 'forward a port on 127.0.0.1 to the job, as PORT or LOCAL:REMOTE (repeatable)', collect)
     .option('--label', 'prefix each output line with its unit, even if output is redirected')
     .action(async (words: string[], options: RunOptions) => (await import('./run.ts')).run(context, words, options))
+  const rerun = program
+    .command('rerun')
+    .description('run a job again with the current version of its files; streams its output like `run`')
+    .addHelpText('after', examples('rerun @last --failed', 'rerun @last --memory 16GiB --detach'))
+    .argument('<job>', JOB)
+    .option('--failed', 'repeat only the array elements that failed, were lost or were cancelled')
+    .option('--same', 'use the job file, folder and inputs as they were first submitted')
+    .option('--no-deps', 'do not wait for the jobs that it depends on')
+    .option('-d, --detach', "print the new job's id instead of waiting for it")
+    .option('--label', 'prefix each output line with its unit, even if output is redirected')
+    .action(async (job: string, options: RerunOptions) => (await import('./rerun.ts')).rerun(context, job, options))
   addJobOptions(submit)
   addSbatchFlags(program, submit)
+  passArgumentsThrough(submit, context.output)
   addJobOptions(run)
-  const parseOptions = run.parseOptions.bind(run)
-  run.parseOptions = (args) => parseOptions(withExpandedInputs(args))
+  guardCommandWords(run)
+  addJobOptions(rerun, 'Arrays')
 }

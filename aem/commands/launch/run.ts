@@ -1,61 +1,66 @@
-import { asRoostError } from '../../../overlay/index.ts'
+import { fstatSync } from 'node:fs'
+import { basename } from 'node:path'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
-import { readDescription, type JobFields } from '../../protocol/index.ts'
-import { sendJobAction, submitDescription, warnIfUnderReplicated, withReservation } from '../client/index.ts'
+import { mergeFields, type JobFields } from '../../protocol/index.ts'
+import { expandItems } from '../client/index.ts'
 import { jobFieldsOf, localInputs, type JobOptions } from '../job-options.ts'
-import { awaitBackups, bringBack, watchJob } from '../results/index.ts'
+import { runInForeground } from './follow.ts'
+import { checked, type Plan } from './plan.ts'
 
 export interface RunOptions extends JobOptions {
   readonly label?: true
+  readonly interactive?: true
+  readonly tty?: true
+  readonly port?: readonly string[]
 }
 
-/**
- * `roost run [options] -- CMD...`: streams the job's output and exits with its status. The first Ctrl-C cancels the job
- * and waits for it to end; the second exits at once.
- */
+/** Programs that wait for commands if they are started without arguments. */
+const PROMPTS = /^(?:(?:ba|da|z|k|c|tc|fi)?sh|i?python[\d.]*|R|julia|node|irb|octave)$/
+
+/** `roost run [options] -- CMD...`: streams the job's output and exits with its status. */
 export async function run(context: CommandContext, words: readonly string[], options: RunOptions): Promise<void> {
-  const inputs = localInputs(options)
-  const described = descriptionFrom(words, options)
-  const { stage, array } = readDescription(described)
-  const raw = await withReservation(context, described)
-  const submitted = await submitDescription(context, { raw, yes: options.yes, inputs })
-  const { id } = submitted
-  warnIfUnderReplicated(context, submitted)
-  context.output.progress(`job ${id}`)
-  const leaving = new AbortController()
-  const onInterrupt = async (): Promise<void> => {
-    // If the cancellation fails, the job might never end, so stop waiting for it.
-    if (!(await cancelAfterInterrupt(context, id))) leaving.abort()
-  }
-  context.signal.addEventListener('abort', () => void onInterrupt(), { once: true })
-  const ended = await watchJob(context, id, {
-    label:
-      options.label === true ||
-      (process.stdout.isTTY === true && ((options.nodes ?? 1) > 1 || options.array !== undefined)),
-    signal: leaving.signal,
-  })
-  const [back] = await Promise.all([stage.here && bringBack(context, id), array && awaitBackups(context, id)])
-  context.output.document({ id, state: ended.state, exitCode: ended.exitCode, reason: ended.reason, ...back?.report })
-  if (ended.state !== 'done') context.output.progress(`job ${id} ${ended.state}: ${ended.reason}`)
-  context.exit(ended.exitCode || Number(back?.isComplete === false))
+  const plan = await planCommand(words, options)
+  const note = inputNote(words, options)
+  if (note !== undefined) context.output.progress(note, 'warning')
+  await runInForeground(context, plan, options)
+}
+
+/** Builds the job for a command line. `known` replaces the items of `--each`. */
+export async function planCommand(
+  words: readonly string[],
+  options: RunOptions,
+  known?: readonly string[],
+): Promise<Plan> {
+  const raw = descriptionFrom(words, options)
+  // A job without local files also works in a directory that has been removed.
+  if (!raw['stage'] && !raw['each'] && !raw['env-from']) return checked({ raw, inputs: [] })
+  const directory = process.cwd()
+  const expanded = await expandItems(raw, directory, known)
+  const inputs = [...localInputs(options), ...expanded.inputs]
+  return checked({ ...expanded, inputs, yes: options.yes, recipe: { directory, options, source: { words } } })
 }
 
 /** Converts command-line options into a job description. Options that were not given are omitted. */
 export function descriptionFrom(words: readonly string[], options: RunOptions): JobFields {
-  return { run: words.length === 1 ? words[0]! : words, ...jobFieldsOf(options) }
-}
-
-async function cancelAfterInterrupt(context: CommandContext, id: string): Promise<boolean> {
-  context.output.progress(`cancelling job ${id}; press Ctrl-C again to exit without waiting`)
-  try {
-    await sendJobAction(context, 'cancel', { id, reason: 'interrupted at the terminal' }, { signal: NEVER })
-    return true
-  } catch (thrown) {
-    const error = asRoostError(thrown)
-    context.output.progress(`job ${id} was not cancelled: ${error.message}; try \`roost cancel ${id}\``, 'warning')
-    return false
+  const { interactive: input = false, tty: terminal = false, port: ports = [] } = options
+  const [first = ''] = words
+  // On a terminal, a shell around the program would receive its Ctrl-C too.
+  const needsShell = words.length === 1 && !(terminal && /^[\w./-]+$/.test(first))
+  const fields = {
+    run: needsShell ? first : words,
+    ...((input || terminal || ports.length > 0) && { interactive: { input, terminal, ports } }),
+    ...(terminal && { env: { TERM: process.env['TERM'] ?? 'xterm' } }),
   }
+  return mergeFields(fields, jobFieldsOf(options))
 }
 
-/** A signal that never aborts, for requests that must be sent after Ctrl-C. */
-const NEVER = new AbortController().signal
+/** Returns a note if the user seems to expect the job to read this command's input. */
+function inputNote(words: readonly string[], { interactive, eachLine, each, array }: RunOptions): string | undefined {
+  if (interactive || eachLine !== undefined) return undefined
+  const input = fstatSync(0)
+  if (input.isFIFO() || (input.isFile() && input.size > 0))
+    return `standard input is not sent to the job; ${each || array ? 'pass files with --in' : 'use -i to forward it'}`
+  const [program = ''] = words
+  if (words.length > 1 || !PROMPTS.test(basename(program)) || !process.stdin.isTTY) return undefined
+  return `${program} gets no input; for an interactive session, use \`roost run -it ${program}\``
+}

@@ -1,78 +1,51 @@
-import { dirname, resolve } from 'node:path'
 import { asRoostError, type Plain } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { orderJobs, type JobText, type Link, type OrderedJob } from '../../description/index.ts'
-import { JOB_ID_CHARS, jobNumberOf, malformedJob, sandboxUrl, STAGE_COUNT_MAX } from '../../protocol/index.ts'
-import {
-  checkInputs,
-  findJob,
-  inputsOf,
-  sendJobAction,
-  submitDescription,
-  warnIfUnderReplicated,
-  withReservation,
-  checkEnvironment,
-  type InputSource,
-  type Submittable,
-} from '../client/index.ts'
-import { checkSize, showJobs } from './dry-run.ts'
-import { readSubmittedJobs } from '../job-file.ts'
-import { jobFieldsOf, localInputs, type JobOptions } from '../job-options.ts'
-import type { Submitted } from '../../service/index.ts'
-import type { SbatchFlags } from './sbatch-flags.ts'
-import { uriMapOf, warnAboutLogins, withLogins, type StagingOptions } from './staging-options.ts'
-import { startFieldsOf } from './start-fields.ts'
+import { JOB_ID_CHARS, jobNumberOf, malformedJob, sandboxUrl, type JobFields } from '../../protocol/index.ts'
+import { findJob, sendJobAction, submitDescription, warnIfUnderReplicated, withReservation } from '../client/index.ts'
 import { finishJob, withEarlierResults } from '../results/index.ts'
+import { checkSizes, showJobs } from './dry-run.ts'
+import { planFile, type FileOptions } from './file-plans.ts'
+import { remember, type Plan } from './plan.ts'
+import { warnAboutLogins, withLogins } from './staging-options.ts'
+import type { Submitted } from '../../service/index.ts'
 
 /** Stands in for the id of another job when a dry run measures a submission. */
 const PLACEHOLDER_ID = 'a'.repeat(JOB_ID_CHARS)
 
-export interface SubmitOptions extends JobOptions, SbatchFlags, StagingOptions {
+export interface SubmitOptions extends FileOptions {
   readonly key?: string
   readonly dryRun?: true
   readonly wait?: true
 }
 
 /**
- * `roost submit FILE|-`: prints each job's id in file order. Input paths are relative to the job file. The whole file
+ * `roost submit FILE|- [ARGS...]`: prints each job's id in file order. Input paths are relative to the job file. The whole file
  * is validated first. If a submission then fails, the earlier jobs are cancelled, unless `--key` is given. `--dry-run`
  * only shows the jobs.
  */
 export async function submit(context: CommandContext, file: string, flags: SubmitOptions = {}): Promise<void> {
-  const overrides = { ...jobFieldsOf(flags), ...startFieldsOf(flags) }
-  const jobs = await readSubmittedJobs(context, file, {
-    overrides,
-    sbatch: flags.sbatch ?? [],
-    wrap: flags.wrap,
-    uriMap: uriMapOf(flags),
-  })
+  const planned = await planFile(context, file, flags)
+  const jobs = [...planned.keys()]
   const options = { ...jobs[0]?.flags, ...flags }
   const { key, dryRun } = options
-  const directory = file === '-' ? process.cwd() : dirname(resolve(file))
   const ordered = orderJobs(jobs)
-  for (const { notes } of jobs) for (const note of notes) context.output.progress(note, 'warning')
-  if (!options.quiet) for (const { remarks = [] } of jobs) for (const remark of remarks) context.output.progress(remark)
-  const given = [...localInputs(options), ...jobs.flatMap(({ inputs = [] }) => inputs)]
-  const inputsFor = ({ description }: JobText): InputSource[] =>
-    inputsOf(description, directory)
-      .map((input) => given.find(({ name }) => name === input.name) ?? input)
-      .concat(localInputs(options).slice(STAGE_COUNT_MAX))
-  for (const job of jobs) await checkInputs(inputsFor(job))
-  const submissionOf = (text: JobText, raw: Plain): Submittable => ({
-    raw,
-    inputs: inputsFor(text),
-    secrets: text.secrets,
-    yes: options.yes,
-    envFromDirectory: options.envFrom === undefined ? directory : '.',
+  const submissionOf = (text: JobText, raw: Plain): Plan => ({
+    ...planned.get(text)!,
+    raw: raw as JobFields,
     ...(key !== undefined && { key: jobs.length === 1 ? key : `${key}/${jobs.indexOf(text) + 1}` }),
   })
-  for (const job of jobs) await checkEnvironment(submissionOf(job, job.raw))
   if (dryRun) {
     for (const { raw } of jobs) warnAboutLogins(context, raw, options)
-    for (const job of ordered) {
-      const raw = withLinks(job.text.raw, job, () => PLACEHOLDER_ID)
-      await checkSize(context, submissionOf(job.text, raw))
-    }
+    await checkSizes(
+      context,
+      ordered.map((job) =>
+        submissionOf(
+          job.text,
+          withLinks(job.text.raw, job, () => PLACEHOLDER_ID),
+        ),
+      ),
+    )
     return showJobs(context, jobs)
   }
   const known = await findOthers(context, ordered)
@@ -84,8 +57,9 @@ export async function submit(context: CommandContext, file: string, flags: Submi
       const raw = raws.get(job.text)!
       const idOf = ({ job: other }: Link): string =>
         typeof other === 'string' ? known.get(other)! : accepted.get(other)!.id
-      const linked = await withEarlierResults(context, submissionOf(job.text, withLinks(raw, job, idOf)))
-      const submitted = await submitDescription(context, linked)
+      const plan = submissionOf(job.text, withLinks(raw, job, idOf))
+      const submitted = await submitDescription(context, await withEarlierResults(context, plan))
+      remember(context, submitted.id, plan)
       if (accepted.size === 0) warnIfUnderReplicated(context, submitted)
       accepted.set(job.text, submitted)
     } catch (thrown) {

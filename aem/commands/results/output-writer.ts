@@ -7,6 +7,8 @@ export interface WriterOptions {
   readonly unit: number
   /** The array element, if several elements are shown together. */
   readonly element?: number | undefined
+  /** What to call the unit instead of its number. */
+  readonly name?: string | undefined
   /** Prefixes each line with `[name] `. */
   readonly label: boolean
   /** With `--json`, prints each chunk as a record: `{ element, unit, stream, offset, base64 }`. */
@@ -28,7 +30,7 @@ export class OutputWriter {
   constructor(output: Output, options: WriterOptions) {
     this.#output = output
     this.#options = options
-    this.#label = new TextEncoder().encode(`[${unitName(options.unit, options.element)}] `)
+    this.#label = new TextEncoder().encode(`[${options.name ?? unitName(options.unit, options.element)}] `)
   }
 
   write(bytes: Uint8Array): void {

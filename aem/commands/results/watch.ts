@@ -12,9 +12,14 @@ export interface WatchOptions {
   readonly record?: boolean
   /** Follows only the unit with this index. */
   readonly unit?: number
+  /** The items of an `each` array. They label the lines; without labels, each element's output is printed in one piece. */
+  readonly items?: readonly string[] | undefined
   readonly signal: AbortSignal
   /** Called, after a warning, for each stream that could not be read in full. */
   readonly onReadError?: (error: RoostError) => void
+  /** Stops the output, but not the wait. */
+  readonly muted?: AbortSignal
+  readonly onEvent?: (event: JobEvent) => void
 }
 
 type Ended = Extract<JobEvent, { type: 'ended' }>
@@ -29,6 +34,7 @@ export async function watchJob(context: CommandContext, id: string, options: Wat
   let lastReason = ''
   for await (const event of jobEvents(context, id, { from: 1, follow: true, signal: options.signal })) {
     setup.handleEvent(event)
+    options.onEvent?.(event)
     if (event.type === 'queued' && event.reason !== lastReason) context.output.progress(`queued: ${event.reason}`)
     if (event.type === 'queued') lastReason = event.reason
     if (event.type === 'elements') for (const one of event.events) followers.handleEvent(id, one.event, one.element)
@@ -50,11 +56,14 @@ class UnitFollowers {
   readonly #context: CommandContext
   readonly #options: WatchOptions
   readonly #units = new Map<string, UnitFollower>()
-  readonly #semaphore = new Semaphore(FOLLOWED_COUNT_MAX)
+  readonly #semaphore: Semaphore
+  readonly #isGrouped: boolean
 
   constructor(context: CommandContext, options: WatchOptions) {
     this.#context = context
     this.#options = options
+    this.#isGrouped = options.items !== undefined && !options.label
+    this.#semaphore = new Semaphore(this.#isGrouped ? 1 : FOLLOWED_COUNT_MAX)
   }
 
   /** Handles an event of the job or of one array element. */
@@ -68,7 +77,7 @@ class UnitFollowers {
     const unit = this.#unitOf({ id, index: event.unit, attempt: event.attempt, element })
     switch (event.type) {
       case 'unit-started':
-        return unit?.follow()
+        return this.#isGrouped ? undefined : unit?.follow()
       case 'unit-exited':
         // A unit has output even if it exited before its start was reported.
         // One that never started has output only after a failed build, and then its stdout is listed as empty.
@@ -78,7 +87,7 @@ class UnitFollowers {
         return unit?.stop()
       case 'unit-found':
         output.progress(`unit ${unitName(event.unit, element)} found: ${event.reason}`)
-        return unit?.follow()
+        return this.#isGrouped ? undefined : unit?.follow()
     }
   }
 
@@ -127,7 +136,11 @@ class UnitFollower {
     this.#empty = empty ?? this.#empty
     if (this.#following) return
     this.#following = new AbortController()
-    const signal = AbortSignal.any([this.#options.signal, this.#following.signal])
+    const signal = AbortSignal.any([
+      this.#options.signal,
+      this.#following.signal,
+      this.#options.muted ?? this.#options.signal,
+    ])
     const printing = this.#semaphore.run(async () => {
       // A short unit's exit arrives together with its start. Wait for it, because it says which streams are empty.
       await turn()
@@ -146,8 +159,9 @@ class UnitFollower {
   async #print(stream: OutputStream, signal: AbortSignal): Promise<void> {
     const { output } = this.#context
     const { index, element } = this.#unit
-    const { label, record = false } = this.#options
-    const writer = new OutputWriter(output, { stream, unit: index, element, label, record })
+    const { label, record = false, items } = this.#options
+    const name = element === undefined ? undefined : items?.[element - 1]
+    const writer = new OutputWriter(output, { stream, unit: index, element, name, label, record })
     try {
       const chunks = unitOutput(this.#context, this.#unit, {
         stream,

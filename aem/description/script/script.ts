@@ -49,7 +49,7 @@ function parseJob(source: string, file: string, invocation: ReadOptions, dialect
   }
   noteIgnoredDialects(text, draft, dialectJob?.dialect)
   noteInactiveDirectives(text, below, draft)
-  const job = draft.finish(WHOLE)
+  const job: JobText = { ...draft.finish(WHOLE), isScript: true }
   if (!slurm) return job
   return {
     ...withOverrides(job, slurm.overrides),

@@ -1,6 +1,7 @@
 import { join } from 'node:path'
 import { RoostError } from '../../../overlay/index.ts'
 import { NETWORK_ID_SCRIPT, type Exec, type TerminalSize } from '../../protocol/index.ts'
+import { folderOf } from '../environment.ts'
 import { CONTAINER_ROOT } from '../isolation/index.ts'
 import { SCRIPTS } from '../scripts/index.ts'
 import { findProgram } from '../system/index.ts'
@@ -14,17 +15,23 @@ const DEFAULT_SIZE: TerminalSize = { rows: 24, columns: 80 }
 /** Starts the command or the built-in service that an owner's request names. */
 export function startSession(unit: RunningUnit, { service, address = [], command, terminal }: Exec): ExecSession {
   const root = unit.confinement?.image ? CONTAINER_ROOT : ''
+  if (service === undefined) return new ExecSession(unit, command, terminal)
   switch (service) {
-    case undefined:
-      return new ExecSession(unit, command, terminal)
     case 'console':
       return new ConsoleSession(unit, terminal ?? DEFAULT_SIZE)
     case 'network':
-      return new ExecSession(beside(unit), ['/bin/sh', '-c', unit.confinement?.hasNetwork === false ? '' : NETWORK_ID_SCRIPT])
+      return new ExecSession(beside(unit), [
+        '/bin/sh',
+        '-c',
+        unit.confinement?.hasNetwork === false ? '' : NETWORK_ID_SCRIPT,
+      ])
     case 'connect':
       return perlSession(unit, SCRIPTS['connect.pl'], address.length === 1 ? [`${root}${address[0]}`] : address)
     case 'sftp':
-      return perlSession(unit, SCRIPTS['sftp-server.pl'], [root, join(unit.directory.work, unit.order.workdir ?? '')])
+      return perlSession(unit, SCRIPTS['sftp-server.pl'], [
+        root,
+        join(folderOf(unit.order, unit.directory), unit.order.workdir ?? ''),
+      ])
   }
 }
 

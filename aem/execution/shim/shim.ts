@@ -81,7 +81,10 @@ export function cgroupLines(cgroup: readonly ShimLine[] = []): string {
 }
 
 /** Returns the command that a shim runs and the signals to ignore when starting it. */
-export function commandOf({ run, wrapper, console = [] }: ShimOptions): { readonly ignored: string; readonly command: string[] } {
+export function commandOf({ run, wrapper, console = [] }: ShimOptions): {
+  readonly ignored: string
+  readonly command: string[]
+} {
   const command = typeof run === 'string' ? ['sh', '-c', run] : run
   return { ignored: wrapper ? IGNORED_SIGNALS : '', command: [...console, ...(wrapper ?? []), ...command] }
 }

@@ -46,7 +46,8 @@ export function readEach(job: FieldReader): { readonly each?: Each } {
 }
 
 function readPatterns(fields: FieldReader, name: string): readonly string[] | undefined {
-  if (Array.isArray(fields.take(name))) return fields.texts(name, { countMax: ELEMENTS_COUNT_MAX, charsMax: SOURCE_CHARS_MAX })
+  if (Array.isArray(fields.take(name)))
+    return fields.texts(name, { countMax: ELEMENTS_COUNT_MAX, charsMax: SOURCE_CHARS_MAX })
   const pattern = fields.text(name, SOURCE_CHARS_MAX)
   return pattern === undefined ? undefined : [pattern]
 }
@@ -58,7 +59,8 @@ export function itemsOrderOf(
 ): { readonly items?: ItemsOrder } {
   if (!each) return {}
   const input = inputs.find(({ name }) => name === ITEMS_INPUT)
-  if (!input || !array) throw malformedJob(['each'], `the items were not sent; set \`array\` and add the input ${ITEMS_INPUT}`)
+  if (!input || !array)
+    throw malformedJob(['each'], `the items were not sent; set \`array\` and add the input ${ITEMS_INPUT}`)
   const { argumentsCount } = each
   return { items: { input, ...(argumentsCount !== undefined && { argumentsCount }) } }
 }

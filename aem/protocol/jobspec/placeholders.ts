@@ -47,7 +47,9 @@ export function commandForItem(
   const words = template.slice(first).some(mentionsItem) ? template : [...template, '{}']
   const run = words.map((word, at) => {
     if (at < first) return word
-    return at === scriptAt ? withVariables(word) : word.replaceAll(PLACEHOLDER, (found) => env[VARIABLES[found as Placeholder]])
+    return at === scriptAt
+      ? withVariables(word)
+      : word.replaceAll(PLACEHOLDER, (found) => env[VARIABLES[found as Placeholder]])
   })
   return { run, env }
 }
@@ -60,7 +62,9 @@ function mentionsItem(text: string): boolean {
 function scriptIndex(words: readonly string[]): number {
   const shellAt = words.findIndex((word) => SHELL.test(word))
   if (shellAt === -1) return -1
-  const operandAt = words.findIndex((word, at) => at > shellAt && !/^[-+]/.test(word) && !/^[-+][a-z]*o$/i.test(words[at - 1] ?? ''))
+  const operandAt = words.findIndex(
+    (word, at) => at > shellAt && !/^[-+]/.test(word) && !/^[-+][a-z]*o$/i.test(words[at - 1] ?? ''),
+  )
   return words.slice(shellAt, operandAt).some((word) => /^-[a-z]*c/i.test(word)) ? operandAt : -1
 }
 

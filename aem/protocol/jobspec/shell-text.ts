@@ -39,11 +39,15 @@ export function takesMoreWords(command: string): boolean {
   const text = command.trim()
   const quoting = quotingOf(text)
   const bare = text.replaceAll(/./gs, (char, at: number) => (quoting[at] === 'none' ? char : '_'))
-  return !quoting.includes('comment') && !/[|;&(\n]/.test(bare.replaceAll(/&&|[<>]&|\$\(/g, ''))
+  // Whatever precedes a final `exec` only prepares for it.
+  const start = [...bare.matchAll(/(?<=^|\s)exec /g)].at(-1)?.index ?? 0
+  return !quoting.includes('comment', start) && !/[|;&(\n]/.test(bare.slice(start).replaceAll(/&&|[<>]&|\$\(/g, ''))
 }
 
 /** Returns whether a shell command refers to its positional parameters. */
 export function usesParameters(command: string): boolean {
   const quoting = quotingOf(command)
-  return [...command.matchAll(/\$\{?[1-9@*]/g)].some(({ index }) => quoting[index] === 'none' || quoting[index] === 'double')
+  return [...command.matchAll(/\$\{?[1-9@*]/g)].some(
+    ({ index }) => quoting[index] === 'none' || quoting[index] === 'double',
+  )
 }

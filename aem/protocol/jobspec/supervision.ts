@@ -38,8 +38,10 @@ export function readSupervision(job: FieldReader): Supervision & { readonly node
   }
 }
 
-export function supervisionOrderOf(job: Supervision & { readonly array?: ArrayDescription }): SupervisionOrder {
-  const { tasks, modules, graceMs, signal, array } = job
+export function supervisionOrderOf(
+  job: Supervision & { readonly array?: ArrayDescription; readonly wholeArray?: ArrayDescription },
+): SupervisionOrder {
+  const { tasks, modules, graceMs, signal, wholeArray: array = job.array } = job
   return {
     ...(tasks && { tasks }),
     ...(tasks && array && { arrayRange: rangeOf(array) }),

@@ -29,6 +29,7 @@ export interface Login {
 interface StagedJob {
   readonly tasks?: object
   readonly array?: ArrayDescription
+  readonly wholeArray?: ArrayDescription
   readonly stage: Transfers & { readonly from?: readonly RemoteFile[]; readonly to?: string }
 }
 
@@ -99,11 +100,11 @@ function readLogin(table: FieldReader, server: string): Login {
 }
 
 /** Checks that each element has a value for each parameter, and that expanded names and URLs fit into an order. */
-export function checkTransfers({ array, stage }: StagedJob, pathCharsMax: number): void {
+export function checkTransfers({ array, wholeArray, stage }: StagedJob, pathCharsMax: number): void {
   if (!stage.upload && !stage.parameters) return
   const longest = new Map(['job', 'element', 'unit'].map((name) => [name, 26]))
   for (const [name, values] of Object.entries(stage.parameters ?? {})) {
-    if (!array || values.length !== elementCountOf(array))
+    if (!array || values.length !== elementCountOf(wholeArray ?? array))
       throw malformedJob(['stage', 'parameters', name], 'expected one value for each element of the array')
     longest.set(name, Math.max(longest.get(name) ?? 0, ...values.map(({ length }) => length)))
   }
@@ -127,11 +128,12 @@ interface UnitTransfers {
 }
 
 /** Returns the files that one unit fetches and sends. Only unit 0 uploads to a URL that has no `{unit}`. */
-export function transfersOf({ array, stage, tasks }: StagedJob, unitId: UnitId): UnitTransfers {
+export function transfersOf({ array, wholeArray, stage, tasks }: StagedJob, unitId: UnitId): UnitTransfers {
   const { from, to, upload = [], logins, parameters } = stage
   if (!from && to === undefined && upload.length === 0) return {}
   const { jobId = '', index } = parseUnitId(unitId) ?? {}
-  const position = parameters && array ? indexesOf(array).indexOf(parseElementId(jobId)?.element ?? -1) : -1
+  const position =
+    parameters && array ? indexesOf(wholeArray ?? array).indexOf(parseElementId(jobId)?.element ?? -1) : -1
   const fill = (text: string): string =>
     text.replaceAll(PLACEHOLDER, (all, name: string) => parameters?.[name]?.[position] ?? all)
   const uploads = upload

@@ -3,12 +3,14 @@ import {
   JOB_ACTIONS,
   ownUnits,
   submittedIdOf,
+  withoutSecrets,
   type JobAction,
   type JobEvent,
   type JobId,
   type JobView,
 } from '../../protocol/index.ts'
 import {
+  bodyOf,
   boundedJson,
   decodeStatement,
   filterJobs,
@@ -114,6 +116,19 @@ export class JobApi {
       signal: call.signal,
     })
     return jobSchema.parse(await boundedJson(response, JOB_BYTES_MAX))
+  }
+
+  /** Streams an input file to the job's owner. Secrets cannot be read back. */
+  async ownInput(prefix: string, name: string, call: ApiRequest): Promise<ReadableStream<Uint8Array>> {
+    const { agent, inputs, readers, remoteJobs } = this.#dependencies
+    const { id, controller } = await this.#resolver.resolve(prefix, call)
+    if (controller !== undefined)
+      return bodyOf(await remoteJobs.ask(id, `/jobs/${id}/inputs/${encodeURIComponent(name)}`, forwardedInit(call)))
+    const view = await agent.find(id)
+    readers.require(view, call)
+    const input = withoutSecrets(view.inputs).find((file) => file.name === name)
+    if (input) return inputs.read(submittedIdOf(id), input)
+    throw new RoostError('RECORD_NOT_FOUND', `the job has no input file ${JSON.stringify(name)}`)
   }
 
   /** Streams an input file. Inputs are private, so only nodes that run a unit of the job may fetch them. */

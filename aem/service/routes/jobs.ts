@@ -62,8 +62,8 @@ const routes = {
   input: createRoute({
     method: 'get',
     path: '/jobs/{id}/inputs/{name}',
-    summary: 'Download an input file (only for nodes that run the job)',
-    request: { params: jobParamsSchema.extend(nameParameter) },
+    summary: 'Download an input file (only for the owner and for nodes that run the job)',
+    request: { headers: readingHeadersSchema, params: jobParamsSchema.extend(nameParameter) },
     responses: bytes('application/octet-stream', 'The file contents'),
   }),
   attachable: createRoute({
@@ -103,7 +103,12 @@ export function submitAndInspectRoutes({ submissions, jobs, events, localUnits }
     })
     .openapi(routes.input, async (context) => {
       const { id, name } = context.req.valid('param')
-      return stream(context, OCTETS, await jobs.input(id, name, requestOf(context)))
+      const call = requestOf(context)
+      return stream(
+        context,
+        OCTETS,
+        await (call.statement ? jobs.ownInput(jobPrefix(id), name, call) : jobs.input(id, name, call)),
+      )
     })
     .openapi(routes.attachable, (context) =>
       context.json(localUnits.attachable(context.req.valid('param').pid, requestOf(context)), 200),

@@ -63,7 +63,7 @@ export class Channel {
 
   /** Sends output, waiting for the client to make room. Calls must not overlap. */
   readonly write = async (stream: OutputStream, bytes: Uint8Array): Promise<void> => {
-    for (let rest = bytes; rest.length > 0 && !this.signal.aborted; ) {
+    for (let rest = bytes; rest.length > 0 && !this.signal.aborted;) {
       const part = rest.subarray(0, Math.min(this.#windowBytes, this.#dataBytesMax))
       this.#windowBytes -= part.length
       rest = rest.subarray(part.length)

@@ -5,7 +5,14 @@ import { quote } from '../../../description/index.ts'
 export const HOST_PREFIX = 'roost-'
 
 /** The variables that select a daemon and a user. An editor starts ssh without the shell's environment. */
-const LOCATION_VARIABLES = ['ROOST_CONFIG_DIR', 'ROOST_DATA', 'ROOST_DEV_DIR', 'XDG_CONFIG_HOME', 'XDG_DATA_HOME', 'XDG_STATE_HOME']
+const LOCATION_VARIABLES = [
+  'ROOST_CONFIG_DIR',
+  'ROOST_DATA',
+  'ROOST_DEV_DIR',
+  'XDG_CONFIG_HOME',
+  'XDG_DATA_HOME',
+  'XDG_STATE_HOME',
+]
 
 /** The global flags that select a daemon. */
 export interface DaemonFlags {

@@ -12,7 +12,8 @@ const OPEN_FAILURE = { connectFailed: 2, unknownType: 3, resourceShortage: 4 } a
 const SSH_FAILED = 255
 
 /** Changes to the directory `$0`, then runs bash if it is installed, otherwise sh. */
-const LOGIN = 'cd "./$0" || exit; SHELL=$(command -v bash || echo /bin/sh); export SHELL; exec "$SHELL" "$@"'
+const LOGIN =
+  'cd "${ROOST_FOLDER:-.}/$0" || exit; SHELL=$(command -v bash || echo /bin/sh); export SHELL; exec "$SHELL" "$@"'
 
 /** Returns the command that starts a shell in the job's working directory, to run `script` if it is given. */
 export function loginCommand(workdir: string, script?: string): readonly string[] {

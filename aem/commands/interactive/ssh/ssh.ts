@@ -25,7 +25,12 @@ const DRAIN_MS = 2_000
  * `roost ssh [JOB] [COMMAND...]`: speaks SSH on standard input and output, as a ProxyCommand. At a terminal, or with a
  * command, it runs a shell itself.
  */
-export async function ssh(context: CommandContext, host: string | undefined, words: readonly string[], options: SshOptions): Promise<void> {
+export async function ssh(
+  context: CommandContext,
+  host: string | undefined,
+  words: readonly string[],
+  options: SshOptions,
+): Promise<void> {
   const { output } = context
   const { unit = 0 } = options
   if (Number.isNaN(unit)) throw new RoostError('USAGE', '--unit must be a unit index, counted from 0')
@@ -35,11 +40,14 @@ export async function ssh(context: CommandContext, host: string | undefined, wor
     const config = sshConfig(alias, options)
     output.document({ host: alias, config })
     output.line(config)
-    return output.progress(`with this in ~/.ssh/config, ssh, scp and VS Code can connect to ${alias.replace('*', 'JOB')}`)
+    return output.progress(
+      `with this in ~/.ssh/config, ssh, scp and VS Code can connect to ${alias.replace('*', 'JOB')}`,
+    )
   }
   const job = await runningJob(context, name, unit)
   if (words.length === 0 && !process.stdin.isTTY) return proxy(context, job, unit)
-  if (words.length === 0) output.progress(`for ssh, scp and VS Code, run \`roost ssh --print-config ${shortId(job.id)} >> ~/.ssh/config\``)
+  if (words.length === 0)
+    output.progress(`for ssh, scp and VS Code, run \`roost ssh --print-config ${shortId(job.id)} >> ~/.ssh/config\``)
   const command = loginCommand(job.description?.workdir ?? '', words.join(' ') || undefined)
   return exec(context, job.id, command, { unit, terminal: true })
 }

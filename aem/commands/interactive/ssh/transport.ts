@@ -1,7 +1,18 @@
 // The server side of SSH's transport layer (RFC 4253), with one algorithm of each kind: Curve25519 (RFC 8731), Ed25519
 // (RFC 8709) and AES-GCM (RFC 5647). It only ever runs on the pipe between ssh and its ProxyCommand, so it protects
 // nothing: roost's own connections encrypt the traffic between machines, and its signatures authenticate the user.
-import { createCipheriv, createDecipheriv, createHash, createPrivateKey, createPublicKey, diffieHellman, generateKeyPairSync, randomBytes, sign, type KeyObject } from 'node:crypto'
+import {
+  createCipheriv,
+  createDecipheriv,
+  createHash,
+  createPrivateKey,
+  createPublicKey,
+  diffieHellman,
+  generateKeyPairSync,
+  randomBytes,
+  sign,
+  type KeyObject,
+} from 'node:crypto'
 import { RoostError } from '../../../../overlay/index.ts'
 import { encodeFields, encodeMessage, Message, MESSAGE, protocolError, type Field } from './wire.ts'
 
@@ -50,7 +61,7 @@ export class Transport {
       this.#unread = Buffer.concat([this.#unread, chunk])
       this.#clientVersion ??= this.#exchangeVersions()
       if (this.#clientVersion === undefined) continue
-      for (let payload; (payload = this.#readPacket()); ) {
+      for (let payload; (payload = this.#readPacket());) {
         const message = new Message(payload)
         if (message.type === MESSAGE.disconnect) return
         if (message.type === MESSAGE.kexInit) this.#offer(payload)
@@ -79,7 +90,11 @@ export class Transport {
   }
 
   #offer(clientOffer: Buffer): void {
-    const offer = Buffer.concat([Uint8Array.of(MESSAGE.kexInit), randomBytes(16), encodeFields(...ALGORITHMS, false, 0)])
+    const offer = Buffer.concat([
+      Uint8Array.of(MESSAGE.kexInit),
+      randomBytes(16),
+      encodeFields(...ALGORITHMS, false, 0),
+    ])
     this.#writePacket(offer)
     this.#exchange = { offers: [clientOffer, offer], held: [] }
   }
@@ -88,7 +103,10 @@ export class Transport {
     if (!this.#exchange) throw protocolError('a key before its list of algorithms')
     const { offers, held } = this.#exchange
     const { privateKey } = generateKeyPairSync('x25519')
-    const publicKey = createPublicKey({ format: 'jwk', key: { kty: 'OKP', crv: 'X25519', x: clientPublic.toString('base64url') } })
+    const publicKey = createPublicKey({
+      format: 'jwk',
+      key: { kty: 'OKP', crv: 'X25519', x: clientPublic.toString('base64url') },
+    })
     const secret = encodeFields(mpint(diffieHellman({ privateKey, publicKey })))
     const ownPublic = publicBytes(privateKey)
     const host = encodeFields(HOST_KEY_TYPE, publicBytes(this.#hostKey))

@@ -85,8 +85,17 @@ export const descriptionSchema = z
     deadlineMs: z.number().optional(),
     array: z.object({ indexes: z.string(), atOnce: z.int().optional() }).optional(),
     wholeArray: z.object({ indexes: z.string(), atOnce: z.int().optional() }).optional(),
-    each: z.object({ files: z.array(z.string()).readonly(), lines: z.string(), argumentsCount: z.int() }).partial().optional(),
-    interactive: z.object({ input: z.boolean(), terminal: z.boolean(), ports: z.array(z.object({ local: z.int(), remote: z.int() })).readonly() }).optional(),
+    each: z
+      .object({ files: z.array(z.string()).readonly(), lines: z.string(), argumentsCount: z.int() })
+      .partial()
+      .optional(),
+    interactive: z
+      .object({
+        input: z.boolean(),
+        terminal: z.boolean(),
+        ports: z.array(z.object({ local: z.int(), remote: z.int() })).readonly(),
+      })
+      .optional(),
     retries: z.object({ nodeLoss: z.int(), exit: z.int(), codes: z.array(z.int()).readonly().optional() }).optional(),
     onNodeLoss: z.enum(NODE_LOSS_CHOICES).optional(),
     queueTimeoutMs: z.number().optional(),

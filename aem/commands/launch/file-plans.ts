@@ -1,0 +1,83 @@
+import { statSync } from 'node:fs'
+import { dirname, resolve } from 'node:path'
+import { RoostError } from '../../../overlay/index.ts'
+import type { CommandContext } from '../../../overlay/contract/index.ts'
+import type { JobText } from '../../description/index.ts'
+import { malformedJob, readDescription, STAGE_COUNT_MAX, type JobFields } from '../../protocol/index.ts'
+import { checkEnvironment, checkInputs, expandItems, inputsOf } from '../client/index.ts'
+import { readSubmittedJobs } from '../job-file.ts'
+import { jobFieldsOf, localInputs, type JobOptions } from '../job-options.ts'
+import { checked, type Plan } from './plan.ts'
+import type { SbatchFlags } from './sbatch-flags.ts'
+import { uriMapOf, type StagingOptions } from './staging-options.ts'
+import { startFieldsOf } from './start-fields.ts'
+
+export interface FileOptions extends JobOptions, SbatchFlags, StagingOptions {
+  /** Arguments for the job's script or program. */
+  readonly args?: readonly string[]
+}
+
+/**
+ * Reads a job file, applies the command line, and checks each job and its local files. Paths in the file are relative
+ * to it, and paths in options to the current directory. `known` replaces the items of `each`.
+ */
+export async function planFile(
+  context: CommandContext,
+  file: string,
+  options: FileOptions,
+  known?: readonly string[],
+): Promise<ReadonlyMap<JobText, Plan>> {
+  if (file === '-' && options.eachLine === '-')
+    throw new RoostError('USAGE', 'the job file and --each-line cannot both be standard input')
+  // Expand --each first, because a script's output file names depend on whether it is an array.
+  const overrides = await expandItems({ ...jobFieldsOf(options), ...startFieldsOf(options) }, process.cwd(), known)
+  const { args = [], sbatch = [], wrap } = options
+  const jobs = await readSubmittedJobs(context, file, {
+    overrides: overrides.raw,
+    args,
+    sbatch,
+    wrap,
+    uriMap: uriMapOf(options),
+  })
+  for (const { notes } of jobs) for (const note of notes) context.output.progress(note, 'warning')
+  if (!jobs[0]?.flags?.quiet)
+    for (const { remarks = [] } of jobs) for (const remark of remarks) context.output.progress(remark)
+  const directory = file === '-' ? process.cwd() : dirname(resolve(file))
+  const modifiedMs = wrap === undefined ? modifiedMsOf(file) : 0
+  const given = [...localInputs(options), ...jobs.flatMap(({ inputs = [] }) => inputs)]
+  const plans = new Map<JobText, Plan>()
+  for (const [position, job] of jobs.entries()) {
+    if (job.description.interactive)
+      throw job.placed(malformedJob(['interactive'], 'only `roost run` can start an interactive job'))
+    const fields = job.raw as JobFields
+    const {
+      raw,
+      inputs: added,
+      items,
+    } = overrides.items ? { ...overrides, raw: fields } : await expandItems(fields, directory, known)
+    const listed = inputsOf(job.description, directory)
+      .map((input) => given.find(({ name }) => name === input.name) ?? input)
+      .concat(localInputs(options).slice(STAGE_COUNT_MAX))
+    const plan = checked({
+      raw,
+      inputs: [...listed, ...added],
+      items,
+      yes: options.yes,
+      secrets: job.secrets,
+      envFromDirectory: options.envFrom === undefined ? directory : '.',
+      ...(modifiedMs !== undefined && {
+        recipe: { directory: process.cwd(), options, source: { file, position, modifiedMs } },
+      }),
+    })
+    await checkInputs(listed)
+    await checkEnvironment(plan)
+    plans.set({ ...job, raw, description: readDescription(raw) }, plan)
+  }
+  return plans
+}
+
+/** Returns when a job file was last changed, or undefined if it cannot be read again. */
+export function modifiedMsOf(file: string): number | undefined {
+  const stats = file === '-' || file.startsWith('/dev/') ? undefined : statSync(file, { throwIfNoEntry: false })
+  return stats?.isFile() ? stats.mtimeMs : undefined
+}

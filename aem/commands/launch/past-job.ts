@@ -1,0 +1,80 @@
+import { hash } from 'node:crypto'
+import { RoostError } from '../../../overlay/index.ts'
+import type { CommandContext } from '../../../overlay/contract/index.ts'
+import {
+  indexesOf,
+  isFinal,
+  ITEM_SEPARATOR,
+  ITEMS_INPUT,
+  parseElementId,
+  readDescription,
+  submittedIdOf,
+  withoutSecrets,
+  type InputFile,
+  type JobDescription,
+  type JobFields,
+} from '../../protocol/index.ts'
+import type { Job } from '../../service/index.ts'
+import { readingHeaders, requestJson, shortId, showJob, type InputSource } from '../client/index.ts'
+
+/** One of the user's jobs, as it was submitted. */
+export interface PastJob {
+  /** The job or array element that the user named. */
+  readonly job: Job
+  /** The id of the job or of the whole array. */
+  readonly id: string
+  readonly raw: JobFields
+  readonly description: JobDescription
+}
+
+export async function fetchPastJob(context: CommandContext, name: string): Promise<PastJob> {
+  const job = await showJob(context, name)
+  const id = submittedIdOf(job.id)
+  if (!job.description) throw new RoostError('DENIED', `only its owner may rerun job ${shortId(id)}`)
+  const raw = await requestJson<JobFields>(context, `/jobs/${id}/description`, {
+    headers: await readingHeaders(context, id),
+  })
+  const description = readDescription(raw)
+  if (description.reserve || description.attached)
+    throw new RoostError(
+      'USAGE',
+      `${shortId(id)} is ${description.reserve ? 'a reservation' : 'an attached process'}, so it has no command to repeat`,
+    )
+  return { job, id, raw, description }
+}
+
+/** Returns the elements to repeat, or undefined for the whole job. An empty list means that nothing failed. */
+export function elementsToRepeat({ job, description }: PastJob, onlyFailed: boolean): readonly number[] | undefined {
+  const hasFailed = ({ state }: Pick<Job, 'state'>): boolean => isFinal(state) && state !== 'done'
+  if (onlyFailed && job.array) return job.array.groups.filter(hasFailed).flatMap((group) => [...indexesOf(group)])
+  if (onlyFailed && !hasFailed(job)) return []
+  const element = parseElementId(job.id)?.element
+  if (element !== undefined) return [element]
+  return description.wholeArray && description.array && [...indexesOf(description.array)]
+}
+
+/** Downloads the files that were sent with the submission itself, apart from its secrets. */
+export async function fetchInputs(context: CommandContext, { id, job }: PastJob): Promise<readonly InputSource[]> {
+  const inputs: InputSource[] = []
+  for (const input of withoutSecrets(job.inputs ?? []))
+    inputs.push({ name: input.name, file: input.name, bytes: await fetchInput(context, id, input) })
+  return inputs
+}
+
+export async function fetchItems(
+  context: CommandContext,
+  { id, job }: PastJob,
+): Promise<readonly string[] | undefined> {
+  const input = job.inputs?.find(({ name }) => name === ITEMS_INPUT)
+  return input && (await fetchInput(context, id, input)).toString().split(ITEM_SEPARATOR)
+}
+
+async function fetchInput(context: CommandContext, id: string, { name, sha256 }: InputFile): Promise<Buffer> {
+  const headers = await readingHeaders(context, id)
+  const response = await context.fetch(`http://roost/aem/jobs/${id}/inputs/${encodeURIComponent(name)}`, { headers })
+  const bytes = Buffer.from(await response.arrayBuffer())
+  if (hash('sha256', bytes) === sha256) return bytes
+  throw new RoostError('STORE_FAILED', `the stored input ${name} of job ${shortId(id)} is damaged`, {
+    hint: 'submit the job again from its files',
+  })
+}

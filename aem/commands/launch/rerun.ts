@@ -1,0 +1,178 @@
+import { existsSync } from 'node:fs'
+import { resolve } from 'node:path'
+import { asRoostError, RoostError } from '../../../overlay/index.ts'
+import type { CommandContext } from '../../../overlay/contract/index.ts'
+import { isFinal, mergeFields, readDescription, subsetText, type JobFields } from '../../protocol/index.ts'
+import { findReservation, listItems, shortId } from '../client/index.ts'
+import { jobFieldsOf, type JobOptions } from '../job-options.ts'
+import { withEarlierResults } from '../results/index.ts'
+import { modifiedMsOf, planFile } from './file-plans.ts'
+import { runInForeground } from './follow.ts'
+import { elementsToRepeat, fetchInputs, fetchItems, fetchPastJob, type PastJob } from './past-job.ts'
+import { checked, recipeOf, submitPlan, type Plan, type Recipe } from './plan.ts'
+import { dependenciesFor, linkedFilesFor } from './rerun-links.ts'
+import { planCommand } from './run.ts'
+import { withLogins } from './staging-options.ts'
+
+export interface RerunOptions extends JobOptions {
+  readonly failed?: true
+  readonly same?: true
+  readonly detach?: true
+  readonly label?: true
+  /** `false` if `--no-deps` is given. */
+  readonly deps?: boolean
+}
+
+/** Fields that applied to the first run only, or that are worked out again. */
+const DROPPED_FIELDS: ReadonlySet<string> = new Set(['after', 'after-mode', 'begin', 'deadline', 'hold', 'reservation'])
+
+/**
+ * `roost rerun JOB`: submits a job again and follows it like `run`. If it came from this machine, its job file, folder
+ * and inputs are read again, because a rerun usually follows a fix. Otherwise the grid's copies are used.
+ */
+export async function rerun(context: CommandContext, name: string, options: RerunOptions): Promise<void> {
+  const { failed = false, same, detach, label: _label, deps = true, ...overrides } = options
+  const { output } = context
+  const past = await fetchPastJob(context, name)
+  if (detach && past.description.interactive) throw new RoostError('USAGE', 'an interactive job cannot be detached')
+  if (!isFinal(past.job.state)) output.progress(`job ${shortId(past.job.id)} is still ${past.job.state}`, 'warning')
+  const recipe = same ? undefined : usableRecipe(context, past)
+  const wanted = elementsToRepeat(past, failed)
+  const { items, elements } = recipe
+    ? await currentItems(context, past, wanted)
+    : { items: undefined, elements: wanted }
+  if (elements?.length === 0) {
+    output.document({ id: null })
+    return output.progress(
+      `job ${shortId(past.job.id)} has nothing to repeat${wanted?.length === 0 ? ': nothing has failed' : ''}`,
+    )
+  }
+  const base = recipe
+    ? await planFromFiles(context, past, { ...recipe, options: combined(recipe.options, overrides) }, items)
+    : await planFromGrid(context, past, overrides)
+  const { array, wholeArray = array } = readDescription(base.raw)
+  if (elements && !wholeArray)
+    throw new RoostError('CONFLICT', 'the job file no longer describes an array', {
+      hint: 'add --same to repeat the original',
+    })
+  const given = jobFieldsOf(overrides)
+  const raw = {
+    ...(deps && (await dependenciesFor(context, past.description))),
+    ...(await openReservation(context, past)),
+    ...Object.fromEntries(Object.entries(base.raw).filter(([field]) => !DROPPED_FIELDS.has(field) || field in given)),
+    ...(elements && wholeArray && { only: subsetText(wholeArray, elements) }),
+  }
+  const unlinked = checked({
+    ...base,
+    raw: mergeFields(raw, linkedFilesFor(context, past.description)),
+    repeats: past.job.id,
+  })
+  const plan = { ...unlinked, raw: (await withEarlierResults(context, unlinked)).raw as JobFields }
+  if (!detach) return runInForeground(context, plan, options)
+  const submitted = await submitPlan(context, plan)
+  output.document(submitted)
+  output.line(submitted.id)
+}
+
+/** Returns the job's command line if its files are still here. Otherwise says that the stored ones are used. */
+function usableRecipe(context: CommandContext, { id, description: { stage } }: PastJob): Recipe | undefined {
+  const recipe = recipeOf(context, id)
+  const path =
+    recipe &&
+    resolve(recipe.directory, 'file' in recipe.source && !('wrap' in recipe.options) ? recipe.source.file : '')
+  if (recipe && path && existsSync(recipe.directory) && existsSync(path)) return recipe
+  const reason = path ? `${path} no longer exists` : 'this machine has no record of where they came from'
+  if (recipe || stage.snapshot || stage.in.length > 0)
+    context.output.progress(`using the job's original files, because ${reason}`, 'warning')
+  return undefined
+}
+
+/**
+ * Chooses the items of a rerun. A whole job looks for them again. Single elements keep their numbers: corrected lines
+ * replace the old ones, and items that have been removed are skipped.
+ */
+async function currentItems(
+  context: CommandContext,
+  past: PastJob,
+  elements: readonly number[] | undefined,
+): Promise<{ readonly items: readonly string[] | undefined; readonly elements: readonly number[] | undefined }> {
+  const {
+    each,
+    stage: { directory = '' },
+  } = past.description
+  const canList =
+    each?.lines === undefined || (each.lines !== '-' && modifiedMsOf(resolve(directory, each.lines)) !== undefined)
+  const items = each && (elements || !canList) ? await fetchItems(context, past) : undefined
+  if (!each || !items || !elements || !canList) return { items, elements }
+  const lines = each.lines === undefined ? undefined : await listItems(each, directory)
+  const chosen = new Set(elements)
+  if (lines?.length === items.length && lines.every((line, at) => chosen.has(at + 1) || line === items[at]))
+    return { items: lines, elements }
+  const listed = lines && new Set(lines)
+  const remaining = elements.filter((index) => {
+    const item = items[index - 1] ?? ''
+    const exists = listed?.has(item) ?? existsSync(resolve(directory, item))
+    if (!exists)
+      context.output.progress(`skipping ${item}, which is no longer in ${each.lines ?? directory}`, 'warning')
+    return exists
+  })
+  return { items, elements: remaining }
+}
+
+async function planFromFiles(
+  context: CommandContext,
+  past: PastJob,
+  { directory, source, options }: Recipe,
+  items: readonly string[] | undefined,
+): Promise<Plan> {
+  if (directory !== process.cwd()) context.output.progress(`using the files in ${directory}`)
+  process.chdir(directory)
+  if ('words' in source) return planCommand(source.words, options, items)
+  const { file, position, modifiedMs } = source
+  const jobs = [...(await planFile(context, file, options, items))]
+  const hasChanged = (modifiedMsOf(file) ?? 0) !== modifiedMs
+  const named = jobs.filter(([job]) => job.description.name === past.description.name)
+  const isSingle = jobs.length === 1 && position === 0
+  const [, plan] =
+    (named.length === 1 ? named[0] : !hasChanged || isSingle || named.length > 1 ? jobs[position] : undefined) ?? []
+  if (!plan)
+    throw new RoostError('CONFLICT', `${file} no longer has a job named ${past.description.name}`, {
+      hint: 'add --same to repeat the original',
+    })
+  if (hasChanged)
+    context.output.progress(`${file} has changed, and the new version is used; --same repeats the original`, 'warning')
+  return { ...plan, raw: withLogins(plan.raw, options) as JobFields }
+}
+
+async function planFromGrid(context: CommandContext, past: PastJob, overrides: JobOptions): Promise<Plan> {
+  if (overrides.in || overrides.envFrom !== undefined)
+    throw new RoostError('USAGE', "--in and --env-from cannot change a job's stored files", {
+      hint: 'start a new job with `roost run` or `roost submit`',
+    })
+  return {
+    raw: mergeFields(past.raw, jobFieldsOf(overrides)),
+    inputs: await fetchInputs(context, past),
+    items: await fetchItems(context, past),
+    recipe: recipeOf(context, past.id),
+  }
+}
+
+/** Adds options to those of the first run. Repeatable ones accumulate. */
+function combined(first: JobOptions, added: JobOptions): JobOptions {
+  const entries = Object.entries(added).map(([name, value]: [string, unknown]) => {
+    const before = first[name as keyof JobOptions]
+    return [name, Array.isArray(before) && Array.isArray(value) ? [...new Set([...before, ...value])] : value]
+  })
+  return { ...first, ...(Object.fromEntries(entries) as JobOptions) }
+}
+
+async function openReservation(context: CommandContext, { description: { reservation } }: PastJob): Promise<JobFields> {
+  if (reservation === undefined) return {}
+  try {
+    if (!isFinal((await findReservation(context, reservation)).state)) return { reservation }
+  } catch (thrown) {
+    if (asRoostError(thrown).code !== 'JOB_NOT_FOUND') throw thrown
+  }
+  context.output.progress(`reservation ${shortId(reservation)} has ended, so the job runs outside it`, 'warning')
+  return {}
+}
