@@ -1,6 +1,6 @@
 import { lstatSync, readlinkSync } from 'node:fs'
 import { findProgram } from '../system/index.ts'
-import { NETWORK_PATHS, SYSTEM_PATHS, type IsolatedView, type UnitUser } from './isolator.ts'
+import { NETWORK_PATHS, SYSTEM_PATHS, isBelow, type IsolatedView, type UnitUser } from './isolator.ts'
 
 /** The absolute paths of the isolation tools, so that a job's PATH cannot substitute them. */
 export interface Tools {
@@ -26,13 +26,15 @@ export function findTools(path: string): Tools | undefined {
 }
 
 /** Returns the system directories and links that a unit sees. */
-export function systemEntries({ hasNetwork }: Pick<IsolatedView, 'hasNetwork'>): {
+export function systemEntries({ hasNetwork, hostMounts = [] }: Pick<IsolatedView, 'hasNetwork' | 'hostMounts'>): {
   directories: string[]
   links: { readonly path: string; readonly target: string }[]
 } {
   const directories: string[] = []
   const links: { path: string; target: string }[] = []
   for (const path of [...SYSTEM_PATHS, ...(hasNetwork ? NETWORK_PATHS : [])]) {
+    // A mount that is hidden by a later one could not be made read-only.
+    if (hostMounts.some((mount) => isBelow(path, mount.path))) continue
     const stat = lstatSync(path, { throwIfNoEntry: false })
     if (stat?.isDirectory()) directories.push(path)
     else if (stat?.isSymbolicLink()) links.push({ path, target: readlinkSync(path) })
