@@ -1,26 +1,82 @@
-import type { Host } from '../../overlay/contract/index.ts'
-import { asksForLive, findMisfit, largeEnough, requirementOf, type JobDescription } from '../protocol/index.ts'
+import type { FindResult, Host, NodeInfo } from '../../overlay/contract/index.ts'
+import {
+  asksForLive,
+  asksSensors,
+  findMisfit,
+  needsOf,
+  requirementOf,
+  unitSizeOf,
+  type JobDescription,
+} from '../protocol/index.ts'
 
-/** How long to search the rest of a large grid. A submission waits this long at most, and then gets no warning. */
+/** The timeout of each search. A search that times out yields no warning. */
 const SEARCH_MS = 1_000
 /** Extra nodes to search for, since a search is less exact than the check and knows nothing of `spread` and `pack`. */
 const SPARE_COUNT = 16
+/** How long a successful search is trusted, so that the elements of a waiting array do not repeat it. */
+const FITS_MS = 10_000
+/** How many successful searches are remembered. At the limit, all are forgotten. */
+const FITS_COUNT_MAX = 64
 
-/**
- * Explains why the grid could not run a job even if it were idle. Resolves to undefined if it could, or if that is
- * uncertain. No request is sent if the nodes that this daemon knows are enough.
- */
-export async function checkFit(
-  description: JobDescription,
-  { nodes, runtime }: Pick<Host, 'nodes' | 'runtime'>,
-): Promise<string | undefined> {
-  const known = nodes.list().filter(({ state }) => state !== 'left')
-  if (findMisfit(description, known, runtime) === undefined) return undefined
-  const query = { where: largeEnough(requirementOf(description), description), count: description.nodes + SPARE_COUNT }
-  const except = new Set(known.map(({ id }) => id))
-  const found = await nodes.find(query, { timeoutMs: SEARCH_MS, except }).catch(() => undefined)
-  if (!found?.explanation.complete) return undefined
-  const { silentCount, unfitCount } = found.explanation
-  if (silentCount > 0 || (unfitCount > 0 && asksForLive(description))) return undefined
-  return findMisfit(description, [...known, ...found.candidates], runtime)
+/** Finds the jobs that the grid could not run even if it were idle. For most jobs it sends no request. */
+export class FitCheck {
+  readonly #host: Pick<Host, 'nodes' | 'runtime'>
+  readonly #fitsUntilMs = new Map<string, number>()
+
+  constructor(host: Pick<Host, 'nodes' | 'runtime'>) {
+    this.#host = host
+  }
+
+  /** Explains why a job can never start. Resolves to undefined if it can, or if that is uncertain. */
+  async misfitOf(description: JobDescription): Promise<string | undefined> {
+    const { nodes, runtime } = this.#host
+    const known = nodes.list().filter(({ state }) => state !== 'left')
+    if (findMisfit(description, known, runtime) === undefined) return this.#missingSoftware(description, known)
+    // In a large grid, this daemon knows only some of the nodes.
+    const except = new Set(known.map(({ id }) => id))
+    const others = await this.#findAll(lastingQuery(description, known), description.nodes + SPARE_COUNT, except)
+    return others && findMisfit(description, [...known, ...others], runtime)
+  }
+
+  /** Checks the needs that descriptors do not cover, such as modules, by asking the nodes. */
+  async #missingSoftware(description: JobDescription, known: readonly NodeInfo[]): Promise<string | undefined> {
+    const needs = needsOf(description).filter(({ expression }) =>
+      asksSensors({ ...description, where: expression }, known),
+    )
+    if (needs.length === 0) return undefined
+    const { nowMs } = this.#host.runtime
+    const where = lastingQuery(description, known)
+    const key = `${description.nodes} ${where}`
+    if (nowMs < (this.#fitsUntilMs.get(key) ?? -Infinity)) return undefined
+    const matching = await this.#findAll(where, description.nodes)
+    if (matching === undefined) {
+      if (this.#fitsUntilMs.size >= FITS_COUNT_MAX) this.#fitsUntilMs.clear()
+      this.#fitsUntilMs.set(key, nowMs + FITS_MS)
+      return undefined
+    }
+    const providers = await Promise.all(needs.map(({ expression }) => this.#findAll(expression, 1)))
+    const missing = needs.filter((_, index) => providers[index]?.length === 0)
+    const quoted = (missing.length > 0 ? missing : needs).map(({ text }) => `\`${text}\``)
+    if (missing.length > 0) return `no node satisfies ${quoted.join(' or ')}`
+    return `too few suitable nodes satisfy ${quoted.join(' and ')}: ${description.nodes} requested, ${matching.length} found`
+  }
+
+  /** Returns all matching nodes if there are certainly fewer than `count`, and otherwise undefined. */
+  async #findAll(
+    where: string,
+    count: number,
+    except: ReadonlySet<string> = new Set(),
+  ): Promise<FindResult['candidates'] | undefined> {
+    const found = await this.#host.nodes.find({ where, count }, { timeoutMs: SEARCH_MS, except }).catch(() => undefined)
+    const isCertain = found?.explanation.complete && found.explanation.silentCount === 0
+    return isCertain && found.candidates.length < count ? found.candidates : undefined
+  }
+}
+
+/** Builds the query for nodes that could run a unit at some time. It omits a `where` that reads changing values. */
+function lastingQuery(description: JobDescription, known: readonly NodeInfo[]): string {
+  const { cores, memoryBytes } = unitSizeOf(description)
+  const where = asksForLive(description) || asksSensors(description, known) ? 'true' : description.where
+  const sizes = `(Cores >= ${cores} || JobCores >= ${cores}) && (Memory >= ${memoryBytes} || JobMemory >= ${memoryBytes})`
+  return `(${requirementOf({ ...description, where })}\n) && ${sizes}`
 }

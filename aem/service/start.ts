@@ -55,7 +55,7 @@ import {
 import { offerAttributes } from './attribute-offer.ts'
 import { openBackEnd, usersOf } from './back-end.ts'
 import { FolderService } from './folders/index.ts'
-import { checkFit } from './fit-check.ts'
+import { FitCheck } from './fit-check.ts'
 import { expiredJobs, forgetOldJobs } from './forget-old-jobs.ts'
 import { monitorGpus } from './gpus.ts'
 import { checkWith, LogNotifier, originOf, keptForm, ReadAccess } from './http/index.ts'
@@ -165,7 +165,8 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     keep: (jobId, saved, write) => checkpoints.keep(jobId, saved, write),
   })
   const gpus = monitorGpus(host, () => agent.running())
-  const misfitOf: JobPorts['misfitOf'] = (description) => checkFit(description, host)
+  const fitCheck = new FitCheck(host)
+  const misfitOf: JobPorts['misfitOf'] = (description) => fitCheck.misfitOf(description)
   const ports: JobPorts = {
     nodes: host.nodes,
     launcher,

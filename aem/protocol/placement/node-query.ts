@@ -2,7 +2,7 @@ import { attributeOf } from '../../../overlay/index.ts'
 import type { JobView } from '../model/index.ts'
 import type { FindAnswer } from '../ports/index.ts'
 import { UNLIMITED_MS } from '../scheduling/index.ts'
-import { allocatedBytes, requirementOf, volumeInputsOf, type JobDescription } from '../jobspec/index.ts'
+import { allocatedBytes, requirementOf, volumeInputsOf, type JobDescription, type Placed } from '../jobspec/index.ts'
 import { conditionsOf, wantedOf } from '../why/index.ts'
 import { hasLargeFolder } from './folder-locality.ts'
 
@@ -59,7 +59,7 @@ export function asksForLive(description: JobDescription): boolean {
 }
 
 /** Returns whether `where` refers to an attribute that one of these nodes declares as dynamic. */
-export function asksSensors(description: JobDescription, nodes: FindAnswer['candidates']): boolean {
+export function asksSensors(description: JobDescription, nodes: readonly Placed[]): boolean {
   const conditions = conditionsOf({ ...wantedOf(description), needs: [] })
   const names = new Set(conditions.flatMap((condition) => condition.names.map((name) => name.toLowerCase())))
   return nodes.some(({ attributes }) => {

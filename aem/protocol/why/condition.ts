@@ -38,6 +38,8 @@ export interface Condition {
   readonly names: readonly string[]
   /** Whether the condition depends on a dynamic attribute or on the time. */
   readonly isLive: boolean
+  /** Set if the condition comes from a job field, so that the user did not write its attribute names. */
+  readonly isImplied?: true
   /** Set if the condition compares one attribute with a constant. */
   readonly comparison?: Comparison
   /** Returns the value to show for a node, if it is not simply that of the named attribute. */
@@ -120,9 +122,7 @@ function expressionCondition({ written, condition }: Conjunct): Condition {
 
 /** Builds a condition that is shown as the job field it came from, not as an expression. */
 function needCondition({ text, expression }: Need): Condition {
-  const [conjunct] = conjunctsOf(parseExpression(expression))
-  const { names, isLive, holds } = expressionCondition(conjunct!)
-  return { text, names, isLive, holds }
+  return { ...together(conjunctsOf(parseExpression(expression)).map(expressionCondition)), text, isImplied: true }
 }
 
 /** Builds the condition that a machine is large enough for a unit. A node that does not report its size passes. */

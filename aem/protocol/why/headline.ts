@@ -141,7 +141,7 @@ function unmetText(verdicts: readonly Verdict[], condition: Condition, coverage:
     verdicts.every(({ node }) => attributeOf(node.attributes, name) === undefined),
   )
   const [unknown] = unknownNames.filter((name) => knownAttribute(resolvedName(name)) === undefined)
-  if (unknown !== undefined) {
+  if (unknown !== undefined && !condition.isImplied) {
     const guess = nearest(unknown, [...KNOWN_ATTRIBUTES.map(({ name }) => name), ...labelsOf(verdicts)])
     return `${subject} satisfies \`${text}\` or has the attribute ${unknown}${guess === undefined ? '' : ` (did you mean ${guess}?)`}`
   }

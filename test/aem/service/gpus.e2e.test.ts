@@ -14,9 +14,9 @@ function setLoad(mebibytes: number): void {
 
 beforeAll(async () => {
   setLoad(0)
-  writeTree(machine.home, { 'job.yaml': 'run: sleep 300\n' })
+  writeTree(machine.home, { 'job.yaml': 'run: sleep 300\n', 'modules.yaml': 'run: "true"\nmodules: [absent]' })
   machine.env['PATH'] = `${machine.home}/bin:${machine.env['PATH']}`
-  machine.configure('plugins: { aem: { cores: 6, copies: 1 } }')
+  machine.configure('plugins: { aem: { cores: 6, copies: 1 } }\nsensors: { modules: { run: "echo Modules=[gcc]" } }')
   daemon = await machine.up()
 })
 
@@ -86,4 +86,12 @@ test('a job that can never fit gets a warning, and the cause as its reason', asy
   expect(await print('ps')).toContain(cause)
   const ran = await machine.run('run', '--gpu-model', 'a10', '--queue-timeout', '1s', '--', 'true')
   expect(ran.stderr).toContain('the grid changes: no node has 1 GPU of model a10; found "1 x NVIDIA GeForce RTX 3090')
+})
+
+test('the warning names a missing module, although descriptors do not list modules', async () => {
+  await until(
+    'the node has a module',
+    async () => (await machine.ask('/find', { where: 'isList(Modules)', count: 1 })).nodes.length > 0,
+  )
+  expect((await machine.json('submit', 'modules.yaml')).lacks).toMatch(/: no node satisfies `modules: absent`$/)
 })
