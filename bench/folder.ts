@@ -29,7 +29,7 @@ await withGrid(daemonCount, async ({ dir }) => {
     mkdirSync(directory, { recursive: true })
     writeFileSync(join(directory, `${index}.dat`), randomBytes(Math.ceil((totalMib * 1024 ** 2) / fileCount)))
   }
-  const env = { ...process.env, ROOST_DEV_DIR: dir }
+  const env = { ...process.env, ROOST_DEV_DIR: dir, XDG_CACHE_HOME: dir }
   const time = (program: string, ...args: string[]): Promise<number> =>
     timeMs(() => promisify(execFile)(program, args, { cwd, env }))
   const ssh = hasSshd && spawnSync('rsync', ['--version']).status === 0 ? await startSshd() : undefined

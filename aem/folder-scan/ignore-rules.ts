@@ -32,10 +32,10 @@ export class IgnoreRules {
    * of that project and inherits nothing.
    */
   static forProject(directory: string): IgnoreRules {
-    const alone = new IgnoreRules('', ['.git'], [])
+    const alone = new IgnoreRules('', [], ['.git'])
     let top = directory
     for (; !existsSync(join(top, '.git')); top = dirname(top)) if (basename(top) === '') return alone
-    let rules = new IgnoreRules('', ['.git', ...readPatterns(join(top, '.git/info/exclude'), '')], [])
+    let rules = new IgnoreRules('', readPatterns(join(top, '.git/info/exclude'), ''), ['.git'])
     for (const name of relative(top, directory).split('/').filter(Boolean)) {
       rules = rules.withFilesIn(top)
       if (rules.ignores(name, true)) return alone

@@ -22,13 +22,11 @@ const READS_COUNT_MAX = 3
 /** O_NONBLOCK guards against a file that was replaced by a named pipe. */
 const READ = constants.O_RDONLY | constants.O_NONBLOCK
 
-/** The error for a file that changed while it was being sent. A new snapshot may succeed. */
-export class FileChanged extends RoostError {
-  constructor(file: string) {
-    super('CONFLICT', `${file} keeps changing while it is being sent`, {
-      hint: 'wait for the program that writes it, or list it in .roostignore',
-    })
-  }
+/** Returns the error for a file that changed while it was being sent. A new snapshot may succeed. */
+function fileChanged(file: string): RoostError {
+  return new RoostError('CONFLICT', `${file} keeps changing while it is being sent`, {
+    hint: 'wait for the program that writes it, or list it in .roostignore',
+  })
 }
 
 interface HashOptions {
@@ -77,7 +75,7 @@ export class LocalSnapshot {
     return { sha256, files, bytes }
   }
 
-  /** Reads a chunk of the snapshot. Throws `FileChanged` if its file no longer has that content. */
+  /** Reads a chunk of the snapshot. Throws `CONFLICT` if its file no longer has that content. */
   read({ sha256, bytes }: Chunk): Uint8Array {
     const retained = this.#retained.get(sha256)
     if (retained) return retained
@@ -87,7 +85,7 @@ export class LocalSnapshot {
     const data = opened && readAt(opened.fd, Buffer.allocUnsafe(bytes), location.offset)
     if (data && sha256Of(data) === sha256) return data
     this.#cache.delete(location.file)
-    throw new FileChanged(location.file)
+    throw fileChanged(location.file)
   }
 
   async #hashFile({ path, file }: LocalFile): Promise<FileEntry | undefined> {
@@ -107,7 +105,7 @@ export class LocalSnapshot {
       else continue
       return entryOf(before, chunks)
     }
-    throw new FileChanged(file)
+    throw fileChanged(file)
   }
 
   /** Returns undefined if the file has shrunk. */

@@ -6,7 +6,6 @@ import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import { barText, ProgressLine, sizeText } from '../../../terminal/index.ts'
 import {
   expandInputs,
-  FileChanged,
   HashCache,
   LocalSnapshot,
   selectFiles,
@@ -93,8 +92,8 @@ class Upload {
       try {
         return await this.#attempt(controller)
       } catch (thrown) {
-        // A daemon that finds a damaged chunk asks for it again.
-        const isRetryable = thrown instanceof FileChanged || asRoostError(thrown).code === 'OBJECT_CORRUPT'
+        // A file has changed, or the daemon has found a damaged chunk and will ask for it again.
+        const isRetryable = ['CONFLICT', 'OBJECT_CORRUPT'].includes(asRoostError(thrown).code)
         if (!isRetryable || attempt === ATTEMPTS_COUNT_MAX) throw thrown
       } finally {
         this.#line?.end()
@@ -158,8 +157,8 @@ class Upload {
   }
 }
 
-/** Returns the directory of the hash cache: in the dev grid if one is selected, otherwise in the XDG cache directory. */
+/** Returns the directory of the hash cache, following the XDG Base Directory Specification. */
 function cacheDirectory(): string {
-  const { ROOST_DEV_DIR: dev, XDG_CACHE_HOME: cache } = process.env
-  return join(dev || join(cache?.startsWith('/') ? cache : join(homedir(), '.cache'), 'roost'), 'hashes')
+  const { XDG_CACHE_HOME: cache } = process.env
+  return join(cache?.startsWith('/') ? cache : join(homedir(), '.cache'), 'roost', 'hashes')
 }

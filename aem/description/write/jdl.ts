@@ -5,7 +5,7 @@ import { EXTENSION_ATTRIBUTE } from '../extension-fields.ts'
 import type { JobText } from '../job-text.ts'
 import { quote } from '../shell.ts'
 import { fileNameOf } from '../uri.ts'
-import { afterShell, extensionFieldsOf, isPattern, loopOf, wordsOf, type Written } from './parts.ts'
+import { afterShell, extensionFieldsOf, isPattern, loopOf, namedInputsOf, wordsOf, type Written } from './parts.ts'
 
 const KNOWN = ['name', 'run', 'env', 'cores', 'array', 'stage', 'workdir', 'where', 'rank']
 
@@ -28,12 +28,12 @@ function writeJob(job: JobText): Written {
     throw new RoostError('JOB_FIELD_UNSUPPORTED', 'JDL cannot stage the container image into a subdirectory', {
       hint: 'use `--to yaml` or `--to jsdl`, or put the image next to the job file',
     })
-  const [program, ...words] = restoreDirectories(stage.in, withVariables(env, wordsOf(description)))
+  const [program, ...words] = restoreDirectories(namedInputsOf(description), withVariables(env, wordsOf(description)))
   const known = retries.exit === 0 ? [...KNOWN, 'retry'] : KNOWN
   const isExpressible = ({ name: file, url, sha256 }: RemoteFile): boolean =>
     sha256 === undefined && file === fileNameOf(url)
   const beyond = extensionFieldsOf(job, known, isExpressible)
-  const inputs = [...stage.in, ...(stage.from ?? []).filter(isExpressible).map(({ url }) => url)]
+  const inputs = [...namedInputsOf(description), ...(stage.from ?? []).filter(isExpressible).map(({ url }) => url)]
   const variables = [
     ...Object.entries(env).filter(([, value]) => !value.includes('$')),
     ...(loop ? [['ROOST_ARRAY_INDEX', '_PARAM_'] as const] : []),

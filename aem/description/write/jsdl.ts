@@ -2,7 +2,7 @@ import { EXTENSION_NAMESPACE } from '../extension-fields.ts'
 import { escaped, tag, XML_DECLARATION } from '../../xml/index.ts'
 import type { JobText } from '../job-text.ts'
 import { JSDL, POSIX, SWEEP } from '../jsdl/index.ts'
-import { extensionFieldsOf, isPattern, loopOf, wordsOf, type Loop, type Written } from './parts.ts'
+import { extensionFieldsOf, isPattern, loopOf, namedInputsOf, wordsOf, type Loop, type Written } from './parts.ts'
 
 const KNOWN = ['name', 'run', 'env', 'nodes', 'cores', 'memory', 'array', 'limits', 'stage', 'workdir']
 
@@ -38,7 +38,7 @@ export function writeJsdl(job: JobText): Written {
     tag('JobIdentification', tag('JobName', escaped(name))),
     tag('Application', [application]),
     ...(resources.length === 0 ? [] : [tag('Resources', resources)]),
-    ...stage.in.map((file) => fetching(file, encodeURIComponent(file).replaceAll('%2F', '/'))),
+    ...namedInputsOf(description).map((file) => fetching(file, encodeURIComponent(file).replaceAll('%2F', '/'))),
     ...(stage.from ?? []).map(({ name: file, url }) => fetching(file, url)),
     ...stage.out.filter((file) => !isPattern(file)).map((file) => staging(file, tag('Target', ''))),
     ...(Object.keys(beyond).length === 0

@@ -40,6 +40,7 @@ export function extensionFieldsOf(
   const { out, from = [], to } = description.stage
   const { here, directory } = description.stage
   const stage: Fields = {
+    ...(description.stage.in.some(isSelection) && { in: description.stage.in.filter(isSelection) }),
     ...(here && { here }),
     ...(directory !== undefined && { directory }),
     ...(out.some(isPattern) && { out }),
@@ -57,6 +58,15 @@ export function extensionFieldsOf(
     ...(disk !== undefined && { limits: { disk } }),
     ...(Object.keys(stage).length > 0 && { stage }),
   }
+}
+
+/** Returns the entries of `stage.in` that other formats can name. The rest go into the extension. */
+export function namedInputsOf({ stage }: JobDescription): string[] {
+  return stage.in.filter((name) => !isSelection(name))
+}
+
+function isSelection(name: string): boolean {
+  return name === '.' || /[*?[{]/.test(name)
 }
 
 export function isPattern(name: string): boolean {

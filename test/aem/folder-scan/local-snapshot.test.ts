@@ -1,7 +1,7 @@
 import { appendFileSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { FileChanged, HashCache, LocalSnapshot, selectFiles } from '../../../aem/folder-scan/index.ts'
+import { HashCache, LocalSnapshot, selectFiles } from '../../../aem/folder-scan/index.ts'
 import { localFile } from '../../../aem/folder-scan/selection.ts'
 import { sha256Of } from '../../../aem/folders/index.ts'
 import { folderWith } from '../folders/fixture.ts'
@@ -30,7 +30,7 @@ test('still sends a file that grew after it was hashed, and notices one that was
   appendFileSync(file, 'er')
   expect(String(local.read(CHUNK))).toBe('old')
   writeFileSync(file, 'new')
-  expect(() => local.read(CHUNK)).toThrow(FileChanged)
+  expect(() => local.read(CHUNK)).toThrow('keeps changing')
   expect(cache.get(known)).toBeUndefined()
 })
 

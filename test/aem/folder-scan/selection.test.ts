@@ -21,7 +21,7 @@ async function sent(root: string, ...names: string[]): Promise<string> {
 test('applies nested .gitignore files with anchors and negation', async () => {
   const root = folderWith({
     ...empty('.git/HEAD a.log B.LOG top build/o [x]/top [x]/keep.log [x]/one [x]/d/one [x]/d/any any ...'),
-    '.gitignore': '# note\n*.log\n/top\nbuild/\n',
+    '.gitignore': '# note\n!*/\n*.log\n/top\nbuild/\n',
     '[x]/.gitignore': '!keep.log\n/one\nany\n',
   })
   expect(await sent(root, '.')).toBe('... B.LOG [x]/d/one [x]/keep.log [x]/top any')
