@@ -88,6 +88,7 @@ class Downloader implements Download {
       this.skipped.push({ ...listed, reason: entry.reason })
       return
     }
+    if (entry.type === 'deleted' || entry.type === 'cache') return
     if (!isSafeName(entry.name)) throw new RoostError('MESSAGE_MALFORMED', 'it is not a valid file name')
     const name = posix.join(this.#options.directoryOf?.(unit) ?? '', entry.name)
     if (entry.type === 'directory') this.#destination.makeDirectory(name, entry.mode)

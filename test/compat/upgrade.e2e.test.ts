@@ -26,6 +26,10 @@ async function checkFiles(origin: GridNode, worker: GridNode): Promise<void> {
   const staging = `--in shared:/${name} --in local --out out --to shared:/${name}.d`
   await origin.json('run', '--where', `Name == "${worker.name}"`, ...staging.split(' '), `cat ${name} local >out`)
   expect((await worker.text(`fs cat shared:/${name}.d/out`)) === `${content}tail`).toBe(true)
+  for (const { name: through, dataDir } of [origin, worker]) {
+    await origin.text(`--data ${dataDir} get @last --to ${name}-${through}`)
+    expect(origin.read(`${name}-${through}/out`) === `${content}tail`).toBe(true)
+  }
 }
 
 /** Controls a job that runs on `worker`. Its owner sends actions through that node, which forwards them to `origin`. */

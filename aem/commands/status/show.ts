@@ -202,6 +202,7 @@ function summaryLines(job: Job & Pick<JobDetails, 'why'>, names: Names): string[
     ['deadline', description?.deadlineMs === undefined ? undefined : time(description.deadlineMs)],
     ['started', job.startedAtMs === undefined ? undefined : time(job.startedAtMs)],
     ['ended', job.endedAtMs === undefined ? undefined : time(job.endedAtMs)],
+    ['results of', description?.stage.results?.join(' ')],
     ['folder', description && folderText(description.stage)],
     [
       'inputs',

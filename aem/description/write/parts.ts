@@ -47,7 +47,7 @@ export function extensionFieldsOf(
     ...(to !== undefined && { to }),
     ...Object.fromEntries(
       Object.entries((raw as Fields)['stage'] ?? {}).filter(([name]) =>
-        ['upload', 'logins', 'parameters'].includes(name),
+        ['upload', 'logins', 'parameters', 'results'].includes(name),
       ),
     ),
     ...(!from.every(isExpressible) && { from: ((raw as Fields)['stage'] as Fields)['from']! }),

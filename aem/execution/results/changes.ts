@@ -1,19 +1,9 @@
-import { isUtf8 } from 'node:buffer'
-import {
-  existsSync,
-  lstatSync,
-  readdirSync,
-  readlinkSync,
-  renameSync,
-  rmSync,
-  writeFileSync,
-  type Stats,
-} from 'node:fs'
+import { existsSync, lstatSync, renameSync, rmSync, writeFileSync, type Stats } from 'node:fs'
 import { open, readFile, rm } from 'node:fs/promises'
 import { dirname, join, relative } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import { NAME_CHARS_MAX } from '../../disk/index.ts'
-import { TimeSlice } from '../../folders/index.ts'
+import { diskPath, listNames, readTarget, TimeSlice } from '../../folders/index.ts'
 import { ENTRIES_COUNT_MAX, type Base, type ResultEntry } from '../../results/index.ts'
 import type { UnitDirectory } from '../unit-directory.ts'
 
@@ -140,7 +130,7 @@ async function compare(work: string, start: string, baseline: Map<string, Stamp>
     if (entries.length >= ENTRIES_COUNT_MAX)
       return [...entries, skipped('.', `only the first ${ENTRIES_COUNT_MAX} files of a unit can be fetched`)]
     const entry = 'problem' in found ? skipped(name, found.problem) : changeOf(work, found, baseline.get(name))
-    if (entry) entries.push(entry)
+    if (entry) entries.push(withValidName(entry))
     baseline.delete(name)
     if (slice.isOver) await slice.next()
   }
@@ -178,26 +168,22 @@ type Visit = Found | { readonly name: string; readonly problem: string }
 function* walk(root: string, start: string): Generator<Visit, void, void> {
   const directories = [start]
   for (const directory of directories) {
-    let parts: Buffer[] = []
+    let parts: string[] = []
     try {
-      parts = readdirSync(`${root}/${directory}`, 'buffer')
+      parts = listNames(`${root}/${directory}`)
     } catch (thrown) {
       yield* unreadable(directory || '.', thrown)
     }
-    for (const bytes of parts) {
-      const part = bytes.toString()
+    for (const part of parts) {
       const name = directory === '' ? part : `${directory}/${part}`
-      if (!isUtf8(bytes)) yield { name, problem: 'the name is not valid UTF-8' }
-      else if (name.length > NAME_CHARS_MAX) yield { name, problem: `the path exceeds ${NAME_CHARS_MAX} characters` }
-      else
-        try {
-          const stats = lstatSync(`${root}/${name}`)
-          const isPruned = start === '' && isCache(part)
-          if (stats.isDirectory() && !isPruned) directories.push(name)
-          yield { name, stats, isPruned, target: stats.isSymbolicLink() ? readlinkSync(`${root}/${name}`) : undefined }
-        } catch (thrown) {
-          yield* unreadable(name, thrown)
-        }
+      try {
+        const stats = lstatSync(diskPath(`${root}/${name}`))
+        const isPruned = start === '' && isCache(part)
+        if (stats.isDirectory() && !isPruned) directories.push(name)
+        yield { name, stats, isPruned, target: stats.isSymbolicLink() ? readTarget(`${root}/${name}`) : undefined }
+      } catch (thrown) {
+        yield* unreadable(name, thrown)
+      }
     }
   }
 }
@@ -206,6 +192,16 @@ function* walk(root: string, start: string): Generator<Visit, void, void> {
 function unreadable(name: string, thrown: unknown): Visit[] {
   const { code } = thrown as NodeJS.ErrnoException
   return code === 'ENOENT' ? [] : [{ name, problem: `it cannot be read (${code})` }]
+}
+
+/** Replaces a change that cannot be fetched under its name. Untouched inputs may have any name. */
+function withValidName(entry: ResultEntry): ResultEntry {
+  const { name, type } = entry
+  if (type === 'cache') return entry
+  if (name.length > NAME_CHARS_MAX)
+    return skipped(name.slice(0, NAME_CHARS_MAX), `the path exceeds ${NAME_CHARS_MAX} characters`)
+  const isValid = name.isWellFormed() && (type !== 'link' || entry.target.isWellFormed())
+  return isValid ? entry : skipped(name.toWellFormed(), 'the name is not valid UTF-8')
 }
 
 function skipped(name: string, reason: string): ResultEntry {
