@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import { constants, createReadStream } from 'node:fs'
-import { copyFile, mkdir, truncate, writeFile, appendFile } from 'node:fs/promises'
+import { copyFile, mkdir, truncate, writeFile, appendFile, stat } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { pipeline } from 'node:stream/promises'
@@ -63,6 +63,7 @@ export async function runBuild(directory: UnitDirectory, build: Build): Promise<
   const secrets = Object.keys(variables).flatMap((name) => unit.secrets?.variables[name] ?? [])
   const activity = (unit.activity = `building the environment from ${envFrom.file}`)
   let log = ''
+  const copiedToolBytes = unit.confinement ? (await stat(build.tool)).size : 0
   const ended = (await startTool(directory, build)).ended.then(() => true)
   for (let hasEnded = false, measuredMs = performance.now(); !hasEnded;) {
     hasEnded = await Promise.race([ended, sleep(LOG_INTERVAL_MS, false)])
@@ -70,7 +71,7 @@ export async function runBuild(directory: UnitDirectory, build: Build): Promise<
     log = await readBuildLog(directory.stream('stderr'), secrets)
     if (lastLineOf(log) !== '') unit.activity = `${activity}: ${lastLineOf(log)}`
     if (!hasEnded && performance.now() - measuredMs < DISK_INTERVAL_MS) continue
-    if ((await bytesIn([directory.path])) > bytesMax)
+    if ((await bytesIn([directory.path])) - copiedToolBytes > bytesMax)
       throw new BuildError(envFrom, `it exceeds this node's limit of ${bytesText(bytesMax)} (plugins.aem.environments)`)
     measuredMs = performance.now()
   }

@@ -20,6 +20,8 @@ export UV_PYTHON_INSTALL_DIR="$root/python" UV_PROJECT_ENVIRONMENT="$root/env" N
 export UV_COMPILE_BYTECODE="${UV_COMPILE_BYTECODE:-1}"
 
 if [ "$kind" = conda ]; then
+  # micromamba recognises YAML only by a lower-case extension.
+  case $file in *.yml | *.yaml) ;; *) cp "$file" "$file.yml" && file=$file.yml ;; esac
   "$tool" create --yes --prefix "$root/env" --file "$file"
   activate=$("$tool" shell activate --shell posix --prefix "$root/env")
   # Packages' activation scripts assume bash. The empty environment keeps secrets out of the output.

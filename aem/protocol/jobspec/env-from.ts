@@ -50,7 +50,7 @@ export function readEnvFrom(job: FieldReader): EnvFrom | undefined {
 /** Classifies a file by its name. Throws `JOB_MALFORMED` for an unknown kind. */
 export function environmentKindOf(file: string): EnvironmentKind {
   if (/(^|\/)pyproject\.toml$/.test(file)) return 'project'
-  if (/\.ya?ml$/.test(file)) return 'conda'
+  if (/\.ya?ml$/i.test(file)) return 'conda'
   if (/\.(txt|in|pip)$|requirements[^/]*$/i.test(file)) return 'requirements'
   throw malformedJob(['env-from'], `expected requirements.txt, pyproject.toml or environment.yml, not \`${file}\``)
 }

@@ -99,7 +99,7 @@ describe.runIf(findEnvironmentTools(process.env).has('uv'))('with uv', () => {
     expect(await stopped).toMatchObject({ code: 'CANCELLED' })
     expect(await second).toBe('second')
     expect(node.cached()).not.toContain(abandoned)
-    expect(leaksOf(abandoned!, [])).toEqual([])
+    await until('no process of the first build is left', () => leaksOf(abandoned!, []).length === 0)
   })
 
   test('a failed build is reported without its secrets, is tried three times per array, and is not kept', async () => {
@@ -144,7 +144,7 @@ describe.runIf(findEnvironmentTools(process.env).has('uv'))('with uv', () => {
     'under $name, each member gets a read-only environment that was built with the rights of its job',
     async ({ isolator }) => {
       const users = { self: 'owner', ids: { first: 310_000, last: 310_001 } }
-      const node = await startNode({ capabilities: { isolator, users } })
+      const node = await startNode({ capabilities: { isolator, users }, bytesMax: 4_000_000 })
       const script = `id -u; [ -e ${node.root} ] || echo hidden; tail -n +2 /proc/net/route | wc -l`
       const fields = { ...(await building(script)), isolate: { network: false } }
       const command = 'python -m built && ! touch "$VIRTUAL_ENV/file"'

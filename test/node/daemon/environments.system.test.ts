@@ -81,11 +81,11 @@ describe.runIf(tools.size === 2 && isolators.length > 0)('--env-from', () => {
 
   test('builds and activates a conda environment', async () => {
     writeFileSync(
-      at('environment.yml'),
+      at('environment.YML'),
       'channels: [conda-forge]\ndependencies: [tzdata]\nvariables: { COLOUR: red }\n',
     )
     const command = 'test -e "$CONDA_PREFIX/share/zoneinfo/UTC" && echo $COLOUR'
-    expectOutput(await runIn('environment.yml', command, '--isolate', '--network'), 'red\n', BUILT)
+    expectOutput(await runIn('environment.YML', command, '--isolate', '--network'), 'red\n', BUILT)
   })
 
   test("shows the tool's error, also in the job's log", async () => {
