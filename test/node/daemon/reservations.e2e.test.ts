@@ -45,7 +45,7 @@ test('a reservation blocks other jobs, reports the next free time on conflict, s
   const own = await first.run('run', '--reservation', 'course', '--nodes', '2', '--cores', '2', '--', 'true')
   expect(own).toMatchObject({ status: 0 })
   expect(Date.now()).toBeGreaterThan(reserved.fromMs)
-  expect((await first.run('why', other)).stdout).toContain(`2 cores reserved until ${untilText} for 12D3KooW`)
+  expect((await first.json('why', other)).headline).toContain(`2 cores reserved until ${untilText} for 12D3KooW`)
   expect((await first.run('reserve', 'ls')).stdout).toMatch(/course +active +2 /)
 
   expect(await first.run('reserve', 'cancel', 'course')).toMatchObject({ status: 0 })
