@@ -5,9 +5,10 @@ import { slurmSeconds } from './batch-time.ts'
 const COUNTS = [
   ...['nodes', 'cores', 'priority', 'limits.processes', 'retry.node-loss', 'retry.exit', 'retry.codes', 'attach.pid'],
   ...['spread.min', 'pack.max', 'reserve.spread.min', 'reserve.pack.max', 'gpus', 'gpus.count'],
+  ...['tasks', 'tasks.count', 'tasks.per-node', 'tasks.cores', 'tasks.gpus'],
 ]
-const BOOLEANS = ['isolate', 'isolate.network', 'exclusive', 'checkpoint']
-const DURATIONS = ['limits.time', 'queue-timeout', 'sample', 'checkpoint.every', 'checkpoint.within', 'reserve.for']
+const BOOLEANS = ['hold', 'singleton', 'stage.here', 'isolate', 'isolate.network', 'exclusive', 'checkpoint']
+const DURATIONS = ['grace', 'signal.before', 'after.delay', 'limits.time', 'queue-timeout', 'sample', 'checkpoint.every', 'checkpoint.within', 'reserve.for']
 
 /**
  * Rewrites a job's quoted numbers, quoted booleans and times such as `1:30:00` in the form that daemons accept. Throws

@@ -5,7 +5,7 @@ import {
   isFinal,
   STATE_NAMES,
   timesText,
-  gpusText,
+  gpusText, publicUrl,
   withoutSecrets,
   type Attempt,
   type JobEvent,
@@ -203,6 +203,7 @@ function summaryLines(job: Job & Pick<JobDetails, 'why'>, names: Names): string[
     ['started', job.startedAtMs === undefined ? undefined : time(job.startedAtMs)],
     ['ended', job.endedAtMs === undefined ? undefined : time(job.endedAtMs)],
     ['results of', description?.stage.results?.join(' ')],
+    ['uploads', description?.stage.upload?.map(({ name, url }) => `${name} to ${publicUrl(url)}`).join(', ')],
     ['folder', description && folderText(description.stage)],
     [
       'inputs',

@@ -18,7 +18,7 @@ const INLINE_TABLE_CHARS_MAX = 8_000
 const NAMED_INPUTS_MAX = 100
 
 /** Commands that cannot be ignored, because they change what runs or what counts as success. */
-const REFUSED = /^(cron_\w+|noop_job|success_exit_code|checkpoint_exit_code|remote_initialdir|(\+|my\.)(pre|post)cmd)$/i
+const REFUSED = /^(cron_\w+|noop_job|success_exit_code|remote_initialdir|(\+|my\.)(pre|post)cmd)$/i
 /** Commands whose usual values describe what roost does anyway. */
 const IMPLIED = /^(when_?to_?transfer_?output|stream_(output|error|input)|copy_to_spool)$/i
 const COMMON =

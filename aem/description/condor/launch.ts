@@ -56,6 +56,8 @@ export class Launch {
     const words = isShell
       ? ['-c', executable.value]
       : (draft.attempt(() => argumentsOf(macros.get('arguments', 'args'), draft)) ?? [])
+    const saved = macros.get('checkpoint_exit_code')
+    if (saved) draft.note(saved.origin, 'the program is restarted on the same node; its checkpoints are not copied elsewhere')
     const isTransferred = this.#usesTransfer()
     const { setup, prefix, suffix } = this.#streams()
     this.command = [
@@ -67,7 +69,8 @@ export class Launch {
       // The job's variables may replace PATH, so only the program itself gets them.
       '_start() {\n',
       ...(variables.length > 0 ? line`  export ${variables}` : []),
-      ...line`  exec "$_program" ${words}`,
+      // A program that has saved its state exits with this code, and expects to be started again.
+      ...(saved ? line`  while :; do "$_program" ${words}; _code=$?; [ $_code = ${saved.value} ] || exit $_code; done` : line`  exec "$_program" ${words}`),
       '}\n',
       ...(isTransferred
         ? [

@@ -54,7 +54,7 @@ function rowsOf(kind: string, text: string, origin: Origin, reading: Reading): {
 function columnsOf(item: string, names: readonly string[]): [string, string][] {
   let rest = item
   return names.map((name, index) => {
-    const [taken = '', column = ''] = (index === names.length - 1 ? /^(.*)/ : /^([^\s,]*)\s*,?\s*/).exec(rest) ?? []
+    const [taken = '', column = ''] = (index === names.length - 1 ? /^(.*)/ : /^([^\s,]*)[\s,]?\s*/).exec(rest) ?? []
     rest = rest.slice(taken.length)
     return [name.toLowerCase(), column]
   })

@@ -14,6 +14,9 @@ describe('YAML', () => {
   test('quoted values and clock times are signed in the form that daemons accept', () => {
     const fields = [
       'cores: "2"',
+      'tasks: "2"',
+      'hold: "true"',
+      'grace: 0:01:00',
       'isolate: "true"',
       'limits: { time: 1:30:00 }',
       'queue-timeout: 1-00:00:01',
@@ -22,6 +25,9 @@ describe('YAML', () => {
     ]
     const raw = {
       cores: 2,
+      tasks: 2,
+      hold: true,
+      grace: '60s',
       isolate: true,
       limits: { time: '5400s' },
       'queue-timeout': '86401s',

@@ -53,6 +53,11 @@ test.each([
   expect(argumentsOf(text)).toEqual(expected)
 })
 
+test('restarts a program that exits with its checkpoint code', () => {
+  const [job] = read('shell = echo run; [ -e saved ] || { touch saved; exit 85; }\ncheckpoint_exit_code = 85\nqueue')
+  expect(runText(job!).stdout).toBe('run\nrun\n')
+})
+
 test('takes macros from the command line', () => {
   expect(argumentsOf('arguments = $(size)\nqueue', ['size=9'])).toEqual(['9'])
 })

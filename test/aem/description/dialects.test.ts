@@ -48,7 +48,7 @@ test.each([
     '#$ -pe smp 8 -l h_rt=1::,h_vmem=2G # per slot',
     { nodes: 1, cores: 8, limits: { timeMs: 3_600_000, memoryBytes: 16 * GIB } },
   ],
-  ['#$ -cwd\nset -e\n#$ -t 2-10:2 -tc 3', { array: { indexes: '2-10:2', atOnce: 3 } }],
+  ['set -e\n#$ -t 2-10:2 -tc 3', { array: { indexes: '2-10:2', atOnce: 3 } }],
   ['#$ -l gpu=true,gpu_type=a100,mem_free=1G', { gpus: { count: 1, model: 'a100' }, memoryBytes: GIB }],
   [
     '#BSUB -J "fold[1-10]%2" -W 1:30',
@@ -101,7 +101,7 @@ test.each([
   '#$Id$',
   '#$ ./job.sh -N 3',
   '#$ -v prints more',
-  '#$ -h',
+  '#$ -h', 'echo "\n#$ -cwd\n" >inner',
   '#$ -- note',
   '# @author = Ada',
   'cat >inner <<END\n#$ -cwd\n#PBS -N a\nEND',

@@ -27,15 +27,16 @@ export interface DialectJob {
   readonly lines: readonly Line[]
 }
 
-/** Returns the jobs of the system that has the most directives before the script's first command, if there is one. */
+/** Returns the jobs of the system that has the most directives in a script, if there is one. */
 export function findDialect(text: string): readonly DialectJob[] {
-  const [found] = DIALECTS.map((dialect) => ({ dialect, ...linesOf(text, dialect) }))
-    .filter(({ dialect, above }) => above.length > 0 && (dialect.isMeant?.(above) ?? true))
-    .toSorted((one, other) => other.above.length - one.above.length)
+  const [found] = DIALECTS.map((dialect) => {
+    const { above, below } = linesOf(text, dialect)
+    return { dialect, lines: dialect.readsWholeScript ? [...above, ...below] : above }
+  })
+    .filter(({ dialect, lines }) => lines.length > 0 && (dialect.isMeant?.(lines) ?? true))
+    .toSorted((one, other) => other.lines.length - one.lines.length)
   if (!found) return []
-  const { dialect, above, below } = found
-  const all = dialect.readsWholeScript ? [...above, ...below] : above
-  return (dialect.split?.(all) ?? [all]).map((lines) => ({ dialect, lines }))
+  return (found.dialect.split?.(found.lines) ?? [found.lines]).map((lines) => ({ ...found, lines }))
 }
 
 export function hasDialectDirectives(text: string): boolean {
@@ -59,16 +60,19 @@ export function noteIgnoredDialects(text: string, draft: Draft, used?: Dialect):
   }
 }
 
-/** Splits a system's directives into those before and after the first command. Skips here-documents. */
+/**
+ * Splits a system's directives into those before and after the first command. Skips here-documents and strings that
+ * span lines, with which a script writes other scripts.
+ */
 function linesOf(text: string, { name, prefix }: Pick<Dialect, 'name' | 'prefix'>): { above: Line[]; below: Line[] } {
   const found = { above: [] as Line[], below: [] as Line[] }
   const lines = text.split(/\r?\n/)
   let section = found.above
-  let terminator: string | undefined
+  let terminator: RegExp | undefined
   for (let index = 0; index < lines.length; index++) {
     const line = lines[index] ?? ''
     const start = prefix.exec(line)?.[0].length
-    if (terminator !== undefined) terminator = line.trim() === terminator ? undefined : terminator
+    if (terminator !== undefined) terminator = terminator.test(line) ? undefined : terminator
     else if (start !== undefined) {
       const origin = { line: index + 1, column: start + 1, name }
       let rest = line.slice(start)
@@ -76,10 +80,18 @@ function linesOf(text: string, { name, prefix }: Pick<Dialect, 'name' | 'prefix'
       section.push({ text: readableText(rest), origin })
     } else if (!/^\s*(#|$)/.test(line)) {
       section = found.below
-      terminator = /(?<!<)<<-?\s*["'\\]?([A-Za-z_]\w*)/.exec(line)?.[1]
+      terminator = terminatorOf(line)
     }
   }
   return found
+}
+
+/** Returns a pattern for the line that ends the here-document or string that this line opens, if it opens one. */
+function terminatorOf(line: string): RegExp | undefined {
+  const [, word] = /(?<!<)<<-?\s*["'\\]?([A-Za-z_]\w*)/.exec(line) ?? []
+  if (word !== undefined) return new RegExp(`^\\s*${word}$`)
+  const [mark] = /["']/.exec(line.replaceAll(/\\.|"(?:[^"\\]|\\.)*"|'[^']*'|\s#.*/g, '')) ?? []
+  return mark === undefined ? undefined : new RegExp(`(?<!\\\\)${mark}`)
 }
 
 interface DialectScript extends SlurmScript {

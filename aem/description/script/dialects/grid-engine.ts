@@ -19,7 +19,7 @@ export const GRID_ENGINE: Dialect = {
   name: '#$',
   prefix: /^#\$(?=\s*[-\u2010-\u2015][A-Za-z@])/,
   readsWholeScript: true,
-  // A usage comment such as `#$ -v prints more` does not parse, and one that does has little but flags.
+  // Comments such as `#$ -v prints more` look like directives. Require an unmistakable one, or that all lines parse.
   isMeant: (lines) => {
     const valid = lines
       .map((line) => parseLine(line, SYNTAX))
