@@ -5,6 +5,7 @@ import { checkLayer } from './check.ts'
 import { warnIfDigitsLost, type Warn } from './label.ts'
 import { toSettingValues } from './literal-text.ts'
 import type { Layer } from './schema.ts'
+import { findPastedMarkup, normalizeSettings } from './spellings.ts'
 
 /** The size limit for a configuration file. */
 const FILE_BYTES_MAX = 1_048_576
@@ -27,14 +28,16 @@ export async function readConfigFile(
   }
   if (text.length > FILE_BYTES_MAX)
     throw new RoostError('CONFIG_MALFORMED', `${file} is longer than ${FILE_BYTES_MAX} bytes`, { file })
-  return parseConfig(text, file, options.warn)
+  // The parser does not treat a lone CR as a line break, so a comment would swallow the rest of the file.
+  return parseConfig(text.replaceAll(/\r(?!\n)/g, '\n'), file, options.warn)
 }
 
 /** Parses and validates the contents of a configuration file. */
 function parseConfig(text: string, file: string, warn: Warn | undefined): Layer {
   const lines = new LineCounter()
   const document = parseDocument(text, { lineCounter: lines, prettyErrors: false, stringKeys: true })
-  const refuse = (message: string, offset: number, hint?: string): RoostError => {
+  const refuse = (symptom: string, position: number, hint?: string): RoostError => {
+    const { message = symptom, offset = position } = findPastedMarkup(text) ?? {}
     const { line, col } = lines.linePos(offset)
     return new RoostError('CONFIG_MALFORMED', `${file}:${line}:${col}: ${message}`, {
       file,
@@ -47,7 +50,7 @@ function parseConfig(text: string, file: string, warn: Warn | undefined): Layer 
   if (syntax) throw refuse(syntax.message.split('\n')[0]!, syntax.pos[0])
   let value: unknown
   try {
-    value = toSettingValues(document)
+    value = normalizeSettings(toSettingValues(document))
   } catch (cause) {
     throw refuse(cause instanceof Error ? cause.message : String(cause), 0)
   }

@@ -48,6 +48,6 @@ function restoreText(typed: unknown, literal: unknown, shape: TextShape): unknow
   )
 }
 
-function isRecord(value: unknown): value is Record<string, unknown> {
+export function isRecord(value: unknown): value is Record<string, unknown> {
   return typeof value === 'object' && value !== null && Object.getPrototypeOf(value) === Object.prototype
 }

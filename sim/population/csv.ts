@@ -33,7 +33,7 @@ export function parseCsv(text: string, file: string): CsvTable {
   if (!table.includes('\n') && table.trimEnd().includes('\r'))
     throw malformed(file, 1, 'the file has CR line endings; convert it with `mac2unix`')
   const separator = detectSeparator(table)
-  const records = splitRecords(table, { file, separator })
+  const records = withoutTrailingSeparator(splitRecords(table, { file, separator }))
   const header = takeHeader(records, file)
   if (header === undefined) throw malformed(file, 1, 'the file is empty; its first line must name the columns')
   for (const [index, name] of header.cells.entries()) {
@@ -46,6 +46,12 @@ export function parseCsv(text: string, file: string): CsvTable {
   if (separator !== ',') refuseDecimalCommas(records, file)
   if (records.length === 0) throw malformed(file, header.line, 'there are no rows below the header')
   return { header: header.cells.map((name) => name.trim()), headerLine: header.line, rows: records }
+}
+
+/** Drops the empty last cell of a table in which every line ends with a separator. */
+function withoutTrailingSeparator(records: CsvRow[]): CsvRow[] {
+  if (!records.every(({ cells }) => cells.at(-1) === '')) return records
+  return records.map(({ line, cells }) => ({ line, cells: cells.slice(0, -1) }))
 }
 
 /** Returns the first separator in the first line that looks like a list of column names. */

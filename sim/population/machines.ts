@@ -18,6 +18,9 @@ export function machinesPopulation(text: string, file: string, seed: number): Po
   // Spreadsheets save an empty row as a line of separators.
   const rows = allRows.filter(({ cells }) => cells.some(Boolean))
   if (rows.length === 0) throw malformed(file, headerLine, 'all rows below the header are empty')
+  const last = rows.at(-1)
+  if (last && rows.length > 1 && /^((grand )?totals?|sum):?$/i.test(last.cells.find(Boolean) ?? ''))
+    throw malformed(file, last.line, 'this looks like a row of totals, not a machine; remove it')
   const columns = header.map((name) => {
     const column = columnOf(name)
     if (column === undefined) throw malformed(file, headerLine, `"${name}" cannot be used as an attribute`)
@@ -87,7 +90,7 @@ function refuseTwice(columns: readonly Column[], header: readonly string[], file
 
 /** Returns a function that names a row `site.node` from whichever of these columns exist, or else `machine`. */
 function namer(header: readonly string[]): (cells: readonly string[]) => string {
-  const places = ['site', 'node'].map((name) => header.indexOf(name)).filter((place) => place >= 0)
+  const places = ['site', 'node'].map((name) => header.findIndex((one) => one.toLowerCase() === name)).filter((place) => place >= 0)
   return (cells) =>
     places
       .map((place) => cells[place]!)

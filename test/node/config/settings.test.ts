@@ -34,6 +34,13 @@ function write(text: string): string {
   return file
 }
 
+test('reads quoted values, clock times and CR line endings', async () => {
+  write('port: 8\nplugins: { aem: { cores: 4, preempt: true, keep: 1h30m00s } }\n')
+  const plain = await settings()
+  write('# lab\rport: "8"\rplugins: { aem: { cores: "4", preempt: "true", keep: 1:30:00 } }\r')
+  expect(await settings()).toEqual(plain)
+})
+
 describe('setting precedence', () => {
   test('every setting has a default', async () => {
     const found = await settings()
@@ -88,7 +95,9 @@ describe('invalid settings', () => {
   const malformed = [
     ['a misspelt key', 'name: a\nprot: 3\n', 2, 1, /unknown setting "prot"/],
     ['an out-of-range port', 'port: 70000\n', 1, 1, /port: .*65535/],
-    ['text for a number', 'name: a\nport: "8"\n', 2, 1, /port: expected a whole number/],
+    ['text for a number', 'name: a\nport: eight\n', 2, 1, /port: expected a whole number/],
+    ['a code fence', '```yaml\nname: a\n```\n', 1, 1, /Markdown/],
+    ['a no-break space', 'name:\u00A0a\nport: 8\n', 1, 6, /no-break space/],
     ['an invalid address', 'listen: [127.0.0.1, foo]\n', 1, 21, /expected an IP address/],
     ['a label with a space', 'labels:\n  a b: 3\n', 2, 3, /letters, digits/],
     ['a plugin that is a number', 'plugins:\n  aem: 3\n', 2, 3, /plugins\.aem: expected a map of settings/],

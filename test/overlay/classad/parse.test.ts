@@ -149,5 +149,5 @@ test('records the offset of each attribute in an ad', () => {
 test('accepts exactly the documented number of nested brackets', () => {
   const nested = (depth: number): string => `${'('.repeat(depth)}1${')'.repeat(depth)}`
   expect(parseExpression(nested(150))).toMatchObject({ kind: 'literal', value: 1n })
-  expect(() => parseExpression(nested(151))).toThrow('at most 150')
+  expect(() => parseExpression(nested(151))).toThrow('limit: 150')
 })

@@ -66,6 +66,7 @@ describe('machines from a table', () => {
     ['a decimal comma', 'site;price\nx;2,5\n', 2, 'use a decimal point'],
     ['a one-word title', 'Machines\nsite;cores\nx;2\n', 1, 'title row'],
     ['a bad column below a title', 'Our lab\ncores;Cores\n1;2\n', 2, 'both map to Cores'],
+    ['a row of totals', 'site,cores\nx,2\nTotal,2\n', 3, 'row of totals'],
     ['CR line endings', 'site,cores\rx,2\r', 1, 'CR line endings'],
     ['only empty rows', 'site,cores\n,\n', 1, 'are empty'],
     ['half a core', 'cores\n8\n2.5\n', 3, 'is not a whole number'],
@@ -211,3 +212,7 @@ function correlation(one: readonly number[], other: readonly number[]): number {
     Math.sqrt(values.reduce((sum, value) => sum + (value - centre) ** 2, 0))
   return covariance / (spread(one, a) * spread(other, b))
 }
+
+test('reads a table with capitalised column names and trailing separators', () => {
+  expect(machinesPopulation('Site;Cores;\nnorth;4;\n', 'a.csv', 1).machine(0)).toEqual({ name: 'north', attributes: { Site: 'north', Cores: 4 } })
+})
