@@ -18,6 +18,8 @@ export interface JobText {
   readonly placed: (error: RoostError) => RoostError
   /** Set if `run` holds a script's text, followed by its arguments. */
   readonly isScript?: true
+  /** Set if the format gives command-line arguments a meaning of its own, so that they are not passed to the job. */
+  readonly hasUsedArguments?: true
   /** The overridden fields that the reader has already applied in its format's own way. */
   readonly consumed?: readonly string[]
   /** Information for the submitter that is not a warning, such as which variables are sent. */

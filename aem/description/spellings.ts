@@ -8,7 +8,17 @@ const COUNTS = [
   ...['tasks', 'tasks.count', 'tasks.per-node', 'tasks.cores', 'tasks.gpus'],
 ]
 const BOOLEANS = ['hold', 'singleton', 'stage.here', 'isolate', 'isolate.network', 'exclusive', 'checkpoint']
-const DURATIONS = ['grace', 'signal.before', 'after.delay', 'limits.time', 'queue-timeout', 'sample', 'checkpoint.every', 'checkpoint.within', 'reserve.for']
+const DURATIONS = [
+  'grace',
+  'signal.before',
+  'after.delay',
+  'limits.time',
+  'queue-timeout',
+  'sample',
+  'checkpoint.every',
+  'checkpoint.within',
+  'reserve.for',
+]
 
 /**
  * Rewrites a job's quoted numbers, quoted booleans and times such as `1:30:00` in the form that daemons accept. Throws

@@ -1,7 +1,8 @@
 import { isRecord } from './literal-text.ts'
 
 /** The settings whose values are whole numbers or booleans, and those that are durations. */
-const SCALARS = /^(port|api-port|plugins\.(aem|xfs)|plugins\.xfs\.port|plugins\.aem\.(copies|cores|memoryBytes|preempt|users|gpus|hideGpus|environments))$/
+const SCALARS =
+  /^(port|api-port|plugins\.(aem|xfs)|plugins\.xfs\.port|plugins\.aem\.(copies|cores|memoryBytes|preempt|users|gpus|hideGpus|environments))$/
 const DURATIONS = /^(sensors\..+\.(every|timeout)|plugins\.aem\.(lease|keep))$/
 /** No such setting is nested more deeply. This also ends the walk through a value that contains itself. */
 const DEPTH_MAX = 3
@@ -23,5 +24,8 @@ export function findPastedMarkup(text: string): { readonly offset: number; reado
   if (fence !== -1) return { offset: fence, message: 'unexpected Markdown code fence; keep only the text inside it' }
   const space = /^ *([\w.-]+:|-)?\u00A0/m.exec(text)
   if (!space) return undefined
-  return { offset: space.index + space[0].length - 1, message: 'unexpected no-break space (U+00A0); use ordinary spaces' }
+  return {
+    offset: space.index + space[0].length - 1,
+    message: 'unexpected no-break space (U+00A0); use ordinary spaces',
+  }
 }

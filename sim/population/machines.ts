@@ -90,7 +90,9 @@ function refuseTwice(columns: readonly Column[], header: readonly string[], file
 
 /** Returns a function that names a row `site.node` from whichever of these columns exist, or else `machine`. */
 function namer(header: readonly string[]): (cells: readonly string[]) => string {
-  const places = ['site', 'node'].map((name) => header.findIndex((one) => one.toLowerCase() === name)).filter((place) => place >= 0)
+  const places = ['site', 'node']
+    .map((name) => header.findIndex((one) => one.toLowerCase() === name))
+    .filter((place) => place >= 0)
   return (cells) =>
     places
       .map((place) => cells[place]!)

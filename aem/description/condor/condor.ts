@@ -43,9 +43,11 @@ export function isCondor(text: string): boolean {
       .split(/[\r\n]/)
       .map((line) => line.trim())
       .find((line) => /^[^#]/.test(line)) ?? ''
-  if (/^#!(?!.*condor_submit)/.test(text) && !/^[ \t]*executable[ \t]+=/im.test(text)) return false
   if (!/^(\+?[\w.]+\s*@?=|if\s|include\s*:)/i.test(first)) return false
-  return /^[ \t]*queue\b(?![ \t]*[=:])/im.test(text) || /^[ \t]*executable[ \t]*=[ \t]*[\w$./][^";\n]*$/im.test(text)
+  const hasQueue = /^[ \t]*queue(?![ \t]*[=:])(\s|$)/im.test(text)
+  // A script can assign to `executable` too, but a shell allows no space before the `=`.
+  if (/^#(!(?!.*condor_submit)|PBS|BSUB|SBATCH|\$ -)/m.test(text)) return hasQueue && /^executable[ \t]+=/im.test(text)
+  return hasQueue || /^[ \t]*executable[ \t]*=[ \t]*[\w$./][^";\n]*$/im.test(text)
 }
 
 /** Parses an HTCondor submit file. Its jobs become one array, or several if they differ in what they request. */
@@ -152,7 +154,7 @@ function translate(
   const name = `.condor-items-${indexes[0]}`
   if (!isInline) draft.addInput({ name, file: 'the queued items', bytes: Buffer.from(table) }, origin)
   draft.set(['run'], (isInline ? table : `. "$ROOST_SANDBOX/${name}"\n`) + run, origin)
-  return draft.finish(origin)
+  return { ...draft.finish(origin), hasUsedArguments: true }
 }
 
 /** Reads `getenv`: a boolean, or names that may contain `*` or start with `!`. */

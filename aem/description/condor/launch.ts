@@ -57,7 +57,8 @@ export class Launch {
       ? ['-c', executable.value]
       : (draft.attempt(() => argumentsOf(macros.get('arguments', 'args'), draft)) ?? [])
     const saved = macros.get('checkpoint_exit_code')
-    if (saved) draft.note(saved.origin, 'the program is restarted on the same node; its checkpoints are not copied elsewhere')
+    if (saved)
+      draft.note(saved.origin, 'the program is restarted on the same node; its checkpoints are not copied elsewhere')
     const isTransferred = this.#usesTransfer()
     const { setup, prefix, suffix } = this.#streams()
     this.command = [
@@ -70,7 +71,9 @@ export class Launch {
       '_start() {\n',
       ...(variables.length > 0 ? line`  export ${variables}` : []),
       // A program that has saved its state exits with this code, and expects to be started again.
-      ...(saved ? line`  while :; do "$_program" ${words}; _code=$?; [ $_code = ${saved.value} ] || exit $_code; done` : line`  exec "$_program" ${words}`),
+      ...(saved
+        ? line`  while :; do "$_program" ${words}; _code=$?; [ $_code = ${saved.value} ] || exit $_code; done`
+        : line`  exec "$_program" ${words}`),
       '}\n',
       ...(isTransferred
         ? [
@@ -122,7 +125,7 @@ export class Launch {
   #target(path: string, origin: Origin): Command {
     const inside = this.#inside(path)
     if (inside !== undefined) return ['"$ROOST_FOLDER"/', { word: inside }]
-    const name = `uploads/${this.#reading.macros.live.get('process')}.${this.uploads.length + 1}`
+    const name = `.condor-uploads/${this.#reading.macros.live.get('process')}.${this.uploads.length + 1}`
     if (path.includes(CLUSTER))
       throw this.#reading.draft.unsupported(origin, '`$(Cluster)` works only inside the submit directory')
     this.uploads.push({ name, uri: this.#uriOf(path), origin })

@@ -58,6 +58,13 @@ test('restarts a program that exits with its checkpoint code', () => {
   expect(runText(job!).stdout).toBe('run\nrun\n')
 })
 
+test.each(['#!/usr/bin/python3\nexecutable = sys.argv[1]\nqueue.put(1)', '#PBS -N a\nexecutable=./a\n$executable'])(
+  '%j is a script',
+  (text) => {
+    expect(read(text)[0]?.isScript).toBe(true)
+  },
+)
+
 test('takes macros from the command line', () => {
   expect(argumentsOf('arguments = $(size)\nqueue', ['size=9'])).toEqual(['9'])
 })

@@ -28,7 +28,11 @@ test.each([
   ['Grid Engine', '#$ -cwd -N sge -t 4 -o $JOB_NAME.$TASK_ID\necho $(cat data) $NSLOTS', 'sge.4'],
   ['LSF', '#BSUB -J lsf[4] -o lsf.%I\necho $(cat $LS_SUBCWD/data) $LSB_DJOB_NUMPROC', 'lsf.4'],
   ['LoadLeveler', '# @ output = ll.$(stepid)\n# @ queue\necho $(cat data) $LOADL_TOTAL_TASKS', 'll.0'],
-  ['HTCondor', 'shell = echo `cat data` $(Process) >condor.$(x)\ntransfer_input_files = data\nqueue x in a b', 'condor.b'],
+  [
+    'HTCondor',
+    'shell = echo `cat data` $(Process) >condor.$(x)\ntransfer_input_files = data\nqueue x in a b',
+    'condor.b',
+  ],
 ])('a job for %s reads the submit directory, and its output comes back', async (_, file, output) => {
   writeTree(grid.folder, { data: 'input' })
   await grid.here.json('get', (await grid.run(file, THERE)).id)
@@ -46,7 +50,13 @@ test('files come from and go to a web server, a volume and the submit node', asy
     to: 'gsiftp://old.invalid/results',
   }
   const run = 'cat web disk >both; mkdir deep; head -c 10000000 /dev/zero >"deep/100% #1"'
-  await grid.run(JSON.stringify({ run, stage }), [...THERE, '--login', `ada@${host()}=WEB_PASSWORD`, '--map-uri', 'gsiftp://old.invalid=old'])
+  await grid.run(JSON.stringify({ run, stage }), [
+    ...THERE,
+    '--login',
+    `ada@${host()}=WEB_PASSWORD`,
+    '--map-uri',
+    'gsiftp://old.invalid=old',
+  ])
   expect(stored.get('/out')).toBe('from the web and the disk')
   expect((await grid.here.run('fs', 'cat', 'home:/new/both')).stdout).toBe('from the web and the disk')
   expect(grid.read('old/results/deep/100% #1').length).toBe(10_000_000)

@@ -16,7 +16,11 @@ describe.skipIf(!hasSshd)('staging over SFTP', () => {
   const keyFile = (name: string): string => readFileSync(join(sshd.path, '..', name), 'utf8')
   const login = (variable: string): string[] => ['--login', `${new URL(sshd.url).host}=${variable}`]
   const job = (stage: object): string =>
-    JSON.stringify({ run: 'cat in/deep/* >out', where: 'Name == "there"', stage: { from: { in: `${sshd.url}${grid.folder}/remote` }, ...stage } })
+    JSON.stringify({
+      run: 'cat in/deep/* >out',
+      where: 'Name == "there"',
+      stage: { from: { in: `${sshd.url}${grid.folder}/remote` }, ...stage },
+    })
   beforeAll(async () => {
     sshd = await startSshd()
     Object.assign(grid.here.env, { KEY: keyFile('user').trim(), WRONG_KEY: keyFile('host') })
@@ -40,14 +44,19 @@ describe.skipIf(!hasSshd)('staging over SFTP', () => {
 
 describe.skipIf(spawnSync('mpirun', ['--version']).status !== 0)('MPI on two nodes', () => {
   test.each([
-    ['JSDL', `<JobDefinition xmlns="${JSDL}"><JobDescription><Application><SPMDApplication xmlns="${SPMD}">
+    [
+      'JSDL',
+      `<JobDefinition xmlns="${JSDL}"><JobDescription><Application><SPMDApplication xmlns="${SPMD}">
       <Executable>rank</Executable><NumberOfProcesses>2</NumberOfProcesses><ProcessesPerHost>1</ProcessesPerHost>
       </SPMDApplication></Application>
-      <DataStaging><FileName>rank</FileName><Source><URI>bin/rank</URI></Source></DataStaging></JobDescription></JobDefinition>`],
+      <DataStaging><FileName>rank</FileName><Source><URI>bin/rank</URI></Source></DataStaging></JobDescription></JobDefinition>`,
+    ],
     ['JDL', 'JobType = "mpich"; CPUNumber = 2; HostNumber = 2; Executable = "rank"; InputSandbox = "bin/rank";'],
     ['PBS', '#PBS -l nodes=2:ppn=1\nmpirun -np $PBS_NP -machinefile $PBS_NODEFILE sh bin/rank'],
   ])('%s starts one world', async (_, text) => {
-    writeTree(grid.folder, { 'bin/rank': '#!/bin/sh\necho $OMPI_COMM_WORLD_RANK/$OMPI_COMM_WORLD_SIZE on $ROOST_INDEX' })
+    writeTree(grid.folder, {
+      'bin/rank': '#!/bin/sh\necho $OMPI_COMM_WORLD_RANK/$OMPI_COMM_WORLD_SIZE on $ROOST_INDEX',
+    })
     const { id } = await grid.run(text)
     const { stdout } = await grid.here.run('logs', id)
     expect(stdout.match(/\d\/\d on \d/g)?.toSorted()).toEqual(['0/2 on 0', '1/2 on 1'])

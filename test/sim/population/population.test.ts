@@ -214,5 +214,8 @@ function correlation(one: readonly number[], other: readonly number[]): number {
 }
 
 test('reads a table with capitalised column names and trailing separators', () => {
-  expect(machinesPopulation('Site;Cores;\nnorth;4;\n', 'a.csv', 1).machine(0)).toEqual({ name: 'north', attributes: { Site: 'north', Cores: 4 } })
+  expect(machinesPopulation('Site;Cores;\nnorth;4;\n', 'a.csv', 1).machine(0)).toEqual({
+    name: 'north',
+    attributes: { Site: 'north', Cores: 4 },
+  })
 })

@@ -67,6 +67,7 @@ export function noteIgnoredDialects(text: string, draft: Draft, used?: Dialect):
 function linesOf(text: string, { name, prefix }: Pick<Dialect, 'name' | 'prefix'>): { above: Line[]; below: Line[] } {
   const found = { above: [] as Line[], below: [] as Line[] }
   const lines = text.split(/\r?\n/)
+  if (!lines.some((line) => prefix.test(line))) return found
   let section = found.above
   let terminator: RegExp | undefined
   for (let index = 0; index < lines.length; index++) {

@@ -98,6 +98,12 @@ export class PbsResources {
     job.set('mincpus', cores * perNode)
     job.toggle('overcommit', tasks > cores)
     if (gpus !== undefined || model) job.set('gpus-per-node', `${model ? `${model}:` : ''}${(gpus ?? 1) * perNode}`)
+    // Many scripts give only `ncpus`, and start that many ranks. Open MPI would count one slot for each chunk.
+    if (cores > 1 && !this.#chunk.tasks)
+      Object.assign(job.variables, {
+        OMPI_MCA_rmaps_base_oversubscribe: '1',
+        PRTE_MCA_rmaps_default_mapping_policy: ':oversubscribe',
+      })
     job.variables['NCPUS'] = threads?.toString() ?? '"$ROOST_CORES"'
     if (this.#isSelect || this.#chunk.cores)
       job.variables['OMP_NUM_THREADS'] = threads?.toString() ?? `"\${OMP_NUM_THREADS:-${coresPerTask}}"`
