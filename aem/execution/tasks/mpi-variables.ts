@@ -25,4 +25,4 @@ const ADVICE = 'start this program with mpirun or srun --mpi=pmix'
  * Makes MPI_Init fail in the tasks of a step that was not recognised as an MPI program. Each task would otherwise form a
  * world of its own. Open MPI prints the name of the missing component, and MPICH cannot use the descriptor.
  */
-export const MPI_GUARD: Variables = { OMPI_MCA_ess: ADVICE, OMPI_MCA_pml: ADVICE, PMI_FD: 1_023 }
+export const MPI_GUARD: Variables = { OMPI_MCA_schizo: '^slurm', OMPI_MCA_ess: ADVICE, OMPI_MCA_pml: ADVICE, PMI_FD: 1_023 }

@@ -1,0 +1,91 @@
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import { until, type Machine, type Outcome } from '../../../support/machine.ts'
+import { gridOf, type Member } from '../../../support/machines.ts'
+
+const SECRET = 'correct-horse-battery'
+const machines: Machine[] = []
+let members: Member[]
+let first: Machine
+/** A directory outside the sandboxes, through which tasks and tests wait for each other. */
+let flags: string
+
+beforeAll(async () => {
+  members = await gridOf(2, machines, { TOKEN: SECRET }, { all: 'plugins: { aem: { cores: 2, users: false } }' })
+  first = machines[0]!
+  flags = join(first.home, 'flags')
+  mkdirSync(flags)
+})
+afterAll(() => Promise.all(machines.map((machine) => machine.end())))
+
+const run = (...args: string[]): Promise<Outcome> =>
+  first.run('run', '--nodes=2', '--tasks=2', `--env=FLAGS=${flags}`, ...args)
+const sorted = (text: string): string[] => text.trim().split('\n').toSorted()
+const flagged = (name: string): Promise<void> =>
+  until(`both tasks are ${name}`, () => [0, 1].every((rank) => existsSync(join(flags, `${name}-${rank}`))))
+
+test('the command runs once, shares its files and secrets with remote tasks, and decides the status', async () => {
+  const { status, stdout, stderr } = await run(
+    '--secret=TOKEN',
+    `mkdir sub && cd sub && echo made >file && export HEADER="Bearer $TOKEN"
+    srun sh -c 'echo "$(cat "$0") $ROOST_INDEX $HEADER $1" >out-$SLURM_PROCID; echo $SLURM_PROCID >both
+      ! grep -rlF -D skip "$TOKEN" "$ROOST_SANDBOX/../spool" 2>/dev/null' "$PWD/file" "$TOKEN"
+    cat out-* both both.node-1; scontrol show hostnames; squeue; exit 3`,
+  )
+  const made = [0, 1].map((unit) => `made ${unit} Bearer ${SECRET} ${SECRET}\n`).join('')
+  expect(stdout).toBe(`${made}0\n1\n127.0.0.1\n127.0.0.2\n`)
+  expect(stderr).toContain('several nodes wrote sub/both')
+  expect(stderr).toContain('squeue: not available inside a roost job')
+  expect(status).toBe(3)
+})
+
+test('a killed srun ends its tasks and frees their cores', async () => {
+  const { stdout } = await run(
+    `srun sh -c 'echo $$ >"$FLAGS/pid-$SLURM_PROCID"; exec sleep 300' &
+    until [ -s "$FLAGS/pid-0" ] && [ -s "$FLAGS/pid-1" ]; do sleep 0.1; done
+    srun --immediate true 2>&1; srun --overlap -n1 echo overlapping
+    kill -KILL $!
+    for pid in $(cat "$FLAGS"/pid-*); do while kill -0 $pid 2>/dev/null; do sleep 0.1; done; done
+    srun echo next`,
+  )
+  expect(stdout).toBe('srun: error: other steps are using the requested nodes\noverlapping\nnext\nnext\n')
+})
+
+test('the warning signal reaches the script alone, or its tasks alone', async () => {
+  const handler = `trap 'echo warned; exit' USR1; while sleep 0.1; do :; done`
+  const [script, tasks] = await Promise.all([
+    first.run('run', '--time=304s', '--signal=B:USR1@300', handler),
+    run('--time=310s', '--signal=USR1@300', `srun sh -c "${handler}"; echo finished`),
+  ])
+  expect([script.stdout, tasks.stdout]).toEqual(['warned\n', 'warned\nwarned\nfinished\n'])
+})
+
+test('a step survives the restart of a daemon, and its tasks save their files when the job is cancelled', async () => {
+  const task = `trap 'sleep 6; echo saved >state-$SLURM_PROCID; exit' TERM
+    echo before; touch "$FLAGS/started-$SLURM_PROCID"
+    until [ -e "$FLAGS/down" ]; do sleep 0.1; done
+    echo meanwhile; touch "$FLAGS/waiting-$SLURM_PROCID"; sleep 300 & wait`
+  const job = { run: 'srun sh -c "$TASK"; true', nodes: 2, tasks: 2, grace: '2m', env: { TASK: task, FLAGS: flags } }
+  writeFileSync(join(first.home, 'job.json'), JSON.stringify(job))
+  const id = (await first.run('submit', 'job.json')).stdout.trim()
+  await flagged('started')
+
+  const { units } = await first.json('show', id)
+  for (const { unitId } of units)
+    expect(await first.ask(`/aem/units/${unitId}/steps`, { type: 'start', step: 'abcdefgh', script: 'true' })).toMatchObject({
+      error: { code: expect.stringMatching(/^(DENIED|UNIT_NOT_FOUND)$/) },
+    })
+  const { machine, daemon } = members[1]!
+  await machine.kill(daemon)
+  writeFileSync(join(flags, 'down'), '')
+  await flagged('waiting')
+  await machine.up()
+  await until('the output has arrived', async () => sorted((await first.run('logs', id)).stdout).length === 4)
+
+  await first.run('cancel', id)
+  await first.run('wait', id)
+  expect(sorted((await first.run('logs', id)).stdout)).toEqual(['before', 'before', 'meanwhile', 'meanwhile'])
+  await first.json('get', id, 'state-0', 'state-1')
+  for (const rank of [0, 1]) expect(readFileSync(join(first.home, `state-${rank}`), 'utf8')).toBe('saved\n')
+})
