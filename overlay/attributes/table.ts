@@ -44,6 +44,8 @@ export const KNOWN_ATTRIBUTES: readonly KnownAttribute[] = [
   // The features available to jobs, and the container images on the node.
   ...known(false, 'boolean', undefined, 'Isolation', 'Containers', 'UserIds', 'Volumes'),
   ...known(false, 'set', undefined, 'Images', 'Checkpointers'),
+  // The node's environment modules: their names or, if there are many, a Bloom filter of them.
+  ...known(false, 'set', undefined, 'ModuleNames', 'ModuleFilter'),
   // The newest job format that the node reads. Absent for format 1.
   ...known(false, 'integer', undefined, 'JobFormat'),
   // Set on a node that represents a batch cluster.

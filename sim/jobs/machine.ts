@@ -272,7 +272,10 @@ export class Machine {
       },
       signal: async (unitId, signal) => {
         await env.sleep(1)
-        if (signal !== 'TERM' && signal !== 'KILL') this.signals.push({ unitId, signal })
+        // A command with a grace period uses all of it.
+        const { order } = this.processes.get(unitId) ?? {}
+        const isFatal = signal === 'KILL' || (signal === 'TERM' && !(order?.graceMs && order.index === 0))
+        if (!isFatal) this.signals.push({ unitId, signal })
         // A suspended process handles the signal when it resumes.
         else if (this.suspended.has(unitId)) this.suspended.set(unitId, { kind: 'signalled', signal })
         else this.#end(unitId, { kind: 'signalled', signal })
@@ -326,6 +329,8 @@ export class Machine {
     if ((this.#leases.get(order.unitId) ?? Infinity) < this.uptimeMs)
       return this.#end(order.unitId, { kind: 'unleased' })
     this.started.push(process)
+    // In a job with tasks, the other units run until they are stopped.
+    if (order.tasks && order.index > 0) return
     const leftMs = Number(ms) * (how === 'in' ? 1 : 0.5 + this.#rng.real()) - doneMs
     const isComplete = leftMs <= Number(by)
     const afterMs = this.isBroken ? 10 : Math.max(1, isComplete ? leftMs : Number(by))

@@ -6,7 +6,7 @@ import { isModuleName, moduleAttributes, type UnitOrder } from '../../protocol/i
 import { exportsOf } from './shell-text.ts'
 
 /** The variables by which a login shell tells the daemon about its module system. */
-const INHERITED = ['MODULEPATH', 'MODULESHOME', 'LMOD_CMD', 'MODULES_CMD']
+const INHERITED = ['MODULEPATH', 'MODULEPATH_ROOT', 'MODULESHOME', 'LMOD_CMD', 'MODULES_CMD']
 /** The files that set up a module system, and those that list its directories, on Debian and Red Hat systems. */
 const PROFILES = ['lmod.sh', 'z00_lmod.sh', 'z00-lmod.sh', 'modules.sh'].map((name) => `/etc/profile.d/${name}`)
 const PATH_FILES = ['/etc/lmod/modulespath', '/etc/environment-modules/modulespath']
@@ -22,7 +22,7 @@ const LIST_LIMITS = { timeout: 300_000, maxBuffer: 16 * 1024 ** 2 } as const
 /** Returns shell commands that set up the node's Lmod or Environment Modules, if it has either. */
 export function moduleSystemSetup(): string {
   return `${exportsOf(Object.fromEntries(INHERITED.map((name) => [name, process.env[name]])))}
-for _file in ${PROFILES.join(' ')} "$MODULESHOME/init/sh"; do
+for _file in "$MODULESHOME/init/sh" ${PROFILES.join(' ')}; do
   [ -r "$_file" ] && { . "$_file" >/dev/null 2>&1; break; }
 done
 [ -x "$LMOD_CMD" ] || unset LMOD_CMD

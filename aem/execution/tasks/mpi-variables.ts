@@ -10,6 +10,8 @@ export function mpiDefaults(nodeNames: readonly string[]): Variables {
     // roost does not assign particular cores, so every job would bind its ranks to the same ones.
     OMPI_MCA_hwloc_base_binding_policy: 'none',
     PRTE_MCA_hwloc_default_binding_policy: 'none',
+    // srun gives each node the environment with its own paths. MPICH would overwrite it with the first node's.
+    ...(nodeNames.length > 1 && { HYDRA_ENV: 'none' }),
     // A job's user is chosen by the node, which may run as root.
     OMPI_ALLOW_RUN_AS_ROOT: 1,
     OMPI_ALLOW_RUN_AS_ROOT_CONFIRM: 1,
@@ -19,10 +21,8 @@ export function mpiDefaults(nodeNames: readonly string[]): Variables {
   }
 }
 
-const ADVICE = 'start this program with mpirun or srun --mpi=pmix'
-
 /**
- * Makes MPI_Init fail in the tasks of a step that was not recognised as an MPI program. Each task would otherwise form a
- * world of its own. Open MPI prints the name of the missing component, and MPICH cannot use the descriptor.
+ * Makes MPI_Init fail in the tasks of a step that was not recognised as an MPI program, each of which could otherwise form
+ * a world of its own. Open MPI has no such component, and MPICH cannot use the descriptor.
  */
-export const MPI_GUARD: Variables = { OMPI_MCA_schizo: '^slurm', OMPI_MCA_ess: ADVICE, OMPI_MCA_pml: ADVICE, PMI_FD: 1_023 }
+export const MPI_GUARD: Variables = { OMPI_MCA_pml: 'start this program with mpirun or srun --mpi=pmix', PMI_FD: 1_023 }

@@ -35,7 +35,7 @@ export function readModules(job: FieldReader): Modules | undefined {
 }
 
 /*
- * A node with few modules lists them in the attribute `Modules`. Thousands would not fit its descriptor, so such a node
+ * A node with few modules lists them in the attribute `ModuleNames`. Thousands would not fit its descriptor, so such a node
  * announces a Bloom filter in `ModuleFilter` instead, and checks the exact names before it accepts a unit. The filter
  * is a list of blocks in base 64. Its size and hash function are part of the protocol.
  */
@@ -51,7 +51,7 @@ const QUERIED_COUNT_MAX = 20
 /** Returns the attributes by which a node announces the names that `module load` accepts there. */
 export function moduleAttributes(names: readonly string[]): Attributes {
   if (names.length === 0) return {}
-  if (names.length <= LISTED_COUNT_MAX && names.join('').length <= BLOCKS_COUNT * BLOCK_CHARS) return { Modules: names }
+  if (names.length <= LISTED_COUNT_MAX && names.join('').length <= BLOCKS_COUNT * BLOCK_CHARS) return { ModuleNames: names }
   const digits = new Uint8Array(BLOCKS_COUNT * BLOCK_CHARS)
   for (const { position, mask } of names.flatMap(probesOf)) digits[position] = (digits[position] ?? 0) | mask
   const text = Array.from(digits, (digit) => DIGITS[digit]).join('')
@@ -67,7 +67,7 @@ export function moduleNeeds({ names }: Modules): { text: string; expression: str
       const block = `ModuleFilter[${Math.floor(position / BLOCK_CHARS)}]`
       return `regexp("[${matching}]", substr(${block}, ${position % BLOCK_CHARS}, 1))`
     })
-    const listed = `identicalMember("${name}", Modules)`
+    const listed = `identicalMember("${name}", ModuleNames)`
     return { text: `modules: ${name}`, expression: `(isList(ModuleFilter) ? ${probes.join(' && ')} : ${listed})` }
   })
 }

@@ -122,7 +122,9 @@ function expressionCondition({ written, condition }: Conjunct): Condition {
 
 /** Builds a condition that is shown as the job field it came from, not as an expression. */
 function needCondition({ text, expression }: Need): Condition {
-  return { ...together(conjunctsOf(parseExpression(expression)).map(expressionCondition)), text, isImplied: true }
+  const { names, ...condition } = together(conjunctsOf(parseExpression(expression)).map(expressionCondition))
+  // A node's list of modules is too long to show, and its filter is unreadable.
+  return { ...condition, names: names.includes('ModuleFilter') ? [] : names, text, isImplied: true }
 }
 
 /** Builds the condition that a machine is large enough for a unit. A node that does not report its size passes. */

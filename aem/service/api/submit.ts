@@ -80,6 +80,7 @@ export class SubmitApi {
     const warnings = [
       description.notify?.mail !== undefined && !sendsMail && NO_MAIL,
       misfit && `the job cannot start until the grid changes: ${misfit}`,
+      misfit?.includes('modules: ') && 'to run it without its modules, cancel it and submit with --ignore-modules',
     ]
     return warnings.filter(Boolean).join('\n')
   }

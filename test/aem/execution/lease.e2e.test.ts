@@ -1,5 +1,6 @@
 import { readdirSync } from 'node:fs'
 import { expect, test } from 'vitest'
+import { ForkServer } from '../../../aem/execution/shim/index.ts'
 import { orderFor, startLauncher, temporaryDirectory } from './fixture.ts'
 
 /** Lease expiry has a resolution of 1 s. */
@@ -23,4 +24,14 @@ test('a unit is stopped when its lease expires, even without a daemon, unless th
   const next = startLauncher({ root: gone.root })
   expect(await next.launcher.recover()).toMatchObject([{ state: 'exited', exit: { kind: 'unleased' } }])
   expect(readdirSync(root)).toHaveLength(2)
+})
+
+test('an expired lease cuts a long grace period short, under either shim', async () => {
+  const exits = [{}, { forkServer: await ForkServer.open() }].map(async (capabilities) => {
+    const { launcher, exitOf } = startLauncher({ capabilities })
+    const order = orderFor('trap "" TERM; sleep 900', { graceMs: 900_000 })
+    await launcher.start(order, launcher.uptimeMs + SHORT_MS)
+    return exitOf(order.unitId)
+  })
+  expect(await Promise.all(exits)).toEqual([{ kind: 'unleased' }, { kind: 'unleased' }])
 })

@@ -176,6 +176,7 @@ describe.each(allCapabilities.filter(({ capabilities }) => capabilities.cgroups?
       const greedy = `exec perl -e '$a = "x" x (200 * 1024 * 1024); sleep 1'`
       const limits = { memoryBytes: 32 * MIB }
       expect(await run(started, twoCoreOrder(greedy, { limits }))).toEqual({ kind: 'oom' })
+      expect(await run(started, twoCoreOrder(`(${greedy}); true`, { limits }))).toEqual({ kind: 'oom' })
       expect(await run(started, twoCoreOrder(greedy))).toEqual({ kind: 'exited', code: 0 })
       expect(await run(started, twoCoreOrder('kill -9 $$', { limits }))).toEqual({ kind: 'signalled', signal: 'KILL' })
     })

@@ -3,11 +3,17 @@
 # Processes report to srun with one line on descriptor 8: `exit RANK STATUS NODE`, `done` when a node has finished,
 # `failed`, `signal NAME` or `warn NAME`. They ignore signals, so that only srun decides what reaches the tasks.
 
-# Copies whole lines, so that those of different tasks do not mix. Argument: a prefix for each line.
+# Copies whole lines, so that those of different tasks do not mix. Arguments: a prefix for each line, and advice to
+# add if an MPI library has found no process manager.
 copy_lines() {
   if command -v perl >/dev/null; then
-    exec env -i PATH="$PATH" perl -e '$| = 1; my $label = shift;
-      while (<STDIN>) { $_ .= "\n" if length $label && !/\n/; print $label . $_ or exit 1 }' -- "$1"
+    exec env -i PATH="$PATH" perl -e '$| = 1; my ($label, $advice) = @ARGV;
+      while (<STDIN>) {
+        $_ .= "\n" if length $label && !/\n/;
+        print $label . $_ or exit 1;
+        $lacks_mpi = 1 if $advice && /direct launched using "srun"|PMI_Init|fd=1023/;
+      }
+      print "$advice\n" if $lacks_mpi' -- "$1" "$2"
   fi
   while IFS= read -r _line; do printf '%s%s\n' "$1" "$_line"; done
   [ -z "$_line" ] || printf "%s%s${1:+\\n}" "$1" "$_line"
@@ -16,9 +22,10 @@ copy_lines() {
 # Sends this shell's stdout and stderr through `copy_lines`.
 buffer_lines() {
   _pipe=${_step:-$_spool/rank$$}.pipe$SLURM_PROCID
+  _advice='srun: error: this is an MPI program; start it with mpirun or srun --mpi=pmix'
   mkfifo "$_pipe.1" "$_pipe.2" || exit
   (trap '' $_signals && copy_lines "$1") <"$_pipe.1" &
-  (trap '' $_signals && copy_lines "$1") <"$_pipe.2" >&2 &
+  (trap '' $_signals && copy_lines "$1" "$_advice") <"$_pipe.2" >&2 &
   exec >"$_pipe.1" 2>"$_pipe.2"
   rm -f "$_pipe.1" "$_pipe.2"
 }

@@ -46,7 +46,7 @@ for _signal in $_signals; do trap "_received=\"\$_received $_signal \"" "$_signa
 # Hide this shell's own reports, such as "Terminated".
 exec 9>&2 2>/dev/null
 [ "$_received" ] && exit 143
-$_shell -c 'exec 2>&9 9>&-; echo $$ >"$1"; shift; exec "$@"' roost "$_spool/script" "$@"
+$_shell -c 'exec 2>&9 9>&-; echo $$ >"$1"; SLURM_TASK_PID=$$; shift; exec "$@"' roost "$_spool/script" "$@"
 _status=$?
 # A shell dies of TERM at once, but its children may be saving their state. KILL ends this wait.
 case $_received in *TERM*) while has_processes; do sleep 0.2; done ;; esac

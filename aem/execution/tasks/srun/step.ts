@@ -1,3 +1,4 @@
+import { hostname } from 'node:os'
 import { TASKS_MAX } from '../../../protocol/index.ts'
 import { quoted } from '../../system/index.ts'
 import { expandHostList } from '../host-list.ts'
@@ -112,7 +113,7 @@ function usesMpi(options: Options, found: string, tasksCount: number): boolean {
 function demandOf(options: Options, env: Environment, nodeNames: readonly string[]): Demand {
   const count = (name: string): number | undefined => countOf(options.get(name), `--${name}`)
   const inherited = (name: string): number | undefined => countOf(env.get(name) || undefined, name)
-  const { candidates, required } = nodesOf(options, nodeNames)
+  const { candidates, required } = nodesOf(options, env, nodeNames)
   const [least, most = least] =
     options
       .get('nodes')
@@ -145,10 +146,11 @@ function demandOf(options: Options, env: Environment, nodeNames: readonly string
   }
 }
 
-function nodesOf(options: Options, nodeNames: readonly string[]): Pick<Demand, 'candidates' | 'required'> {
+function nodesOf(options: Options, env: Environment, nodeNames: readonly string[]): Pick<Demand, 'candidates' | 'required'> {
   const wanted = expandHostList(options.get('nodelist') ?? options.get('nodefile') ?? '')
   const required = [...new Set(wanted)].map((name) => {
-    const index = nodeNames.findIndex((known) => known === name || name.startsWith(`${known}.`))
+    const isThisHost = name.split('.')[0] === hostname().split('.')[0]
+    const index = nodeNames.indexOf(isThisHost ? (env.get('SLURMD_NODENAME') ?? name) : name)
     if (index === -1) throw usageError(`node ${name} is not one of this job's: ${nodeNames.join(',')}`)
     return index
   })

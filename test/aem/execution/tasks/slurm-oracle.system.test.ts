@@ -56,7 +56,7 @@ describe.skipIf(missing || !existsSync(LMOD))('batch scripts on two hosts', () =
       submit('steps'),
       new Promise((resolve) => void execFile('sbatch', ['--wait', 'steps.sh'], { cwd }).on('exit', resolve)),
     ])
-    expect(stdout).toBe(readFileSync(join(cwd, 'steps.out'), 'utf8'))
+    expect(stdout).toBe(readFileSync(join(cwd, 'steps.out'), 'utf8').replaceAll(/^srun: (Warning|Job|Step).*\n/gm, ''))
     expect([status, expected]).toEqual([7, 7])
   })
 

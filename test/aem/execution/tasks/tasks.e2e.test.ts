@@ -72,10 +72,11 @@ test('a step survives the restart of a daemon, and its tasks save their files wh
   await flagged('started')
 
   const { units } = await first.json('show', id)
-  for (const { unitId } of units)
-    expect(await first.ask(`/aem/units/${unitId}/steps`, { type: 'start', step: 'abcdefgh', script: 'true' })).toMatchObject({
-      error: { code: expect.stringMatching(/^(DENIED|UNIT_NOT_FOUND)$/) },
-    })
+  const start = { type: 'start', step: 'abcdefgh', script: 'true' }
+  for (const { unitId, node } of units) {
+    const host = members.find((member) => member.id === node)!.machine
+    await expect(host.ask(`/aem/units/${unitId}/steps`, start)).rejects.toMatchObject({ code: 'DENIED' })
+  }
   const { machine, daemon } = members[1]!
   await machine.kill(daemon)
   writeFileSync(join(flags, 'down'), '')
