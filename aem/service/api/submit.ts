@@ -79,6 +79,7 @@ export class SubmitApi {
     const misfit = description.reserve ? undefined : await misfitOf?.(description)
     const warnings = [
       description.notify?.mail !== undefined && !sendsMail && NO_MAIL,
+      description.signal && !description.limits.timeMs && 'the job has no time limit, so its `signal` is never sent',
       misfit && `the job cannot start until the grid changes: ${misfit}`,
       misfit?.includes('modules: ') && 'to run it without its modules, cancel it and submit with --ignore-modules',
     ]

@@ -1,9 +1,11 @@
 # Defines `module` and `ml` in a job's shell. bash reads this file through BASH_ENV, even after a login profile has
 # replaced the PATH.
 
-# Keeps roost's srun and mpirun ahead of those that a module or a profile adds.
+# Keeps roost's srun and mpirun ahead of those that a module or a profile adds. Below the wrapper of mpirun, the PATH
+# must stay as it is, or a real mpirun that is a bash script could call the wrapper again.
 _roost_tools_first() {
-  case $PATH in "$ROOST_TOOLS/bin":*) ;; *) PATH=$ROOST_TOOLS/bin:$PATH ;; esac
+  [ "${ROOST_TOOLS-}" ] && [ -z "${ROOST_MPIRUN-}" ] || return 0
+  case ${PATH-} in "$ROOST_TOOLS/bin":*) ;; *) PATH=$ROOST_TOOLS/bin:${PATH-} ;; esac
 }
 
 module() {
@@ -29,4 +31,11 @@ ml() {
   fi
 }
 
-case :$PATH: in *:"$ROOST_TOOLS/bin":*) ;; *) _roost_tools_first ;; esac
+_roost_tools_first
+
+# Scripts often source /etc/profile or the like, which replaces the PATH and may define `module` again.
+_roost_after_source() {
+  _roost_tools_first
+  [ "${ROOST_MODULES-}" != ignore ] || eval 'module() { :; }; ml() { :; }'
+}
+[ -z "${BASH_VERSION-}" ] || trap '{ _roost_after_source; } 2>/dev/null' RETURN

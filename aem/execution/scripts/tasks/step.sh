@@ -38,6 +38,11 @@ read_shared_input() {
   exec <"$_pipe"
 }
 
+read_file() {
+  [ -r "$1" ] || { echo "srun: error: cannot read the input file $1 on $SLURMD_NODENAME" >&2; exit 1; }
+  exec <"$1"
+}
+
 # Creates an output file's directory. Arguments: the file, and `truncate` or `append`.
 prepare_file() {
   case $1 in ?*/*) mkdir -p -- "${1%/*}" ;; esac

@@ -66,7 +66,7 @@ export class TaskStreams {
     )
     const label = options.has('label') && `"$(printf '%${String(demand.tasksCount - 1).length}d: ' "$SLURM_PROCID")"`
     return [
-      ...(this.#input.to === 'srun' ? [] : [`exec <${this.#input.file} || exit`]),
+      ...(this.#input.to === 'srun' ? [] : [`read_file ${this.#input.file}`]),
       ...this.redirect('task'),
       ...discards,
       ...(label || this.isLineBuffered ? [`buffer_lines ${label || "''"}`] : []),

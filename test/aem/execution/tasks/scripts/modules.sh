@@ -1,5 +1,6 @@
 #!/bin/sh
 #SBATCH --ntasks=2 --nodes=1 --output=modules.out
+. /etc/profile
 set -eu
 module purge
 module load tool/1
