@@ -51,7 +51,8 @@ const QUERIED_COUNT_MAX = 20
 /** Returns the attributes by which a node announces the names that `module load` accepts there. */
 export function moduleAttributes(names: readonly string[]): Attributes {
   if (names.length === 0) return {}
-  if (names.length <= LISTED_COUNT_MAX && names.join('').length <= BLOCKS_COUNT * BLOCK_CHARS) return { ModuleNames: names }
+  if (names.length <= LISTED_COUNT_MAX && names.join('').length <= BLOCKS_COUNT * BLOCK_CHARS)
+    return { ModuleNames: names }
   const digits = new Uint8Array(BLOCKS_COUNT * BLOCK_CHARS)
   for (const { position, mask } of names.flatMap(probesOf)) digits[position] = (digits[position] ?? 0) | mask
   const text = Array.from(digits, (digit) => DIGITS[digit]).join('')

@@ -31,11 +31,14 @@ ml() {
   fi
 }
 
-_roost_tools_first
-
 # Scripts often source /etc/profile or the like, which replaces the PATH and may define `module` again.
 _roost_after_source() {
   _roost_tools_first
   [ "${ROOST_MODULES-}" != ignore ] || eval 'module() { :; }; ml() { :; }'
 }
-[ -z "${BASH_VERSION-}" ] || trap '{ _roost_after_source; } 2>/dev/null' RETURN
+
+# The redirections keep these commands out of a trace.
+{
+  _roost_tools_first
+  [ -z "${BASH_VERSION-}" ] || trap '{ _roost_after_source; } 2>/dev/null' RETURN
+} 2>/dev/null

@@ -146,7 +146,11 @@ function demandOf(options: Options, env: Environment, nodeNames: readonly string
   }
 }
 
-function nodesOf(options: Options, env: Environment, nodeNames: readonly string[]): Pick<Demand, 'candidates' | 'required'> {
+function nodesOf(
+  options: Options,
+  env: Environment,
+  nodeNames: readonly string[],
+): Pick<Demand, 'candidates' | 'required'> {
   const wanted = expandHostList(options.get('nodelist') ?? options.get('nodefile') ?? '')
   const required = [...new Set(wanted)].map((name) => {
     const isThisHost = name.split('.')[0] === hostname().split('.')[0]

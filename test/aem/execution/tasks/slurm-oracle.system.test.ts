@@ -28,11 +28,15 @@ describe.skipIf(missing || !existsSync(LMOD))('batch scripts on two hosts', () =
       if (ticket) {
         machine.env['MODULEPATH'] = join(machine.home, 'modules')
         mkdirSync(join(machine.home, 'modules/tool'), { recursive: true })
-        writeFileSync(join(machine.home, 'modules/tool/1.2.lua'), 'setenv("TOOL", "1.2")\nprepend_path("PATH", "/usr/bin")\n')
+        writeFileSync(
+          join(machine.home, 'modules/tool/1.2.lua'),
+          'setenv("TOOL", "1.2")\nprepend_path("PATH", "/usr/bin")\n',
+        )
       }
       await machine.up(...(ticket ? ['--join', ticket] : []))
     }
-    for (const machine of machines) await until('the hosts have met', async () => (await machine.ask('/status')).nodes.alive === 2)
+    for (const machine of machines)
+      await until('the hosts have met', async () => (await machine.ask('/status')).nodes.alive === 2)
   })
 
   afterAll(async () => {
@@ -71,7 +75,10 @@ describe.skipIf(missing || !existsSync(LMOD))('batch scripts on two hosts', () =
 
   test('a script goes to the node that has its modules, unless they are ignored', async () => {
     expect(await submit('modules')).toMatchObject({ status: 0, stdout: '0: 1.2\n1: 1.2\nunloaded\n' })
-    expect(await submit('modules', ['--ignore-modules'])).toMatchObject({ status: 0, stdout: '0: none\n1: none\nunloaded\n' })
+    expect(await submit('modules', ['--ignore-modules'])).toMatchObject({
+      status: 0,
+      stdout: '0: none\n1: none\nunloaded\n',
+    })
     expect((await machines[0]!.run('run', '--module=tool', '--', 'printenv', 'TOOL')).stdout).toBe('1.2\n')
     writeFileSync(join(machines[0]!.home, 'absent.yaml'), 'run: "true"\nmodules: [tool/9]')
     expect((await machines[0]!.run('submit', 'absent.yaml')).stderr).toMatch(/tool\/9[^]*--ignore-modules/)

@@ -24,7 +24,11 @@ test.each([
   ['-N2 -n2 -w c', 'a:0 c:1'],
   ['-N1 -n1 -r2', 'c:0'],
 ])('srun %s places %s', (options, expected) => {
-  expect(place(options)!.map(({ node, ranks }) => `${nodeNames[node]}:${ranks}`).join(' ')).toBe(expected)
+  expect(
+    place(options)!
+      .map(({ node, ranks }) => `${nodeNames[node]}:${ranks}`)
+      .join(' '),
+  ).toBe(expected)
 })
 
 test.each([
@@ -65,11 +69,16 @@ test('an MPI program is refused without mpirun, unless separate copies are wante
 })
 
 test('reads a --multi-prog file with a byte order mark and CRLF', () => {
-  expect(readMultiProg("\xEF\xBB\xBF1 a 'b %t'\r\n* c %t.%o\r\n", 3)).toEqual([['c', '0.0'], ['a', 'b %t'], ['c', '2.1']])
+  expect(readMultiProg("\xEF\xBB\xBF1 a 'b %t'\r\n* c %t.%o\r\n", 3)).toEqual([
+    ['c', '0.0'],
+    ['a', 'b %t'],
+    ['c', '2.1'],
+  ])
   expect(() => readMultiProg('0 a', 2)).toThrow('no program for task 1')
 })
 
 test('node names are distinct, and host lists are bounded', () => {
   expect(nodeNamesOf(['10.0.0.1', '10.0.0.1', undefined, '$(x)'])).toEqual(['10.0.0.1', 'node-1', 'node-2', 'node-3'])
-  for (const list of ['a[1-999999999]', 'a[2-1]', 'a[1']) expect(() => expandHostList(list)).toThrow('invalid host list')
+  for (const list of ['a[1-999999999]', 'a[2-1]', 'a[1'])
+    expect(() => expandHostList(list)).toThrow('invalid host list')
 })

@@ -7,7 +7,10 @@ import { evaluate, parseExpression, scopeOf } from '../../../../overlay/index.ts
 
 test.each([
   [{ tasks: 4 }, { nodes: 1, cores: 4 }],
-  [{ tasks: 5, nodes: 2 }, { nodes: 2, cores: 3 }],
+  [
+    { tasks: 5, nodes: 2 },
+    { nodes: 2, cores: 3 },
+  ],
   [{ tasks: { count: 8, 'per-node': 4, cores: 2 } }, { nodes: 2, cores: 8 }],
   [{ grace: 0 }, { graceMs: 0 }],
   [{ signal: 'B:SIGUSR1@90' }, { signal: { name: 'USR1', beforeMs: 90_000, to: 'script' } }],
@@ -36,7 +39,12 @@ test.each([50, 3_000])('a node with %i modules matches those that it has, and fe
 })
 
 test('a module can be named without its version, or with the start of it', () => {
-  expect(loadableNames('/opt/modules:\ngcc/\ngcc/12.2(default)\nopen-mpi <L>\n')).toEqual(['gcc', 'gcc/12', 'gcc/12.2', 'open-mpi'])
+  expect(loadableNames('/opt/modules:\ngcc/\ngcc/12.2(default)\nopen-mpi <L>\n')).toEqual([
+    'gcc',
+    'gcc/12',
+    'gcc/12.2',
+    'open-mpi',
+  ])
 })
 
 test.each([

@@ -44,5 +44,8 @@ test.each([
   const { grid, id, holder, ended } = await started({ grace: '2m', retry: { 'node-loss': retries } })
   grid.partition([[holder]])
   expect(await ended()).toMatchObject({ state, retried: { nodeLoss: retries } })
-  expect(grid.logOf(id)!.find(({ type }) => type === 'unit-exited')).toMatchObject({ unit: 0, exit: { signal: 'KILL' } })
+  expect(grid.logOf(id)!.find(({ type }) => type === 'unit-exited')).toMatchObject({
+    unit: 0,
+    exit: { signal: 'KILL' },
+  })
 })
