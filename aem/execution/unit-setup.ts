@@ -9,7 +9,7 @@ import { Confinements, type ResidentUnits } from './confinement.ts'
 import { UnitFolders, type FolderAccess } from './folders/index.ts'
 import { savedNumberOf, unitEnvironment, folderOf } from './environment.ts'
 import { gpuMountsOf } from './gpus/index.ts'
-import { consolePrefix, consoleRefusal, createConsole } from './exec/index.ts'
+import { claimTerminalPrefix, consolePrefix, consoleRefusal, createConsole } from './exec/index.ts'
 import {
   fetchInputs,
   fetchRemoteInputs,
@@ -219,10 +219,10 @@ export class UnitSetup {
       memoryBytes: isMemoryLimited ? undefined : order.limits.memoryBytes,
       graceMs: this.#graceMs,
       run: order.checkpoint?.tool === undefined ? order.run : savableCommand(order.run, order.checkpoint.tool),
-      console: consolePrefix(order, directory),
+      console: consolePrefix(order, directory, isolator !== undefined),
       needsFiles: order.checkpoint?.tool !== undefined,
       ...(unit.cgroup && { cgroup: unit.cgroup.shimLines }),
-      ...(isolator && { wrapper: [...isolator.wrap(viewOf(unit, cwd)), ...(confinement.image ? [] : unpack)] }),
+      ...(isolator && { wrapper: [...isolator.wrap({ ...viewOf(unit, cwd), prefix: claimTerminalPrefix(order) }), ...(confinement.image ? [] : unpack)] }),
     }
     const supervised = { ...shim, ...supervise(unit, shim, this.#dependencies) }
     if (order.tasks) await this.#dependencies.steps?.serve(unit)

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
-import { isFinal, mergeFields, readDescription, subsetText, type JobFields } from '../../protocol/index.ts'
+import { isFinal, mergeFields, readDescription, subsetText, volumePathOf, type JobFields } from '../../protocol/index.ts'
 import { findReservation, listItems, shortId } from '../client/index.ts'
 import { jobFieldsOf, type JobOptions } from '../job-options.ts'
 import { withEarlierResults } from '../results/index.ts'
@@ -68,6 +68,7 @@ export async function rerun(context: CommandContext, name: string, options: Reru
     repeats: past.job.id,
   })
   const plan = { ...unlinked, raw: (await withEarlierResults(context, unlinked)).raw as JobFields }
+  warnAboutDestination(context, past, { failed, plan })
   if (!detach) return runInForeground(context, plan, options)
   const submitted = await submitPlan(context, plan)
   output.document(submitted)
@@ -155,6 +156,14 @@ async function planFromGrid(context: CommandContext, past: PastJob, overrides: J
     items: await fetchItems(context, past),
     recipe: recipeOf(context, past.id),
   }
+}
+
+/** Warns if the first run may already have created the directory that receives the outputs. */
+function warnAboutDestination({ output }: CommandContext, { job, description }: PastJob, { failed, plan }: { readonly failed: boolean; readonly plan: Plan }): void {
+  const { to } = readDescription(plan.raw).stage
+  const hasPublished = (job.array?.groups ?? [job]).some(({ state }) => state === 'done')
+  if (to !== undefined && to === description.stage.to && volumePathOf(to) && !to.includes('{job}') && hasPublished && !failed)
+    output.progress(`the outputs cannot be stored while ${to} exists; remove it, or choose another with --to`, 'warning')
 }
 
 /** Adds options to those of the first run. Repeatable ones accumulate. */

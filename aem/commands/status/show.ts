@@ -3,12 +3,14 @@ import {
   attemptsOf,
   bytesText,
   isFinal,
+  ITEMS_INPUT,
   STATE_NAMES,
   timesText,
   gpusText,
   publicUrl,
   withoutSecrets,
   type Attempt,
+  type Interactive,
   type JobEvent,
   type StateNames,
   type GpuRequest,
@@ -167,6 +169,14 @@ function arrayText({ indexes, atOnce }: NonNullable<NonNullable<Job['description
   return atOnce === undefined ? indexes : `${indexes}, at most ${atOnce} at once`
 }
 
+function eachText({ files = [], lines }: NonNullable<NonNullable<Job['description']>['each']>): string {
+  return lines === undefined ? files.join(' ') || 'listed file' : `line of ${lines}`
+}
+
+function interactiveText({ input, terminal, ports }: Interactive): string {
+  return [input && 'input', terminal && 'terminal', ...ports.map(({ remote }) => `port ${remote}`)].filter(Boolean).join(', ')
+}
+
 function checkpointsText({ kept, making }: NonNullable<Job['checkpoints']>): string {
   const parts = kept.map(({ number, atMs, bytes }) => `${number} (${time(atMs)}, ${bytesText(bytes)})`)
   return [...parts, ...(making ? [`in progress: ${making.reason}`] : [])].join(', ') || 'none yet'
@@ -186,6 +196,9 @@ function summaryLines(job: Job & Pick<JobDetails, 'why'>, names: Names): string[
     ['growth', job.growth && `${job.growth.count} more requested: ${job.growth.reason}`],
     ['exit', job.exitCode === undefined ? undefined : String(job.exitCode)],
     ['array', description?.array && arrayText(description.array)],
+    ['part of', description?.wholeArray?.indexes],
+    ['each', description?.each && eachText(description.each)],
+    ['interactive', description?.interactive && interactiveText(description.interactive)],
     ['checkpoints', job.checkpoints && checkpointsText(job.checkpoints)],
     ['reserved', job.reserved && timesText(job.reserved)],
     ['run', description && !job.reserved ? commandText(description.run) : undefined],
@@ -209,6 +222,7 @@ function summaryLines(job: Job & Pick<JobDetails, 'why'>, names: Names): string[
     [
       'inputs',
       withoutSecrets(inputs)
+.filter(({ name }) => name !== ITEMS_INPUT)
         .map((input) => `${input.name} (${input.bytes} bytes)`)
         .join(', ') || undefined,
     ],

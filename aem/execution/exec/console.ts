@@ -24,11 +24,21 @@ export async function createConsole(directory: UnitDirectory): Promise<void> {
 }
 
 /** Returns the prefix that connects a unit's command to its console. It is empty if the unit has none. */
-export function consolePrefix({ console: mode }: UnitOrder, directory: UnitDirectory): readonly string[] {
+export function consolePrefix({ console: mode }: UnitOrder, directory: UnitDirectory, isIsolated = false): readonly string[] {
   if (mode === undefined) return []
   // With -t, Perl ignores the job's PERL5LIB and PERL5OPT.
   const perl = [findProgram('perl') ?? 'perl', '-t', '-X', '-e', SCRIPTS['console.pl'], '--']
-  return [...perl, consolePath(directory), mode, String(systemCall('setsid'))]
+  return [...perl, consolePath(directory), mode === 'terminal' && isIsolated ? 'unclaimed' : mode, String(systemCall('setsid'))]
+}
+
+/**
+ * Returns the prefix with which an isolated unit claims its terminal (TIOCSCTTY). The session must start inside the PID
+ * namespace, because a shell fails if it cannot see its original process group.
+ */
+export function claimTerminalPrefix({ console: mode }: UnitOrder): readonly string[] {
+  if (mode !== 'terminal') return []
+  const script = `syscall ${systemCall('setsid')}; ioctl STDIN, 0x540E, 0; exec { $ARGV[0] } @ARGV; exit 126`
+  return [findProgram('perl') ?? 'perl', '-e', script, '--']
 }
 
 export function dataFrame(bytes: Uint8Array): Uint8Array {

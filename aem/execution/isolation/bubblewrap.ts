@@ -34,6 +34,7 @@ export class Bubblewrap implements Isolator {
       ...ownEntries(view, root),
       ...hostEntries(view, root),
       ...['--remount-ro', `${root}/dev`, '--remount-ro', '/', '--chdir', '/', '--'],
+      ...(view.prefix ?? []),
       ...(root
         ? enterCommand(perl!, { ...view, isContainer: true })
         : [...(user ? asUser(setpriv!, user) : []), ...asCommand(env, view.cwd)]),

@@ -20,6 +20,8 @@ export interface IsolatedView {
   readonly environmentDirectory?: string | undefined
   /** An empty mount point for isolators that need one to build the view. */
   readonly root: string
+  /** A prefix of the node's own that runs in the view, before privileges are dropped. */
+  readonly prefix?: readonly string[]
   readonly hasNetwork: boolean
   /** The user that runs the unit and owns its sandbox. Default: the daemon's user. */
   readonly user: UnitUser | undefined

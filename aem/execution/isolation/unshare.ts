@@ -18,7 +18,7 @@ export class Unshare implements Isolator {
 
   wrap(view: IsolatedView): readonly string[] {
     const { unshare, setpriv, env, perl } = this.#tools
-    const { user, imageRoot } = view
+    const { user, imageRoot, prefix = [] } = view
     const { directories, links } = systemEntries(view)
     return [
       unshare!,
@@ -32,8 +32,8 @@ export class Unshare implements Isolator {
       links.map(({ path, target }) => `${path} ${target}`).join('\n'),
       ...hostSteps(view),
       ...(imageRoot === undefined
-        ? ['--', ...withoutPrivileges(setpriv!, user), ...asCommand(env, view.cwd)]
-        : [...containerSteps(imageRoot, view), '--', ...enterCommand(perl!, { ...view, isContainer: true })]),
+        ? ['--', ...prefix, ...withoutPrivileges(setpriv!, user), ...asCommand(env, view.cwd)]
+        : [...containerSteps(imageRoot, view), '--', ...prefix, ...enterCommand(perl!, { ...view, isContainer: true })]),
     ]
   }
 }

@@ -3,7 +3,8 @@
 # Input arrives on a FIFO in frames (../exec/console.ts), so that a lost client is not mistaken for the end of the input.
 # The command starts once the client has connected.
 #
-# Arguments: the FIFO, `pipe` or `terminal`, the number of setsid(2), command.
+# Arguments: the FIFO, a mode, the number of setsid(2), command. The mode is `pipe`, `terminal`, or `unclaimed` for a
+# terminal that the command makes its controlling terminal itself.
 
 sub CONNECT_WAIT_S() { 300 }
 sub KILL_AFTER_S() { 5 }
@@ -16,6 +17,7 @@ sub O_RDWR_NOCTTY() { 0402 }
 sub O_NONBLOCK() { 04000 }
 sub TIOCSCTTY() { 0x540E }
 sub TIOCGPGRP() { 0x540F }
+sub TIOCGSID() { 0x5429 }
 sub TIOCSWINSZ() { 0x5414 }
 sub TIOCGPTN() { 0x80045430 }
 sub TIOCSPTLCK() { 0x40045431 }
@@ -89,7 +91,7 @@ sub start_on_terminal {
   my $child = fork // fail "fork: $!";
   return ($master, $child) if $child;
   syscall $setsid;
-  ioctl $slave, TIOCSCTTY, 0;
+  ioctl $slave, TIOCSCTTY, 0 if $mode eq 'terminal';
   open STDIN, '<&', $slave;
   open $_, '>&', $slave for \*STDOUT, \*STDERR;
   execute;
@@ -98,8 +100,9 @@ sub start_on_terminal {
 sub run_on_terminal {
   my ($master, $child) = start_on_terminal;
   my $groups = sub {
-    ioctl $master, TIOCGPGRP, my $group = pack 'i', 0;
-    map { -$_ } $child, grep { $_ > 1 && $_ != $child } unpack 'i', $group;
+    my %seen;
+    my @ids = map { ioctl $master, $_, my $id = pack 'i', 0; unpack 'i', $id } TIOCGPGRP, TIOCGSID;
+    map { -$_ } grep { $_ > 1 && !$seen{$_}++ } $child, @ids;
   };
   $SIG{$_} = sub { kill $_[0], $groups->() } for @signals;
   $SIG{CHLD} = sub { };
@@ -136,4 +139,4 @@ sub run_on_terminal {
   alarm 0;
   unlink $fifo;
 }
-$mode eq 'terminal' ? run_on_terminal : run_on_pipe;
+$mode eq 'pipe' ? run_on_pipe : run_on_terminal;

@@ -1,0 +1,97 @@
+import { once } from 'node:events'
+import { createServer, type AddressInfo } from 'node:net'
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import type { Machine } from '../../support/machine.ts'
+import { gridOf } from '../../support/machines.ts'
+import { Project } from './project.ts'
+
+const machines: Machine[] = []
+let owner: Machine
+let other: Machine
+/** Selects the machine of the other member. */
+const REMOTE = '--where=far'
+
+beforeAll(async () => {
+  ;[owner, other] = (await gridOf(2, machines)).map(({ machine }) => machine) as [Machine, Machine]
+  await other.run('node', 'label', 'far=true')
+})
+afterAll(async () => {
+  await Promise.all(machines.map((machine) => machine.end()))
+  expect(machines.flatMap(({ uncaught }) => uncaught)).toEqual([])
+})
+
+test('--each merges results and names failures, and rerun --failed uses the fixed input', async () => {
+  const project = new Project(owner, {
+    '.gitignore': 'data\n',
+    'data/$(a) b.csv': 'good',
+    'data/z.csv': 'bad',
+    'fit.sh': 'grep -q good "$1" || exit 3; echo "$ROOST_ARRAY_INDEX of $ROOST_ARRAY_COUNT" | tee "$2.txt"',
+  })
+  const first = await project.sh(`roost run ${REMOTE} --each data/*.csv -- sh fit.sh {} {/.}`)
+  expect(first).toMatchObject({ status: 3, stdout: '1 of 2\n' })
+  expect(first.stderr).toMatch(/1\/2 done, 1 failed[^]*failed: data\/z.csv: [^]*roost rerun \w+ --failed/)
+  expect(project.read('$(a) b.txt')).toBe('1 of 2\n')
+  project.write('data/z.csv', 'good')
+  const same = JSON.parse((await project.sh('roost rerun @last --failed --same --json')).stdout)
+  expect(same.failed).toMatchObject([{ index: 2, item: 'data/z.csv', exitCode: 3 }])
+  expect(await project.sh('cd / && roost rerun @last --failed')).toMatchObject({ status: 0, stdout: '2 of 2\n' })
+  expect(project.read('z.txt')).toBe('2 of 2\n')
+  expect((await other.run('rerun', same.id)).stderr).toContain('only its owner')
+  await expect(other.ask(`/aem/jobs/${same.id}/inputs/%2Fitems`)).rejects.toThrow(/does not control|only the nodes/)
+})
+
+test('rerun --failed uses a corrected line, and reads secrets again', async () => {
+  const project = new Project(owner, { list: 'ok1\ntypo\n' })
+  expect((await project.sh(`KEY=a roost run --secret KEY --each-line list 'echo {} $KEY | grep ok'`)).status).toBe(1)
+  project.write('list', 'ok1\nok2\n')
+  expect(await project.sh('KEY=b roost rerun @last --failed')).toMatchObject({ status: 0, stdout: 'ok2 b\n' })
+})
+
+test('a pipeline is repaired by rerunning its steps from the corrected file', async () => {
+  const text = (run: string): string => `name: a\nrun: ${run}\n---\nname: b\nrun: cat x\nafter: a\nstage: { from: { x: "job:a/x" } }`
+  const project = new Project(owner, { 'jobs.yaml': text('exit 1') })
+  const [a, b] = (await project.sh('roost submit --wait jobs.yaml')).stdout.split('\n')
+  expect((await project.sh(`roost rerun ${b}`)).stderr).toContain('repeat that first')
+  project.write('jobs.yaml', text('echo fixed >x'))
+  expect((await project.sh(`roost rerun --detach ${a}`)).stderr).toContain('jobs.yaml has changed')
+  expect(await project.sh(`roost rerun ${b}`)).toMatchObject({ status: 0, stdout: 'fixed\n' })
+})
+
+test('a Slurm script gets its arguments, its item and the overridden options', async () => {
+  const script = '#!/bin/sh\n#SBATCH -J old -o %x-%a.out\necho {} $SLURM_JOB_NAME "$@"\n'
+  const project = new Project(owner, { 'job.sh': script, 'a.csv': '' })
+  const outcome = await project.sh(`roost submit --name new --each '*.csv' job.sh --input {} --wait -- --name x`)
+  expect(outcome.status, outcome.stderr).toBe(0)
+  expect(project.read('new-1.out')).toBe('{} new --input a.csv --name x\n')
+})
+
+test('-i forwards binary input to its end, and input without it gets a note', async () => {
+  const project = new Project(owner, { blob: new Uint8Array(3_000_000).map((_, at) => at % 257) })
+  expect((await project.sh(`roost run ${REMOTE} -i cat <blob | cmp - blob`)).status).toBe(0)
+  expect(await project.sh('yes | roost run -i -- head -1')).toMatchObject({ status: 0, stdout: 'y\n' })
+  expect(await project.sh('echo x | roost run cat')).toMatchObject({ stdout: '', stderr: expect.stringContaining('use -i') })
+})
+
+test('a job does not mistake a killed client for the end of its input', async () => {
+  const client = new Project(owner).start('roost', 'run', REMOTE, '-i', 'cat')
+  client.child.stdin.write('started\n')
+  await client.printed(/^started/)
+  const id = await client.printed(/^job (\w{26})/m)
+  client.child.kill('SIGKILL')
+  expect((await owner.run('wait', id)).status).toBe(129)
+})
+
+test('the job is cancelled when nothing reads its output', async () => {
+  const { stderr } = await new Project(owner).sh(`{ roost run 'while echo y; do sleep 0.1; done'; echo $? >&2; } | head -1`)
+  expect(stderr).toMatch(/cancelled: its output is no longer read\n141\n$/)
+})
+
+test('--port refuses a busy port, and leaves the port to a job on the same machine', async () => {
+  const server = createServer().listen(0, '127.0.0.1')
+  await once(server, 'listening')
+  const port = String((server.address() as AddressInfo).port)
+  expect((await owner.run('run', '--port', port, 'true')).stderr).toContain('PORT_TAKEN')
+  await once(server.close(), 'close')
+  const { stderr } = await new Project(owner).sh(`roost run -i --port ${port} cat`)
+  expect(stderr).toContain('the job runs on this machine')
+})

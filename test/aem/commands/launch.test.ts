@@ -1,0 +1,178 @@
+import { execFileSync } from 'node:child_process'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { Command } from 'commander'
+import { describe, expect, onTestFinished, test } from 'vitest'
+import { expandItems, listItems } from '../../../aem/commands/client/index.ts'
+import { mpint } from '../../../aem/commands/interactive/ssh/transport.ts'
+import { showJobs } from '../../../aem/commands/launch/dry-run.ts'
+import { registerLaunch } from '../../../aem/commands/launch/index.ts'
+import { parseJobText, parseJobTexts } from '../../../aem/description/index.ts'
+import { commandForItem, indexesOf, mergeFields, readDescription, subsetText } from '../../../aem/protocol/index.ts'
+import type { CommandContext } from '../../../overlay/contract/index.ts'
+import { RoostError } from '../../../overlay/index.ts'
+
+function folderWith(files: Readonly<Record<string, string | Uint8Array>>): string {
+  const folder = mkdtempSync(join(tmpdir(), 'roost-items-'))
+  onTestFinished(() => rmSync(folder, { recursive: true }))
+  for (const [name, content] of Object.entries(files)) writeFileSync(join(folder, name), content)
+  return folder
+}
+
+function outputOf({ run, env }: { run: string | readonly string[]; env: object }): string {
+  const [program = '', ...args] = typeof run === 'string' ? ['sh', '-c', run] : run
+  return execFileSync(program, args, { env: { ...process.env, ...env }, encoding: 'utf8', cwd: folderWith({}) })
+}
+
+/** Returns a context that collects notes, and whose daemon is `fetch`. */
+function contextWith(notes: string[], fetch?: () => Promise<Response>): CommandContext {
+  return { fetch, output: { progress: (note: string) => notes.push(note), line() {}, document() {} } } as unknown as CommandContext
+}
+
+describe('placeholders', () => {
+  const item = 'a  \'b\' "c" $(echo d) `echo e`;\n* \\ $& {#}'
+
+  test.each([
+    ['printf %s {}'],
+    ['printf %s "{}"'],
+    ["printf %s '{}'"],
+    ['printf %s'],
+    ['printf %s "$(printf %s {})"'],
+    ["# it's a comment\nprintf %s {}"],
+    ['cat <<END\n{}\nEND'],
+    [['printf', '%s']],
+    [['env', 'sh', '-ec', 'printf %s {}']],
+    [['sh', '-c', 'printf %s "$0"', '{}']],
+  ])('keep the item as text in %j', (run) => {
+    expect(outputOf(commandForItem(run, { item, index: 1 })).trimEnd()).toBe(item)
+  })
+
+  test('have the meanings of GNU parallel', () => {
+    const expand = (path: string): string => outputOf(commandForItem('echo {.} {/} {//} {/.} $(({#} + 1))', { item: path, index: 7 }))
+    expect(expand('v1.0/a.tar.gz')).toBe('v1.0/a.tar a.tar.gz v1.0 a.tar 8\n')
+    expect(expand('v1.0/a')).toBe('v1.0/a a v1.0 a 8\n')
+  })
+
+  test('are required in a pipeline', () => {
+    expect(() => commandForItem('fit | tee log', { item, index: 1 })).toThrow('write {}')
+  })
+})
+
+describe('items', () => {
+  test('are matching files in natural order', async () => {
+    const folder = folderWith({ '10.csv': '', '9.csv': '', '-x.csv': '', '[9].txt': '' })
+    expect(await listItems({ files: ['*.csv', '[9].txt', join(folder, '9.csv')] }, folder)).toEqual(['./-x.csv', '9.csv', '10.csv', '[9].txt'])
+    await expect(listItems({ files: ['*.tsv'] }, folder)).rejects.toThrow('no file matches')
+    await expect(listItems({ files: ['..'] }, folder)).rejects.toThrow('is not inside')
+  })
+
+  test.each(['utf8', 'utf16le'] as const)('are lines saved on Windows as %s', async (encoding) => {
+    const folder = folderWith({ list: Buffer.from('\uFEFF007\r\n\r\né b', encoding) })
+    expect(await listItems({ lines: 'list' }, folder)).toEqual(['007', 'é b'])
+  })
+
+  test.each([['\n', 'is empty'], ['a\n\xE9', 'list:2'], ['a\n'.repeat(10_001), 'at most 10000']])('are refused in bad list %#', async (text, message) => {
+    await expect(listItems({ lines: 'list' }, folderWith({ list: Buffer.from(text, 'latin1') }))).rejects.toThrow(message)
+  })
+
+  test('stay out of the description', async () => {
+    const { raw } = await expandItems({ each: { lines: 'list' }, array: '1-10000%4' }, folderWith({ list: 'item\n'.repeat(9_000) }))
+    expect(raw).toMatchObject({ array: '1-9000%4', stage: { here: true } })
+    expect(JSON.stringify(raw).length).toBeLessThan(1_000)
+  })
+})
+
+test('thousands of scattered elements can be selected', () => {
+  const chosen = Array.from({ length: 3_000 }, (_, at) => 3 * at + 2)
+  const { array } = readDescription({ run: 'true', array: '1-10000', only: subsetText({ indexes: '1-10000' }, chosen) })
+  expect([...indexesOf(array!)]).toEqual(chosen)
+})
+
+describe('submit', () => {
+  const jsdl = `<JobDefinition xmlns="http://schemas.ggf.org/jsdl/2005/11/jsdl"><JobDescription><Application>
+    <POSIXApplication xmlns="http://schemas.ggf.org/jsdl/2005/11/jsdl-posix"><Executable>/bin/echo</Executable>
+    <Error>logs/err</Error></POSIXApplication></Application></JobDescription></JobDefinition>`
+
+  test.each([
+    ['YAML', 'run: echo\ncores: 8'],
+    ['YAML with parameters', 'run: echo "$1" "$2" | cat'],
+    ['JSON', '{ "run": ["echo"] }'],
+    ['JDL', '[ Executable = "/bin/echo"; StdError = "err"; ]'],
+    ['JSDL', jsdl],
+    ['a script', '#!/bin/sh\necho "$@"'],
+  ])('passes arguments and options to %s', (_, text) => {
+    const { description } = parseJobText(text, 'job', undefined, { args: ["it's", '$HOME'], overrides: { cores: 2 } })
+    expect(description.cores).toBe(2)
+    expect(outputOf({ ...description, env: { TMPDIR: folderWith({}) } })).toMatch(/(?<!HOME )it's \$HOME\n$/)
+  })
+
+  test.each(['#SBATCH -c 1', '#PBS -N a', '#$ -N a', '#BSUB -J a'])('passes arguments once to a script with %s', (line) => {
+    const { description } = parseJobText(`#!/bin/sh\n${line}\ntrue`, 'job', undefined, { args: ['word'], overrides: { name: 'b' } })
+    expect([description.name, [description.run].flat().filter((word) => word === 'word')]).toEqual(['b', ['word']])
+  })
+
+  test('uses the arguments of an HTCondor file only as macros', () => {
+    const text = 'executable = /bin/echo\ntransfer_executable = false\narguments = $(n)\nqueue\n'
+    expect(outputOf(parseJobText(text, 'job', undefined, { args: ['n=5'] }).description)).toBe('5\n')
+  })
+
+  test('refuses arguments that would be lost', () => {
+    expect(() => parseJobText("run: ls | awk '{print $1}'", 'job', undefined, { args: ['x'] })).toThrow('no place')
+  })
+
+  test("merges options into the file's fields", () => {
+    const file = { pack: 'Site', gpus: 2, limits: { time: 1, disk: 2 }, stage: { in: ['a'] } }
+    expect(mergeFields(file, { spread: 'Site', gpus: { memory: 3 }, limits: { time: 4 }, stage: { in: ['b'] } })).toEqual({
+      spread: 'Site', gpus: { count: 2, memory: 3 }, limits: { time: 4, disk: 2 }, stage: { in: ['a', 'b'] },
+    })
+  })
+})
+
+describe('the command line', () => {
+  async function parse(line: string): Promise<unknown[]> {
+    const program = new Command().exitOverride().option('--json')
+    registerLaunch(program, contextWith([]))
+    let parsed: unknown[] = []
+    for (const command of program.commands) command.action(() => void (parsed = [command.args.join(' '), command.opts()]))
+    await program.parseAsync(line.split(' '), { from: 'user' })
+    return parsed
+  }
+
+  test.each([
+    ['submit f --dry-run --key k --json', 'f', { dryRun: true, key: 'k' }],
+    ['submit -c2 --name n - a', '- a', { cores: 2, name: 'n' }],
+    ['submit f a --model m --output o -i -1 --time=1h', 'f a --model m --output o -i -1', { time: '1h' }],
+    ['submit f -- --key k', 'f --key k', {}],
+    ['run -it bash', 'bash', { interactive: true, tty: true }],
+    ['run -i -- grep -i x', 'grep -i x', { interactive: true }],
+    ['run -- grep -i x', 'grep -i x', {}],
+  ])('%s', async (line, operands, options) => {
+    expect(await parse(line)).toEqual([operands, options])
+  })
+
+  test.each([['submit f --dryrun', 'unknown option'], ['run grep -i x', 'could be'], ['run -c 1 mkdir -p x', 'could be']])('%s is refused', async (line, message) => {
+    await expect(parse(line)).rejects.toThrow(message)
+  })
+})
+
+describe('a dry run of many jobs', () => {
+  const jobs = parseJobTexts(Array.from({ length: 60 }, (_, at) => `run: echo ${at}\ncores: ${1 + (at % 2)}`).join('\n---\n'), 'jobs')
+
+  test('searches once for each set of requirements', async () => {
+    let searchesCount = 0
+    await showJobs(contextWith([], async () => Response.json({ headline: String(++searchesCount) })), jobs)
+    expect(searchesCount).toBe(2)
+  })
+
+  test('warns once without a daemon, and stops if it is interrupted', async () => {
+    const notes: string[] = []
+    await showJobs(contextWith(notes, () => Promise.reject(new RoostError('DAEMON_UNREACHABLE', 'down'))), jobs)
+    await expect(showJobs(contextWith(notes, () => Promise.reject(new RoostError('CANCELLED', 'interrupted'))), jobs)).rejects.toThrow('interrupted')
+    expect(notes).toEqual(['cannot check for matching nodes: down'])
+  })
+})
+
+test.each([['00007f', '7f'], ['0080', '0080'], ['80', '0080']])('an SSH shared secret of %s is encoded as %s', (bytes, encoded) => {
+  expect(mpint(Buffer.from(bytes, 'hex')).toString('hex')).toBe(encoded)
+})
