@@ -222,7 +222,12 @@ export class UnitSetup {
       console: consolePrefix(order, directory, isolator !== undefined),
       needsFiles: order.checkpoint?.tool !== undefined,
       ...(unit.cgroup && { cgroup: unit.cgroup.shimLines }),
-      ...(isolator && { wrapper: [...isolator.wrap({ ...viewOf(unit, cwd), prefix: claimTerminalPrefix(order) }), ...(confinement.image ? [] : unpack)] }),
+      ...(isolator && {
+        wrapper: [
+          ...isolator.wrap({ ...viewOf(unit, cwd), prefix: claimTerminalPrefix(order) }),
+          ...(confinement.image ? [] : unpack),
+        ],
+      }),
     }
     const supervised = { ...shim, ...supervise(unit, shim, this.#dependencies) }
     if (order.tasks) await this.#dependencies.steps?.serve(unit)

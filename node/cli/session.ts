@@ -87,7 +87,8 @@ export function createSession(host: CommandLineHost, globals: Globals, warnings?
       set: (kind, id) => (last ??= lastIds(lastFile(host.env))).set(kind, id),
     },
     get stateDir() {
-      return dirname(lastFile(host.env))
+      // In a dev grid, this must be inside a directory that `roost dev down` removes.
+      return join(dirname(lastFile(host.env)), host.env['ROOST_DEV_DIR'] ? 'user/state' : '')
     },
     exit: (exitStatus) => {
       throw new QuietExit(exitStatus)

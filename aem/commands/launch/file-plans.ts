@@ -39,7 +39,12 @@ export async function planFile(
     wrap,
     uriMap: uriMapOf(options),
   })
-  if (options.name !== undefined && jobs.length > 1 && options.dependency === undefined && jobs.some(({ description }) => description.after))
+  if (
+    options.name !== undefined &&
+    jobs.length > 1 &&
+    options.dependency === undefined &&
+    jobs.some(({ description }) => description.after)
+  )
     throw new RoostError('USAGE', `--name cannot rename the jobs in ${file}, because they refer to each other by name`)
   for (const { notes } of jobs) for (const note of notes) context.output.progress(note, 'warning')
   if (!jobs[0]?.flags?.quiet)

@@ -69,7 +69,11 @@ export function registerLaunch(program: Command, context: CommandContext): void 
     .argument('<command...>', 'a program and its arguments; a single argument is run by the shell')
     .option('-i, --interactive', 'forward standard input to the command')
     .option('-t, --tty', 'run the command on a terminal; use -it for a shell')
-    .option('-p, --port <port>', 'forward a port on 127.0.0.1 to the job, as PORT or LOCAL:REMOTE (repeatable)', collect)
+    .option(
+      '-p, --port <port>',
+      'forward a port on 127.0.0.1 to the job, as PORT or LOCAL:REMOTE (repeatable)',
+      collect,
+    )
     .option('--label', 'prefix each output line with its unit, even if output is redirected')
     .action(async (words: string[], options: RunOptions) => (await import('./run.ts')).run(context, words, options))
   const rerun = program

@@ -2,7 +2,14 @@ import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
-import { isFinal, mergeFields, readDescription, subsetText, volumePathOf, type JobFields } from '../../protocol/index.ts'
+import {
+  isFinal,
+  mergeFields,
+  readDescription,
+  subsetText,
+  volumePathOf,
+  type JobFields,
+} from '../../protocol/index.ts'
 import { findReservation, listItems, shortId } from '../client/index.ts'
 import { jobFieldsOf, type JobOptions } from '../job-options.ts'
 import { withEarlierResults } from '../results/index.ts'
@@ -159,11 +166,25 @@ async function planFromGrid(context: CommandContext, past: PastJob, overrides: J
 }
 
 /** Warns if the first run may already have created the directory that receives the outputs. */
-function warnAboutDestination({ output }: CommandContext, { job, description }: PastJob, { failed, plan }: { readonly failed: boolean; readonly plan: Plan }): void {
+function warnAboutDestination(
+  { output }: CommandContext,
+  { job, description }: PastJob,
+  { failed, plan }: { readonly failed: boolean; readonly plan: Plan },
+): void {
   const { to } = readDescription(plan.raw).stage
   const hasPublished = (job.array?.groups ?? [job]).some(({ state }) => state === 'done')
-  if (to !== undefined && to === description.stage.to && volumePathOf(to) && !to.includes('{job}') && hasPublished && !failed)
-    output.progress(`the outputs cannot be stored while ${to} exists; remove it, or choose another with --to`, 'warning')
+  if (
+    to !== undefined &&
+    to === description.stage.to &&
+    volumePathOf(to) &&
+    !to.includes('{job}') &&
+    hasPublished &&
+    !failed
+  )
+    output.progress(
+      `the outputs cannot be stored while ${to} exists; remove it, or choose another with --to`,
+      'warning',
+    )
 }
 
 /** Adds options to those of the first run. Repeatable ones accumulate. */

@@ -174,7 +174,9 @@ function eachText({ files = [], lines }: NonNullable<NonNullable<Job['descriptio
 }
 
 function interactiveText({ input, terminal, ports }: Interactive): string {
-  return [input && 'input', terminal && 'terminal', ...ports.map(({ remote }) => `port ${remote}`)].filter(Boolean).join(', ')
+  return [input && 'input', terminal && 'terminal', ...ports.map(({ remote }) => `port ${remote}`)]
+    .filter(Boolean)
+    .join(', ')
 }
 
 function checkpointsText({ kept, making }: NonNullable<Job['checkpoints']>): string {
@@ -222,7 +224,7 @@ function summaryLines(job: Job & Pick<JobDetails, 'why'>, names: Names): string[
     [
       'inputs',
       withoutSecrets(inputs)
-.filter(({ name }) => name !== ITEMS_INPUT)
+        .filter(({ name }) => name !== ITEMS_INPUT)
         .map((input) => `${input.name} (${input.bytes} bytes)`)
         .join(', ') || undefined,
     ],

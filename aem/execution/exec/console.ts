@@ -24,11 +24,20 @@ export async function createConsole(directory: UnitDirectory): Promise<void> {
 }
 
 /** Returns the prefix that connects a unit's command to its console. It is empty if the unit has none. */
-export function consolePrefix({ console: mode }: UnitOrder, directory: UnitDirectory, isIsolated = false): readonly string[] {
+export function consolePrefix(
+  { console: mode }: UnitOrder,
+  directory: UnitDirectory,
+  isIsolated = false,
+): readonly string[] {
   if (mode === undefined) return []
   // With -t, Perl ignores the job's PERL5LIB and PERL5OPT.
   const perl = [findProgram('perl') ?? 'perl', '-t', '-X', '-e', SCRIPTS['console.pl'], '--']
-  return [...perl, consolePath(directory), mode === 'terminal' && isIsolated ? 'unclaimed' : mode, String(systemCall('setsid'))]
+  return [
+    ...perl,
+    consolePath(directory),
+    mode === 'terminal' && isIsolated ? 'unclaimed' : mode,
+    String(systemCall('setsid')),
+  ]
 }
 
 /**

@@ -33,7 +33,12 @@ export class Unshare implements Isolator {
       ...hostSteps(view),
       ...(imageRoot === undefined
         ? ['--', ...prefix, ...withoutPrivileges(setpriv!, user), ...asCommand(env, view.cwd)]
-        : [...containerSteps(imageRoot, view), '--', ...prefix, ...enterCommand(perl!, { ...view, isContainer: true })]),
+        : [
+            ...containerSteps(imageRoot, view),
+            '--',
+            ...prefix,
+            ...enterCommand(perl!, { ...view, isContainer: true }),
+          ]),
     ]
   }
 }

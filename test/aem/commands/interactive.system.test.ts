@@ -4,6 +4,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { onTerminal, resizeTerminal } from '../../../aem/execution/exec/terminal.ts'
 import type { Machine } from '../../support/machine.ts'
 import { gridOf } from '../../support/machines.ts'
+import { hasSshd } from '../../support/sshd.ts'
 import { Project } from './project.ts'
 
 const machines: Machine[] = []
@@ -46,9 +47,14 @@ test('a shell without -it gets a note at a terminal', async () => {
   expect((await ended).stdout).toContain('roost run -it sh')
 })
 
-test('--port, ssh, scp and sftp reach an isolated job, for its owner only', async () => {
-  const project = new Project(owner, { 'server.pl': SERVER, 'tree/a b': new Uint8Array(3_000_000).map((_, at) => at % 257) })
-  const job = project.start(...`roost run ${REMOTE} --isolate --env COLOUR=red --in server.pl --port 0:8888 perl server.pl`.split(' '))
+test.skipIf(!hasSshd)('--port, ssh, scp and sftp reach an isolated job, for its owner only', async () => {
+  const project = new Project(owner, {
+    'server.pl': SERVER,
+    'tree/a b': new Uint8Array(3_000_000).map((_, at) => at % 257),
+  })
+  const job = project.start(
+    ...`roost run ${REMOTE} --isolate --env COLOUR=red --in server.pl --port 0:8888 perl server.pl`.split(' '),
+  )
   const id = await job.printed(/^job (\w{26})/m)
   onTestFinished(async () => void (await owner.run('cancel', id)))
   await job.printed(/listening/)
@@ -57,7 +63,15 @@ test('--port, ssh, scp and sftp reach an isolated job, for its owner only', asyn
 
   await project.sh('roost ssh --print-config >config')
   const host = `roost-${id}`
-  const tunnel = project.start('ssh', '-F', 'config', '-L', `${project.path}/s:localhost:8888`, host, 'ls; echo $COLOUR >&2; cat; exit 3')
+  const tunnel = project.start(
+    'ssh',
+    '-F',
+    'config',
+    '-L',
+    `${project.path}/s:localhost:8888`,
+    host,
+    'ls; echo $COLOUR >&2; cat; exit 3',
+  )
   await tunnel.printed(/server.pl/)
   expect(await text(connect(`${project.path}/s`).end('tunnel'))).toBe('TUNNEL')
   tunnel.child.stdin.end('typed')

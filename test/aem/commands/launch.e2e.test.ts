@@ -48,7 +48,8 @@ test('rerun --failed uses a corrected line, and reads secrets again', async () =
 })
 
 test('a pipeline is repaired by rerunning its steps from the corrected file', async () => {
-  const text = (run: string): string => `name: a\nrun: ${run}\n---\nname: b\nrun: cat x\nafter: a\nstage: { from: { x: "job:a/x" } }`
+  const text = (run: string): string =>
+    `name: a\nrun: ${run}\n---\nname: b\nrun: cat x\nafter: a\nstage: { from: { x: "job:a/x" } }`
   const project = new Project(owner, { 'jobs.yaml': text('exit 1') })
   const [a, b] = (await project.sh('roost submit --wait jobs.yaml')).stdout.split('\n')
   expect((await project.sh(`roost rerun ${b}`)).stderr).toContain('repeat that first')
@@ -69,7 +70,10 @@ test('-i forwards binary input to its end, and input without it gets a note', as
   const project = new Project(owner, { blob: new Uint8Array(3_000_000).map((_, at) => at % 257) })
   expect((await project.sh(`roost run ${REMOTE} -i cat <blob | cmp - blob`)).status).toBe(0)
   expect(await project.sh('yes | roost run -i -- head -1')).toMatchObject({ status: 0, stdout: 'y\n' })
-  expect(await project.sh('echo x | roost run cat')).toMatchObject({ stdout: '', stderr: expect.stringContaining('use -i') })
+  expect(await project.sh('echo x | roost run cat')).toMatchObject({
+    stdout: '',
+    stderr: expect.stringContaining('use -i'),
+  })
 })
 
 test('a job does not mistake a killed client for the end of its input', async () => {
@@ -82,7 +86,9 @@ test('a job does not mistake a killed client for the end of its input', async ()
 })
 
 test('the job is cancelled when nothing reads its output', async () => {
-  const { stderr } = await new Project(owner).sh(`{ roost run 'while echo y; do sleep 0.1; done'; echo $? >&2; } | head -1`)
+  const { stderr } = await new Project(owner).sh(
+    `{ roost run 'while echo y; do sleep 0.1; done'; echo $? >&2; } | head -1`,
+  )
   expect(stderr).toMatch(/cancelled: its output is no longer read\n141\n$/)
 })
 

@@ -27,7 +27,10 @@ function outputOf({ run, env }: { run: string | readonly string[]; env: object }
 
 /** Returns a context that collects notes, and whose daemon is `fetch`. */
 function contextWith(notes: string[], fetch?: () => Promise<Response>): CommandContext {
-  return { fetch, output: { progress: (note: string) => notes.push(note), line() {}, document() {} } } as unknown as CommandContext
+  return {
+    fetch,
+    output: { progress: (note: string) => notes.push(note), line() {}, document() {} },
+  } as unknown as CommandContext
 }
 
 describe('placeholders', () => {
@@ -49,7 +52,8 @@ describe('placeholders', () => {
   })
 
   test('have the meanings of GNU parallel', () => {
-    const expand = (path: string): string => outputOf(commandForItem('echo {.} {/} {//} {/.} $(({#} + 1))', { item: path, index: 7 }))
+    const expand = (path: string): string =>
+      outputOf(commandForItem('echo {.} {/} {//} {/.} $(({#} + 1))', { item: path, index: 7 }))
     expect(expand('v1.0/a.tar.gz')).toBe('v1.0/a.tar a.tar.gz v1.0 a.tar 8\n')
     expect(expand('v1.0/a')).toBe('v1.0/a a v1.0 a 8\n')
   })
@@ -62,7 +66,12 @@ describe('placeholders', () => {
 describe('items', () => {
   test('are matching files in natural order', async () => {
     const folder = folderWith({ '10.csv': '', '9.csv': '', '-x.csv': '', '[9].txt': '' })
-    expect(await listItems({ files: ['*.csv', '[9].txt', join(folder, '9.csv')] }, folder)).toEqual(['./-x.csv', '9.csv', '10.csv', '[9].txt'])
+    expect(await listItems({ files: ['*.csv', '[9].txt', join(folder, '9.csv')] }, folder)).toEqual([
+      './-x.csv',
+      '9.csv',
+      '10.csv',
+      '[9].txt',
+    ])
     await expect(listItems({ files: ['*.tsv'] }, folder)).rejects.toThrow('no file matches')
     await expect(listItems({ files: ['..'] }, folder)).rejects.toThrow('is not inside')
   })
@@ -72,12 +81,21 @@ describe('items', () => {
     expect(await listItems({ lines: 'list' }, folder)).toEqual(['007', 'é b'])
   })
 
-  test.each([['\n', 'is empty'], ['a\n\xE9', 'list:2'], ['a\n'.repeat(10_001), 'at most 10000']])('are refused in bad list %#', async (text, message) => {
-    await expect(listItems({ lines: 'list' }, folderWith({ list: Buffer.from(text, 'latin1') }))).rejects.toThrow(message)
+  test.each([
+    ['\n', 'is empty'],
+    ['a\n\xE9', 'list:2'],
+    ['a\n'.repeat(10_001), 'at most 10000'],
+  ])('are refused in bad list %#', async (text, message) => {
+    await expect(listItems({ lines: 'list' }, folderWith({ list: Buffer.from(text, 'latin1') }))).rejects.toThrow(
+      message,
+    )
   })
 
   test('stay out of the description', async () => {
-    const { raw } = await expandItems({ each: { lines: 'list' }, array: '1-10000%4' }, folderWith({ list: 'item\n'.repeat(9_000) }))
+    const { raw } = await expandItems(
+      { each: { lines: 'list' }, array: '1-10000%4' },
+      folderWith({ list: 'item\n'.repeat(9_000) }),
+    )
     expect(raw).toMatchObject({ array: '1-9000%4', stage: { here: true } })
     expect(JSON.stringify(raw).length).toBeLessThan(1_000)
   })
@@ -107,10 +125,16 @@ describe('submit', () => {
     expect(outputOf({ ...description, env: { TMPDIR: folderWith({}) } })).toMatch(/(?<!HOME )it's \$HOME\n$/)
   })
 
-  test.each(['#SBATCH -c 1', '#PBS -N a', '#$ -N a', '#BSUB -J a'])('passes arguments once to a script with %s', (line) => {
-    const { description } = parseJobText(`#!/bin/sh\n${line}\ntrue`, 'job', undefined, { args: ['word'], overrides: { name: 'b' } })
-    expect([description.name, [description.run].flat().filter((word) => word === 'word')]).toEqual(['b', ['word']])
-  })
+  test.each(['#SBATCH -c 1', '#PBS -N a', '#$ -N a', '#BSUB -J a'])(
+    'passes arguments once to a script with %s',
+    (line) => {
+      const { description } = parseJobText(`#!/bin/sh\n${line}\ntrue`, 'job', undefined, {
+        args: ['word'],
+        overrides: { name: 'b' },
+      })
+      expect([description.name, [description.run].flat().filter((word) => word === 'word')]).toEqual(['b', ['word']])
+    },
+  )
 
   test('uses the arguments of an HTCondor file only as macros', () => {
     const text = 'executable = /bin/echo\ntransfer_executable = false\narguments = $(n)\nqueue\n'
@@ -123,8 +147,13 @@ describe('submit', () => {
 
   test("merges options into the file's fields", () => {
     const file = { pack: 'Site', gpus: 2, limits: { time: 1, disk: 2 }, stage: { in: ['a'] } }
-    expect(mergeFields(file, { spread: 'Site', gpus: { memory: 3 }, limits: { time: 4 }, stage: { in: ['b'] } })).toEqual({
-      spread: 'Site', gpus: { count: 2, memory: 3 }, limits: { time: 4, disk: 2 }, stage: { in: ['a', 'b'] },
+    expect(
+      mergeFields(file, { spread: 'Site', gpus: { memory: 3 }, limits: { time: 4 }, stage: { in: ['b'] } }),
+    ).toEqual({
+      spread: 'Site',
+      gpus: { count: 2, memory: 3 },
+      limits: { time: 4, disk: 2 },
+      stage: { in: ['a', 'b'] },
     })
   })
 })
@@ -134,7 +163,8 @@ describe('the command line', () => {
     const program = new Command().exitOverride().option('--json')
     registerLaunch(program, contextWith([]))
     let parsed: unknown[] = []
-    for (const command of program.commands) command.action(() => void (parsed = [command.args.join(' '), command.opts()]))
+    for (const command of program.commands)
+      command.action(() => void (parsed = [command.args.join(' '), command.opts()]))
     await program.parseAsync(line.split(' '), { from: 'user' })
     return parsed
   }
@@ -151,28 +181,50 @@ describe('the command line', () => {
     expect(await parse(line)).toEqual([operands, options])
   })
 
-  test.each([['submit f --dryrun', 'unknown option'], ['run grep -i x', 'could be'], ['run -c 1 mkdir -p x', 'could be']])('%s is refused', async (line, message) => {
+  test.each([
+    ['submit f --dryrun', 'unknown option'],
+    ['run grep -i x', 'could be'],
+    ['run -c 1 mkdir -p x', 'could be'],
+  ])('%s is refused', async (line, message) => {
     await expect(parse(line)).rejects.toThrow(message)
   })
 })
 
 describe('a dry run of many jobs', () => {
-  const jobs = parseJobTexts(Array.from({ length: 60 }, (_, at) => `run: echo ${at}\ncores: ${1 + (at % 2)}`).join('\n---\n'), 'jobs')
+  const jobs = parseJobTexts(
+    Array.from({ length: 60 }, (_, at) => `run: echo ${at}\ncores: ${1 + (at % 2)}`).join('\n---\n'),
+    'jobs',
+  )
 
   test('searches once for each set of requirements', async () => {
     let searchesCount = 0
-    await showJobs(contextWith([], async () => Response.json({ headline: String(++searchesCount) })), jobs)
+    await showJobs(
+      contextWith([], async () => Response.json({ headline: String(++searchesCount) })),
+      jobs,
+    )
     expect(searchesCount).toBe(2)
   })
 
   test('warns once without a daemon, and stops if it is interrupted', async () => {
     const notes: string[] = []
-    await showJobs(contextWith(notes, () => Promise.reject(new RoostError('DAEMON_UNREACHABLE', 'down'))), jobs)
-    await expect(showJobs(contextWith(notes, () => Promise.reject(new RoostError('CANCELLED', 'interrupted'))), jobs)).rejects.toThrow('interrupted')
+    await showJobs(
+      contextWith(notes, () => Promise.reject(new RoostError('DAEMON_UNREACHABLE', 'down'))),
+      jobs,
+    )
+    await expect(
+      showJobs(
+        contextWith(notes, () => Promise.reject(new RoostError('CANCELLED', 'interrupted'))),
+        jobs,
+      ),
+    ).rejects.toThrow('interrupted')
     expect(notes).toEqual(['cannot check for matching nodes: down'])
   })
 })
 
-test.each([['00007f', '7f'], ['0080', '0080'], ['80', '0080']])('an SSH shared secret of %s is encoded as %s', (bytes, encoded) => {
+test.each([
+  ['00007f', '7f'],
+  ['0080', '0080'],
+  ['80', '0080'],
+])('an SSH shared secret of %s is encoded as %s', (bytes, encoded) => {
   expect(mpint(Buffer.from(bytes, 'hex')).toString('hex')).toBe(encoded)
 })
