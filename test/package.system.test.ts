@@ -211,6 +211,7 @@ test('contains only the files that are meant to be published', () => {
       'dist/vendor/THIRD-PARTY-LICENSES',
       'examples/wordcount.yaml',
       'examples/mariner.txt',
+      'examples/regression/data/linear.csv',
     ]),
   )
   expect(files.filter((path) => /^(test|bench|scripts|\.)|^dist\/\.|tsbuild|\.test\./.test(path))).toEqual([])

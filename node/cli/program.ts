@@ -255,6 +255,12 @@ export function createProgram(session: Session): Command {
     .addHelpText('after', examples('dev demo --keep'))
     .option('--keep', 'leave the grid running')
     .action(lazily(actions.devDemo))
+  dev
+    .command('example')
+    .description('copy a small example project to try roost with')
+    .addHelpText('after', examples('dev example'))
+    .argument('[directory]', 'the directory to create', 'regression')
+    .action(lazily(actions.devExample))
   program
     .command('sim')
     .description('simulate a grid on virtual time (see `roost sim help`)')

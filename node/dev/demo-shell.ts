@@ -16,13 +16,20 @@ const POLL_MS = 100
 /** Runs CLI commands against a dev grid and echoes their output. */
 export class DemoShell {
   readonly line: (text: string) => void
+  /** The directory in which commands run. */
+  readonly cwd: string
   readonly #tools: DevTools
   readonly #dir: string
   readonly #fetch: Fetch
   readonly #startedAtMs = performance.now()
 
-  constructor(dir: string, tools: DevTools, line: (text: string) => void) {
+  constructor(
+    { dir, cwd }: { readonly dir: string; readonly cwd: string },
+    tools: DevTools,
+    line: (text: string) => void,
+  ) {
     this.#dir = dir
+    this.cwd = cwd
     this.#tools = tools
     this.line = line
     this.#fetch = socketFetch(join(dir, '1', SOCKET_NAME), {
@@ -39,7 +46,7 @@ export class DemoShell {
 
   /** Runs `roost`, echoes the command and its output, and returns the output. */
   async roost(...args: readonly string[]): Promise<string> {
-    this.line(`$ roost ${args.map((arg) => (/[^\w@./:-]/.test(arg) ? `'${arg}'` : arg)).join(' ')}`)
+    this.line(`$ roost ${args.map((arg) => (/[^\w@./:{}-]/.test(arg) ? `'${arg}'` : arg)).join(' ')}`)
     return this.#run(args, (text) => this.line(`  ${text}`))
   }
 
@@ -69,6 +76,7 @@ export class DemoShell {
     const signal = AbortSignal.any([this.#tools.signal, AbortSignal.timeout(COMMAND_MS_MAX)])
     const child = spawn(process.execPath, [...process.execArgv, this.#tools.entry, ...args], {
       env: { ...this.#tools.env, ...compileCacheVariable(), ROOST_DEV_DIR: this.#dir },
+      cwd: this.cwd,
       stdio: ['ignore', 'pipe', 'pipe'],
       signal,
     })

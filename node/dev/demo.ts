@@ -1,11 +1,10 @@
-import { existsSync, readFileSync } from 'node:fs'
-import { mkdtemp } from 'node:fs/promises'
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
-import { RoostError } from '../../overlay/index.ts'
+import { basename, join } from 'node:path'
 import type { NodeReport } from '../surface/index.ts'
 import { DemoShell } from './demo-shell.ts'
+import { copyExample } from './example.ts'
 import { devDir, isRunning, readGrid, type DevGrid } from './grid-file.ts'
 import { killDaemon, startGrid, stopGrid, type DevTools } from './grid.ts'
 
@@ -21,6 +20,9 @@ const DAEMON_COUNT = 5
 /** A query that any machine matches. */
 const QUERY = 'Cores >= 1 && Memory >= 64MiB'
 
+/** The published least-squares line of all four data sets of the example. */
+const KNOWN_FIT = 'y = 3.00 + 0.50 x'
+
 /** The daemon to kill. It must not be the first, which serves the commands. */
 const VICTIM = 4
 
@@ -29,14 +31,16 @@ const DEATH_MS_MAX = 20_000
 const DISCOVERY_MS_MAX = 20_000
 
 /**
- * Starts five daemons, finds machines, kills one daemon, runs a four-unit job on a real file, and cleans up. Uses
+ * Starts five daemons, finds machines, kills one daemon, runs the example project on its inputs, and cleans up. Uses
  * ordinary CLI commands, and rejects at the first unexpected result.
  */
 export async function runDemo(tools: DevTools, options: DemoOptions): Promise<void> {
   const dir = options.keep ? devDir(tools.env) : await mkdtemp(join(tmpdir(), 'roost-demo-'))
-  const shell = new DemoShell(dir, tools, options.line)
+  const scratch = await mkdtemp(join(tmpdir(), 'roost-demo-'))
+  const shell = new DemoShell({ dir, cwd: join(scratch, 'regression') }, tools, options.line)
   let isKept = false
   try {
+    await copyExample(shell.cwd)
     shell.step(`starting ${DAEMON_COUNT} daemons, each a process with its own key and directory in ${dir}`)
     const grid = await startGrid(dir, DAEMON_COUNT, { ...tools, progress: (text) => shell.step(text) })
     await showNodes(shell)
@@ -56,6 +60,7 @@ export async function runDemo(tools: DevTools, options: DemoOptions): Promise<vo
   } finally {
     // Clean up after a failure too.
     if (!isKept) await stopGrid(dir, { signal: AbortSignal.timeout(DEATH_MS_MAX) }).catch(() => 0)
+    await rm(scratch, { recursive: true, force: true })
   }
   if (options.keep) printNextSteps(shell, dir, tools)
   else await showEnd(shell, dir)
@@ -78,20 +83,18 @@ async function showFind(shell: DemoShell): Promise<void> {
 }
 
 async function showJob(shell: DemoShell): Promise<void> {
-  const job = exampleFile('wordcount.yaml')
-  const words = countWords(readFileSync(exampleFile('mariner.txt'), 'utf8'))
-  shell.step(`submitting a job that counts the words of a text on four nodes (expecting ${words})`)
-  const { id } = await shell.roostJson<{ id: string }>('submit', job)
-  const output = await shell.roost('logs', '-f', id)
-  const counts = [...output.matchAll(/unit (\d+) of 4: (\d+) words/g)]
-  const units = new Set(counts.map(([, unit]) => unit))
-  const sum = counts.reduce((total, [, , count]) => total + Number(count), 0)
-  shell.check(units.size === 4 && counts.length === 4, `four units print their counts, not ${counts.length}`)
-  shell.check(sum === words, `the units' counts add up to ${words}, not ${sum}`)
-  await shell.roost('wait', id)
-  shell.step(`${counts.map(([, , count]) => count).join(' + ')} = ${sum}: correct`)
+  const inputs = readdirSync(join(shell.cwd, 'data'))
+  shell.step(`in a copy of examples/regression: fitting a line to each of ${inputs.length} files in data/`)
+  await shell.roost('run', '--name', 'fit', '--each', 'data/*.csv', '--', 'sh', 'fit.sh', '{}')
+  shell.line('$ cat results/*')
+  for (const input of inputs) {
+    const result = readFileSync(join(shell.cwd, 'results', `${basename(input, '.csv')}.txt`), 'utf8')
+    shell.line(`  ${result.trimEnd()}`)
+    shell.check(result.startsWith(`data/${input}: ${KNOWN_FIT}`), `the fit of ${input} is ${KNOWN_FIT}`)
+  }
+  shell.step(`${inputs.length} results are back in the folder, each with ${KNOWN_FIT}: correct`)
   const jobs = await shell.roost('ps', '--all')
-  shell.check(/ wordcount +done /.test(jobs), 'the job is done')
+  shell.check(/ fit +done /.test(jobs), 'the job is done')
 }
 
 /** Waits until daemon 1 considers the killed daemon dead, and returns how many milliseconds that took. */
@@ -123,19 +126,7 @@ function printNextSteps(shell: DemoShell, dir: string, { env }: DevTools): void 
   shell.line(isUsual ? `use it:      export ROOST_DEV_DIR=${dir}` : `use it (ROOST_DEV_DIR is ${dir}):`)
   shell.line('             roost nodes')
   shell.line(`             roost run -- hostname`)
+  shell.line('             roost dev example')
   shell.line(`             roost dev restart ${VICTIM}`)
   shell.line('stop it:     roost dev down')
-}
-
-function countWords(text: string): number {
-  return text.split(/\s+/).filter((word) => word !== '').length
-}
-
-/** Locates a file in `examples/`, which is one level above the bundle and two above this source file. */
-function exampleFile(name: string): string {
-  const found = ['../examples/', '../../examples/']
-    .map((base) => fileURLToPath(new URL(base + name, import.meta.url)))
-    .find((file) => existsSync(file))
-  if (found) return found
-  throw new RoostError('FILE_UNREADABLE', `examples/${name} is missing from this installation`)
 }

@@ -9,3 +9,4 @@ export {
   type DevTools,
 } from './grid.ts'
 export { runDemo } from './demo.ts'
+export { copyExample } from './example.ts'

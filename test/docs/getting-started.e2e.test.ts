@@ -6,6 +6,9 @@ import { parseSteps, runSteps } from '../../scripts/docs/tutorial.ts'
 const RESULTS: Readonly<Record<string, readonly string[]>> = {
   'roost find': ['dev-1', 'dev-2', 'dev-3'],
   'roost run --nodes 3': ['hello from unit 0 of 3', 'hello from unit 1 of 3', 'hello from unit 2 of 3'],
+  'cat results/linear': ['y = 3.00 + 0.50 x'],
+  'cat results/*': ['curved', 'leverage', 'linear', 'outlier'].map((name) => `${name}.csv: y = 3.00 + 0.50 x`),
+  'cat fit-0.log': ['fitting data/curved.csv'],
   'cat count.txt': ['5 words.txt'],
   'roost ps': ['count', 'done'],
   'roost fs ls': ['results', 'words.txt'],

@@ -1,4 +1,6 @@
+import { resolve } from 'node:path'
 import {
+  copyExample,
   DAEMON_COUNT_MAX,
   devDir,
   killDaemon,
@@ -53,6 +55,13 @@ export async function devDemo(session: Session, _args: readonly string[], flags:
   const keep = flags['keep'] === true
   await runDemo(tools(session), { keep, line: session.output.line })
   session.output.document({ ok: true, kept: keep })
+}
+
+/** Implements `roost dev example [DIRECTORY]`. */
+export async function devExample({ output }: Session, [directory]: readonly string[]): Promise<void> {
+  await copyExample(directory!)
+  output.document({ dir: resolve(directory!) })
+  output.line(`created ${directory}; its README.md shows how to run it`)
 }
 
 function tools({ host, signal, output }: Session): DevTools {

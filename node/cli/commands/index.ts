@@ -29,5 +29,6 @@ export const actions = {
   devRestart: async () => (await import('./dev.ts')).devRestart,
   devDown: async () => (await import('./dev.ts')).devDown,
   devDemo: async () => (await import('./dev.ts')).devDemo,
+  devExample: async () => (await import('./dev.ts')).devExample,
   completion: async () => (await import('./completion.ts')).completion,
 } satisfies Record<string, () => Promise<Action>>

@@ -10,7 +10,7 @@ test('the demo passes and removes its files', { timeout: 180_000 }, async () => 
     const { status, stdout, stderr } = await roost(['dev', 'demo'], { env: { HOME: home, TMPDIR: home } })
     expect(stderr).toBe('')
     expect(status).toBe(0)
-    expect(stdout).toContain(' = 876: correct')
+    expect(stdout).toContain('4 results are back in the folder, each with y = 3.00 + 0.50 x: correct')
     expect(stdout).toContain('demo passed; the grid is stopped')
     expect(readdirSync(home).filter((name) => name.startsWith('roost-demo-'))).toEqual([])
   } finally {
