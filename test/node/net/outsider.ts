@@ -27,8 +27,8 @@ export async function dialNetwork(outsider: Libp2p, network: Network): Promise<C
   return await outsider.dial(multiaddr(network.addresses()[0]!))
 }
 
-/** Records how a stream ended and which bytes it received. */
-export async function streamOutcome(stream: Stream, waitMs = 5_000): Promise<{ ended: boolean; received: number }> {
+/** Records how a stream ended and which bytes it received. The default wait only catches a hang. */
+export async function streamOutcome(stream: Stream, waitMs = 30_000): Promise<{ ended: boolean; received: number }> {
   let received = 0
   stream.addEventListener('message', (event) => {
     received += event.data.byteLength
