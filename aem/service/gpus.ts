@@ -7,8 +7,10 @@ import type { UnitOrder } from '../protocol/index.ts'
 export function monitorGpus(
   { gpus: machine, config, nodes, self }: Host,
   running: () => readonly { readonly order: UnitOrder }[],
+  { isUpgraded }: { readonly isUpgraded: boolean },
 ): GpuMonitor | undefined {
-  const settings = readGpuSettings(config, process.env)
+  // Jobs written for the first release use GPUs without requesting them.
+  const settings = readGpuSettings({ hideGpus: !isUpgraded, ...config }, process.env)
   if (!machine || config['batch'] !== undefined) return undefined
   return new GpuMonitor({
     ...settings,

@@ -29,6 +29,7 @@ import {
   InputFiles,
   JOB_RETENTION,
   openReplicationMarker,
+  isFromFirstRelease,
   openDatabase,
   openControllerStore,
   openJobLogs,
@@ -82,6 +83,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   const keep = keepOf(host)
   const resultSettings = resultSettingsOf(host)
   const files = host.service<GridFiles | undefined>('files')
+  const isUpgraded = await isFromFirstRelease(dataDir)
   const database = await openDatabase(join(dataDir, 'database'))
   const cipher = new DiskCipher(host.runtime.crypto)
   const inputs = new InputFiles(join(dataDir, 'inputs'), cipher)
@@ -164,7 +166,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     controllers,
     keep: (jobId, saved, write) => checkpoints.keep(jobId, saved, write),
   })
-  const gpus = monitorGpus(host, () => agent.running())
+  const gpus = monitorGpus(host, () => agent.running(), { isUpgraded })
   const fitCheck = new FitCheck(host)
   const misfitOf: JobPorts['misfitOf'] = (description) => fitCheck.misfitOf(description)
   const ports: JobPorts = {

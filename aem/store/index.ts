@@ -9,3 +9,4 @@ export { expired, JOB_RETENTION, type Ended, type Retention } from './retention.
 export { NoticeCursorStore } from './notice-cursors.ts'
 export { openJobLogs, openUnitStore, withInputs } from './stores.ts'
 export { folderNotStored, FolderStore, snapshotKey, type SnapshotName } from './folder-store.ts'
+export { isFromFirstRelease } from './creation-marker.ts'
