@@ -29,6 +29,9 @@ export function time(atMs: number): string {
 }
 
 export function commandText(run: NonNullable<Job['description']>['run']): string {
+  // A submitted script is wrapped in a launcher, which takes the script's text and then its arguments.
+  if (typeof run !== 'string' && run[3] === 'script' && run[2]?.includes('>"$TMPDIR/$0"'))
+    return `(script) ${commandText(run.slice(5))}`.trimEnd()
   return typeof run === 'string' ? run.trimEnd() : run.map(quoted).join(' ')
 }
 

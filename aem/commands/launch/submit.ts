@@ -48,7 +48,7 @@ export async function submit(context: CommandContext, file: string, flags: Submi
     )
     return showJobs(context, jobs)
   }
-  const known = await findOthers(context, ordered)
+  const known = await findOthers(context, ordered, flags)
   const raws = new Map<JobText, Plain>()
   for (const { text } of ordered) raws.set(text, await withReservation(context, withLogins(text.raw, options)))
   const accepted = new Map<JobText, Submitted>()
@@ -90,7 +90,11 @@ export async function submit(context: CommandContext, file: string, flags: Submi
 }
 
 /** Maps the file's references to previously submitted jobs to their full ids. */
-async function findOthers(context: CommandContext, jobs: readonly OrderedJob[]): Promise<ReadonlyMap<string, string>> {
+async function findOthers(
+  context: CommandContext,
+  jobs: readonly OrderedJob[],
+  { dependency }: SubmitOptions,
+): Promise<ReadonlyMap<string, string>> {
   const ids = new Map<string, string>()
   for (const { after, files, text } of jobs)
     for (const { job: name, path } of [...after, ...files]) {
@@ -100,6 +104,7 @@ async function findOthers(context: CommandContext, jobs: readonly OrderedJob[]):
       } catch (thrown) {
         const { code, message } = asRoostError(thrown)
         if (code !== 'JOB_NOT_FOUND' && code !== 'ID_AMBIGUOUS') throw thrown
+        if (dependency !== undefined && path[0] === 'after') throw thrown
         throw text.placed(malformedJob(path, `this file has no job named \`${name}\`; ${message}`))
       }
     }

@@ -7,7 +7,9 @@ import { moduleShellOf } from './module-loads.ts'
 import { encodeScript, printfEscaped } from './script-bytes.ts'
 
 /** A longer script is sent as an input file, because a signed submission has to fit in one job log entry. */
-const INLINE_BYTES_MAX = 12 * 1024
+const INLINE_BYTES_MAX = 26 * 1024
+/** A batch script leaves room for the submitter's variables. */
+const BATCH_INLINE_BYTES_MAX = 12 * 1024
 const ATTACHED_NAME = '.roost-script'
 
 /**
@@ -36,7 +38,8 @@ export function setLauncher(draft: Draft, launch: ScriptLaunch, origin: Origin, 
     invocation: { args = [], directory },
   } = launch
   const script = paths?.splitScript(text) ?? [text]
-  const isAttached = directory !== undefined && Buffer.byteLength(text) > INLINE_BYTES_MAX
+  const isAttached =
+    directory !== undefined && Buffer.byteLength(text) > (paths ? BATCH_INLINE_BYTES_MAX : INLINE_BYTES_MAX)
   const isVerbatim = script.length === 1 && (isAttached || (text.isWellFormed() && !text.includes('\0')))
   const source = isVerbatim ? text : printingCommands(script)
   if (isAttached) draft.addInput({ name: ATTACHED_NAME, file: 'the script', bytes: encodeScript(source) }, origin)

@@ -1,9 +1,10 @@
-import { spawn } from 'node:child_process'
+import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { SBATCH_OPTIONS } from '../../../aem/description/index.ts'
 import type { Machine } from '../../support/machine.ts'
 import { gridOf } from '../../support/machines.ts'
 import { SlurmCluster, whyNoSlurm } from '../../support/slurm.ts'
@@ -85,6 +86,12 @@ describe.skipIf(whyNoSlurm())('Slurm scripts', () => {
     const [slurm, roost] = await Promise.all([outcomeOf(['sbatch'], one), outcomeOf([ROOST, 'submit'], one)])
     expect(slurm.status).toBe(one.status)
     expect(roost).toEqual(slurm)
+  })
+
+  test('can name every option in the help of sbatch', () => {
+    const names = execFileSync('sbatch', ['--help'], { encoding: 'utf8' }).match(/(?<=^ {2}(?:-\w, | {4})--)[\w-]+/gm)
+    expect(names).toContain('array')
+    expect(names!.filter((name) => !SBATCH_OPTIONS.some((option) => option.name === name))).toEqual([])
   })
 
   test('can depend on a job at another controller by its number', async () => {

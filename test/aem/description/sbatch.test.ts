@@ -120,7 +120,14 @@ test.each([
 })
 
 describe('exported variables', () => {
-  const env = { SEED: '7', HF_TOKEN: 'hidden1', DB: 'pg://u:hidden2@host', CODE: 'hidden3', DISPLAY: ':0' }
+  const env = {
+    SEED: '7',
+    HF_TOKEN: 'hidden1',
+    DB: 'pg://u:hidden2@host',
+    CODE: 'hidden3',
+    DISPLAY: ':0',
+    SSL_CERT_FILE: '/ca',
+  }
 
   test('leave out credentials, secrets and the session', () => {
     const job = read('-t 1', { env, overrides: { secrets: ['CODE'] } })

@@ -25,7 +25,7 @@ export function dependencyFields(list: string): JobFields {
       throw invalid(`expected \`singleton\` or TYPE:JOB, with one of the types ${[...TYPES.keys()].join(', ')}`)
     for (const written of jobs) {
       const [, job, minutes] = /^([\w@]+?)(?:_\*)?(?:\+(\d{1,7}))?$/.exec(written) ?? []
-      if (job === undefined) throw invalid(`expected a job id, not \`${written}\``)
+      if (job === undefined) throw invalid(`expected a job id in \`${part}\``)
       const types = new Set([after.get(job)?.['on'] ?? on, on])
       const isEitherEnd = isAny && types.has('done') && types.has('failed')
       if (types.size > 1 && !isEitherEnd) throw unsupported(`job ${job} is listed with two types; keep one`)
