@@ -50,6 +50,8 @@ export class RoostError extends Error {
 
   /** Makes `instanceof` accept errors with a known code from another copy of this class, such as a plugin's. */
   static override [Symbol.hasInstance](value: unknown): value is RoostError {
+    // A subclass inherits this method, and must not match every RoostError.
+    if (this !== RoostError) return Function.prototype[Symbol.hasInstance].call(this, value)
     return value instanceof Error && value.name === 'RoostError' && 'code' in value && isErrorCode(value.code)
   }
 
