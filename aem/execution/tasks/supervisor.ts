@@ -129,8 +129,6 @@ function moduleSetup({ modules }: UnitOrder, tools: Tools): string[] {
   return [
     'export ROOST_TOOLS="$_tools"',
     modules?.mode === 'ignore' ? 'export ROOST_MODULES=ignore' : moduleSystemSetup(),
-    // The module system exports its functions, which would not work without those in module.sh.
-    'unset -f module ml',
     'export BASH_ENV="$_tools/module.sh"',
     '. "$BASH_ENV"',
     ...(loaded.length > 0 ? [`module load ${loaded.map(quoted).join(' ')} || exit`] : []),

@@ -8,7 +8,7 @@ _roost_tools_first() {
   case ${PATH-} in "$ROOST_TOOLS/bin":*) ;; *) PATH=$ROOST_TOOLS/bin:${PATH-} ;; esac
 }
 
-module() {
+_roost_module() {
   [ "${ROOST_MODULES-}" = ignore ] && return
   if [ -z "${LMOD_CMD:-${MODULES_CMD-}}" ]; then
     case " $* " in *' purge '* | *' reset '* | *' list '* | *' unload '* | *' rm '*) return ;; esac
@@ -23,7 +23,7 @@ module() {
   return "$_roost_status"
 }
 
-ml() {
+_roost_ml() {
   if [ "${ROOST_MODULES-}" != ignore ] && [ "${LMOD_CMD-}" ]; then
     eval "$("${LMOD_CMD%/*}/ml_cmd" "$@")"
   else
@@ -31,14 +31,21 @@ ml() {
   fi
 }
 
+_roost_define() {
+  unset -f module ml
+  module() { _roost_module "$@"; }
+  ml() { _roost_ml "$@"; }
+}
+
 # Scripts often source /etc/profile or the like, which replaces the PATH and may define `module` again.
 _roost_after_source() {
   _roost_tools_first
-  [ "${ROOST_MODULES-}" != ignore ] || eval 'module() { :; }; ml() { :; }'
+  [ -z "${ROOST_MODULES-}${LMOD_CMD-}${MODULES_CMD-}" ] || _roost_define
 }
 
 # The redirections keep these commands out of a trace.
 {
+  _roost_define
   _roost_tools_first
   [ -z "${BASH_VERSION-}" ] || trap '{ _roost_after_source; } 2>/dev/null' RETURN
 } 2>/dev/null

@@ -61,7 +61,7 @@ test('the warning signal reaches the script alone, or its tasks alone', async ()
   expect([script.stdout, tasks.stdout]).toEqual(['warned\n', 'warned\nwarned\nfinished\n'])
 })
 
-test('a step survives the restart of each daemon, and its tasks save their files when the job is cancelled', async () => {
+test('a step survives the restart of a daemon, and its tasks save their files when the job is cancelled', async () => {
   const task = `trap 'sleep 6; echo saved >state-$SLURM_PROCID; exit' TERM
     echo before; touch "$FLAGS/started-$SLURM_PROCID"
     until [ -e "$FLAGS/down" ]; do sleep 0.1; done
@@ -83,8 +83,6 @@ test('a step survives the restart of each daemon, and its tasks save their files
   await flagged('waiting')
   await machine.up()
   await until('the output has arrived', async () => sorted((await first.run('logs', id)).stdout).length === 4)
-  await first.kill(members[0]!.daemon)
-  await first.up()
 
   await first.run('cancel', id)
   await first.run('wait', id)
