@@ -59,6 +59,8 @@ export class IgnoreRules {
   }
 
   ignores(name: string, isDirectory: boolean): boolean {
+    // Matching costs more than reading a file's attributes, so skip it unless there is an ignore file.
+    if (!this.#git?.length && !this.#roost.some((pattern) => pattern !== '.git')) return this.#roost.includes(name)
     return this.#matcher.ignores(`${this.#prefix}${name}${isDirectory ? '/' : ''}`)
   }
 }

@@ -110,8 +110,9 @@ class Selector {
   }
 
   async #walk(directory: LocalInput, inherited: IgnoreRules, top: string): Promise<void> {
-    const rules = inherited.withFilesIn(directory.file)
-    for (const name of listNames(directory.file)) {
+    const names = listNames(directory.file)
+    const rules = names.some((name) => name.endsWith('ignore')) ? inherited.withFilesIn(directory.file) : inherited
+    for (const name of names) {
       if (this.#slice.isOver) {
         this.#options.onProgress?.(this.#entries.size)
         await this.#slice.next()

@@ -46,7 +46,7 @@ export class SpareCopies {
   }
 
   /** Takes the untouched files out of a finished unit's sandbox. If that fails, the sandbox keeps them. */
-  async put(key: string, sandbox: string, copy: WorkingCopy, isWanted: (path: string) => boolean): Promise<void> {
+  async put(key: string, sandbox: string, copy: WorkingCopy, isWanted?: (path: string) => boolean): Promise<void> {
     const path = join(this.#root, randomUUID())
     try {
       mkdirSync(this.#root, { recursive: true, mode: 0o700 })

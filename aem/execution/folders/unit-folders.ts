@@ -90,9 +90,11 @@ export class UnitFolders {
     if (copy === undefined || unit.order.checkpoint) return
     if (copy.manifest.bytes < REUSED_BYTES_MIN && copy.manifest.entries.length < REUSED_ENTRIES_MIN) return
     // Without a stored list of results, the files that are taken back would look deleted.
-    if (!(await sealResults(unit.directory!).catch(() => undefined))) return
+    const results = await sealResults(unit.directory!).catch(() => undefined)
+    if (!results) return
     const outputs = unit.order.outputs.length > 0 ? Patterns.of(unit.order.outputs) : undefined
-    await this.#spares.put(reuseKey(unit), unit.directory!.work, copy, (path) => outputs?.matches(path) === true)
+    const isWanted = outputs || results.length > 0 ? (path: string) => outputs?.matches(path) === true : undefined
+    await this.#spares.put(reuseKey(unit), unit.directory!.work, copy, isWanted)
   }
 
   async #fill(unit: Unit, snapshot: Snapshot, { reuses }: { readonly reuses: boolean }): Promise<void> {

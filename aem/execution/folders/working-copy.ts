@@ -84,9 +84,9 @@ export class WorkingCopy {
   /**
    * Moves the untouched files from `root` to `spare`, which must not exist. New and changed entries, and those for
    * which `isWanted` is true, stay. They are linked into a new tree that then takes the place of `root`, so readers
-   * never miss one and a failure loses none.
+   * never miss one and a failure loses none. Without `isWanted`, nothing stays and no file is examined.
    */
-  async split(root: string, spare: string, isWanted: (path: string) => boolean): Promise<void> {
+  async split(root: string, spare: string, isWanted?: (path: string) => boolean): Promise<void> {
     const [rest, slice] = [`${root}.rest`, new TimeSlice()]
     const directories = new Map([['', lstatSync(root).mode]])
     const makeDirectory = (path: string): void => {
@@ -99,22 +99,23 @@ export class WorkingCopy {
     const linked: string[] = []
     try {
       makeDirectory('')
-      await walk(root, slice, (path, stats) => {
-        if (stats.isDirectory()) {
-          directories.set(path, stats.mode)
-          if (this.#entryAt(path)?.type !== 'directory' || isWanted(path)) makeDirectory(path)
-          return true
-        }
-        const isOutput = isWanted(path)
-        if (!isOutput && this.#isUntouched(path, stats)) return false
-        if (isOutput && stats.isSymbolicLink()) throw new Error(`the output ${path} may be a link to an input`)
-        makeDirectory(parentOf(path))
-        const [from, to] = [`${root}/${path}`, diskPath(`${rest}/${path}`)]
-        if (stats.isSymbolicLink()) symlinkSync(diskPath(readTarget(from)), to)
-        else linkSync(diskPath(from), to)
-        linked.push(path)
-        return false
-      })
+      if (isWanted)
+        await walk(root, slice, (path, stats) => {
+          if (stats.isDirectory()) {
+            directories.set(path, stats.mode)
+            if (this.#entryAt(path)?.type !== 'directory' || isWanted(path)) makeDirectory(path)
+            return true
+          }
+          const isOutput = isWanted(path)
+          if (!isOutput && this.#isUntouched(path, stats)) return false
+          if (isOutput && stats.isSymbolicLink()) throw new Error(`the output ${path} may be a link to an input`)
+          makeDirectory(parentOf(path))
+          const [from, to] = [`${root}/${path}`, diskPath(`${rest}/${path}`)]
+          if (stats.isSymbolicLink()) symlinkSync(diskPath(readTarget(from)), to)
+          else linkSync(diskPath(from), to)
+          linked.push(path)
+          return false
+        })
       replaceDirectory(root, rest, spare)
     } finally {
       await rm(rest, { recursive: true, force: true })

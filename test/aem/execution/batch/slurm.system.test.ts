@@ -82,6 +82,9 @@ withCluster(cluster, whyNoSlurm(), () => {
     expect(counted).toMatchObject({ status: 3, stdout: 'main\n' })
     expect(await machine.run('get', '@last', '--to', '.')).toMatchObject({ status: 0 })
     expect(readFileSync(join(machine.home, 'count'), 'utf8').trim()).toBe('3')
+    const inFolder = await machine.run('run', ...isThere, '--here', '--yes', 'cp words ~/copy && cp ~/copy again')
+    expect(inFolder).toMatchObject({ status: 0 })
+    expect(readFileSync(join(machine.home, 'again'), 'utf8')).toBe('one two three')
     const { checks } = await machine.ask('/doctor')
     expect(checks).toContainEqual({
       name: 'slurm',
