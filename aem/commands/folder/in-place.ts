@@ -29,7 +29,13 @@ function obstacleIn({ description, inputs, directory }: FolderJob): string | und
   const { isolate, container, checkpoint, stage } = description
   if (isolate || container !== undefined) return 'isolated units and containers cannot see it'
   if (checkpoint) return 'checkpoints save only the sandbox'
-  if (stage.from || stage.out.length > 0 || inputs.some(({ name, file }) => resolve(file) !== resolve(directory, name)))
+  if (stage.results?.length) return 'it starts from the results of a job that ran in a copy'
+  if (
+    stage.from ||
+    stage.to ||
+    stage.upload?.length ||
+    inputs.some(({ name, file }) => resolve(file) !== resolve(directory, name))
+  )
     return 'it stages other files in or out'
   return undefined
 }

@@ -104,6 +104,17 @@ test('runs in place on a shared file system, unless a copy is requested', async 
   })
 })
 
+test('a Slurm script runs in place on a shared file system', async () => {
+  const folder = folderWith(
+    { 'job.sh': '#!/bin/sh\n#SBATCH -o out\necho $SLURM_SUBMIT_DIR; srun pwd\n' },
+    join(shared, 'slurm'),
+  )
+  expect(await roost(folder, 'submit', '--wait', 'job.sh')).toMatchObject({ status: 0 })
+  expect(readFileSync(join(folder, 'out'), 'utf8')).toBe(`${folder}\n${folder}\n`)
+  expect(await roost(folder, 'logs', '@last')).toMatchObject({ status: 0, stdout: `${folder}\n${folder}\n` })
+  expect(await roost(folder, 'get', '@last')).toMatchObject({ status: 0 })
+})
+
 test('a job from the client library gets its folder after the submit node is lost', async () => {
   const directory = folderWith({ 'data/a': 'survives' })
   const job = { run: 'grep survives data/a', nodes: 2, hold: true, stage: { in: ['data'] } }
