@@ -78,7 +78,9 @@ export function registerLaunch(program: Command, context: CommandContext): void 
     .action(async (words: string[], options: RunOptions) => (await import('./run.ts')).run(context, words, options))
   const rerun = program
     .command('rerun')
-    .description('run a job again with the current version of its files; streams its output like `run`')
+    .description(
+      'run a job again, or only its failed elements; uses the current version of its files; streams its output like `run`',
+    )
     .addHelpText('after', examples('rerun @last --failed', 'rerun @last --memory 16GiB --detach'))
     .argument('<job>', JOB)
     .option('--failed', 'repeat only the array elements that failed, were lost or were cancelled')
