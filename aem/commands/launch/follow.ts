@@ -1,4 +1,4 @@
-import { asRoostError } from '../../../overlay/index.ts'
+import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { elementCountOf, readDescription, type JobDescription } from '../../protocol/index.ts'
 import { sendJobAction } from '../client/index.ts'
@@ -33,7 +33,7 @@ export async function runInForeground(
   const stop = async (reason: string, note = `: ${reason}`): Promise<void> => {
     watching.output.progress(`cancelling job ${id}${note}`)
     // If the cancellation fails, the job might never end, so stop waiting for it.
-    if (!(await cancel(watching, id, reason))) leaving.abort()
+    if (!(await cancel(watching, id, reason))) leaving.abort(reason)
   }
   whenAborted(context.signal, () => stop('interrupted at the terminal', '; press Ctrl-C again to exit without waiting'))
   whenAborted(streams.closed, () => stop(String(streams.closed.reason)))
@@ -48,6 +48,12 @@ export async function runInForeground(
       attachment?.handleEvent(id, event)
       progress?.handleEvent(event)
     },
+  }).catch((thrown: unknown) => {
+    if (!leaving.signal.aborted || context.signal.aborted) throw thrown
+    throw new RoostError('CONNECTION_LOST', `stopped following job ${id}: ${String(leaving.signal.reason)}`, {
+      certain: false,
+      hint: `check its state with \`roost show ${id}\``,
+    })
   }).finally(() => {
     attachment?.close()
     progress?.close()
