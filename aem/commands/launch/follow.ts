@@ -48,16 +48,18 @@ export async function runInForeground(
       attachment?.handleEvent(id, event)
       progress?.handleEvent(event)
     },
-  }).catch((thrown: unknown) => {
-    if (!leaving.signal.aborted || context.signal.aborted) throw thrown
-    throw new RoostError('CONNECTION_LOST', `stopped following job ${id}: ${String(leaving.signal.reason)}`, {
-      certain: false,
-      hint: `check its state with \`roost show ${id}\``,
-    })
-  }).finally(() => {
-    attachment?.close()
-    progress?.close()
   })
+    .catch((thrown: unknown) => {
+      if (!leaving.signal.aborted || context.signal.aborted) throw thrown
+      throw new RoostError('CONNECTION_LOST', `stopped following job ${id}: ${String(leaving.signal.reason)}`, {
+        certain: false,
+        hint: `check its state with \`roost show ${id}\``,
+      })
+    })
+    .finally(() => {
+      attachment?.close()
+      progress?.close()
+    })
   const { state, exitCode, reason } = ended
   const [back] = await Promise.all([stage.here && bringBack(context, id), array && awaitBackups(context, id)])
   context.output.document({
