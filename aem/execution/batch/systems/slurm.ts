@@ -3,6 +3,12 @@ import type { BatchJob, BatchRequest, BatchSystem, Cluster, BatchTarget } from '
 import { mebibytesOf, MIB, minutesOf } from './amounts.ts'
 import { clusterOf, type Host } from './hosts.ts'
 
+/**
+ * Runs a command with a pipe as its stdout, and exits with its status. srun holds back incomplete lines, which stalls
+ * protocols such as SFTP, unless it gets `--unbuffered`; but that makes stdout a terminal.
+ */
+const THROUGH_PIPE = 'exec 3>&1; exit "$({ { "$@" 3>&- 4>&-; echo $? >&4; } | cat >&3; } 4>&1)"'
+
 /** The sinfo(1) fields and their widths. A host has one row per partition, and `*` marks the default partition. */
 const HOST_FIELDS = 'Partition:64,CPUsState:48,Memory:24,AllocMem:24'
 
@@ -31,7 +37,7 @@ export const slurm: BatchSystem = {
     // With a single -Q, srun still reports the exit status on stderr.
     before: (id, { hasTerminal }) => [
       ...['srun', `--jobid=${id}`, '--overlap', '--nodes=1', '--ntasks=1', '--relative=0', '-QQ'],
-      ...(hasTerminal ? ['--pty'] : []),
+      ...(hasTerminal ? ['--pty'] : ['--unbuffered', '/bin/sh', '-c', THROUGH_PIPE, 'roost-exec']),
     ],
   },
   // The reason comes last because it may contain spaces.

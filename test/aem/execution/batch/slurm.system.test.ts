@@ -2,6 +2,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { BATCH_SYSTEMS, BatchQueue } from '../../../../aem/execution/index.ts'
+import { Project } from '../../commands/project.ts'
 import { Machine, until } from '../../../support/machine.ts'
 import { ENFORCES_MEMORY, whyNoSlurm, SlurmCluster } from '../../../support/slurm.ts'
 import { ask } from '../../../support/test-cluster.ts'
@@ -38,6 +39,23 @@ withCluster(cluster, whyNoSlurm(), () => {
     expect(await runInBatch(started, orderFor(run, { gpus, exclusive: true }))).toEqual({ kind: 'exited', code: 4 })
     const queue = new BatchQueue(BATCH_SYSTEMS['slurm']!, { options: [] })
     expect(await queue.listGpus('main')).toEqual([{ count: 2, model: 'a100_40gb' }])
+  })
+
+  test('pass binary data to and from scp', async () => {
+    const machine = new Machine({ SLURM_CONF: process.env['SLURM_CONF']! })
+    onTestFinished(() => machine.end())
+    machine.configure('plugins: { aem: { batch: { system: slurm, partition: main } } }')
+    await machine.up()
+    const project = new Project(machine, {
+      job: 'run: sleep 1000',
+      blob: new Uint8Array(1_000_000).map((_, at) => at % 257),
+    })
+    const { status, stderr } = await project.sh(
+      `roost submit job && roost ssh --print-config >config && scp -F config blob roost-last: &&
+       ssh -F config roost-last '[ -t 1 ] || cat blob' | cmp - blob`,
+    )
+    await project.sh('roost cancel @last; roost wait @last')
+    expect(status, stderr).toBe(0)
   })
 
   test('support exec, with and without a terminal', async () => {
