@@ -2,7 +2,7 @@
 // The job parser decides what is valid; a test checks that both have the same fields.
 import { z } from 'zod'
 import { NODES_MAX } from '../aem/protocol/base/shapes.ts'
-import { CORES_MAX, NAME_CHARS_MAX, PRIORITY_MAX, PROCESSES_MAX } from '../aem/protocol/jobspec/description.ts'
+import { CORES_MAX, NAME_CHARS_MAX, PRIORITY_MAX, PROCESSES_MAX } from '../aem/protocol/jobspec/limits.ts'
 import { GPUS_MAX } from '../aem/protocol/jobspec/gpus.ts'
 import { DEPENDENCY_TYPES } from '../aem/protocol/jobspec/dependencies.ts'
 import { EXIT_CODE_MAX, NODE_LOSS_CHOICES, RETRIES_COUNT_MAX } from '../aem/protocol/jobspec/retry.ts'

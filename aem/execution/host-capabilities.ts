@@ -1,10 +1,18 @@
 import { mkdir } from 'node:fs/promises'
 import type { Log, PluginCheck } from '../../overlay/contract/index.ts'
+import type { Attributes } from '../../overlay/index.ts'
+import {
+  CHECKPOINTERS_ATTRIBUTE,
+  CONTAINERS_ATTRIBUTE,
+  IMAGES_ATTRIBUTE,
+  ISOLATION_ATTRIBUTE,
+  USER_IDS_ATTRIBUTE,
+} from '../protocol/index.ts'
 import { findCgroups, type CgroupDriver } from './cgroup/index.ts'
 import { Images } from './images/index.ts'
 import { findIsolation, type Isolator } from './isolation/index.ts'
-import { ForkServer } from './shim/index.ts'
 import { findProcessCheckpointers } from './process-checkpointers.ts'
+import { ForkServer } from './shim/index.ts'
 import type { UserIds } from './user-ids.ts'
 
 /** The host's optional support for limiting, suspending, isolating and cleaning up units. */
@@ -96,4 +104,15 @@ export function checkCapabilities(capabilities: HostCapabilities): readonly Plug
   else if (containersProblem !== undefined)
     warn('containers', `container jobs cannot run here: ${containersProblem}`, 'install Perl and bubblewrap')
   return checks
+}
+
+/** Returns the node attributes that advertise these capabilities. */
+export function capabilityAttributes({ isolator, images, users, checkpointers = [] }: HostCapabilities): Attributes {
+  return {
+    ...(isolator && { [ISOLATION_ATTRIBUTE]: true }),
+    ...(images && { [CONTAINERS_ATTRIBUTE]: true }),
+    ...(images && images.names.length > 0 && { [IMAGES_ATTRIBUTE]: images.names }),
+    ...(isolator && users && { [USER_IDS_ATTRIBUTE]: true }),
+    ...(checkpointers.length > 0 && { [CHECKPOINTERS_ATTRIBUTE]: checkpointers }),
+  }
 }

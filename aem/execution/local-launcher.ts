@@ -1,16 +1,10 @@
 import { existsSync, mkdirSync } from 'node:fs'
-import { appendFile } from 'node:fs/promises'
 import { availableParallelism, totalmem, uptime } from 'node:os'
 import type { PluginCheck } from '../../overlay/contract/index.ts'
 import { RoostError, type Attributes, type PeerId } from '../../overlay/index.ts'
 import { diskError } from '../disk/index.ts'
 import {
-  CHECKPOINTERS_ATTRIBUTE,
-  CONTAINERS_ATTRIBUTE,
-  IMAGES_ATTRIBUTE,
-  ISOLATION_ATTRIBUTE,
   OUTPUT_STREAMS,
-  USER_IDS_ATTRIBUTE,
   shorten,
   type AttachedProcess,
   type PeerList,
@@ -24,23 +18,24 @@ import {
 } from '../protocol/index.ts'
 import { attachableProcess, type AttachableProcess } from './attaching.ts'
 import type { BackEnd } from './back-end.ts'
+import { reopen, type Cgroup } from './cgroup/index.ts'
+import { legacyConfinement } from './confinement.ts'
 import { DiskQuotas } from './disk-quotas.ts'
 import { unitEnvironment } from './environment.ts'
+import { BuildError } from './environments/index.ts'
 import type { RunningUnit } from './exec/index.ts'
-import { legacyConfinement } from './confinement.ts'
-import { reopen, type Cgroup } from './cgroup/index.ts'
-import { checkCapabilities } from './host-capabilities.ts'
-import { Meter, readProcesses, usedBy, type Reading } from './metering/index.ts'
+import { checkCapabilities, capabilityAttributes } from './host-capabilities.ts'
+import { usedBy, type Reading } from './metering/index.ts'
+import { limitOutput } from './output-limit.ts'
 import { UPTIME_FILE, type StartedShim } from './shim/index.ts'
-import { isRunning, Remover, signalGroup, type ProcessMark } from './system/index.ts'
-import { rotate } from './output-rotation.ts'
-import { UnloadedUnits } from './unloaded-units.ts'
 import { freezerOf, endPacking, endProcesses, resume, suspend, traceOf } from './suspension.ts'
+import { isRunning, Remover, signalGroup, type ProcessMark } from './system/index.ts'
 import { UnitDirectory } from './unit-directory.ts'
 import { findProcesses, send } from './unit-processes.ts'
 import { UnitSetup, type SetupDependencies } from './unit-setup.ts'
 import { hasEnded, newUnit, unitNotFound, requireRunning, unlessEnded, type Unit } from './unit.ts'
-import { BuildError } from './environments/index.ts'
+import { UnloadedUnits } from './unloaded-units.ts'
+import { UsageSampler } from './usage-sampler.ts'
 
 export interface LauncherDependencies extends SetupDependencies {
   /**
@@ -66,8 +61,6 @@ export const LAUNCHER_OPTIONS: LauncherOptions = { graceMs: 5_000, outputBytesMa
 
 /** How often to check output sizes and to poll shims that are not the daemon's children. */
 const CHECK_INTERVAL_MS = 250
-/** The share of one CPU that metering may use. Sampling 1,000 processes takes 20 ms. */
-const SAMPLE_SHARE_MAX = 0.01
 /** The maximum age of a reading that is shown to a user. */
 const READING_AGE_MS_MAX = 900
 /** How long a signal waits for a starting unit's first process. */
@@ -85,11 +78,11 @@ export class LocalLauncher implements BackEnd {
   readonly #options: LauncherOptions
   readonly #setup: UnitSetup
   readonly #quotas: DiskQuotas
+  readonly #sampler = new UsageSampler()
   readonly #remover = new Remover()
   readonly #unloaded = new UnloadedUnits()
   readonly #units = new Map<UnitId, Unit>()
   #timer: NodeJS.Timeout | undefined
-  #nextSampleMs = 0
   #isClosed = false
 
   constructor(dependencies: LauncherDependencies, options: LauncherOptions = LAUNCHER_OPTIONS) {
@@ -203,7 +196,7 @@ export class LocalLauncher implements BackEnd {
   }
 
   readings(): ReadonlyMap<UnitId, Reading> {
-    this.#sampleUsage(READING_AGE_MS_MAX)
+    this.#sampler.sample(this.#units.values(), READING_AGE_MS_MAX)
     const running = [...this.#units.values()].filter(({ state, meter }) => state === 'running' && meter)
     return new Map(running.map(({ order, meter }) => [order.unitId, meter!.reading]))
   }
@@ -215,15 +208,10 @@ export class LocalLauncher implements BackEnd {
   }
 
   attributes(): Attributes {
-    const { isolator, images, users, checkpointers = [] } = this.#dependencies.capabilities ?? {}
     return {
       ...this.#dependencies.environments?.attributes(),
       ...this.#dependencies.modules?.attributes(),
-      ...(isolator && { [ISOLATION_ATTRIBUTE]: true }),
-      ...(images && { [CONTAINERS_ATTRIBUTE]: true }),
-      ...(images && images.names.length > 0 && { [IMAGES_ATTRIBUTE]: images.names }),
-      ...(isolator && users && { [USER_IDS_ATTRIBUTE]: true }),
-      ...(checkpointers.length > 0 && { [CHECKPOINTERS_ATTRIBUTE]: checkpointers }),
+      ...capabilityAttributes(this.#dependencies.capabilities ?? {}),
     }
   }
 
@@ -424,9 +412,9 @@ export class LocalLauncher implements BackEnd {
       running.push(unit)
       const { shim } = unit.directory!
       if (!unit.isExitReported && !(shim && isRunning(shim))) await this.#settle(unit)
-      else unit.bounding ??= this.#boundOutput(unit).finally(() => (unit.bounding = undefined))
+      else unit.bounding ??= limitOutput(unit, this.#options).finally(() => (unit.bounding = undefined))
     }
-    this.#sampleUsage()
+    this.#sampler.sample(this.#units.values())
     this.#quotas
       .sample(running, (unit, quotaBytes) => this.#killOverQuota(unit, quotaBytes))
       .catch((cause: unknown) =>
@@ -438,22 +426,6 @@ export class LocalLauncher implements BackEnd {
     }
   }
 
-  /** Samples all units that are due, reading the process table once. */
-  #sampleUsage(ageMsMax?: number): void {
-    const nowMs = performance.now()
-    if (nowMs < this.#nextSampleMs) return
-    const running = [...this.#units.values()].filter(({ state }) => state === 'running')
-    for (const unit of running) unit.meter ??= meterOf(unit)
-    const due = running.filter(({ meter }) => meter?.isDue(nowMs, ageMsMax))
-    if (due.length === 0) return
-    const before = process.cpuUsage()
-    const table = readProcesses()
-    // The shim of a finished unit may already be running another unit.
-    for (const unit of due) if (unit.directory!.readExit() === undefined) unit.meter!.sample(table, nowMs)
-    const { user, system } = process.cpuUsage(before)
-    this.#nextSampleMs = nowMs + (user + system) / 1_000 / SAMPLE_SHARE_MAX
-  }
-
   /** Kills a unit without a grace period, in which it would keep writing. */
   #killOverQuota({ order, state, directory }: Unit, quotaBytes: number): void {
     if (state !== 'running' || this.#isClosed) return
@@ -461,24 +433,6 @@ export class LocalLauncher implements BackEnd {
       directory!.markOverQuota(quotaBytes)
     } finally {
       this.signal(order.unitId, 'KILL').catch(() => {})
-    }
-  }
-
-  async #boundOutput(unit: Unit): Promise<void> {
-    const directory = unit.directory!
-    const nowMs = performance.now()
-    if (unit.outputStoppedAtMs !== undefined) {
-      if (nowMs - unit.outputStoppedAtMs >= this.#options.graceMs && directory.group)
-        signalGroup(directory.group, 'SIGKILL')
-      return
-    }
-    for (const name of OUTPUT_STREAMS) {
-      if (unit.outputStoppedAtMs !== undefined || (await rotate(directory.stream(name), this.#options.outputBytesMax)))
-        continue
-      unit.outputStoppedAtMs = nowMs
-      const line = `roost: ${name} exceeds ${this.#options.outputBytesMax} bytes and cannot be rotated on this node; stopping the unit\n`
-      await appendFile(directory.stream('stderr'), line).catch(() => {})
-      if (directory.group) signalGroup(directory.group, 'SIGXFSZ')
     }
   }
 }
@@ -490,12 +444,6 @@ async function keepFailedBuild(unit: Unit, error: BuildError): Promise<BuildErro
   await unit.directory?.writeExit({ kind: 'unstartable', reason: shorten(error.message) }).catch(() => {})
   unit.ended.resolve()
   return error
-}
-
-/** Creates a unit's meter. Returns undefined until its shim has started. */
-function meterOf({ directory, order }: Unit): Meter | undefined {
-  const shim = directory!.shim
-  return shim && new Meter(shim, { isShim: !order.attached, earlier: directory!.readEarlierUsage() })
 }
 
 function cgroupOf(directory: UnitDirectory): Cgroup | undefined {

@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { Host } from '../../overlay/contract/index.ts'
 import type { Attributes } from '../../overlay/index.ts'
 import type { BackEnd } from '../execution/index.ts'
+import type { JobAgent } from '../protocol/index.ts'
 
 /** How soon a new image is announced. Each check costs one stat call. */
 const CHECK_INTERVAL_MS = 2_000
@@ -29,4 +30,19 @@ export function offerAttributes({ nodes, log }: Host, backEnd: BackEnd, read: ()
     clearInterval(timer)
     withdraw()
   }
+}
+
+/**
+ * Returns the job plugin's dynamic attributes. A resource is free if it is neither allocated to a unit nor in use. Use is
+ * reported by the batch system if there is one, and otherwise `measured` on this machine.
+ *
+ * Searches therefore prefer nodes whose memory is really free. A node's queue admits units by allocation alone, so a job
+ * that requests all of a machine's memory still starts.
+ */
+export function offerOf(agent: JobAgent, launcher: BackEnd, measured: Attributes): Attributes {
+  const allocated = agent.attributes()
+  const given = launcher.attributes()
+  const least = (name: string): number => Math.min(allocated[name]!, Number(given[name] ?? measured[name] ?? Infinity))
+  const free = { FreeCores: least('FreeCores'), FreeMemory: least('FreeMemory') }
+  return { ...allocated, ...given, ...free, ...(free.FreeCores > 0 && { WaitTime: 0 }) }
 }

@@ -6,25 +6,20 @@ import {
   type PeerId,
   type Plain,
 } from '../../../overlay/index.ts'
-import {
-  REPLICATED_STATEMENT_BYTES_MAX,
-  jobIdOf,
-  parseElementId,
-  plainBytes,
-  submittedIdOf,
-  type JobId,
-} from '../base/index.ts'
+import { jobIdOf, parseElementId, submittedIdOf, type JobId } from '../base/index.ts'
 import type { JobDescription } from '../jobspec/index.ts'
 import { isFinal, viewOf, type JobEvent, type JobView, type Delegation } from '../model/index.ts'
 import type { JobStore } from '../ports/index.ts'
 import { elementEvents } from './element-log.ts'
 import { logGroupNameOf, LOG_GROUP_KIND, type LogHost, type ControllerHost, type LogGroupClient } from './group.ts'
+import { InputCopier, type InputReplicator } from './input-copier.ts'
 import { LeaderWatcher, type LogReplica } from './leader-watcher.ts'
 import type { LocalJobStore } from './local-store.ts'
 import { describeUnavailableLog, type JobLogStatus } from './log-status.ts'
+import { moveLocalJobs, requireReplicable } from './move-local-jobs.ts'
 import { oddUpTo, OwnLogGroup } from './own-group.ts'
 import { ReplicaFormats } from './replica-formats.ts'
-import { logReply, inAppends, ReplicatedJobLog, type LogListeners } from './replicated-log.ts'
+import { logReply, ReplicatedJobLog, type LogListeners } from './replicated-log.ts'
 
 /** How long a submission waits for a leader. On a busy machine, an election alone can take 13 s. */
 const READY_MS_MAX = 30_000
@@ -36,8 +31,6 @@ const CREATE_MS_MAX = 2_000
 /** The interval of group maintenance. `LEADER_CHECK_MS` is the interval of the check for a premature leader change. */
 const MAINTENANCE_MS = 10_000
 const LEADER_CHECK_MS = 1_000
-/** How many jobs are moved to the replicated log at once. */
-const ADOPTED_COUNT_MAX = 64
 
 type Sleeper = Pick<CallEnv<never, never>, 'sleep'>
 
@@ -59,18 +52,6 @@ export interface LogGroupsDependencies {
   readonly expired: (ended: readonly JobView[]) => readonly JobId[]
 }
 
-/** Copies and removes the input files of jobs. */
-export interface InputReplicator {
-  /** Copies a job's input files to other nodes, and returns how many of them succeeded. */
-  spread(
-    job: Pick<JobView, 'id' | 'inputs'> & { readonly statement: Plain & {} },
-    others: readonly PeerId[],
-  ): Promise<number>
-  /** Copies a job's folder to other nodes. Throws unless a majority then has it. */
-  spreadFolder?(statement: Plain & {}, others: readonly PeerId[]): Promise<void>
-  remove(jobId: JobId): Promise<void>
-}
-
 /**
  * Manages the job log groups that have a replica on this node. Its own group is created with the first submission once
  * the grid has enough nodes. The others belong to nodes that chose this one as a replica. While this node leads a
@@ -82,11 +63,10 @@ export class LogGroups {
   readonly #logs = new Map<string, ReplicatedJobLog>()
   readonly #clients = new Map<string, LogGroupClient>()
   readonly #ownGroup: OwnLogGroup
+  readonly #inputCopier: InputCopier
   readonly #formats: ReplicaFormats
   #env: Sleeper | undefined
   #watcher: LeaderWatcher | undefined
-  /** Which jobs' inputs were copied to which nodes. Cleared by each maintenance round. */
-  readonly #given = new Set<string>()
   #isPolling = false
   #isCreating = false
   /** The deadline until which submissions wait for the group to be created. */
@@ -96,6 +76,7 @@ export class LogGroups {
     this.#dependencies = dependencies
     const { host, copiesCount } = dependencies
     this.#own = this.#nameOf(host.self)
+    this.#inputCopier = new InputCopier(dependencies)
     this.#formats = new ReplicaFormats(host.nodes, () => this.#ownViews().map(({ description }) => description))
     this.#ownGroup = new OwnLogGroup({
       host,
@@ -105,7 +86,7 @@ export class LogGroups {
       head: () => this.#logs.get(this.#own)?.head,
       isUnfit: (peer) => this.#formats.isUnfit(peer),
       sleep: (delayMs) => this.#env!.sleep(delayMs),
-      copyInputs: (others) => this.#spreadInputs(others),
+      copyInputs: (others) => this.#inputCopier.copy(this.#logs.get(this.#own), others),
     })
   }
 
@@ -143,7 +124,8 @@ export class LogGroups {
     }
     const watcher = (this.#watcher = new LeaderWatcher(agent, () => this.#replicas(), {
       onError: (jobLog, error) => this.#logError(jobLog, error),
-      onTaken: (origin, store) => (origin === host.self ? this.#adopt(store) : Promise.resolve()),
+      onTaken: (origin, store) =>
+        origin === host.self ? moveLocalJobs(this.#dependencies, this.#ownGroup, store) : Promise.resolve(),
     }))
     await host.groups.register(LOG_GROUP_KIND, () => {
       this.#startPolling()
@@ -242,30 +224,11 @@ export class LogGroups {
   #create(): void {
     if (this.#isCreating) return
     this.#isCreating = true
-    this.#requireShortJobs()
+    requireReplicable(this.#dependencies.localJobs, this.#unfinished())
       .then(() => this.#ownGroup.create())
       .then(() => this.#watcher!.look())
       .catch((thrown: unknown) => this.#logError(this.#own, thrown))
       .finally(() => (this.#isCreating = false))
-  }
-
-  /**
-   * Throws if an unfinished job is too large to replicate. It may come from an older version, or from before
-   * replication was enabled.
-   */
-  async #requireShortJobs(): Promise<void> {
-    const { localJobs } = this.#dependencies
-    for (const { id } of this.#unfinished()) {
-      const [first] = await localJobs.read(id, 1)
-      if (
-        first?.type === 'submitted' &&
-        plainBytes(first.statement!, REPLICATED_STATEMENT_BYTES_MAX) > REPLICATED_STATEMENT_BYTES_MAX
-      )
-        throw new RoostError(
-          'MESSAGE_TOO_LARGE',
-          `job ${id} is too large to replicate; replication starts after it ends`,
-        )
-    }
   }
 
   /**
@@ -341,67 +304,6 @@ export class LogGroups {
     return undefined
   }
 
-  /**
-   * Moves this node's local jobs into the replicated log, and only then lets other replicas lead. Resumes a move that a
-   * crash interrupted.
-   */
-  async #adopt(jobLog: JobStore): Promise<void> {
-    if (this.#ownGroup.isShared) return
-    const { jobLogs, localJobs, host, agent } = this.#dependencies
-    await localJobs.close()
-    agent.yield(host.self)
-    const jobIds = [...(await jobLogs.list())]
-    const adopter = async (): Promise<void> => {
-      for (let jobId = jobIds.shift(); jobId !== undefined; jobId = jobIds.shift()) await this.#adoptJob(jobId, jobLog)
-    }
-    await Promise.all(Array.from({ length: ADOPTED_COUNT_MAX }, adopter))
-    await this.#ownGroup.share()
-  }
-
-  /** Copies the inputs of unfinished jobs to other replicas, which need them after a failover. Skips recent copies. */
-  async #spreadInputs(others: readonly PeerId[]): Promise<void> {
-    const { host, inputs, jobLogs } = this.#dependencies
-    if (others.length === 0) return
-    const jobLog = this.#logs.get(this.#own)
-    for (const id of new Set([...(await jobLogs.list()), ...(jobLog?.jobs() ?? [])])) {
-      const log = jobLog?.log(id, 1) ?? []
-      const events = log.length > 0 ? log : await jobLogs.read(id, 1)
-      const [first] = events
-      const view = viewOf(events)
-      const given = [id, ...others].join(' ')
-      if (first?.type !== 'submitted' || view === undefined) continue
-      if (isFinal(view.state) || this.#given.has(given)) continue
-      if (view.description.stage.snapshot && !view.description.checkpoint?.from)
-        await inputs.spreadFolder?.(first.statement!, others)
-      if (view.inputs.length === 0) continue
-      const copiesCount = 1 + (await inputs.spread({ id, statement: first.statement!, inputs: view.inputs }, others))
-      host.log.info({ job: id, copiesCount }, 'replicated input files')
-      if (2 * copiesCount <= 1 + others.length)
-        throw new RoostError(
-          'GROUP_UNREACHABLE',
-          `the input files of job ${id} reached only ${copiesCount} nodes, fewer than a majority`,
-        )
-      this.#given.add(given)
-    }
-  }
-
-  async #adoptJob(jobId: JobId, jobLog: JobStore): Promise<void> {
-    const { jobLogs, host } = this.#dependencies
-    const there = await jobLog.read(jobId, 1)
-    try {
-      for (const events of inAppends(await jobLogs.read(jobId, there.length + 1))) await jobLog.append(jobId, events)
-    } catch (error) {
-      if (asRoostError(error).code !== 'MESSAGE_TOO_LARGE') throw error
-      host.log.warn(
-        { job: jobId, error },
-        'finished job is too large for the replicated job log and will no longer be listed',
-      )
-      return
-    }
-    await jobLogs.remove(jobId)
-    host.log.info({ job: jobId }, 'moved job to the replicated job log')
-  }
-
   #replicas(): LogReplica[] {
     const { groups } = this.#dependencies.host
     return groups
@@ -443,7 +345,7 @@ export class LogGroups {
   async #maintainOnce(): Promise<void> {
     if (this.#ownGroup.isCreated) {
       await this.#ownGroup.repair()
-      this.#given.clear()
+      this.#inputCopier.reset()
     } else if (
       !this.#dependencies.localJobs.isClosed &&
       this.#ownGroup.reachableCount > 1 &&

@@ -1,4 +1,5 @@
 export { Checkpoints } from './checkpoints.ts'
+export { inputFetcher } from './input-fetcher.ts'
 export { jobInputs } from './job-inputs.ts'
 export { PublishedOutputs } from './published-outputs.ts'
 export { replicateInputs } from './replicate-inputs.ts'

@@ -13,7 +13,7 @@ import type { JobEvent, JobInputs, JobReply, JobRequest } from '../../../../aem/
 import { ControlledJob } from '../../../../aem/protocol/log/controlled-job.ts'
 import { whereOf } from '../../../../aem/protocol/placement/node-query.ts'
 import { Placer } from '../../../../aem/protocol/placement/placer.ts'
-import { readDescription } from '../../../../aem/protocol/jobspec/description.ts'
+import { readDescription } from '../../../../aem/protocol/jobspec/read-description.ts'
 import { JobGrid } from '../job-grid.ts'
 
 const nodeOf = (letter: string): PeerId => `12D3KooWJ2sZ9LSRm3Hnknode${letter.repeat(27)}`

@@ -1,0 +1,32 @@
+import { Meter, readProcesses } from './metering/index.ts'
+import type { Unit } from './unit.ts'
+
+/** The share of one CPU that metering may use. Sampling 1,000 processes takes 20 ms. */
+const SAMPLE_SHARE_MAX = 0.01
+
+/** Samples the resource usage of running units, within a CPU budget. */
+export class UsageSampler {
+  #nextSampleMs = 0
+
+  /** Samples all units that are due, reading the process table once. */
+  sample(units: Iterable<Unit>, ageMsMax?: number): void {
+    const nowMs = performance.now()
+    if (nowMs < this.#nextSampleMs) return
+    const running = [...units].filter(({ state }) => state === 'running')
+    for (const unit of running) unit.meter ??= meterOf(unit)
+    const due = running.filter(({ meter }) => meter?.isDue(nowMs, ageMsMax))
+    if (due.length === 0) return
+    const before = process.cpuUsage()
+    const table = readProcesses()
+    // The shim of a finished unit may already be running another unit.
+    for (const unit of due) if (unit.directory!.readExit() === undefined) unit.meter!.sample(table, nowMs)
+    const { user, system } = process.cpuUsage(before)
+    this.#nextSampleMs = nowMs + (user + system) / 1_000 / SAMPLE_SHARE_MAX
+  }
+}
+
+/** Creates a unit's meter. Returns undefined until its shim has started. */
+function meterOf({ directory, order }: Unit): Meter | undefined {
+  const shim = directory!.shim
+  return shim && new Meter(shim, { isShim: !order.attached, earlier: directory!.readEarlierUsage() })
+}

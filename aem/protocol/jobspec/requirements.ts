@@ -1,0 +1,70 @@
+import { isStaged, type JobDescription } from './description.ts'
+import { ENVIRONMENT_TOOLS_ATTRIBUTE, environmentToolOf } from './env-from.ts'
+import { sharedNeed } from './folder.ts'
+import { gpuExpressions } from './gpus.ts'
+import { isRegistryImage } from './image-reference.ts'
+import { JOB_FORMAT_ATTRIBUTE, needsFormat2 } from './job-format.ts'
+import { SFTP_URL } from './staging-urls.ts'
+import { supervisionNeeds, type Supervision } from './supervision.ts'
+import { volumesOf } from './volume-files.ts'
+
+/** Returns the job's requirements other than capacity: `where`, plus what its other fields imply. */
+export function requirementOf(description: RequirementFields & Pick<JobDescription, 'where' | 'gpus'>): string {
+  const implied = [...needsOf(description).map(({ expression }) => expression), ...gpuExpressions(description.gpus)]
+  return implied.reduce((requirement, expression) => `(${requirement}\n) && ${expression}`, description.where)
+}
+
+type RequirementFields = Supervision &
+  Partial<Pick<JobDescription, 'nodes'>> &
+  Pick<JobDescription, 'isolate' | 'container' | 'envFrom' | 'stage' | 'reserve' | 'checkpoint'>
+
+/** A requirement implied by a field other than `where`: the field as written, and the equivalent node expression. */
+export interface Need {
+  readonly text: string
+  readonly expression: string
+}
+
+export function needsOf(description: RequirementFields): Need[] {
+  const { isolate, container, stage, reserve, checkpoint } = description
+  const needs: Need[] = []
+  if (needsFormat2(description))
+    needs.push({ text: 'a newer version of roost', expression: `${JOB_FORMAT_ATTRIBUTE} >= 2` })
+  if (isolate !== undefined) needs.push({ text: 'isolate', expression: `${ISOLATION_ATTRIBUTE} == true` })
+  if (container !== undefined) {
+    const isOfNode = !isRegistryImage(container) && !isStaged(container, stage)
+    const expression = isOfNode
+      ? `identicalMember("${container}", ${IMAGES_ATTRIBUTE})`
+      : `${CONTAINERS_ATTRIBUTE} == true`
+    needs.push({ text: `container: ${container}`, expression })
+  }
+  if (description.envFrom) {
+    const tool = environmentToolOf(description.envFrom)
+    const expression = `identicalMember("${tool}", ${ENVIRONMENT_TOOLS_ATTRIBUTE})`
+    needs.push({ text: `${tool} (for env-from)`, expression })
+  }
+  if (checkpoint?.tool !== undefined) {
+    const { tool } = checkpoint
+    const expression = `identicalMember("${tool}", ${CHECKPOINTERS_ATTRIBUTE})`
+    needs.push({ text: `checkpoint: { with: ${tool} }`, expression })
+  }
+  if (stage.shared) needs.push(sharedNeed(stage.shared))
+  needs.push(...supervisionNeeds(description))
+  const [volume] = volumesOf(description)
+  if (volume !== undefined) needs.push({ text: `stage: ${volume}:/`, expression: `${VOLUMES_ATTRIBUTE} == true` })
+  else if (stage.upload || stage.to !== undefined || stage.from?.some(({ url }) => SFTP_URL.test(url)))
+    needs.push({ text: 'stage: the file plugin', expression: `${VOLUMES_ATTRIBUTE} == true` })
+  // A batch system gives its cluster to other users too, so roost cannot reserve it.
+  if (reserve !== undefined) needs.push({ text: 'reserve', expression: 'BatchSystem =?= undefined' })
+  return needs
+}
+
+/** The node attributes for isolation support, container support and available images. */
+export const ISOLATION_ATTRIBUTE = 'Isolation'
+export const CONTAINERS_ATTRIBUTE = 'Containers'
+export const IMAGES_ATTRIBUTE = 'Images'
+/** The node attribute that says that units can use volumes. */
+export const VOLUMES_ATTRIBUTE = 'Volumes'
+/** The node attribute that lists the available process checkpoint tools. */
+export const CHECKPOINTERS_ATTRIBUTE = 'Checkpointers'
+/** The node attribute that says that the daemon is root and gives each member's units a separate user id. */
+export const USER_IDS_ATTRIBUTE = 'UserIds'

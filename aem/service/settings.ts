@@ -1,0 +1,78 @@
+import type { Host } from '../../overlay/contract/index.ts'
+import { parseBytes, parseDurationMs, RoostError } from '../../overlay/index.ts'
+import type { BackEnd } from '../execution/index.ts'
+import { REPLICAS_COUNT_MAX, type Capacity } from '../protocol/index.ts'
+
+/**
+ * Limits for the lease. With a shorter one, a few slow replies would stop units. Jobs that need more than a week should
+ * use `on-node-loss: wait`.
+ */
+const CONFIGURED_LEASE_MS_MIN = 5_000
+const CONFIGURED_LEASE_MS_MAX = 7 * 24 * 3_600_000
+/** Minimum retention time. With less, output could be deleted before a waiting client has read it. */
+const CONFIGURED_KEEP_MS_MIN = 60_000
+/** Default number of job log replicas. Tolerates the loss of any one. */
+const COPIES_COUNT = 3
+
+/** Reads `plugins.aem.copies`, the number of log replicas for jobs submitted at this node. */
+export function copiesOf({ config: { copies = COPIES_COUNT } }: Host): number {
+  if (Number.isSafeInteger(copies) && (copies as number) >= 1 && (copies as number) <= REPLICAS_COUNT_MAX)
+    return copies as number
+  throw new RoostError('CONFIG_MALFORMED', `plugins.aem.copies must be a whole number from 1 to ${REPLICAS_COUNT_MAX}`)
+}
+
+/** Reads `plugins.aem.lease`, the time for which units keep running without contact with their controller. */
+export function leaseOf({ config: { lease } }: Host): { readonly leaseMs?: number } {
+  if (lease === undefined) return {}
+  const leaseMs = parseDurationMs(lease)
+  if (leaseMs !== undefined && leaseMs >= CONFIGURED_LEASE_MS_MIN && leaseMs <= CONFIGURED_LEASE_MS_MAX)
+    return { leaseMs }
+  throw new RoostError('CONFIG_MALFORMED', 'plugins.aem.lease must be a duration from 5s to 7d')
+}
+
+/** Reads `plugins.aem.keep`, the retention time for the sandboxes and output of finished units. */
+export function keepOf({ config: { keep } }: Host): { readonly keepMs?: number } {
+  if (keep === undefined) return {}
+  const keepMs = parseDurationMs(keep)
+  if (keepMs !== undefined && keepMs >= CONFIGURED_KEEP_MS_MIN) return { keepMs }
+  throw new RoostError('CONFIG_MALFORMED', 'plugins.aem.keep must be a duration of at least 1m, such as 7d')
+}
+
+/** Reads `plugins.aem.preempt`, which lets higher-priority units preempt others on this node. */
+export function preemptsOf({ config: { preempt = false } }: Host): boolean {
+  if (typeof preempt === 'boolean') return preempt
+  throw new RoostError('CONFIG_MALFORMED', 'plugins.aem.preempt must be true or false')
+}
+
+/** Reads `plugins.aem.checkpoints`, the size limit for the checkpoints stored on this node. */
+export function checkpointBytesOf({ config: { checkpoints } }: Host): number | undefined {
+  const bytes = checkpoints === undefined ? undefined : parseBytes(checkpoints)
+  if (checkpoints !== undefined && bytes === undefined)
+    throw new RoostError('CONFIG_MALFORMED', 'plugins.aem.checkpoints must be a size such as 100GiB')
+  return bytes
+}
+
+/** Reads `plugins.aem.mail`, the command that sends mail for the jobs that this node controls. */
+export function mailCommandOf({ config: { mail } }: Host): string | undefined {
+  if (mail === undefined || typeof mail === 'string') return mail
+  throw new RoostError('CONFIG_MALFORMED', 'plugins.aem.mail must be a shell command, such as `sendmail -t`')
+}
+
+/** Returns the allocatable capacity: the configured values, or else the back end's, which change if a cluster grows. */
+export function capacityOf({ config }: Host, launcher: BackEnd): Capacity {
+  const configured = (name: keyof Capacity): number | undefined => {
+    const value = config[name]
+    if (value === undefined || (Number.isSafeInteger(value) && (value as number) >= 0))
+      return value as number | undefined
+    throw new RoostError('CONFIG_MALFORMED', `plugins.aem.${name} must be a whole number of at least 0`)
+  }
+  const [cores, memoryBytes] = [configured('cores'), configured('memoryBytes')]
+  return {
+    get cores() {
+      return cores ?? launcher.capacity.cores
+    },
+    get memoryBytes() {
+      return memoryBytes ?? launcher.capacity.memoryBytes
+    },
+  }
+}
