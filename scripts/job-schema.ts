@@ -6,7 +6,7 @@ import { CORES_MAX, NAME_CHARS_MAX, PRIORITY_MAX, PROCESSES_MAX } from '../aem/p
 import { GPUS_MAX } from '../aem/protocol/jobspec/gpus.ts'
 import { DEPENDENCY_TYPES } from '../aem/protocol/jobspec/dependencies.ts'
 import { EXIT_CODE_MAX, NODE_LOSS_CHOICES, RETRIES_COUNT_MAX } from '../aem/protocol/jobspec/retry.ts'
-import { TASKS_MAX } from '../aem/protocol/jobspec/tasks.ts'
+import { TASKS_MAX } from '../aem/protocol/jobspec/runtime/tasks.ts'
 
 const text = z.string()
 const texts = z.array(text)

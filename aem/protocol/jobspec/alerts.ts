@@ -10,7 +10,7 @@ import {
   type Runtime,
 } from '../../../overlay/index.ts'
 import { cpuMsOf, eventName, isEventName, type UnitUsage } from '../base/index.ts'
-import { malformedJob, type FieldReader } from './field-reader.ts'
+import { malformedJob, type FieldReader } from './fields/index.ts'
 
 /** Expressions over a unit's metrics and usage, by the name of the event that each one sends. */
 export type Alerts = Readonly<Record<string, string>>

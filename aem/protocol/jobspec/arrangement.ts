@@ -1,6 +1,6 @@
 import { attributeOf, type Attributes, type AttributeValue } from '../../../overlay/index.ts'
 import { NODES_MAX } from '../base/index.ts'
-import type { FieldReader } from './field-reader.ts'
+import type { FieldReader } from './fields/index.ts'
 
 /** A job's topology constraint. A node's *place* is its value of an attribute such as `Site`. */
 export interface Arrangement {

@@ -1,5 +1,5 @@
 import { shape, type Shape } from '../../../overlay/index.ts'
-import { malformedJob, type FieldReader } from './field-reader.ts'
+import { malformedJob, type FieldReader } from './fields/index.ts'
 import type { RetryCounts } from './retry.ts'
 
 /**

@@ -1,6 +1,6 @@
 import { parseDurationMs, shape, type Shape } from '../../../overlay/index.ts'
 import { isJobId, jobId, SIGNAL_NUMBERS, signalName } from '../base/index.ts'
-import { malformedJob, type FieldReader } from './field-reader.ts'
+import { malformedJob, type FieldReader } from './fields/index.ts'
 
 /** How to checkpoint a job whose program can resume from its sandbox (docs/guides/failures.md). */
 export interface CheckpointPlan {

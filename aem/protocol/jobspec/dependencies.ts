@@ -1,5 +1,5 @@
 import { parseDurationMs } from '../../../overlay/index.ts'
-import { FieldReader, malformedJob } from './field-reader.ts'
+import { FieldReader, malformedJob } from './fields/index.ts'
 
 export const DEPENDENCY_TYPES = ['done', 'failed', 'any', 'started', 'corresponding'] as const
 

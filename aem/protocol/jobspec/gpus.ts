@@ -1,6 +1,6 @@
 import { parseBytes, shape, evaluate, formatValue, parseExpression, type Shape } from '../../../overlay/index.ts'
 import { bytesText, countText } from '../base/index.ts'
-import { FieldReader, malformedJob } from './field-reader.ts'
+import { FieldReader, malformedJob } from './fields/index.ts'
 
 /** The GPUs that each unit of a job needs. */
 export interface GpuRequest {

@@ -8,7 +8,17 @@ export {
   indexesOf,
   indexesText,
   type ArrayDescription,
-} from './array-indexes.ts'
+  subsetText,
+  ITEM_SEPARATOR,
+  ITEMS_INPUT,
+  itemsOrder,
+  itemsOrderOf,
+  type Each,
+  type ItemsOrder,
+  commandForItem,
+  takesMoreWords,
+  usesParameters,
+} from './arrays/index.ts'
 export { attachedProcess, type AttachedProcess } from './attached.ts'
 export { CHECKPOINTED_CODE, checkpointPlan, type CheckpointPlan } from './checkpoint-plan.ts'
 export { DEPENDENCY_TYPES, type Dependency } from './dependencies.ts'
@@ -44,7 +54,7 @@ export {
   type Need,
 } from './requirements.ts'
 export { isImageName, isLabelName, LABEL_NAME_RULE, readDescription } from './read-description.ts'
-export { malformedJob, type FieldPath } from './field-reader.ts'
+export { malformedJob, type FieldPath, mergeFields, type JobFields } from './fields/index.ts'
 export {
   folderOrder,
   folderOrderOf,
@@ -52,35 +62,55 @@ export {
   SHARED_NAME_CHARS_MAX,
   type FolderOrder,
   type Snapshot,
-} from './folder.ts'
+  sandboxFileOf,
+  sandboxUrl,
+  type RemoteFile,
+  type SandboxFile,
+  destinationOf,
+  volumeInputsOf,
+  volumePathOf,
+  VOLUMES_COUNT_MAX,
+  volumesOf,
+  FILE_URL,
+  isStagingUrl,
+  publicUrl,
+  serverOf,
+  SFTP_URL,
+  URL_CHARS_MAX,
+  urlBelow,
+  loginsShape,
+  stagingUrlsOf,
+  transfersOf,
+  type Login,
+  type Logins,
+  EARLIER_JOBS_MAX,
+  earlierJobFor,
+  SAME_ELEMENT,
+} from './staging/index.ts'
 export { gpuExpressions, gpuRequest, GPUS_MAX, gpusText, isSuitableGpu, type GpuRequest } from './gpus.ts'
 export { JOB_FORMAT, JOB_FORMAT_ATTRIBUTE, needsFormat2 } from './job-format.ts'
 export type { Notify } from './notify.ts'
-export { sandboxFileOf, sandboxUrl, type RemoteFile, type SandboxFile } from './remote-files.ts'
 export { NODE_LOSS_CHOICES, RETRIES_COUNT_MAX, RETRIES_DEFAULT, type RetryCounts } from './retry.ts'
 export { spanFault, spanOf, spanShape, timesText, type Span } from './span.ts'
-export { splitFilePattern } from './file-pattern.ts'
-export { isModuleName, moduleAttributes } from './modules.ts'
-export { supervisionOrderOf, supervisionShapes, type SupervisionOrder } from './supervision.ts'
-export { taskCountOf, TASKS_MAX, tasksPerNode, type Tasks } from './tasks.ts'
-export { destinationOf, volumeInputsOf, volumePathOf, VOLUMES_COUNT_MAX, volumesOf } from './volume-files.ts'
-export { subsetText } from './array-subset.ts'
-export { ITEM_SEPARATOR, ITEMS_INPUT, itemsOrder, itemsOrderOf, type Each, type ItemsOrder } from './each.ts'
-export { commandForItem } from './placeholders.ts'
-export { takesMoreWords, usesParameters } from './shell-text.ts'
-export { mergeFields, type JobFields } from './merge-fields.ts'
-export { SECRETS_INPUT, withoutSecrets } from './secrets.ts'
 export {
+  splitFilePattern,
+  isModuleName,
+  moduleAttributes,
+  supervisionOrderOf,
+  supervisionShapes,
+  type SupervisionOrder,
+  taskCountOf,
+  TASKS_MAX,
+  tasksPerNode,
+  type Tasks,
+  SECRETS_INPUT,
+  withoutSecrets,
   canonicalRegistry,
   DOCKER_HUB,
   formatImageReference,
   isRegistryImage,
   parseImageReference,
   type ImageReference,
-} from './image-reference.ts'
-export { FILE_URL, isStagingUrl, publicUrl, serverOf, SFTP_URL, URL_CHARS_MAX, urlBelow } from './staging-urls.ts'
-export { loginsShape, stagingUrlsOf, transfersOf, type Login, type Logins } from './transfers.ts'
-export {
   envFromShape,
   environmentRank,
   ENVIRONMENT_ARCHIVE,
@@ -91,6 +121,7 @@ export {
   environmentToolOf,
   type EnvFrom,
   type EnvironmentTool,
-} from './env-from.ts'
-export { EARLIER_JOBS_MAX, earlierJobFor, SAME_ELEMENT } from './earlier-jobs.ts'
-export { consoleOf, type Interactive, type PortMapping } from './interactive.ts'
+  consoleOf,
+  type Interactive,
+  type PortMapping,
+} from './runtime/index.ts'

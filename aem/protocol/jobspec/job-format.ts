@@ -1,7 +1,5 @@
 import { parseElementId } from '../base/index.ts'
-import { sandboxFileOf, type RemoteFile } from './remote-files.ts'
-import { WEB_URL } from './staging-urls.ts'
-import { volumePathOf } from './volume-files.ts'
+import { sandboxFileOf, type RemoteFile, WEB_URL, volumePathOf } from './staging/index.ts'
 
 /**
  * A daemon refuses a description with a field that it does not know. During a rolling upgrade, jobs that use newer

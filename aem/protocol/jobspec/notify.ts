@@ -1,6 +1,6 @@
 import { isEventName } from '../base/index.ts'
-import { malformedJob, type FieldReader } from './field-reader.ts'
-import { URL_CHARS_MAX, WEB_URL } from './staging-urls.ts'
+import { malformedJob, type FieldReader } from './fields/index.ts'
+import { URL_CHARS_MAX, WEB_URL } from './staging/index.ts'
 
 /** Where to send notifications about a job, and for which events. */
 export interface Notify {

@@ -2,20 +2,30 @@ import { parseBytes, parseDurationMs } from '../../../overlay/index.ts'
 import { NODES_MAX } from '../base/index.ts'
 import { readAlerts } from './alerts.ts'
 import { readArrangement } from './arrangement.ts'
-import { readArray, type ArrayDescription } from './array-indexes.ts'
-import { readArraySubset } from './array-subset.ts'
+import { readArray, type ArrayDescription, readArraySubset, readEach } from './arrays/index.ts'
 import { ATTACHED_RETRIES, readAttached } from './attached.ts'
 import { readCheckpointPlan } from './checkpoint-plan.ts'
 import { readAfter } from './dependencies.ts'
 import { isStaged, type Isolation, type JobDescription } from './description.ts'
-import { readEach } from './each.ts'
-import { readEarlierJobs } from './earlier-jobs.ts'
-import { readEnvFrom } from './env-from.ts'
-import { FieldReader, malformedJob } from './field-reader.ts'
-import { readFolderFields } from './folder.ts'
+import {
+  readEarlierJobs,
+  readFolderFields,
+  readRemoteFiles,
+  checkTransfers,
+  readTransfers,
+  checkVolumes,
+  readDestination,
+} from './staging/index.ts'
+import {
+  readEnvFrom,
+  isRegistryImage,
+  parseImageReference,
+  readInteractive,
+  readSecretNames,
+  readSupervision,
+} from './runtime/index.ts'
+import { FieldReader, malformedJob } from './fields/index.ts'
 import { readExclusive, readGpus } from './gpus.ts'
-import { isRegistryImage, parseImageReference } from './image-reference.ts'
-import { readInteractive } from './interactive.ts'
 import {
   ARGUMENTS_COUNT_MAX,
   CORES_MAX,
@@ -34,14 +44,9 @@ import {
   TIME_LIMIT_MS_MAX,
 } from './limits.ts'
 import { readNotify } from './notify.ts'
-import { readRemoteFiles } from './remote-files.ts'
 import { readPassiveView, RESERVE_TRY_MS } from './reserve.ts'
 import { readNodeLossChoice, readRetries } from './retry.ts'
-import { readSecretNames } from './secrets.ts'
 import { readStartConditions } from './start-conditions.ts'
-import { readSupervision } from './supervision.ts'
-import { checkTransfers, readTransfers } from './transfers.ts'
-import { checkVolumes, readDestination } from './volume-files.ts'
 
 /** Planned fields that this version does not support. They get a specific error. */
 const UNSUPPORTED: Readonly<Record<string, string>> = {

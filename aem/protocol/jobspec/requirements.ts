@@ -1,12 +1,14 @@
 import { isStaged, type JobDescription } from './description.ts'
-import { ENVIRONMENT_TOOLS_ATTRIBUTE, environmentToolOf } from './env-from.ts'
-import { sharedNeed } from './folder.ts'
+import {
+  ENVIRONMENT_TOOLS_ATTRIBUTE,
+  environmentToolOf,
+  isRegistryImage,
+  supervisionNeeds,
+  type Supervision,
+} from './runtime/index.ts'
+import { sharedNeed, SFTP_URL, volumesOf } from './staging/index.ts'
 import { gpuExpressions } from './gpus.ts'
-import { isRegistryImage } from './image-reference.ts'
 import { JOB_FORMAT_ATTRIBUTE, needsFormat2 } from './job-format.ts'
-import { SFTP_URL } from './staging-urls.ts'
-import { supervisionNeeds, type Supervision } from './supervision.ts'
-import { volumesOf } from './volume-files.ts'
 
 /** Returns the job's requirements other than capacity: `where`, plus what its other fields imply. */
 export function requirementOf(description: RequirementFields & Pick<JobDescription, 'where' | 'gpus'>): string {

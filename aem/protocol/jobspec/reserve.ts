@@ -1,6 +1,6 @@
 import { parseDurationMs } from '../../../overlay/index.ts'
 import { readArrangement, type Arrangement } from './arrangement.ts'
-import { malformedJob, type FieldReader } from './field-reader.ts'
+import { malformedJob, type FieldReader } from './fields/index.ts'
 import { RESERVE_FOR_MS_MAX, type Span } from './span.ts'
 import { readInstant } from './start-conditions.ts'
 

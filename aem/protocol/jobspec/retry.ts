@@ -1,4 +1,4 @@
-import { malformedJob, type FieldReader } from './field-reader.ts'
+import { malformedJob, type FieldReader } from './fields/index.ts'
 
 /** Numbers of retries, by the cause of the failure. */
 export interface RetryCounts {

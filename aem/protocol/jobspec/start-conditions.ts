@@ -1,6 +1,6 @@
 import { parseUtc } from '../base/index.ts'
 import type { Dependency } from './dependencies.ts'
-import { malformedJob, type FieldReader } from './field-reader.ts'
+import { malformedJob, type FieldReader } from './fields/index.ts'
 
 /** The fields besides `after` that decide when a job may start. Times are Unix milliseconds. */
 export interface StartConditions {

@@ -6,7 +6,7 @@ import {
   indexesOf,
   indexesText,
   readArray,
-} from '../../../../aem/protocol/jobspec/array-indexes.ts'
+} from '../../../../aem/protocol/jobspec/arrays/array-indexes.ts'
 
 describe('array indexes', () => {
   test.each([

@@ -1,4 +1,4 @@
-import { malformedJob } from './field-reader.ts'
+import { malformedJob } from '../fields/index.ts'
 
 /** An image in an OCI registry, with Docker's defaults applied. */
 export interface ImageReference {

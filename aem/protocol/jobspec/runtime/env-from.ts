@@ -1,5 +1,5 @@
-import { shape, type Shape } from '../../../overlay/index.ts'
-import { malformedJob, type FieldReader } from './field-reader.ts'
+import { shape, type Shape } from '../../../../overlay/index.ts'
+import { malformedJob, type FieldReader } from '../fields/index.ts'
 
 /** The software environment that nodes build for a job. */
 export interface EnvFrom {

@@ -1,5 +1,5 @@
-import { elementIdOf, isJobId, parseElementId, submittedIdOf, type JobId } from '../base/index.ts'
-import { malformedJob, type FieldReader } from './field-reader.ts'
+import { elementIdOf, isJobId, parseElementId, submittedIdOf, type JobId } from '../../base/index.ts'
+import { malformedJob, type FieldReader } from '../fields/index.ts'
 
 export const EARLIER_JOBS_MAX = 200
 /** Follows an array's id to name the element with the same index as the reading one. */

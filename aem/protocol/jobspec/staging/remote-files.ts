@@ -1,4 +1,4 @@
-import { malformedJob, type FieldReader } from './field-reader.ts'
+import { malformedJob, type FieldReader } from '../fields/index.ts'
 import { EXPECTED_URL, isStagingUrl, URL_CHARS_MAX } from './staging-urls.ts'
 import { volumePathOf } from './volume-files.ts'
 

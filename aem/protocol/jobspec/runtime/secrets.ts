@@ -1,4 +1,4 @@
-import { malformedJob, type FieldReader } from './field-reader.ts'
+import { malformedJob, type FieldReader } from '../fields/index.ts'
 
 /** The name of the input that holds a job's secret values. No staged file can have it, because it is absolute. */
 export const SECRETS_INPUT = '/secrets'

@@ -1,5 +1,5 @@
-import { shape, type Attributes, type Shape } from '../../../overlay/index.ts'
-import { malformedJob, type FieldReader } from './field-reader.ts'
+import { shape, type Attributes, type Shape } from '../../../../overlay/index.ts'
+import { malformedJob, type FieldReader } from '../fields/index.ts'
 
 /**
  * The environment modules of a job. With `load`, they are loaded before the command runs. With `need`, the command

@@ -1,4 +1,4 @@
-import { malformedJob, type FieldReader } from './field-reader.ts'
+import { malformedJob, type FieldReader } from '../fields/index.ts'
 
 /** How the submitting client is connected to the job's first unit. */
 export interface Interactive {

@@ -1,6 +1,6 @@
-import { shape, type Shape } from '../../../overlay/index.ts'
+import { shape, type Shape } from '../../../../overlay/index.ts'
 import { ELEMENTS_COUNT_MAX } from './array-indexes.ts'
-import { malformedJob, type FieldReader } from './field-reader.ts'
+import { malformedJob, type FieldReader } from '../fields/index.ts'
 
 /** Where an array's items come from. Element N works on item N. */
 export interface Each {

@@ -1,4 +1,4 @@
-import type { Plain } from '../../../overlay/index.ts'
+import type { Plain } from '../../../../overlay/index.ts'
 
 /** Fields of a job in the native format, before validation. */
 export type JobFields = Readonly<Record<string, Plain>>

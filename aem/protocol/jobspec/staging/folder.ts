@@ -1,5 +1,5 @@
-import { shape, type Shape } from '../../../overlay/index.ts'
-import type { FieldReader } from './field-reader.ts'
+import { shape, type Shape } from '../../../../overlay/index.ts'
+import type { FieldReader } from '../fields/index.ts'
 
 /** The fields of `stage` that describe a job's folder. The user sets `here`, and the client adds the rest. */
 export interface FolderFields {

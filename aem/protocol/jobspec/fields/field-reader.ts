@@ -1,4 +1,4 @@
-import { asRoostError, nearest, parseExpression, RoostError } from '../../../overlay/index.ts'
+import { asRoostError, nearest, parseExpression, RoostError } from '../../../../overlay/index.ts'
 
 /** The keys and list indexes that lead to a value in a description. */
 export type FieldPath = readonly (string | number)[]

@@ -1,5 +1,5 @@
 import { indexesOf, indexesText, readArray, type ArrayDescription } from './array-indexes.ts'
-import { malformedJob, type FieldReader } from './field-reader.ts'
+import { malformedJob, type FieldReader } from '../fields/index.ts'
 
 /** A longer list of indexes is written as a mask, which takes at most 2,500 characters. */
 const LIST_CHARS_MAX = 1_000

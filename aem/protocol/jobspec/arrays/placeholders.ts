@@ -1,4 +1,4 @@
-import { malformedJob } from './field-reader.ts'
+import { malformedJob } from '../fields/index.ts'
 import { quotingOf, takesMoreWords } from './shell-text.ts'
 
 type Run = string | readonly string[]

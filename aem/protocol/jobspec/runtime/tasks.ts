@@ -1,6 +1,6 @@
-import { shape, type Shape } from '../../../overlay/index.ts'
-import { NODES_MAX } from '../base/index.ts'
-import { malformedJob, type FieldReader } from './field-reader.ts'
+import { shape, type Shape } from '../../../../overlay/index.ts'
+import { NODES_MAX } from '../../base/index.ts'
+import { malformedJob, type FieldReader } from '../fields/index.ts'
 
 /**
  * The task geometry of a job whose command runs once, on the first node, and starts tasks with `srun` or `mpirun`. The

@@ -1,6 +1,6 @@
-import { parseDurationMs, shape, type Shape } from '../../../overlay/index.ts'
-import { SIGNAL_NUMBERS, signalName } from '../base/index.ts'
-import { malformedJob, type FieldReader } from './field-reader.ts'
+import { parseDurationMs, shape, type Shape } from '../../../../overlay/index.ts'
+import { SIGNAL_NUMBERS, signalName } from '../../base/index.ts'
+import { malformedJob, type FieldReader } from '../fields/index.ts'
 
 /** A signal that warns a job of its time limit. */
 export interface WarningSignal {

@@ -1,6 +1,6 @@
-import { parseUnitId, submittedIdOf, type UnitId } from '../base/index.ts'
-import type { ArrayDescription } from './array-indexes.ts'
-import { malformedJob, type FieldPath, type FieldReader } from './field-reader.ts'
+import { parseUnitId, submittedIdOf, type UnitId } from '../../base/index.ts'
+import type { ArrayDescription } from '../arrays/index.ts'
+import { malformedJob, type FieldPath, type FieldReader } from '../fields/index.ts'
 import { isStagingUrl } from './staging-urls.ts'
 
 /** A file or directory tree in a volume, such as `home:/data/words.txt`. */

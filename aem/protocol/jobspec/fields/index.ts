@@ -1,0 +1,2 @@
+export { FieldReader, malformedJob, type FieldPath } from './field-reader.ts'
+export { mergeFields, type JobFields } from './merge-fields.ts'

@@ -1,0 +1,34 @@
+export {
+  envFromShape,
+  ENVIRONMENT_ARCHIVE,
+  ENVIRONMENT_TOOLS_ATTRIBUTE,
+  environmentKindOf,
+  environmentRank,
+  ENVIRONMENTS_ATTRIBUTE,
+  environmentTag,
+  environmentToolOf,
+  readEnvFrom,
+  type EnvFrom,
+  type EnvironmentTool,
+} from './env-from.ts'
+export { splitFilePattern } from './file-pattern.ts'
+export {
+  canonicalRegistry,
+  DOCKER_HUB,
+  formatImageReference,
+  isRegistryImage,
+  parseImageReference,
+  type ImageReference,
+} from './image-reference.ts'
+export { consoleOf, readInteractive, type Interactive, type PortMapping } from './interactive.ts'
+export { isModuleName, moduleAttributes } from './modules.ts'
+export { readSecretNames, SECRETS_INPUT, withoutSecrets } from './secrets.ts'
+export {
+  readSupervision,
+  supervisionNeeds,
+  supervisionOrderOf,
+  supervisionShapes,
+  type Supervision,
+  type SupervisionOrder,
+} from './supervision.ts'
+export { taskCountOf, TASKS_MAX, tasksPerNode, type Tasks } from './tasks.ts'

@@ -1,0 +1,42 @@
+export { EARLIER_JOBS_MAX, earlierJobFor, readEarlierJobs, SAME_ELEMENT } from './earlier-jobs.ts'
+export {
+  folderOrder,
+  folderOrderOf,
+  readFolderFields,
+  SHARED_ATTRIBUTE,
+  SHARED_NAME_CHARS_MAX,
+  sharedNeed,
+  type FolderFields,
+  type FolderOrder,
+  type Snapshot,
+} from './folder.ts'
+export { readRemoteFiles, sandboxFileOf, sandboxUrl, type RemoteFile, type SandboxFile } from './remote-files.ts'
+export {
+  FILE_URL,
+  isStagingUrl,
+  publicUrl,
+  serverOf,
+  SFTP_URL,
+  URL_CHARS_MAX,
+  urlBelow,
+  WEB_URL,
+} from './staging-urls.ts'
+export {
+  checkTransfers,
+  loginsShape,
+  readTransfers,
+  stagingUrlsOf,
+  transfersOf,
+  type Login,
+  type Logins,
+  type Transfers,
+} from './transfers.ts'
+export {
+  checkVolumes,
+  destinationOf,
+  readDestination,
+  volumeInputsOf,
+  volumePathOf,
+  VOLUMES_COUNT_MAX,
+  volumesOf,
+} from './volume-files.ts'
