@@ -1,3 +1,4 @@
+import { sizeText } from '../../../terminal/index.ts'
 import { cpuMsOf, splitElement } from '../../protocol/index.ts'
 import type { Job } from '../../service/index.ts'
 
@@ -50,15 +51,6 @@ export function after(lengthMs: number): string {
   if (minutes < 1_440) return `+${Math.floor(minutes / 60)}h${two(minutes % 60)}m`
   return `+${Math.floor(minutes / 1_440)}d${two(Math.floor(minutes / 60) % 24)}h`
 }
-
-/** Formats a size, such as `1.4 GiB` or `512 B`. */
-export function sizeText(bytes: number): string {
-  const power = Math.min(SIZES.length - 1, Math.floor(Math.log2(Math.max(1, bytes)) / 10))
-  const count = bytes / 1_024 ** power
-  return `${count >= 100 || power === 0 ? Math.round(count) : count.toFixed(1)} ${SIZES[power]}`
-}
-
-const SIZES = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'] as const
 
 /** Formats the measured usage, such as `cpu 1.25s, memory 80.1 MiB, read 0 B, written 24.0 MiB`. */
 export function usageText(usage: NonNullable<Job['units'][number]['usage']>): string {

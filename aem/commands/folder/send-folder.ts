@@ -130,8 +130,8 @@ class Upload {
     for (let state; !(state = await sink.replicate()).isComplete;) replicating(state.sentBytes, state.totalBytes)
 
     this.#line?.end()
-    const news = this.#sentBytes === 0 ? 'nothing' : sizeText(this.#sentBytes)
-    output?.progress(`sent ${subjectOf(this.#job)}: ${contentsText(selection)} (${news} new)`)
+    const newContent = this.#sentBytes === 0 ? 'nothing' : sizeText(this.#sentBytes)
+    output?.progress(`sent ${subjectOf(this.#job)}: ${contentsText(selection)} (${newContent} new)`)
     reportOmissions(output, selection, local.growing)
     return snapshot
   }

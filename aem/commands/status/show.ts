@@ -25,11 +25,11 @@ import {
   loadNames,
   pause,
   showJob,
-  sizeText,
   time,
   usageText,
   type Names,
 } from '../client/index.ts'
+import { sizeText } from '../../../terminal/index.ts'
 import { describeEvent } from './events.ts'
 import { Screen } from './screen.ts'
 import { whyJob } from './why.ts'

@@ -11,8 +11,8 @@ import {
   requestJson,
   requireCoverage,
   shortId,
-  sizeText,
 } from '../client/index.ts'
+import { sizeText } from '../../../terminal/index.ts'
 import { ownId, pastMs } from './list.ts'
 
 export interface UsageOptions {

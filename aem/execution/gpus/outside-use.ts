@@ -1,5 +1,5 @@
-import { readFileSync } from 'node:fs'
 import type { GpuLoad, GpuProcess } from '../../../overlay/contract/index.ts'
+import { readProcessFile } from '../metering/index.ts'
 
 /** The memory that a desktop may use without making a GPU busy. On a small card, half of its memory is the limit. */
 const DESKTOP_BYTES_MAX = 3 * 1024 ** 3
@@ -34,18 +34,10 @@ function isComputing({ name, usedBytes = Infinity }: GpuProcess): boolean {
 /** Returns whether a process is known not to descend from a unit. */
 function isOutsideUnits(pid: number): boolean {
   for (let count = 0, current = pid; count < ANCESTORS_COUNT_MAX; count++) {
-    const parent = /^PPid:\s*(\d+)/m.exec(readProcessFile(current, 'status'))?.[1]
-    if (parent === undefined || readProcessFile(current, 'environ').includes('ROOST_SANDBOX=')) return false
+    const parent = /^PPid:\s*(\d+)/m.exec(readProcessFile(current, 'status') ?? '')?.[1]
+    if (parent === undefined || readProcessFile(current, 'environ')?.includes('ROOST_SANDBOX=')) return false
     current = Number(parent)
     if (current <= 1) return true
   }
   return false
-}
-
-function readProcessFile(pid: number, name: string): string {
-  try {
-    return readFileSync(`/proc/${pid}/${name}`, 'latin1')
-  } catch {
-    return ''
-  }
 }

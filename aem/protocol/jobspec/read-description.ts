@@ -44,7 +44,7 @@ import {
   TIME_LIMIT_MS_MAX,
 } from './limits.ts'
 import { readNotify } from './notify.ts'
-import { readPassiveView, RESERVE_TRY_MS } from './reserve.ts'
+import { readReserve, RESERVE_TRY_MS } from './reserve.ts'
 import { readNodeLossChoice, readRetries } from './retry.ts'
 import { readStartConditions } from './start-conditions.ts'
 
@@ -61,7 +61,7 @@ const UNSUPPORTED: Readonly<Record<string, string>> = {
 export function readDescription(value: unknown): JobDescription {
   const job = FieldReader.of(value, [], 'a job description must be a mapping with at least `run: ...`')
   const attached = readAttached(job)
-  const reserve = readPassiveView(job)
+  const reserve = readReserve(job)
   const run = readRun(job) ?? ''
   const where = job.expression('where', EXPRESSION_CHARS_MAX)
   const rank = job.expression('rank', EXPRESSION_CHARS_MAX)

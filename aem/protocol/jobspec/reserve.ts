@@ -20,7 +20,7 @@ const PROGRAM_FIELDS = [
 ]
 
 /** Parses `reserve`. Returns undefined if it is not set. */
-export function readPassiveView(job: FieldReader): Reserve | undefined {
+export function readReserve(job: FieldReader): Reserve | undefined {
   const table = job.table('reserve')
   if (!table) return undefined
   const needless = PROGRAM_FIELDS.find((name) => job.take(name) !== undefined)

@@ -130,7 +130,7 @@ export class BackupStore {
 
   #makeRoom(backup: StoredBackup): void {
     const { bavail, bsize } = fs.statfsSync(this.#root)
-    const full = (): RoostError => new RoostError('DISK_FULL', `no room for a backup of ${backup.bytes} bytes`)
+    const full = (): RoostError => new RoostError('DISK_FULL', `not enough space for a backup of ${backup.bytes} bytes`)
     const cost = costOf(backup)
     if (cost > Math.min(this.#options.bytesMax, bavail * bsize - FREE_BYTES_MIN)) throw full()
     const own = this.#senders.get(backup.node)
