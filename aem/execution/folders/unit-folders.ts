@@ -82,7 +82,7 @@ export class UnitFolders {
     }
   }
 
-  /** Leaves only new, changed and `stage.out` files in a finished unit's sandbox. Never throws. */
+  /** Leaves only new, changed, `stage.out` and `stage.upload` files in a finished unit's sandbox. Never throws. */
   async release(unit: Unit): Promise<void> {
     const copy = this.#copies.get(unit)
     this.#copies.delete(unit)
@@ -93,7 +93,11 @@ export class UnitFolders {
     const results = await sealResults(unit.directory!).catch(() => undefined)
     if (!results) return
     const outputs = unit.order.outputs.length > 0 ? Patterns.of(unit.order.outputs) : undefined
-    const isWanted = outputs || results.length > 0 ? (path: string) => outputs?.matches(path) === true : undefined
+    const uploads = unit.order.uploads?.map(({ name }) => `${name}/`)
+    // The parents of an upload count too, because one may be a link to a directory of inputs.
+    const isOutput = (path: string): boolean =>
+      Boolean(outputs?.matches(path) || uploads?.some((name) => name.startsWith(`${path}/`)))
+    const isWanted = outputs || uploads || results.length > 0 ? isOutput : undefined
     await this.#spares.put(reuseKey(unit), unit.directory!.work, copy, isWanted)
   }
 
