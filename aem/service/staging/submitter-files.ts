@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url'
 import type { Caller, GridFiles, Host, SentFile } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
 import { diskError } from '../../disk/index.ts'
-import type { SandboxSource } from '../../execution/index.ts'
+import { Patterns, type SandboxSource } from '../../execution/index.ts'
 import {
   FILE_URL,
   isFinal,
@@ -32,6 +32,8 @@ interface Dependencies {
   readonly remoteJobs: Pick<RemoteJobs, 'look'>
   readonly check: CheckStatement
 }
+
+type NamedFiles = ReturnType<typeof transfersOf> & { readonly outputs: readonly string[] }
 
 /** A worker's request for a file, with the signed submission that names it. */
 export interface FileRequest {
@@ -97,10 +99,8 @@ export class SubmitterFiles {
 
   /** On the submit node, checks an output's destination and returns a permit for `write`. */
   async permit(request: FileRequest): Promise<string> {
-    const { uploads = [], publishTo = '' } = await this.#authorize(request)
-    const isInDirectory =
-      FILE_URL.test(publishTo) && pathOf(request.url).startsWith(pathOf(publishTo).replace(/\/?$/, '/'))
-    if (!isInDirectory && !uploads.some(({ url }) => url === request.url)) throw notNamed()
+    const { uploads = [], publishTo = '', outputs } = await this.#authorize(request)
+    if (!isOutput(request.url, publishTo, outputs) && !uploads.some(({ url }) => url === request.url)) throw notNamed()
     const permit = randomUUID()
     const [oldest = permit] = this.#permits.set(permit, request.url).keys()
     if (this.#permits.size > PERMITS_COUNT_MAX) this.#permits.delete(oldest)
@@ -117,7 +117,7 @@ export class SubmitterFiles {
     await files.writeLocal(url, { ...file, mode: (file.mode & 0o755) | 0o600, bytes: complete(file) })
   }
 
-  async #authorize({ unitId, url, statement, caller }: FileRequest): Promise<ReturnType<typeof transfersOf>> {
+  async #authorize({ unitId, url, statement, caller }: FileRequest): Promise<NamedFiles> {
     const { host, check, remoteJobs } = this.#dependencies
     const signed = decodeStatement(statement)
     const { owner, submission } = VerifiedSubmission.verify(signed, check)
@@ -128,8 +128,15 @@ export class SubmitterFiles {
     const { units, state } = await remoteJobs.look(jobId)
     if (isFinal(state) || !units.some((unit) => unit.unitId === unitId && unit.node === (caller.peer ?? host.self)))
       throw new RoostError('DENIED', `the caller is not running unit ${unitId}`)
-    return transfersOf(submission.description, unitId)
+    return { ...transfersOf(submission.description, unitId), outputs: submission.description.stage.out }
   }
+}
+
+/** Returns whether a URL is in the directory `stage.to`, under a name that `stage.out` matches. */
+function isOutput(url: string, publishTo: string, outputs: readonly string[]): boolean {
+  if (!FILE_URL.test(publishTo)) return false
+  const [path, directory] = [pathOf(url), pathOf(publishTo).replace(/\/?$/, '/')]
+  return path.startsWith(directory) && Patterns.of(outputs).matches(path.slice(directory.length))
 }
 
 /** Converts a URL to a path. This resolves `..` and rejects encoded slashes, so a prefix test on the result is safe. */
