@@ -43,6 +43,8 @@ export class Journal {
     if (stateDir === undefined) return
     const real = ignoringErrors(() => fs.realpathSync(directory)) ?? resolve(directory)
     const file = (this.#file = join(stateDir, 'results', createHash('sha256').update(real).digest('hex')))
+    // A directory that was removed or emptied no longer has the jobs that were fetched into it.
+    ignoringErrors(() => isEmpty(real) && fs.rmSync(file))
     for (const line of ignoringErrors(() => fs.readFileSync(file, 'utf8').split('\n')) ?? [])
       if (line !== '') ignoringErrors(() => this.#apply(JSON.parse(line) as JournalRecord))
   }
@@ -106,6 +108,10 @@ function isPartOf(one: JobId, other: JobId): boolean {
 /** Each record starts with a newline, so that a torn write cannot damage the next one. */
 function linesOf(records: readonly JournalRecord[]): string {
   return records.map((record) => `\n${JSON.stringify(record)}`).join('')
+}
+
+function isEmpty(directory: string): boolean {
+  return !fs.existsSync(directory) || fs.readdirSync(directory).length === 0
 }
 
 function makeRoom(directory: string): void {

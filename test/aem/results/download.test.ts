@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { statSync, symlinkSync, writeFileSync } from 'node:fs'
+import { rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { beforeEach, expect, test } from 'vitest'
@@ -126,4 +126,12 @@ test('files in a git directory are selected only by name', () => {
   const entries = ['.git/config', 'sub/.GIT/config', 'sub/.git', '.gitignore'].map((name) => file(name, ''))
   const selected = (paths?: string[]): string[] => new Selector({ paths }).select(entries).map(({ name }) => name)
   expect([selected(), selected(['sub']), selected(['.git'])]).toEqual([['.gitignore'], [], ['.git/config']])
+})
+
+test.each(['.', 'result'])('forgets the fetched jobs after %s is removed and nothing is left', async (name) => {
+  await fetch([[file('result', 'new')]])
+  expect(new Journal(stateDir, root).hasFetched('a')).toBe(true)
+  rmSync(join(root, name), { recursive: true })
+  await fetch([[file('other', 'new')]], { id: 'b' })
+  expect(new Journal(stateDir, root).hasFetched('a')).toBe(false)
 })
