@@ -6,6 +6,7 @@ import { NAME_CHARS_MAX } from '../../disk/index.ts'
 import { diskPath, listNames, readTarget, TimeSlice } from '../../folders/index.ts'
 import { ENTRIES_COUNT_MAX, type Base, type ResultEntry } from '../../results/index.ts'
 import type { UnitDirectory } from '../unit-directory.ts'
+import { openDirectoryWithin } from './open-within.ts'
 
 /**
  * Finds what a unit wrote by comparing its sandbox with a baseline of sizes, times, modes and inodes, taken before it
@@ -167,25 +168,23 @@ type Visit = Found | { readonly name: string; readonly problem: string }
 /** Yields the entries below `start` without following links. Caches are entered only if the walk starts in one. */
 function* walk(root: string, start: string): Generator<Visit, void, void> {
   const directories = [start]
-  for (const directory of directories) {
-    let parts: string[] = []
+  for (const directory of directories)
     try {
-      parts = listNames(`${root}/${directory}`)
+      using opened = openDirectoryWithin(root, directory)
+      for (const part of listNames(opened.path)) {
+        const [name, path] = [directory === '' ? part : `${directory}/${part}`, `${opened.path}/${part}`]
+        try {
+          const stats = lstatSync(diskPath(path))
+          const isPruned = start === '' && isCache(part)
+          if (stats.isDirectory() && !isPruned) directories.push(name)
+          yield { name, stats, isPruned, target: stats.isSymbolicLink() ? readTarget(path) : undefined }
+        } catch (thrown) {
+          yield* unreadable(name, thrown)
+        }
+      }
     } catch (thrown) {
       yield* unreadable(directory || '.', thrown)
     }
-    for (const part of parts) {
-      const name = directory === '' ? part : `${directory}/${part}`
-      try {
-        const stats = lstatSync(diskPath(`${root}/${name}`))
-        const isPruned = start === '' && isCache(part)
-        if (stats.isDirectory() && !isPruned) directories.push(name)
-        yield { name, stats, isPruned, target: stats.isSymbolicLink() ? readTarget(`${root}/${name}`) : undefined }
-      } catch (thrown) {
-        yield* unreadable(name, thrown)
-      }
-    }
-  }
 }
 
 /** Reports an error, unless the unit has just removed the entry. */

@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { beforeEach, expect, test } from 'vitest'
 import { prepareStreams, redirections } from '../../../../aem/description/shell.ts'
+import { cacheContents } from '../../../../aem/execution/results/changes.ts'
 import {
   recordBaseline,
   redirectVariables,
@@ -64,4 +65,11 @@ test("a log includes its output file, which must be in an isolated unit's sandbo
   rmSync(join(unit.work, ...streams.output))
   symlinkSync('../private', join(unit.work, ...streams.output))
   expect(await read(0)).toMatch(/^before\nroost: stdout went to .*not a regular file in the sandbox\nafter\n$/s)
+})
+
+test('does not list a directory that has become a link since it was found', async () => {
+  writeTree(unit.path, { 'outside/.cache/private': '', 'work/é/.cache/own': '' })
+  symlinkSync('../outside', join(unit.work, 'moved'))
+  expect(await cacheContents(unit, 'é/.cache')).toMatchObject([{ type: 'file', name: 'é/.cache/own' }])
+  expect(await cacheContents(unit, 'moved/.cache')).toMatchObject([{ type: 'skipped', name: 'moved/.cache' }])
 })
