@@ -1,25 +1,13 @@
 import type { ChildProcess } from 'node:child_process'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
-import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { Machine, until } from '../support/machine.ts'
+import { findFreePort } from '../support/ports.ts'
 import type { Build } from './release.ts'
 
 const WAIT_MS_MAX = 120_000
 /** The daemon's configuration, in the directory where commands run. */
 export const CONFIG_FILE = 'node.yaml'
-
-let nextPort = 10_000 + (process.pid % 2_000) * 10
-
-/** Returns a free port below the ephemeral range, so that the kernel cannot hand it out while a daemon restarts. */
-async function findFreePort(): Promise<number> {
-  const port = nextPort++
-  const server = createServer()
-  const isFree = await new Promise<boolean>((resolve) =>
-    server.once('error', () => resolve(false)).listen(port, '127.0.0.1', () => server.close(() => resolve(true))),
-  )
-  return isFree ? port : findFreePort()
-}
 
 /** Uses every released plugin setting except `aem.batch`, which needs a cluster and has its own test. */
 const configuration = ({ home, name }: GridNode, port: number): string => `

@@ -22,6 +22,7 @@ import {
 import { ENTRY } from './entry.ts'
 import { installNotes, NOTES_PACKAGE } from './notes-grid.ts'
 import type { FindReply, NodeReport, Status } from '../../node/surface/index.ts'
+import { until } from './machine.ts'
 
 /** Timeout for one request to a daemon. */
 const ASK_MS_MAX = 30_000
@@ -61,6 +62,16 @@ export class LiveGrid {
     this.#home = home
     this.dir = join(home, 'grid')
     this.#tools = { entry: ENTRY, env: process.env, signal: new AbortController().signal, ...tools }
+  }
+
+  /** Waits until every daemon finds the stores of all daemons. A write before then may get too few replicas. */
+  async waitForStores(): Promise<void> {
+    const daemons = await this.daemons()
+    for (const { number } of daemons)
+      await until(`daemon ${number} finds all stores`, async () => {
+        const { nodes } = await this.find(number, 'FreeStore > 0', daemons.length)
+        return nodes.length === daemons.length
+      })
   }
 
   async daemons(): Promise<readonly DevDaemon[]> {

@@ -2,19 +2,19 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Machine, until } from './machine.ts'
 import type { Member } from './machines.ts'
+import { findFreePort } from './ports.ts'
 
 /** Starts real daemons with the notes plugin on loopback, and waits until they know each other. */
 export async function notesGridOf(count: number, machines: Machine[]): Promise<Member[]> {
   const members: Member[] = []
   for (let index = 0; index < count; index++) {
-    const machine = new Machine({ ROOST_NAME: `n${index + 1}` })
+    // Pin the port, so that the daemons find each other again even if all of them are stopped at once.
+    const machine = new Machine({ ROOST_NAME: `n${index + 1}`, ROOST_PORT: String(await findFreePort()) })
     machines.push(machine)
     addNotes(machine)
     const ticket = index === 0 ? undefined : (await members[0]!.machine.json('invite')).ticket
     const daemon = await machine.up(...(ticket === undefined ? [] : ['--join', ticket]))
-    const { id, addresses } = await machine.ask('/status')
-    // Pin the port, so that the daemons find each other again even if all of them are stopped at once.
-    machine.env['ROOST_PORT'] = /\/tcp\/(\d+)/.exec(addresses[0])![1]
+    const { id } = await machine.ask('/status')
     members.push({ machine, daemon, id })
   }
   for (const { machine } of members)

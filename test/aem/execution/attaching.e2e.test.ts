@@ -11,7 +11,7 @@ async function program(): Promise<{ readonly pid: number; readonly childPid: num
   const pids = [child.pid!]
   onTestFinished(() => pids.filter(stateOf).forEach((pid) => process.kill(pid, 'SIGKILL')))
   child.stdout.once('data', (text: Buffer) => pids.push(Number(text)))
-  await until(() => pids.length === 2)
+  await until(() => pids.length === 2 && pids.every((pid) => stateOf(pid) === 'S'))
   return { pid: pids[0]!, childPid: pids[1]! }
 }
 

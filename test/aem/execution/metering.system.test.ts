@@ -3,13 +3,17 @@ import { describe, expect, test } from 'vitest'
 import { cpuMsOf, type UnitUsage } from '../../../aem/protocol/index.ts'
 import { orderFor, run, startLauncher, text } from './fixture.ts'
 
-/** A program that uses CPU in itself and a child, allocates 80 MiB and writes 24 MiB. */
+/**
+ * A program that uses CPU in itself and a child, allocates 80 MiB and writes 24 MiB. It then idles, so that
+ * scheduling delays are a small part of its time.
+ */
 const BUSY = `
   const fs = require('node:fs')
   const held = Buffer.alloc(80 << 20, 1)
-  while (process.cpuUsage().user < 400_000);
+  while (process.cpuUsage().user < 1_000_000);
   require('node:child_process').execFileSync(process.execPath, ['-e', 'while (process.cpuUsage().user < 300_000);'])
-  fs.writeFileSync('written', held.subarray(0, 24 << 20), { flush: true })`
+  fs.writeFileSync('written', held.subarray(0, 24 << 20), { flush: true })
+  setTimeout(() => held.length, 4_000)`
 
 describe.runIf(existsSync('/usr/bin/time'))("a unit's usage", () => {
   test('matches time(1) within 5%', async () => {

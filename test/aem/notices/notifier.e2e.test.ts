@@ -32,8 +32,11 @@ test('notifies by webhook and mail, retries failures, and does not resend after 
   const node = await grid.add(0, directory)
   const terminal = terminalAt(node)
   const notify = { web: hook.url, mail: 'ada@example.org', on: ['half', 'end'] }
-  const id = await submitted(terminal, { run: 'sleep 1; exit 3', name: 'render', notify })
+  const gate = join(directory, 'gate')
+  const run = `until [ -e ${gate} ]; do sleep 0.05; done; exit 3`
+  const id = await submitted(terminal, { run, name: 'render', notify })
   await event(terminal.context, id, { name: 'half', data: 'true' })
+  writeFileSync(gate, '')
   expect(await statusOf(wait(terminal.context, [id]))).toBe(3)
   const half = { event: 'half', job: id, name: 'render', data: 'true' }
   const end = { event: 'end', job: id, state: 'failed', exitCode: 3 }

@@ -47,7 +47,7 @@ describe.skipIf(whyNot !== undefined)('a machine whose addresses change', () => 
 
     await grid.join('n5', internet.publicHost(), members[0]!)
     await until('a new node finds them too', () => grid.isConverged(), LEARNED_MS_MAX)
-    expect(await grid.queriesFindAll()).toBe(true)
+    await expect.poll(() => grid.queriesFindAll()).toBe(true)
   })
 })
 

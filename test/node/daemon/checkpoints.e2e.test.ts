@@ -1,4 +1,4 @@
-import { readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, expect, test } from 'vitest'
 import { Machine, until } from '../../support/machine.ts'
@@ -19,6 +19,7 @@ test('a self-checkpointing job migrates across three nodes, by drain and on requ
       done=$(wc -l <steps) && echo "$((done + 1)) $ROOST_NODE" >>steps
       [ ! -e ${gate} ]
     do
+      : >${home.home}/ready-$ROOST_NODE
       sleep 0.05
     done`
   const job = { run, checkpoint: { signal: 'USR1', within: '20s' }, stage: { out: ['steps'] } }
@@ -31,6 +32,8 @@ test('a self-checkpointing job migrates across three nodes, by drain and on requ
       node = units[0].node
       return state === 'running' && units[0].state === 'running' && !but.includes(node)
     })
+    // A unit counts as running before its program has set the trap or written a step.
+    await until('it has written a step', () => existsSync(join(home.home, `ready-${node}`)))
     return node
   }
   const been = [await running([])]

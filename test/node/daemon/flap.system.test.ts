@@ -37,7 +37,7 @@ describe.skipIf(whyNot !== undefined)('a flapping link', () => {
       }
     }
     await until('all agree', () => grid.isConverged())
-    expect(await grid.queriesFindAll()).toBe(true)
+    await expect.poll(() => grid.queriesFindAll()).toBe(true)
 
     const connections = (): Promise<number[]> =>
       Promise.all(members.map(({ client }) => client.metric('roost_net_connections_count')))

@@ -15,6 +15,7 @@ const file = join(home, 'words.txt')
 let grid: LiveGrid
 beforeAll(async () => {
   grid = await LiveGrid.start(3, () => {})
+  await grid.waitForStores()
   writeFileSync(file, 'one two three\n')
 })
 afterAll(async () => {

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { DaemonClient } from '../../support/daemon.ts'
 import { Machine, until } from '../../support/machine.ts'
+import { findFreePort } from '../../support/ports.ts'
 
 /** Tests how real daemons stop, pause and restart. */
 
@@ -45,7 +46,7 @@ describe('shutdown', () => {
   })
 
   test('stops while joining through an unresponsive address', async () => {
-    const first = machineOf()
+    const first = machineOf({ ROOST_PORT: String(await findFreePort()) })
     const daemon = await first.up()
     const { ticket, addresses } = await inviteOf(first)
     await first.kill(daemon, 'SIGTERM')

@@ -6,8 +6,9 @@ import { until, type Machine } from '../../support/machine.ts'
 import { gridOf, type Member } from '../../support/machines.ts'
 
 /** Exceeds a lease plus its grace period. */
-const PAUSE_MS = 30_000
-const CONFIG = 'plugins:\n  aem: { users: false, lease: 15s }\n'
+const PAUSE_MS = 45_000
+/** The lease must outlast a renewal that times out at the paused controller, and the search for its successor. */
+const CONFIG = 'plugins:\n  aem: { users: false, lease: 30s }\n'
 
 test('a daemon paused for longer than a lease loses no job, runs none twice and keeps working', async () => {
   const machines: Machine[] = []

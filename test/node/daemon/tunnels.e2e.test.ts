@@ -106,7 +106,15 @@ describe('a tunnel', () => {
       status: 130,
       stderr: expect.stringMatching(`connected to \\S+ \\(${second.id}\\)`),
     })
-    await until('the port is closed', async () => (await once(dial(port), 'error').catch(() => [])).length > 0)
+    await until('the port is closed', () => {
+      const probe = dial(port)
+      return once(probe, 'connect')
+        .then(
+          () => false,
+          () => true,
+        )
+        .finally(() => probe.destroy())
+    })
   })
 
   test('carries bulk data intact in both directions at once', async () => {
@@ -263,7 +271,7 @@ describe('tunnel access control', () => {
       const headers = { 'content-type': 'application/json' }
       await askRaw(socketOf(first.machine.dataDir), '/applications', { method: 'POST', headers, body: elsewhere })
       expect(await code(asked)).toBe('DENIED')
-      expect(connectionCount).toBe(1)
+      await expect.poll(() => connectionCount).toBe(1)
     } finally {
       await member.stop()
     }

@@ -6,6 +6,7 @@ import { Machine, until } from '../../support/machine.ts'
 import type { Member } from '../../support/machines.ts'
 import { addNotes } from '../../support/notes-grid.ts'
 import { NO_MOUNT, SmallDisk } from '../../support/small-disk.ts'
+import { findFreePort } from '../../support/ports.ts'
 
 /** Tests replica groups on real daemons with a full or corrupt disk. */
 
@@ -19,13 +20,12 @@ beforeAll(async () => {
   disk = SmallDisk.mount(DISK_KIB)
   for (const name of ['n1', 'n2', 'n3']) {
     const onDisk = name === 'n3' && disk ? { ROOST_DATA: join(disk.path, 'data') } : {}
-    const machine = new Machine({ ROOST_NAME: name, ...onDisk })
+    const machine = new Machine({ ROOST_NAME: name, ROOST_PORT: String(await findFreePort()), ...onDisk })
     machines.push(machine)
     addNotes(machine)
     const ticket = grid[0] && (await grid[0].machine.json('invite')).ticket
     const daemon = await machine.up(...(ticket === undefined ? [] : ['--join', ticket]))
-    const { id, addresses } = await machine.ask('/status')
-    machine.env['ROOST_PORT'] = /\/tcp\/(\d+)/.exec(addresses[0])![1]
+    const { id } = await machine.ask('/status')
     grid.push({ machine, daemon, id })
   }
   for (const { machine } of grid)

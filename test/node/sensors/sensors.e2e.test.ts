@@ -1,4 +1,4 @@
-import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { parseReading, readSensor, type SensorOptions } from '../../../node/sensors/sensor.ts'
@@ -55,7 +55,12 @@ describe('sensor output', () => {
 
 test('the last reading survives two failures, and only attribute names are advertised', async () => {
   const file = join(temporaryDirectory(), 'value')
-  writeFileSync(file, '1')
+  // The sensor must never see a truncated file, which would be an empty reading.
+  const setOutput = (text: string): void => {
+    writeFileSync(`${file}.new`, text)
+    renameSync(`${file}.new`, file)
+  }
+  setOutput('1')
   let updatesCount = 0
   let offered = (): Attributes => ({})
   const discovery = {
@@ -66,14 +71,16 @@ test('the last reading survives two failures, and only attribute names are adver
     update: () => void updatesCount++,
   }
   const options = { run: `echo >>${file}.asked; cat ${file}`, everyMs: 20, timeoutMs: 10_000 }
-  const sensors = new Sensors({ Sensed: options }, { discovery, log: quiet })
+  const failed = Promise.withResolvers<void>()
+  const sensors = new Sensors({ Sensed: options }, { discovery, log: { ...quiet, warn: () => failed.resolve() } })
   onTestFinished(() => sensors.stop())
   await until(() => offered()['Sensed'] === 1)
-  writeFileSync(file, '2')
+  setOutput('2')
   await until(() => offered()['Sensed'] === 2)
   expect(updatesCount).toBe(1)
-  writeFileSync(file, 'no = attribute\nat all')
-  await until(() => sensors.states[0]!.error !== undefined)
+  setOutput('no = attribute\nat all')
+  await failed.promise
+  expect(sensors.states[0]!.error).toBeDefined()
   expect(offered()).toEqual({ Sensed: 2 })
   await until(() => offered()['Sensed'] === undefined)
   expect(updatesCount).toBe(2)

@@ -40,6 +40,7 @@ const large = randomBytes(9 * 1_048_576 + 7)
 let grid: LiveGrid
 beforeAll(async () => {
   grid = await LiveGrid.start(3, () => {})
+  await grid.waitForStores()
   mkdirSync(join(home, 'tree/below'), { recursive: true })
   writeFileSync(join(home, 'tree/large'), large)
   writeFileSync(join(home, 'tree/below/empty'), '')

@@ -20,6 +20,7 @@ const one: Fetch = (...request) => grid.fetchOf(1)(...request)
 const other: Fetch = (...request) => grid.fetchOf(2)(...request)
 beforeAll(async () => {
   grid = await LiveGrid.start(2, () => {})
+  await grid.waitForStores()
   await at(1, (context) => makeVolume(context, 'home', {}))
   // Authorise the second node for the volume.
   writeFileSync(join(home, 'empty'), '')

@@ -47,8 +47,9 @@ describe('a non-member', () => {
 
   test('is disconnected if it stays silent', async () => {
     const { network } = await grid.add()
-    const connection = await dialNetwork(await outsider(), network)
+    const silent = await outsider()
     const startedMs = performance.now()
+    const connection = await dialNetwork(silent, network)
     while (connection.status === 'open' && performance.now() - startedMs < 2 * UNADMITTED_MS) await sleep(100)
     expect(connection.status).not.toBe('open')
     expect(performance.now() - startedMs).toBeGreaterThan(UNADMITTED_MS - 100)
@@ -113,8 +114,10 @@ describe('a non-member', () => {
     })
     const connection = await dialNetwork(await outsider(), network)
     const ping = await connection.newStream('/ipfs/ping/1.0.0')
+    let echoedBytes = 0
+    ping.addEventListener('message', ({ data }) => (echoedBytes += data.byteLength))
     ping.send(new Uint8Array(32))
-    expect((await streamOutcome(ping, 500)).received).toBe(32)
+    await expect.poll(() => echoedBytes).toBe(32)
     const join = await connection.newStream('/roost/join/1')
     join.send(frame(encode([true, { ticket: 't' }])))
     expect((await streamOutcome(join, 2_000)).received).toBeGreaterThan(0)
@@ -187,8 +190,9 @@ describe('a member', () => {
   })
 
   test('is disconnected when its credentials expire', async () => {
-    const untilMs = Date.now() + 1_500
-    const host = await grid.add({ admission: passwordAdmission('friend', { untilMs: () => untilMs }) })
+    let untilMs = 0
+    const admission = passwordAdmission('friend', { untilMs: () => (untilMs ||= Date.now() + 1_500) })
+    const host = await grid.add({ admission })
     const joiner = await grid.add()
     await joiner.network.connect(host.network.self)
     await until('admission', () => host.network.connected().includes(joiner.network.self))

@@ -137,7 +137,7 @@ describe('frames over a libp2p stream', () => {
   })
 
   test('a stalled peer times out, but a slow or idle one does not', async () => {
-    const limits = { ...LIMITS, stalledMs: 300 }
+    const limits = { ...LIMITS, stalledMs: 2_000 }
     const [stream, unread] = await streams()
     unread.pause()
     const stalled = framesOf(stream, limits)
@@ -152,7 +152,7 @@ describe('frames over a libp2p stream', () => {
     const sipping = setInterval(() => slowReader.resume(), 10)
     await until('the end', () => stalled.ends.length === 1)
     expect(stalled.ends[0]?.code).toBe('CALL_TIMEOUT')
-    await new Promise((resolve) => setTimeout(resolve, 400))
+    await new Promise((resolve) => setTimeout(resolve, limits.stalledMs + 100))
     clearInterval(sipping)
     expect([idle!.ends, slow.ends]).toEqual([[], []])
   })

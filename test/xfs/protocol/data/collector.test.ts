@@ -9,7 +9,8 @@ import { CatalogFixture, STORE } from '../catalog/catalog-fixture.ts'
 /** Garbage collection with a real store and a real catalog. Only the network between them is omitted. */
 
 const volume = 'home-000000000000'
-const now = { wallMs: Date.now() + 1_000, nowMs: 0 }
+/** Later than any upload, however slow the disk is. */
+const now = { wallMs: Date.now() + 3_600_000, nowMs: 0 }
 let directory: string
 let store: ObjectStore
 let health: Health | undefined
