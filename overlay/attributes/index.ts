@@ -1,7 +1,7 @@
 export type { Attributes, AttributeValue } from './attributes.ts'
 export { isGlob, matchesGlob } from './glob.ts'
 export { gpuAttributes, gpuGroupsOf, gpuGroupText, groupGpus, type GpuDevice, type GpuGroup } from './gpus.ts'
-export { attributeOf, equalAttributes } from './lookup.ts'
+export { attributeOf, equalAttributes, withUniqueNames } from './lookup.ts'
 export {
   ATTRIBUTE_COUNT_MAX,
   ATTRIBUTE_NAME_CHARS_MAX,

@@ -23,6 +23,12 @@ export function attributesUnder(attributes: Attributes, prefix: string): [rest: 
   )
 }
 
+/** Keeps only the last of the attributes whose names differ only in case. */
+export function withUniqueNames(attributes: Attributes): Attributes {
+  const byKey = new Map(Object.entries(attributes).map((entry) => [entry[0].toLowerCase(), entry]))
+  return Object.fromEntries(byKey.values())
+}
+
 /** Compares two attribute tables, ignoring key order. */
 export function equalAttributes(one: Attributes, other: Attributes): boolean {
   if (one === other) return true

@@ -1,7 +1,7 @@
 import { RoostError } from '../error/index.ts'
 import { shape } from '../env/index.ts'
 import type { Attributes, AttributeValue } from './attributes.ts'
-import { knownAttribute, type AttributeKind } from './table.ts'
+import { requiredKind, type AttributeKind } from './table.ts'
 
 /** The maximum number of attributes per node, including labels. */
 export const ATTRIBUTE_COUNT_MAX = 96
@@ -45,7 +45,7 @@ export const readAttributes: shape.Shape<Attributes> = (entries, path) => {
     const key = name.toLowerCase()
     if (keys.has(key)) throw shape.malformed(place, 'a unique name, ignoring case')
     keys.add(key)
-    const kind = knownAttribute(name)?.kind
+    const kind = requiredKind(name)
     if (kind !== undefined && !isOfKind(entry, kind)) throw shape.malformed(place, `a value of kind ${kind}`)
     chars += name.length + charCount(entry)
     if (chars > ATTRIBUTES_CHARS_MAX) throw shape.malformed(path, `at most ${ATTRIBUTES_CHARS_MAX} characters in total`)

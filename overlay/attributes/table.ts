@@ -115,6 +115,19 @@ function times(factor: number): (value: AttributeValue) => AttributeValue {
   return (value) => (typeof value === 'number' ? value * factor : value)
 }
 
+/** The built-in attributes that the first release lacks, in lower case. */
+const LATER_KEYS: ReadonlySet<string> = new Set(
+  'gpudevices jobcores jobmemory modulenames modulefilter jobformat freegpus freegpumemory'.split(' '),
+)
+
+/**
+ * Returns the type that an attribute must have, if any. A name that became built in after the first release may still
+ * be a node's own label, of any type.
+ */
+export function requiredKind(name: string): AttributeKind | undefined {
+  return LATER_KEYS.has(name.toLowerCase()) ? undefined : knownAttribute(name)?.kind
+}
+
 const knownByKey = new Map(KNOWN_ATTRIBUTES.map((attribute) => [attribute.name.toLowerCase(), attribute]))
 const aliasByKey = new Map(ATTRIBUTE_ALIASES.map((alias) => [alias.alias.toLowerCase(), alias]))
 

@@ -1,4 +1,4 @@
-import { checkAttributes, equalAttributes, type Attributes } from '../attributes/index.ts'
+import { checkAttributes, equalAttributes, withUniqueNames, type Attributes } from '../attributes/index.ts'
 import { DescriptorChecker, DescriptorOwner, type Columns, type Descriptor } from '../descriptor/index.ts'
 import type { Env, Interning, PeerId, Plain, ProtocolHost, Runtime } from '../env/index.ts'
 import {
@@ -401,7 +401,7 @@ class MountedDiscovery implements Discovery {
   }
 
   #attributesToSign(dynamic: Attributes): Attributes {
-    return { ...this.#attributes, ...attributesToDescribe(dynamic) }
+    return withUniqueNames({ ...this.#attributes, ...attributesToDescribe(dynamic) })
   }
 
   #createSampling(

@@ -1,4 +1,4 @@
-import { checkAttributes, equalAttributes, knownAttribute, type Attributes } from '../attributes/index.ts'
+import { checkAttributes, equalAttributes, knownAttribute, withUniqueNames, type Attributes } from '../attributes/index.ts'
 
 /** The maximum number of sources. The host has one, and each plugin has one or two. */
 const SOURCE_COUNT_MAX = 64
@@ -38,7 +38,7 @@ export class Offers {
     for (const source of this.#sources) {
       try {
         const unchecked = { ...all, ...source.read(all) }
-        if (!equalAttributes(unchecked, source.last)) source.last = checkAttributes(unchecked)
+        if (!equalAttributes(unchecked, source.last)) source.last = checkAttributes(withUniqueNames(unchecked))
         all = source.last
       } catch (cause) {
         this.#onFailed(source.name, cause)

@@ -22,7 +22,7 @@ export const ENVIRONMENT_ARCHIVE = '.roost-environment.tar'
 
 /** The node attributes that list the installed tools and the cached environments (`environmentTag`). */
 export const ENVIRONMENT_TOOLS_ATTRIBUTE = 'EnvironmentTools'
-export const ENVIRONMENTS_ATTRIBUTE = 'Environments'
+export const ENVIRONMENTS_ATTRIBUTE = 'CachedEnvironments'
 
 const FILE_CHARS_MAX = 1_024
 const VARIABLES = { countMax: 100, charsMax: 256 }
