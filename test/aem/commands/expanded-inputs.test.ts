@@ -6,6 +6,7 @@ test.each([
   ['--in @a @b @c -n 2 -- ls', '--in @a --in @b --in @c -n 2 -- ls'],
   ['--in @a @b', '--in @a @b'],
   ['--in @a grep -- x @a', '--in @a grep -- x @a'],
+  ['--in @a /bin/cat -- x', '--in @a /bin/cat -- x'],
   ['--in @a @a -- x', '--in @a @a -- x'],
   ['--in @a @b -- -x', '--in @a @b -- -x'],
   ['-- tool --in @a @b', '-- tool --in @a @b'],
