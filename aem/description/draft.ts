@@ -51,6 +51,11 @@ export class Draft {
     return fieldAt(this.#fields, path)
   }
 
+  remove(name: string): void {
+    const { [name]: _removed, ...others } = this.#fields
+    this.#fields = others
+  }
+
   /** Sets a value that directives may replace without a note. */
   setDefault(path: DraftPath, value: Plain): void {
     this.#fields = withField(this.#fields, path, value)

@@ -37,8 +37,11 @@ export function parseFields(text: string, file: string): PlacedFields {
   return { fields: normalizeSpellings(raw) as PlacedFields['fields'], positionOf: (path) => positionOf(source, path) }
 }
 
-/** Fills in what the rest of a script may supply, so that its `#ROOST` fields can be validated on their own. */
-function withPlaceholders(fields: PlacedFields['fields']): Plain {
+/**
+ * Fills in what the rest of a script may supply, so that its `#ROOST` fields can be validated on their own. `batch` is
+ * for the script's reader, and is not a job field.
+ */
+function withPlaceholders({ batch: _batch, ...fields }: PlacedFields['fields']): Plain {
   const { stage } = fields
   const hasDestination = typeof stage === 'object' && stage !== null && 'to' in stage
   return { run: 'true', ...fields, ...(hasDestination && { stage: { out: ['*'], ...stage } }) }

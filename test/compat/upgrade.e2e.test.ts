@@ -66,6 +66,13 @@ async function checkNewFormat(origin: GridNode, outdated: string): Promise<void>
   else expect(outcome.stderr).toContain(`replicas of this node's job log: ${outdated} (JOB_FIELD_UNSUPPORTED)`)
 }
 
+/** Runs a batch script on all three nodes, whatever their versions. */
+async function checkReleasedScript(origin: GridNode): Promise<void> {
+  origin.write('each.sh', '#!/bin/sh\n#SBATCH -N 3 -o out\n#ROOST batch: false\necho "$SLURM_NODEID"\n')
+  for (const command of ['submit each.sh', 'wait @last', 'get @last --to each']) await origin.text(command)
+  expect([0, 1, 2].map((unit) => origin.read(`each/${unit}/out`))).toEqual(['0\n', '1\n', '2\n'])
+}
+
 // The peer still runs the release in the first two steps.
 test.each([
   { name: 'n2', node: n2, peer: n1, outdated: 'n1, n3' },
@@ -79,6 +86,7 @@ test.each([
   await Promise.all([waitForStores(node, 'shared'), waitForStores(peer, 'shared')])
   await Promise.all([checkFiles(node, peer), checkFiles(peer, node)])
   await checkNewFormat(node, outdated)
+  if (node === n2) await checkReleasedScript(node)
 })
 
 test('a job that ran throughout finishes without a restart', async () => {

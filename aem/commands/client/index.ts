@@ -18,7 +18,7 @@ export {
   unitOutput,
   type UnitName,
 } from './job-api.ts'
-export { checkInputs, withFolder, type InputSource } from './job-inputs.ts'
+export { checkInputs, INPUT_BYTES_MAX, withFolder, type InputSource } from './job-inputs.ts'
 export { fetchNode, loadNames, loadNodeNamer, type Names } from './nodes.ts'
 export { readingHeaders } from './read-authorization.ts'
 export { findReservation, withReservation } from './reservation-name.ts'

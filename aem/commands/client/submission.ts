@@ -31,6 +31,8 @@ export interface Submittable extends JobWithInputs {
   readonly envFromDirectory?: string
   /** An idempotency key: the same job with the same key is only created once. */
   readonly key?: string
+  /** A SHA-256 that decides whether two submissions with one key are the same job. Default: all that is sent. */
+  readonly fingerprint?: string | undefined
   /** Volumes that the job may use. Default: those that its description names. */
   readonly volumes?: readonly string[] | undefined
   /** Which `@last` to update. Default: `job`. */
@@ -84,7 +86,7 @@ export async function submitFromDirectory(
 /** Reads a job's input files and signs its submission, without sending it. */
 export async function signJob(
   context: SubmitContext,
-  { raw: given, inputs, key, volumes, secrets, registryLogin }: Submittable,
+  { raw: given, inputs, key, fingerprint, volumes, secrets, registryLogin }: Submittable,
 ): Promise<{ readonly statement: SignedStatement; readonly files: readonly ReadInput[] }> {
   const raw = secrets ? mergeFields(given as JobFields, { secrets: Object.keys(secrets).toSorted() }) : given
   const variables = secretValues(readDescription(raw), secrets)
@@ -96,6 +98,7 @@ export async function signJob(
     description: raw,
     inputs: files.map(({ name, bytes, sha256 }) => ({ name, bytes: bytes.length, sha256 })),
     ...(key !== undefined && { key }),
+    ...(fingerprint !== undefined && { fingerprint }),
     ...(grants.length > 0 && { loans: grants }),
   }
   return { statement: await context.sign(SUBMIT_ACTION, body), files }

@@ -6,6 +6,7 @@ import { findJob, sendJobAction, submitDescription, warnIfUnderReplicated, withR
 import { finishJob, withEarlierResults } from '../results/index.ts'
 import { checkSizes, showJobs } from './dry-run.ts'
 import { planFile, type FileOptions } from './file-plans.ts'
+import { fingerprintOf } from './fingerprint.ts'
 import { remember, type Plan } from './plan.ts'
 import { warnAboutLogins, withLogins } from './staging-options.ts'
 import type { Submitted } from '../../service/index.ts'
@@ -30,11 +31,12 @@ export async function submit(context: CommandContext, file: string, flags: Submi
   const options = { ...jobs[0]?.flags, ...flags }
   const { key, dryRun } = options
   const ordered = orderJobs(jobs)
-  const submissionOf = (text: JobText, raw: Plain): Plan => ({
-    ...planned.get(text)!,
-    raw: raw as JobFields,
-    ...(key !== undefined && { key: jobs.length === 1 ? key : `${key}/${jobs.indexOf(text) + 1}` }),
-  })
+  const submissionOf = (text: JobText, raw: Plain): Plan => {
+    const plan = { ...planned.get(text)!, raw: raw as JobFields }
+    if (key === undefined) return plan
+    const fingerprint = fingerprintOf(text, plan)
+    return { ...plan, key: jobs.length === 1 ? key : `${key}/${jobs.indexOf(text) + 1}`, fingerprint }
+  }
   if (dryRun) {
     for (const { raw } of jobs) warnAboutLogins(context, raw, options)
     await checkSizes(

@@ -1,15 +1,16 @@
 import { basename } from 'node:path'
 import { asRoostError, RoostError } from '../../../overlay/index.ts'
-import { Draft, type Origin } from '../draft.ts'
-import type { JobText, ReadOptions } from '../job-text.ts'
+import { Draft, type Fields, type Origin } from '../draft.ts'
+import { where, type JobText, type ReadOptions } from '../job-text.ts'
 import { parseFields, type PlacedFields } from '../native.ts'
 import { withOverrides } from '../overrides.ts'
 import { setBatchJob } from './batch-job.ts'
-import { combine, stageStreams } from './batch.ts'
+import { combine, stageStreams, type Batch } from './batch.ts'
 import { directivesIn, noteInactiveDirectives, type Directive } from './directives.ts'
 import { findDialect, noteIgnoredDialects, readDialect, type DialectJob } from './dialects/index.ts'
 import { setLauncher } from './launcher.ts'
-import { readSbatch } from './sbatch/index.ts'
+import { readPerNodeSbatch } from './per-node.ts'
+import { readSbatch, type SlurmScript } from './sbatch/index.ts'
 import { readVishnu } from './vishnu.ts'
 
 const WHOLE: Origin = { line: 1, column: 1, name: 'script' }
@@ -17,38 +18,96 @@ const WHOLE: Origin = { line: 1, column: 1, name: 'script' }
 /**
  * Parses a script with directives, which runs with the interpreter on its first line. A batch script runs once, in a
  * copy of the submit directory, and any other runs once per node. Directives can be mixed: `#ROOST` overrides
- * `#SBATCH`, which overrides VISHNU's.
+ * `#SBATCH`, which overrides VISHNU's. `#ROOST batch` says which kind a script is, whatever its other directives.
  */
 export function parseScript(source: string, file: string, invocation: ReadOptions = {}): readonly JobText[] {
-  const dialectJobs = directivesIn(source).above.some(({ kind }) => kind === 'SBATCH') ? [] : findDialect(source)
-  if (dialectJobs.length === 0) return [parseJob(source, file, invocation)]
-  return dialectJobs.map((job) => parseJob(source, file, invocation, job))
+  const { above } = directivesIn(source)
+  const own = above.filter(({ kind }) => kind === 'ROOST')
+  const native = own.length > 0 ? parseDirectives(own, { file, text: source }) : undefined
+  const script = { source, file, invocation, native }
+  const batch = String(native?.fields['batch'] ?? '')
+  if (!['', 'true', 'false'].includes(batch))
+    throw new Draft({ file, text: source }).fault(originOf(script, ['batch']), 'expected true or false')
+  if (batch === 'false') return [parsePlainJob(script)]
+  const dialectJobs = above.some(({ kind }) => kind === 'SBATCH') ? [] : findDialect(source)
+  if (dialectJobs.length > 0) return dialectJobs.map((job) => parseBatchJob(script, job))
+  return [batch === 'true' || isSlurm(script) ? parseBatchJob(script) : parsePlainJob(script)]
 }
 
-function parseJob(source: string, file: string, invocation: ReadOptions, dialectJob?: DialectJob): JobText {
-  const draft = new Draft({ file, text: source }, { notesOverrides: true })
+interface Script {
+  readonly source: string
+  readonly file: string
+  readonly invocation: ReadOptions
+  /** The fields of the `#ROOST` lines. */
+  readonly native: PlacedFields | undefined
+}
+
+/** A script that is being translated. */
+interface Reading extends Script {
+  readonly draft: Draft
+  /** The text to run. */
+  readonly text: string
+  /** The job fields among `native`. */
+  readonly fields: Fields
+  readonly sbatch: readonly Directive[]
+  readonly vishnu: Batch
+}
+
+function isSlurm({ source, invocation }: Script): boolean {
   const { above, below } = directivesIn(source)
-  const of = (kind: Directive['kind']): readonly Directive[] => above.filter((directive) => directive.kind === kind)
-  const isSlurm =
-    (above.length > 0 ? above : below).some(({ kind }) => kind === 'SBATCH') || Boolean(invocation.sbatch?.length)
+  return (above.length > 0 ? above : below).some(({ kind }) => kind === 'SBATCH') || Boolean(invocation.sbatch?.length)
+}
+
+function originOf({ native }: Script, path: readonly string[]): Origin {
+  return { ...WHOLE, ...native?.positionOf(path), name: path.join('.') }
+}
+
+/** Translates a script that runs once, in a copy of the submit directory. */
+function parseBatchJob(script: Script, dialectJob?: DialectJob): JobText {
+  const reading = startReading(script, true, dialectJob)
+  const { draft, text, fields, invocation } = reading
+  const translated = dialectJob && readDialect(dialectJob, { text, native: fields }, draft, invocation)
+  const slurm = translated ?? readSbatch(reading.sbatch, draft, invocation, fields)
+  draft.merge(fields, (path) => originOf(script, path))
+  // Tasks on several nodes cannot be checkpointed, but the first release ran such scripts.
+  if (fields['checkpoint'] && Number(draft.get(['nodes'])) > 1 && !fields['tasks'] && !script.native?.fields['batch']) {
+    const job = parsePlainJob(script)
+    const note = 'checkpoint: on several nodes this implies `batch: false`, so the script runs on every node, without your folder or srun'
+    return { ...job, notes: [...job.notes, where(script.file, originOf(script, ['checkpoint']), note)] }
+  }
+  setBatchJob(draft, { text, invocation, ...translated, batch: combine(reading.vishnu, slurm.batch, draft) }, WHOLE)
+  const { directory, args, sbatch, overrides } = invocation
+  return { ...finishReading(reading, slurm, dialectJob), request: [text, directory, args, sbatch, overrides] }
+}
+
+/** Translates a script that runs on every node. */
+function parsePlainJob(script: Script): JobText {
+  const reading = startReading(script, false)
+  const { draft, text, fields, invocation, vishnu } = reading
+  const slurm = isSlurm(script) ? readPerNodeSbatch(reading.sbatch, draft, invocation, fields) : undefined
+  draft.merge(fields, (path) => originOf(script, path))
+  const batch = slurm ? combine(vishnu, slurm.batch, draft) : vishnu
+  stageStreams(batch, draft)
+  setLauncher(draft, { text, batch, invocation }, WHOLE)
+  offerSlurmEnvironment(text, draft, invocation)
+  return finishReading(reading, slurm)
+}
+
+function startReading(script: Script, isBatch: boolean, dialectJob?: DialectJob): Reading {
+  const { source, file, native } = script
+  const draft = new Draft({ file, text: source }, { notesOverrides: true })
+  const { SBATCH: sbatch = [], vishnu = [] } = Object.groupBy(directivesIn(source).above, ({ kind }) => kind)
   if (!dialectJob && !source.startsWith('#!'))
     throw draft.fault(WHOLE, 'the first line must name an interpreter, such as `#!/bin/sh`')
-  const text = runnableText(source, isSlurm || dialectJob !== undefined, draft)
-  draft.setDefault(['name'], file !== 'standard input' ? basename(file) : isSlurm ? 'sbatch' : 'script')
-  const native = of('ROOST').length > 0 ? parseDirectives(of('ROOST'), { file, text }) : undefined
-  const vishnu = readVishnu(of('vishnu'), draft)
-  const fields = native?.fields ?? {}
-  const translated = dialectJob && readDialect(dialectJob, { text, native: fields }, draft, invocation)
-  const slurm = translated ?? (isSlurm ? readSbatch(of('SBATCH'), draft, invocation, fields) : undefined)
-  if (native) draft.merge(native.fields, (path) => ({ ...native.positionOf(path), name: path.join('.') }))
-  if (slurm) setBatchJob(draft, { text, invocation, ...translated, batch: combine(vishnu, slurm.batch, draft) }, WHOLE)
-  else {
-    stageStreams(vishnu, draft)
-    setLauncher(draft, { text, batch: vishnu, invocation }, WHOLE)
-    offerSlurmEnvironment(text, draft, invocation)
-  }
+  const text = runnableText(source, isBatch, draft)
+  draft.setDefault(['name'], file !== 'standard input' ? basename(file) : isBatch && !dialectJob ? 'sbatch' : 'script')
+  const { batch: _batch, ...fields } = native?.fields ?? {}
+  return { ...script, draft, text, fields, sbatch, vishnu: readVishnu(vishnu, draft) }
+}
+
+function finishReading({ draft, text, invocation }: Reading, slurm?: SlurmScript, dialectJob?: DialectJob): JobText {
   noteIgnoredDialects(text, draft, dialectJob?.dialect)
-  noteInactiveDirectives(text, below, draft)
+  noteInactiveDirectives(text, directivesIn(text).below, draft)
   const job: JobText = { ...draft.finish(WHOLE), isScript: true }
   if (!slurm) return job
   return {
@@ -69,8 +128,8 @@ function runnableText(text: string, isBatch: boolean, draft: Draft): string {
 
 /** Gives `srun` and the `SLURM_` variables to a single-node script that uses them but has no directives. */
 function offerSlurmEnvironment(text: string, draft: Draft, { overrides }: ReadOptions): void {
-  const nodes = overrides?.['nodes'] ?? draft.get(['nodes']) ?? 1
-  if (nodes === 1 && !draft.has('tasks') && /\bSLURM_|\bsrun\b/.test(text)) draft.setDefault(['tasks'], {})
+  if ((overrides?.['nodes'] ?? 1) !== 1 || directivesIn(text).above.length > 0) return
+  if (/^(?![ \t]*#).*\b(SLURM_|srun\b)/m.test(text)) draft.setDefault(['tasks'], {})
 }
 
 /** Parses the `#ROOST` lines as one YAML table. Everything else is blanked out, so that positions match the script. */

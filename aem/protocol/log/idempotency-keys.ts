@@ -9,7 +9,7 @@ import { withoutSecrets } from '../jobspec/index.ts'
  */
 export class IdempotencyKeys {
   readonly #crypto: Pick<Crypto, 'hash'>
-  /** The job id, and a digest of the description and inputs, by key. */
+  /** The job id, and its fingerprint or a digest of its description and inputs, by key. */
   readonly #jobs = new Map<string, { readonly jobId: JobId; readonly digest: string }>()
 
   constructor(crypto: Pick<Crypto, 'hash'>) {
@@ -38,6 +38,8 @@ export class IdempotencyKeys {
   }
 
   #digestOf({ body }: CheckedStatement): string {
+    const { fingerprint } = body as { readonly fingerprint?: string }
+    if (fingerprint !== undefined) return fingerprint
     const { description, inputs } = body as { readonly description: Plain; readonly inputs: { name: string }[] }
     // Secrets are salted, so their hash differs with each submission.
     return this.#crypto.hash([description, withoutSecrets(inputs)]).join(' ')

@@ -46,7 +46,7 @@ export class ReplicaFormats {
       `this job needs a newer version of roost on the replicas of this node's job log: ${names.toSorted().join(', ')}`,
       {
         certain: true,
-        hint: 'upgrade them; if the grid has other upgraded machines, the replicas are moving there, so try again in a minute',
+        hint: 'upgrade them; if the grid has other upgraded machines, the replicas are moving there, so try again in a minute. A batch script with the line `#ROOST batch: false` runs as in the older version',
       },
     )
   }

@@ -32,7 +32,7 @@ import {
   type JobDescription,
 } from '../jobspec/index.ts'
 import type { Assignment } from './unit-log.ts'
-import { inputFiles, type InputFile, type UnitOrder } from './unit-order.ts'
+import { inputFiles, sha256, type InputFile, type UnitOrder } from './unit-order.ts'
 
 /**
  * The signed action that submits a job. Its body is `{ controller, description, inputs, key?, loans? }`, with the
@@ -74,6 +74,8 @@ const submissionBody = shape.record({
   description: (value: unknown) => value,
   inputs: inputFiles,
   key: shape.optional(shape.text(KEY_CHARS_MAX)),
+  /** Stands in for the description and inputs when two submissions with one key are compared. */
+  fingerprint: shape.optional(sha256),
   loans: shape.optional(shape.list(keyedVolumeGrantShape, VOLUMES_COUNT_MAX)),
 })
 

@@ -28,6 +28,20 @@ test('a script is submitted and runs', async () => {
   expect(await statusOf(wait(terminal.context, ['@last']))).toBe(0)
 })
 
+test('a key finds a batch script again after its folder has changed, unless its inputs or arguments differ', async () => {
+  const { context, lines } = terminalAt(await new Grid().add(0))
+  const [folder, file] = [temporaryDirectory(), fileOf(SCRIPT.replace('name: check', 'stage: { in: [data] }'))]
+  const options = { key: 'once', sbatch: [`--chdir=${folder}`, '--hold'] }
+  writeFileSync(join(file, '../data'), 'first')
+  await submit(context, file, options)
+  writeFileSync(join(folder, 'submit.log'), 'retrying')
+  await submit(context, file, options)
+  expect(lines).toEqual([lines[0], lines[0]])
+  await expect(submit(context, file, { ...options, args: ['x'] })).rejects.toMatchObject({ code: 'CONFLICT' })
+  writeFileSync(join(file, '../data'), 'second')
+  await expect(submit(context, file, options)).rejects.toMatchObject({ code: 'CONFLICT' })
+})
+
 test('a dry run shows the job and what it would match, and submits nothing', async () => {
   const node = await new Grid().add(0)
   node.attributes = { Cores: 4 }
