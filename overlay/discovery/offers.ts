@@ -1,4 +1,10 @@
-import { checkAttributes, equalAttributes, knownAttribute, withUniqueNames, type Attributes } from '../attributes/index.ts'
+import {
+  checkAttributes,
+  equalAttributes,
+  knownAttribute,
+  withUniqueNames,
+  type Attributes,
+} from '../attributes/index.ts'
 
 /** The maximum number of sources. The host has one, and each plugin has one or two. */
 const SOURCE_COUNT_MAX = 64

@@ -11,7 +11,12 @@ export function withExpandedInputs(args: readonly string[], flag: '--in' | '--ea
   const named = new Set(args.filter((_, at) => at < end && args[at - 1] === flag).map(normalize))
   let isInList = false
   return args.flatMap((word, at) => {
-    const isExtra = isInList && !word.startsWith('-') && !named.has(normalize(word)) && existsSync(word) && !isProgram(word, args[at - 1] ?? '')
+    const isExtra =
+      isInList &&
+      !word.startsWith('-') &&
+      !named.has(normalize(word)) &&
+      existsSync(word) &&
+      !isProgram(word, args[at - 1] ?? '')
     isInList = isExtra || (at < end && args[at - 1] === flag)
     return isExtra ? [flag, word] : word
   })

@@ -72,7 +72,8 @@ function parseBatchJob(script: Script, dialectJob?: DialectJob): JobText {
   // Tasks on several nodes cannot be checkpointed, but the first release ran such scripts.
   if (fields['checkpoint'] && Number(draft.get(['nodes'])) > 1 && !fields['tasks'] && !script.native?.fields['batch']) {
     const job = parsePlainJob(script)
-    const note = 'checkpoint: on several nodes this implies `batch: false`, so the script runs on every node, without your folder or srun'
+    const note =
+      'checkpoint: on several nodes this implies `batch: false`, so the script runs on every node, without your folder or srun'
     return { ...job, notes: [...job.notes, where(script.file, originOf(script, ['checkpoint']), note)] }
   }
   setBatchJob(draft, { text, invocation, ...translated, batch: combine(reading.vishnu, slurm.batch, draft) }, WHOLE)

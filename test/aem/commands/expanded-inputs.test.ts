@@ -13,5 +13,5 @@ test.each([
 ])('reads `%s` as `%s`', (typed, meant) => {
   const root = folderWith({ a: '', b: '', c: '' })
   const words = (text: string): string[] => text.split(' ').map((word) => word.replace('@', `${root}/`))
-  expect(withExpandedInputs(words(typed))).toEqual(words(meant))
+  expect(withExpandedInputs(words(typed), '--in')).toEqual(words(meant))
 })
