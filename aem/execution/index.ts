@@ -28,7 +28,7 @@ export {
   type FileSource,
   type SandboxSource,
 } from './staging/index.ts'
-export { ExecSession, startSession, type ExecOutput } from './exec/index.ts'
+export { ExecSession, onceIsolated, startSession, type RunningUnit, type ExecOutput } from './exec/index.ts'
 export { SharedFileSystems, type FolderAccess } from './folders/index.ts'
 export { LAUNCHER_OPTIONS, LocalLauncher, type LauncherDependencies, type LauncherOptions } from './local-launcher.ts'
 export { probeHost, type HostCapabilities } from './host-capabilities.ts'

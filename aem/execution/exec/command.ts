@@ -1,8 +1,9 @@
 import { readFileSync } from 'node:fs'
+import { RoostError } from '../../../overlay/index.ts'
 import type { UnitOrder } from '../../protocol/index.ts'
 import type { Cgroup } from '../cgroup/index.ts'
 import type { Confinement } from '../confinement.ts'
-import { enterView, packEnvironment } from '../isolation/index.ts'
+import { enterView, hasCompleteView, packEnvironment } from '../isolation/index.ts'
 import { findProcesses } from '../unit-processes.ts'
 import type { UnitDirectory } from '../unit-directory.ts'
 import { SCRIPTS } from '../scripts/index.ts'
@@ -66,17 +67,20 @@ export function wrapForUnit(
   return { argv, env: { ...remote?.env, ...packed, PATH: outerPath, ROOST_SANDBOX: directory.work } }
 }
 
-/** Finds process 1 of an isolated unit's PID namespace, which lives as long as the namespace. */
+/**
+ * Finds process 1 of an isolated unit's PID namespace, which lives as long as the namespace. Throws `CONFLICT` until the
+ * isolation is complete.
+ */
 function processWithin(directory: UnitDirectory): number {
   const trace = { group: directory.group, shim: directory.shim, sandbox: directory.work }
   const within = findProcesses(trace).find(({ pid }) => {
     try {
       // NSpid lists a process's ids from our namespace inwards (proc(5)).
-      return /^NSpid:\t\d+\t1$/m.test(readFileSync(`/proc/${pid}/status`, 'utf8'))
+      return /^NSpid:\t\d+\t1$/m.test(readFileSync(`/proc/${pid}/status`, 'utf8')) && hasCompleteView(pid)
     } catch {
       return false
     }
   })
-  if (within === undefined) throw new Error('the unit has no processes yet')
+  if (within === undefined) throw new RoostError('CONFLICT', 'the unit is still starting')
   return within.pid
 }

@@ -1,5 +1,5 @@
 export { packEnvironment } from './environment.ts'
-export { enterView } from './enter.ts'
+export { enterView, hasCompleteView } from './enter.ts'
 export { findIsolation } from './find.ts'
 export { NOBODY, type IsolatedView, type Isolator, type UnitUser, type HostMount } from './isolator.ts'
 export { CONTAINER_ROOT } from './enter-command.ts'

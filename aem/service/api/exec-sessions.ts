@@ -1,8 +1,22 @@
 import { randomUUID } from 'node:crypto'
 import type { Caller } from '../../../overlay/contract/index.ts'
 import { RoostError, type PeerId } from '../../../overlay/index.ts'
-import { startSession, type ExecSession, type BackEnd, type ExecOutput } from '../../execution/index.ts'
-import { EXEC_ACTION, readExec, type CheckStatement, type TerminalSize, type UnitId } from '../../protocol/index.ts'
+import {
+  onceIsolated,
+  startSession,
+  type RunningUnit,
+  type ExecSession,
+  type BackEnd,
+  type ExecOutput,
+} from '../../execution/index.ts'
+import {
+  EXEC_ACTION,
+  readExec,
+  type CheckStatement,
+  type Exec,
+  type TerminalSize,
+  type UnitId,
+} from '../../protocol/index.ts'
 import { arrivedVia } from '../http/index.ts'
 
 /** Maximum number of concurrent exec sessions on a node. */
@@ -34,20 +48,28 @@ export class ExecSessions {
    * Starts a session. The request must be signed by the job's owner and arrive through the node that it names. Returns
    * NDJSON: one line with the session id, then one for each chunk of output and for the exit.
    */
-  open(unitId: UnitId, statement: Parameters<CheckStatement>[0], caller: Caller): ReadableStream<Uint8Array> {
-    const unit = this.#launcher.runningUnit(unitId)
+  async open(
+    unitId: UnitId,
+    statement: Parameters<CheckStatement>[0],
+    caller: Caller,
+  ): Promise<ReadableStream<Uint8Array>> {
+    const find = (): RunningUnit => this.#launcher.runningUnit(unitId)
+    const { order } = find()
     const { owner, body } = this.#check(statement, EXEC_ACTION, { fresh: true })
     const request = readExec(body, 'exec')
     const { jobId, unit: index, via } = request
-    const { order } = unit
     if (owner !== order.owner || jobId !== order.jobId || index !== order.index || !arrivedVia(via, caller, this.#self))
       throw new RoostError('DENIED', `only its owner may run commands in job ${order.jobId}`)
+    return onceIsolated(find, (unit) => this.#start(unit, request))
+  }
+
+  #start(unit: RunningUnit, request: Exec): ReadableStream<Uint8Array> {
     if (this.#sessions.size >= SESSIONS_COUNT_MAX)
       throw new RoostError('BUSY', `this node has reached its limit of ${SESSIONS_COUNT_MAX} exec sessions`)
     const session = startSession(unit, request)
     const name = randomUUID()
     this.#sessions.set(name, session)
-    void this.#launcher.whenEnded(unitId).then(() => session.end())
+    void this.#launcher.whenEnded(unit.order.unitId).then(() => session.end())
     const lines = new TransformStream<ExecOutput, Uint8Array>({
       start: (controller) => controller.enqueue(line({ session: name })),
       transform: (output, controller) => controller.enqueue(line(encodeOutput(output))),

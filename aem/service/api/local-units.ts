@@ -17,7 +17,7 @@ export class LocalUnitApi {
   }
 
   /** Opens an exec session in a unit that runs on this node. */
-  unitExec(unitId: UnitId, statement: Uint8Array, { caller }: ApiRequest): ReadableStream<Uint8Array> {
+  unitExec(unitId: UnitId, statement: Uint8Array, { caller }: ApiRequest): Promise<ReadableStream<Uint8Array>> {
     return this.#dependencies.sessions.open(unitId, decodeStatement(statement), caller)
   }
 

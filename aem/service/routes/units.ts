@@ -144,7 +144,7 @@ export function unitRoutes({ units, localUnits }: RouteHandlers) {
     .openapi(routes.unitExec, async (context) => {
       const unitId = requireUnitId(context.req.valid('param').unitId)
       const statement = new Uint8Array(await context.req.arrayBuffer())
-      return stream(context, NDJSON, localUnits.unitExec(unitId, statement, requestOf(context)))
+      return stream(context, NDJSON, await localUnits.unitExec(unitId, statement, requestOf(context)))
     })
     .openapi(routes.unitWriteExec, async (context) => {
       await localUnits.unitWriteExec(context.req.valid('param').session, context.req.valid('json'))

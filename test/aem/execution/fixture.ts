@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { expect, onTestFinished } from 'vitest'
 import {
   ExecSession,
+  onceIsolated,
   LocalLauncher,
   type BackEnd,
   type LauncherDependencies,
@@ -97,7 +98,10 @@ export async function execIn(
   terminal?: ConstructorParameters<typeof ExecSession>[2],
 ): Promise<{ stdout: string; stderr: string; code: number }> {
   const heard = { stdout: '', stderr: '', code: -1 }
-  const session = new ExecSession(launcher.runningUnit(unitId), ['sh', '-c', text], terminal)
+  const session = await onceIsolated(
+    () => launcher.runningUnit(unitId),
+    (unit) => new ExecSession(unit, ['sh', '-c', text], terminal),
+  )
   for await (const output of session.output()) {
     if ('stdout' in output) heard.stdout += Buffer.from(output.stdout).toString()
     else if ('stderr' in output) heard.stderr += Buffer.from(output.stderr).toString()

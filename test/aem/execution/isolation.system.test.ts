@@ -247,6 +247,16 @@ describe.each(isolators)('isolated by $name, a unit', ({ isolator }) => {
     await started.exitOf(order.unitId)
   })
 
+  test('can be entered only after the files of the host are hidden', async () => {
+    const started = startLauncher({ capabilities: { isolator } })
+    const order = isolated('exec sleep 100')
+    await started.launcher.start(order)
+    await until(() => started.launcher.directoryOf(order.unitId).group !== undefined)
+    expect(await execIn(started, order, 'readlink /var/tmp')).toEqual({ stdout: '/tmp\n', stderr: '', code: 0 })
+    await started.launcher.signal(order.unitId, 'KILL')
+    await started.exitOf(order.unitId)
+  })
+
   test('can be suspended and resumed', async () => {
     const started = startLauncher({ capabilities: { isolator } })
     const order = isolated('while :; do echo x; sleep 0.02; done')
