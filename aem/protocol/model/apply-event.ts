@@ -2,10 +2,12 @@ import type { PeerId } from '../../../overlay/index.ts'
 import { parseElementId, shorten, unitIdOf, type JobId } from '../base/index.ts'
 import { spanOf, timesText, type RetryCounts } from '../jobspec/index.ts'
 import {
+  countOf,
   firstProgress,
   progressAfter,
   progressAtEnd,
   progressText,
+  runningCountOf,
   stateOfArray,
   type ArrayProgress,
 } from './array-progress.ts'
@@ -204,7 +206,10 @@ function firstView(event: JobEvent & { type: 'submitted' }): JobView {
 }
 
 function reasonOfArray(array: ArrayProgress, held?: JobView['held']): string {
-  return held ? shorten(`${progressText(array)}; held: ${held.reason}`) : progressText(array)
+  const progress = progressText(array)
+  if (held) return shorten(`${progress}; held: ${held.reason}`)
+  const isStalled = runningCountOf(array) === 0 && countOf(array, 'queued') > 0
+  return isStalled && array.waitReason ? shorten(`${progress}; ${array.waitReason}`) : progress
 }
 
 /** Resets the state for a new attempt, which also clears any suspension. */

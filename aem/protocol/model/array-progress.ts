@@ -11,6 +11,8 @@ export interface ArrayProgress {
   readonly counts: readonly number[]
   /** The unsuccessful element with the lowest index, which determines the array's outcome. */
   readonly fault?: Fault
+  /** Why an element last had to wait, unless one has been placed since. */
+  readonly waitReason?: string | undefined
 }
 
 export type ElementStates = Pick<ArrayProgress, 'indexes' | 'states'>
@@ -38,7 +40,7 @@ export function progressAfter(
 ): ArrayProgress {
   const states = progress.states.slice()
   const counts = [...progress.counts]
-  let { fault } = progress
+  let { fault, waitReason } = progress
   for (const { element, event } of events) {
     const position = positionOf(progress, element)
     const state = stateAfter(event, hasInputs)
@@ -46,10 +48,12 @@ export function progressAfter(
     counts[states[position]!]!--
     states[position] = JOB_STATES.indexOf(state)
     counts[states[position]]!++
+    if (event.type === 'queued') waitReason = event.reason
+    else if (event.type === 'placed') waitReason = undefined
     if (event.type === 'ended' && event.state !== 'done' && element < (fault?.element ?? Infinity))
       fault = { element, state: event.state, exitCode: event.exitCode, reason: event.reason }
   }
-  return { ...progress, states, counts, ...(fault && { fault }) }
+  return { ...progress, states, counts, waitReason, ...(fault && { fault }) }
 }
 
 /** Marks the elements that never started as cancelled when the array ends. */

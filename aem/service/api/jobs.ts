@@ -145,6 +145,11 @@ export class JobApi {
   }
 }
 
+/** A job with tasks releases its other units when its command ends, but they still count. */
+function unitsCountOf(view: JobView): number {
+  return (view.description.tasks ? view.units : ownUnits(view)).length
+}
+
 function summaryOf(view: JobView): JobSummary {
   const { id, owner, state, reason, controller, description, array, reserved } = view
   const { submittedAtMs, startedAtMs, endedAtMs, exitCode } = view
@@ -156,7 +161,7 @@ function summaryOf(view: JobView): JobSummary {
     state,
     reason,
     controller,
-    unitsCount: array ? array.indexes.length * description.nodes : ownUnits(view).length,
+    unitsCount: array ? array.indexes.length * description.nodes : unitsCountOf(view),
     ...(reserved && { reserved: { ...reserved } }),
     submittedAtMs,
     ...(startedAtMs !== undefined && { startedAtMs }),
