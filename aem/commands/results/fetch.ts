@@ -18,6 +18,7 @@ import type { ResultPlan } from '../../service/index.ts'
 import { shortId } from '../client/index.ts'
 import { findPlan } from './plan.ts'
 import { FetchReport, filesText } from './report.ts'
+import { warnOfScriptErrors } from './script-errors.ts'
 import { resultSource } from './source.ts'
 
 interface FetchOptions {
@@ -30,6 +31,11 @@ interface FetchOptions {
   readonly selection?: Selection
 }
 
+export interface BringBackOptions {
+  /** Searches the job's output for errors, because the user has not seen it. */
+  readonly checksOutput?: boolean
+}
+
 export interface BroughtBack {
   readonly isComplete: boolean
   /** The fields to add to the command's JSON document. */
@@ -40,7 +46,7 @@ export interface BroughtBack {
  * Merges the results of a job that has ended into its folder, and reports on stderr. It works after Ctrl-C and never
  * throws, so that the caller can still exit with the job's status.
  */
-export async function bringBack(interruptible: CommandContext, id: string): Promise<BroughtBack> {
+export async function bringBack(interruptible: CommandContext, id: string, { checksOutput }: BringBackOptions = {}): Promise<BroughtBack> {
   const signal = interruptible.signal.aborted ? new AbortController().signal : interruptible.signal
   const fetch: CommandContext['fetch'] = (input, init) => interruptible.fetch(input, { ...init, signal })
   const context = { ...interruptible, signal, fetch }
@@ -51,8 +57,9 @@ export async function bringBack(interruptible: CommandContext, id: string): Prom
     if (folder && !folder.isShared) await fetchFolder(context, plan, { to: folderPath(plan) }, report)
     else if (!folder && outputs.length > 0)
       await fetchResults(context, plan, { to: '.', selection: { outputs }, updates: true }, report)
-    const paths = report.files.map(({ path }) => path)
+    const paths = [...new Set(report.files.map(({ path }) => path))]
     if (paths.length > 0) context.output.progress(`fetched ${filesText(paths.length, paths)}`)
+    if (checksOutput) await warnOfScriptErrors(context, plan)
     report.throwIfIncomplete()
     return { isComplete: true, report: report.toJSON() }
   } catch (thrown) {

@@ -2,7 +2,7 @@ import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import type { JobDescription, JobFields } from '../../protocol/index.ts'
 import { jobEnd, requestJson, shortId, type Submittable } from '../client/index.ts'
-import type { BroughtBack } from './fetch.ts'
+import type { BringBackOptions, BroughtBack } from './fetch.ts'
 
 /** What the commands that start jobs do about results. The code behind it is loaded only for jobs that need it. */
 
@@ -13,8 +13,8 @@ export async function withEarlierResults(context: CommandContext, job: Submittab
 }
 
 /** Merges the results of a job that has ended into its folder (fetch.ts). */
-export async function bringBack(context: CommandContext, id: string): Promise<BroughtBack> {
-  return (await import('./fetch.ts')).bringBack(context, id)
+export async function bringBack(context: CommandContext, id: string, options?: BringBackOptions): Promise<BroughtBack> {
+  return (await import('./fetch.ts')).bringBack(context, id, options)
 }
 
 /** Waits until a finished job's results would survive the loss of a node, and warns if they would not. */
@@ -40,16 +40,12 @@ export async function finishJob(context: CommandContext, id: string, { stage }: 
   const ended = await jobEnd(context, { id, lastNumber: 1 }).catch(async (thrown: unknown) => {
     if (!context.signal.aborted) throw asRoostError(thrown)
     const short = shortId(id)
-    context.output.progress(
-      `job ${short} continues; fetch its results with \`roost get ${short}\`, or stop it with \`roost cancel ${short}\``,
-      'warning',
-    )
     if (fetches) await bringBack(context, id)
-    throw new RoostError('CANCELLED', `stopped waiting before job ${id} ended`)
+    throw new RoostError('CANCELLED', `stopped waiting before job ${id} ended`, {hint: `job ${short} continues; fetch its results with \`roost get ${short}\`, or stop it with \`roost cancel ${short}\``})
   })
   const { state, exitCode, reason } = ended
   if (state !== 'done') context.output.progress(`job ${id} ${state}: ${reason}`)
-  const [back] = await Promise.all([fetches ? bringBack(context, id) : undefined, awaitBackups(context, id)])
+  const [back] = await Promise.all([fetches ? bringBack(context, id, { checksOutput: true }) : undefined, awaitBackups(context, id)])
   return {
     status: exitCode || Number(back?.isComplete === false),
     report: { state, exitCode, reason, ...back?.report },

@@ -9,6 +9,7 @@ import { sizeText } from '../../../terminal/index.ts'
 import { fetchFolder, fetchResults, folderPath } from './fetch.ts'
 import { findPlan } from './plan.ts'
 import { FetchReport, filesText, unitFields } from './report.ts'
+import { warnOfScriptErrors } from './script-errors.ts'
 import { resultSource } from './source.ts'
 
 export interface GetOptions {
@@ -47,6 +48,7 @@ export async function get(
   else if (plan.folder && !selection.paths && options.unit === undefined && options.attempt === undefined)
     await fetchFolder(context, plan, { to: to ?? folderPath(plan), force }, report)
   else await fetchResults(context, plan, { selection, to: to ?? '.', force, merge }, report)
+  if (plan.folder && !selection.paths) await warnOfScriptErrors(context, plan)
   report.throwIfIncomplete()
   if (report.files.length === 0 && !plan.folder?.isShared) await explainNoFiles(context, plan, selection)
   context.output.document(report.toJSON())
