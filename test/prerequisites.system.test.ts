@@ -1,8 +1,10 @@
+import { existsSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { isolators } from './aem/execution/isolators.ts'
 import { cgroupsV1, cgroupsV2 } from './aem/execution/host-capabilities.ts'
 import { findEnvironmentTools } from '../aem/execution/environments/tools.ts'
 import { hasRegistry } from './support/registry.ts'
+import { whyUnavailable } from './support/test-cluster.ts'
 
 // Some suites are generated from what the machine offers, so a missing tool leaves no skipped test for CI to notice.
 test.runIf(process.env['ROOST_TEST_STRICT'])('the machine has cgroups, and both isolators can run containers', () => {
@@ -15,4 +17,9 @@ test.runIf(process.env['ROOST_TEST_STRICT'])('the machine has cgroups, and both 
 
 test.runIf(process.env['ROOST_TEST_STRICT'])('the machine has uv, micromamba and docker-registry', () => {
   expect([...findEnvironmentTools(process.env).keys(), hasRegistry]).toEqual(['uv', 'micromamba', true])
+})
+
+test.runIf(process.env['ROOST_TEST_STRICT'])('the machine has Open MPI, a C compiler, Lmod and an SSH client', () => {
+  expect(whyUnavailable(['mpirun', 'mpicc', 'gcc', 'ssh'])).toBeUndefined()
+  expect(existsSync('/usr/share/lmod/lmod/libexec/lmod')).toBe(true)
 })
