@@ -6,6 +6,14 @@ import type { UnitOrder } from '../protocol/index.ts'
 /** Returns a node's IP address or host name, or undefined if it has none that can be dialled. */
 export type HostOf = (node: PeerId) => string | undefined
 
+/** Returns how many cores a node offers to jobs, if that is known. */
+export type CoresOf = (node: PeerId) => number | undefined
+
+/** Returns the cores of each unit of a job. They differ only if it has whole nodes. */
+export function coresPerUnit({ peers, index: own, cores, exclusive }: UnitOrder, coresOf?: CoresOf): number[] {
+  return peers.map((node, index) => (exclusive && index !== own ? (coresOf?.(node) ?? cores) : cores))
+}
+
 /**
  * The files that locate a job's units. `peers` has one line per unit with its index, node and address; `hosts` is an
  * Open MPI host file. They are outside the sandbox, so that an isolated unit cannot replace files that the daemon
@@ -22,7 +30,9 @@ export class PeersFiles {
     this.hosts = join(this.directory, 'hosts')
   }
 
-  write({ peers, absent, cores }: Pick<UnitOrder, 'peers' | 'absent' | 'cores'>, hostOf: HostOf): void {
+  write(order: UnitOrder, hostOf: HostOf, coresOf?: CoresOf): void {
+    const { peers, absent } = order
+    const cores = coresPerUnit(order, coresOf)
     const isFirst = mkdirSync(this.directory, { recursive: true, mode: 0o755 }) !== undefined
     // The first write need not be atomic, because the unit has not started.
     const put = isFirst ? write : replace
@@ -31,8 +41,8 @@ export class PeersFiles {
       .filter(({ index }) => !absent?.includes(index))
     const lines = units.map(({ index, node, host = '-' }) => `${index} ${node} ${host}\n`)
     // Open MPI refuses a host that is listed twice.
-    const slots = [...Map.groupBy(units, ({ host }) => host)].flatMap(([host, { length }]) =>
-      host === undefined ? [] : [`${host} slots=${cores * length}\n`],
+    const slots = [...Map.groupBy(units, ({ host }) => host)].flatMap(([host, onHost]) =>
+      host === undefined ? [] : [`${host} slots=${onHost.reduce((sum, { index }) => sum + cores[index]!, 0)}\n`],
     )
     put(this.peers, lines.join(''))
     put(this.hosts, slots.join(''))

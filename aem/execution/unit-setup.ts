@@ -24,7 +24,7 @@ import {
 import { packEnvironment, type IsolatedView } from './isolation/index.ts'
 import type { HostCapabilities } from './host-capabilities.ts'
 import { startShellShim, type StartedShim, type ShimOptions } from './shim/index.ts'
-import type { HostOf } from './peers.ts'
+import type { CoresOf, HostOf } from './peers.ts'
 import { savableCommand } from './process-checkpointers.ts'
 import { supervise, type ModuleCatalog, type StepService } from './tasks/index.ts'
 import { requireNotCancelled, type Unit } from './unit.ts'
@@ -61,6 +61,7 @@ export interface SetupDependencies {
   readonly files?: GridFiles | undefined
   /** Resolves node addresses for the peer files, which have none without it. */
   readonly hostOf?: HostOf
+  readonly coresOf?: CoresOf
   /** Required for `srun` inside units. */
   readonly steps?: StepService
   readonly modules?: ModuleCatalog
@@ -281,9 +282,9 @@ export class UnitSetup {
 
   /** Writes the peer files. Errors are only logged, so that a full disk does not fail the unit. */
   writePeerFiles({ order, directory }: Unit): void {
-    const { hostOf = () => undefined, log } = this.#dependencies
+    const { hostOf = () => undefined, coresOf, log } = this.#dependencies
     try {
-      directory!.peers.write(order, hostOf)
+      directory!.peers.write(order, hostOf, coresOf)
     } catch (cause) {
       log.warn({ unit: order.unitId, cause }, 'failed to write the peer files of a unit')
     }

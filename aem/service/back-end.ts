@@ -31,6 +31,7 @@ type Dependencies = Pick<
   | 'steps'
   | 'modules'
   | 'hostOf'
+  | 'coresOf'
   | 'onExit'
 >
 

@@ -126,6 +126,11 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     inheritResults: (order, directory, signal) => results.inherit(order, directory, signal),
     sandboxSource: (order, file) => (FILE_URL.test(file.url) ? submitterFiles : sandboxFiles).source(order, file),
     files,
+    coresOf: (node) => {
+      const attributes = host.nodes.get(node)?.attributes
+      const cores = attributes?.['JobCores'] ?? attributes?.['Cores']
+      return typeof cores === 'number' ? cores : undefined
+    },
     hostOf: (node) => hostIn(host.nodes.get(node)?.addresses ?? []),
     onExit: (unitId, exit) => {
       gpus?.released(agent.unit(unitId)?.order.devices)

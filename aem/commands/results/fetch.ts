@@ -46,7 +46,11 @@ export interface BroughtBack {
  * Merges the results of a job that has ended into its folder, and reports on stderr. It works after Ctrl-C and never
  * throws, so that the caller can still exit with the job's status.
  */
-export async function bringBack(interruptible: CommandContext, id: string, { checksOutput }: BringBackOptions = {}): Promise<BroughtBack> {
+export async function bringBack(
+  interruptible: CommandContext,
+  id: string,
+  { checksOutput }: BringBackOptions = {},
+): Promise<BroughtBack> {
   const signal = interruptible.signal.aborted ? new AbortController().signal : interruptible.signal
   const fetch: CommandContext['fetch'] = (input, init) => interruptible.fetch(input, { ...init, signal })
   const context = { ...interruptible, signal, fetch }

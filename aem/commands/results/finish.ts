@@ -41,11 +41,16 @@ export async function finishJob(context: CommandContext, id: string, { stage }: 
     if (!context.signal.aborted) throw asRoostError(thrown)
     const short = shortId(id)
     if (fetches) await bringBack(context, id)
-    throw new RoostError('CANCELLED', `stopped waiting before job ${id} ended`, {hint: `job ${short} continues; fetch its results with \`roost get ${short}\`, or stop it with \`roost cancel ${short}\``})
+    throw new RoostError('CANCELLED', `stopped waiting before job ${id} ended`, {
+      hint: `job ${short} continues; fetch its results with \`roost get ${short}\`, or stop it with \`roost cancel ${short}\``,
+    })
   })
   const { state, exitCode, reason } = ended
   if (state !== 'done') context.output.progress(`job ${id} ${state}: ${reason}`)
-  const [back] = await Promise.all([fetches ? bringBack(context, id, { checksOutput: true }) : undefined, awaitBackups(context, id)])
+  const [back] = await Promise.all([
+    fetches ? bringBack(context, id, { checksOutput: true }) : undefined,
+    awaitBackups(context, id),
+  ])
   return {
     status: exitCode || Number(back?.isComplete === false),
     report: { state, exitCode, reason, ...back?.report },

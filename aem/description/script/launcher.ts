@@ -3,6 +3,7 @@ import type { ReadOptions } from '../job-text.ts'
 import { prepareStreams, redirections, shellWord } from '../shell.ts'
 import type { Batch } from './batch.ts'
 import { isLiteral, type FolderPaths } from './folder-paths.ts'
+import { loginShellOf } from './login-shell.ts'
 import { moduleShellOf } from './module-loads.ts'
 import { encodeScript, printfEscaped } from './script-bytes.ts'
 
@@ -51,10 +52,10 @@ export function setLauncher(draft: Draft, launch: ScriptLaunch, origin: Origin, 
     ? ['"$@"']
     : mapped.map((arg, index) => (isLiteral(arg) ? `"\${${index + 1}}"` : shellWord(arg)))
   const prepare = `${write} >"$TMPDIR/$0" && chmod 700 "$TMPDIR/$0" && shift && ${prepareStreams(streams)}`
-  const command = [
-    ...before,
-    `${prepare}exec ${moduleShellOf(text)}"$TMPDIR/$0" ${words.join(' ')}${redirections(streams)}`,
-  ].join('\n')
+  const shell = (paths && loginShellOf(text)) ?? moduleShellOf(text)
+  const command = [...before, `${prepare}exec ${shell}"$TMPDIR/$0" ${words.join(' ')}${redirections(streams)}`].join(
+    '\n',
+  )
   draft.set(['run'], ['/bin/sh', '-c', command, 'script', isAttached ? ATTACHED_NAME : source, ...args], origin)
 }
 

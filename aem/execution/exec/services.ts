@@ -5,6 +5,7 @@ import { folderOf } from '../environment.ts'
 import { CONTAINER_ROOT } from '../isolation/index.ts'
 import { SCRIPTS } from '../scripts/index.ts'
 import { findProgram } from '../system/index.ts'
+import { withTools } from '../tasks/index.ts'
 import type { RunningUnit } from './command.ts'
 import { consolePath, dataFrame, endFrame, sizeFrame } from './console.ts'
 import { ExecSession } from './session.ts'
@@ -15,7 +16,7 @@ const DEFAULT_SIZE: TerminalSize = { rows: 24, columns: 80 }
 /** Starts the command or the built-in service that an owner's request names. */
 export function startSession(unit: RunningUnit, { service, address = [], command, terminal }: Exec): ExecSession {
   const root = unit.confinement?.image ? CONTAINER_ROOT : ''
-  if (service === undefined) return new ExecSession(unit, command, terminal)
+  if (service === undefined) return new ExecSession(unit, withTools(unit.directory, command), terminal)
   switch (service) {
     case 'console':
       return new ConsoleSession(unit, terminal ?? DEFAULT_SIZE)

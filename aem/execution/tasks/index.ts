@@ -1,4 +1,4 @@
 export { ModuleCatalog } from './module-catalog.ts'
 export { stepMessageSchema, type SendToUnit } from './messages.ts'
 export { StepService } from './step-service.ts'
-export { supervise } from './supervisor.ts'
+export { supervise, withTools } from './supervisor.ts'

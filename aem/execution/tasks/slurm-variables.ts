@@ -16,12 +16,14 @@ export function jobVariables({ jobId, name, array, arrayRange, attempt }: UnitOr
 }
 
 /** Returns the variables of sbatch(1) that describe the allocation, except for the names of its nodes. */
-export function allocationVariables(order: UnitOrder): Variables {
+export function allocationVariables(order: UnitOrder, coresPerNode: readonly number[]): Variables {
   const { jobId, tasks = {}, count: nodes, cores, memoryBytes, devices = [], env } = order
   const isCounted = tasks.count !== undefined || tasks.perNode !== undefined
   const tasksCount = isCounted ? taskCountOf(tasks, nodes) : undefined
   // Without a number of tasks, Slurm reports how many would fit.
-  const layout = isCounted ? tasks : { perNode: Math.max(1, Math.floor(cores / (tasks.cores ?? 1))) }
+  const layout = isCounted
+    ? tasksPerNode(tasks, nodes)
+    : coresPerNode.map((count) => Math.max(1, Math.floor(count / (tasks.cores ?? 1))))
   const isMemoryPerNode = !('SLURM_MEM_PER_CPU' in env || 'SLURM_MEM_PER_GPU' in env)
   return {
     SLURM_CLUSTER_NAME: 'roost',
@@ -36,10 +38,10 @@ export function allocationVariables(order: UnitOrder): Variables {
     SLURM_NTASKS: tasksCount,
     SLURM_NPROCS: tasksCount,
     SLURM_NTASKS_PER_NODE: tasks.perNode,
-    SLURM_TASKS_PER_NODE: countsText(tasksPerNode(layout, nodes)),
+    SLURM_TASKS_PER_NODE: countsText(layout),
     SLURM_CPUS_PER_TASK: tasks.cores,
     SLURM_CPUS_ON_NODE: cores,
-    SLURM_JOB_CPUS_PER_NODE: countsText(Array.from({ length: nodes }, () => cores)),
+    SLURM_JOB_CPUS_PER_NODE: countsText(coresPerNode),
     SLURM_MEM_PER_NODE: memoryBytes && isMemoryPerNode ? Math.ceil(memoryBytes / 1024 ** 2) : undefined,
     SLURM_MEM_PER_CPU: undefined,
     SLURM_GPUS_PER_TASK: tasks.gpus,

@@ -1,9 +1,9 @@
-import { chmodSync, chownSync, lstatSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
+import { chmodSync, chownSync, existsSync, lstatSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { RoostError } from '../../../overlay/index.ts'
 import { taskCountOf, tasksPerNode, type UnitOrder } from '../../protocol/index.ts'
-import { folderOf } from '../environment.ts'
-import type { HostOf } from '../peers.ts'
+import { folderOf, HOME_NAME } from '../environment.ts'
+import { coresPerUnit, type CoresOf, type HostOf } from '../peers.ts'
 import { SCRIPTS } from '../scripts/index.ts'
 import type { ShimOptions } from '../shim/index.ts'
 import { quoted } from '../system/index.ts'
@@ -26,6 +26,7 @@ type Launch = Pick<ShimOptions, 'run' | 'timeMs' | 'graceMs'>
 
 interface SupervisorOptions {
   readonly hostOf?: HostOf | undefined
+  readonly coresOf?: CoresOf | undefined
   /** Set in a batch system. `slurm` leaves the tasks to the cluster's own srun. */
   readonly batch?: 'one-host' | 'slurm'
 }
@@ -34,8 +35,13 @@ interface SupervisorOptions {
 const START_SKEW_MS = 30 * 60_000
 /** The signals that the supervisor survives and that srun passes on. */
 const SIGNALS = 'HUP INT QUIT ABRT USR1 USR2 ALRM TERM URG XCPU'
-const UNAVAILABLE = `sacct sacctmgr salloc sattach sbatch sbcast scancel seff sgather sinfo sprio squeue sreport sshare
-  sstat strigger`.split(/\s+/)
+const UNAVAILABLE = 'sacctmgr salloc sattach sbatch sbcast scancel sgather sinfo squeue strigger'.split(' ')
+/** Scripts often end with one of these reports, whose failure would fail a job that has done its work. */
+const SKIPPED = 'sacct seff sprio sreport sshare sstat'.split(' ')
+/** Creates empty profiles in a unit's private home directory, because scripts source them under `set -e`. */
+const CREATE_PROFILES = `[ "$HOME" != "$TMPDIR/${HOME_NAME}" ] ||
+  for _name in .bashrc .bash_profile .profile; do true >>"$HOME/$_name"; done`
+const SESSION_PROGRAM = 'session'
 
 /** Returns the changes to a unit's launch. Call it after the peer files are written. */
 export function supervise(unit: Unit, launch: Launch, options: SupervisorOptions): Partial<Launch> {
@@ -49,9 +55,14 @@ export function supervise(unit: Unit, launch: Launch, options: SupervisorOptions
   }
   const tools = new Tools(unit, directory, shell, options)
   const isHolder = tasks !== undefined && order.index > 0
-  const supervisor = tools.writeProgram('supervisor', [
+  const setup = [
     ...(tasks || modules ? moduleSetup(order, tools) : []),
     ...(tasks ? taskSetup(order, directory, tools, options) : []),
+  ]
+  if (setup.length > 0) tools.writeProgram(SESSION_PROGRAM, [...setup, 'exec "$@"'])
+  const supervisor = tools.writeProgram('supervisor', [
+    '_is_supervisor=1',
+    ...setup,
     warningSettings(order),
     SCRIPTS[isHolder ? 'tasks/hold.sh' : 'tasks/supervise.sh'],
   ])
@@ -61,6 +72,17 @@ export function supervise(unit: Unit, launch: Launch, options: SupervisorOptions
     run: [supervisor, ...(typeof launch.run === 'string' ? ['sh', '-c', prefix + launch.run] : launch.run)],
     graceMs,
   }
+}
+
+/** Gives a command of `roost exec` or `roost ssh` the tools, variables and modules of the unit's own command. */
+export function withTools({ peers }: UnitDirectory, command: readonly string[]): readonly string[] {
+  const program = join(peers.directory, SESSION_PROGRAM)
+  return existsSync(program) ? [program, ...command] : command
+}
+
+/** Restricts commands to the start of the unit, so that sessions do not repeat them. */
+function atStart(...commands: string[]): string {
+  return ['if [ "$_is_supervisor" ]; then', ...commands, 'fi'].join('\n')
 }
 
 /**
@@ -142,8 +164,11 @@ function taskSetup(order: UnitOrder, directory: UnitDirectory, tools: Tools, opt
   const common = [
     defaults({ ...jobVariables(order), SLURM_SUBMIT_DIR: folderOf(order, directory) }),
     `export ROOST_TASKS=${taskCountOf(tasks, count)} ROOST_TASKFILE="$_spool/task-hosts" ROOST_TMPDIR="$TMPDIR"`,
+    // Slurm itself does not set this, but many sites do.
+    'export SLURM_TMPDIR="${SLURM_TMPDIR:-$TMPDIR}"',
+    atStart(CREATE_PROFILES),
   ]
-  if (options.batch === 'slurm') return [...common, 'srun printenv SLURMD_NODENAME | sort >"$ROOST_TASKFILE"']
+  if (options.batch === 'slurm') return [...common, atStart('srun printenv SLURMD_NODENAME | sort >"$ROOST_TASKFILE"')]
   installSlurmTools(tools, count)
   // The names are safe in double quotes. In a batch system, only the unit knows its host.
   const names = count > 1 ? nodeNamesOf(order.peers.map((node) => options.hostOf?.(node))) : ['${_host%%.*}']
@@ -164,13 +189,14 @@ function taskSetup(order: UnitOrder, directory: UnitDirectory, tools: Tools, opt
   return [
     ...common,
     '_host=$(uname -n) _now=$(date +%s)',
-    defaults({ ...allocationVariables(order), ...mpiDefaults(names) }),
+    atStart('echo "$_now" >"$_spool/start-time"'),
+    '[ -s "$_spool/start-time" ] && read -r _now <"$_spool/start-time"',
+    defaults({ ...allocationVariables(order, coresPerUnit(order, options.coresOf)), ...mpiDefaults(names) }),
     defaults(computed, (text) => `"${text}"`),
     // A real Slurm command that is called by its path must not act on another job with the same number.
     'export SLURM_CONF=/dev/null',
-    `printf '%s\\n'${taskHosts.join('')} >"$ROOST_TASKFILE"`,
     'keep_secrets',
-    'print_call >"$_spool/environment"',
+    atStart(`printf '%s\\n'${taskHosts.join('')} >"$ROOST_TASKFILE"`, 'print_call >"$_spool/environment"'),
   ]
 }
 
@@ -181,6 +207,12 @@ function installSlurmTools(tools: Tools, nodesCount: number): void {
   const [first, ...others] = UNAVAILABLE
   const refusal = 'not available inside a roost job, which has only srun and scontrol show; use roost outside the job'
   tools.writeProgram(`bin/${first}`, [`echo "\${0##*/}: ${refusal}" >&2`, 'exit 1'], others)
+  const [report, ...reports] = SKIPPED
+  tools.writeProgram(
+    `bin/${report}`,
+    ['echo "${0##*/}: skipped inside a roost job; for its usage, run: roost show $ROOST_JOB" >&2'],
+    reports,
+  )
   if (nodesCount > 1) tools.writeProgram('bin/mpirun', ['run_launcher "${0##*/}" "$@"'], ['mpiexec'])
 }
 

@@ -54,7 +54,12 @@ function outcomeOfArray({ cancelling }: JobView, array: ArrayProgress): Outcome 
   const { fault, indexes } = array
   if (cancelling)
     return { state: 'cancelled', exitCode: fault?.exitCode || EXIT_CODES.cancelled, reason: cancelling.reason }
-  if (!fault) return { state: 'done', exitCode: 0, reason: indexes.length === 1 ? 'its only element is done' : `all ${indexes.length} elements are done` }
+  if (!fault)
+    return {
+      state: 'done',
+      exitCode: 0,
+      reason: indexes.length === 1 ? 'its only element is done' : `all ${indexes.length} elements are done`,
+    }
   const reason = shorten(`${progressText(array)}; element ${fault.element}: ${fault.reason}`)
   return { state: fault.state, exitCode: fault.exitCode, reason }
 }

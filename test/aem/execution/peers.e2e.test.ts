@@ -15,6 +15,15 @@ test('a unit gets a peer list and an MPI host file', async () => {
   expect(output).toBe(`0 ${NODE} 192.0.2.1\n1 ${OTHER} -\n192.0.2.1 slots=3\n`)
 })
 
+test('whole nodes are listed with their own sizes', async () => {
+  const started = startLauncher({ hostOf: (node) => (node === NODE ? 'small' : 'large'), coresOf: () => 8 })
+  const command = 'cat "$ROOST_HOSTFILE"; echo $SLURM_JOB_CPUS_PER_NODE $SLURM_TASKS_PER_NODE'
+  const order = orderFor(command, { peers, count: 2, cores: 2, exclusive: true, tasks: { cores: 2 } })
+  await run(started, order)
+  const output = readFileSync(started.launcher.directoryOf(order.unitId).stream('stdout'), 'utf8')
+  expect(output).toBe('small slots=2\nlarge slots=8\n2,8 1,4\n')
+})
+
 test("the peer list is updated when a node's address changes", async () => {
   const hosts = new Map([[OTHER, '192.0.2.2']])
   const started = startLauncher({ hostOf: (node) => hosts.get(node) })

@@ -84,6 +84,10 @@ describe.skipIf(missing || !existsSync(LMOD))('batch scripts on two hosts', () =
     expect((await machines[0]!.run('submit', 'absent.yaml')).stderr).toMatch(/tool\/9[^]*--ignore-modules/)
   })
 
+  test('a login shell keeps srun and module', async () => {
+    expect(await submit('login')).toMatchObject({ status: 0, stdout: expect.stringMatching(/1\.2\n1\.2\nnested\n$/) })
+  })
+
   test("on a Slurm back end, tasks start on one host with roost's srun and on several with Slurm's", async () => {
     const gateway = new Machine({ SLURM_CONF: process.env['SLURM_CONF']! })
     machines.push(gateway)

@@ -40,6 +40,44 @@ test('the command runs once, shares its files and secrets with remote tasks, and
   expect(status).toBe(3)
 })
 
+function submit(...args: string[]): Promise<Outcome> {
+  const cwd = join(first.home, 'project')
+  mkdirSync(cwd, { recursive: true })
+  return first.runWith({ cwd }, 'submit', `--export=FLAGS=${flags}`, ...args)
+}
+
+async function listed(id: string): Promise<{ reason: string; unitsCount: number }> {
+  return (await first.json('ps', '--all')).jobs.find((job: { id: string }) => job.id === id)
+}
+
+test('a session has srun and the variables of its job, and a finished job counts all its units', async () => {
+  const script = `srun sh -c 'touch "$FLAGS/open-$SLURM_PROCID"'; until [ -e "$FLAGS/close" ]; do sleep 0.1; done`
+  const id = (await submit('--nodes=2', '--wrap', script)).stdout.trim()
+  await flagged('open')
+  await until('the job is running', async () => (await first.json('show', id)).units[0].state === 'running')
+  const { stdout } = await first.run('exec', id, '--', 'sh', '-c', 'echo $SLURM_NNODES; srun printenv SLURM_NODEID')
+  writeFileSync(join(flags, 'close'), '')
+  expect(sorted(stdout)).toEqual(['0', '1', '2'])
+  await first.run('wait', id)
+  expect((await listed(id)).unitsCount).toBe(2)
+})
+
+test('a script can rely on common site conventions, and a missing program is reported', async () => {
+  const script = 'absent-solver; set -eu; . "$(printenv HOME)/.bashrc"; cd "$SLURM_TMPDIR"; sacct; seff $SLURM_JOB_ID'
+  const { status, stdout, stderr } = await submit('--wait', '--array=7', '--wrap', script)
+  const warning = /reported: .*absent-solver: .*not found/
+  expect([status, stderr]).toEqual([0, expect.stringMatching(warning)])
+  expect((await first.run('get', stdout.trim())).stderr).toMatch(warning)
+  expect((await listed(stdout.trim())).reason).toBe('its only element is done')
+})
+
+test('an array that fits no node says why', async () => {
+  const id = (await submit('--array=1-3', '--cpus-per-task=9999', '--wrap', 'true')).stdout.trim()
+  await until('the reason is known', async () => (await listed(id)).reason.includes('9999'))
+  expect((await listed(id)).reason).toMatch(/^3 queued; no node has cores: 9999/)
+  await first.run('cancel', id)
+})
+
 test('a killed srun ends its tasks and frees their cores', async () => {
   const { stdout } = await run(
     `srun sh -c 'echo $$ >"$FLAGS/pid-$SLURM_PROCID"; exec sleep 300' &
