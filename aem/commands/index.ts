@@ -1,7 +1,7 @@
 import type { CommandModule } from '../../overlay/contract/index.ts'
 import { registerControl } from './control/index.ts'
 import { registerInteractive } from './interactive/index.ts'
-import { registerLaunch } from './launch/index.ts'
+import { registerLaunch, registerRun } from './launch/index.ts'
 import { registerReservations } from './reservations/index.ts'
 import { registerResults } from './results/index.ts'
 import { registerStatus } from './status/index.ts'
@@ -10,7 +10,9 @@ export { submitFromDirectory } from './client/index.ts'
 
 /** Declares the job commands. Each implementation is loaded on first use. */
 export const commands: CommandModule = {
-  register(program, context) {
+  register(program, context, word) {
+    // Declaring all commands takes several per cent of the time of a short job.
+    if (word === 'run') return registerRun(program, context)
     registerLaunch(program, context)
     registerStatus(program, context)
     registerResults(program, context)

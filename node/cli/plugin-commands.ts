@@ -29,7 +29,7 @@ export async function addPluginCommands(program: Command, session: Session, word
   const owner = all.find((loaded) => 'plugin' in loaded && Object.hasOwn(loaded.plugin.commands?.words ?? {}, word))
   if (owner && 'plugin' in owner) {
     const module = await owner.plugin.commands!.load()
-    module.register(program, session)
+    module.register(program, session, word)
     return
   }
   const broken = all.find((loaded) => 'error' in loaded)

@@ -5,7 +5,8 @@ import type { SignedStatement } from './trust.ts'
 
 /** A plugin's CLI commands. The module is loaded only when one of them is run. */
 export interface CommandModule {
-  register(program: Command, context: CommandContext): void
+  /** Declares the commands. If `word` is given, it is the command being run, and the others may be left out. */
+  register(program: Command, context: CommandContext, word?: string): void
 }
 
 /** The facilities available to a CLI command. None of them loads daemon code. */

@@ -1,1 +1,1 @@
-export { registerLaunch } from './register.ts'
+export { registerLaunch, registerRun } from './register.ts'

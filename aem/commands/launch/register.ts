@@ -16,6 +16,13 @@ const MAP_URI = [
 
 /** Declares the commands that start jobs. */
 export function registerLaunch(program: Command, context: CommandContext): void {
+  registerSubmit(program, context)
+  registerConvert(program, context)
+  registerRun(program, context)
+  registerRerun(program, context)
+}
+
+function registerSubmit(program: Command, context: CommandContext): void {
   const submit = program
     .command('submit')
     .description('submit a job file without waiting for it')
@@ -40,6 +47,12 @@ export function registerLaunch(program: Command, context: CommandContext): void 
       requireQuotedPattern(file ?? '', options)
       await (await import('./submit.ts')).submit(context, file ?? 'wrap', { ...options, args })
     })
+  addJobOptions(submit)
+  addSbatchFlags(program, submit)
+  passArgumentsThrough(submit, context.output)
+}
+
+function registerConvert(program: Command, context: CommandContext): void {
   program
     .command('job')
     .description('convert job files between formats')
@@ -53,6 +66,10 @@ export function registerLaunch(program: Command, context: CommandContext): void 
     .action(async (file: string, options: { to: string }) =>
       (await import('./convert.ts')).convert(context, file, options),
     )
+}
+
+/** Declares `roost run` alone. */
+export function registerRun(program: Command, context: CommandContext): void {
   const run = program
     .command('run')
     .description('run a command on the grid; streams its output and exits with its status')
@@ -76,6 +93,11 @@ export function registerLaunch(program: Command, context: CommandContext): void 
     )
     .option('--label', 'prefix each output line with its unit, even if output is redirected')
     .action(async (words: string[], options: RunOptions) => (await import('./run.ts')).run(context, words, options))
+  addJobOptions(run)
+  guardCommandWords(run)
+}
+
+function registerRerun(program: Command, context: CommandContext): void {
   const rerun = program
     .command('rerun')
     .description(
@@ -89,10 +111,5 @@ export function registerLaunch(program: Command, context: CommandContext): void 
     .option('-d, --detach', "print the new job's id instead of waiting for it")
     .option('--label', 'prefix each output line with its unit, even if output is redirected')
     .action(async (job: string, options: RerunOptions) => (await import('./rerun.ts')).rerun(context, job, options))
-  addJobOptions(submit)
-  addSbatchFlags(program, submit)
-  passArgumentsThrough(submit, context.output)
-  addJobOptions(run)
-  guardCommandWords(run)
   addJobOptions(rerun, 'Arrays')
 }
