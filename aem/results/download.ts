@@ -76,7 +76,7 @@ class Downloader implements Download {
       await this.#plan(listed).catch((thrown: unknown) => this.#fail(listed, writeError(thrown)))
       if (slice.isOver) await slice.next()
     }
-    const groups = Map.groupBy(this.#missing, ({ holder, unit }) => `${holder} ${unit.node}`)
+    const groups = Map.groupBy(this.#missing, ({ replica, unit }) => `${replica} ${unit.node}`)
     await inBatches(groups.values(), FILES_PER_REQUEST_MAX, (batch) => this.#fetch(batch))
   }
 
@@ -133,9 +133,9 @@ class Downloader implements Download {
   }
 
   async #fetch(batch: readonly [Target<FileEntry>, ...Target<FileEntry>[]]): Promise<void> {
-    const [{ holder, unit }] = batch
+    const [{ replica, unit }] = batch
     const files = batch.map((one) => ({ unitId: one.unit.unitId, name: one.entry.name, bytes: one.entry.bytes }))
-    const decoder = new FileDecoder(this.#source.read({ node: unit.node, holder, files }))
+    const decoder = new FileDecoder(this.#source.read({ node: unit.node, replica, files }))
     let broken: RoostError | undefined
     for (const target of batch) {
       if (!broken) await this.#receive(decoder, target).catch((thrown: unknown) => (broken = asRoostError(thrown)))

@@ -57,7 +57,7 @@ export interface Selection {
 /** A line of a listing. Each unit's entries are followed by `end`, which names the node that has them, or by `error`. */
 export type ListLine = { readonly unitId: UnitId } & (
   | { readonly type: 'entry'; readonly entry: ResultEntry; readonly matched?: readonly string[] }
-  | { readonly type: 'end'; readonly holder: PeerId }
+  | { readonly type: 'end'; readonly replica: PeerId }
   | { readonly type: 'error'; readonly error: unknown }
 )
 
@@ -83,6 +83,6 @@ export const resultEntry: Shape<ResultEntry> = shape.union({
 /** Validates a line from another node. */
 export const listLine: Shape<ListLine> = shape.union({
   entry: shape.record({ unitId: text, entry: resultEntry }),
-  end: shape.record({ unitId: text, holder: shape.peerId }),
+  end: shape.record({ unitId: text, replica: shape.peerId }),
   error: shape.record({ unitId: text, error: (value: unknown): object => Object(value) as object }),
 })

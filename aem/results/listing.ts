@@ -29,7 +29,7 @@ export interface FileRequest {
   /** The node that ran the units. */
   readonly node: PeerId
   /** The node that listed them. */
-  readonly holder: PeerId
+  readonly replica: PeerId
   /** `bytes` is the listed size. A file that has grown since is cut there. */
   readonly files: readonly { readonly unitId: UnitId; readonly name: string; readonly bytes: number }[]
 }
@@ -43,7 +43,7 @@ export interface ResultSource {
 
 export interface ListedEntry<Entry extends ResultEntry = ResultEntry> {
   readonly unit: ResultUnit
-  readonly holder: PeerId
+  readonly replica: PeerId
   readonly entry: Entry
 }
 
@@ -77,7 +77,7 @@ export async function listResults(
         if (line.type === 'entry') {
           found.get(line.unitId)?.push(line.entry)
           for (const path of line.matched ?? []) unmatched.delete(path)
-        } else outcomes.set(line.unitId, line.type === 'end' ? line.holder : errorFromRecord(line.error))
+        } else outcomes.set(line.unitId, line.type === 'end' ? line.replica : errorFromRecord(line.error))
       }
     } catch (thrown) {
       for (const unitId of unitIds) if (!outcomes.has(unitId)) outcomes.set(unitId, asRoostError(thrown))
@@ -88,7 +88,7 @@ export async function listResults(
   for (const unit of units) {
     const outcome = outcomes.get(unit.unitId) ?? new RoostError('CONNECTION_LOST', 'the file list is incomplete')
     if (outcome instanceof RoostError) failures.push({ unit, error: outcome })
-    else for (const entry of found.get(unit.unitId) ?? []) entries.push({ unit, holder: outcome, entry })
+    else for (const entry of found.get(unit.unitId) ?? []) entries.push({ unit, replica: outcome, entry })
   }
   return { entries, failures, unmatched: [...unmatched] }
 }

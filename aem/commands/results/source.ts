@@ -64,7 +64,7 @@ async function* listDeclared(
     const reason = 'the node runs an older version of roost, which lists only `stage.out`, up to 1,000 files'
     yield { type: 'entry', unitId, entry: { type: 'skipped', name: '.', reason, isError: !paths } }
   }
-  yield { type: 'end', unitId, holder: node }
+  yield { type: 'end', unitId, replica: node }
 }
 
 function filesPath(unitId: UnitId, rest = ''): string {

@@ -36,7 +36,7 @@ export class BackupFinder {
   }
 
   /** Returns the node that has the backup of a unit that ran on `node`, if one is reachable. */
-  async holderOf(node: PeerId, unitId: UnitId): Promise<PeerId | undefined> {
+  async replicaOf(node: PeerId, unitId: UnitId): Promise<PeerId | undefined> {
     const { host, store } = this.#dependencies
     if (await store.get(node, unitId)) return host.self
     const jobId = submittedIdOf(unitId)
@@ -52,15 +52,15 @@ export class BackupFinder {
     const { host, controllers, likelyHolders } = this.#dependencies
     const living = host.nodes.list().flatMap(({ id, state }) => (state === 'alive' ? [id] : []))
     const others = [...new Set([...likelyHolders(jobId), ...living])].filter((id) => id !== node && id !== host.self)
-    const holders = new Map<UnitId, PeerId>()
+    const replicas = new Map<UnitId, PeerId>()
     const signal = AbortSignal.timeout(ASK_TIMEOUT_MS)
-    const asking = others.slice(0, CONTROLLERS_ASKED_MAX).map(async (holder) => {
-      const response = await controllers.ask(holder, `/result-backups/${jobId}?node=${node}`, { signal })
+    const asking = others.slice(0, CONTROLLERS_ASKED_MAX).map(async (replica) => {
+      const response = await controllers.ask(replica, `/result-backups/${jobId}?node=${node}`, { signal })
       const { receipt, unitIds } = backupListSchema.parse(await boundedJson(response, LIST_BYTES_MAX))
-      if (host.runtime.crypto.verify(node, RECEIPT_CONTEXT, [jobId, holder], Buffer.from(receipt, 'hex')))
-        for (const unitId of unitIds) holders.set(unitId, holder)
+      if (host.runtime.crypto.verify(node, RECEIPT_CONTEXT, [jobId, replica], Buffer.from(receipt, 'hex')))
+        for (const unitId of unitIds) replicas.set(unitId, replica)
     })
     await Promise.allSettled(asking)
-    return holders
+    return replicas
   }
 }

@@ -6,7 +6,7 @@ import type { ControllerClient } from '../peers/index.ts'
 import type { PackedBackup } from './backup-file.ts'
 import { BATCH_BYTES_MAX, BATCH_PARTS_MAX, type BackupBatch } from './backup-store.ts'
 
-/** The signature context of a receipt, which signs `[job, holder]`. */
+/** The signature context of a receipt, which signs `[job, replica]`. */
 export const RECEIPT_CONTEXT = 'roost/result-backup/1'
 
 /** Array elements with less than this share a request, instead of delaying their exits. */
@@ -24,7 +24,7 @@ const TRIES_COUNT_MAX = 20
 /** The most backups that wait to be sent. Further units get none. */
 const PENDING_COUNT_MAX = 10_000
 const UPLOADS_COUNT_MAX = 4
-const HOLDERS_TRIED_MAX = 3
+const REPLICAS_TRIED_MAX = 3
 
 export interface BackupSenderDependencies {
   readonly host: Pick<Host, 'self' | 'nodes' | 'runtime' | 'log'>
@@ -129,13 +129,13 @@ export class BackupSender {
   async #deliver(group: readonly Pending[]): Promise<void> {
     const { self, nodes } = this.#dependencies.host
     const preferred = group.flatMap(({ order }) => [order.controller, ...(order.holders ?? [])])
-    const holders = [...new Set([...preferred, ...nodes.list().map(({ id }) => id)])].filter(
+    const replicas = [...new Set([...preferred, ...nodes.list().map(({ id }) => id)])].filter(
       (node) => node !== self && (nodes.get(node)?.state ?? 'alive') === 'alive',
     )
     let failure: unknown = new RoostError('PEER_UNREACHABLE', 'no other node is up')
-    for (const holder of holders.slice(0, HOLDERS_TRIED_MAX))
+    for (const replica of replicas.slice(0, REPLICAS_TRIED_MAX))
       try {
-        return await this.#upload(holder, group)
+        return await this.#upload(replica, group)
       } catch (thrown) {
         failure = thrown
       }
@@ -143,7 +143,7 @@ export class BackupSender {
     if (!(failure instanceof RoostError && failure.code === 'ROUTE_NOT_FOUND')) throw failure
   }
 
-  async #upload(holder: PeerId, group: readonly Pending[]): Promise<void> {
+  async #upload(replica: PeerId, group: readonly Pending[]): Promise<void> {
     const { host, controllers, keepMs } = this.#dependencies
     const receipts = new Map<JobId, Uint8Array>()
     const parts: BackupBatch['parts'][number][] = []
@@ -154,12 +154,14 @@ export class BackupSender {
       bytes = 0
       const signal = AbortSignal.any([late, this.#stopped.signal])
       const headers = { 'content-type': 'application/cbor' }
-      await (await controllers.ask(holder, '/result-backups', { method: 'POST', headers, body, signal })).body?.cancel()
+      await (
+        await controllers.ask(replica, '/result-backups', { method: 'POST', headers, body, signal })
+      ).body?.cancel()
     }
     for (const pending of group) {
       const { unitId, jobId } = pending.order
       const id = submittedIdOf(jobId)
-      const receipt = receipts.get(id) ?? host.runtime.crypto.sign(RECEIPT_CONTEXT, [id, holder])
+      const receipt = receipts.get(id) ?? host.runtime.crypto.sign(RECEIPT_CONTEXT, [id, replica])
       receipts.set(id, receipt)
       for await (const { offset, data } of this.#partsOf(pending)) {
         if (bytes + data.length > BATCH_BYTES_MAX || parts.length === BATCH_PARTS_MAX) await post()

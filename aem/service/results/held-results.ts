@@ -54,7 +54,7 @@ export class HeldResults {
           yield { type: 'entry', unitId, entry }
           if (slice.isOver) await slice.next()
         }
-        yield { type: 'end', unitId, holder: this.#dependencies.self }
+        yield { type: 'end', unitId, replica: this.#dependencies.self }
       } catch (thrown) {
         yield { type: 'error', unitId, error: asRoostError(thrown).toJSON() }
       }

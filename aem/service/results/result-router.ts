@@ -40,29 +40,29 @@ export class ResultRouter {
     const { held, finder } = this.#dependencies
     if (call.caller.via === 'peer') return yield* held.list(request, call)
     const { node } = request
-    const [direct, moved] = [[] as UnitId[], [] as { readonly unitId: UnitId; readonly holder: PeerId }[]]
+    const [direct, moved] = [[] as UnitId[], [] as { readonly unitId: UnitId; readonly replica: PeerId }[]]
     for (const unitId of request.unitIds) {
-      const holder = await this.#holderIfDead(node, unitId)
-      if (holder === undefined) direct.push(unitId)
-      else moved.push({ unitId, holder })
+      const replica = await this.#replicaIfDead(node, unitId)
+      if (replica === undefined) direct.push(unitId)
+      else moved.push({ unitId, replica })
     }
     const begun = new Set<UnitId>()
     for await (const line of this.#listAt(node, { ...request, unitIds: direct }, call)) {
       const { unitId } = line
       const isGone = line.type === 'error' && !begun.has(unitId) && GONE_CODES.has(errorFromRecord(line.error).code)
-      const holder = isGone ? await finder.holderOf(node, unitId) : undefined
+      const replica = isGone ? await finder.replicaOf(node, unitId) : undefined
       begun.add(unitId)
-      if (holder !== undefined) moved.push({ unitId, holder })
+      if (replica !== undefined) moved.push({ unitId, replica })
       else yield isGone ? { ...line, error: withoutBackup(errorFromRecord(line.error)).toJSON() } : line
     }
-    for (const [holder, units] of Map.groupBy(moved, (unit) => unit.holder))
-      yield* this.#listAt(holder, { ...request, unitIds: units.map(({ unitId }) => unitId) }, call)
+    for (const [replica, units] of Map.groupBy(moved, (unit) => unit.replica))
+      yield* this.#listAt(replica, { ...request, unitIds: units.map(({ unitId }) => unitId) }, call)
   }
 
   async read(request: FileRequest, call: ResultCall): Promise<AsyncIterable<Uint8Array>> {
     const { host, held } = this.#dependencies
-    if (request.holder === host.self || call.caller.via === 'peer') return held.read(request, call)
-    return bodyOf(await this.#post(request.holder, 'files', request, call))
+    if (request.replica === host.self || call.caller.via === 'peer') return held.read(request, call)
+    return bodyOf(await this.#post(request.replica, 'files', request, call))
   }
 
   /** Returns the output that `direct` gets from a unit's node, or else the output in its backup. */
@@ -74,36 +74,36 @@ export class ResultRouter {
   ): Promise<ReadableStream<Uint8Array>> {
     const { host, held, finder, controllers } = this.#dependencies
     if (call.caller.via === 'peer') return direct()
-    let holder = await this.#holderIfDead(node, unitId)
-    if (holder === undefined)
+    let replica = await this.#replicaIfDead(node, unitId)
+    if (replica === undefined)
       try {
         return await direct()
       } catch (thrown) {
         const error = asRoostError(thrown)
         if (!GONE_CODES.has(error.code)) throw thrown
-        holder = await finder.holderOf(node, unitId)
-        if (holder === undefined) throw withoutBackup(error)
+        replica = await finder.replicaOf(node, unitId)
+        if (replica === undefined) throw withoutBackup(error)
       }
-    if (holder === host.self) return ReadableStream.from((await held.backup(node, unitId, call)).log(stream, from))
+    if (replica === host.self) return ReadableStream.from((await held.backup(node, unitId, call)).log(stream, from))
     const path = `/units/${unitId}/backup/output?node=${node}&stream=${stream}&from=${from}`
-    return bodyOf(await controllers.ask(holder, path, forwardedInit(call)))
+    return bodyOf(await controllers.ask(replica, path, forwardedInit(call)))
   }
 
   /** Looks for a backup first if a node is known to be down, because dialling it can take many seconds. */
-  async #holderIfDead(node: PeerId, unitId: UnitId): Promise<PeerId | undefined> {
+  async #replicaIfDead(node: PeerId, unitId: UnitId): Promise<PeerId | undefined> {
     const { host, finder } = this.#dependencies
     const state = host.nodes.get(node)?.state
-    return state === 'dead' || state === 'left' ? finder.holderOf(node, unitId) : undefined
+    return state === 'dead' || state === 'left' ? finder.replicaOf(node, unitId) : undefined
   }
 
   /** Yields one node's listing without what was not requested. Every unit gets exactly one last line. */
-  async *#listAt(holder: PeerId, request: ListRequest, call: ResultCall): AsyncGenerator<ListLine, void, void> {
+  async *#listAt(replica: PeerId, request: ListRequest, call: ResultCall): AsyncGenerator<ListLine, void, void> {
     const selector = new Selector(request)
     const counts = new Map(request.unitIds.map((unitId) => [unitId, 0]))
     if (counts.size === 0) return
     let error = new RoostError('CONNECTION_LOST', 'the connection closed before the file list was complete')
     try {
-      for await (const line of this.#linesFrom(holder, request, call)) {
+      for await (const line of this.#linesFrom(replica, request, call)) {
         const count = counts.get(line.unitId) ?? Infinity
         if (count > INDEX_ENTRIES_MAX) throw new RoostError('MESSAGE_MALFORMED', 'the node sent an invalid file list')
         if (line.type === 'entry') {
@@ -112,7 +112,7 @@ export class ResultRouter {
           if (matched) yield { ...line, matched }
         } else {
           counts.delete(line.unitId)
-          yield line.type === 'end' ? { ...line, holder } : line
+          yield line.type === 'end' ? { ...line, replica } : line
         }
       }
     } catch (thrown) {
@@ -121,19 +121,19 @@ export class ResultRouter {
     for (const unitId of counts.keys()) yield { type: 'error', unitId, error: error.toJSON() }
   }
 
-  async *#linesFrom(holder: PeerId, request: ListRequest, call: ResultCall): AsyncGenerator<ListLine, void, void> {
+  async *#linesFrom(replica: PeerId, request: ListRequest, call: ResultCall): AsyncGenerator<ListLine, void, void> {
     const { host, held } = this.#dependencies
-    if (holder === host.self) return yield* held.list(request, call)
-    for await (const line of boundedLines(await this.#post(holder, 'list', request, call)))
+    if (replica === host.self) return yield* held.list(request, call)
+    for await (const line of boundedLines(await this.#post(replica, 'list', request, call)))
       yield listLine(JSON.parse(line), 'list')
   }
 
-  #post(holder: PeerId, route: string, request: object, call: ResultCall): Promise<Response> {
+  #post(replica: PeerId, route: string, request: object, call: ResultCall): Promise<Response> {
     const headers = new Headers(forwardedInit(call).headers)
     headers.set('content-type', 'application/json')
     const body = JSON.stringify({ ...request, submission: call.submission })
     const init = { method: 'POST', headers, body, signal: call.signal }
-    return this.#dependencies.controllers.ask(holder, `/jobs/${call.jobId}/results/${route}`, init)
+    return this.#dependencies.controllers.ask(replica, `/jobs/${call.jobId}/results/${route}`, init)
   }
 }
 

@@ -35,7 +35,7 @@ const routes = {
     path: '/jobs/{id}/results/list',
     summary: 'List what the units on one node wrote (owner only)',
     request: { headers, params, body: jsonBody(resultListRequestSchema) },
-    responses: bytes(NDJSON, 'For each unit, lines of type `entry`, then `end` with the `holder`, or `error`'),
+    responses: bytes(NDJSON, 'For each unit, lines of type `entry`, then `end` with the `replica`, or `error`'),
   }),
   files: createRoute({
     method: 'post',

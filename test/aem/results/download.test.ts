@@ -47,7 +47,7 @@ async function fetch(elements: readonly Result[][], fields: Partial<FetchedJob> 
   }
   const entries = elements.flatMap((results, element) => {
     const unit = { unitId: String(element), element, index: 0, node: 'node', hasExited: true }
-    return results.map((entry) => ({ unit, holder: 'node', entry }))
+    return results.map((entry) => ({ unit, replica: 'node', entry }))
   })
   const job = { id: 'a', submittedAtMs: Infinity, updates: true, after: [], ...fields }
   const journal = new Journal(stateDir, root)

@@ -51,7 +51,7 @@ export const resultListRequestSchema = z.object({
 
 export const resultFilesRequestSchema = z.object({
   node,
-  holder: peerId.openapi({ description: 'The node that the listing names.' }),
+  replica: peerId.openapi({ description: 'The node that the listing names.' }),
   files: z.array(z.object({ unitId, name: path, bytes: z.int().min(0) })).max(FILES_PER_REQUEST_MAX),
   submission,
 })

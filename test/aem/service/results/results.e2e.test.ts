@@ -169,7 +169,7 @@ describe('after the loss of a worker', () => {
     const files = [{ unitId, name: 'sesame', bytes: 7 }]
     const post = {
       method: 'POST',
-      body: JSON.stringify({ node: worker.id, holder: origin.id, unitIds: [unitId], files }),
+      body: JSON.stringify({ node: worker.id, replica: origin.id, unitIds: [unitId], files }),
     }
     const requests = {
       [`/jobs/${id}/results/list`]: post,
