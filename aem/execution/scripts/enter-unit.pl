@@ -17,9 +17,18 @@ if ($own) {
   check(defined $child, "fork");
   if ($child) {
     $SIG{$_} = "IGNORE" for "INT", "QUIT";
-    waitpid $child, 0;
+    # WUNTRACED: no shell is there to resume the command after Ctrl-Z, so undo TSTP.
+    while (waitpid($child, 2) > 0 && (${^CHILD_ERROR_NATIVE} & 255) == 127) {
+      kill "CONT", -$child if ${^CHILD_ERROR_NATIVE} >> 8 == 20;
+    }
     kill $? & 127, $$ if $? & 127;
     exit $? >> 8;
+  }
+  # A shell fails on exit if its first foreground process group (TIOCSPGRP) is outside its PID namespace.
+  if (-t STDIN) {
+    $SIG{TTOU} = "IGNORE";
+    setpgrp;
+    ioctl STDIN, 0x5410, my $group = pack "i", $$;
   }
 }
 check(chroot $root, "chroot") if $root;

@@ -81,6 +81,8 @@ test.skipIf(!hasSshd)('--port, ssh, scp and sftp reach an isolated job, for its 
   expect(await project.sh(`${copy} && diff -r tree moved`)).toMatchObject({ status: 0, stderr: '' })
   expect((await project.sh(`scp -F config server.pl ${host}:/usr/`)).status).toBe(1)
   expect((await project.start('ssh', '-F', 'config', '-tt', host, 'stty size').ended).stdout).toBe('24 80\r\n')
+  expect((await project.start('ssh', '-F', 'config', '-tt', host, 'sh -ic "exit 5"').ended).status).toBe(5)
+  expect((await project.start('ssh', '-F', 'config', '-tt', host, 'kill -TSTP 0; exit 6').ended).status).toBe(6)
   expect((await other.run('ssh', id)).stderr).toContain('only its owner')
   job.child.kill('SIGINT')
   expect((await job.ended).stderr).toContain('cancelled')
