@@ -16,7 +16,11 @@ const GRACE_SECONDS = 30
  * Completes a job that runs a batch script once, in a copy of the submit directory. Call it after all directives have
  * been read, because it depends on the final working directory and variables.
  */
-export function setBatchJob(draft: Draft, { text, batch, invocation }: ScriptLaunch, origin: Origin): void {
+export function setBatchJob(
+  draft: Draft,
+  { file: scriptFile, text, batch, invocation }: ScriptLaunch & { readonly file: string },
+  origin: Origin,
+): void {
   if (draft.get(['stage', 'here']) === undefined) draft.setDefault(['stage', 'here'], true)
   if (!draft.has('tasks')) draft.setDefault(['tasks'], {})
   if (!draft.has('grace')) draft.setDefault(['grace'], GRACE_SECONDS)
@@ -26,6 +30,9 @@ export function setBatchJob(draft: Draft, { text, batch, invocation }: ScriptLau
   const before: string[] = []
   const paths = enterDirectory(draft, batch, invocation, before)
   before.push(...mapVariables(draft, invocation, paths), ...batch.before)
+  const scriptPath = posix.resolve(invocation.directory ?? '/', scriptFile)
+  // `$0` is a temporary copy, so scripts ask `scontrol show job` where they are.
+  if (invocation.files?.isFile(scriptPath)) before.push(`export ROOST_SCRIPT=${shellWord(paths.map(scriptPath))}`)
   const streams = { ...batch.streams }
   for (const stream of STREAM_NAMES) {
     const file = streams[stream]

@@ -9,7 +9,8 @@ const FOLDER = { variable: 'ROOST_FOLDER' } as const
 const PATH_START = String.raw`(?<=^|[\s"'\x60=:,;|&<>([{@!]|[\s"'=]-[A-Za-z]|^-[A-Za-z]|:-|file://)`
 /** In `user@host:/path` and in the arguments of a remote copy, a path after a colon is on another machine. */
 const NOT_REMOTE = String.raw`(?<!@[\w.-]{1,99}:|\b(?:scp|rsync) .{0,200}\w:)`
-const PATH_END = String.raw`(?=$|[/\s"'\x60:,;|&<>)\]}])`
+/** A path that continues with `/..` leads out of the directory, so it is left alone. */
+const PATH_END = String.raw`(?!/\.\.(?![\w.-]))(?=$|[/\s"'\x60:,;|&<>)\]}])`
 
 /** Translates paths under the directory that is sent with a job into paths under the job's copy. */
 export class FolderPaths {

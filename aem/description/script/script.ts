@@ -76,7 +76,11 @@ function parseBatchJob(script: Script, dialectJob?: DialectJob): JobText {
       'checkpoint: on several nodes this implies `batch: false`, so the script runs on every node, without your folder or srun'
     return { ...job, notes: [...job.notes, where(script.file, originOf(script, ['checkpoint']), note)] }
   }
-  setBatchJob(draft, { text, invocation, ...translated, batch: combine(reading.vishnu, slurm.batch, draft) }, WHOLE)
+  setBatchJob(
+    draft,
+    { file: script.file, text, invocation, ...translated, batch: combine(reading.vishnu, slurm.batch, draft) },
+    WHOLE,
+  )
   const { directory, args, sbatch, overrides } = invocation
   return { ...finishReading(reading, slurm, dialectJob), request: [text, directory, args, sbatch, overrides] }
 }

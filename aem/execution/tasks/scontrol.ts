@@ -11,14 +11,14 @@ export function scontrol({ words, env }: ToolCall, job: Environment): string[] {
   if (subject === 'hostlist') return [hosts().join(',')]
   if (subject === 'hostlistsorted') return [hosts().toSorted().join(',')]
   if (/^job(s|id)?$/.test(subject) && (argument === undefined || argument === job.get('SLURM_JOB_ID')))
-    return describeJob(job)
+    return describeJob(job, env.get('ROOST_SCRIPT'))
   throw new RoostError(
     'USAGE',
     `\`${words.join(' ')}\` is not available inside a roost job; use \`show hostnames\`, \`show hostlist\` or \`show job\``,
   )
 }
 
-function describeJob(job: Environment): string[] {
+function describeJob(job: Environment, script = '(null)'): string[] {
   const of = (name: string): string => job.get(`SLURM_${name}`) ?? '(null)'
   return [
     `JobId=${of('JOB_ID')} JobName=${of('JOB_NAME')}`,
@@ -27,6 +27,7 @@ function describeJob(job: Environment): string[] {
     `   NodeList=${of('JOB_NODELIST')}`,
     `   BatchHost=${of('JOB_NODELIST').split(',')[0]}`,
     `   NumNodes=${of('JOB_NUM_NODES')} NumTasks=${job.get('ROOST_TASKS')}`,
+    `   Command=${script}`,
     `   WorkDir=${of('SUBMIT_DIR')}`,
   ]
 }

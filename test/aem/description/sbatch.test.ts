@@ -163,6 +163,15 @@ describe.each([
   })
 })
 
+test('a path that leads out of the submit directory is not mapped', () => {
+  expect(outputOf(read('-t 1', {}, 'echo /home/u/fit/../x /home/u/fit/..x'))).toBe('/home/u/fit/../x COPY/..x\n')
+})
+
+test('a script can find its own file in the copy', () => {
+  const files = { isFile: (path: string) => path === '/home/u/fit/job.sh' } as never
+  expect(outputOf(read('-t 1', { files }, 'echo $ROOST_SCRIPT'))).toBe('COPY/job.sh\n')
+})
+
 test('output goes to the submit directory if the node lacks the requested one', () => {
   expect(outputOf(read('-D /nonexistent -o /nonexistent/%j.log', {}, 'pwd'), '1234.log')).toBe('COPY\n')
 })
