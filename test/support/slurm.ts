@@ -22,7 +22,8 @@ export const whyNoSlurm = (): string | undefined => whyUnavailable(['munged', 's
 const MEMORY_GROUPS = '/sys/fs/cgroup/memory'
 export const ENFORCES_MEMORY = isWritable(MEMORY_GROUPS)
 
-const HOSTS = ['n1', 'n2']
+/** Slurm names its cgroups after its hosts, so the clusters of concurrent test files need different host names. */
+const HOSTS = [1, 2].map((number) => `p${process.pid}n${number}`)
 
 const PHASES: Readonly<Record<string, JobPhase>> = { PENDING: 'waits', RUNNING: 'runs', COMPLETING: 'runs' }
 
@@ -89,7 +90,7 @@ export class SlurmCluster implements TestCluster {
     if (this.hasGpus) writeFileSync(this.#file('gres.conf'), 'Name=gpu Type=a100_40gb File=/dev/zero,/dev/full\n')
     const nodes = ports.map(
       (port, index) =>
-        `NodeName=n${index + 1} NodeHostname=${host} NodeAddr=127.0.0.1 Port=${port} CPUs=4 RealMemory=1000${gres}`,
+        `NodeName=${HOSTS[index]} NodeHostname=${host} NodeAddr=127.0.0.1 Port=${port} CPUs=4 RealMemory=1000${gres}`,
     )
     const settings = `
 ClusterName=test
@@ -118,8 +119,8 @@ PropagateResourceLimits=NONE
 MpiDefault=none
 GresTypes=gpu
 ${nodes.join('\n')}
-PartitionName=main Nodes=n1,n2 Default=YES
-PartitionName=short Nodes=n1 MaxTime=10
+PartitionName=main Nodes=${HOSTS.join(',')} Default=YES
+PartitionName=short Nodes=${HOSTS[0]} MaxTime=10
 `
     writeFileSync(this.#file('slurm.conf'), settings)
     if (ENFORCES_MEMORY) writeFileSync(this.#file('cgroup.conf'), 'CgroupPlugin=cgroup/v1\nConstrainRAMSpace=yes\n')
