@@ -48,7 +48,7 @@ describe.runIf(tools.size === 2 && isolators.length > 0)('--env-from', () => {
     const file = 'a b/requirements.txt'
     expectOutput(await runIn(file, 'python -m hello; ls -A', ...ON_WORKER), 'one\n', BUILT)
     await until('it is advertised', async () =>
-      (await user.run('find', 'size(Environments) > 0')).stdout.includes('n2'),
+      (await user.run('find', 'size(CachedEnvironments) > 0')).stdout.includes('n2'),
     )
     for (let round = 0; round < 3; round++) {
       const again = await runIn(file, 'echo $ROOST_NODE')
