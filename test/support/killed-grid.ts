@@ -7,7 +7,7 @@ import { signStatement, type User } from '../../node/keys/index.ts'
 import { pick, seededRng, type Rng } from '../../overlay/index.ts'
 import { makeUsers } from './users.ts'
 import { Machine, until } from './machine.ts'
-import { gridOf, type Member } from './machines.ts'
+import { gridOf, stablePort, type Member } from './machines.ts'
 import { askRaw, socketOf } from './raw-http.ts'
 import { submissionForm } from './statements.ts'
 
@@ -66,7 +66,7 @@ const SETTLED_MS_MAX = 1_200_000
 export async function killedGrid(options: KilledGridOptions): Promise<KilledGridReport> {
   const machines: Machine[] = []
   try {
-    const members = await gridOf(options.daemonCount, machines)
+    const members = await gridOf(options.daemonCount, machines, stablePort)
     return await new KilledGrid(members, options).run()
   } finally {
     await Promise.all(machines.map((machine) => machine.end()))
@@ -98,9 +98,6 @@ class KilledGrid {
     const [user] = (await makeUsers(machine, fingerprint, 1)) as [User]
     for (const member of this.#members) {
       const one = member.machine
-      const { addresses } = await one.ask('/status')
-      const own = (addresses as string[]).find((address) => !address.includes('/p2p-circuit'))
-      one.env['ROOST_PORT'] = /\/tcp\/(\d+)/.exec(own ?? '')?.[1] ?? '0'
       one.configure(`plugins:\n  aem: { users: false, copies: 3, lease: ${LEASE_MS / 1_000}s }\n`)
       await one.kill(member.daemon, 'SIGTERM')
       member.daemon = await one.up()

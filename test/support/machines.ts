@@ -3,12 +3,20 @@ import { createRuntime, generateKey, rawPrivateKey } from '../../node/keys/index
 import { createNetwork, type Network } from '../../node/net/index.ts'
 import { authorityOf } from './insider.ts'
 import { Machine, until } from './machine.ts'
+import { findFreePort } from './ports.ts'
 
 /** A grid member: a test machine and its daemon. */
 export interface Member {
   readonly machine: Machine
   readonly id: string
   daemon: ChildProcess
+}
+
+type Settings = Readonly<Record<string, string>>
+
+/** Returns the settings for a daemon that keeps its port when it restarts. */
+export async function stablePort(): Promise<Settings> {
+  return { ROOST_PORT: String(await findFreePort()) }
 }
 
 /**
@@ -18,12 +26,13 @@ export interface Member {
 export async function gridOf(
   count: number,
   machines: Machine[],
-  settings: Readonly<Record<string, string>> = {},
+  settings: Settings | (() => Promise<Settings>) = {},
   config: string | { readonly all: string } = '',
 ): Promise<Member[]> {
   const members: Member[] = []
   for (let index = 0; index < count; index++) {
-    const machine = new Machine({ ROOST_NAME: `n${index + 1}`, ...settings })
+    const own = typeof settings === 'function' ? await settings() : settings
+    const machine = new Machine({ ROOST_NAME: `n${index + 1}`, ...own })
     machines.push(machine)
     if (typeof config !== 'string') machine.configure(config.all)
     else if (index === 0 && config !== '') machine.configure(config)

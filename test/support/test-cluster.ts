@@ -1,10 +1,10 @@
 import { execFileSync, spawn, type ChildProcess } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
-import { createServer, type AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { findProgram } from '../../aem/execution/system/programs.ts'
+import { findFreePort } from './ports.ts'
 
 /**
  * A local cluster of a real batch system, started and stopped by the test. It sets environment variables so that the
@@ -74,11 +74,7 @@ export function outputMatches(pattern: RegExp, program: string, ...words: string
   }
 }
 
-/** Returns unused loopback ports. Another process could take one before it is used, but that is unlikely. */
-export async function freePorts(count: number): Promise<number[]> {
-  const servers = Array.from({ length: count }, () => createServer().listen(0, '127.0.0.1'))
-  await Promise.all(servers.map((server) => once(server, 'listening')))
-  const ports = servers.map((server) => (server.address() as AddressInfo).port)
-  await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve))))
-  return ports
+/** Returns unused loopback ports. */
+export function freePorts(count: number): Promise<number[]> {
+  return Promise.all(Array.from({ length: count }, findFreePort))
 }

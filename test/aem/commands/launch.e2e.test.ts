@@ -1,8 +1,9 @@
 import { once } from 'node:events'
-import { createServer, type AddressInfo } from 'node:net'
+import { createServer } from 'node:net'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import type { Machine } from '../../support/machine.ts'
 import { gridOf } from '../../support/machines.ts'
+import { findFreePort } from '../../support/ports.ts'
 import { Project } from './project.ts'
 
 const machines: Machine[] = []
@@ -93,10 +94,10 @@ test('the job is cancelled when nothing reads its output', async () => {
 })
 
 test('--port refuses a busy port, and leaves the port to a job on the same machine', async () => {
-  const server = createServer().listen(0, '127.0.0.1')
+  const port = await findFreePort()
+  const server = createServer().listen(port, '127.0.0.1')
   await once(server, 'listening')
-  const port = String((server.address() as AddressInfo).port)
-  expect((await owner.run('run', '--port', port, 'true')).stderr).toContain('PORT_TAKEN')
+  expect((await owner.run('run', '--port', String(port), 'true')).stderr).toContain('PORT_TAKEN')
   await once(server.close(), 'close')
   const { stderr } = await new Project(owner).sh(`roost run -i --port ${port} cat`)
   expect(stderr).toContain('the job runs on this machine')

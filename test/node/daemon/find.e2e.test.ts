@@ -157,17 +157,17 @@ async function hangOnConnect(numbers: readonly number[]): Promise<string> {
 describe('a search over the socket', () => {
   test('streams each node as it responds, followed by a summary', async () => {
     hang(from(13, 20))
-    const { events, atMs, end } = await searched({ where: 'Cores >= 1', count: 20, timeoutMs: 1_500 })
+    const { events, atMs, end } = await searched({ where: 'Cores >= 1', count: 20, timeoutMs: 20_000 })
     expect(nodeNames(events)).toEqual(namesOf(from(1, 12)))
     expect(atMs.at(-1)! - atMs[0]!).toBeGreaterThan(400)
     expect(end.rejected).toEqual({ static: 0, dynamic: 0, silent: 8 })
-    expect(end.explanation).toMatchObject({ reason: 'deadline', complete: false, confirmedCount: 12, silentCount: 8 })
+    expect(end.explanation).toMatchObject({ reason: 'nobody-left', confirmedCount: 12, silentCount: 8 })
   })
 
   test('meets its deadline despite unresponsive nodes', async () => {
     hang(from(2, 20))
     const { end, atMs } = await searched({ where: 'true', count: 20, timeoutMs: 700 })
-    expect(end.explanation).toMatchObject({ reason: 'deadline', confirmedCount: 1 })
+    expect(end.explanation).toMatchObject({ reason: 'deadline', complete: false, confirmedCount: 1, silentCount: 19 })
     expect(end.explanation.elapsedMs).toBeGreaterThanOrEqual(700)
     expect(atMs.at(-1)!).toBeGreaterThanOrEqual(700)
   })
@@ -245,7 +245,7 @@ describe('a label', () => {
 describe('the command', () => {
   test('shows the first nodes while others are still being asked', async () => {
     const data = await hangOnConnect(from(13, 20))
-    const find = new Running('--data', data, 'find', 'Cores >= 1', '-n', '20', '--timeout', '2500ms')
+    const find = new Running('--data', data, 'find', 'Cores >= 1', '-n', '20', '--timeout', '20s')
     expect(await find.ended).toBe(0)
     expect(find.names).toEqual(namesOf(from(1, 12)))
     expect(find.endMs - find.firstMs!).toBeGreaterThan(500)

@@ -4,7 +4,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest'
 import { JOB_RETENTION } from '../../../aem/store/index.ts'
 import { connect } from '../../../client.ts'
 import { Machine, until } from '../../support/machine.ts'
-import { gridOf, type Member } from '../../support/machines.ts'
+import { gridOf, stablePort, type Member } from '../../support/machines.ts'
 
 /** Tests the failover of jobs that are replicated on three real daemons when their submit node dies. */
 
@@ -13,7 +13,7 @@ let members: Member[]
 
 beforeEach(async () => {
   machines = []
-  members = await gridOf(4, machines)
+  members = await gridOf(4, machines, stablePort)
   for (const name of ['n2', 'n4'] as const) {
     const { machine } = members[name === 'n2' ? 1 : 3]!
     expect((await machine.run('node', 'label', `worker=${name}`)).status).toBe(0)
@@ -59,8 +59,6 @@ test('the new controller starts a queued job with its input files, and the submi
 })
 
 test('jobs survive a power failure once a majority is back', async () => {
-  for (const { machine } of members)
-    machine.env['ROOST_PORT'] = /\/tcp\/(\d+)/.exec((await machine.ask('/status')).addresses[0])![1]
   const id = await submit('run: exit 4\nwhere: worker == "nobody"\n')
   for (const member of members) await kill(member)
   const [, ...others] = members as [Member, Member, Member, Member]

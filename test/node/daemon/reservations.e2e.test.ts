@@ -22,6 +22,7 @@ test('a reservation blocks other jobs, reports the next free time on conflict, s
   const daemon = await second.up('--join', (await first.json('invite')).ticket)
   await until('they know each other', async () => (await first.ask('/find', { where: 'true' })).nodes.length === 2)
 
+  // The start is not a deadline: every step below holds whether or not the reservation has begun.
   const asked = ['--nodes', '2', '--cores', '2', '--from', '12s', '--for', '10m', '--name', 'course']
   const { id, reserved } = await first.json('reserve', 'create', ...asked)
   const conflict = await second.run('reserve', 'create', '--from', '5m', '--for', '10m')
@@ -37,10 +38,12 @@ test('a reservation blocks other jobs, reports the next free time on conflict, s
   await second.kill(daemon)
   await second.up()
   await until('the calendar is back', async () => (await second.ask('/aem/room')).reserved?.length === 1)
-  expect(await first.json('reserve', 'show', 'course')).toMatchObject({
-    id,
-    units: [{ state: 'running' }, { state: 'running' }],
-  })
+  await expect
+    .poll(() => first.json('reserve', 'show', 'course'))
+    .toMatchObject({
+      id,
+      units: [{ state: 'running' }, { state: 'running' }],
+    })
 
   const own = await first.run('run', '--reservation', 'course', '--nodes', '2', '--cores', '2', '--', 'true')
   expect(own).toMatchObject({ status: 0 })

@@ -53,6 +53,9 @@ test('Ctrl-C brings back what was written so far', async () => {
   let child: ChildProcess | undefined
   const options = { cwd: project, onSpawn: (spawned: ChildProcess) => (child = spawned) }
   const running = home.machine.runWith(options, 'run', ...THERE, `printf half >part; touch ${started}; sleep 600`)
+  let progress = ''
+  child!.stderr!.on('data', (text: string) => (progress += text))
+  await until('the command follows the job', () => /^job \w{26}/m.test(progress))
   await until('the job has written its file', () => existsSync(started))
   child!.kill('SIGINT')
   expect((await running).status).not.toBe(0)
