@@ -34,7 +34,7 @@ export const plugin: Plugin = {
       submit: 'submit a job file without waiting for it',
       job: 'convert job files between formats',
       run: 'run a command on the grid',
-      rerun: 'run a job again with the current version of its files',
+      rerun: 'run a job again, or only its failed elements',
       ps: 'list jobs',
       show: "show a job's units, attempts and events",
       why: 'explain why a job is not running',

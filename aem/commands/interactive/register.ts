@@ -19,7 +19,7 @@ export function registerInteractive(program: Command, context: CommandContext): 
     )
   program
     .command('ssh')
-    .description('connect ssh, scp or VS Code to a running job; use it as a ProxyCommand; at a terminal, open a shell')
+    .description('connect ssh, scp or VS Code to a running job, as a ProxyCommand; at a terminal, open a shell')
     .addHelpText('after', examples('ssh --print-config >> ~/.ssh/config', 'ssh @last'))
     .argument('[job]', JOB)
     .argument('[command...]', 'a shell command to run instead')

@@ -94,7 +94,7 @@ describe('an application', () => {
       stderr: expect.stringContaining(`roost app find 'Name == "shop.web"'`),
     })
     const table = await second.machine.run('app', 'find')
-    expect(table.stdout).toMatch(/^NAME +OWNER +NODE +INSTANCE +ENDPOINTS +ATTRIBUTES\nshop\.web +12D3\w+ +n1 /)
+    expect(table.stdout).toMatch(/^NAME +OWNER +NODE +INSTANCE +ENDPOINTS +ATTRIBUTES\nshop\.web +\S+ \(12D3\w+\) +n1 /)
 
     expect(await second.machine.run('app', 'rm', 'shop.web')).toMatchObject({
       status: 3,
@@ -113,7 +113,7 @@ describe('an application', () => {
     expect(mine.owner).not.toBe(theirs.owner)
     const { stdout } = await first.machine.run('app', 'find', 'Name == "till"')
     expect(stdout).toMatch(/^till +me +n1 /m)
-    expect(stdout).toMatch(/^till +12D3\w+ +n2 /m)
+    expect(stdout).toMatch(/^till +\S+ \(12D3\w+\) +n2 /m)
     expect(await names(third, `Owner == "${mine.owner}"`)).toEqual(['till'])
 
     expect(await leadsTo(first, 'till')).toBe(`${mine.owner}/till`)

@@ -8,11 +8,11 @@ import { newUnit } from '../../../../aem/execution/unit.ts'
 import { folderWith, openStore, upload } from '../../folders/fixture.ts'
 
 test.each([
-  { name: 'docs/report', isReused: true },
+  { name: 'notes/report', isReused: true },
   { name: 'link/report', isReused: false },
 ])('a finished unit keeps the unchanged upload $name', async ({ name, isReused }) => {
-  const source = folderWith({ 'docs/report': 'up to date', large: Buffer.alloc(1024 ** 2) })
-  symlinkSync('docs', join(source, 'link'))
+  const source = folderWith({ 'notes/report': 'up to date', large: Buffer.alloc(1024 ** 2) })
+  symlinkSync('notes', join(source, 'link'))
   const store = openStore()
   const stored = await upload(store, source)
   const manifest = await store.manifest(stored)

@@ -6,6 +6,8 @@ import { peerIds } from '../../../overlay/descriptor/manual-env.ts'
 
 const [origin, other] = peerIds(2) as [PeerId, PeerId]
 
+const check = () => ({ owner: origin, body: { controller: origin, description: { run: 'true' }, inputs: [] } })
+
 function submission(): Request {
   const statement = { action: 'job.submit', body: {}, atMs: 1, nonce: new Uint8Array(16) }
   const signed = { statement, signer: origin, certificate: new Uint8Array(), signature: new Uint8Array(64) }
@@ -18,7 +20,7 @@ test('a submission is retried across a leader change', async () => {
     new RoostError('CONNECTION_LOST', 'no answer', { certain: false }),
     Response.json({ id: 'job' }),
   ]
-  const logGroups = { ownLeader: async () => other, copiesOf: () => 3, copiesWanted: 3 }
+  const logGroups = { admit: () => {}, ownLeader: async () => other, copiesOf: () => 3, copiesWanted: 3 }
   const controllers = {
     ask: async () => {
       const answer = answers.shift()!
@@ -26,7 +28,7 @@ test('a submission is retried across a leader change', async () => {
       return answer
     },
   }
-  const jobs = new SubmitApi({ self: origin, logGroups, controllers } as never)
+  const jobs = new SubmitApi({ self: origin, logGroups, controllers, check } as never)
   const asking = { caller: { via: 'user' }, signal: new AbortController().signal }
   expect(await jobs.submit(submission(), asking as never)).toMatchObject({ id: 'job', copies: 3 })
   answers.push(new RoostError('DENIED', 'not you'))
@@ -35,7 +37,7 @@ test('a submission is retried across a leader change', async () => {
 
 test('a former leader rejects a forwarded submission', async () => {
   const logGroups = { replicasOf: () => [origin, other] }
-  const jobs = new SubmitApi({ self: other, logGroups, agent: { leaderships: [] } } as never)
+  const jobs = new SubmitApi({ self: other, logGroups, check, agent: { leaderships: [] } } as never)
   const asking = { caller: { via: 'peer', peer: origin }, signal: new AbortController().signal }
   await expect(jobs.submit(submission(), asking as never)).rejects.toMatchObject({ code: 'CONTROLLER_SUPERSEDED' })
 })

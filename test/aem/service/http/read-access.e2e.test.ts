@@ -153,7 +153,7 @@ test('a worker cannot choose the names of the files that the owner downloads', a
     const entry = { type: 'file', name: '.bashrc', bytes: 0, mode: 0o644, mtimeMs: 0, isDeclared: true }
     const lines = [
       { type: 'entry', unitId, entry },
-      { type: 'end', unitId, holder: nodes[1]!.id },
+      { type: 'end', unitId, replica: nodes[1]!.id },
     ]
     return new Response(lines.map((line) => `${JSON.stringify(line)}\n`).join(''))
   }
