@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path'
 import { expect, test } from 'vitest'
 import { ROOT } from '../../scripts/docs/pages.ts'
 
-const SKIPPED_FOLDERS = new Set(['.git', 'node_modules', 'dist'])
+const SKIPPED_FOLDERS = new Set(['.git', '.cache', 'node_modules', 'dist'])
 /** A file in systemd's repository that a comment cites. */
 const FOREIGN_PATH = 'docs/UIDS-GIDS.md'
 

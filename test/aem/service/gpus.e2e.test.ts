@@ -93,5 +93,7 @@ test('the warning names a missing module, although descriptors do not list modul
     'the node has a module',
     async () => (await machine.ask('/find', { where: 'isList(Modules)', count: 1 })).nodes.length > 0,
   )
-  expect((await machine.json('submit', 'modules.yaml')).lacks).toMatch(/: no node satisfies `modules: absent`$/)
+  expect((await machine.json('submit', 'modules.yaml')).lacks).toMatch(
+    /: no node satisfies `modules: absent`\n.*--ignore-modules$/,
+  )
 })

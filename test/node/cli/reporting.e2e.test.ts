@@ -31,8 +31,9 @@ async function runJob(fields: object): Promise<string> {
 }
 
 test('--json reports warnings as one object on stderr, whether the command succeeds or fails', async () => {
-  const warnings = expect.arrayContaining([expect.stringContaining('#PBS')])
-  const script = (line: string): string => writeJob(`#!/bin/sh\n#PBS -l nodes=2\n${line}\ntrue\n`, 'job.sh')
+  const warnings = expect.arrayContaining([expect.stringContaining('--partition')])
+  const script = (line: string): string =>
+    writeJob(`#!/bin/sh\n#SBATCH --partition=short\n#ROOST batch: false\n${line}\ntrue\n`, 'job.sh')
   const accepted = await m1.run('--json', 'submit', script(''))
   expect(JSON.parse(accepted.stdout)).toHaveProperty('id')
   expect(JSON.parse(accepted.stderr)).toEqual({ warnings })
