@@ -24,6 +24,9 @@ const NOT_SOURCES = /^(\..*|.*\.(md|tgz)|bench|dist|docs|examples|node_modules|t
 /** Small packages that every command needs. They go into the command chunk instead of dist/vendor/. */
 const INLINED = ['commander', 'cborg', 'multiformats/bases/base58']
 
+/** The helpers for lowered syntax, which the bundler supplies itself. */
+const SYNTAX_HELPERS = '@oxc-project'
+
 /**
  * The modules that `roost run` imports lazily. They and their dependencies become one chunk, which also covers most
  * other commands.
@@ -44,7 +47,10 @@ const COMMAND_ENTRIES = [
 const OPTIONS = {
   input: { roost: 'roost.ts', client: 'client.ts', contract: 'overlay/contract/index.ts' },
   platform: 'node',
-  external: (id, importer) => importer !== undefined && /^[^./]/.test(id) && !INLINED.includes(id),
+  // Programs may import the client on Node.js 20, which cannot parse `using`.
+  transform: { target: 'es2024' },
+  external: (id, importer) =>
+    importer !== undefined && /^[^./]/.test(id) && !INLINED.includes(id) && !id.includes(SYNTAX_HELPERS),
   // roost's modules have no side effects on import, so unused re-exports can be dropped.
   treeshake: { moduleSideEffects: (id) => id === 'reflect-metadata' || id.includes('/node_modules/') },
   checks: { ineffectiveDynamicImport: false },

@@ -176,6 +176,18 @@ describe('with a daemon', () => {
     },
   )
 
+  test('a program run by the system Node.js sends a folder through the client', async () => {
+    writeFileSync(
+      join(app, 'folder.js'),
+      `import { connect } from 'roost-grid/client'
+      const client = await connect({ dataDir: '../dev/1', userDir: '../dev/user' })
+      const data = 'node_modules/roost-grid/examples/regression/data'
+      process.stdout.write((await client.submit({ run: ['ls', data], stage: { in: [data] } })).id)`,
+    )
+    const { stdout: id } = await run(app, 'node', 'folder.js')
+    expect(await roost('logs', '-f', id)).toBe('curved.csv\nleverage.csv\nlinear.csv\noutlier.csv\n')
+  })
+
   test("doctor warns that other members' jobs run as this user", async () => {
     expect(await roost('doctor')).toContain("other members' jobs run with the rights of the daemon's user")
   })

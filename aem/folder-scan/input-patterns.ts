@@ -1,6 +1,7 @@
-import { existsSync, globSync } from 'node:fs'
+import { existsSync } from 'node:fs'
 import { basename, resolve } from 'node:path'
 import { RoostError } from '../../overlay/index.ts'
+import { matchPaths } from '../disk/index.ts'
 
 export interface LocalInput {
   /** The path in the sandbox. `.` is the sandbox itself. */
@@ -21,10 +22,10 @@ export function expandInputs(inputs: readonly LocalInput[]): LocalInput[] {
     // The directory that the name is relative to may itself have brackets or braces in its path.
     const cwd = file.endsWith(`/${name}`) ? file.slice(0, -name.length) : ''
     const matches = existsSync(cwd)
-      ? globSync(name, { cwd })
+      ? matchPaths(name, cwd)
           .sort()
           .map((match) => ({ name: match, file: resolve(cwd, match) }))
-      : globSync(input.file)
+      : matchPaths(input.file)
           .sort()
           .map((match) => ({ name: basename(match), file: resolve(match) }))
     if (matches.length > 0) return matches

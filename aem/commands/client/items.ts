@@ -1,4 +1,4 @@
-import { existsSync, globSync, statSync } from 'node:fs'
+import { existsSync, statSync } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { relative, resolve } from 'node:path'
 import { RoostError } from '../../../overlay/index.ts'
@@ -17,6 +17,7 @@ import {
 import { encodingOf } from './encoding.ts'
 import type { InputSource } from './job-inputs.ts'
 import { unreadable } from './submission.ts'
+import { matchPaths } from '../../disk/index.ts'
 
 /** Leaves room for other inputs in the request that submits the job. */
 const LINES_BYTES_MAX = 4 * 1024 * 1024
@@ -91,7 +92,7 @@ function matchesOf(pattern: string, directory: string): readonly string[] {
   const isName = pattern !== '' && existsSync(resolve(directory, pattern))
   const paths = isName
     ? [pattern]
-    : globSync(pattern, { cwd: directory }).toSorted(new Intl.Collator('en', { numeric: true }).compare)
+    : matchPaths(pattern, directory).toSorted(new Intl.Collator('en', { numeric: true }).compare)
   if (paths.length === 0)
     throw new RoostError('FILE_UNREADABLE', `no file matches ${pattern} in ${directory}`, {
       hint: 'check the pattern; for items that are not files, use --each-line',
