@@ -6,6 +6,8 @@ import { Script } from 'node:vm'
 
 /** The age at which a cache is rewritten, because the run that created it may have compiled few functions. */
 const RENEW_MS = 3_600_000
+/** A longer run saves no cache, because V8 may have discarded the code of the start-up by its end. */
+const SHORT_RUN_SECONDS = 10
 
 /**
  * Runs an ASCII script and returns its value. The file name must change whenever the content does. After a successful
@@ -19,7 +21,10 @@ export function runCached(filename: string, use: string | undefined): unknown {
   const cache = path ? readCache(path) : undefined
   const script = new Script(readFileSync(filename, 'latin1'), { filename, ...(cache && { cachedData: cache.bytes }) })
   if (path && (!cache?.isFresh || script.cachedDataRejected))
-    process.once('exit', (status) => status === 0 && writeCache(path, script.createCachedData()))
+    process.once(
+      'exit',
+      (status) => status === 0 && process.uptime() < SHORT_RUN_SECONDS && writeCache(path, script.createCachedData()),
+    )
   return script.runInThisContext()
 }
 
