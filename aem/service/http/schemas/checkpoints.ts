@@ -33,7 +33,10 @@ export const checkpointsSchema = z
     making: z
       .object({ reason: z.string(), sequel: z.enum(['anew', 'elsewhere']).optional(), to: peer.optional() })
       .optional()
-      .openapi({ description: 'The checkpoint in progress, if any.' }),
+      .openapi({
+        description:
+          'The checkpoint in progress, if any. `sequel` is the action that follows: `anew` restarts the job, and `elsewhere` migrates it.',
+      }),
     kept: z
       .array(
         z.object({
