@@ -24,6 +24,7 @@ export {
   indexesWithNumber,
   isJobNumber,
   countText,
+  expandHostList,
   jobNumberOf,
   prefixOfNumber,
   JOB_ID_CHARS,

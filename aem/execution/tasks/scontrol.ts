@@ -1,5 +1,5 @@
 import { RoostError } from '../../../overlay/index.ts'
-import { expandHostList } from './host-list.ts'
+import { expandHostList } from '../../protocol/index.ts'
 import type { Environment, ToolCall } from './tool-call.ts'
 
 /** Returns the output of `scontrol`. `job` is the environment that the script started with. */

@@ -39,6 +39,7 @@ export {
   wallMs,
 } from './shapes.ts'
 export { SIGNAL_NUMBERS } from './signals.ts'
+export { expandHostList } from './host-list.ts'
 export { bytesText, countText, listText, spanText } from './text.ts'
 export {
   AVOID_MS,

@@ -1,11 +1,11 @@
 import { posix } from 'node:path'
-import { evaluate, isTrue, parseExpression, scopeOf, type Attributes } from '../../../../overlay/index.ts'
+import { asRoostError, evaluate, isTrue, parseExpression, scopeOf, type Attributes } from '../../../../overlay/index.ts'
+import { expandHostList } from '../../../protocol/index.ts'
 import type { Origin } from '../../draft.ts'
 import type { ReadOptions } from '../../job-text.ts'
 import { parseConstraint, type Constraint, type Quota } from './constraint.ts'
 import { invalid, slurmBytes, type Options } from './options.ts'
 
-const HOSTS_COUNT_MAX = 10_000
 /** A longer host list is reduced to the nodes that exist, to keep the expression short. */
 const HOSTS_LISTED_MAX = 200
 
@@ -141,21 +141,9 @@ function matching(nodes: readonly Attributes[], text: string): readonly Attribut
 
 /** Expands a list such as `a,n[01-03,7]` into distinct names. */
 function expandHosts(list: string): string[] {
-  const pending: string[] = list.match(/(?:\[[^[\]]*\]|[^\s,])+/g) ?? []
-  const hosts = new Set<string>()
-  for (const pattern of pending) {
-    const [, start, ranges, end] = /^([^[]*)\[([^\]]*)\](.*)$/.exec(pattern) ?? []
-    if (!/[[\]]/.test(pattern)) hosts.add(pattern)
-    else
-      for (const range of (ranges ?? '').split(',')) {
-        const [, first, last = first] = /^\s*(\d{1,9})(?:-(\d{1,9}))?\s*$/.exec(range) ?? []
-        if (first === undefined || Number(last) < Number(first))
-          throw invalid('expected host names such as `a,b` or `node[01-04,7]`')
-        if (pending.length + Number(last) - Number(first) > HOSTS_COUNT_MAX)
-          throw invalid(`the list has more than ${HOSTS_COUNT_MAX} hosts`)
-        for (let number = Number(first); number <= Number(last); number++)
-          pending.push(`${start}${String(number).padStart(first.length, '0')}${end}`)
-      }
+  try {
+    return [...new Set(expandHostList(list))]
+  } catch (thrown) {
+    throw invalid(asRoostError(thrown).message)
   }
-  return [...hosts]
 }

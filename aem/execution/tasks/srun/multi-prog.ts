@@ -1,4 +1,4 @@
-import { expandHostList } from '../host-list.ts'
+import { expandHostList } from '../../../protocol/index.ts'
 import { usageError } from './options.ts'
 
 /** Returns each task's command from a `--multi-prog` file. `%t` is the rank, and `%o` its position in the line's list. */

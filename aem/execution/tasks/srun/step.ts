@@ -1,7 +1,6 @@
 import { hostname } from 'node:os'
-import { TASKS_MAX } from '../../../protocol/index.ts'
+import { expandHostList, TASKS_MAX } from '../../../protocol/index.ts'
 import { quoted } from '../../system/index.ts'
-import { expandHostList } from '../host-list.ts'
 import { MPI_DAEMONS } from '../mpi-variables.ts'
 import { printLines } from '../shell-text.ts'
 import type { Environment, ToolCall } from '../tool-call.ts'
