@@ -90,7 +90,7 @@ export class ItemProgress {
       output.progress(`and ${failed.length - FAILURES_LISTED_MAX} more; see \`roost show ${job}\``)
     if (this.#doneCount < this.#count)
       output.progress(
-        `repeat the ${this.#count - this.#doneCount} that did not succeed with \`roost rerun ${job} --failed\``,
+        `${this.#count - this.#doneCount} of ${this.#count} did not succeed; retry with \`roost rerun ${job} --failed\``,
       )
   }
 

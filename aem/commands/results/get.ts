@@ -91,14 +91,15 @@ async function list(
   const listing = await listResults(resultSource(context, plan.id), plan.units, selection)
   const parents = new Set(listing.entries.map(({ entry }) => posix.dirname(entry.name)))
   const shown = listing.entries.filter(({ entry }) => entry.type !== 'directory' || !parents.has(entry.name))
+  const source = plan.isArray ? 'element' : 'unit'
   const rows = shown.map(({ unit, entry }) => ({
-    unit: unitName(unit.index, unit.element),
+    [source]: unitName(unit.index, unit.element),
     status: statusOf(entry),
     size: entry.type === 'file' ? sizeText(entry.bytes) : '-',
     path: entry.name + suffixOf(entry),
   }))
   const isSeveral = plan.isArray || plan.unitsCount > 1
-  if (rows.length > 0) context.output.table(rows, [...(isSeveral ? ['unit'] : []), 'status', 'size', 'path'])
+  if (rows.length > 0) context.output.table(rows, [...(isSeveral ? [source] : []), 'status', 'size', 'path'])
   const files = shown.map(({ unit, entry }) => {
     const { base: _base, isDeclared: _isDeclared, ...fields } = entry
     return { ...unitFields(unit), ...fields, status: statusOf(entry) }
