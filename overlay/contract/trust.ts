@@ -55,4 +55,9 @@ export interface Trust {
    * `fresh`, also throws `STATEMENT_STALE` for an old or replayed request and `BUSY` if the nonce cache is full.
    */
   check(signed: SignedStatement, action: string, options: { readonly fresh: boolean }): Member
+  /**
+   * Returns the members who may no longer use the grid, for whom `check` throws `CREDENTIAL_REVOKED` or `DENIED`. Each
+   * has the Unix time until which their running jobs may continue.
+   */
+  removed?(): ReadonlyMap<string, number>
 }

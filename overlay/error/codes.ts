@@ -96,6 +96,11 @@ export const ERROR_CODES = {
     meaning: 'the ticket has already been used',
     hint: 'get a new ticket with `roost invite` on a member machine',
   },
+  TICKET_CANCELLED: {
+    exit: EXIT.denied,
+    meaning: 'the ticket was cancelled, or its issuer was removed',
+    hint: 'get a new ticket with `roost invite` on a member machine',
+  },
   TICKET_EXPIRED: {
     exit: EXIT.denied,
     meaning: 'the ticket has expired',
@@ -120,6 +125,11 @@ export const ERROR_CODES = {
     exit: EXIT.denied,
     meaning: 'the certificate has expired',
     hint: 'check the system clock; if it is correct, join again with a new ticket',
+  },
+  CREDENTIAL_REVOKED: {
+    exit: EXIT.denied,
+    meaning: 'the member or node was revoked, or the grid was dissolved',
+    hint: 'ask an admin; to join again you need a new ticket, a new data directory and, if you were revoked, a new user.key',
   },
   SIGNATURE_INVALID: {
     exit: EXIT.denied,
@@ -264,6 +274,11 @@ export const ERROR_CODES = {
   },
   // nodes, jobs, records and objects
   NODE_NOT_FOUND: { exit: EXIT.notFound, meaning: 'no node has this id', hint: 'list nodes with `roost nodes`' },
+  MEMBER_NOT_FOUND: {
+    exit: EXIT.notFound,
+    meaning: 'no member has this name or id',
+    hint: 'list members with `roost vo members`',
+  },
   JOB_NOT_FOUND: { exit: EXIT.notFound, meaning: 'no job has this id', hint: 'list recent jobs with `roost ps --all`' },
   RESULTS_UNAVAILABLE: {
     exit: EXIT.failed,

@@ -17,8 +17,8 @@ const DAY_MS = 24 * 60 * 60 * 1000
 export const AUTHORITY_MS = 3_650 * DAY_MS
 
 /**
- * The lifetime of node and member certificates. There is no revocation, so it limits the damage from a stolen key. It
- * also limits how long the authority can be down before members expire.
+ * The lifetime of node and member certificates. The roster decides who is in the grid, but daemons of the first release
+ * do not read it, so this limits how long they accept a revoked key.
  */
 export const CERTIFICATE_MS = 30 * DAY_MS
 

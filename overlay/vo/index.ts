@@ -53,3 +53,5 @@ export {
 } from './ticket.ts'
 export type { Ticket } from './ticket.ts'
 export { loadMemberNames, memberNames, mentionsKey, type MemberNames } from './member-names.ts'
+export { fromBase64url, toBase64url } from './base64url.ts'
+export { exactBytes, nodeNameShape } from './shapes.ts'

@@ -3,7 +3,7 @@ import { shape } from '../env/index.ts'
 import type { ShapeOf } from '../env/index.ts'
 import { CERTIFICATE_BYTES_MAX, CHAIN_COUNT_MAX } from './certificate.ts'
 import { NAME_CHARS_MAX } from './names.ts'
-import { exactBytes, fingerprint } from './shapes.ts'
+import { exactBytes, fingerprint, nodeNameShape } from './shapes.ts'
 import { TICKET_SECRET_BYTES } from './ticket.ts'
 
 /**
@@ -16,7 +16,7 @@ export const JOIN_PROTOCOL = '/roost/join/1'
 /** The certificate chain that a peer presents, leaf first. */
 export type Presented = ShapeOf<typeof presented>
 
-/** A request to the authority's node over `JOIN_PROTOCOL`. */
+/** A request over `JOIN_PROTOCOL`. */
 export type JoinRequest = ShapeOf<typeof joinRequest>
 
 /** The DER certificates issued for a join request. `member` is present if the request named a user. */
@@ -50,7 +50,14 @@ export function possession(of: { fingerprint: string; node: string; name: string
 
 const certificate = shape.bytes(CERTIFICATE_BYTES_MAX)
 
-const presented = shape.record({ certificates: shape.list(certificate, CHAIN_COUNT_MAX) })
+const presented = shape.record({
+  certificates: shape.list(certificate, CHAIN_COUNT_MAX),
+  /** The digest of the peer's roster. Absent in the first release. */
+  roster: shape.optional(shape.text(43)),
+})
+
+/** Whether the sender keeps a roster, and so can do without certificates from the authority. */
+const hasRoster = shape.optional(shape.boolean)
 
 const userRequest = shape.record({
   id: shape.peerId,
@@ -63,11 +70,15 @@ const userRequest = shape.record({
 const joinRequest = shape.union({
   redeem: shape.record({
     fingerprint,
+    hasRoster,
+    nodeName: nodeNameShape,
     secret: exactBytes(TICKET_SECRET_BYTES),
     user: shape.optional(userRequest),
   }),
   renew: shape.record({
     fingerprint,
+    hasRoster,
+    nodeName: nodeNameShape,
     certificate,
     user: shape.optional(userRequest),
   }),

@@ -11,6 +11,9 @@ export function exactBytes(byteCount: number): Shape<Uint8Array> {
   }
 }
 
+/** A node's name when it joined, by which an admin can find it after it has gone. */
+export const nodeNameShape = shape.optional(shape.text(256))
+
 /** SHA-256 of an authority's public key (DER of its SubjectPublicKeyInfo), as 64 lower-case hexadecimal digits. */
 export const fingerprint: Shape<string> = (value, path) => {
   if (typeof value !== 'string' || !/^[0-9a-f]{64}$/.test(value)) throw shape.malformed(path, 'a fingerprint')

@@ -6,7 +6,7 @@ import { crc32 } from './crc32.ts'
 import { isVoName } from './names.ts'
 
 /**
- * An invitation to join a grid: the authority's addresses, its fingerprint and a single-use secret. The text form is
+ * An invitation to join a grid: the inviting node's addresses, the grid's fingerprint and a secret. The text form is
  * `roost1-` followed by the base64url encoding of
  *
  *   length 2 | secret 16 | fingerprint 32 | expiry in seconds 5 | name | peer | address count 1 | addresses | CRC-32 4
@@ -25,7 +25,7 @@ export interface Ticket {
   readonly secret: Uint8Array
   /** Unix time of expiry. The text form rounds it down to seconds. */
   readonly expiresAtMs: number
-  /** Multiaddrs of the authority's node, each ending in `/p2p/<its peer id>`; at least one. */
+  /** Multiaddrs of the inviting node, each ending in `/p2p/<its peer id>`; at least one. */
   readonly addresses: readonly string[]
 }
 

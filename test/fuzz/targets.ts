@@ -6,6 +6,8 @@ import {
   Live,
   applicationsWire,
   charterWire,
+  certifyWire,
+  rosterWire,
   liveWire,
   membershipWire,
   parseTicket,
@@ -82,6 +84,8 @@ export const WIRES: readonly (Wire<any> | CallWire<any, any>)[] = [
   jobWire,
   dialBackWire,
   charterWire,
+  rosterWire,
+  certifyWire,
 ]
 
 /** Protocols without a `Wire`, each with the targets or tests that cover it. */
@@ -89,6 +93,7 @@ export const PROTOCOLS_WITHOUT_WIRE: Readonly<Record<string, string>> = {
   '/roost/grid/1': 'frames, envelope, error',
   '/roost/admission/1': 'admission-1',
   '/roost/join/1': 'join-1-request, join-1-reply',
+  '/roost/roster-pull/1': 'the pull and page of roster-1, with the certificates of admission-1',
   '/roost/tunnel/1': 'tunnel-1; the rest of the stream is opaque',
   '/roost/http/1': 'parsed by node:http; test/node/daemon/wire.e2e.test.ts sends it malformed input',
   '/roost/kad/1': 'parsed by kad-dht; job-record covers its values',

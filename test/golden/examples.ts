@@ -39,6 +39,7 @@ import {
   type SignedApplicationRecord,
   type TunnelRequest,
 } from '../../overlay/index.ts'
+import { rosterProtocols } from './roster-examples.ts'
 import { dialBackWire, type DialBackReply, type DialBackRequest } from '../../node/net/dial-back.ts'
 import type { SignedStatement } from '../../overlay/contract/index.ts'
 import {
@@ -700,6 +701,7 @@ export const goldenProtocols: readonly GoldenProtocol[] = [
       },
     },
   },
+  ...rosterProtocols,
   { name: 'live-1-request', parse: liveWire.parseRequest, examples: { request: liveRequest } },
   { name: 'live-1-reply', parse: liveWire.parseReply, examples: liveReply },
   { name: 'applications-1-request', parse: applicationsWire.parseRequest, examples: applicationRequest },

@@ -1,0 +1,238 @@
+import type { PeerId } from '../env/index.ts'
+import { resolveAdmins, type Appointment } from './admins.ts'
+import { inLogOrder, type Logs } from './logs.ts'
+import { logOf, type Act, type ActOf, type RosterEntry } from './statement.ts'
+
+export type MemberRole = 'admin' | 'member' | 'node'
+
+export interface RosterMember {
+  readonly id: PeerId
+  readonly name: string
+  readonly invitedBy: Set<PeerId>
+}
+
+export interface RosterNode {
+  readonly id: PeerId
+  readonly name: string | undefined
+  /** The members that the node joined as. Includes undefined if it joined without one. */
+  readonly owners: Set<PeerId | undefined>
+  readonly invitedBy: Set<PeerId>
+}
+
+export interface RosterTicket extends ActOf<'ticket'> {
+  readonly issuer: PeerId
+  readonly admitted: ActOf<'admit'>[]
+  isCancelled: boolean
+}
+
+/**
+ * What the roster says about a key. `void` means that its only admissions are invalid, for example because its inviter
+ * had been revoked. Unlike a revoked key, it may join again.
+ */
+export type KeyStanding = 'active' | 'revoked' | 'void' | 'unknown'
+
+type Stated<Type extends Act['type']> = ActOf<Type> & { readonly id: string }
+type Setting = Stated<'role' | 'group' | 'policy'>
+
+/** The membership that follows from a set of statements. It does not depend on any clock. */
+export class RosterView {
+  readonly founding: ActOf<'found'> | undefined
+  /** All valid appointments, most senior first. */
+  readonly appointments: readonly Appointment[] = []
+  /** The keys that signed conflicting statements of a kind that a key may sign only once. */
+  readonly forked: readonly PeerId[] = []
+  readonly members = new Map<PeerId, RosterMember>()
+  readonly nodes = new Map<PeerId, RosterNode>()
+  readonly revocations = new Map<PeerId, Stated<'revoke'> & { readonly log: string }>()
+  /** The statements whose signer was entitled to sign, including those of unknown kinds. */
+  readonly valid = new Set<RosterEntry>()
+  /** The members who may no longer use the grid, each with the Unix time until which their running jobs may continue. */
+  readonly removed = new Map<PeerId, number>()
+  readonly isDissolved: boolean = false
+  readonly #authority: PeerId
+  readonly #tickets = new Map<string, RosterTicket>()
+  readonly #settings = new Map<string, readonly Setting[]>()
+  readonly #mentioned = { node: new Set<PeerId>(), member: new Set<PeerId>() }
+  readonly #admins = new Set<PeerId | undefined>()
+  readonly #endedLogs = new Set<string>()
+
+  constructor(logs: Logs, authority: PeerId) {
+    this.#authority = authority
+    const foundings = logs.read(authority).filter(({ act }) => act?.type === 'found')
+    // The first one to arrive is this node's trust anchor, so a stolen authority key cannot found the grid again.
+    const [anchor] = foundings
+    if (anchor?.act?.type !== 'found') return
+    const founding = (this.founding = anchor.act)
+    const { appointments, entries, forked } = resolveAdmins(logs, founding)
+    this.appointments = appointments
+    this.forked = foundings.length > 1 ? [authority, ...forked] : forked
+    this.isDissolved = entries.some(({ act }) => act?.type === 'dissolve')
+    for (const { member } of this.admins) this.#admins.add(member)
+    for (const { id, key, isActive } of appointments) if (!isActive) this.#endedLogs.add(logOf(key, id))
+    this.valid.add(anchor)
+    this.#addMember(founding.member, founding.name, [])
+    this.#addNode(founding, founding.member, [])
+    this.#applyAdminActs(entries)
+    this.#applyLog(logs, authority)
+    // The iteration also visits the members that it adds.
+    for (const member of this.members.keys()) if (member !== authority) this.#applyLog(logs, member)
+    this.#applyCancellations()
+    this.#findRemoved(logs)
+  }
+
+  /** The active appointments of people, without recovery keys. */
+  get admins(): Appointment[] {
+    return this.appointments.filter(({ isActive, isBackup, member }) => isActive && !isBackup && member !== undefined)
+  }
+
+  get hasBackup(): boolean {
+    return this.appointments.some(({ isActive, isBackup }) => isActive && isBackup)
+  }
+
+  /** Whether a certificate from the authority is enough for a key that the roster does not mention. */
+  get trustsAuthority(): boolean {
+    return !this.revocations.has(this.#authority)
+  }
+
+  get tickets(): RosterTicket[] {
+    return [...this.#tickets.values()]
+  }
+
+  get policy(): ActOf<'policy'> | undefined {
+    return this.setting({ type: 'policy' }).find((act) => act.type === 'policy')
+  }
+
+  /** The groups that have active members. */
+  get groups(): Map<string, PeerId[]> {
+    const pairs = [...this.#settings.values()].flatMap(([act]) =>
+      act?.type === 'group' && act.isIn && !this.revocations.has(act.member) ? [act] : [],
+    )
+    const byGroup = Map.groupBy(pairs, ({ group }) => group)
+    return new Map([...byGroup].map(([group, acts]) => [group, acts.map(({ member }) => member)]))
+  }
+
+  ticket(issuer: PeerId, hash: string): RosterTicket | undefined {
+    return this.#tickets.get(`${issuer} ${hash}`)
+  }
+
+  roleOf(member: PeerId): MemberRole {
+    return this.#admins.has(member) ? 'admin' : (this.#roleAct(member)?.role ?? 'member')
+  }
+
+  standingOf(kind: 'node' | 'member', key: PeerId): KeyStanding {
+    if (this.isDissolved || this.revocations.has(key)) return 'revoked'
+    if (kind === 'member' && this.members.has(key)) return 'active'
+    const node = kind === 'node' ? this.nodes.get(key) : undefined
+    if (!node) return this.#mentioned[kind].has(key) ? 'void' : 'unknown'
+    return [...node.owners].every((owner) => owner !== undefined && this.revocations.has(owner)) ? 'revoked' : 'active'
+  }
+
+  mayInvite(member: PeerId): boolean {
+    return this.members.has(member) && !this.removed.has(member)
+  }
+
+  /** Returns whether a log has been cut or closed, so that additions to it are invalid. */
+  hasEnded(log: string): boolean {
+    return this.#endedLogs.has(log)
+  }
+
+  /** Returns the current statements about a setting. There are several after concurrent changes, and the first wins. */
+  setting(about: SettingName): readonly Setting[] {
+    return this.#settings.get(settingKey(about)) ?? []
+  }
+
+  #roleAct(member: PeerId): ActOf<'role'> | undefined {
+    return this.setting({ type: 'role', member }).find((act) => act.type === 'role')
+  }
+
+  #applyAdminActs(entries: readonly RosterEntry[]): void {
+    const settings: Setting[] = []
+    for (const entry of entries) {
+      const { id, act, log } = entry
+      this.valid.add(entry)
+      if (act?.type === 'appoint') this.#addMember(act.member, act.name, [])
+      if (act && 'replaces' in act) settings.push({ ...act, id })
+      if (act?.type !== 'revoke') continue
+      for (const key of act.keys) {
+        if ((this.revocations.get(key)?.log ?? log) === log) this.revocations.set(key, { ...act, id, log })
+        this.removed.set(key, Math.min(this.removed.get(key) ?? Infinity, act.drainUntilMs ?? 0))
+      }
+    }
+    for (const [key, acts] of Map.groupBy(settings, settingKey)) {
+      const replaced = new Set(acts.flatMap(({ replaces }) => replaces))
+      this.#settings.set(
+        key,
+        acts.filter(({ id }) => !replaced.has(id)),
+      )
+    }
+  }
+
+  #applyLog(logs: Logs, signer: PeerId): void {
+    const cut = this.revocations.get(signer) ?? (this.roleOf(signer) === 'node' ? this.#roleAct(signer) : undefined)
+    if (cut) this.#endedLogs.add(signer)
+    for (const entry of inLogOrder(logs.read(signer, cut?.keep))) {
+      const { act } = entry
+      this.valid.add(entry)
+      if (act?.type === 'ticket' && !this.ticket(signer, act.ticket))
+        this.#tickets.set(`${signer} ${act.ticket}`, { ...act, issuer: signer, admitted: [], isCancelled: false })
+      if (act?.type !== 'admit') continue
+      const ticket = act.ticket === undefined ? undefined : this.ticket(signer, act.ticket)
+      ticket?.admitted.push(act)
+      const inviters = signer === this.#authority ? [] : [ticket?.requester ?? signer, signer]
+      if (act.user) this.#addMember(act.user.id, act.user.name, inviters)
+      this.#addNode(act, act.user?.id, inviters)
+    }
+  }
+
+  #applyCancellations(): void {
+    const byHash = Map.groupBy(this.#tickets.values(), ({ ticket }) => ticket)
+    for (const { act, statement } of this.valid) {
+      if (act?.type !== 'cancel') continue
+      for (const ticket of byHash.get(act.ticket) ?? [])
+        if (statement.appointment !== undefined || [ticket.issuer, ticket.requester].includes(statement.signer))
+          ticket.isCancelled = true
+    }
+  }
+
+  #findRemoved(logs: Logs): void {
+    for (const { act } of logs.all) {
+      if (act?.type === 'role' && this.roleOf(act.member) === 'node') this.removed.set(act.member, 0)
+      if (act?.type !== 'admit') continue
+      this.#mentioned.node.add(act.node)
+      if (!act.user) continue
+      this.#mentioned.member.add(act.user.id)
+      if (!this.members.has(act.user.id)) this.removed.set(act.user.id, 0)
+    }
+    if (this.isDissolved) for (const member of this.members.keys()) this.removed.set(member, 0)
+    for (const ticket of this.#tickets.values())
+      if ([ticket.issuer, ticket.requester, ticket.node].some((key) => key !== undefined && this.removed.has(key)))
+        ticket.isCancelled = true
+  }
+
+  #addMember(id: PeerId, name: string, inviters: readonly PeerId[]): void {
+    const member = this.members.get(id) ?? { id, name, invitedBy: new Set() }
+    for (const inviter of inviters) if (inviter !== id) member.invitedBy.add(inviter)
+    this.members.set(id, member)
+  }
+
+  #addNode(
+    { node: id, nodeName: name }: ActOf<'found' | 'admit'>,
+    owner: PeerId | undefined,
+    inviters: readonly PeerId[],
+  ): void {
+    const node = this.nodes.get(id) ?? { id, name, owners: new Set(), invitedBy: new Set() }
+    node.owners.add(owner)
+    for (const inviter of inviters) node.invitedBy.add(inviter)
+    this.nodes.set(id, node)
+  }
+}
+
+export interface SettingName {
+  readonly type: Setting['type']
+  readonly member?: PeerId
+  readonly group?: string
+}
+
+function settingKey({ type, member, group }: SettingName): string {
+  return [type, member, group].join(' ')
+}

@@ -1,0 +1,1 @@
+export { RosterGrid, type RosterGridOptions } from './roster-grid.ts'

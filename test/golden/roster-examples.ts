@@ -1,0 +1,62 @@
+import { certifyWire, rosterWire, type Act, type ActOf } from '../../overlay/index.ts'
+import { readAct } from '../../overlay/roster/statement.ts'
+
+const key = '12D3KooWJAqFFM7mT2mVnXRYmVn5eMdUTPyQvWFfBKbDfDkNJDbX'
+const id = 'A'.repeat(43)
+const atMs = 1_795_000_000_000
+const bytes = new Uint8Array(64)
+const statements = [
+  { kind: 'dissolve', signer: key, appointment: 'founder', after: [id], atMs, body: '{}', signature: bytes },
+]
+
+const acts: { [Type in Act['type']]: ActOf<Type> } = {
+  found: { type: 'found', member: key, name: 'user', node: key, nodeName: 'n1', recovery: key },
+  ticket: {
+    type: 'ticket',
+    ticket: id,
+    node: key,
+    role: 'node',
+    uses: 50,
+    expiresAtMs: atMs,
+    labels: ['Site=lyon'],
+    requester: key,
+  },
+  cancel: { type: 'cancel', ticket: id },
+  admit: { type: 'admit', node: key, nodeName: 'n2', ticket: id, user: { id: key, name: 'user', proof: id + id } },
+  appoint: { type: 'appoint', member: key, name: 'user', key },
+  rotate: { type: 'rotate', key },
+  backup: { type: 'backup' },
+  role: { type: 'role', member: key, role: 'node', ends: ['founder'], keep: [id], replaces: [id] },
+  revoke: { type: 'revoke', keys: [key], keep: [id], drainUntilMs: atMs },
+  group: { type: 'group', group: 'physics', member: key, isIn: true, replaces: [id] },
+  policy: { type: 'policy', edition: 1, text: '', replaces: [id] },
+  dissolve: { type: 'dissolve' },
+}
+
+export const rosterProtocols = [
+  {
+    name: 'roster-1',
+    parse: rosterWire.parse,
+    examples: {
+      digest: { type: 'digest', digest: id, isReply: false },
+      pull: { type: 'pull', buckets: [`A${id}`], from: 0 },
+      page: { type: 'page', statements, next: 7 },
+      push: { type: 'push', statements },
+    },
+  },
+  {
+    name: 'roster-acts-1',
+    parse: (act: unknown) => readAct({ kind: (act as Act).type, body: JSON.stringify(act) }),
+    examples: acts,
+  },
+  {
+    name: 'certify-1-request',
+    parse: certifyWire.parseRequest,
+    examples: { request: { node: key, member: key, statements } },
+  },
+  {
+    name: 'certify-1-reply',
+    parse: certifyWire.parseReply,
+    examples: { reply: { authority: bytes, node: bytes, member: bytes } },
+  },
+]
