@@ -73,6 +73,7 @@ import {
   replicateInputs,
   inputFetcher,
 } from './staging/index.ts'
+import { endJobsOfRemovedMembers } from './removed-members.ts'
 import { UsageSync } from './usage-sync.ts'
 
 /** Starts the job plugin by connecting `aem/protocol` to this machine's disks, processes and network. */
@@ -257,6 +258,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   void archive.trim()
   checkpoints.collectGarbage(env).catch(() => {})
 
+  const stopSweeping = endJobsOfRemovedMembers(host, agent)
   const stopWatching = host.nodes.watch(({ id }) => launcher.nodeChanged(id))
   const stopOffering = offerAttributes(host, launcher, (measured = {}) => ({
     ...offerOf(agent, launcher, measured),
@@ -319,6 +321,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     checks: () => [...launcher.checks(), ...(gpus?.checks() ?? []), ...checkJobRights(host.config, process.getuid?.())],
     drain: () => agent.drain(),
     async stop() {
+      stopSweeping()
       stopWatching()
       stopOffering()
       folders.stop()

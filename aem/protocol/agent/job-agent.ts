@@ -33,6 +33,8 @@ import { ControllerSet, type HostedController } from './controller-set.ts'
 import { RequestDispatcher } from './dispatcher.ts'
 import { SubmissionIntake } from './submission-intake.ts'
 
+const OWNER_REMOVED = 'its owner may no longer use the grid'
+
 /** The scheduler on one node: a worker that runs units, and a controller for each origin whose jobs the node leads. */
 export class JobAgent implements Service<JobRequest, JobReply> {
   readonly #ports: JobPorts
@@ -119,6 +121,16 @@ export class JobAgent implements Service<JobRequest, JobReply> {
   /** Searches the grid for a job's controller. See the function `findController` for errors. */
   findController(jobId: JobId, ports: SearchPorts): Promise<PeerId> {
     return findController(jobId, this.#context!, ports)
+  }
+
+  /** Cancels the jobs of removed members. Each member maps to the Unix time until which running jobs may continue. */
+  async cancelJobsOf(removed: ReadonlyMap<string, number>): Promise<void> {
+    await Promise.all(this.#controllers.ready().map(({ actions }) => actions.cancelJobsOf(removed, OWNER_REMOVED)))
+  }
+
+  /** Ends the local units of removed members, whose controller may be gone or may be their own machine. */
+  async endUnitsOf(removed: ReadonlyMap<string, number>): Promise<void> {
+    await this.#openHost().endUnitsOf(removed, OWNER_REMOVED)
   }
 
   /** Stops accepting new units on this node. */

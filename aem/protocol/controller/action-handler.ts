@@ -44,6 +44,8 @@ interface AuthorizedAction {
   readonly requestId: JobId
 }
 
+type BasicAction = Pick<AuthorizedAction, 'jobId' | 'owned' | 'by' | 'reason'>
+
 /** Carries out the actions of `JOB_ACTIONS`, with one method per action. */
 export class ActionHandler {
   readonly #context: JobContext
@@ -63,12 +65,22 @@ export class ActionHandler {
     return this[action](this.#authorize(action, jobId, statement))
   }
 
-  protected async cancel({
-    jobId,
-    owned: job,
-    by,
-    reason = 'cancelled by its owner',
-  }: AuthorizedAction): Promise<JobView> {
+  /** Cancels these owners' jobs. A running job continues until its owner's deadline, but starts no more array elements. */
+  async cancelJobsOf(deadlines: ReadonlyMap<string, number>, reason: string): Promise<void> {
+    const { self: by, wallMs } = this.#context.runtime
+    for (const { id, owner, state, cancelling } of this.#table.views()) {
+      const deadlineMs = deadlines.get(owner)
+      if (deadlineMs === undefined || isFinal(state) || cancelling) continue
+      const job = this.#table.get(id)
+      if (!job) continue
+      const isDraining = wallMs < deadlineMs && this.#table.targetsOf(job, id).some(({ view }) => isRunning(view))
+      const request = { jobId: id, owned: job, by, reason }
+      if (!isDraining) await this.cancel(request)
+      else if (isHoldable(job.view)) await this.hold(request)
+    }
+  }
+
+  protected async cancel({ jobId, owned: job, by, reason = 'cancelled by its owner' }: BasicAction): Promise<JobView> {
     if (jobId !== job.id)
       return (await this.#table.arrayRun(job.id)?.cancel(jobId, { by, reason })) ?? this.#table.pastElement(jobId)
     await job.append((view) =>
@@ -78,7 +90,7 @@ export class ActionHandler {
     return job.view
   }
 
-  protected async hold({ jobId, owned: job, by, reason = 'by its owner' }: AuthorizedAction): Promise<JobView> {
+  protected async hold({ jobId, owned: job, by, reason = 'by its owner' }: BasicAction): Promise<JobView> {
     if (jobId !== job.id) throw new RoostError('CONFLICT', 'cannot hold a single array element; hold the whole array')
     await job.append((view) => (isHoldable(view) ? { type: 'held', by, reason } : undefined))
     if (!job.view.held) throw new RoostError('CONFLICT', `job ${jobId} is not waiting: it is ${job.view.state}`)

@@ -167,6 +167,14 @@ export class UnitHost {
     return { type: 'noted' }
   }
 
+  /** Ends the units of the owners whose deadline, in Unix time, has passed. */
+  async endUnitsOf(deadlines: ReadonlyMap<string, number>, reason: string): Promise<void> {
+    const { wallMs } = this.#context.runtime
+    for (const unit of this.#units.values())
+      if (!unit.hasEnded && wallMs >= (deadlines.get(unit.order.owner) ?? Infinity))
+        await this.#runner.end(unit, reason)
+  }
+
   async suspend(from: PeerId, { unitId, isOn }: RequestOf<'suspend'>): Promise<JobReply> {
     const unit = await this.#find(unitId, from)
     if (unit.hasEnded) return { type: 'noted' }
