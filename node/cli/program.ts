@@ -4,6 +4,7 @@ import type { Action, Flags } from './action.ts'
 import { actions } from './commands/index.ts'
 import { OTHER_COMMANDS } from './help-groups.ts'
 import type { Session } from './session.ts'
+import { addMembershipCommands } from './vo-program.ts'
 
 /** Returns whether a top-level command with this name is registered. */
 export function hasCommand(program: Command, word: string): boolean {
@@ -47,7 +48,7 @@ export function createProgram(session: Session): Command {
     .command('up')
     .description('start the daemon, creating a grid if this machine is not in one')
     .addHelpText('after', examples('up --detach', 'up --grid lab --name lab-1'))
-    .addOption(new Option('--join <ticket>', 'join a grid with this ticket'))
+    .addOption(new Option('--join <ticket>', 'join a grid with this ticket (`env` reads $ROOST_TICKET)'))
     .addOption(new Option('--grid <name>', 'the name of a new grid').conflicts('join'))
     .addOption(setting('name', '<name>'))
     .addOption(setting('listen', '<addresses>'))
@@ -85,8 +86,9 @@ export function createProgram(session: Session): Command {
   program
     .command('join')
     .description('join a grid with a ticket and start the daemon')
-    .addHelpText('after', examples('join TICKET --name lab-2'))
-    .argument('<ticket>', 'the ticket printed by `roost invite`')
+    .addHelpText('after', examples('join TICKET --name lab-2', 'join --ticket-file /etc/roost/ticket'))
+    .argument('[ticket]', 'the ticket printed by `roost invite` (default: $ROOST_TICKET)')
+    .option('--ticket-file <file>', 'read the ticket from a file (`-` reads standard input)')
     .addOption(setting('name', '<name>'))
     .addOption(setting('listen', '<addresses>'))
     .addOption(setting('port', '<number>'))
@@ -95,19 +97,24 @@ export function createProgram(session: Session): Command {
     .action(lazily(actions.join))
   program
     .command('invite')
-    .description('print a ticket that lets one machine join')
-    .addHelpText('after', examples('invite --ttl 1h'))
+    .description('print a ticket that lets machines join')
+    .addHelpText('after', examples('invite --ttl 1h', 'invite --uses 50 --role node --label Site=lyon'))
     .option('--ttl <duration>', 'how long the ticket is valid, for example 90m, 24h or 7d', '24h')
+    .option('--uses <number>', 'how many machines can join with it', '1')
+    .option('--role <role>', '`member`, or `node` for machines that only lend resources', 'member')
+    .option('--label <name=value>', 'a label for the machines that join (repeatable)', collect)
     .action(lazily(actions.invite))
   program
     .command('leave')
     .description('leave the grid, stop the daemon and delete its credentials')
     .addHelpText('after', examples('leave'))
     .action(lazily(actions.leave))
-  const policy = program
+  const vo = program
     .command('vo')
     .description("manage the grid's virtual organisation")
-    .addHelpText('after', examples('vo policy show'))
+    .addHelpText('after', examples('vo members', 'vo policy show'))
+  addMembershipCommands(vo, lazily, examples)
+  const policy = vo
     .command('policy')
     .description("manage the grid's access policy")
     .addHelpText('after', examples('vo policy set policy.cedar'))
@@ -119,7 +126,7 @@ export function createProgram(session: Session): Command {
     .action(lazily(actions.showPolicy))
   policy
     .command('set')
-    .description('set the policy for all nodes; run this on the machine that created the grid')
+    .description('set the policy for all nodes (admins only)')
     .addHelpText('after', examples('vo policy set policy.cedar'))
     .argument('<file>', 'rules in the Cedar language (`-` reads standard input)')
     .action(lazily(actions.setPolicy))

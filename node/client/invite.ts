@@ -3,14 +3,19 @@ import type { Plain } from '../../overlay/index.ts'
 import type { Invite } from '../surface/index.ts'
 import { signAsUser } from './sign.ts'
 
-/** Requests a single-use join ticket from the daemon, signed with the user's key. */
+/** Requests a join ticket from the daemon, signed with the user's key. */
 export async function requestInvite(
   userDir: string,
   fetch: Fetch,
-  { ttlMs }: { readonly ttlMs: number },
+  terms: {
+    readonly ttlMs: number
+    readonly uses?: number
+    readonly role?: string
+    readonly labels?: readonly string[]
+  },
 ): Promise<Invite> {
   const { encode } = await import('../codec/index.ts')
-  const signed = await signAsUser(userDir, fetch, { action: 'vo.invite', body: { ttlMs } })
+  const signed = await signAsUser(userDir, fetch, { action: 'vo.invite', body: terms })
   const response = await fetch('/invites', {
     method: 'POST',
     headers: { 'content-type': 'application/cbor' },

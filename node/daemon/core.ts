@@ -1,7 +1,16 @@
-import { checkAttributes, errorFromRecord, EXIT, parseSignedStatement, RoostError } from '../../overlay/index.ts'
+import {
+  checkAttributes,
+  errorFromRecord,
+  EXIT,
+  parseSignedStatement,
+  RoostError,
+  shape,
+  ticketLabelsShape,
+} from '../../overlay/index.ts'
 import type { Candidate, Member, NodeInfo } from '../../overlay/contract/index.ts'
 import { steadyClock } from '../clock/index.ts'
 import { decode } from '../codec/index.ts'
+import { parseLabel } from '../config/index.ts'
 import type { GridPolicy } from '../policy/index.ts'
 import type {
   Core,
@@ -31,6 +40,13 @@ const INVITE_MS_MAX = 10_000
 
 /** The timeout for fetching a node's dynamic attributes. */
 const LIVE_MS_MAX = 2_000
+
+const inviteBody = shape.record({
+  ttlMs: shape.optional(shape.real),
+  uses: shape.optional(shape.real),
+  role: shape.optional(shape.oneOf('member', 'node')),
+  labels: shape.optional(ticketLabelsShape),
+})
 
 export interface CoreDependencies extends HealthDependencies {
   readonly self: SelfDescription
@@ -115,14 +131,20 @@ export class DaemonCore implements Core {
 
   async invite(signed: Uint8Array): Promise<Invite> {
     const { vo } = this.#parts
-    if (!vo.isAuthority) return this.#forwardInvite(signed)
-    const statement = parseSignedStatement(decode(signed, { bytesMax: INVITE_BYTES_MAX }))
-    vo.trust.check(statement, 'vo.invite', { fresh: true })
-    const { ttlMs } = (statement.statement.body ?? {}) as { ttlMs?: unknown }
-    return vo.issueTicket({
-      addresses: this.#ticketAddresses(),
-      ...(typeof ttlMs === 'number' && { ttlMs }),
-    })
+    const request = parseSignedStatement(decode(signed, { bytesMax: INVITE_BYTES_MAX }))
+    const { id: requester } = vo.trust.check(request, 'vo.invite', { fresh: true })
+    const terms = inviteBody(request.statement.body ?? {}, 'body')
+    const labels = (terms.labels ?? []).map((label) => parseLabel(label))
+    checkAttributes(Object.fromEntries(labels.map(({ name, value }) => [name, value])))
+    const { view } = vo.roster
+    // A node signs only for its own user. The first machine serves everyone, as daemons of the first release expect.
+    if (vo.isAuthority || (requester === vo.trust.user && view.mayInvite(requester)))
+      return vo.issueTicket({ ...terms, requester, addresses: this.#ticketAddresses() })
+    if (!view.founding && ((terms.uses ?? 1) !== 1 || terms.role === 'node' || labels.length > 0))
+      throw new RoostError('CONFLICT', 'this grid does not support --uses, --role and --label yet', {
+        hint: 'upgrade roost on the machine that created the grid',
+      })
+    return this.#forwardInvite(signed)
   }
 
   async label({ set, remove }: LabelsRequest): Promise<NodeReport> {
@@ -190,13 +212,9 @@ export class DaemonCore implements Core {
   #ticketAddresses(): readonly string[] {
     const addresses = this.#parts.network.addresses()
     if (addresses.length > 0) return addresses
-    throw new RoostError(
-      'ADDRESS_UNAVAILABLE',
-      'cannot create a ticket: this node holds the authority but has no address',
-      {
-        hint: 'set `listen` or `announce`, then run `roost net check`',
-      },
-    )
+    throw new RoostError('ADDRESS_UNAVAILABLE', 'cannot create a ticket: this node has no address', {
+      hint: 'set `listen` or `announce`, then run `roost net check`',
+    })
   }
 
   async #forwardInvite(signed: Uint8Array): Promise<Invite> {

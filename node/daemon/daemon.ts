@@ -19,6 +19,7 @@ import { Intake } from './intake.ts'
 import { JobSockets } from './job-sockets.ts'
 import { NodeStateStore } from './state-store.ts'
 import { MaintenancePlan } from './maintenance.ts'
+import { DaemonMembership } from './membership.ts'
 import { observe } from './observe.ts'
 import type { DaemonOptions } from './options.ts'
 import { startPlugins } from './plugins.ts'
@@ -82,7 +83,8 @@ async function start(
   // Names come from discovery, which starts after the network.
   let knownNodes: Discovery | undefined
   const peerName = (peer: string): string => knownNodes?.get(peer)?.name ?? peer
-  const { vo, network, contacts } = await enterGrid(options, { data, nodeKey, runtime, log, peerName })
+  const { vo, network, link, labels, contacts } = await enterGrid(options, { data, nodeKey, runtime, log, peerName })
+  cleanups.push(() => link.stop())
   cleanups.push(() => network.stop())
 
   const stateStore = new NodeStateStore(data, log)
@@ -95,14 +97,16 @@ async function start(
   const self = new SelfDescription(stateStore, options, maintenance)
   cleanups.push(() => self.gpus.stop())
   await self.load()
+  if (Object.keys(labels).length > 0) await self.change({ set: labels, removed: [] })
   const discovery = await startDiscovery({ name: options.name, contacts, self, stateStore, network, log })
   knownNodes = discovery
+  link.useDiscovery(discovery)
   self.gpus.watch(() => discovery.update({ attributes: self.attributes() }))
   cleanups.push(() => stateStore.saveDiscovery(discovery.kept()))
   discovery.offer('node', () => measureDynamic({ dataDir: data.path, production: !maintenance.isOn }))
   const sensors = new Sensors(options.sensors, { discovery, log })
   cleanups.push(() => sensors.stop())
-  cleanups.push(startPeriodicTasks({ discovery, network, vo, self, log }))
+  cleanups.push(startPeriodicTasks({ discovery, network, link, self, log }))
 
   const applications = await DaemonApplications.start({ data, network, discovery, trust: vo.trust, log })
   cleanups.push(() => applications.stop())
@@ -150,6 +154,7 @@ async function start(
   const intake = new Intake()
   let listeners: ApiListeners | undefined
   const core = new DaemonCore({
+    link,
     discovery,
     network,
     vo,
@@ -163,6 +168,7 @@ async function start(
   })
   const surface = createSurface({
     core,
+    vo: new DaemonMembership({ vo, link, discovery, userName: options.userName }),
     applications: {
       directoryFor: (caller) => applications.for(caller),
       openTunnel: (name, tunnelOptions) => tunnels.open(name, tunnelOptions),

@@ -1,17 +1,22 @@
-import type { PeerId, Plain, Runtime } from '../../overlay/index.ts'
+import type { AttributeValue, PeerId, Plain, Runtime } from '../../overlay/index.ts'
 import { RoostError } from '../../overlay/index.ts'
 import type { Log } from '../../overlay/contract/index.ts'
+import { parseLabel } from '../config/index.ts'
 import type { DataDirectory } from '../data/index.ts'
 import { openUser, rawPrivateKey, type Key } from '../keys/index.ts'
 import { createNetwork, type Admission, type Network } from '../net/index.ts'
 import { createVo, joinWithTicket, loadVo, type Vo, type VoDependencies } from '../vo/index.ts'
 import type { DaemonOptions } from './options.ts'
+import { RosterLink } from './roster-link.ts'
 
 /** The credentials and network of a node that is a grid member. */
 export interface JoinedGrid {
   readonly vo: Vo
   readonly network: Network
-  /** Seed nodes for discovery: the authority node, as named by the ticket. */
+  readonly link: RosterLink
+  /** The labels of the ticket, if one has just been redeemed. */
+  readonly labels: Readonly<Record<string, AttributeValue>>
+  /** Seed nodes for discovery: the inviting node, as named by the ticket. */
   readonly contacts: readonly { readonly peer: PeerId; readonly addresses: readonly string[] }[]
 }
 
@@ -25,7 +30,14 @@ export async function enterGrid(
   parts: { data: DataDirectory; nodeKey: Key; runtime: Runtime; log: Log; peerName: (peer: PeerId) => string },
 ): Promise<JoinedGrid> {
   const { data, nodeKey, runtime, log, peerName } = parts
-  const dependencies: VoDependencies = { data, nodeKey, user: await openUser(options.userDir) }
+  const linked = Promise.withResolvers<RosterLink>()
+  const dependencies: VoDependencies = {
+    data,
+    nodeKey,
+    nodeName: options.name,
+    user: await openUser(options.userDir),
+    askAuthority: async (holders) => (await linked.promise).askAuthority(holders),
+  }
   let vo = options.ticket === undefined ? await loadOrCreate(dependencies, options) : undefined
   const entered = (): Vo => {
     if (vo === undefined) throw new RoostError('NOT_ADMITTED', 'this node has not joined a grid yet')
@@ -33,7 +45,12 @@ export async function enterGrid(
   }
   const admission: Admission = {
     present: () => vo?.admission.present(),
-    check: (peer, presented) => entered().admission.check(peer, presented),
+    check: async (peer, presented, pull) => {
+      entered()
+      return (await linked.promise).check(peer, presented, pull)
+    },
+    catchUp: (peer, pull) => entered().admission.catchUp(peer, pull),
+    answerPull: (peer, request) => entered().admission.answerPull(peer, request),
     join: (peer, request) => entered().admission.join(peer, request),
   }
   const network = await createNetwork(
@@ -45,13 +62,25 @@ export async function enterGrid(
     },
     { admission, runtime, vo: () => entered().fingerprint, log, peerName },
   )
+  const labels: Record<string, AttributeValue> = {}
   try {
-    vo ??= await redeem(dependencies, options, network)
+    vo ??= await redeem(dependencies, options, network, (texts) => {
+      for (const { name, value } of texts.map((text) => parseLabel(text))) labels[name] = value
+    })
   } catch (error) {
     await network.stop()
     throw error
   }
-  return { vo, network, contacts: [{ peer: vo.authorityPeer, addresses: vo.authorityAddresses }] }
+  const link = new RosterLink({ vo, network, log, hasJustJoined: options.ticket !== undefined })
+  linked.resolve(link)
+  if (options.ticket !== undefined && vo.certificates.isUnlisted) {
+    // The roster did not fit into the join reply. Admission fetches the rest.
+    network.know(vo.contact.peer, vo.contact.addresses)
+    await network
+      .connect(vo.contact.peer)
+      .catch((error: unknown) => log.warn({ error }, 'failed to fetch the roster; will retry'))
+  }
+  return { vo, network, link, labels, contacts: [vo.contact] }
 }
 
 async function loadOrCreate(dependencies: VoDependencies, options: DaemonOptions): Promise<Vo> {
@@ -62,10 +91,16 @@ async function loadOrCreate(dependencies: VoDependencies, options: DaemonOptions
   return loaded
 }
 
-function redeem(dependencies: VoDependencies, options: DaemonOptions, network: Network): Promise<Vo> {
+function redeem(
+  dependencies: VoDependencies,
+  options: DaemonOptions,
+  network: Network,
+  onLabels: (labels: readonly string[]) => void,
+): Promise<Vo> {
   return joinWithTicket(dependencies, {
     ticket: options.ticket!,
     userName: options.userName,
+    onLabels,
     request: async (addresses, request: Plain) => (await network.requestJoin(addresses, request)).reply,
   })
 }

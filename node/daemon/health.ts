@@ -5,6 +5,8 @@ import type { PluginHost } from '../host/index.ts'
 import { mismatchHint, nameOf, versionsText, type Network } from '../net/index.ts'
 import type { Vo } from '../vo/index.ts'
 import { checkCertificate } from './certificate-check.ts'
+import { checkMembership } from './membership-check.ts'
+import type { RosterLink } from './roster-link.ts'
 import { checkReach } from './net-check.ts'
 import type { Sensors } from '../sensors/index.ts'
 import { checkRefusals } from './refusals.ts'
@@ -16,6 +18,7 @@ export interface HealthDependencies {
   readonly discovery: Discovery
   readonly network: Network
   readonly vo: Vo
+  readonly link: Pick<RosterLink, 'outdated'>
   readonly plugins: PluginHost
   readonly sensors: Pick<Sensors, 'states'>
   readonly about: { readonly dataDir: string }
@@ -49,6 +52,11 @@ export async function checkHealth(parts: HealthDependencies): Promise<DoctorRepl
         authorityName: parts.discovery.get(parts.vo.authorityPeer)?.name,
         wallMs: Date.now(),
       }),
+      ...checkMembership(
+        parts.vo.roster.view,
+        parts.network.self,
+        parts.link.outdated().map((id) => parts.discovery.get(id)?.name ?? id),
+      ),
       ...checkPlugins(parts),
       ...checkSensors(parts),
     ],

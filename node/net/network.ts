@@ -30,7 +30,16 @@ import {
 } from './base/index.ts'
 import { Dialer, SUSPECT_TIMEOUT_MS, Keepalive, MOVED_TIMEOUT_MS, SleepDetector } from './connections/index.ts'
 import { Driver, GRID_PROTOCOL } from './messaging/index.ts'
-import { askToJoin, Gate, guardStreams, JOIN_PROTOCOL, JoinServer, PeerScorer } from './admission/index.ts'
+import {
+  answerPull,
+  ROSTER_PULL_PROTOCOL,
+  askToJoin,
+  Gate,
+  guardStreams,
+  JOIN_PROTOCOL,
+  JoinServer,
+  PeerScorer,
+} from './admission/index.ts'
 import {
   HTTP_PROTOCOL,
   HttpClient,
@@ -50,6 +59,8 @@ import { Reachability } from './nat/index.ts'
 const GRID_STREAMS_COUNT_MAX = 4
 /** The maximum number of join streams per connection: one for the join and one for a retry. */
 const JOIN_STREAMS_COUNT_MAX = 2
+/** The maximum number of roster pulls per connection: one in use, and earlier ones that are still closing. */
+const PULL_STREAMS_COUNT_MAX = 4
 /**
  * The admitted peer counts at which kad-dht's routing table is refreshed. Without a refresh it stays almost empty for
  * minutes. Each refresh leaks a repeating timer in kad-dht, so there are only two.
@@ -85,7 +96,7 @@ export async function createNetwork(options: NetworkOptions, dependencies: Netwo
   })
   const network: Libp2pNetwork = new Libp2pNetwork(node, { gate, scorer, counters, versions, subnets }, dependencies)
   try {
-    await network.start(options)
+    await network.start(options, dependencies)
     return network
   } catch (thrown) {
     await network.stop()
@@ -218,7 +229,7 @@ class Libp2pNetwork implements Network {
     })
   }
 
-  async start({ listen, announce = [] }: NetworkOptions): Promise<void> {
+  async start({ listen, announce = [] }: NetworkOptions, { admission }: NetworkDependencies): Promise<void> {
     const { libp2p } = this.#node
     await this.#gate.attach(libp2p)
     const streams = (count: number) => ({
@@ -230,6 +241,11 @@ class Libp2pNetwork implements Network {
     await libp2p.handle(JOIN_PROTOCOL, (stream, connection) => void this.#joinServer.answer(stream, connection), {
       ...streams(JOIN_STREAMS_COUNT_MAX),
     })
+    await libp2p.handle(
+      ROSTER_PULL_PROTOCOL,
+      (stream, connection) => void answerPull(stream, connection, admission),
+      streams(PULL_STREAMS_COUNT_MAX),
+    )
     await libp2p.handle(
       GRID_PROTOCOL,
       this.#gate.handler((stream, connection) => this.#driver.accept(stream, connection)),

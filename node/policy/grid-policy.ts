@@ -22,7 +22,7 @@ import { CedarPolicy } from './cedar.ts'
 const DECIDED_COUNT_MAX = 1_024
 
 export interface GridPolicyDependencies {
-  readonly vo: Pick<Vo, 'authorityId' | 'signPolicy'>
+  readonly vo: Pick<Vo, 'authorityId' | 'signPolicy' | 'isAuthority' | 'roster' | 'admin' | 'requireAccess'>
   readonly network: Pick<Network, 'mount' | 'runtime' | 'connected' | 'onAdmitted' | 'penalize'>
   /** Saves the signed policy durably. */
   readonly keep: (signedPolicy: SignedPolicy) => Promise<void>
@@ -30,7 +30,8 @@ export interface GridPolicyDependencies {
 }
 
 /**
- * This node's copy of the grid policy. It is set locally or received by gossip, persisted, and consulted by plugins.
+ * This node's copy of the grid policy, which plugins consult. Admins set it in the roster. Daemons of the first release
+ * know only a policy that the authority has signed, so the first machine keeps the two equal.
  */
 export class GridPolicy implements Omit<Policy, 'demand'> {
   readonly #dependencies: GridPolicyDependencies
@@ -38,6 +39,7 @@ export class GridPolicy implements Omit<Policy, 'demand'> {
   readonly #env: PolicyGossipEnv
   readonly #schemas = new Set(['entity Member;'])
   #signedPolicy: SignedPolicy | undefined
+  #current = { edition: 0, text: '' }
   /** Returns the reason for denying a request. Undefined if the policy is empty. */
   #denialReason: ((request: PolicyRequest) => string | undefined) | undefined
   readonly #mutex = new Mutex()
@@ -46,13 +48,16 @@ export class GridPolicy implements Omit<Policy, 'demand'> {
   constructor(dependencies: GridPolicyDependencies, stored: unknown) {
     const { vo, network } = (this.#dependencies = dependencies)
     const signedPolicy = stored === undefined ? undefined : signedPolicyShape(stored, 'charter')
-    if (signedPolicy && verifyPolicy(vo.authorityId, signedPolicy, network.runtime.crypto)) this.#apply(signedPolicy)
+    if (signedPolicy && verifyPolicy(vo.authorityId, signedPolicy, network.runtime.crypto))
+      this.#signedPolicy = signedPolicy
     this.#gossip = new PolicyGossip(
       { authority: vo.authorityId, neighbours: () => network.connected() },
       this.#signedPolicy,
     )
     this.#env = network.mount(charterWire, this.#gossip, (event) => this.#onEvent(event))
     network.onAdmitted((peer) => this.#gossip.announceVersion(peer, this.#env))
+    vo.roster.watch(() => this.#update())
+    this.#update()
   }
 
   /**
@@ -60,7 +65,7 @@ export class GridPolicy implements Omit<Policy, 'demand'> {
    * against.
    */
   report(): { edition: number; text: string; schema: string } {
-    return { edition: this.#signedPolicy?.edition ?? 0, text: this.#signedPolicy?.policy ?? '', schema: this.#schema }
+    return { ...this.#current, schema: this.#schema }
   }
 
   declare(schema: string): void {
@@ -68,30 +73,25 @@ export class GridPolicy implements Omit<Policy, 'demand'> {
   }
 
   authorize(request: PolicyRequest): void {
+    this.#dependencies.vo.requireAccess(request.member)
     const denialReason = this.#denialReason?.(request)
     if (denialReason === undefined) return
     const { action, resource } = request
     const what = `the grid policy forbids ${action} on ${resource.type.toLowerCase()} ${resource.id}`
     throw new RoostError('DENIED', denialReason === '' ? what : `${what}: ${denialReason}`, {
-      hint: 'see `roost vo policy show`; the policy is set on the machine that created the grid',
+      hint: 'see `roost vo policy show`; admins set the policy',
     })
   }
 
-  /**
-   * Signs, saves and gossips a new policy. Throws `POLICY_INVALID`, or `DENIED` if this node does not hold the
-   * authority.
-   */
-  set(policy: string): Promise<void> {
-    return this.#mutex.run(async () => {
-      const { vo, network, keep } = this.#dependencies
-      // Also use the clock, because an authority restored from a backup does not know the latest version.
-      const edition = Math.max(this.#gossip.edition + 1, Math.floor(network.runtime.wallMs))
-      const signedPolicy = vo.signPolicy({ edition, policy })
-      if (policy !== '') new CedarPolicy(policy).validate(this.#schema)
-      await keep(signedPolicy)
-      this.#apply(signedPolicy)
-      this.#gossip.spread(signedPolicy, this.#env)
-    })
+  /** Signs, saves and gossips a new policy. Throws `POLICY_INVALID`, or `DENIED` if this node's user is not an admin. */
+  async set(policy: string): Promise<void> {
+    if (policy !== '') new CedarPolicy(policy).validate(this.#schema)
+    await this.#dependencies.vo.admin.setPolicy(this.#nextEdition(), policy)
+  }
+
+  /** Also uses the clock, because a node restored from a backup does not know the latest version. */
+  #nextEdition(): number {
+    return Math.max(this.#current.edition + 1, Math.floor(this.#dependencies.network.runtime.wallMs))
   }
 
   get #schema(): string {
@@ -99,18 +99,44 @@ export class GridPolicy implements Omit<Policy, 'demand'> {
   }
 
   #onEvent(event: PolicyGossipEvent): void {
-    const { network, keep, log } = this.#dependencies
+    const { network } = this.#dependencies
     if (event.type === 'refused') return network.penalize(event.peer, { protocol: 'charter', reason: event.reason })
-    this.#apply(event.charter)
-    this.#mutex
-      .run(() => keep(event.charter))
-      .catch((error: unknown) => log.error({ error }, 'failed to save the grid policy'))
+    this.#keep(event.charter)
+    this.#update()
   }
 
-  #apply(signedPolicy: SignedPolicy): void {
+  #keep(signedPolicy: SignedPolicy): void {
     this.#signedPolicy = signedPolicy
-    this.#denialReason = signedPolicy.policy === '' ? undefined : createEvaluator(signedPolicy.policy)
-    this.#dependencies.log.info({ edition: signedPolicy.edition }, 'grid policy applied')
+    this.#inBackground(() => this.#dependencies.keep(signedPolicy))
+  }
+
+  #update(): void {
+    const { vo, log } = this.#dependencies
+    const signed = vo.admin.isFounderInCharge ? this.#signedPolicy : undefined
+    const { edition, text } = vo.roster.view.policy ?? { edition: signed?.edition ?? 0, text: signed?.policy ?? '' }
+    if (edition === this.#current.edition && text === this.#current.text) return
+    this.#current = { edition, text }
+    this.#denialReason = text === '' ? undefined : createEvaluator(text)
+    log.info({ edition }, 'grid policy applied')
+    if (vo.isAuthority) this.#inBackground(() => this.#mirror())
+  }
+
+  /** Copies a policy of the first release into the roster, or the roster's policy to daemons of the first release. */
+  async #mirror(): Promise<void> {
+    const { vo } = this.#dependencies
+    const { edition, text } = this.#current
+    if (edition > 0 && !vo.roster.view.policy && vo.admin.canSign) await vo.admin.setPolicy(edition, text)
+    if (text === (this.#signedPolicy?.policy ?? '')) return
+    const signedPolicy = vo.signPolicy({ edition: Math.max(edition, this.#gossip.edition + 1), policy: text })
+    if (!signedPolicy) return
+    this.#keep(signedPolicy)
+    this.#gossip.spread(signedPolicy, this.#env)
+  }
+
+  #inBackground(save: () => Promise<void>): void {
+    this.#mutex
+      .run(save)
+      .catch((error: unknown) => this.#dependencies.log.error({ error }, 'failed to save the grid policy'))
   }
 }
 

@@ -49,7 +49,7 @@ export interface Core {
   undrain(): Promise<MaintenanceWindows>
   /** Returns this node's copy of the grid policy. */
   policy(): PolicyReport
-  /** Sets the grid policy. Works only on the authority node. */
+  /** Sets the grid policy. The daemon's user must be an admin. */
   setPolicy(text: string): Promise<PolicyReport>
   doctor(): Promise<DoctorReply>
   /** Asks peers whether they can reach this node. */
@@ -98,7 +98,7 @@ const routes = {
   members: createRoute({
     method: 'get',
     path: '/members',
-    summary: 'List the members whose certificates this daemon has seen since it started',
+    summary: 'List the names of the members',
     responses: json(z.object({ members: z.array(z.object({ id: z.string(), name: z.string() })) }), 'Members'),
   }),
   node: createRoute({
@@ -121,7 +121,8 @@ const routes = {
     method: 'post',
     path: '/invites',
     summary: 'Create a join ticket',
-    description: 'The body is a SignedStatement with the action `vo.invite` and the body `{ ttlMs }`, as CBOR.',
+    description:
+      'The body is a SignedStatement with the action `vo.invite` and the body `{ ttlMs, uses, role, labels }`, as CBOR.',
     responses: json(inviteReplySchema, 'The ticket'),
   }),
   label: createRoute({
@@ -153,7 +154,7 @@ const routes = {
   setPolicy: createRoute({
     method: 'put',
     path: '/vo/policy',
-    summary: 'Set the grid policy (authority node only)',
+    summary: 'Set the grid policy (admins only)',
     request: { body: { required: true, content: { 'application/json': { schema: policyRequestSchema } } } },
     responses: json(policySchema, 'The policy, saved here and being distributed to all nodes'),
   }),

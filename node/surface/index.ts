@@ -41,3 +41,12 @@ export {
   type SurfaceDependencies,
 } from './surface.ts'
 export type { OpenTunnel, TunnelEvent } from './tunnel-lines.ts'
+export type {
+  GroupRequest,
+  MembersReport,
+  RevokeReport,
+  RevokeRequest,
+  RoleRequest,
+  TicketReport,
+  VoSurface,
+} from './vo-routes.ts'

@@ -7,6 +7,7 @@ import { applicationRoutes, type ApplicationSurface } from './application-routes
 import { coreRoutes, type Core } from './core-routes.ts'
 import { errorResponse, routeNotFound } from './error-response.ts'
 import { requireJobAccess } from './job-access.ts'
+import { voRoutes, type VoSurface } from './vo-routes.ts'
 
 /** The size limit for a request body, except on a plugin's streaming routes (`Routes.isStream`). */
 export const REQUEST_BYTES_MAX = 8 * 1024 * 1024
@@ -20,6 +21,7 @@ export interface PluginRoutes {
 
 export interface SurfaceDependencies {
   readonly core: Core
+  readonly vo: VoSurface
   readonly applications: ApplicationSurface
   readonly plugins: PluginRoutes
   readonly metrics: { render(): Promise<{ contentType: string; text: string }> }
@@ -34,8 +36,16 @@ export type Surface = (request: Request, caller: Caller, chunks?: AsyncIterable<
  * Creates the HTTP API: core routes at the root and each plugin's routes under its name, with one OpenAPI document and
  * one error format.
  */
-export function createSurface({ core, applications, plugins, metrics, version, log }: SurfaceDependencies): Surface {
-  const described = withOwnRoutes(ownRoutes(core, applications))
+export function createSurface({
+  core,
+  vo,
+  applications,
+  plugins,
+  metrics,
+  version,
+  log,
+}: SurfaceDependencies): Surface {
+  const described = withOwnRoutes(ownRoutes(core, applications, vo))
   const app = new Hono<RouteBindings>()
   app.onError((error) => errorResponse(error, log))
   app.notFound((context) => errorResponse(routeNotFound(context.req.method, context.req.path), log))
@@ -98,8 +108,8 @@ function isStream(
 }
 
 /** Returns all routes that do not belong to a plugin. */
-function ownRoutes(core: Core, applications: ApplicationSurface) {
-  return coreRoutes(core).route('/', applicationRoutes(applications))
+function ownRoutes(core: Core, applications: ApplicationSurface, vo: VoSurface) {
+  return coreRoutes(core).route('/', applicationRoutes(applications)).route('/', voRoutes(vo))
 }
 
 export type CoreRoutes = ReturnType<typeof ownRoutes>

@@ -1,5 +1,5 @@
 import { randomBytes, webcrypto } from 'node:crypto'
-import { AUTHORITY_MS, CERTIFICATE_MS, roleUri, type Crypto } from '../../overlay/index.ts'
+import { AUTHORITY_MS, CERTIFICATE_MS, roleUri, type Crypto, type RosterSigner } from '../../overlay/index.ts'
 import { createCrypto, importPublicKey, peerIdOf } from '../keys/index.ts'
 import type { Key } from '../keys/index.ts'
 import { fingerprintOf, readAuthority } from './check.ts'
@@ -30,29 +30,49 @@ export class Authority {
   }
 
   /** Issues a DER certificate that is valid for `CERTIFICATE_MS`, or until the authority expires if that is sooner. */
-  async issue({ role, publicKey, name }: Holder, { wallMs }: { readonly wallMs: number }): Promise<Uint8Array> {
-    const id = peerIdOf(publicKey)
-    const x509 = await loadX509()
-    const certificate = await x509.X509CertificateGenerator.create(
-      {
-        serialNumber: serialNumber(),
-        subject: [{ CN: [name ?? id] }],
-        issuer: [{ CN: [this.certificate.name] }],
-        notBefore: new Date(wallMs),
-        notAfter: new Date(Math.min(wallMs + CERTIFICATE_MS, this.certificate.untilMs)),
-        signingAlgorithm: 'Ed25519',
-        signingKey: this.#key.privateKey.toCryptoKey('Ed25519', false, ['sign']),
-        publicKey: importPublicKey(publicKey).toCryptoKey('Ed25519', true, ['verify']),
-        extensions: [
-          new x509.BasicConstraintsExtension(false, undefined, true),
-          new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
-          new x509.SubjectAlternativeNameExtension([{ type: 'url', value: roleUri(role, id) }]),
-        ],
-      },
-      webcrypto,
-    )
-    return new Uint8Array(certificate.rawData)
+  issue(holder: Holder, { wallMs }: { readonly wallMs: number }): Promise<Uint8Array> {
+    return issue(holder, { ...this.certificate, key: this.#key }, wallMs)
   }
+
+  get signer(): RosterSigner {
+    return { id: this.#key.id, crypto: this.crypto }
+  }
+}
+
+/** Creates a certificate that its holder signs. Nodes accept it only while the roster lists the key. */
+export function selfSign(
+  key: Key,
+  { role, name, wallMs }: { readonly role: Holder['role']; readonly name: string; readonly wallMs: number },
+): Promise<Uint8Array> {
+  return issue({ role, name, publicKey: key.publicKey }, { key, name, untilMs: Infinity }, wallMs)
+}
+
+async function issue(
+  { role, publicKey, name }: Holder,
+  issuer: { readonly key: Key; readonly name: string; readonly untilMs: number },
+  wallMs: number,
+): Promise<Uint8Array> {
+  const id = peerIdOf(publicKey)
+  const x509 = await loadX509()
+  const certificate = await x509.X509CertificateGenerator.create(
+    {
+      serialNumber: serialNumber(),
+      subject: [{ CN: [name ?? id] }],
+      issuer: [{ CN: [issuer.name] }],
+      notBefore: new Date(wallMs),
+      notAfter: new Date(Math.min(wallMs + CERTIFICATE_MS, issuer.untilMs)),
+      signingAlgorithm: 'Ed25519',
+      signingKey: issuer.key.privateKey.toCryptoKey('Ed25519', false, ['sign']),
+      publicKey: importPublicKey(publicKey).toCryptoKey('Ed25519', true, ['verify']),
+      extensions: [
+        new x509.BasicConstraintsExtension(false, undefined, true),
+        new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
+        new x509.SubjectAlternativeNameExtension([{ type: 'url', value: roleUri(role, id) }]),
+      ],
+    },
+    webcrypto,
+  )
+  return new Uint8Array(certificate.rawData)
 }
 
 /** Creates a new grid's authority with a self-signed certificate. */

@@ -11,6 +11,8 @@ export interface Certified {
   /** The member's name, or a node's id. */
   readonly name: string
   readonly role: Role
+  /** Whether the holder signed the certificate, which then proves nothing without the roster. */
+  readonly isSelfSigned?: boolean
   readonly fromMs: number
   readonly untilMs: number
 }
@@ -40,13 +42,17 @@ export class CertificateChecker {
   readonly authority: AuthorityCertificate
   readonly #checked = new BoundedCache<string, Certified>(CHECKED_COUNT_MAX)
 
-  constructor(authority: AuthorityCertificate) {
+  readonly #acceptsSelfSigned: boolean
+
+  /** With `acceptsSelfSigned`, the caller must pass each result to `requireStanding`. */
+  constructor(authority: AuthorityCertificate, { acceptsSelfSigned = false } = {}) {
+    this.#acceptsSelfSigned = acceptsSelfSigned
     this.authority = authority
   }
 
   /** Returns the holders of the recently verified member certificates. */
   members(): Pick<Certified, 'id' | 'name'>[] {
-    const members = this.#checked.values().filter(({ role }) => role === 'member')
+    const members = this.#checked.values().filter(({ role, isSelfSigned }) => role === 'member' && !isSelfSigned)
     return [...new Map(members.map(({ id, name }) => [id, { id, name }])).values()]
   }
 
@@ -85,14 +91,22 @@ export class CertificateChecker {
   }
 
   #read(x509: X509Certificate): Certified {
-    if (!x509.verify(this.authority.publicKey))
+    const isSelfSigned = !x509.verify(this.authority.publicKey)
+    if (isSelfSigned && !(this.#acceptsSelfSigned && x509.verify(x509.publicKey)))
       throw invalid(`the certificate was not issued by grid ${this.authority.name}`)
     if (x509.ca) throw invalid('only the authority may have a CA certificate')
     const id = peerIdOf(ed25519KeyOf(x509))
     const role = (['node', 'member'] as const).find((one) => x509.subjectAltName === `URI:${roleUri(one, id)}`)
     if (role === undefined) throw invalid("the certificate's subject alternative name does not match its key")
     const { fromMs, untilMs } = validityOf(x509)
-    return { id, role, name: commonName(x509), fromMs, untilMs: Math.min(untilMs, this.authority.untilMs) }
+    return {
+      id,
+      role,
+      name: commonName(x509),
+      fromMs,
+      untilMs: Math.min(untilMs, this.authority.untilMs),
+      ...(isSelfSigned && { isSelfSigned }),
+    }
   }
 }
 

@@ -11,7 +11,7 @@ import type { Key } from '../keys/index.ts'
 export interface Credentials {
   readonly authority: Uint8Array
   readonly node: Uint8Array
-  /** The node that holds the authority. `authorityAddresses` are its addresses at the time this node joined. */
+  /** The node that invited this one. `authorityAddresses` are its addresses at the time this node joined. */
   readonly authorityPeer: PeerId
   readonly authorityAddresses: readonly string[]
 }
@@ -20,12 +20,14 @@ const DIRECTORY = 'vo'
 const AUTHORITY_KEY = 'authority.key'
 const AUTHORITY_CERTIFICATE = 'authority.crt'
 const NODE_CERTIFICATE = 'node.crt'
+const RECOVERY_KEY = 'recovery.key'
 const GRID = 'grid.json'
 const GRID_BYTES_MAX = 16_384
 
 /**
- * The files under `vo/` in the data directory: `authority.crt` and `node.crt` (DER), `grid.json` and, on the authority
- * node, `authority.key`. `node.crt` is written last and removed first, so its presence marks a completed join.
+ * The files under `vo/` in the data directory: `authority.crt` and `node.crt` (DER), `grid.json`, `roster` and, on the
+ * first machine, `authority.key` and (until it is backed up) `recovery.key`. `node.crt` is written last and removed
+ * first, so its presence marks a completed join.
  */
 export class CredentialFiles {
   readonly #root: string
@@ -67,8 +69,30 @@ export class CredentialFiles {
     return loadKey(join(this.#directory, AUTHORITY_KEY))
   }
 
+  get rosterPath(): string {
+    return join(this.#directory, 'roster')
+  }
+
+  recoveryKey(): Key | undefined {
+    return loadKey(join(this.#directory, RECOVERY_KEY))
+  }
+
+  createRecoveryKey(): Promise<Key> {
+    return loadOrCreateKey(join(this.#directory, RECOVERY_KEY))
+  }
+
+  removeRecoveryKey(): Promise<void> {
+    return this.#changing(() => rm(join(this.#directory, RECOVERY_KEY), { force: true }))
+  }
+
+  /** Throws `CONFLICT` if the key was restored from an existing grid, which would get a separate twin. */
   async createAuthorityKey(): Promise<Key> {
-    await makePrivateDirectory(this.#directory)
+    // An interrupted creation leaves the recovery key too, and no roster.
+    if ((await this.authorityKey()) && (!this.recoveryKey() || (await exists(this.rosterPath))))
+      throw new RoostError('CONFLICT', `${join(this.#directory, AUTHORITY_KEY)} belongs to an existing grid`, {
+        hint: 'restore all of vo/ with node.key; or move vo/ away, join with a ticket from any member and run `roost vo recover FILE`',
+      })
+    await this.createRecoveryKey()
     return await loadOrCreateKey(join(this.#directory, AUTHORITY_KEY))
   }
 
@@ -81,8 +105,7 @@ export class CredentialFiles {
   }
 
   /**
-   * Moves the credentials, if any, to `left/`. This preserves the authority's key, without which no node could ever
-   * join or renew again.
+   * Moves the credentials, if any, to `left/`. This preserves the authority's key and the recovery key.
    */
   async archive(name: string): Promise<void> {
     await makePrivateDirectory(join(this.#root, 'left'))

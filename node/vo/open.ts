@@ -1,14 +1,26 @@
-import { RoostError, isMemberName, isVoName, parseJoinReply, parseTicket, ticketPeer } from '../../overlay/index.ts'
-import type { JoinReply, JoinRequest, Plain, Ticket } from '../../overlay/index.ts'
-import type { DataDirectory } from '../data/index.ts'
-import { loadMemberCertificate, sha256, storeMemberCertificate } from '../keys/index.ts'
+import { dirname } from 'node:path'
+import {
+  RoostError,
+  isMemberName,
+  isVoName,
+  Roster,
+  rosterJoinReplyShape,
+  parseTicket,
+  ticketPeer,
+} from '../../overlay/index.ts'
+import type { RosterJoinReply, RosterOptions, JoinRequest, Plain, Ticket } from '../../overlay/index.ts'
+import { makePrivateDirectory, type DataDirectory } from '../data/index.ts'
+import { createCrypto, loadMemberCertificate, sha256, storeMemberCertificate } from '../keys/index.ts'
 import type { User } from '../keys/index.ts'
-import { Authority, createAuthority } from './authority.ts'
+import { Authority, createAuthority, selfSign } from './authority.ts'
 import { CertificateChecker, readAuthority } from './check.ts'
 import type { Certified } from './check.ts'
 import { CredentialFiles } from './credential-files.ts'
 import { friendlyVoName, systemUserName } from './names.ts'
-import { Vo, provenUser } from './vo.ts'
+import { foundRoster } from './founding.ts'
+import { provenUser } from './own-certificates.ts'
+import { RosterFile } from './roster-file.ts'
+import { Vo, signerOf } from './vo.ts'
 import type { VoDependencies } from './vo.ts'
 
 /** Obtains a `Vo` by creating a grid, loading saved credentials or redeeming a ticket. */
@@ -24,6 +36,8 @@ export interface JoinOptions {
   readonly ticket: string
   /** The new member's name. Default: the login name. */
   readonly userName?: string | undefined
+  /** Receives the ticket's labels, before anything is stored. */
+  readonly onLabels?: (labels: readonly string[]) => void
   /**
    * Sends one `JOIN_PROTOCOL` request to the node at these multiaddrs, authenticating both sides by their node keys.
    */
@@ -58,33 +72,48 @@ export async function createVo(parts: VoDependencies, options: CreateVoOptions =
 }
 
 /**
- * Loads this node's grid, or returns undefined if it has not joined one. An expired certificate still loads, although
- * peers will reject it (see `expiresAtMs`); the authority node reissues its own. Throws `CREDENTIAL_INVALID` if the
- * files are corrupt or belong to another node key, and disk and key file errors.
+ * Loads this node's grid, or returns undefined if it has not joined one. Expired certificates are replaced if the
+ * roster lists their keys. Throws `CREDENTIAL_INVALID` if the files are corrupt or belong to another node key, and disk
+ * and key file errors.
  */
 export async function loadVo(parts: VoDependencies): Promise<Vo | undefined> {
   const files = new CredentialFiles(parts.data)
   let credentials = await files.load()
   if (credentials === undefined) return undefined
   const wallMs = wallOf(parts)
-  const checker = new CertificateChecker(readAuthority(credentials.authority, wallMs))
+  const checker = checkerFor(credentials.authority, wallMs)
   const authority = await loadAuthority(files, checker)
   const role = 'node'
-  let node = checker.checkHolder(credentials.node, { role, id: parts.nodeKey.id })
+  const node = checker.checkHolder(credentials.node, { role, id: parts.nodeKey.id })
   if (authority !== undefined && node.untilMs < wallMs) {
     const renewed = await authority.issue({ role, publicKey: parts.nodeKey.publicKey }, { wallMs })
     await files.storeNode(renewed)
     credentials = { ...credentials, node: renewed }
-    node = checker.check(renewed, { role, id: parts.nodeKey.id, wallMs })
   }
   const member = parts.user && (await loadMember(checker, authority, parts.user, wallMs))
-  return new Vo(parts, { credentials, checker, authority, node, member })
+  const rosterFile = await RosterFile.open(files.rosterPath, rosterOptions(checker, parts))
+  if (authority && !rosterFile.roster.view.founding) {
+    const name = member?.name ?? systemUserName()
+    await foundRoster(rosterFile.roster, {
+      data: parts.data,
+      authority,
+      founder: signerOf(parts),
+      name,
+      node: node.id,
+      nodeName: parts.nodeName,
+      wallMs,
+    })
+    await rosterFile.save()
+  }
+  const vo = new Vo(parts, { credentials, checker, authority, member, rosterFile })
+  if (!authority) await vo.certificates.renewFromRoster()
+  return vo
 }
 
 /**
  * Joins a grid with a ticket. It is safe to retry with the same keys.
  *
- * Local checks come first: `TICKET_MALFORMED`, `TICKET_EXPIRED`, `ALREADY_JOINED`. The authority may then reject the
+ * Local checks come first: `TICKET_MALFORMED`, `TICKET_EXPIRED`, `ALREADY_JOINED`. The inviter may then reject the
  * ticket, for example with `TICKET_USED` or `TICKET_UNKNOWN`. Nothing is stored unless the reply comes from the
  * authority that the ticket names (`FINGERPRINT_MISMATCH`) and certifies our own keys (`CREDENTIAL_INVALID`).
  */
@@ -95,15 +124,31 @@ export async function joinWithTicket(parts: VoDependencies, options: JoinOptions
     throw new RoostError('TICKET_EXPIRED', `this ticket expired at ${new Date(ticket.expiresAtMs).toISOString()}`)
   const files = new CredentialFiles(parts.data)
   await requireNotJoined(files, parts, ticket)
-  const request = redemption(parts, ticket, checkedUserName(options.userName))
-  const reply = parseJoinReply(await options.request(ticket.addresses, request))
+  const name = checkedUserName(options.userName)
+  const reply = rosterJoinReplyShape(
+    await options.request(ticket.addresses, redemption(parts, ticket, name)),
+    'join reply',
+  )
   const checker = checkReply(reply, ticket, parts)
   const { fingerprint } = checker.authority
-  if (parts.user !== undefined && reply.member !== undefined)
-    await storeMemberCertificate(parts.user, fingerprint, reply.member)
+  const roster = new Roster(rosterOptions(checker, parts))
+  roster.merge(reply.roster?.statements ?? [])
+  const { nodeKey, user } = parts
+  const member = reply.isMember === false ? undefined : user
+  if (!roster.view.founding && (!reply.node || (member && !reply.member)))
+    throw new RoostError('CREDENTIAL_INVALID', 'the reply has neither certificates nor a roster')
+  options.onLabels?.(reply.labels ?? [])
+  if (member)
+    await storeMemberCertificate(
+      member,
+      fingerprint,
+      reply.member ?? (await selfSign(member.key, { role: 'member', name, wallMs })),
+    )
+  await makePrivateDirectory(dirname(files.rosterPath))
+  await new RosterFile(files.rosterPath, roster).save()
   await files.store({
     authority: reply.authority,
-    node: reply.node,
+    node: reply.node ?? (await selfSign(nodeKey, { role: 'node', name: nodeKey.id, wallMs })),
     authorityPeer: ticketPeer(ticket),
     authorityAddresses: ticket.addresses,
   })
@@ -122,7 +167,7 @@ export async function abandonVo(data: DataDirectory, wallMs: number = Date.now()
 async function requireNotJoined(files: CredentialFiles, parts: VoDependencies, ticket: Ticket): Promise<void> {
   const credentials = await files.load()
   if (credentials === undefined) return
-  const checker = new CertificateChecker(readAuthority(credentials.authority, wallOf(parts)))
+  const checker = checkerFor(credentials.authority, wallOf(parts))
   const node = checker.checkHolder(credentials.node, { role: 'node', id: parts.nodeKey.id })
   if (node.untilMs < wallOf(parts) && (await loadAuthority(files, checker)) === undefined) return
   const { name, fingerprint } = checker.authority
@@ -132,7 +177,13 @@ async function requireNotJoined(files: CredentialFiles, parts: VoDependencies, t
 }
 
 function redemption(parts: VoDependencies, { fingerprint, secret }: Ticket, name: string): JoinRequest {
-  const request = { type: 'redeem' as const, fingerprint, secret }
+  const request = {
+    type: 'redeem' as const,
+    fingerprint,
+    secret,
+    hasRoster: true,
+    ...(parts.nodeName && { nodeName: parts.nodeName }),
+  }
   if (parts.user === undefined) return request
   return {
     ...request,
@@ -140,7 +191,7 @@ function redemption(parts: VoDependencies, { fingerprint, secret }: Ticket, name
   }
 }
 
-function checkReply(reply: JoinReply, ticket: Ticket, parts: VoDependencies): CertificateChecker {
+function checkReply(reply: RosterJoinReply, ticket: Ticket, parts: VoDependencies): CertificateChecker {
   const wallMs = wallOf(parts)
   const authority = readAuthority(reply.authority, wallMs)
   if (authority.fingerprint !== ticket.fingerprint)
@@ -148,12 +199,17 @@ function checkReply(reply: JoinReply, ticket: Ticket, parts: VoDependencies): Ce
       data: { ticket: ticket.fingerprint, answered: authority.fingerprint },
     })
   const checker = new CertificateChecker(authority)
-  checker.check(reply.node, { role: 'node', id: parts.nodeKey.id, wallMs })
-  if (parts.user === undefined) return checker
-  if (reply.member === undefined)
-    throw new RoostError('CREDENTIAL_INVALID', 'the authority did not issue a certificate for the user')
-  checker.check(reply.member, { role: 'member', id: parts.user.id, wallMs })
+  if (reply.node) checker.check(reply.node, { role: 'node', id: parts.nodeKey.id, wallMs })
+  if (reply.member && parts.user) checker.check(reply.member, { role: 'member', id: parts.user.id, wallMs })
   return checker
+}
+
+function checkerFor(authority: Uint8Array, wallMs: number): CertificateChecker {
+  return new CertificateChecker(readAuthority(authority, wallMs), { acceptsSelfSigned: true })
+}
+
+function rosterOptions({ authority }: CertificateChecker, { nodeKey }: VoDependencies): RosterOptions {
+  return { authority: authority.id, fingerprint: authority.fingerprint, crypto: createCrypto(nodeKey) }
 }
 
 async function loadAuthority(files: CredentialFiles, checker: CertificateChecker): Promise<Authority | undefined> {

@@ -2,43 +2,52 @@ import { randomBytes } from 'node:crypto'
 import {
   CLOCK_TOLERANCE_MS,
   NonceCache,
-  POSSESSION_CONTEXT,
+  TICKET_USES_MAX,
+  pullRoster,
+  rosterPage,
+  rosterPullShape,
+  ticketState,
+  toBase64url,
   RoostError,
   STATEMENT_CONTEXT,
   TICKET_MS_DEFAULT,
   TICKET_MS_MAX,
   TICKET_SECRET_BYTES,
   formatTicket,
-  parseJoinReply,
   parsePresented,
   parseSignedStatement,
-  possession,
-  renewAtMs,
   signPolicy,
   statementToSign,
 } from '../../overlay/index.ts'
-import type { SignedPolicy, Crypto, JoinReply, JoinRequest, PeerId, Plain, UserRequest } from '../../overlay/index.ts'
+import type { SignedPolicy, Crypto, JoinReply, PeerId, Plain, Roster, RosterSigner } from '../../overlay/index.ts'
 import type { Member, SignedStatement, Trust } from '../../overlay/contract/index.ts'
 import type { DataDirectory } from '../data/index.ts'
-import { createCrypto, loadMemberCertificate, removeMemberCertificate, storeMemberCertificate } from '../keys/index.ts'
+import { createCrypto, removeMemberCertificate, sha256 } from '../keys/index.ts'
 import type { Key, User } from '../keys/index.ts'
 import { Authority } from './authority.ts'
 import type { Certified } from './check.ts'
 import { CertificateChecker } from './check.ts'
 import { CredentialFiles } from './credential-files.ts'
 import type { Credentials } from './credential-files.ts'
-import { JoinService } from './join-service.ts'
-import { TicketStore } from './ticket-store.ts'
+import { VoAdmin } from './admin.ts'
+import { RELEASED_TICKETS } from './founding.ts'
+import { JoinService, type Holders } from './join-service.ts'
+import { OwnCertificates } from './own-certificates.ts'
+import type { RosterFile } from './roster-file.ts'
+import { requireNotRemoved, requireStanding } from './standing.ts'
 
 /** The daemon's resources that a `Vo` uses. */
 export interface VoDependencies {
   readonly data: DataDirectory
   readonly nodeKey: Key
+  readonly nodeName?: string
   /** The user who runs the daemon. A system service may have none. */
   readonly user?: User
   /** The wall clock in Unix milliseconds. Like `nowMs`, it defaults to the system's and is replaced in tests. */
   readonly wallMs?: () => number
   readonly nowMs?: () => number
+  /** Fetches certificates for a joining node from the first machine. Resolves to undefined if it is unavailable. */
+  readonly askAuthority?: (holders: Holders) => Promise<JoinReply | undefined>
 }
 
 /** The credential checks behind the connection gate, which treats their values as opaque. */
@@ -47,13 +56,14 @@ export interface Admission {
   present(): Plain
   /**
    * Checks an authenticated peer's credentials and returns their expiry. For any input, it throws only
-   * `MESSAGE_MALFORMED`, `CREDENTIAL_INVALID` or `CREDENTIAL_EXPIRED`.
+   * `MESSAGE_MALFORMED`, `CREDENTIAL_INVALID`, `CREDENTIAL_EXPIRED` or `CREDENTIAL_REVOKED`.
    */
   check(peer: PeerId, presented: unknown): { readonly untilMs: number }
-  /**
-   * Handles a `JOIN_PROTOCOL` request from any peer. Throws the errors of `JoinService.answer`, or
-   * `AUTHORITY_UNREACHABLE` if this node is not the authority.
-   */
+  /** Merges the roster of a peer that is not admitted yet, unless the peer is revoked. Rejects with the errors of `pull`. */
+  catchUp(peer: PeerId, pull: (request: Plain) => Promise<unknown>): Promise<void>
+  /** Answers a peer's `catchUp`. A peer that was never in the grid gets an empty page. */
+  answerPull(peer: PeerId, request: unknown): Plain
+  /** Handles a `JOIN_PROTOCOL` request from any peer. Throws the errors of `JoinService.answer`. */
   join(peer: PeerId, request: unknown): Promise<Plain>
 }
 
@@ -62,58 +72,93 @@ export interface Invitation {
   readonly expiresAtMs: number
 }
 
-const TICKETS = 'tickets'
+export interface TicketTerms {
+  /** This node's addresses, each ending in its peer id. */
+  readonly addresses: readonly string[]
+  readonly ttlMs?: number
+  readonly uses?: number
+  readonly role?: 'member' | 'node'
+  readonly labels?: readonly string[]
+  /** The member who asked for the ticket. Default: this node's user. */
+  readonly requester?: PeerId
+}
 
-/**
- * One node's membership in a virtual organisation. It verifies certificates and presents the node's own. On the
- * authority node it also issues tickets and certificates.
- */
+/** The most open tickets per node. Issuing more fails with `BUSY`. */
+export const TICKET_COUNT_MAX = 1_000
+
+/** One node's membership in a virtual organisation. It checks peers and requests against the roster, and issues tickets. */
 export class Vo {
   readonly admission: Admission
   readonly trust: Trust
-  /** The node that holds the authority. `authorityAddresses` are its addresses at the time this node joined. */
-  readonly authorityPeer: PeerId
-  readonly authorityAddresses: readonly string[]
+  readonly admin: VoAdmin
+  readonly certificates: OwnCertificates
+  readonly joins: JoinService
+  readonly rosterFile: RosterFile
+  readonly roster: Roster
+  /** The node that invited this one, with its addresses at that time. */
+  readonly contact: { readonly peer: PeerId; readonly addresses: readonly string[] }
 
-  readonly #parts: Required<Omit<VoDependencies, 'user'>> & { readonly user: User | undefined }
+  readonly #parts: VoDependencies & { readonly wallMs: () => number }
   readonly #files: CredentialFiles
   readonly #crypto: Crypto
+  readonly #signer: RosterSigner
   readonly #checker: CertificateChecker
   readonly #nonces: NonceCache
   readonly #authority: Authority | undefined
-  readonly #tickets: TicketStore
   /** Signed requests that have been verified. They are immutable and may be checked more than once. */
   readonly #verified = new WeakSet<SignedStatement>()
-  #nodeCertificate: Uint8Array
-  #node: Certified
-  #member: Certified | undefined
 
   /** Use `createVo`, `loadVo` or `joinWithTicket` instead. */
-  constructor(parts: VoDependencies, state: VoState) {
-    const wallMs = parts.wallMs ?? Date.now
-    const nowMs = parts.nowMs ?? (() => performance.now())
-    this.#parts = { ...parts, wallMs, nowMs, user: parts.user }
-    this.#files = new CredentialFiles(parts.data)
-    this.#crypto = createCrypto(parts.nodeKey)
-    this.#checker = state.checker
+  constructor(parts: VoDependencies, { credentials, checker, authority, member, rosterFile }: VoState) {
+    const { nodeKey, user, askAuthority, wallMs = Date.now, nowMs = () => performance.now() } = parts
+    const files = (this.#files = new CredentialFiles(parts.data))
+    const crypto = (this.#crypto = createCrypto(nodeKey))
+    const signer = (this.#signer = signerOf(parts))
+    const roster = (this.roster = rosterFile.roster)
+    this.#parts = { ...parts, wallMs }
+    this.#checker = checker
     this.#nonces = new NonceCache(wallMs())
-    this.#authority = state.authority
-    this.#tickets = new TicketStore(parts.data.store(TICKETS))
-    this.#nodeCertificate = state.credentials.node
-    this.#node = state.node
-    this.#member = state.member
-    this.authorityPeer = state.credentials.authorityPeer
-    this.authorityAddresses = state.credentials.authorityAddresses
+    this.#authority = authority
+    this.rosterFile = rosterFile
+    this.contact = { peer: credentials.authorityPeer, addresses: credentials.authorityAddresses }
+    this.admin = new VoAdmin({ self: nodeKey.id, user, files, rosterFile, wallMs })
+    this.certificates = new OwnCertificates(
+      { ...parts, user, files, checker, roster, wallMs },
+      credentials.node,
+      member,
+    )
+    this.joins = new JoinService({
+      self: nodeKey.id,
+      signer,
+      authority,
+      askAuthority,
+      checker,
+      rosterFile,
+      crypto,
+      wallMs,
+      nowMs,
+    })
     this.admission = {
-      present: () => ({ certificates: [this.#nodeCertificate] }),
+      present: () => ({ certificates: [this.certificates.nodeCertificate], roster: roster.summary.digest }),
       check: (peer, presented) => this.#checkPeer(peer, presented),
-      join: this.#joinService(),
+      catchUp: async (peer, pull) => {
+        if (roster.view.standingOf('node', peer) === 'revoked') return
+        await pullRoster(roster, (request) => pull({ ...request, certificates: [this.certificates.nodeCertificate] }))
+      },
+      answerPull: (peer, request) => this.#answerPull(peer, request),
+      join: (peer, request) => this.joins.answer(peer, request),
     }
     this.trust = {
       vo: this.fingerprint,
-      user: parts.user?.id,
+      user: user?.id,
       check: (signed, action, { fresh }) => this.#checkStatement(signed, action, fresh),
+      removed: () => roster.view.removed,
     }
+  }
+
+  /** The first machine. Until the grid has a roster, it is the only one that invites. */
+  get authorityPeer(): PeerId {
+    return this.roster.view.founding?.node ?? this.contact.peer
   }
 
   get fingerprint(): string {
@@ -140,31 +185,44 @@ export class Vo {
 
   /** When this node's certificate expires, in Unix milliseconds. */
   get expiresAtMs(): number {
-    return this.#node.untilMs
-  }
-
-  /** When the node's certificate or its user's is next due for renewal. */
-  get renewAtMs(): number {
-    return Math.min(renewAtMs(this.#node), this.#member ? renewAtMs(this.#member) : Number.POSITIVE_INFINITY)
+    return this.certificates.node.untilMs
   }
 
   /** The user who runs this node, if that user is a member. */
   get member(): Member | undefined {
-    return this.#member && { id: this.#member.id, name: this.#member.name }
+    const { member } = this.certificates
+    return member && { id: member.id, name: member.name }
   }
 
-  /** Returns the members whose certificates this daemon has verified since it started. */
+  /** Returns the members in the roster, and any others whose certificates this daemon has verified since it started. */
   knownMembers(): Member[] {
-    return this.#checker.members()
+    const { members } = this.roster.view
+    const unlisted = this.#checker.members().filter(({ id }) => !members.has(id))
+    return [...members.values(), ...unlisted].map(({ id, name }) => ({ id, name }))
   }
 
-  /**
-   * Issues a single-use ticket with the authority's `addresses`, which must end in this node's peer id. Throws
-   * `AUTHORITY_UNREACHABLE` if this node is not the authority, `USAGE` for an invalid lifetime or no addresses, or
-   * `BUSY`.
-   */
-  async issueTicket(of: { readonly addresses: readonly string[]; readonly ttlMs?: number }): Promise<Invitation> {
-    if (this.#authority === undefined) throw this.#notAuthorityError('issue tickets')
+  /** Throws if a member has been removed, unless their running jobs may still continue. */
+  requireAccess(member: PeerId): void {
+    const { view } = this.roster
+    if (!this.#isDraining(member)) requireNotRemoved(view, member)
+    // A key that the roster does not list may belong to a member who has not upgraded yet.
+    const mayBeUnlisted = view.trustsAuthority && (member !== this.trust.user || this.member !== undefined)
+    if (!view.members.has(member) && !mayBeUnlisted)
+      throw new RoostError('NOT_MEMBER', `${member} is not a member of the grid`)
+  }
+
+  /** Issues a ticket that this node redeems. Throws `DENIED` if its user may not invite, `USAGE` or `BUSY`. */
+  async issueTicket(of: TicketTerms): Promise<Invitation> {
+    const { uses = 1, role = 'member', labels = [], requester = this.#signer.id } = of
+    const { view } = this.roster
+    const node = this.#parts.nodeKey.id
+    requireStanding(view, 'node', this.certificates.node)
+    if (!view.mayInvite(this.#signer.id))
+      throw new RoostError('DENIED', 'this machine cannot issue tickets', {
+        hint: "run `roost invite` on a member's machine",
+      })
+    if (!(Number.isInteger(uses) && uses >= 1 && uses <= TICKET_USES_MAX))
+      throw new RoostError('USAGE', `a ticket must have 1 to ${TICKET_USES_MAX} uses`)
     const ttlMs = of.ttlMs ?? TICKET_MS_DEFAULT
     if (!(ttlMs >= 1000 && ttlMs <= TICKET_MS_MAX))
       throw new RoostError('USAGE', "a ticket's lifetime must be between 1 second and 30 days")
@@ -173,33 +231,31 @@ export class Vo {
     const secret = Uint8Array.from(randomBytes(TICKET_SECRET_BYTES))
     const { name, fingerprint } = this
     const ticket = formatTicket({ name, fingerprint, secret, expiresAtMs, addresses: of.addresses })
-    await this.#tickets.add(secret, { expiresAtMs, wallMs })
+    if (
+      view.tickets.filter((one) => one.node === node && ticketState(one, wallMs) === 'open').length >= TICKET_COUNT_MAX
+    )
+      throw new RoostError('BUSY', `the limit of ${TICKET_COUNT_MAX} open tickets has been reached`, {
+        hint: 'cancel some with `roost vo tickets cancel`; one ticket can admit many machines with --uses',
+      })
+    const terms = { node, role, uses, expiresAtMs, labels, ...(requester !== this.#signer.id && { requester }) }
+    this.roster.append({ type: 'ticket', ticket: toBase64url(sha256(secret)), ...terms }, this.#signer, wallMs)
+    await this.rosterFile.save()
     return { ticket, expiresAtMs }
   }
 
-  /** Signs a policy. Throws `DENIED` if this node is not the authority. */
-  signPolicy(charter: Omit<SignedPolicy, 'signature'>): SignedPolicy {
-    if (this.#authority !== undefined) return signPolicy(charter, this.#authority.crypto)
-    throw new RoostError('DENIED', `the policy of ${this.name} can be set only on the authority node`, {
-      hint: `run the command on the machine that created the grid; see \`roost node show ${this.authorityPeer}\``,
-    })
+  /** Signs a policy for daemons of the first release. Returns undefined except on the first machine. */
+  signPolicy(charter: Omit<SignedPolicy, 'signature'>): SignedPolicy | undefined {
+    return this.#authority && signPolicy(charter, this.#authority.crypto)
   }
 
   /**
-   * Renews the certificates if `renewAtMs` has passed, and returns whether it did. `request` sends a `JOIN_PROTOCOL`
-   * request; the authority node renews locally. If renewal fails, its error is thrown and the current certificates stay
-   * in use.
+   * Renews the certificates if that is due, and returns whether it did. `request` sends a `JOIN_PROTOCOL` request to
+   * the first machine. Its failure is thrown only if the roster does not list this node.
    */
-  async renew(request: (peer: PeerId, request: Plain) => Promise<unknown>): Promise<boolean> {
-    if (this.#parts.wallMs() < this.renewAtMs) return false
-    const asked = await this.#renewal()
-    const reply = parseJoinReply(
-      this.#authority === undefined
-        ? await request(this.authorityPeer, asked)
-        : await this.admission.join(this.#parts.nodeKey.id, asked),
+  renew(request: (peer: PeerId, request: Plain) => Promise<unknown>): Promise<boolean> {
+    return this.certificates.renew((asked) =>
+      this.isAuthority ? this.joins.answer(this.#parts.nodeKey.id, asked) : request(this.authorityPeer, asked),
     )
-    await this.#install(reply)
-    return true
   }
 
   /**
@@ -207,26 +263,49 @@ export class Vo {
    * the data directory instead. Do not use this object afterwards.
    */
   async leave(): Promise<void> {
+    await this.rosterFile.close()
     if (this.isAuthority) {
       await this.#files.archive(`${this.name}-${this.fingerprint.slice(0, 16)}-${this.#parts.wallMs()}`)
-      await this.#tickets.clear()
+      await this.#parts.data.store(RELEASED_TICKETS).clear()
     } else await this.#files.remove()
     if (this.#parts.user !== undefined) await removeMemberCertificate(this.#parts.user, this.fingerprint)
   }
 
   #checkPeer(peer: PeerId, presented: unknown): { untilMs: number } {
     const { certificates } = parsePresented(presented)
-    if (certificates.length !== 1)
-      throw new RoostError('CREDENTIAL_INVALID', 'expected exactly one certificate, issued directly by the authority')
-    const { untilMs } = this.#checker.check(certificates[0]!, { role: 'node', id: peer, wallMs: this.#parts.wallMs() })
-    return { untilMs: untilMs + CLOCK_TOLERANCE_MS }
+    if (certificates.length !== 1) throw new RoostError('CREDENTIAL_INVALID', 'expected exactly one certificate')
+    const certified = this.#checker.check(certificates[0]!, { role: 'node', id: peer, wallMs: this.#parts.wallMs() })
+    requireStanding(this.roster.view, 'node', certified)
+    return { untilMs: certified.untilMs + CLOCK_TOLERANCE_MS }
+  }
+
+  #answerPull(peer: PeerId, request: unknown): Plain {
+    const pull = rosterPullShape(request, 'pull')
+    const { nodes, revocations } = this.roster.view
+    try {
+      if (!nodes.has(peer) && !revocations.has(peer)) this.#checkPeer(peer, request)
+    } catch {
+      return { statements: [] }
+    }
+    return rosterPage(this.roster, peer, pull)
+  }
+
+  #isDraining(member: PeerId): boolean {
+    return this.#parts.wallMs() < (this.roster.view.removed.get(member) ?? 0)
   }
 
   #checkStatement(value: SignedStatement, action: string, isFresh: boolean): Member {
     const signed = parseSignedStatement(value)
     const { statement, signer, certificate, signature } = signed
     const wallMs = this.#parts.wallMs()
-    const { id, name } = this.#checker.check(certificate, { role: 'member', id: signer, wallMs })
+    const { view } = this.roster
+    const certified = this.#checker.check(certificate, { role: 'member', id: signer, wallMs })
+    const { id, name } = view.members.get(signer) ?? certified
+    // A draining job still shows the submission that its owner signed, for example to stage its output.
+    if (isFresh || action !== 'job.submit' || !this.#isDraining(signer)) {
+      requireStanding(view, 'member', certified)
+      requireNotRemoved(view, signer)
+    }
     if (!this.#verified.has(value)) {
       if (!this.#crypto.verify(signer, STATEMENT_CONTEXT, statementToSign(this.fingerprint, statement), signature))
         throw new RoostError('SIGNATURE_INVALID', `the request was not signed by ${name} for this grid`)
@@ -240,57 +319,6 @@ export class Vo {
     if (isFresh) this.#nonces.take(signer, statement, wallMs)
     return { id, name }
   }
-
-  #joinService(): Admission['join'] {
-    if (this.#authority === undefined)
-      return async () => {
-        throw this.#notAuthorityError('admit new nodes')
-      }
-    const service = new JoinService({
-      authority: this.#authority,
-      checker: this.#checker,
-      tickets: this.#tickets,
-      crypto: this.#crypto,
-      wallMs: this.#parts.wallMs,
-      nowMs: this.#parts.nowMs,
-    })
-    return async (peer, request) => ({ ...(await service.answer(peer, request)) })
-  }
-
-  async #renewal(): Promise<Extract<JoinRequest, { type: 'renew' }>> {
-    const { user, nodeKey } = this.#parts
-    const { fingerprint } = this
-    const asked = { type: 'renew' as const, fingerprint, certificate: this.#nodeCertificate }
-    if (user === undefined || this.#member === undefined) return asked
-    const certificate = loadMemberCertificate(user, fingerprint)
-    if (certificate === undefined) return asked
-    return {
-      ...asked,
-      user: { ...provenUser(user, { fingerprint, node: nodeKey.id, name: this.#member.name }), certificate },
-    }
-  }
-
-  /** Verifies and saves new certificates, then starts using them. */
-  async #install({ node, member }: JoinReply): Promise<void> {
-    const wallMs = this.#parts.wallMs()
-    const { nodeKey, user } = this.#parts
-    const certified = this.#checker.check(node, { role: 'node', id: nodeKey.id, wallMs })
-    if (member !== undefined && user !== undefined) {
-      const asMember = this.#checker.check(member, { role: 'member', id: user.id, wallMs })
-      await storeMemberCertificate(user, this.fingerprint, member)
-      this.#member = asMember
-    }
-    await this.#files.storeNode(node)
-    this.#nodeCertificate = node
-    this.#node = certified
-  }
-
-  #notAuthorityError(action: string): RoostError {
-    return new RoostError('AUTHORITY_UNREACHABLE', `only the authority node, ${this.authorityPeer}, can ${action}`, {
-      data: { authorityPeer: this.authorityPeer },
-      hint: 'send the request to that node',
-    })
-  }
 }
 
 /** The initial state of a `Vo`, already verified by its creator. */
@@ -298,14 +326,11 @@ export interface VoState {
   readonly credentials: Credentials
   readonly checker: CertificateChecker
   readonly authority: Authority | undefined
-  readonly node: Certified
+  readonly rosterFile: RosterFile
   readonly member: Certified | undefined
 }
 
-/** Returns the user's part of a join request, with a proof of possession of the user's key. */
-export function provenUser(
-  user: User,
-  of: { readonly fingerprint: string; readonly node: PeerId; readonly name: string; readonly ticket?: Uint8Array },
-): UserRequest {
-  return { id: user.id, name: of.name, proof: user.crypto.sign(POSSESSION_CONTEXT, possession(of)) }
+/** Returns the key that signs this node's tickets and admissions: its user's or, without a user, its own. */
+export function signerOf({ user, nodeKey }: VoDependencies): RosterSigner {
+  return user ?? { id: nodeKey.id, crypto: createCrypto(nodeKey) }
 }

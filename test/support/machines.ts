@@ -46,7 +46,7 @@ export async function gridOf(
 }
 
 /** Creates an in-process node with a valid certificate and the given daemon's addresses, to act as a rogue member. */
-export async function networkIn(grid: Member): Promise<Network> {
+export async function networkIn(grid: Omit<Member, 'daemon'>): Promise<Network> {
   const key = generateKey()
   const authority = await authorityOf(grid.machine)
   const certificate = await authority.issue({ role: 'node', publicKey: key.publicKey }, { wallMs: Date.now() })

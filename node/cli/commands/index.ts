@@ -32,3 +32,5 @@ export const actions = {
   devExample: async () => (await import('./dev.ts')).devExample,
   completion: async () => (await import('./completion.ts')).completion,
 } satisfies Record<string, () => Promise<Action>>
+
+export const loadVoActions = (): Promise<typeof import('./vo.ts')> => import('./vo.ts')

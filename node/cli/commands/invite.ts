@@ -1,16 +1,29 @@
+import { RoostError, TICKET_USES_MAX } from '../../../overlay/index.ts'
 import { requestInvite } from '../../client/index.ts'
+import { parseLabel } from '../../config/index.ts'
 import type { Flags } from '../action.ts'
-import { formatDuration, parseDurationMs } from '../quantity.ts'
+import { formatDuration, parseCount, parseDurationMs } from '../quantity.ts'
+import { get } from '../request.ts'
 import type { Session } from '../session.ts'
 
 /** `roost invite`: prints only the ticket on stdout, so that it can be piped. */
 export async function invite(session: Session, _args: readonly string[], flags: Flags): Promise<void> {
   const ttlMs = parseDurationMs(String(flags['ttl']), '--ttl')
+  const uses = parseCount(String(flags['uses']), '--uses', { min: 1, max: TICKET_USES_MAX })
+  const role = String(flags['role'])
+  if (role !== 'member' && role !== 'node')
+    throw new RoostError('USAGE', `--role: expected member or node, got "${role}"`, {
+      hint: 'to add an admin, invite them as a member and then run `roost vo role MEMBER admin`',
+    })
+  const labels = (flags['label'] ?? []) as readonly string[]
+  for (const label of labels) parseLabel(label, (text) => session.output.progress(text, 'warning'))
+  // A daemon of the first release lacks this route. It would ignore the terms and issue a member's ticket.
+  if (uses > 1 || role === 'node' || labels.length > 0) await get(session, '/vo/tickets')
   const { userDir } = await session.location()
-  const reply = await requestInvite(userDir, session.fetch, { ttlMs })
+  const reply = await requestInvite(userDir, session.fetch, { ttlMs, uses, role, labels })
   session.output.document(reply)
   session.output.line(reply.ticket)
   session.output.progress(
-    `this ticket can be used once and expires in ${formatDuration(ttlMs)}; on the other machine, run \`roost join TICKET\``,
+    `this ticket can be used ${uses === 1 ? 'once' : `${uses} times`} and expires in ${formatDuration(ttlMs)}; on the other machine, run \`roost join TICKET\``,
   )
 }

@@ -7,8 +7,14 @@ import type { Flags } from '../action.ts'
 import { isDataExplicit, type Session } from '../session.ts'
 import { reportStart } from './start-report.ts'
 
+/** The value of `--join` that stands for `$ROOST_TICKET`. Any local user can read a daemon's arguments. */
+const FROM_ENVIRONMENT = 'env'
+
 /** `roost up`: runs the daemon in the foreground until interrupted, or in the background with `--detach`. */
-export async function up(session: Session, _args: readonly string[], flags: Flags): Promise<void> {
+export async function up(session: Session, _args: readonly string[], typed: Flags): Promise<void> {
+  const flags = typed['join'] === FROM_ENVIRONMENT ? { ...typed, join: session.host.env['ROOST_TICKET'] ?? '' } : typed
+  // The daemon's child processes must not inherit the ticket.
+  delete process.env['ROOST_TICKET']
   const settings = await ownSettings(session, flags)
   // Validate the ticket before creating any files.
   if (typeof flags['join'] === 'string') parseTicket(flags['join'])
@@ -35,12 +41,13 @@ export async function startDetached(session: Session, settings: Settings, flags:
   return startDaemon({
     entry: host.entry,
     args: [
-      ...given(flags, ['join', 'grid', ...SETTING_FLAGS]).flatMap(([name, text]) => [`--${name}`, text]),
+      ...(typeof flags['join'] === 'string' ? ['--join', FROM_ENVIRONMENT] : []),
+      ...given(flags, ['grid', ...SETTING_FLAGS]).flatMap(([name, text]) => [`--${name}`, text]),
       // The daemon has a different working directory.
       ...(globals.config === undefined ? [] : ['--config', resolve(globals.config)]),
       ...(globals.verbose ? ['--verbose'] : []),
     ],
-    env: process.env,
+    env: { ...process.env, ...(typeof flags['join'] === 'string' && { ROOST_TICKET: flags['join'] }) },
     dataDir: settings.dataDir,
     signal,
   })

@@ -3,7 +3,8 @@ import type { KadDHTComponents } from '@libp2p/kad-dht'
 import type { Log } from '../../../overlay/contract/index.ts'
 import { RoostError, asRoostError } from '../../../overlay/index.ts'
 import type { PeerId } from '../../../overlay/index.ts'
-import { ADMISSION_PROTOCOL, answerAdmission, askAdmission } from './handshake.ts'
+import { ADMISSION_PROTOCOL, answerAdmission, askAdmission, type Presenting } from './handshake.ts'
+import { askPull } from './roster-pull.ts'
 import {
   abortConnection,
   openStream,
@@ -15,8 +16,9 @@ import {
 } from '../base/index.ts'
 
 /**
- * The connection gate restricts protocols to grid members. The exceptions are admission, join, identify and ping (the
- * last two reveal nothing that a connection does not), and relaying for peers that want to join (`JoinRelay`).
+ * The connection gate restricts protocols to grid members. The exceptions are admission with its roster pull, join,
+ * identify and ping (the last two reveal nothing that a connection does not), and relaying for peers that want to join
+ * (`JoinRelay`).
  *
  * It applies in both directions. An inbound stream on an unadmitted connection is aborted before its handler sees it.
  * libp2p's services (kad-dht, gossipsub) get a registrar that reports only admitted peers, and a connection manager
@@ -56,14 +58,14 @@ interface Entry {
 }
 
 export interface GateDependencies {
-  readonly admission: Pick<Admission, 'present' | 'check'>
+  readonly admission: Pick<Admission, 'present' | 'check' | 'catchUp'>
   readonly log: Log
   readonly counters: Counters
   readonly versions: Versions
 }
 
 export class Gate {
-  readonly #admission: Pick<Admission, 'present' | 'check'>
+  readonly #admission: Pick<Admission, 'present' | 'check' | 'catchUp'>
   readonly #log: Log
   readonly #counters: Counters
   readonly #versions: Versions
@@ -95,7 +97,11 @@ export class Gate {
         entry.isAsked = true
         if (entry.isSettled || connection.direction === 'outbound')
           stream.abort(new Error('admission has already been decided'))
-        else void this.#settleBy(entry, answerAdmission(stream, connection.remotePeer.toString(), this.#admission))
+        else
+          void this.#settleBy(
+            entry,
+            answerAdmission(stream, connection.remotePeer.toString(), this.#admissionOn(connection)),
+          )
       },
       { runOnLimitedConnection: true },
     )
@@ -314,7 +320,21 @@ export class Gate {
       peerStore: this.#peerStore!,
       versions: this.#versions,
     })
-    return await askAdmission(stream, connection.remotePeer.toString(), this.#admission)
+    const peer = connection.remotePeer.toString()
+    try {
+      return await askAdmission(stream, peer, this.#admissionOn(connection))
+    } catch (thrown) {
+      if (asRoostError(thrown).code === 'CREDENTIAL_REVOKED')
+        await this.#admission.catchUp?.(peer, (request) => askPull(connection, request)).catch(() => {})
+      throw thrown
+    }
+  }
+
+  #admissionOn(connection: Connection): Presenting {
+    return {
+      present: () => this.#admission.present(),
+      check: (peer, presented) => this.#admission.check(peer, presented, (request) => askPull(connection, request)),
+    }
   }
 
   async #settleBy(entry: Entry, admission: Promise<Admitted>): Promise<void> {
@@ -322,6 +342,10 @@ export class Gate {
     const peer = connection.remotePeer.toString()
     try {
       const admitted = await admission
+      await admitted.confirm?.().catch((thrown: unknown) => {
+        abortConnection(connection, asRoostError(thrown))
+        throw thrown
+      })
       if (entry.isSettled) return
       const isNew = !this.peers().includes(peer)
       entry.admitted = admitted

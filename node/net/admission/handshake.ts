@@ -14,7 +14,9 @@ export const ADMISSION_PROTOCOL = '/roost/admission/1'
 /** The size limit for credentials. At most two certificates and a signature take a few kilobytes. */
 export const CREDENTIALS_BYTES_MAX = 32_768
 
-type Presenting = Pick<Admission, 'present' | 'check'>
+export interface Presenting extends Pick<Admission, 'present'> {
+  check(peer: PeerId, presented: unknown): Admitted | Promise<Admitted>
+}
 
 const LIMITS = { messageBytesMax: CREDENTIALS_BYTES_MAX, timeoutMs: SETUP_TIMEOUT_MS }
 

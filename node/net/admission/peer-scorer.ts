@@ -57,12 +57,13 @@ export class PeerScorer {
   }
 
   /** Wraps `admission` so that banned peers are rejected before their credentials are checked. */
-  before(admission: Admission): Pick<Admission, 'present' | 'check'> {
+  before(admission: Admission): Pick<Admission, 'present' | 'check' | 'catchUp'> {
     return {
       present: () => admission.present(),
-      check: (peer, presented) => {
+      catchUp: async (peer, pull) => admission.catchUp?.(peer, pull),
+      check: (peer, presented, pull) => {
         this.requireNotBanned(peer)
-        return admission.check(peer, presented)
+        return admission.check(peer, presented, pull)
       },
     }
   }

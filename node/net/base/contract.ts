@@ -15,13 +15,22 @@ export interface Admission {
    * Checks the credentials of an authenticated peer and returns the Unix time at which they expire. A `RoostError` such
    * as `CREDENTIAL_INVALID` or `CREDENTIAL_EXPIRED` is sent to the peer.
    */
-  check(peer: PeerId, presented: unknown): Admitted | Promise<Admitted>
+  check(peer: PeerId, presented: unknown, pull: Pull): Admitted | Promise<Admitted>
+  /** Called if a peer says that this node is revoked, to fetch the proof. */
+  catchUp?(peer: PeerId, pull: Pull): Promise<void>
+  /** Answers a `Pull` from an untrusted peer. */
+  answerPull?(peer: PeerId, request: unknown): Plain
   /** Handles a join request from an untrusted peer. If absent, join requests fail with `NOT_ADMITTED`. */
   join?(peer: PeerId, request: unknown): Plain | Promise<Plain>
 }
 
+/** Sends a request to the peer's `answerPull`, over the connection that is being admitted. */
+type Pull = (request: Plain) => Promise<unknown>
+
 export interface Admitted {
   readonly untilMs: number
+  /** A last check after the handshake. The peer's streams wait for it, and the connection closes if it rejects. */
+  readonly confirm?: () => Promise<void>
 }
 
 export interface NetworkOptions {

@@ -31,10 +31,9 @@ const reaches = (at: number, text: string) =>
   until(`daemon ${at} has the policy`, async () => (await shown(at)) === text)
 const write = (at: number, target: string) => grid.command(at, (context) => put(context, [file], target, {}))
 
-test('a policy is set on the authority node, applies on all nodes, and survives restarts and the loss of the authority', async () => {
+test('a policy is set on any node of an admin, applies on all nodes, and survives restarts and the loss of the authority', async () => {
   await grid.command(2, (context) => makeVolume(context, 'old', {}))
   await write(2, 'old:/before')
-  await expect(set(2, EXAMPLE)).rejects.toMatchObject({ code: 'DENIED' })
   await expect(set(1, 'forbid')).rejects.toMatchObject({ code: 'POLICY_INVALID', line: 1 })
 
   await grid.kill(3)
@@ -52,7 +51,7 @@ test('a policy is set on the authority node, applies on all nodes, and survives 
 
   await grid.restart(1)
   const lenient = 'forbid (principal, action == Action::"fs.make", resource);'
-  await set(1, lenient)
+  await set(2, lenient)
   await Promise.all([reaches(2, lenient), reaches(3, lenient)])
   await write(3, 'old:/after')
 

@@ -54,6 +54,7 @@ beforeEach(() => {
   }
   failures = { sick: new RoostError('PLUGIN_FAILED', 'sick: no such device') }
   surface = createSurface({
+    vo: {} as never,
     core,
     applications: {} as ApplicationSurface,
     plugins: {

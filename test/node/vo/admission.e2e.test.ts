@@ -179,20 +179,30 @@ describe('renewing', () => {
     vo.admission.check(at.nodeKey.id, overTheWire(again.admission.present()))
   })
 
-  test('fails once the certificate has expired', async () => {
-    const { clock, vo, joined } = await grid()
+  test('works with an expired certificate only if the roster lists the node', async () => {
+    const { clock, first, vo, joined } = await grid()
     const { at, vo: ours } = await joined()
+    const unlisted = await machine(clock)
+    const certificate = await certificateOf({
+      ...goodParts(first, unlisted, clock.wallMs),
+      untilMs: clock.wallMs + DAY_MS,
+    })
     clock.wallMs += 30 * DAY_MS + CLOCK_TOLERANCE_MS + 1
-    await expect(ours.renew(requestTo(vo, at))).rejects.toThrow(coded('CREDENTIAL_EXPIRED'))
+    expect(await ours.renew(requestTo(vo, at))).toBe(true)
+    const request = { type: 'renew', fingerprint: vo.fingerprint, certificate }
+    await expect(vo.admission.join(unlisted.nodeKey.id, request)).rejects.toThrow(coded('CREDENTIAL_EXPIRED'))
   })
 
   test("works only for the certificate's subject", async () => {
     const { clock, vo, joined } = await grid()
     const [bea, carl] = [await joined(), await joined()]
     clock.wallMs += 25 * DAY_MS
-    await expect(bea.vo.renew(requestTo(vo, carl.at))).rejects.toThrow(coded('CREDENTIAL_INVALID'))
-    await expect(bea.vo.renew(requestTo((await grid()).vo, bea.at))).rejects.toThrow(coded('CREDENTIAL_INVALID'))
-    expect(await bea.vo.renew(requestTo(vo, bea.at))).toBe(true)
+    const request = { type: 'renew', fingerprint: vo.fingerprint, certificate: bea.vo.certificates.nodeCertificate }
+    await expect(vo.admission.join(carl.at.nodeKey.id, request)).rejects.toThrow(coded('CREDENTIAL_INVALID'))
+    await expect((await grid()).vo.admission.join(bea.at.nodeKey.id, request)).rejects.toThrow(
+      coded('CREDENTIAL_INVALID'),
+    )
+    expect(await vo.admission.join(bea.at.nodeKey.id, request)).toHaveProperty('node')
   })
 
   test('is local on the authority node, even for certificates that expired while it was down', async () => {

@@ -1,10 +1,9 @@
 import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import { encode } from '../../../node/codec/index.ts'
 import { abandonVo, createVo, joinWithTicket, loadVo } from '../../../node/vo/index.ts'
 import { ATTEMPTS_PER_PEER_MAX } from '../../../node/vo/attempt-limit.ts'
-import { EXPIRED_TICKET_KEPT_MS, TICKET_COUNT_MAX } from '../../../node/vo/ticket-store.ts'
+import { TICKET_COUNT_MAX } from '../../../node/vo/vo.ts'
 import { loadMemberCertificate } from '../../../node/keys/index.ts'
 import { formatTicket, parseTicket, TICKET_MS_DEFAULT, TICKET_MS_MAX } from '../../../overlay/index.ts'
 import type { Plain } from '../../../overlay/index.ts'
@@ -21,7 +20,14 @@ describe('the first machine', () => {
     expect(vo).toMatchObject({ name: 'quiet-heron', isAuthority: true, authorityPeer: first.nodeKey.id })
     expect(vo.member).toEqual({ id: first.user.id, name: 'Ada' })
     const files = readdirSync(first.data.file('vo'))
-    expect(files.toSorted()).toEqual(['authority.crt', 'authority.key', 'grid.json', 'node.crt'])
+    expect(files.toSorted()).toEqual([
+      'authority.crt',
+      'authority.key',
+      'grid.json',
+      'node.crt',
+      'recovery.key',
+      'roster',
+    ])
     for (const name of files) expect(statSync(join(first.data.file('vo'), name)).mode & 0o777).toBe(0o600)
   })
 
@@ -55,7 +61,7 @@ describe('a machine with a ticket', () => {
     const bea = await joined('Bea')
     const carl = await joined('Carl')
     expect(bea.vo).toMatchObject({ fingerprint: vo.fingerprint, name: vo.name, isAuthority: false })
-    expect(bea.vo).toMatchObject({ authorityPeer: first.nodeKey.id, authorityAddresses: addressesOf(first) })
+    expect(bea.vo).toMatchObject({ authorityPeer: first.nodeKey.id, contact: { addresses: addressesOf(first) } })
     expect(bea.vo.member).toEqual({ id: bea.at.user.id, name: 'Bea' })
     for (const [one, other] of [
       [bea, carl],
@@ -188,17 +194,14 @@ describe('a ticket', () => {
     await expect(joinWithTicket(at, { ticket: usual, request: missingPeer })).rejects.toThrow('nothing may be sent')
   })
 
-  test("expires by the authority's clock, and becomes unknown a week later", async () => {
+  test("expires by the inviter's clock", async () => {
     const { clock, ticket, vo } = await grid()
-    const texts = [await ticket(MINUTE_MS), await ticket(MINUTE_MS)]
+    const text = await ticket(MINUTE_MS)
     const at = await machine(clock)
     const slow = { ...at, wallMs: () => clock.wallMs - 10 * DAY_MS }
     const options = { request: requestTo(vo, at) }
     clock.wallMs += 2 * MINUTE_MS
-    await expect(joinWithTicket(slow, { ...options, ticket: texts[0]! })).rejects.toThrow(coded('TICKET_EXPIRED'))
-    clock.wallMs += EXPIRED_TICKET_KEPT_MS
-    await ticket()
-    await expect(joinWithTicket(slow, { ...options, ticket: texts[1]! })).rejects.toThrow(coded('TICKET_UNKNOWN'))
+    await expect(joinWithTicket(slow, { ...options, ticket: text })).rejects.toThrow(coded('TICKET_EXPIRED'))
   })
 
   test('for another grid is rejected as such', async () => {
@@ -226,11 +229,11 @@ describe('a ticket', () => {
     await expect(joinWithTicket(at, { ticket: cut, request: missingPeer })).rejects.toThrow(coded('TICKET_MALFORMED'))
   })
 
-  test('is issued only by the authority, with a bounded lifetime', async () => {
-    const { first, vo, joined } = await grid()
-    const bea = await joined()
+  test('has a bounded lifetime and number of uses', async () => {
+    const { first, vo } = await grid()
     const addresses = addressesOf(first)
-    await expect(bea.vo.issueTicket({ addresses })).rejects.toThrow(coded('AUTHORITY_UNREACHABLE'))
+    for (const uses of [0, 1.5, 10_001])
+      await expect(vo.issueTicket({ addresses, uses })).rejects.toThrow(coded('USAGE'))
     for (const ttlMs of [0, -1, Number.NaN, TICKET_MS_MAX + 1])
       await expect(vo.issueTicket({ addresses, ttlMs })).rejects.toThrow(coded('USAGE'))
     await expect(vo.issueTicket({ addresses: [] })).rejects.toThrow(coded('USAGE'))
@@ -240,23 +243,23 @@ describe('a ticket', () => {
     const { first, ticket } = await grid()
     const secret = Buffer.from(parseTicket(await ticket()).secret)
     await first.data.close()
+    const roster = readFileSync(first.data.file('vo/roster'))
+    for (const form of [secret, secret.toString('base64url'), secret.toString('hex')])
+      expect(roster.includes(form)).toBe(false)
     const database = first.data.file('db')
     for (const name of readdirSync(database)) expect(readFileSync(join(database, name)).includes(secret)).toBe(false)
   })
 
-  test('cannot be issued above the limit until old tickets are pruned', async () => {
-    const { clock, first, ticket } = await grid()
-    const expiresAtMs = clock.wallMs + MINUTE_MS
-    const others = Array.from({ length: TICKET_COUNT_MAX - 1 }, (_, index) => `${index}`)
-    await first.data.store('tickets').batch(others.map((key) => ({ type: 'put', key, value: encode({ expiresAtMs }) })))
-    await ticket()
+  test('cannot be issued above the limit until others expire', async () => {
+    const { clock, ticket } = await grid()
+    await Promise.all(Array.from({ length: TICKET_COUNT_MAX }, () => ticket(MINUTE_MS)))
     await expect(ticket()).rejects.toThrow(coded('BUSY'))
-    clock.wallMs = expiresAtMs + EXPIRED_TICKET_KEPT_MS + 1
+    clock.wallMs += MINUTE_MS
     await ticket()
   })
 })
 
-describe('the authority', () => {
+describe('the inviting node', () => {
   test('rate-limits one peer while still serving others', async () => {
     const { clock, vo, ticket } = await grid()
     const [guesser, honest] = [await machine(clock), await machine(clock)]
@@ -287,11 +290,11 @@ describe('the authority', () => {
     )
   })
 
-  test('is named in the error if another node gets the request', async () => {
-    const { first, joined } = await grid()
-    const bea = await joined()
-    await expect(bea.vo.admission.join(first.nodeKey.id, {})).rejects.toThrow(
-      coded('AUTHORITY_UNREACHABLE', { data: { authorityPeer: first.nodeKey.id } }),
+  test('is the only node that redeems its tickets', async () => {
+    const { clock, joined, ticket } = await grid()
+    const [text, bea, at] = [await ticket(), await joined(), await machine(clock)]
+    await expect(joinWithTicket(at, { ticket: text, request: requestTo(bea.vo, at) })).rejects.toThrow(
+      coded('TICKET_UNKNOWN'),
     )
   })
 })

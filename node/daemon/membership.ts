@@ -1,0 +1,250 @@
+import {
+  RoostError,
+  ticketState,
+  type Discovery,
+  type PeerId,
+  type RosterTicket,
+  type RosterView,
+} from '../../overlay/index.ts'
+import type { Member } from '../../overlay/contract/index.ts'
+import type {
+  GroupRequest,
+  MembersReport,
+  RevokeReport,
+  RevokeRequest,
+  RoleRequest,
+  TicketReport,
+  VoSurface,
+} from '../surface/index.ts'
+import type { Vo } from '../vo/index.ts'
+import type { RosterLink } from './roster-link.ts'
+
+/** The shortest prefix or suffix that selects an id. */
+const ID_PART_CHARS_MIN = 6
+
+export interface MembershipDependencies {
+  readonly vo: Vo
+  readonly link: Pick<RosterLink, 'outdated'>
+  readonly discovery: Pick<Discovery, 'get' | 'list'>
+  /** The name that the daemon's user gets on becoming a member. */
+  readonly userName: string
+}
+
+/** Implements the `/vo` routes. It translates between names and keys, and leaves decisions to `VoAdmin`. */
+export class DaemonMembership implements VoSurface {
+  readonly #parts: MembershipDependencies
+
+  constructor(parts: MembershipDependencies) {
+    this.#parts = parts
+  }
+
+  members(): MembersReport {
+    const view = this.#view
+    const groups = [...view.groups]
+    const stateOf = (kind: 'node' | 'member', id: PeerId) => STATES[view.standingOf(kind, id)]
+    return {
+      members: this.#people().map(({ id, name }) => ({
+        id,
+        name,
+        role: view.roleOf(id),
+        state: stateOf('member', id),
+        groups: groups
+          .filter(([, members]) => members.includes(id))
+          .map(([group]) => group)
+          .sort(),
+        invitedBy: [...(view.members.get(id)?.invitedBy ?? [])],
+      })),
+      nodes: this.#nodes().map(({ id, name }) => ({
+        id,
+        name,
+        state: stateOf('node', id),
+        owners: [...(view.nodes.get(id)?.owners ?? [])].filter((owner) => owner !== undefined),
+        invitedBy: [...(view.nodes.get(id)?.invitedBy ?? [])],
+      })),
+      admins: [...new Set(view.admins.flatMap(({ member }) => member ?? []))],
+      hasBackup: view.hasBackup,
+      isDissolved: view.isDissolved,
+    }
+  }
+
+  async revoke({ targets, ...options }: RevokeRequest): Promise<RevokeReport> {
+    const { vo } = this.#parts
+    const everyone = [...this.#people(), ...this.#nodes()]
+    const keys = targets.map((target) => resolve(target, everyone, 'member or node').id)
+    const before = this.#view
+    const warnings = this.#removalWarnings(keys)
+    await vo.admin.revoke(keys, options)
+    const view = this.#view
+    const isGone = (kind: 'node' | 'member', id: PeerId): boolean =>
+      before.standingOf(kind, id) === 'active' && view.standingOf(kind, id) !== 'active'
+    const isTheirs = (key: PeerId | undefined): boolean => key !== undefined && keys.includes(key)
+    const isInvited = ({ id }: Member): boolean => {
+      const node = view.nodes.get(id)
+      if (view.standingOf(node ? 'node' : 'member', id) !== 'active' || node?.owners.has(undefined) === false)
+        return false
+      const appointers = view.admins.filter(({ member }) => member === id).map(({ appointedBy }) => appointedBy)
+      return [...((node ?? view.members.get(id))?.invitedBy ?? []), ...appointers].some(isTheirs)
+    }
+    return {
+      revoked: everyone.filter(({ id }) => isTheirs(id) || isGone('member', id) || isGone('node', id)),
+      invited: everyone.filter(isInvited),
+      warnings,
+    }
+  }
+
+  async setRole({ member, role }: RoleRequest): Promise<Member & { warnings: string[] }> {
+    const person = resolve(member, this.#people(), 'member')
+    const isDemotion = role === 'node' || (role === 'member' && this.#view.roleOf(person.id) === 'admin')
+    const warnings = isDemotion ? this.#removalWarnings([person.id]) : []
+    await this.#parts.vo.admin.setRole(person, role)
+    return { ...person, warnings }
+  }
+
+  async setGroup({ group, members, isIn }: GroupRequest): Promise<void> {
+    const people = members.map((member) => resolve(member, this.#people(), 'member'))
+    const outsider = isIn ? undefined : people.find(({ id }) => !this.#view.groups.get(group)?.includes(id))
+    if (outsider) throw new RoostError('MEMBER_NOT_FOUND', `${outsider.name} is not in group ${group}`)
+    await this.#parts.vo.admin.setGroup(
+      group,
+      people.map(({ id }) => id),
+      isIn,
+    )
+  }
+
+  tickets(): TicketReport[] {
+    return this.#view.tickets.map((ticket) => ({
+      id: ticketId(ticket),
+      state: ticketState(ticket, Date.now()),
+      role: ticket.role,
+      uses: ticket.uses,
+      usedCount: ticket.admitted.length,
+      labels: [...ticket.labels],
+      expiresAtMs: ticket.expiresAtMs,
+      issuer: this.#named(ticket.requester ?? ticket.issuer),
+      node: this.#named(ticket.node),
+    }))
+  }
+
+  async cancelTicket(id: string): Promise<void> {
+    const matching = this.#view.tickets.filter((ticket) => ticketId(ticket) === id)
+    const ticket = matching.find(({ issuer }) => issuer === this.#parts.vo.trust.user) ?? matching[0]
+    if (!ticket)
+      throw new RoostError('TICKET_UNKNOWN', `no ticket has the id ${id}`, {
+        hint: 'list them with `roost vo tickets`',
+      })
+    await this.#parts.vo.admin.cancelTicket(ticket)
+  }
+
+  startBackup(): string {
+    const { name, fingerprint, admin } = this.#parts.vo
+    return [
+      `Recovery key of the roost grid ${name} (${fingerprint.slice(0, 16)}). Keep it secret and offline.`,
+      'To become an admin, run `roost vo recover FILE` on any machine of that grid.',
+      admin.startBackup(),
+    ].join('\n')
+  }
+
+  confirmBackup(text: string): Promise<boolean> {
+    return this.#parts.vo.admin.confirmBackup(text)
+  }
+
+  async recover(text: string): Promise<Member> {
+    const { vo, userName } = this.#parts
+    await vo.admin.recover(text, vo.member?.name ?? userName)
+    await vo.certificates.renewFromRoster()
+    return this.#named(vo.trust.user ?? '')
+  }
+
+  rotate(): Promise<string> {
+    return this.#parts.vo.admin.rotate()
+  }
+
+  async dissolve(grid: string): Promise<string[]> {
+    const { name, admin } = this.#parts.vo
+    if (grid !== name)
+      throw new RoostError('USAGE', `this grid is named ${name}, not ${grid}`, {
+        hint: 'dissolving is permanent; give the name to confirm',
+      })
+    const warnings = this.#removalWarnings([])
+    await admin.dissolve()
+    return warnings
+  }
+
+  get #view(): RosterView {
+    return this.#parts.vo.roster.view
+  }
+
+  /** Explains what removing these keys leaves open. */
+  #removalWarnings(keys: readonly PeerId[]): string[] {
+    const { vo, link } = this.#parts
+    const view = this.#view
+    const names = (ids: readonly PeerId[]): string => ids.map((id) => this.#named(id).name).join(', ')
+    const owners = keys.flatMap((key) => [...(view.nodes.get(key)?.owners ?? [])].flatMap((owner) => owner ?? []))
+    const ownRank = view.appointments.findIndex(({ member, isActive }) => isActive && member === vo.trust.user)
+    const seniors = keys.filter(
+      (key) =>
+        key !== vo.trust.user &&
+        view.appointments.slice(0, ownRank).some(({ member, isActive }) => isActive && member === key),
+    )
+    const isFirst = keys.some((key) => key === view.founding?.member || key === view.founding?.node)
+    const holdsRecovery = isFirst && !view.appointments[0]?.isBackup
+    const cases: [readonly PeerId[], string][] = [
+      [link.outdated().filter((id) => !keys.includes(id)), 'an older roost does not enforce this; upgrade it on'],
+      [
+        owners.filter((owner) => !keys.includes(owner) && view.mayInvite(owner)),
+        "the machine holds its owner's key; if it was stolen, also revoke",
+      ],
+      [
+        keys.filter((key) => !view.members.has(key) && !view.nodes.has(key)),
+        'revoke the member and their machines separately; the roster does not link them for',
+      ],
+      [
+        seniors,
+        "a more senior admin can contest this; to make it final, repeat it after `roost vo recover` with the grid's first recovery file. Senior:",
+      ],
+      [
+        holdsRecovery && view.founding ? [view.founding.node] : [],
+        "the grid's recovery key, which outranks every admin, is still on",
+      ],
+    ]
+    return cases.filter(([ids]) => ids.length > 0).map(([ids, text]) => `${text} ${names(ids)}`)
+  }
+
+  #named(id: PeerId): Member {
+    const name = this.#view.members.get(id)?.name ?? this.#parts.discovery.get(id)?.name
+    return { id, name: name ?? this.#view.nodes.get(id)?.name ?? id }
+  }
+
+  #people(): Member[] {
+    return this.#parts.vo.knownMembers()
+  }
+
+  #nodes(): Member[] {
+    const ids = new Set([...this.#view.nodes.keys(), ...this.#parts.discovery.list().map(({ id }) => id)])
+    return [...ids].map((id) => this.#named(id))
+  }
+}
+
+const STATES = { active: 'active', revoked: 'revoked', void: 'void', unknown: 'unlisted' } as const
+
+function ticketId({ ticket }: RosterTicket): string {
+  return Buffer.from(ticket, 'base64url').toString('hex', 0, 8)
+}
+
+/** Finds exactly one member or node by id, name or part of an id. People and nodes choose their own names. */
+function resolve(text: string, candidates: readonly Member[], kind: string): Member {
+  const hasPart = (id: PeerId): boolean =>
+    text.length >= ID_PART_CHARS_MIN && (id.startsWith(text) || id.endsWith(text))
+  const exact = candidates.find(({ id }) => id === text)
+  const matching = exact ? [exact] : candidates.filter(({ id, name }) => name === text || hasPart(id))
+  if (matching.length > 1)
+    throw new RoostError('ID_AMBIGUOUS', `"${text}" matches more than one ${kind}`, {
+      hint: `use one of these ids, which \`roost vo members\` explains: ${matching
+        .slice(0, 8)
+        .map(({ id }) => id)
+        .join(', ')}`,
+      data: { ids: matching.map(({ id }) => id) },
+    })
+  if (!matching[0]) throw new RoostError('MEMBER_NOT_FOUND', `no ${kind} has the name or id "${text}"`)
+  return matching[0]
+}

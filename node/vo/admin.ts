@@ -1,0 +1,262 @@
+import { join } from 'node:path'
+import {
+  administer,
+  currentIds,
+  FOUNDER,
+  isVoName,
+  RECOVERY,
+  revocationOf,
+  roleChangeOf,
+  RoostError,
+} from '../../overlay/index.ts'
+import type {
+  Act,
+  Appointment,
+  MemberRole,
+  PeerId,
+  RosterSigner,
+  RosterTicket,
+  RosterView,
+} from '../../overlay/index.ts'
+import type { Member } from '../../overlay/contract/index.ts'
+import { makePrivateDirectory, writeFileAtomic } from '../data/index.ts'
+import { createCrypto, generateKey, keyFromPem, loadKey, pemOf, type Key, type User } from '../keys/index.ts'
+import type { CredentialFiles } from './credential-files.ts'
+import type { RosterFile } from './roster-file.ts'
+import { requireNotRevoked } from './standing.ts'
+
+/** The folder in the user's directory for admin keys that have replaced `user.key`. Each file is named after its key. */
+const ADMIN_KEYS = 'admin-keys'
+
+export interface VoAdminDependencies {
+  readonly self: PeerId
+  readonly user: User | undefined
+  readonly files: CredentialFiles
+  readonly rosterFile: RosterFile
+  readonly wallMs: () => number
+}
+
+/** Changes the roster as this node's user. A change is durable when it resolves. Most throw `DENIED` for a non-admin. */
+export class VoAdmin {
+  readonly #parts: VoAdminDependencies
+
+  constructor(parts: VoAdminDependencies) {
+    this.#parts = parts
+  }
+
+  /** Revokes members and nodes. `undo` also invalidates everything that they ever signed. */
+  async revoke(
+    targets: readonly PeerId[],
+    { drainMs, undo }: { drainMs?: number | undefined; undo?: boolean | undefined } = {},
+  ): Promise<void> {
+    const {
+      rosterFile: { roster },
+      wallMs,
+    } = this.#parts
+    const { view } = roster
+    const act = {
+      ...revocationOf(view, targets),
+      ...(undo && { keep: [] }),
+      ...(drainMs && { drainUntilMs: wallMs() + drainMs }),
+    }
+    if (undo) {
+      const trial = roster.copy()
+      trial.append(act, this.#signer(), wallMs())
+      const isLockedOut =
+        trial.view.roleOf(this.#user.id) !== 'admin' || trial.view.standingOf('node', this.#parts.self) !== 'active'
+      if (isLockedOut || revocationOf(trial.view, targets).keep.length > 0)
+        throw new RoostError(
+          'CONFLICT',
+          "cannot undo these statements: your role, this machine or another admin's decision rests on them",
+          {
+            hint: 'revoke without --undo, or outrank that admin with `roost vo recover`',
+          },
+        )
+    }
+    await this.#commit([...this.#retireAuthority(targets), act])
+  }
+
+  async setRole({ id, name }: Member, role: MemberRole): Promise<void> {
+    const view = this.#view
+    this.#signer()
+    this.#requireNotRevoked(id)
+    if (role !== 'admin')
+      await this.#commit([...this.#retireAuthority(role === 'node' ? [id] : []), roleChangeOf(view, id, role)])
+    else if (view.roleOf(id) !== 'admin') await this.#commit([{ type: 'appoint', member: id, name, key: id }])
+  }
+
+  async setGroup(group: string, members: readonly PeerId[], isIn: boolean): Promise<void> {
+    if (!isVoName(group))
+      throw new RoostError('USAGE', `invalid group name ${JSON.stringify(group)}`, {
+        hint: 'use up to 40 letters, digits, `.`, `_` and `-`',
+      })
+    for (const member of members) this.#requireNotRevoked(member)
+    const settings = [...new Set(members)].map((member) => ({ type: 'group' as const, group, member }))
+    await this.#commit(settings.map((setting) => ({ ...setting, isIn, replaces: currentIds(this.#view, setting) })))
+  }
+
+  async setPolicy(edition: number, text: string): Promise<void> {
+    await this.#commit([{ type: 'policy', edition, text, replaces: currentIds(this.#view, { type: 'policy' }) }])
+  }
+
+  /** Cancels a ticket. Members may cancel their own. */
+  async cancelTicket({ ticket, issuer, requester }: RosterTicket): Promise<void> {
+    const { rosterFile, wallMs } = this.#parts
+    const isOwn = [issuer, requester].includes(this.#user.id) && this.#view.mayInvite(this.#user.id)
+    rosterFile.roster.append({ type: 'cancel', ticket }, isOwn ? this.#user : this.#signer(), wallMs())
+    await rosterFile.save()
+  }
+
+  async dissolve(): Promise<void> {
+    await this.#commit([{ type: 'dissolve' }])
+  }
+
+  /** Moves the user's admin rights to a new key, and returns its file. The user keeps their identity and seniority. */
+  async rotate(): Promise<string> {
+    this.#signer()
+    const { id, file } = await this.#createAdminKey()
+    const { rosterFile, wallMs } = this.#parts
+    // Do not yield here: a concurrent rotation of the same appointment would look like a stolen key.
+    for (const signer of this.#signers()) administer(rosterFile.roster, [{ type: 'rotate', key: id }], signer, wallMs())
+    await rosterFile.save()
+    return file
+  }
+
+  /**
+   * Returns a key for a recovery file: the grid's own recovery key if it is still on this machine, or else a new one.
+   * Nothing changes until `confirmBackup`, so the key is not lost if the file cannot be written.
+   */
+  startBackup(): string {
+    this.#signer()
+    const kept = this.#parts.files.recoveryKey()
+    return pemOf(kept && this.#appointmentOf(kept) ? kept : generateKey())
+  }
+
+  /** Records that a key from `startBackup` is saved, and deletes this machine's copy. Returns whether it outranks all admins. */
+  async confirmBackup(pem: string): Promise<boolean> {
+    const key = parseRecoveryKey(pem)
+    const { id: member } = this.#user
+    const name = this.#view.members.get(member)?.name ?? ''
+    if (!this.#appointmentOf(key)) this.#apply([{ type: 'appoint', member, name, key: key.id }], this.#signer())
+    const signer = this.#recoverySigner(key)
+    await this.#commit([{ type: 'backup' }], signer)
+    if (signer.appointment === RECOVERY) await this.#parts.files.removeRecoveryKey()
+    return signer.appointment === RECOVERY
+  }
+
+  /** Makes this node's user an admin with a recovery key. `name` is for a user who is not a member yet. */
+  async recover(pem: string, name: string): Promise<void> {
+    const { id: member } = this.#user
+    requireNotRevoked(this.#view, 'member', member)
+    const signer = this.#recoverySigner(parseRecoveryKey(pem))
+    // Use a new key, since the reason for the recovery may be that an earlier one has leaked.
+    const { id: key } = await this.#createAdminKey()
+    const { ends, ...change } = roleChangeOf(this.#view, member, 'member')
+    const earlier = ends.filter((id) => this.#view.admins.some((admin) => admin.id === id))
+    const appoint = { type: 'appoint', member, name: this.#view.members.get(member)?.name ?? name, key } as const
+    await this.#commit(earlier.length > 0 ? [{ ...change, ends: earlier }, appoint] : [appoint], signer)
+  }
+
+  /** Whether the user is an admin whose key is on this machine. */
+  get canSign(): boolean {
+    return this.#parts.user !== undefined && !this.#view.isDissolved && this.#signers().length > 0
+  }
+
+  /** Whether the founder is still an admin, and the first machine may therefore set the policy by itself. */
+  get isFounderInCharge(): boolean {
+    const { founding, admins, trustsAuthority } = this.#view
+    return !founding || (trustsAuthority && admins.some(({ id }) => id === FOUNDER))
+  }
+
+  get #view(): RosterView {
+    return this.#parts.rosterFile.roster.view
+  }
+
+  get #user(): User {
+    if (!this.#parts.user) throw new RoostError('NOT_MEMBER', 'this node has no user')
+    return this.#parts.user
+  }
+
+  /** The authority's key can admit anyone, so it must go when its machine or its owner goes. */
+  #retireAuthority(removed: readonly PeerId[]): Act[] {
+    const { view, authority } = this.#parts.rosterFile.roster
+    const isAffected = removed.some((key) => key === view.founding?.member || key === view.founding?.node)
+    return isAffected ? [revocationOf(view, [authority])] : []
+  }
+
+  #requireNotRevoked(member: PeerId): void {
+    if (this.#view.revocations.has(member))
+      throw new RoostError('CONFLICT', `${this.#view.members.get(member)?.name ?? member} has been revoked`, {
+        hint: 'a revocation is permanent; invite them again with a new key',
+      })
+  }
+
+  #apply(acts: readonly Act[], signer: RosterSigner): void {
+    administer(this.#parts.rosterFile.roster, acts, signer, this.#parts.wallMs())
+  }
+
+  async #commit(acts: readonly Act[], signer: RosterSigner = this.#signer()): Promise<void> {
+    this.#apply(acts, signer)
+    await this.#parts.rosterFile.save()
+  }
+
+  /** Returns the user's appointments whose keys are on this machine, most senior first. */
+  #signers(): RosterSigner[] {
+    const user = this.#user
+    return this.#view.admins.flatMap(({ id: appointment, key: id, member }) => {
+      const key = member === user.id && (id === user.id ? user.key : loadKey(this.#keyFile(id)))
+      return key ? [{ id, appointment, crypto: createCrypto(key) }] : []
+    })
+  }
+
+  #signer(): RosterSigner {
+    const { founding, admins, members } = this.#view
+    if (!founding)
+      throw new RoostError('DENIED', 'this grid has no admins yet', {
+        hint: 'upgrade roost on the machine that created the grid',
+      })
+    requireNotRevoked(this.#view, 'member', this.#user.id)
+    const [signer] = this.#signers()
+    if (signer) return signer
+    const own = admins.find(({ member }) => member === this.#user.id)
+    if (own)
+      throw new RoostError('DENIED', 'your admin key is not on this machine', {
+        hint: `copy it to ${this.#keyFile(own.key)}, or run \`roost vo recover FILE\``,
+      })
+    const names = new Set(admins.map(({ member = '' }) => members.get(member)?.name))
+    throw new RoostError('DENIED', 'only an admin can do this', {
+      hint: `ask ${[...names].join(' or ') || 'an admin'}; with a recovery file, run \`roost vo recover FILE\``,
+    })
+  }
+
+  #appointmentOf({ id }: Key): Appointment | undefined {
+    return this.#view.appointments.find(({ key, isActive }) => isActive && key === id)
+  }
+
+  #recoverySigner(key: Key): RosterSigner {
+    const appointment = this.#appointmentOf(key)
+    if (appointment) return { id: key.id, appointment: appointment.id, crypto: createCrypto(key) }
+    throw new RoostError('DENIED', 'the recovery file belongs to another grid, or to an admin who has been removed', {
+      hint: 'run the command on a machine of the grid that the file names; `roost status` shows this one',
+    })
+  }
+
+  async #createAdminKey(): Promise<{ id: PeerId; file: string }> {
+    const key = generateKey()
+    await makePrivateDirectory(join(this.#user.directory, ADMIN_KEYS))
+    await writeFileAtomic(this.#keyFile(key.id), pemOf(key))
+    return { id: key.id, file: this.#keyFile(key.id) }
+  }
+
+  #keyFile(id: PeerId): string {
+    return join(this.#user.directory, ADMIN_KEYS, `${id}.key`)
+  }
+}
+
+function parseRecoveryKey(text: string): Key {
+  const key = keyFromPem(text)
+  if (key) return key
+  throw new RoostError('KEY_INVALID', 'the file holds no recovery key, or is damaged', {
+    hint: 'use the file that `roost vo backup` wrote',
+  })
+}

@@ -1,0 +1,44 @@
+import { afterAll, expect, test } from 'vitest'
+import { createGrid, GridNode, POLICY } from './grid.ts'
+import { buildRelease, CURRENT } from './release.ts'
+
+const [n1, n2, n3] = createGrid()
+const n4 = new GridNode('n4')
+afterAll(() => Promise.all([n1, n2, n3, n4].map((node) => node.end())))
+
+const invite = async (node: GridNode): Promise<string> => (await node.json('invite')).ticket
+const policyOf = async (node: GridNode): Promise<string> => (await node.ask('/vo/policy')).text
+
+test('a released grid migrates in place, with its members, tickets and policy', async () => {
+  const release = buildRelease()
+  await n1.start(release)
+  const used = await invite(n1)
+  await n2.start(release, '--join', used)
+  await n1.text('vo policy set -', POLICY)
+  await n2.stop()
+  await n2.start(CURRENT)
+  await expect(n2.text('invite --role node')).rejects.toThrow('upgrade roost on the machine that created the grid')
+  const open = await invite(n2)
+
+  await n1.stop()
+  await n1.start(CURRENT)
+  await expect
+    .poll(() => n2.text('vo members'))
+    .toMatch(/user-n1 +\w+ +admin +active .* n1\nuser-n2 +\w+ +member +active .* n2\n/)
+  await expect(n3.text(`join ${used} --listen 127.0.0.1 --port 0 --api-port 0`)).rejects.toThrow('TICKET_USED')
+  await n3.start(CURRENT, '--join', open)
+
+  await n4.start(release, '--join', await invite(n2))
+  await expect.poll(async () => (await n4.ask('/status')).nodes.alive).toBe(4)
+  expect(await invite(n4)).toMatch(/^roost1-/)
+  await expect.poll(() => policyOf(n4)).toBe(POLICY)
+
+  await n1.text('vo role user-n2 admin')
+  await n1.text('vo role user-n1 member')
+  await expect.poll(() => n2.text('vo members')).toMatch(/user-n1 +\w+ +member/)
+  expect(await policyOf(n2)).toBe(POLICY)
+  await n2.text('vo policy clear')
+  await expect.poll(() => policyOf(n4)).toBe('')
+  expect((await n2.json('vo', 'revoke', 'user-n3')).warnings).toEqual([expect.stringContaining('upgrade it on n4')])
+  expect([n1, n2, n3, n4].flatMap((node) => node.uncaught)).toEqual([])
+})

@@ -1,0 +1,130 @@
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import { GridNode } from '../../compat/grid.ts'
+import { CURRENT } from '../../compat/release.ts'
+import { until } from '../../support/machine.ts'
+import { networkIn } from '../../support/machines.ts'
+
+// The tests share one grid and build on each other.
+const [n1, n2, n3, n4, n5] = [
+  new GridNode('n1'),
+  new GridNode('n2'),
+  new GridNode('n3'),
+  new GridNode('n4'),
+  new GridNode('n5'),
+]
+
+const check = async (node: GridNode, name: string): Promise<any> =>
+  (await node.ask('/doctor')).checks.find((one: any) => one.name === name)
+const member = async (node: GridNode, name: string): Promise<any> =>
+  (await node.ask('/vo/members')).members.find((one: any) => one.name === name)
+const join = async (node: GridNode, by: GridNode): Promise<void> =>
+  node.start(CURRENT, '--join', (await by.json('invite')).ticket)
+
+beforeAll(async () => {
+  await n1.start(CURRENT, '--grid', 'lab')
+  await join(n2, n1)
+  await join(n3, n2)
+  for (const node of [n1, n2, n3])
+    await until('all are alive', async () => (await node.ask('/status')).nodes.alive === 3)
+})
+afterAll(async () => {
+  await n4.run('down')
+  await Promise.all([n1, n2, n3, n4, n5].map((node) => node.end()))
+})
+
+test('only admins administer, the last one stays, and doctor asks for a second one or a backup', async () => {
+  await expect(n2.text('vo role user-n2 admin')).rejects.toThrow('ask user-n1')
+  await expect(n2.text('vo policy clear')).rejects.toThrow('DENIED')
+  await expect(n1.text('vo revoke user-n1')).rejects.toThrow('last admin')
+  await expect(n1.text('vo revoke nobody')).rejects.toThrow('MEMBER_NOT_FOUND')
+  expect((await check(n1, 'admins')).state).toBe('warning')
+  await n1.text('vo rotate')
+  await n1.text('vo role user-n2 admin')
+  expect((await check(n1, 'admins')).state).toBe('ok')
+  await n1.text('vo role user-n2 member')
+  await expect(n1.text('vo backup node.yaml')).rejects.toThrow('already exists')
+  expect((await check(n1, 'admins')).state).toBe('warning')
+  await n1.text(`vo backup ${n2.home}/lab.recovery`)
+  await n1.text('vo group add physics user-n2 user-n3')
+  expect(await n1.text('vo group rm physics user-n2')).toMatch(/physics +user-n3\n/)
+  await expect
+    .poll(() => n2.text('vo members'))
+    .toMatch(/user-n2 +\w+ +member +active +- +user-n1 +n2\nuser-n3 +\w+ +member +active +physics +user-n2 +n3/)
+  expect((await check(n2, 'admins')).state).toBe('ok')
+})
+
+test('other nodes cannot call the membership routes', async () => {
+  const { id } = await n1.ask('/status')
+  const network = await networkIn({ machine: n1, id })
+  try {
+    const { paths } = await n1.ask('/openapi.json')
+    const routes = Object.keys(paths).filter((path) => path.startsWith('/vo/') && path !== '/vo/policy')
+    expect(routes).toContain('/vo/backup')
+    for (const path of routes)
+      for (const method of Object.keys(paths[path])) {
+        const response = await network.peerFetch(id)(`http://peer${path}`, { method })
+        expect(await response.json()).toMatchObject({ error: { code: 'DENIED' } })
+      }
+  } finally {
+    await network.stop()
+  }
+})
+
+test('without the first machine, a recovery file restores administration and machines still join', async () => {
+  await n1.stop('SIGKILL')
+  await n2.text('vo recover -', `\uFEFF${n2.read('lab.recovery').replaceAll('\n', '\r\n')}`)
+  await n2.text('vo revoke user-n1')
+  const ticket = await n3.text('invite --uses 3 --role node --label Site=lyon')
+  n4.write('ticket', ticket)
+  n4.configure('plugins:\n  aem: { users: false }\n')
+  await n4.text('join --ticket-file ticket --name n4 --listen 127.0.0.1 --port 0 --api-port 0')
+  n5.env['ROOST_TICKET'] = ticket
+  await n5.start(CURRENT, '--join', 'env')
+  await expect.poll(async () => (await n2.ask('/find', { where: 'Site == "lyon"' })).nodes.length).toBe(2)
+  await expect(n4.text('invite')).rejects.toThrow('NOT_MEMBER')
+  await expect(n4.text('fs mk mine')).rejects.toThrow('NOT_MEMBER')
+  const { tickets } = await n2.json('vo', 'tickets')
+  expect(tickets).toMatchObject([{ uses: 3, usedCount: 2, role: 'node', issuer: { name: 'user-n3' } }])
+  await n2.text(`vo tickets cancel ${tickets[0].id}`)
+  await expect.poll(async () => (await n3.json('vo', 'tickets')).tickets).toEqual([])
+})
+
+test('a node-only member cannot submit until the role is restored', async () => {
+  await n2.text('vo role user-n3 node')
+  await expect.poll(async () => (await member(n3, 'user-n3')).role).toBe('node')
+  await expect(n3.text('run true')).rejects.toThrow('may lend machines')
+  await n2.text('vo role user-n3 member')
+  await expect.poll(async () => (await member(n3, 'user-n3')).role).toBe('member')
+})
+
+test("a revocation drains and then ends the member's jobs, and reaches a node that was offline", async () => {
+  const submit = async (job: object): Promise<string> => {
+    n3.write('job.yaml', JSON.stringify(job))
+    return (await n3.json('--data', n2.dataDir, 'submit', 'job.yaml')).id
+  }
+  const running = await submit({ run: n2.loopUntil('never'), where: 'Name == "n4"' })
+  const waiting = await submit({ run: 'true', where: 'Name == "none"' })
+  await n2.waitForJob(running, 'running')
+  expect(await n2.text('vo revoke user-n3 --drain 1h')).toMatch(
+    /revoked user-n3 .*, n3 .*\n.*still in the grid: n4 .*, n5 /,
+  )
+  await expect.poll(async () => (await check(n3, 'membership'))?.detail).toContain('revoked')
+  await expect(submit({ run: 'true' })).rejects.toThrow('CREDENTIAL_REVOKED')
+  await n2.waitForJob(waiting, 'cancelled')
+  await n2.waitForJob(running, 'running')
+  await n2.text('vo revoke user-n3')
+  await n2.waitForJob(running, 'cancelled')
+
+  await n5.stop()
+  await n2.text('vo revoke n4')
+  await n5.start(CURRENT)
+  await expect.poll(() => n5.text('vo members')).toMatch(/revoked .* n4\n/)
+})
+
+test('dissolving needs the name, and reaches the other nodes', async () => {
+  await expect(n2.text('vo dissolve other')).rejects.toThrow('named lab')
+  await n2.text('vo dissolve lab')
+  await expect.poll(async () => (await check(n5, 'membership'))?.detail).toContain('dissolved')
+  await expect(n2.text('invite')).rejects.toThrow('dissolved')
+  expect([n1, n2, n3, n5].flatMap((node) => node.uncaught)).toEqual([])
+})
