@@ -90,6 +90,7 @@ export class DaemonCore implements Core {
         fingerprint: vo.fingerprint,
         isAuthority: vo.isAuthority,
         certificateNotAfterMs: vo.expiresAtMs,
+        ...(vo.roster.view.standingOf('node', network.self) === 'revoked' && { isRevoked: true }),
       },
       nodes,
       maintenance: [...maintenance.windows()],

@@ -176,7 +176,7 @@ export class DaemonMembership implements VoSurface {
 
   /** Explains what removing these keys leaves open. */
   #removalWarnings(keys: readonly PeerId[]): string[] {
-    const { vo, link } = this.#parts
+    const { vo, link, discovery } = this.#parts
     const view = this.#view
     const names = (ids: readonly PeerId[]): string => ids.map((id) => this.#named(id).name).join(', ')
     const owners = keys.flatMap((key) => [...(view.nodes.get(key)?.owners ?? [])].flatMap((owner) => owner ?? []))
@@ -188,7 +188,15 @@ export class DaemonMembership implements VoSurface {
     )
     const isFirst = keys.some((key) => key === view.founding?.member || key === view.founding?.node)
     const holdsRecovery = isFirst && !view.appointments[0]?.isBackup
+    const others = discovery
+      .list()
+      .slice(1)
+      .filter(({ id }) => !keys.includes(id) && view.standingOf('node', id) !== 'revoked')
     const cases: [readonly PeerId[], string][] = [
+      [
+        others.some(({ state }) => state === 'alive') ? [] : others.slice(0, 1).map(({ id }) => id),
+        'no other node is reachable; keep this daemon running until it reaches one, such as',
+      ],
       [link.outdated().filter((id) => !keys.includes(id)), 'an older roost does not enforce this; upgrade it on'],
       [
         owners.filter((owner) => !keys.includes(owner) && view.mayInvite(owner)),

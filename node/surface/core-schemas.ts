@@ -102,6 +102,10 @@ export const statusSchema = z
       fingerprint: z.string(),
       isAuthority: z.boolean(),
       certificateNotAfterMs: z.number(),
+      isRevoked: z
+        .boolean()
+        .optional()
+        .openapi({ description: 'True if this node was revoked or the grid dissolved.' }),
     }),
     nodes: z.object({ alive: z.number(), suspect: z.number(), dead: z.number(), left: z.number() }),
     maintenance: z

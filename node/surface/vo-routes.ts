@@ -1,9 +1,7 @@
 import { createRoute, OpenAPIHono, z } from '@hono/zod-openapi'
 import type { Member, RouteBindings } from '../../overlay/contract/index.ts'
+import { CERTIFICATE_MS } from '../../overlay/index.ts'
 import { json, localOnly, refuseInvalid } from './core-routes.ts'
-
-/** The longest time for which a revoked member's running jobs may continue. */
-const DRAIN_MS_MAX = 30 * 86_400_000
 
 const strings = z.array(z.string())
 const named = z.object({ id: z.string(), name: z.string() })
@@ -27,7 +25,7 @@ const membersSchema = z
   .openapi('VoMembers')
 const revokeRequestSchema = z.object({
   targets: names.openapi({ description: 'Names or ids of members and nodes.' }),
-  drainMs: z.int().min(0).max(DRAIN_MS_MAX, 'expected at most 30 days').optional(),
+  drainMs: z.int().min(0).max(CERTIFICATE_MS, 'expected at most 30 days').optional(),
   undo: z.boolean().optional().openapi({ description: 'Whether to invalidate everything that they ever signed.' }),
 })
 const revokeSchema = z.object({

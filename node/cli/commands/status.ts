@@ -14,7 +14,8 @@ export async function status(session: Session): Promise<void> {
   const role = grid.isAuthority ? '; this node holds its authority' : ''
   output.line(`node     ${report.name} (${report.id})`)
   output.line(`grid     ${grid.name} (${grid.fingerprint.slice(0, 16)})${role}`)
-  output.line(`member   until ${new Date(grid.certificateNotAfterMs).toISOString()}`)
+  if (grid.isRevoked) output.line('member   no longer; see `roost doctor`')
+  else output.line(`member   until ${new Date(grid.certificateNotAfterMs).toISOString()}`)
   output.line(`nodes    ${nodes.alive} alive, ${nodes.suspect} suspect, ${nodes.dead} dead, ${nodes.left} left`)
   output.line(`reach    ${report.reach}${report.reach === 'cut-off' ? '; run `roost net check` for advice' : ''}`)
   printAddresses(output, report.addresses, 9)

@@ -1,5 +1,5 @@
 import { resolve } from 'node:path'
-import { memberNames, RoostError } from '../../../overlay/index.ts'
+import { CERTIFICATE_MS, memberNames, RoostError } from '../../../overlay/index.ts'
 import type { Member } from '../../../overlay/contract/index.ts'
 import { createFileAtomic } from '../../data/index.ts'
 import type { MembersReport, RevokeReport, TicketReport } from '../../surface/index.ts'
@@ -43,6 +43,7 @@ export async function members(session: Session): Promise<void> {
 
 export async function revoke(session: Session, targets: readonly string[], flags: Flags): Promise<void> {
   const drainMs = typeof flags['drain'] === 'string' ? parseDurationMs(flags['drain'], '--drain') : undefined
+  if ((drainMs ?? 0) > CERTIFICATE_MS) throw new RoostError('USAGE', '--drain: the limit is 30d')
   const report = await send<RevokeReport>(session, 'POST', '/vo/revocations', { targets, drainMs, undo: flags['undo'] })
   const list = (named: readonly Member[]): string =>
     named.map(({ id, name }) => (name === id ? id : `${name} (${id.slice(0, ID_CHARS)})`)).join(', ')
@@ -87,7 +88,13 @@ export async function cancelTicket(session: Session, [id = '']: readonly string[
 export async function backup(session: Session, [path = '']: readonly string[]): Promise<void> {
   const file = resolve(path)
   const { text } = await send<{ text: string }>(session, 'POST', '/vo/backup')
-  if (!(await createFileAtomic(file, text)))
+  const isCreated = await createFileAtomic(file, text).catch((cause: RoostError) => {
+    throw new RoostError(cause.code, cause.message, {
+      cause,
+      hint: 'write it to your home directory, and then move it',
+    })
+  })
+  if (!isCreated)
     throw new RoostError('CONFLICT', `${file} already exists`, {
       hint: 'choose another name; a recovery file is never overwritten',
     })

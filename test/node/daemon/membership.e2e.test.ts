@@ -109,6 +109,7 @@ test("a revocation drains and then ends the member's jobs, and reaches a node th
     /revoked user-n3 .*, n3 .*\n.*still in the grid: n4 .*, n5 /,
   )
   await expect.poll(async () => (await check(n3, 'membership'))?.detail).toContain('revoked')
+  expect(await n3.text('status')).toContain('member   no longer')
   await expect(submit({ run: 'true' })).rejects.toThrow('CREDENTIAL_REVOKED')
   await n2.waitForJob(waiting, 'cancelled')
   await n2.waitForJob(running, 'running')

@@ -83,9 +83,21 @@ const OPEN = [
   '/libp2p/circuit/relay/0.2.0/hop',
   '/roost/admission/1',
   '/roost/join/1',
+  '/roost/roster-pull/1',
 ]
 
 describe('a non-member', () => {
+  test('gets no part of the roster', async () => {
+    const { connection } = await dial()
+    const exchange = new Exchange(await connection.newStream('/roost/roster-pull/1'), {
+      messageBytesMax: 65_536,
+      timeoutMs: 10_000,
+    })
+    exchange.write({ buckets: [], from: 0, certificates: [readFileSync(join(machine.dataDir, 'vo', 'node.crt'))] })
+    expect(await exchange.read()).toEqual({ statements: [] })
+    exchange.close()
+  })
+
   test('sees only protocols that this test classifies as open or restricted', async () => {
     const { outsider } = await dial()
     const closed = (await protocolsOf(outsider)).filter((protocol) => !OPEN.includes(protocol))

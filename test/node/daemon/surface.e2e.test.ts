@@ -6,6 +6,7 @@ import { applicationRoutes } from '../../../node/surface/application-routes.ts'
 import { coreRoutes } from '../../../node/surface/core-routes.ts'
 import { REQUEST_BYTES_MAX } from '../../../node/surface/index.ts'
 import { LOOPBACK_CONNECTIONS_COUNT_MAX } from '../../../node/surface/listen.ts'
+import { voRoutes } from '../../../node/surface/vo-routes.ts'
 import { jobRoutes } from '../../../aem/service/routes/app.ts'
 import { fileRoutes } from '../../../xfs/service/routes.ts'
 import { transferRoutes } from '../../../xfs/service/transfers/index.ts'
@@ -293,6 +294,7 @@ describe('self-description', () => {
     const routes = [
       ...routesOf(coreRoutes({} as never) as never, ''),
       ...routesOf(applicationRoutes({} as never) as never, ''),
+      ...routesOf(voRoutes({} as never) as never, ''),
       ...routesOf(jobRoutes({} as never) as never, '/aem'),
       ...routesOf(fileRoutes({} as never) as never, '/xfs').map((route) => route.replace('/*', '/{path}')),
       ...routesOf(maintenanceRoutes({} as never) as never, '/xfs'),
