@@ -3,6 +3,7 @@ import { SETTING_KEYS, type SettingKey } from '../config/index.ts'
 import type { Action, Flags } from './action.ts'
 import { actions } from './commands/index.ts'
 import { OTHER_COMMANDS } from './help-groups.ts'
+import { addNodeCommands } from './node-program.ts'
 import type { Session } from './session.ts'
 import { addMembershipCommands } from './vo-program.ts'
 
@@ -140,39 +141,7 @@ export function createProgram(session: Session): Command {
     .description('list the nodes known to this one')
     .addHelpText('after', examples('nodes'))
     .action(lazily(actions.nodes))
-  const node = program
-    .command('node')
-    .description('inspect, label or drain a node')
-    .addHelpText('after', examples('node show lab-2', 'node drain --for 2h'))
-  node
-    .command('show')
-    .description("show a node's attributes and current measurements")
-    .addHelpText('after', examples('node show lab-2'))
-    .argument('<id>', 'node name, id or id prefix')
-    .action(lazily(actions.showNode))
-  node
-    .command('label')
-    .description('set attributes of this node (name=value), or remove them (-name)')
-    .addHelpText('after', examples('node label Site=lyon rack=7', 'node label -rack'))
-    .argument('<labels...>', 'such as site=lyon gpu.driver=550 -old')
-    .allowUnknownOption()
-    .action(lazily(actions.labelNode))
-  node
-    .command('drain')
-    .description('stop accepting new units on this node; running units continue')
-    .addHelpText('after', examples("node drain --for 2h --reason 'new disks'"))
-    .argument('[node]', 'must be this node; other machines cannot be drained remotely')
-    .option('--at <time>', 'start time, for example 2h (from now) or 2026-11-22T08:00 (default: now)')
-    .option('--for <duration>', 'how long to drain, for example 90m or 7d (default: until `roost node undrain`)')
-    .option('--checkpoint', 'migrate jobs that support checkpoints')
-    .option('--reason <words>', 'a reason, visible to all members')
-    .action(lazily(actions.drainNode))
-  node
-    .command('undrain')
-    .description('accept units again or, if the node is not draining, cancel planned maintenance')
-    .addHelpText('after', examples('node undrain'))
-    .argument('[node]', 'must be this node')
-    .action(lazily(actions.undrainNode))
+  addNodeCommands(program, lazily, examples)
   program
     .command('find')
     .description('find live nodes that match an expression')
