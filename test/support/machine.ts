@@ -1,5 +1,6 @@
 import { spawn, type ChildProcess } from 'node:child_process'
-import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, mkdtempSync, writeFileSync } from 'node:fs'
+import { rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
@@ -17,7 +18,7 @@ export interface Outcome {
   readonly stderr: string
 }
 
-const launcher = join(import.meta.dirname, '../../roost')
+const LAUNCHER = join(import.meta.dirname, '../../roost')
 
 /**
  * A test machine: a temporary home with its own data, user and configuration directories, in which the real CLI and
@@ -33,7 +34,7 @@ export class Machine {
   #command: readonly string[]
 
   /** `through` is a command prefix, such as `ip netns exec NAME`, under which all commands run. */
-  constructor(settings: Readonly<Record<string, string>> = {}, through: readonly string[] = []) {
+  constructor(settings: Readonly<Record<string, string>> = {}, through: readonly string[] = [], launcher = LAUNCHER) {
     this.#command = [...through, launcher]
     this.home = mkdtempSync(join(tmpdir(), 'roost-test-'))
     this.env = {
@@ -149,7 +150,8 @@ export class Machine {
 
   async end(): Promise<void> {
     for (const daemon of this.#daemons) await this.kill(daemon)
-    rmSync(this.home, { recursive: true, force: true })
+    // A job that outlives its daemon may still be writing there.
+    await rm(this.home, { recursive: true, force: true, maxRetries: 10 })
   }
 
   /**
