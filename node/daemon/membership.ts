@@ -16,11 +16,8 @@ import type {
   TicketReport,
   VoSurface,
 } from '../surface/index.ts'
-import type { Vo } from '../vo/index.ts'
+import { resolveName, type Vo } from '../vo/index.ts'
 import type { RosterLink } from './roster-link.ts'
-
-/** The shortest prefix or suffix that selects an id. */
-const ID_PART_CHARS_MIN = 6
 
 export interface MembershipDependencies {
   readonly vo: Vo
@@ -70,7 +67,7 @@ export class DaemonMembership implements VoSurface {
   async revoke({ targets, ...options }: RevokeRequest): Promise<RevokeReport> {
     const { vo } = this.#parts
     const everyone = [...this.#people(), ...this.#nodes()]
-    const keys = targets.map((target) => resolve(target, everyone, 'member or node').id)
+    const keys = targets.map((target) => resolveName(target, everyone, 'member or node').id)
     const before = this.#view
     const warnings = this.#removalWarnings(keys)
     await vo.admin.revoke(keys, options)
@@ -93,7 +90,7 @@ export class DaemonMembership implements VoSurface {
   }
 
   async setRole({ member, role }: RoleRequest): Promise<Member & { warnings: string[] }> {
-    const person = resolve(member, this.#people(), 'member')
+    const person = resolveName(member, this.#people(), 'member')
     const isDemotion = role === 'node' || (role === 'member' && this.#view.roleOf(person.id) === 'admin')
     const warnings = isDemotion ? this.#removalWarnings([person.id]) : []
     await this.#parts.vo.admin.setRole(person, role)
@@ -101,7 +98,7 @@ export class DaemonMembership implements VoSurface {
   }
 
   async setGroup({ group, members, isIn }: GroupRequest): Promise<void> {
-    const people = members.map((member) => resolve(member, this.#people(), 'member'))
+    const people = members.map((member) => resolveName(member, this.#people(), 'member'))
     const outsider = isIn ? undefined : people.find(({ id }) => !this.#view.groups.get(group)?.includes(id))
     if (outsider) throw new RoostError('MEMBER_NOT_FOUND', `${outsider.name} is not in group ${group}`)
     await this.#parts.vo.admin.setGroup(
@@ -237,22 +234,4 @@ const STATES = { active: 'active', revoked: 'revoked', void: 'void', unknown: 'u
 
 function ticketId({ ticket }: RosterTicket): string {
   return Buffer.from(ticket, 'base64url').toString('hex', 0, 8)
-}
-
-/** Finds exactly one member or node by id, name or part of an id. People and nodes choose their own names. */
-function resolve(text: string, candidates: readonly Member[], kind: string): Member {
-  const hasPart = (id: PeerId): boolean =>
-    text.length >= ID_PART_CHARS_MIN && (id.startsWith(text) || id.endsWith(text))
-  const exact = candidates.find(({ id }) => id === text)
-  const matching = exact ? [exact] : candidates.filter(({ id, name }) => name === text || hasPart(id))
-  if (matching.length > 1)
-    throw new RoostError('ID_AMBIGUOUS', `"${text}" matches more than one ${kind}`, {
-      hint: `use one of these ids, which \`roost vo members\` explains: ${matching
-        .slice(0, 8)
-        .map(({ id }) => id)
-        .join(', ')}`,
-      data: { ids: matching.map(({ id }) => id) },
-    })
-  if (!matching[0]) throw new RoostError('MEMBER_NOT_FOUND', `no ${kind} has the name or id "${text}"`)
-  return matching[0]
 }

@@ -32,6 +32,7 @@ import type { Credentials } from './credential-files.ts'
 import { VoAdmin } from './admin.ts'
 import { RELEASED_TICKETS } from './founding.ts'
 import { JoinService, type Holders } from './join-service.ts'
+import { MemberDirectory } from './member-directory.ts'
 import { OwnCertificates } from './own-certificates.ts'
 import type { RosterFile } from './roster-file.ts'
 import { requireNotRemoved, requireStanding } from './standing.ts'
@@ -90,6 +91,7 @@ export const TICKET_COUNT_MAX = 1_000
 export class Vo {
   readonly admission: Admission
   readonly trust: Trust
+  readonly members: MemberDirectory
   readonly admin: VoAdmin
   readonly certificates: OwnCertificates
   readonly joins: JoinService
@@ -148,7 +150,9 @@ export class Vo {
       answerPull: (peer, request) => this.#answerPull(peer, request),
       join: (peer, request) => this.joins.answer(peer, request),
     }
+    this.members = new MemberDirectory(roster, () => this.knownMembers())
     this.trust = {
+      members: this.members,
       vo: this.fingerprint,
       user: user?.id,
       check: (signed, action, { fresh }) => this.#checkStatement(signed, action, fresh),

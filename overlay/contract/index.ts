@@ -53,5 +53,5 @@ export type {
   Routes,
   RunningPlugin,
 } from './plugin.ts'
-export type { Caller, JobCaller, Member, SignedStatement, Statement, Trust } from './trust.ts'
+export type { Caller, JobCaller, Member, MemberProfile, Members, SignedStatement, Statement, Trust } from './trust.ts'
 export type { Policy, PolicyRequest } from '../vo/index.ts'

@@ -44,7 +44,24 @@ export interface Member {
   readonly name: string
 }
 
+export interface MemberProfile extends Member {
+  readonly role: 'admin' | 'member' | 'node'
+  readonly groups: readonly string[]
+}
+
+/** The members that this node knows, including revoked ones. People choose their own names, so store ids. */
+export interface Members {
+  get(id: string): MemberProfile | undefined
+  list(): readonly MemberProfile[]
+  /** Finds one member by name, id or part of an id. Throws `MEMBER_NOT_FOUND` or `ID_AMBIGUOUS`. */
+  resolve(nameOrId: string): MemberProfile
+  /** Calls `listener` after each change to the roster. Returns a function that unsubscribes. */
+  watch(listener: () => void): () => void
+}
+
 export interface Trust {
+  /** Absent on hosts that have no roster. */
+  readonly members?: Members
   /** Fingerprint of the VO's authority: SHA-256 of its public key, 64 hexadecimal digits. */
   readonly vo: string
   /** The key id of the user who runs this node; a service may have none. */

@@ -1,0 +1,67 @@
+import { RoostError, type PeerId, type Roster, type RosterView } from '../../overlay/index.ts'
+import type { Member, MemberProfile, Members } from '../../overlay/contract/index.ts'
+
+/** The shortest prefix or suffix that selects an id. */
+const ID_PART_CHARS_MIN = 6
+
+/** Looks up members' names, roles and groups in the roster. */
+export class MemberDirectory implements Members {
+  readonly #roster: Pick<Roster, 'view' | 'watch'>
+  readonly #known: () => readonly Member[]
+  #index: { readonly view: RosterView; readonly groups: ReadonlyMap<PeerId, readonly string[]> } | undefined
+
+  /** `known` also lists the members who joined before the grid had a roster. */
+  constructor(roster: Pick<Roster, 'view' | 'watch'>, known: () => readonly Member[]) {
+    this.#roster = roster
+    this.#known = known
+  }
+
+  get(id: string): MemberProfile | undefined {
+    const member = this.#roster.view.members.get(id) ?? this.#known().find((known) => known.id === id)
+    return member && this.profileOf(member)
+  }
+
+  list(): MemberProfile[] {
+    return this.#known().map((member) => this.profileOf(member))
+  }
+
+  resolve(nameOrId: string): MemberProfile {
+    return resolveName(nameOrId, this.list(), 'member')
+  }
+
+  watch(listener: () => void): () => void {
+    return this.#roster.watch(() => listener())
+  }
+
+  /** Adds the role and groups, which the roster can hold even for a key that it does not list as a member. */
+  profileOf({ id, name }: Member): MemberProfile {
+    const { view } = this.#roster
+    if (this.#index?.view !== view) this.#index = { view, groups: groupsByMember(view) }
+    return { id, name, role: view.roleOf(id), groups: this.#index.groups.get(id) ?? [] }
+  }
+}
+
+function groupsByMember(view: RosterView): Map<PeerId, string[]> {
+  const groups = new Map<PeerId, string[]>()
+  for (const [group, members] of view.groups)
+    for (const member of members) groups.set(member, [...(groups.get(member) ?? []), group].sort())
+  return groups
+}
+
+/** Finds exactly one member or node by id, name or part of an id. People and nodes choose their own names. */
+export function resolveName<Named extends Member>(text: string, candidates: readonly Named[], kind: string): Named {
+  const hasPart = (id: PeerId): boolean =>
+    text.length >= ID_PART_CHARS_MIN && (id.startsWith(text) || id.endsWith(text))
+  const exact = candidates.find(({ id }) => id === text)
+  const matching = exact ? [exact] : candidates.filter(({ id, name }) => name === text || hasPart(id))
+  if (matching.length > 1)
+    throw new RoostError('ID_AMBIGUOUS', `"${text}" matches more than one ${kind}`, {
+      hint: `use one of these ids, which \`roost vo members\` explains: ${matching
+        .slice(0, 8)
+        .map(({ id }) => id)
+        .join(', ')}`,
+      data: { ids: matching.map(({ id }) => id) },
+    })
+  if (!matching[0]) throw new RoostError('MEMBER_NOT_FOUND', `no ${kind} has the name or id "${text}"`)
+  return matching[0]
+}
