@@ -198,9 +198,13 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
   }
 
   #concludeProbe(id: number, env: MembershipEnv): void {
-    const silent = this.#prober.conclude(id)
-    const member = silent === undefined ? undefined : this.#table.get(silent)
-    if (member !== undefined && !isGone(member.state)) this.#markSuspect(member, env.self, env)
+    const probe = this.#prober.conclude(id)
+    if (probe === undefined) return
+    const member = this.#table.get(probe.target)
+    if (member === undefined || isGone(member.state)) return
+    if (member.sequence === probe.sequence) this.#markSuspect(member, env.self, env)
+    // The member may have restarted since, and its new process never got the ping.
+    else this.#probe(member.peer, env)
   }
 
   #checkSuspicion(peer: PeerId, env: MembershipEnv): void {

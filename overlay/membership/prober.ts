@@ -22,6 +22,8 @@ const NO_HELPERS: readonly PeerId[] = []
 interface Probe {
   readonly id: number
   readonly target: PeerId
+  /** The target's sequence number when the probe began. */
+  readonly sequence: number | undefined
   /** The node that requested this indirect probe, or undefined for this node's own. */
   readonly requestedBy: { readonly requester: PeerId; readonly probe: number } | undefined
   /** The members asked to probe indirectly. `silentHelpers` are those that have not replied yet. */
@@ -110,14 +112,14 @@ export class Prober {
     else this.#end(probe)
   }
 
-  /** Ends a probe that timed out. Returns the target if the probe was this node's own. */
-  conclude(id: number): PeerId | undefined {
+  /** Ends a probe that timed out. Returns it if it was this node's own. */
+  conclude(id: number): Pick<Probe, 'target' | 'sequence'> | undefined {
     const probe = this.#probes.find((each) => each.id === id)
     if (probe === undefined) return undefined
     this.#end(probe)
     if (probe.requestedBy !== undefined) return undefined
     this.degradeHealth(probe.silentHelpers.length)
-    return probe.target
+    return probe
   }
 
   /** Cancels all probes without suspecting their targets. */
@@ -150,7 +152,8 @@ export class Prober {
     const sameCount = this.#probes.filter((probe) => (probe.requestedBy === undefined) === isOwn).length
     if (sameCount >= (isOwn ? OWN_PROBE_COUNT_MAX : PROBE_FOR_OTHERS_COUNT_MAX)) return
     const id = ++this.#probeCount
-    this.#probes.push({ id, target, requestedBy, helpers: NO_HELPERS, silentHelpers: NO_HELPERS })
+    const probedSequence = this.#table.get(target)?.sequence
+    this.#probes.push({ id, target, sequence: probedSequence, requestedBy, helpers: NO_HELPERS, silentHelpers: NO_HELPERS })
     const updates = this.#disseminator.updatesFor(target)
     env.send(target, { type: 'ping', probe: id, sequence: this.#own().sequence, updates })
     env.wakeAfter(waitMs, { type: 'unanswered', probe: id })

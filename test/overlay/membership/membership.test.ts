@@ -109,6 +109,18 @@ describe('probing', () => {
     )
   })
 
+  test.each([
+    ['stays alive if it answers again', [alice, bob], ['alive']],
+    ['is declared dead if it stays silent', [bob], ['alive', 'suspect', 'dead']],
+  ])('a member that restarts during a probe %s', (_, living, states) => {
+    const side = watcher([alice, bob])
+    let sent: MembershipMessage[] = []
+    while (!sent.some(({ type }) => type === 'ping-for-me')) sent = passAnswering(side, 50, new Set([bob]))
+    side.gossip(alice, { type: 'alive', descriptor: descriptorOf(alice, 2) })
+    passAnswering(side, 20_000, new Set(living))
+    expect(side.env.events.map((event) => event.type === 'changed' && event.member.state)).toEqual(states)
+  })
+
   test('a helper performs an indirect probe and replies with ack or nack', () => {
     const side = watcher([alice, bob])
     side.hear(alice, { type: 'ping-for-me', probe: 7, target: bob, updates: [] })
