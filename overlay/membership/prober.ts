@@ -153,7 +153,14 @@ export class Prober {
     if (sameCount >= (isOwn ? OWN_PROBE_COUNT_MAX : PROBE_FOR_OTHERS_COUNT_MAX)) return
     const id = ++this.#probeCount
     const probedSequence = this.#table.get(target)?.sequence
-    this.#probes.push({ id, target, sequence: probedSequence, requestedBy, helpers: NO_HELPERS, silentHelpers: NO_HELPERS })
+    this.#probes.push({
+      id,
+      target,
+      sequence: probedSequence,
+      requestedBy,
+      helpers: NO_HELPERS,
+      silentHelpers: NO_HELPERS,
+    })
     const updates = this.#disseminator.updatesFor(target)
     env.send(target, { type: 'ping', probe: id, sequence: this.#own().sequence, updates })
     env.wakeAfter(waitMs, { type: 'unanswered', probe: id })

@@ -181,12 +181,26 @@ export class Machine {
   }
 }
 
-/** Polls a condition every 100 ms, for cases with no event to wait for. Throws after `limitMs`. */
+/** Matches the codes of errors that a grid returns while it starts or recovers. */
+const TRANSIENT = /\b(\w+_UNREACHABLE|CALL_TIMEOUT|CONNECTION_LOST|BUSY)\b/
+
+/**
+ * Polls a condition every 100 ms, for cases with no event to wait for. Throws after `limitMs`. A condition that cannot
+ * reach part of the grid does not hold yet; any other error ends the wait.
+ */
 export async function until(what: string, holds: () => Promise<boolean> | boolean, limitMs = 60_000): Promise<void> {
   const deadlineMs = performance.now() + limitMs
   for (;;) {
-    if (await holds()) return
-    if (performance.now() > deadlineMs) throw new Error(`timed out after ${limitMs / 1000} s waiting until ${what}`)
+    let cause: unknown
+    try {
+      if (await holds()) return
+    } catch (thrown) {
+      const { name, code, message } = thrown as NodeJS.ErrnoException
+      if (name === 'AssertionError' || !TRANSIENT.test(code ?? message)) throw thrown
+      cause = thrown
+    }
+    if (performance.now() > deadlineMs)
+      throw new Error(`timed out after ${limitMs / 1000} s waiting until ${what}`, { cause })
     await new Promise((resolve) => setTimeout(resolve, 100))
   }
 }

@@ -36,9 +36,11 @@ beforeAll(async () => {
     const body = JSON.stringify({ set: { Zone } })
     await grid.fetchOf(at + 1)('/labels', { method: 'PUT', headers: { 'content-type': 'application/json' }, body })
   }
-  await until('all zones are known', async () =>
-    (await grid.nodes(USER)).every(({ attributes, state }) => attributes['Zone'] && state === 'alive'),
-  )
+  for (const { number } of await grid.daemons())
+    await until(`daemon ${number} knows all zones`, async () => {
+      const nodes = await grid.nodes(number)
+      return nodes.filter(({ attributes, state }) => attributes['Zone'] && state === 'alive').length === ZONES.length
+    })
   await allOffer()
   await grid.command(USER, (context) => makeVolume(context, 'home', {}))
 })
