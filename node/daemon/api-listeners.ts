@@ -12,6 +12,7 @@ import {
   type NodeListener,
   type Surface,
 } from '../surface/index.ts'
+import type { Vo } from '../vo/index.ts'
 import type { Intake } from './intake.ts'
 
 export interface ApiListeners {
@@ -26,18 +27,22 @@ export interface ApiListeners {
  */
 export async function openApiListeners(
   surface: Surface,
-  parts: { data: DataDirectory; network: Network; intake: Intake; apiPort: number; log: Log },
+  parts: { data: DataDirectory; network: Network; intake: Intake; apiPort: number; log: Log; vo: Pick<Vo, 'member'> },
 ): Promise<ApiListeners> {
-  const { data, network, intake, apiPort, log } = parts
+  const { data, network, intake, apiPort, log, vo } = parts
   const listener = (admit: (request: IncomingMessage) => Caller): NodeListener =>
     intake.guard(nodeListener(surface, admit, log))
   const token = randomBytes(32).toString('base64url')
   await writeFileAtomic(data.file(TOKEN_NAME), `${token}\n`, { mode: 0o600 })
-  const loopback = await listenOnLoopback(apiPort, listener(bearerCaller(token)))
+  const bearer = bearerCaller(token)
+  const loopback = await listenOnLoopback(
+    apiPort,
+    listener((request) => ({ ...bearer(request), member: vo.member })),
+  )
   try {
     const socket = await listenOnSocket(
       data.file(SOCKET_NAME),
-      listener(() => ({ via: 'socket' })),
+      listener(() => ({ via: 'socket', member: vo.member })),
       { allowSlowUploads: true },
     )
     network.serveHttp(listener((request) => ({ via: 'peer', peer: callerOf(request) })))

@@ -179,7 +179,7 @@ async function start(
     log,
   })
   served.resolve(surface)
-  listeners = await openApiListeners(surface, { data, network, intake, apiPort: options.apiPort, log })
+  listeners = await openApiListeners(surface, { data, network, intake, apiPort: options.apiPort, log, vo })
   cleanups.push(() => listeners.close())
   cleanups.push(startIdleGc(log))
   return runningDaemon({

@@ -2,7 +2,10 @@ import type { PeerId, Plain } from '../env/index.ts'
 
 /** The sender of a request and the listener on which it arrived. */
 export interface Caller {
-  readonly via: 'process' | 'socket' | 'loopback' | 'peer' | 'job'
+  /** A `guest` is another Unix user of a shared daemon. Use `isOwner` to test for the machine's owner. */
+  readonly via: 'process' | 'socket' | 'loopback' | 'peer' | 'job' | 'guest'
+  /** The member behind a local request: the daemon's own, if it has one, or the one that a guest has proved to be. */
+  readonly member?: Member | undefined
   /** The sending node, for requests from a peer. */
   readonly peer?: PeerId
   /** The sending job, for requests on a unit's socket. */
@@ -31,9 +34,9 @@ export interface Statement {
 /** A signed request, with the certificate that identifies the signer. */
 export interface SignedStatement {
   readonly statement: Statement
-  /** The user's key id: the peer id form of its ed25519 public key. */
+  /** The member's id: the peer id form of their first ed25519 public key. */
   readonly signer: string
-  /** The signer's X.509 certificate, DER-encoded. */
+  /** The X.509 certificate of the signing key, DER-encoded: the member's first key, or that of one of their logins. */
   readonly certificate: Uint8Array
   readonly signature: Uint8Array
 }
@@ -42,6 +45,8 @@ export interface SignedStatement {
 export interface Member {
   readonly id: string
   readonly name: string
+  /** The key that signed the request, if it is not the member's first key. */
+  readonly login?: string
 }
 
 export interface MemberProfile extends Member {
@@ -64,7 +69,7 @@ export interface Trust {
   readonly members?: Members
   /** Fingerprint of the VO's authority: SHA-256 of its public key, 64 hexadecimal digits. */
   readonly vo: string
-  /** The key id of the user who runs this node; a service may have none. */
+  /** The member id of the user who runs this node; a service may have none. */
   readonly user?: string | undefined
   /**
    * Verifies a signed request and returns the signer. Throws `MESSAGE_MALFORMED` for an invalid structure, then, in
