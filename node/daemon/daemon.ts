@@ -10,7 +10,7 @@ import type { Network } from '../net/index.ts'
 import { GridPolicy } from '../policy/index.ts'
 import { DaemonGroups, GroupDatabase } from '../replica/index.ts'
 import { createSurface, MetricsRegistry, type Surface } from '../surface/index.ts'
-import type { Vo } from '../vo/index.ts'
+import { requireRole, type Vo } from '../vo/index.ts'
 import { DaemonApplications } from './applications.ts'
 import { DaemonCore } from './core.ts'
 import { startDiscovery } from './discovery.ts'
@@ -177,6 +177,7 @@ async function start(
     metrics,
     version: dependencies.version,
     log,
+    requireRole: (caller, role) => requireRole(vo.roster.view, caller.member ?? vo.member, role),
   })
   served.resolve(surface)
   listeners = await openApiListeners(surface, { data, network, intake, apiPort: options.apiPort, log, vo })

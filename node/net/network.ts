@@ -34,6 +34,7 @@ import {
   answerPull,
   ROSTER_PULL_PROTOCOL,
   askToJoin,
+  dropUndeclaredProtocols,
   Gate,
   guardStreams,
   JOIN_PROTOCOL,
@@ -229,7 +230,7 @@ class Libp2pNetwork implements Network {
     })
   }
 
-  async start({ listen, announce = [] }: NetworkOptions, { admission }: NetworkDependencies): Promise<void> {
+  async start({ listen, announce = [] }: NetworkOptions, { admission, log }: NetworkDependencies): Promise<void> {
     const { libp2p } = this.#node
     await this.#gate.attach(libp2p)
     const streams = (count: number) => ({
@@ -262,6 +263,8 @@ class Libp2pNetwork implements Network {
       streams(TUNNELS_PER_PEER_MAX),
     )
     await startGridNode(libp2p, listen)
+    for (const protocol of await dropUndeclaredProtocols(libp2p))
+      log.error({ protocol }, 'not serving a protocol that does not declare who may use it')
     this.#directory.start()
     this.#reachability.start(announce)
     this.#sleepDetector.start()

@@ -3,10 +3,11 @@ import { Hono } from 'hono'
 import { bodyLimit } from 'hono/body-limit'
 import type { Caller, Log, RouteBindings, RunningPlugin } from '../../overlay/contract/index.ts'
 import { RoostError } from '../../overlay/index.ts'
+import { listAccess, requireAccess, unknownRoute, withAccess, type GuardedRoutes, type RequireRole } from './access.ts'
+import { CORE_ACCESS } from './core-access.ts'
 import { applicationRoutes, type ApplicationSurface } from './application-routes.ts'
 import { coreRoutes, type Core } from './core-routes.ts'
 import { errorResponse, routeNotFound } from './error-response.ts'
-import { requireJobAccess } from './job-access.ts'
 import { voRoutes, type VoSurface } from './vo-routes.ts'
 
 /** The size limit for a request body, except on a plugin's streaming routes (`Routes.isStream`). */
@@ -27,6 +28,7 @@ export interface SurfaceDependencies {
   readonly metrics: { render(): Promise<{ contentType: string; text: string }> }
   readonly version: string
   readonly log: Log
+  readonly requireRole: RequireRole
 }
 
 /** The HTTP API, shared by all listeners. It maps a request and its caller to a response, and never rejects. */
@@ -44,11 +46,18 @@ export function createSurface({
   metrics,
   version,
   log,
+  requireRole,
 }: SurfaceDependencies): Surface {
   const described = withOwnRoutes(ownRoutes(core, applications, vo))
   const app = new Hono<RouteBindings>()
   app.onError((error) => errorResponse(error, log))
-  app.notFound((context) => errorResponse(routeNotFound(context.req.method, context.req.path), log))
+  app.notFound((context) => errorResponse(unknownRoute(context.env.caller, context.req.method, context.req.path), log))
+  const own: GuardedRoutes = { app, access: CORE_ACCESS }
+  app.use((context, next) => {
+    if (context.req.matchedRoutes.some(({ method }) => method !== 'ALL'))
+      requireAccess(context.req.raw, context.env.caller, { routes: own, prefix: '', requireRole })
+    return next()
+  })
   const limited = bodyLimit({
     maxSize: REQUEST_BYTES_MAX,
     onError: () =>
@@ -60,24 +69,23 @@ export function createSurface({
   app.use((context, next) =>
     isShort(context.req.raw) || isStream(context.req, plugins) ? next() : limited(context, next),
   )
-  app.get('/openapi.json', (context) => context.json(describe(described, plugins, version)))
+  app.get('/openapi.json', (context) => context.json(describe(described, own, plugins, version)))
   app.get('/metrics', async () => {
     const { contentType, text } = await metrics.render()
     return new Response(text, { headers: { 'content-type': contentType } })
   })
   app.route('/', described)
   app.all('/:plugin/*', (context) =>
-    toPlugin(context.req.raw, context.req.param('plugin'), context.env, { plugins, log }),
+    toPlugin(context.req.raw, context.req.param('plugin'), context.env, { plugins, log, requireRole }),
   )
   const ownNames = new Set(app.routes.map(({ path }) => path.split('/')[1]))
   return async (request, caller, chunks) => {
     try {
-      requireJobAccess(request, caller)
       const bindings = { caller, chunks }
       // Fast path: most requests are small plugin requests, which need not be routed twice.
       const [, , name = ''] = HEAD.exec(request.url) ?? []
       if (isShort(request) && !ownNames.has(name) && plugins.running(name))
-        return await toPlugin(request, name, bindings, { plugins, log })
+        return await toPlugin(request, name, bindings, { plugins, log, requireRole })
       return await app.fetch(request, bindings)
     } catch (error) {
       return errorResponse(error, log)
@@ -119,7 +127,7 @@ async function toPlugin(
   request: Request,
   name: string,
   bindings: RouteBindings['Bindings'],
-  { plugins, log }: Pick<SurfaceDependencies, 'plugins' | 'log'>,
+  { plugins, log, requireRole }: Pick<SurfaceDependencies, 'plugins' | 'log' | 'requireRole'>,
 ): Promise<Response> {
   const failure = plugins.failure(name)
   if (failure)
@@ -127,14 +135,17 @@ async function toPlugin(
       new RoostError('PLUGIN_FAILED', `plugin ${name} is not running: ${failure.message}`, { cause: failure }),
       log,
     )
-  const app = plugins.running(name)?.routes?.app
-  if (!app) return errorResponse(routeNotFound(request.method, new URL(request.url).pathname), log)
+  const routes = plugins.running(name)?.routes
+  if (!routes) return errorResponse(unknownRoute(bindings.caller, request.method, new URL(request.url).pathname), log)
+  const { app } = routes
   // Replace the plugin's error handlers so that all errors have the same format.
   app.onError((error) => errorResponse(error, log))
   app.notFound((context) => errorResponse(routeNotFound(context.req.method, `/${name}${context.req.path}`), log))
   const url = request.url.replace(HEAD, '$1/')
   // Override the URL in place. A new Request would pipe the body through another stream.
-  return app.fetch(Object.defineProperty(request, 'url', { value: url }), bindings)
+  Object.defineProperty(request, 'url', { value: url })
+  requireAccess(request, bindings.caller, { routes, prefix: `/${name}`, requireRole })
+  return app.fetch(request, bindings)
 }
 
 /** Any set of routes that can generate an OpenAPI document. */
@@ -161,18 +172,25 @@ function withOwnRoutes<Routes extends Described>(core: Routes): Routes {
 }
 
 /** Generates the OpenAPI 3.1 document for the core routes and the running plugins. */
-function describe(core: Described, plugins: PluginRoutes, version: string): unknown {
+function describe(core: Described, own: GuardedRoutes, plugins: PluginRoutes, version: string): unknown {
   const document = core.getOpenAPI31Document({
     openapi: '3.1.0',
     info: { title: 'roost', version, description: 'The HTTP API of a roost node.' },
   })
   const paths: Record<string, unknown> = { ...document.paths }
   const schemas: Record<string, unknown> = { ...document.components?.schemas }
+  const access = listAccess(own)
   for (const { name, running } of plugins.all()) {
-    const described = running.routes?.describe()
-    if (!described) continue
+    if (!running.routes) continue
+    const described = running.routes.describe()
+    Object.assign(access, listAccess(running.routes, `/${name}`))
     for (const [path, item] of Object.entries(described.paths)) paths[`/${name}${path}`] = item
     Object.assign(schemas, described.schemas)
   }
-  return { ...document, paths, components: { ...document.components, schemas } }
+  return {
+    ...document,
+    paths: withAccess(paths, access),
+    components: { ...document.components, schemas },
+    'x-roost-access': access,
+  }
 }

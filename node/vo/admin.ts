@@ -23,7 +23,7 @@ import { makePrivateDirectory, writeFileAtomic } from '../data/index.ts'
 import { createCrypto, generateKey, keyFromPem, loadKey, pemOf, type Key, type User } from '../keys/index.ts'
 import type { CredentialFiles } from './credential-files.ts'
 import type { RosterFile } from './roster-file.ts'
-import { requireNotRevoked } from './standing.ts'
+import { notAdminError, requireNotRevoked } from './standing.ts'
 
 /** The folder in the user's directory for admin keys that have replaced `user.key`. Each file is named after its key. */
 const ADMIN_KEYS = 'admin-keys'
@@ -210,11 +210,7 @@ export class VoAdmin {
   }
 
   #signer(): RosterSigner {
-    const { founding, admins, members } = this.#view
-    if (!founding)
-      throw new RoostError('DENIED', 'this grid has no admins yet', {
-        hint: 'upgrade roost on the machine that created the grid',
-      })
+    const { admins } = this.#view
     requireNotRevoked(this.#view, 'member', this.#user.id)
     const [signer] = this.#signers()
     if (signer) return signer
@@ -223,10 +219,7 @@ export class VoAdmin {
       throw new RoostError('DENIED', 'your admin key is not on this machine', {
         hint: `copy it to ${this.#keyFile(own.key)}, or run \`roost vo recover FILE\``,
       })
-    const names = new Set(admins.map(({ member = '' }) => members.get(member)?.name))
-    throw new RoostError('DENIED', 'only an admin can do this', {
-      hint: `ask ${[...names].join(' or ') || 'an admin'}; with a recovery file, run \`roost vo recover FILE\``,
-    })
+    throw notAdminError(this.#view)
   }
 
   #appointmentOf({ id }: Key): Appointment | undefined {

@@ -41,3 +41,29 @@ export function requireNotRemoved(view: RosterView, member: PeerId): void {
       },
     )
 }
+
+/** Throws unless `member` is in the grid and has at least this role. A node-only machine has no member. */
+export function requireRole(
+  view: RosterView,
+  member: { readonly id: PeerId } | undefined,
+  role: 'member' | 'admin',
+): void {
+  if (member) requireNotRemoved(view, member.id)
+  if (role === 'admin' && !(member && view.roleOf(member.id) === 'admin')) throw notAdminError(view)
+  if (!member)
+    throw new RoostError('DENIED', 'only a member can do this, and this machine joined without one', {
+      hint: "run the command on a member's machine",
+    })
+}
+
+/** Returns the error for a request that needs an admin. Its hint names the admins. */
+export function notAdminError({ founding, admins, members }: RosterView): RoostError {
+  if (!founding)
+    return new RoostError('DENIED', 'this grid has no admins yet', {
+      hint: 'upgrade roost on the machine that created the grid',
+    })
+  const names = new Set(admins.map(({ member = '' }) => members.get(member)?.name))
+  return new RoostError('DENIED', 'only an admin can do this', {
+    hint: `ask ${[...names].join(' or ') || 'an admin'}; with a recovery file, run \`roost vo recover FILE\``,
+  })
+}

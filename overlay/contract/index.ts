@@ -1,5 +1,6 @@
 export type { CommandContext, CommandModule, Keyring, Output } from './command.ts'
 export type { Application, ApplicationDirectory, Directory, JobDirectory, JobRecord, Publication } from './directory.ts'
+export type { AccessTable, CallerKind, RouteAccess } from '../vo/index.ts'
 export type { Events } from './events.ts'
 export type { Fetch } from './fetch.ts'
 export type {

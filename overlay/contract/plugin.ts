@@ -1,7 +1,7 @@
 import type { Hono } from 'hono'
 import type { Log, PeerId, ProtocolHost, Runtime } from '../env/index.ts'
 import type { Groups } from '../replica/index.ts'
-import type { Policy } from '../vo/index.ts'
+import type { AccessTable, Policy } from '../vo/index.ts'
 import type { Directory } from './directory.ts'
 import type { Events } from './events.ts'
 import type { Fetch } from './fetch.ts'
@@ -74,6 +74,11 @@ export interface RouteBindings {
 /** HTTP routes, relative to the plugin's mount point, and their OpenAPI 3.1 description. */
 export interface Routes {
   readonly app: Hono<RouteBindings>
+  /**
+   * Who may call each route. A route that the table omits is denied. Without a table, all routes are open to the
+   * daemon's user and to other nodes, and closed to guests and jobs.
+   */
+  readonly access?: AccessTable
   /**
    * Returns whether a route streams its body and so has no size limit. `path` is relative to the plugin. By default no
    * route does.

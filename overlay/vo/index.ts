@@ -56,3 +56,4 @@ export { loadMemberNames, memberNames, mentionsKey, type MemberNames } from './m
 export { fromBase64url, toBase64url } from './base64url.ts'
 export { exactBytes, nodeNameShape } from './shapes.ts'
 export { isOwner } from './caller.ts'
+export { LOCAL, LOCAL_OR_PEER, type AccessTable, type CallerKind, type RouteAccess } from './route-access.ts'

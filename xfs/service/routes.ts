@@ -27,6 +27,7 @@ import {
   whereSchema,
 } from './schemas.ts'
 import type { FileLocation, Parts } from './parts.ts'
+import { FILE_ACCESS } from './access.ts'
 
 const routes = {
   volumes: createRoute({
@@ -259,6 +260,7 @@ export function asRoutes(described: readonly OpenAPIHono<RouteBindings, any>[], 
   all.route('/', objects)
   return {
     app: all,
+    access: FILE_ACCESS,
     isStream: (_method, path) => path.startsWith('/files/'),
     describe: () => {
       const { paths, components } = app.getOpenAPI31Document({ openapi: '3.1.0', info: { title: 'xfs', version: '1' } })

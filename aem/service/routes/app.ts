@@ -11,6 +11,7 @@ import { stepRoutes } from './steps.ts'
 import { submitterFileRoutes } from './submitter-files.ts'
 import { unitRoutes } from './units.ts'
 import { resultRoutes } from './results.ts'
+import { JOB_ACCESS } from './access.ts'
 
 /** Returns all routes of the job plugin, relative to `/aem`. Handlers throw errors, and the daemon turns them into responses. */
 export function jobRoutes(handlers: RouteHandlers) {
@@ -34,6 +35,7 @@ export type JobApp = ReturnType<typeof jobRoutes>
 export function asRoutes(app: JobApp): Routes {
   return {
     app: app as unknown as Routes['app'],
+    access: JOB_ACCESS,
     isStream: (method, path) => method === 'PUT' && path.startsWith('/submitter-files/'),
     describe: () => {
       const { paths, components } = app.getOpenAPI31Document({ openapi: '3.1.0', info: { title: 'aem', version: '1' } })

@@ -55,6 +55,7 @@ beforeEach(() => {
 function serve(played: Partial<ApplicationSurface>): void {
   applications = { ...applications, ...played }
   surface = createSurface({
+    requireRole: () => {},
     vo: {} as never,
     core: {} as Core,
     applications,

@@ -47,6 +47,7 @@ function surfaceWith(find: Core['find']): (body: unknown, lines: boolean, signal
     metrics: new MetricsRegistry(),
     version: '0',
     log,
+    requireRole: () => {},
   })
   return (body, lines, signal) => {
     const headers = { 'content-type': 'application/json', ...(lines && { accept: 'application/x-ndjson' }) }

@@ -65,6 +65,7 @@ beforeEach(() => {
     metrics: new MetricsRegistry(),
     version: '0.0.0',
     log,
+    requireRole: () => {},
   })
 })
 

@@ -1,0 +1,101 @@
+import type { Hono } from 'hono'
+import type { Caller, RouteBindings } from '../../overlay/contract/index.ts'
+import { RoostError, type AccessTable, type CallerKind, type RouteAccess } from '../../overlay/index.ts'
+import { routeNotFound } from './error-response.ts'
+
+/** Throws unless the member behind a local request has at least this role. */
+export type RequireRole = (caller: Caller, role: 'member' | 'admin') => void
+
+/** A router with its access rules. */
+export interface GuardedRoutes {
+  readonly app: Pick<Hono<RouteBindings>, 'router' | 'getPath' | 'routes'>
+  readonly access?: AccessTable | undefined
+}
+
+const KINDS: Readonly<Record<Caller['via'], CallerKind>> = {
+  process: 'owner',
+  socket: 'owner',
+  loopback: 'owner',
+  guest: 'guest',
+  peer: 'peer',
+  job: 'job',
+}
+
+const DESCRIPTIONS: Readonly<Record<CallerKind, string>> = {
+  owner: "the daemon's user",
+  guest: 'other users of this machine',
+  peer: 'other nodes',
+  job: 'jobs',
+}
+
+/** The rule for a plugin without a table: the callers that it had before plugins could declare any. */
+const UNDECLARED_PLUGIN: RouteAccess = { callers: ['owner', 'peer'] }
+
+/**
+ * Throws `DENIED` unless the route that will handle a request admits its caller. It asks the router that dispatches the
+ * request, so that no spelling of a path can select one route's rule and another's handler.
+ */
+export function requireAccess(
+  request: Request,
+  caller: Caller,
+  { routes: { app, access }, prefix, requireRole }: { routes: GuardedRoutes; prefix: string; requireRole: RequireRole },
+): void {
+  const { method } = request
+  const path = app.getPath(request)
+  const kind = KINDS[caller.via]
+  let rule: RouteAccess | undefined = UNDECLARED_PLUGIN
+  if (access) {
+    const [matches] = app.router.match(method === 'HEAD' ? 'GET' : method, path)
+    const key = matches.map(([[, route]]) => keyOf(route)).find((one) => isEndpoint(one, access))
+    if (key === undefined) throw unknownRoute(caller, method, prefix + path)
+    rule = access[key]
+  }
+  if (!rule)
+    throw new RoostError('DENIED', `${method} ${prefix}${path} does not declare who may call it`, {
+      hint: 'add the route to the `access` table of its plugin',
+    })
+  if (!rule.callers.includes(kind))
+    throw new RoostError('DENIED', `${method} ${prefix}${path} is not available to ${DESCRIPTIONS[kind]}`, {
+      hint: `only ${rule.callers.map((one) => DESCRIPTIONS[one]).join(' and ')} can call it`,
+    })
+  if (rule.role && (kind === 'owner' || kind === 'guest')) requireRole(caller, rule.role)
+}
+
+/** Returns the error for a request that matches no route. Jobs get `DENIED` for everything but their own routes. */
+export function unknownRoute({ via }: Caller, method: string, path: string): RoostError {
+  if (via !== 'job') return routeNotFound(method, path)
+  return new RoostError('DENIED', `${method} ${path} is not available to jobs`, {
+    hint: 'see docs/guides/services.md for the routes that jobs can use',
+  })
+}
+
+/** Lists every route that a router has, documented or not, with its rule. A route without a rule has no callers. */
+export function listAccess({ app, access }: GuardedRoutes, prefix = ''): AccessTable {
+  const keys = app.routes.map(keyOf).filter((key) => isEndpoint(key, access ?? {}))
+  return Object.fromEntries(
+    keys.map((key) => [key.replace(' ', ` ${prefix}`), access ? (access[key] ?? { callers: [] }) : UNDECLARED_PLUGIN]),
+  )
+}
+
+/** Returns OpenAPI paths in which each operation has its rule as `x-roost-access`. */
+export function withAccess(paths: Readonly<Record<string, unknown>>, table: AccessTable): Record<string, unknown> {
+  const annotate = (path: string, [method, operation]: [string, object]): [string, object] => {
+    const rule = table[`${method.toUpperCase()} ${path}`]
+    return [method, rule ? { ...operation, 'x-roost-access': rule } : operation]
+  }
+  return Object.fromEntries(
+    Object.entries(paths).map(([path, item]) => [
+      path,
+      Object.fromEntries(Object.entries(item ?? {}).map((entry) => annotate(path, entry as [string, object]))),
+    ]),
+  )
+}
+
+function keyOf({ method, path }: { readonly method: string; readonly path: string }): string {
+  return `${method} ${path.replaceAll(/:(\w+)/g, '{$1}').replace(/\*$/, '{path}')}`
+}
+
+/** Hono registers middleware under `ALL`, so such an entry counts as a route only if the table names it. */
+function isEndpoint(key: string, access: AccessTable): boolean {
+  return !key.startsWith('ALL ') || key in access
+}

@@ -1,0 +1,47 @@
+import { LOCAL, LOCAL_OR_PEER, type AccessTable } from '../../overlay/index.ts'
+
+/** Who may call each route that does not belong to a plugin. A route that is missing here is denied. */
+export const CORE_ACCESS: AccessTable = {
+  'GET /openapi.json': { callers: LOCAL_OR_PEER },
+  'GET /metrics': { callers: ['owner', 'peer'] },
+  'GET /status': { callers: LOCAL_OR_PEER },
+  'GET /nodes': { callers: LOCAL_OR_PEER },
+  'GET /nodes/{id}': { callers: LOCAL_OR_PEER },
+  'GET /members': { callers: LOCAL_OR_PEER },
+  'POST /find': { callers: LOCAL_OR_PEER },
+
+  // This machine. Its owner needs no role, and keeps control of it after a revocation.
+  'PUT /labels': { callers: ['owner'] },
+  'POST /maintenance': { callers: ['owner'] },
+  'DELETE /maintenance': { callers: ['owner'] },
+  'GET /doctor': { callers: ['owner'] },
+  'POST /net/check': { callers: ['owner'] },
+  'POST /shutdown': { callers: ['owner'] },
+  'POST /leave': { callers: ['owner'] },
+
+  // Applications
+  'POST /applications': { callers: ['owner', 'job'] },
+  'POST /applications/find': { callers: [...LOCAL_OR_PEER, 'job'] },
+  'GET /applications/{name}': { callers: [...LOCAL_OR_PEER, 'job'] },
+  'DELETE /applications/{name}': { callers: ['owner', 'job'] },
+  'POST /applications/{name}/tunnel': { callers: ['owner'] },
+
+  // Policies
+  'GET /vo/policy': { callers: LOCAL_OR_PEER },
+  'PUT /vo/policy': { callers: ['owner'], role: 'admin' },
+
+  // Membership. The daemon signs changes with its own user's key, so they are closed to guests.
+  'POST /invites': { callers: LOCAL_OR_PEER, signed: 'vo.invite' },
+  'GET /vo/members': { callers: LOCAL },
+  'GET /vo/tickets': { callers: LOCAL },
+  'DELETE /vo/tickets/{id}': { callers: ['owner'], role: 'member' },
+  'POST /vo/revocations': { callers: ['owner'], role: 'admin' },
+  'POST /vo/roles': { callers: ['owner'], role: 'admin' },
+  'POST /vo/groups': { callers: ['owner'], role: 'admin' },
+  'POST /vo/backup': { callers: ['owner'], role: 'admin' },
+  'PUT /vo/backup': { callers: ['owner'], role: 'admin' },
+  'POST /vo/rotate': { callers: ['owner'], role: 'admin' },
+  'POST /vo/dissolve': { callers: ['owner'], role: 'admin' },
+  // The recovery file is the credential.
+  'POST /vo/recover': { callers: ['owner'] },
+}

@@ -1,0 +1,24 @@
+/**
+ * A kind of caller of the HTTP API:
+ *
+ * - `owner`: the daemon's Unix user, on its socket or with its token.
+ * - `guest`: another Unix user of this machine who has proved to be a member.
+ * - `peer`: any admitted node, including one without a member.
+ * - `job`: a unit on this node, on its own socket.
+ */
+export type CallerKind = 'owner' | 'guest' | 'peer' | 'job'
+
+/** Who may call a route. The daemon checks `callers` and `role` before the route sees the request. */
+export interface RouteAccess {
+  readonly callers: readonly CallerKind[]
+  /** The lowest role that an owner or a guest must have. Peers and jobs have no role, and are not affected. */
+  readonly role?: 'member' | 'admin'
+  /** The action that a member must have signed. The route itself verifies that, with `Trust.check`. */
+  readonly signed?: string
+}
+
+/** Access rules by method and OpenAPI path, such as `GET /jobs/{id}`. A trailing wildcard is written `{path}`. */
+export type AccessTable = Readonly<Record<string, RouteAccess>>
+
+export const LOCAL: readonly CallerKind[] = ['owner', 'guest']
+export const LOCAL_OR_PEER: readonly CallerKind[] = ['owner', 'guest', 'peer']

@@ -1,0 +1,71 @@
+import { LOCAL_OR_PEER, type AccessTable, type RouteAccess } from '../../overlay/index.ts'
+import { USE_ACTION } from '../protocol/index.ts'
+
+/** For what everyone in the grid may see or start. */
+const OPEN: RouteAccess = { callers: LOCAL_OR_PEER }
+/** For what is done as a member. Only the daemon's user may omit the signature. */
+const AS_MEMBER: RouteAccess = { callers: LOCAL_OR_PEER, signed: USE_ACTION }
+
+/** Who may call each route of the file plugin. A route that is missing here is denied. */
+export const FILE_ACCESS: AccessTable = {
+  'GET /files/{volume}/{path}': AS_MEMBER,
+  'PUT /files/{volume}/{path}': AS_MEMBER,
+  'PATCH /files/{volume}/{path}': AS_MEMBER,
+  'POST /files/{volume}/{path}': AS_MEMBER,
+
+  // Volumes and entries
+  'GET /volumes': OPEN,
+  'POST /volumes': AS_MEMBER,
+  'GET /volumes/{volume}': OPEN,
+  'GET /volumes/{volume}/health': OPEN,
+  'GET /stores': OPEN,
+  'GET /volumes/{volume}/entry': AS_MEMBER,
+  'GET /volumes/{volume}/entries': AS_MEMBER,
+  'GET /volumes/{volume}/names': AS_MEMBER,
+  'GET /volumes/{volume}/found': AS_MEMBER,
+  'GET /volumes/{volume}/where': AS_MEMBER,
+  'POST /volumes/{volume}/deliveries': AS_MEMBER,
+  'POST /volumes/{volume}/batches': AS_MEMBER,
+  'POST /volumes/{volume}/changes': AS_MEMBER,
+
+  // Physical names and URLs
+  'GET /volumes/{volume}/objects/{store}/{hash}': AS_MEMBER,
+  'POST /volumes/{volume}/urls': AS_MEMBER,
+
+  // Groups
+  'GET /volumes/{volume}/groups': OPEN,
+  'GET /volumes/{volume}/groups/{name}': OPEN,
+  'PATCH /volumes/{volume}/groups/{name}': AS_MEMBER,
+
+  // Locks
+  'POST /volumes/{volume}/locks': AS_MEMBER,
+  'GET /volumes/{volume}/locks': AS_MEMBER,
+  'PUT /volumes/{volume}/locks/{inode}/{handle}': AS_MEMBER,
+  'DELETE /volumes/{volume}/locks/{inode}/{handle}': AS_MEMBER,
+
+  // Snapshots
+  'GET /volumes/{volume}/snapshots': OPEN,
+  'POST /volumes/{volume}/snapshots': AS_MEMBER,
+  'DELETE /volumes/{volume}/snapshots/{name}': AS_MEMBER,
+
+  // Maintenance
+  'PATCH /volumes/{volume}': AS_MEMBER,
+  'DELETE /volumes/{volume}': AS_MEMBER,
+  'POST /volumes/{volume}/tend': OPEN,
+  'POST /volumes/{volume}/rebalance': AS_MEMBER,
+  'POST /volumes/{volume}/revocations': AS_MEMBER,
+  'POST /volumes/{volume}/replicas': AS_MEMBER,
+  'POST /scrub': OPEN,
+  'POST /stores/{store}/scrub': OPEN,
+
+  // Transfers use the disk, keys and network of the daemon's user.
+  'POST /transfers': { callers: ['owner'], signed: USE_ACTION },
+  'GET /transfers': { callers: ['owner'] },
+  'GET /transfers/{transfer}': { callers: ['owner'] },
+  'DELETE /transfers/{transfer}': { callers: ['owner'] },
+
+  // Objects. Reads and writes need a capability from the volume's catalog.
+  'POST /objects/invitation': { callers: ['peer'] },
+  'GET /objects/{volume}/{hash}': { callers: ['owner', 'peer'] },
+  'PUT /objects/{volume}/{hash}': { callers: ['owner', 'peer'] },
+}
