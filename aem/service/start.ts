@@ -198,6 +198,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     gpus,
     isCluster: host.config['batch'] !== undefined,
     misfitOf,
+    sponsorOf: (node) => trust.members?.sponsorOf(node) ?? node,
     preempts: preemptsOf(host),
     ...keep,
     maintenance: () => host.maintenance.windows(),

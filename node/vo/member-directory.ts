@@ -25,6 +25,11 @@ export class MemberDirectory implements Members {
     return this.#known().map((member) => this.profileOf(member))
   }
 
+  sponsorOf(node: PeerId): string | undefined {
+    const { owners = [], invitedBy = [] } = this.#roster.view.nodes.get(node) ?? {}
+    return [...owners, ...invitedBy].find((member) => member !== undefined)
+  }
+
   resolve(nameOrId: string): MemberProfile {
     return resolveName(nameOrId, this.list(), 'member')
   }

@@ -58,6 +58,8 @@ export interface MemberProfile extends Member {
 export interface Members {
   get(id: string): MemberProfile | undefined
   list(): readonly MemberProfile[]
+  /** Returns the id of the member who answers for a node: its owner, or else its inviter. */
+  sponsorOf(node: PeerId): string | undefined
   /** Finds one member by name, id or part of an id. Throws `MEMBER_NOT_FOUND` or `ID_AMBIGUOUS`. */
   resolve(nameOrId: string): MemberProfile
   /** Calls `listener` after each change to the roster. Returns a function that unsubscribes. */

@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest'
 import { pick, seededRng, type CallEnv, type PeerId, type Rng } from '../../overlay/index.ts'
-import { OFFER_BACKOFF, OFFER_MS_MAX } from '../../aem/protocol/base/timing.ts'
 import { jobWire, parseUnitId, unitIdOf, type JobId, type JobReply, type JobRequest } from '../../aem/protocol/index.ts'
 import { JobGrid } from '../aem/protocol/job-grid.ts'
 import { ALWAYS, FINALLY } from '../../sim/jobs/index.ts'
@@ -19,9 +18,7 @@ const FORGERIES_COUNT = 2_000
 const ATTACK_MS = 60_000
 /** Long enough for holds to expire and deferred work to be retried. */
 const RECOVERY_MS = 300_000
-/** How long each of the attacker's queue entries can block capacity. The delays add up. */
-const QUEUE_ENTRY_MS = OFFER_MS_MAX + OFFER_BACKOFF.lastMs
-/** With this seed, the attacker's queue entries on one node outlast the recovery period. */
+/** With this seed, the attacker's queue entries on one node would outlast the recovery period if each got its turn. */
 const QUEUEING_SEED = 99307293
 
 test.each([FIXED_SEED, QUEUEING_SEED, SEED])(
@@ -41,7 +38,7 @@ test.each([FIXED_SEED, QUEUEING_SEED, SEED])(
     for (let sent = 0; sent < FORGERIES_COUNT; sent++)
       grid.sim.act(rng.below(ATTACK_MS), () => attacker.forge([...exitCodes.keys()]))
     await grid.sim.run(ATTACK_MS)
-    await grid.sim.run(RECOVERY_MS + QUEUE_ENTRY_MS * (attacker.replies.get('waiting') ?? 0))
+    await grid.sim.run(RECOVERY_MS)
 
     const broken = Object.entries({ ...ALWAYS, ...FINALLY }).map(([name, check]) => [name, check(grid)])
     expect(broken.filter(([, reason]) => reason !== undefined)).toEqual([])

@@ -129,7 +129,7 @@ export const LEASE_DRIFT_SHARE = 0.01
 export const CONFIRMED_ASK_MS = 5_000
 
 /**
- * How long a confirmed unit waits for an unreachable controller before it is released. It keeps its cores until then,
+ * How long a confirmed unit waits for its controller to start it before it is released. It keeps its cores until then,
  * because a committed gang must be able to start in full.
  */
 export const CONFIRMED_MS_MAX = 3_600_000

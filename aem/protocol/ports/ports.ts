@@ -53,6 +53,8 @@ export interface JobPorts {
   readonly isCluster?: boolean
   /** Explains why the grid could not run a job even if it were idle. Resolves to undefined if it could. */
   readonly misfitOf?: (description: JobDescription) => Promise<string | undefined>
+  /** Returns the member who answers for a node's requests. Default: each node answers for itself. */
+  readonly sponsorOf?: ((node: PeerId) => string) | undefined
   /** Whether this node preempts units for jobs of higher priority. */
   readonly preempts?: boolean
   /** How long a finished unit's sandbox and output are kept. Default: `KEEP_MS`. */

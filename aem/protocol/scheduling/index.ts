@@ -1,4 +1,5 @@
 export type { NodeState, Plan } from './backfill.ts'
+export { GUESS_MS_MAX } from './backfill.ts'
 export { openFrom, UNLIMITED_MS, narrowGpusFrom, type Closure, type Limited } from './closures.ts'
 export type { Estimate } from './estimate.ts'
 export { FairShare } from './fair-share.ts'
@@ -21,3 +22,5 @@ export {
 export { spareTimeline, type Taken } from './timeline.ts'
 export { UnitQueue, type QueueNode } from './unit-queue.ts'
 export type { Preemptible, Preemption } from './victims.ts'
+export { Debts } from './debts.ts'
+export { AGE_MS, believedAgeMs } from './queue-order.ts'

@@ -87,6 +87,14 @@ function compareGangs(one: UnitRequest, other: UnitRequest): number {
  */
 export const AGE_MS = 24 * 3_600_000
 
+/** The waiting time that a node takes on trust. More keeps the order better after a restart, but rewards a lie more. */
+const TRUSTED_AGE_MS = 3_600_000
+
+/** Compresses a claimed waiting time to less than twice `TRUSTED_AGE_MS`. Longer times stay longer. */
+export function believedAgeMs(claimedMs: number): number {
+  return claimedMs <= TRUSTED_AGE_MS ? claimedMs : TRUSTED_AGE_MS * (2 - TRUSTED_AGE_MS / claimedMs)
+}
+
 function compareTexts(one: string, other: string): number {
   if (one === other) return 0
   return one < other ? -1 : 1

@@ -27,6 +27,8 @@ export interface GpuChoice {
 export interface UnitRequest extends Demand {
   readonly unitId: string
   readonly owner: string
+  /** The member who answers for the requesting node. Unlike `owner`, it cannot be made up. Default: `owner`. */
+  readonly sponsor?: string
   /** The unit's time limit, if it has one. */
   readonly limitMs?: number
   /** A higher priority goes first, regardless of fair share. */

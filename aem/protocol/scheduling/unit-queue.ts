@@ -41,10 +41,10 @@ export class UnitQueue {
         `${request.cores} cores and ${request.memoryBytes} bytes of memory requested, the node has ${capacity.cores} and ${capacity.memoryBytes}`
       return { isAccepted: false, reason }
     }
-    const full = this.#waiting.size >= this.#countMax ? this.#displace(request.owner) : undefined
+    const full = this.#waiting.size >= this.#countMax ? this.#displace(sponsorOf(request)) : undefined
     if (typeof full === 'string') return { isAccepted: false, reason: full }
     this.#waiting.set(request.unitId, request)
-    this.#count(request.owner, 1)
+    this.#count(sponsorOf(request), 1)
     return full ? { isAccepted: true, displaced: full } : { isAccepted: true }
   }
 
@@ -53,7 +53,7 @@ export class UnitQueue {
     const waiting = this.#waiting.get(unitId)
     if (!waiting) return undefined
     this.#waiting.delete(unitId)
-    this.#count(waiting.owner, -1)
+    this.#count(sponsorOf(waiting), -1)
     return waiting
   }
 
@@ -67,7 +67,7 @@ export class UnitQueue {
 
   /** Returns the waiting units in scheduling order. */
   order(nowMs: number): readonly UnitRequest[] {
-    return inOrder([...this.#waiting.values()], (owner) => this.#node.factorOf(owner, nowMs))
+    return inOrder(this.#demoted([...this.#waiting.values()]), (owner) => this.#node.factorOf(owner, nowMs))
   }
 
   /**
@@ -104,7 +104,17 @@ export class UnitQueue {
   }
 
   #orderOf(requests: readonly UnitRequest[], { nowMs }: NodeState): QueueOrder {
-    return new QueueOrder(requests, (owner) => this.#node.factorOf(owner, nowMs))
+    return new QueueOrder(this.#demoted(requests), (owner) => this.#node.factorOf(owner, nowMs))
+  }
+
+  /** Lowers the priority of demoted sponsors' units below all others. Each sponsor's units keep their order. */
+  #demoted(requests: readonly UnitRequest[]): readonly UnitRequest[] {
+    const ranks = this.#node.demotions?.()
+    if (!ranks?.size) return requests
+    return requests.map((request) => {
+      const rank = ranks.get(sponsorOf(request))
+      return rank === undefined ? request : { ...request, priority: request.priority - rank * DEMOTION_STEP }
+    })
   }
 
   /** Frees an entry for `owner` in a full queue. Returns the displaced unit, or the reason for refusing. */
@@ -118,7 +128,7 @@ export class UnitQueue {
       return `the queue is full: ${this.#waiting.size} units are waiting, ${ownCount} of them yours`
     let last: UnitRequest | undefined
     for (const request of this.#waiting.values())
-      if (request.owner === most && (!last || isBehind(request, last))) last = request
+      if (sponsorOf(request) === most && (!last || isBehind(request, last))) last = request
     return this.remove(last!.unitId)!
   }
 
@@ -135,6 +145,8 @@ export interface QueueNode {
   readonly capacity: Resources
   /** Returns a user's fair-share factor; see `FairShare.factor`. */
   factorOf(owner: string, nowMs: number): number
+  /** Returns the sponsors whose units go last, each with a positive whole number. A higher number goes later. */
+  demotions?(): ReadonlyMap<string, number>
 }
 
 export type Added =
@@ -147,6 +159,13 @@ export type Added =
 
 /** The maximum number of units in one node's queue. Each plan visits all of them. */
 const QUEUE_COUNT_MAX = 10_000
+
+/** Exceeds the range of job priorities. */
+const DEMOTION_STEP = 2 ** 22
+
+function sponsorOf({ sponsor, owner }: UnitRequest): string {
+  return sponsor ?? owner
+}
 
 /** Returns whether one unit ranks behind another of the same user. */
 function isBehind(one: UnitRequest, other: UnitRequest): boolean {

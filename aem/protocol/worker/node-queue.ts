@@ -4,6 +4,7 @@ import {
   OFFER_BACKOFF,
   OFFER_MS_MAX,
   OFFER_SILENCE_MS,
+  PLACE_BACKOFF,
   QUEUE_LOOK_MS,
   shorten,
   Waker,
@@ -12,7 +13,10 @@ import {
 import type { Claim, JobReply, JobRequest, QueuePlace } from '../model/index.ts'
 import { inBackground, isStopping, unlessStopping, type JobContext } from '../ports/index.ts'
 import {
+  AGE_MS,
   UnitQueue,
+  believedAgeMs,
+  fits,
   assignGpus,
   leastOf,
   minus,
@@ -29,6 +33,7 @@ import {
 } from '../scheduling/index.ts'
 import { PRIORITY_MAX } from '../jobspec/index.ts'
 import type { BackfillWindow } from '../why/index.ts'
+import type { Blocker, IdleClaims } from './idle-claims.ts'
 
 /**
  * A worker's queue of waiting jobs. A job waits at several nodes, and its controller takes whichever is free first.
@@ -40,12 +45,15 @@ import type { BackfillWindow } from '../why/index.ts'
  * and Lewis, ACM TODS 3(2), 1978). All nodes rank gangs alike (`scheduling/queue-order.ts`), so the first gang waits
  * only for running units.
  *
+ * Entries are not verified. `idle-claims.ts` limits what a controller can gain by lying.
+ *
  * The queue is not persisted. After a restart, controllers refresh their entries, which regain their positions.
  */
 export class NodeQueue {
   readonly #context: JobContext
   readonly #node: QueuedNode
   readonly #queue: UnitQueue
+  readonly #claims: IdleClaims
   readonly #entries = new Map<string, Entry>()
   /**
    * The entries with an open offer. Those also in `#backfilled` are gangs whose resources are backfilled until their other
@@ -54,10 +62,13 @@ export class NodeQueue {
   #offered: ReadonlySet<Entry> = new Set()
   #backfilled: ReadonlySet<Entry> = new Set()
   #estimates: { readonly madeMs: number; readonly byId: ReadonlyMap<string, Estimate> } | undefined
+  /** The last job that would have fitted, but was refused because of the queue. It may poll instead of queueing. */
+  #turnedAway: { readonly sponsor: string; readonly atMs: number } | undefined
   #isPolling = false
   #isToSettle = false
 
-  constructor(context: JobContext, node: QueuedNode) {
+  constructor(context: JobContext, node: QueuedNode, claims: IdleClaims) {
+    this.#claims = claims
     this.#context = context
     this.#node = node
     this.#queue = new UnitQueue(node)
@@ -66,8 +77,10 @@ export class NodeQueue {
   /** Subtracts the resources offered to queued jobs from the given free resources. */
   beside(free: Resources): Resources {
     let left = free
+    const demoted = this.#claims.demotions()
     for (const entry of this.#offered) {
-      const request = this.#backfilled.has(entry) ? undefined : this.#queue.get(entry.id)
+      const request =
+        this.#backfilled.has(entry) || demoted.has(entry.request.sponsor) ? undefined : this.#queue.get(entry.id)
       if (request) left = minus(left, assignGpus(request, left))
     }
     return leastOf(left, free)
@@ -89,7 +102,7 @@ export class NodeQueue {
     const { nowMs } = this.#context.runtime
     const request = this.#requestOf(from, { ...demand, jobId: asked.jobId }, asked.claim)
     const { unitId: id } = request
-    const refusal = this.#node.queueBlocker(request) ?? this.#add(request)
+    const refusal = this.#node.queueBlocker(request) ?? this.#seniorityBlocker(request) ?? this.#add(request)
     if (refusal !== undefined) return { type: 'refused', reason: shorten(refusal) }
     this.#queue.expect(id, asked.notBeforeInMs === undefined ? undefined : nowMs + asked.notBeforeInMs)
     const untilMs = nowMs + asked.forMs
@@ -97,7 +110,16 @@ export class NodeQueue {
     if (entry) entry.untilMs = untilMs
     else {
       const waker = new Waker(this.#context.sleep)
-      this.#entries.set(id, { id, request, jobId: asked.jobId, controller: from, waker, untilMs, isOffering: false })
+      this.#entries.set(id, {
+        id,
+        request,
+        jobId: asked.jobId,
+        controller: from,
+        waker,
+        enteredMs: nowMs,
+        untilMs,
+        isOffering: false,
+      })
     }
     this.#settleSoon()
     this.#node.onWaiting()
@@ -115,16 +137,24 @@ export class NodeQueue {
    * Removes a unit from the queue and returns the resources that it may hold, or returns why others go first. A gang
    * asks only when its other nodes are ready.
    */
-  admit(from: PeerId, asked: Wanted, claim: Claim = lowestClaim(from)): Demand | string {
+  admit(from: PeerId, asked: Wanted, unitId: string, claim: Claim = lowestClaim(from)): Demand | string {
     const count = this.#queue.count
     if (count === 0) return asked
     const id = idOf(from, asked.jobId)
+    const request = this.#requestOf(from, asked, claim)
+    // Only the hold's claim is compared with the signed job, so it must not use a position won with other terms.
+    if (!hasSameTerms(this.#entries.get(id)?.request ?? request, request)) this.leave(from, asked.jobId)
     const entry = this.#entries.get(id)
     if (entry) this.#queue.expect(id, undefined)
-    const newcomer = entry ? undefined : this.#requestOf(from, asked, claim)
-    const { starts } = this.#queue.plan(this.#node.state(), newcomer)
-    const planned = starts.find(({ unitId }) => unitId === id)
-    if (!planned) return `other jobs go first: ${count} ${count === 1 ? 'unit is' : 'units are'} queued`
+    const { starts } = this.#queue.plan(this.#node.state(), entry ? undefined : request)
+    const planned = starts.find((start) => start.unitId === id)
+    if (!planned || this.#seniorityBlocker(request) !== undefined) {
+      this.#turnedAway = { sponsor: request.sponsor, atMs: this.#context.runtime.nowMs }
+      return `other jobs go first: ${count} ${count === 1 ? 'unit is' : 'units are'} queued`
+    }
+    for (const senior of this.#seniorsOf(entry?.request ?? request))
+      (senior.passedBy ??= new Set()).add(request.sponsor)
+    this.#claims.admitted(id, unitId)
     this.#forget(id)
     return narrowGpus(asked, planned)
   }
@@ -136,11 +166,20 @@ export class NodeQueue {
     const entriesOf = (plan: Plan | undefined): Entry[] =>
       plan?.starts.map(({ unitId }) => this.#entries.get(unitId)!) ?? []
     const node = this.#node.state()
-    const next = entriesOf(this.#queue.plan(node))
+    const plan = this.#queue.plan(node)
+    const next = entriesOf(plan)
     this.#backfilled = new Set(entriesOf(this.#queue.planIfReady(node)).filter((entry) => !next.includes(entry)))
     this.#offered = new Set([...next, ...this.#backfilled])
-    for (const entry of before) if (!next.includes(entry)) delete entry.keptSinceMs
-    for (const entry of next) entry.keptSinceMs ??= node.nowMs
+    for (const entry of before) {
+      if (next.includes(entry)) continue
+      delete entry.keptSinceMs
+      this.#claims.withdrawn(entry.id)
+    }
+    for (const entry of next) {
+      entry.keptSinceMs ??= node.nowMs
+      this.#claims.offered(entry.id, entry.request.sponsor)
+    }
+    this.#claims.blocking(this.#blockerIn(plan, node))
     for (const entry of this.#offered) {
       if (before.has(entry)) continue
       if (entry.isOffering) entry.waker.wake()
@@ -151,10 +190,53 @@ export class NodeQueue {
 
   /** Returns, in queue order, the waiting units that could start by preempting some of these units. */
   preemptions(preemptible: readonly Preemptible[]): PlannedPreemption[] {
-    return this.#queue.preemptions(this.#node.state(), preemptible).map((preemption) => {
-      const { jobId, controller } = this.#entries.get(preemption.request.unitId)!
-      return { ...preemption, jobId, controller }
+    return this.#queue.preemptions(this.#node.state(), preemptible).flatMap((preemption) => {
+      const { id, jobId, controller, request } = this.#entries.get(preemption.request.unitId)!
+      const onEvicting = (): void => {
+        this.#claims.preempted(id, request.sponsor)
+        if (!this.#entries.has(id)) this.#claims.abandoned(id)
+      }
+      return this.#claims.mayPreempt(request.sponsor) ? [{ ...preemption, jobId, controller, onEvicting }] : []
     })
+  }
+
+  /** Returns the head of the queue if another sponsor's job would fit in the resources that are kept for it. */
+  #blockerIn({ starts, reserved }: Plan, { free, nowMs }: NodeState): Blocker | undefined {
+    const head = reserved && this.#entries.get(reserved.unitId)
+    const left = starts.reduce<Resources>(minus, free)
+    if (!head || left.cores === 0) return undefined
+    const { sponsor } = head.request
+    const away = this.#turnedAway
+    const isBlocked = (entry: Entry): boolean =>
+      entry.request.sponsor !== sponsor && !this.#offered.has(entry) && fits(entry.request, left)
+    const isInTheWay =
+      (away && away.sponsor !== sponsor && nowMs - away.atMs < 2 * PLACE_BACKOFF.lastMs) ||
+      [...this.#entries.values()].some(isBlocked)
+    const awaitsGang = (this.#queue.get(head.id)?.notBeforeMs ?? -Infinity) >= reserved.fromMs
+    return isInTheWay ? { key: head.id, sponsor, awaitsGang } : undefined
+  }
+
+  /**
+   * Returns why a new gang may not enter ahead of one that has waited here for `AGE_MS`. All nodes must order gangs
+   * alike, so a node cannot correct a false age. Instead, each sponsor may pass such a gang only once.
+   */
+  #seniorityBlocker(request: SponsoredRequest): string | undefined {
+    if (this.#entries.has(request.unitId)) return undefined
+    const isRepeated = this.#seniorsOf(request).some(({ passedBy }) => passedBy?.has(request.sponsor))
+    return isRepeated ? 'a job that has waited here for over a day goes first' : undefined
+  }
+
+  /** Returns the long-waiting gangs of other sponsors that this gang passes only by claiming to be older still. */
+  #seniorsOf({ gang, sponsor, priority }: SponsoredRequest): Entry[] {
+    const { nowMs, wallMs } = this.#context.runtime
+    if (!gang || wallMs - gang.sinceMs < AGE_MS) return []
+    return [...this.#entries.values()].filter(
+      ({ request, enteredMs }) =>
+        nowMs - enteredMs >= AGE_MS &&
+        request.sponsor !== sponsor &&
+        request.priority === priority &&
+        (request.gang?.sinceMs ?? -Infinity) > gang.sinceMs,
+    )
   }
 
   /** Replans at once if the queue is short. Otherwise batches changes, because a plan scans the whole queue. */
@@ -232,6 +314,7 @@ export class NodeQueue {
     const entry = this.#entries.get(id)
     if (!entry) return
     this.#entries.delete(id)
+    this.#claims.abandoned(id)
     this.#queue.remove(id)
     entry.waker.wake()
   }
@@ -286,20 +369,36 @@ export class NodeQueue {
     }
   }
 
-  #requestOf(from: PeerId, { jobId, cores, memoryBytes, gpuChoice }: Wanted, claim: Claim): UnitRequest {
+  #requestOf(from: PeerId, { jobId, cores, memoryBytes, gpuChoice }: Wanted, claim: Claim): SponsoredRequest {
     const { owner, priority, limitMs, waitedMs, gangSinceMs } = claim
     return {
       unitId: idOf(from, jobId),
       owner,
+      sponsor: this.#claims.sponsorOf(from),
       cores,
       memoryBytes,
       ...(gpuChoice && { gpuChoice }),
       priority,
-      queuedAtMs: this.#context.runtime.nowMs - waitedMs,
+      queuedAtMs: this.#context.runtime.nowMs - believedAgeMs(waitedMs),
       ...(limitMs !== undefined && { limitMs }),
       ...(gangSinceMs !== undefined && { gang: { jobId, sinceMs: gangSinceMs } }),
     }
   }
+}
+
+type SponsoredRequest = UnitRequest & { readonly sponsor: string }
+
+type Terms = Demand & Partial<Pick<Claim, 'owner' | 'priority' | 'limitMs'>>
+
+/** Returns whether a later request has the owner, priority and time limit of an earlier one, and is no larger. */
+export function hasSameTerms(earlier: Terms, later: Terms): boolean {
+  return (
+    earlier.owner === later.owner &&
+    earlier.priority === later.priority &&
+    earlier.limitMs === later.limitMs &&
+    earlier.cores >= later.cores &&
+    earlier.memoryBytes >= later.memoryBytes
+  )
 }
 
 interface Wanted extends Demand {
@@ -327,11 +426,14 @@ function lowestClaim(controller: PeerId): Claim {
 
 interface Entry {
   readonly id: string
-  readonly request: UnitRequest
+  readonly request: SponsoredRequest
   readonly jobId: JobId
   readonly controller: PeerId
   /** Wakes the loop that sends this entry's offers. */
   readonly waker: Waker
+  readonly enteredMs: number
+  /** The sponsors whose gangs have passed this one after it had waited for `AGE_MS`. */
+  passedBy?: Set<string>
   /** When the entry expires unless its controller refreshes it. */
   untilMs: number
   isOffering: boolean
@@ -347,6 +449,8 @@ function idOf(controller: PeerId, jobId: JobId): string {
 }
 
 export interface PlannedPreemption extends Preemption {
+  /** Must be called when units are about to be stopped for this job. */
+  readonly onEvicting: () => void
   readonly jobId: JobId
   readonly controller: PeerId
 }

@@ -15,9 +15,10 @@ import {
 } from '../scheduling/index.ts'
 import { allocationOf, REPORTED_ALLOCATIONS_MAX, reportedGpu, type CapacityReport } from '../why/index.ts'
 import { Allocations } from './allocations.ts'
+import { IdleClaims } from './idle-claims.ts'
 import { Maintenance } from './maintenance.ts'
 import { NodeInventory } from './node-inventory.ts'
-import { NodeQueue } from './node-queue.ts'
+import { hasSameTerms, NodeQueue } from './node-queue.ts'
 import { Preemptor } from './preemptor.ts'
 import { RecentUsage, type PastUse } from './recent-usage.ts'
 import { refused, type RequestOf } from './replies.ts'
@@ -43,6 +44,7 @@ export class NodeResources {
   /** The advance reservations. */
   readonly reserved: ReservedUnits
   readonly #queue: NodeQueue
+  readonly claims: IdleClaims
   /** Present only if the node's owner has enabled preemption. */
   readonly #preemptor: Preemptor | undefined
   #usage: RecentUsage
@@ -68,13 +70,19 @@ export class NodeResources {
       exited,
     })
     this.#usage = new RecentUsage(context.runtime.nowMs)
-    this.#queue = new NodeQueue(context, {
-      capacity: this.inventory.total,
-      state: () => this.#nodeState(),
-      factorOf: (owner, nowMs) => this.#usage.factorOf(owner, nowMs),
-      queueBlocker: (request) => this.maintenance.queueBlocker(request),
-      onWaiting: () => this.#preemptor?.look(),
-    })
+    this.claims = new IdleClaims(context.runtime, ports.sponsorOf)
+    this.#queue = new NodeQueue(
+      context,
+      {
+        capacity: this.inventory.total,
+        state: () => this.#nodeState(),
+        factorOf: (owner, nowMs) => this.#usage.factorOf(owner, nowMs),
+        queueBlocker: (request) => this.maintenance.queueBlocker(request),
+        demotions: () => this.claims.demotions(),
+        onWaiting: () => this.#preemptor?.look(),
+      },
+      this.claims,
+    )
     if (ports.preempts)
       this.#preemptor = new Preemptor(context, {
         present: () => this.#present(),
@@ -140,34 +148,36 @@ export class NodeResources {
     const { nowMs } = this.#context.runtime
     const untilMs = nowMs + Math.min(holdMs, HOLD_MS_MAX)
     const { jobId } = parseUnitId(unitId)!
+    const reply = (reason: string | undefined): JobReply => {
+      if (reason !== undefined) return refused(reason)
+      this.claims.held(unitId, this.claims.sponsorOf(from), untilMs)
+      this.#queue.settle()
+      return { type: 'held' }
+    }
     if (asked.reserved) {
       const reserved = { ...need, jobId, owner: claim?.owner ?? from, span: asked.reserved }
-      return this.#held(this.reserved.calendar.hold(unitId, reserved, untilMs))
+      return reply(this.reserved.calendar.hold(unitId, reserved, untilMs))
     }
     const held = this.#allocations.get(unitId, nowMs)
+    if (held && !hasSameTerms({ ...held, ...this.claimOf(unitId) }, { ...need, ...claim }))
+      return refused('the unit already has a hold with other terms')
     const admitted = held ? narrowGpus(need, held) : this.#admit(from, { ...need, jobId }, asked)
     if (typeof admitted === 'string') return refused(admitted)
-    return this.#held(this.#allocations.hold(unitId, admitted, { nowMs, untilMs, claim, within: reservation }))
+    return reply(this.#allocations.hold(unitId, admitted, { nowMs, untilMs, claim, within: reservation }))
   }
 
   /** Returns what a new unit may hold without taking reserved GPUs or delaying the queue, or why it must wait. */
   #admit(
     from: PeerId,
     need: Demand & { readonly jobId: JobId },
-    { claim, reservation }: RequestOf<'hold'>,
+    { unitId, claim, reservation }: RequestOf<'hold'>,
   ): Demand | string {
     const unit = { ...need, limitMs: claim?.limitMs }
     const closed = this.#startBlocker({ ...unit, reservation })
     if (closed !== undefined) return closed
     const open = this.reserved.calendar.narrowGpus(unit, reservation)
     const isQueueAsked = reservation === undefined && fits(open, this.#allocations.free(this.#context.runtime.nowMs))
-    return isQueueAsked ? this.#queue.admit(from, open, claim) : open
-  }
-
-  #held(reason: string | undefined): JobReply {
-    if (reason !== undefined) return refused(reason)
-    this.#queue.settle()
-    return { type: 'held' }
+    return isQueueAsked ? this.#queue.admit(from, open, unitId, claim) : open
   }
 
   /** Turns a unit's hold into a lasting allocation. Returns the order with that allocation, or the reason for failing. */
@@ -181,6 +191,7 @@ export class NodeResources {
       : (this.#ports.launcher.refusalFor?.(order) ??
         this.#confirmBlocker(order) ??
         this.#allocations.confirm(unitId, need, nowMs, order.reservation))
+    if (reason === undefined) this.claims.confirmed(unitId)
     return reason ?? this.inventory.completeOrder(order, assignGpus(need, held!))
   }
 
@@ -221,6 +232,7 @@ export class NodeResources {
 
   /** Frees a unit's resources and offers them to the queue. */
   release(unitId: UnitId): void {
+    this.claims.abandoned(unitId)
     this.#allocations.release(unitId)
     this.reserved.calendar.release(unitId)
     this.#queue.settle()

@@ -59,10 +59,11 @@ export class Preemptor {
   }
 
   async #preemptForWaiting(): Promise<void> {
-    for (const { controller, jobId, request, victims } of this.#ports.plan(this.#preemptible())) {
+    for (const { controller, jobId, request, victims, onEvicting } of this.#ports.plan(this.#preemptible())) {
       if (!(await this.#isGranted(controller, { type: 'could-preempt', jobId }))) return
       const reason = `preempted for job ${jobId}, which has priority ${request.priority}`
       const units = victims.flatMap(({ unitId }) => this.#ports.unit(unitId) ?? [])
+      if (units.some((unit) => !this.isLeaving(unit))) onEvicting()
       const areLeaving = await Promise.all(units.map((unit) => this.#preempt(unit, reason)))
       if (areLeaving.includes(false)) return this.look()
     }

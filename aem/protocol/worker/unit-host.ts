@@ -100,14 +100,21 @@ export class UnitHost {
   }
 
   hold(from: PeerId, asked: RequestOf<'hold'>): JobReply {
-    return this.#isOver(asked.unitId) ? refused('the unit has ended') : this.resources.hold(from, asked)
+    const reason = this.#isOver(asked.unitId) ? 'the unit has ended' : this.resources.claims.holdBlocker(from)
+    return reason === undefined ? this.#hold(from, asked) : refused(reason)
+  }
+
+  #hold(from: PeerId, asked: RequestOf<'hold'>): JobReply {
+    const isConfirmed = this.#units.has(asked.unitId) || this.#confirming.has(asked.unitId)
+    // A repeated request must not take anything more, which would go uncharged.
+    return isConfirmed ? { type: 'held' } : this.resources.hold(from, asked)
   }
 
   async confirm(from: PeerId, { room, ...assignment }: RequestOf<'confirm'>): Promise<JobReply> {
     const unitId = unitIdOf(assignment.jobId, assignment.attempt, assignment.index)
     if (!room) return this.#confirm(from, unitId, assignment)
     if (this.#isOver(unitId)) return { type: 'given-up', reason: 'the unit has ended' }
-    const held = this.hold(from, { type: 'hold', unitId, ...room })
+    const held = this.#hold(from, { type: 'hold', unitId, ...room })
     if (held.type !== 'held') return held
     let reply: JobReply | undefined
     try {
@@ -150,6 +157,7 @@ export class UnitHost {
     if (!unit) return refused('the unit is not confirmed on this node')
     this.#require(unit, from)
     const isFirst = await unit.append(({ phase }) => (phase === 'confirmed' ? { type: 'starting' } : undefined))
+    this.resources.claims.started(unitId)
     if (isFirst) this.#runner.launch(unit)
     return unit.status.phase === 'released' ? refused('the unit was stopped') : { type: 'noted' }
   }

@@ -25,18 +25,18 @@ export class UnitReporter {
     if (unit.isReporting) return
     unit.isReporting = true
     const backoff = new Backoff(this.#context.runtime.rng, REPEAT_BACKOFF)
-    let answeredMs = this.#context.runtime.nowMs
+    const sinceMs = this.#context.runtime.nowMs
     try {
       while (!isFullyReported(unit)) {
         const isWaiting = unit.status.phase === 'confirmed'
         if (isWaiting) await unit.reporting.wait(CONFIRMED_ASK_MS)
         if (isWaiting && unit.status.phase !== 'confirmed') continue
         if (unit.status.phase === 'running') await this.#linger(unit)
-        if (await this.#send(unit)) {
-          answeredMs = this.#context.runtime.nowMs
-          backoff.reset()
-        } else if (isWaiting && this.#context.runtime.nowMs - answeredMs > CONFIRMED_MS_MAX) {
+        const isAnswered = await this.#send(unit)
+        if (unit.status.phase === 'confirmed' && this.#context.runtime.nowMs - sinceMs > CONFIRMED_MS_MAX) {
           await this.#actions.giveUp(unit, CONTROLLER_TIMEOUT_REASON)
+        } else if (isAnswered) {
+          backoff.reset()
         } else if (!isWaiting) {
           await unit.reporting.wait(backoff.next())
         }

@@ -90,6 +90,8 @@ export interface GridOptions {
   readonly publish?: Publisher['publish']
   /** Number of sites, which are assigned to machines round-robin. */
   readonly sitesCount?: number
+  /** Returns the member who answers for a node. Default: each node answers for itself. */
+  readonly sponsorOf?: (node: PeerId) => string
 }
 
 /** Options for submitting and watching a job. The watcher starts after `lateMs` and reconnects every `cutMs`. */
@@ -372,6 +374,7 @@ export class JobGrid {
       ...(!this.#logs && { jobs }),
       nodes: this.#nodesFor(self, env),
       check: this.#check,
+      sponsorOf: this.#options.sponsorOf,
       ...(this.#options.publish && { publisher: { publish: this.#options.publish, stop: () => {} } }),
       remoteEnd: (jobId) => this.#endOf(jobId, env),
       remoteProgress: (jobId) => this.#remoteView(jobId, env),
