@@ -3,6 +3,8 @@ import { hc } from 'hono/client'
 import { loadSubmitJob, type Job, type JobApp, type JobAction } from './aem/index.ts'
 import { loadFileClient, type FileApp, type FileBytes } from './xfs/index.ts'
 import {
+  fetchStatus,
+  fetchSubmitNode,
   findStream,
   keyringOf,
   nativeResponse,
@@ -95,7 +97,10 @@ export async function connect(options: ConnectOptions = {}): Promise<RoostClient
     find: (query, findOptions) => findStream(fetch, query, findOptions),
     submit: async (description, { directory, yes, volumes, secrets } = {}) => {
       const submitJob = await loadSubmitJob()
-      return submitJob(context, { raw: description, directory, yes, volumes, secrets })
+      let chosen: Promise<string> | undefined
+      const submitNode = (): Promise<string> =>
+        (chosen ??= fetchStatus(fetch).then((status) => fetchSubmitNode(fetch, status)))
+      return submitJob({ ...context, submitNode }, { raw: description, directory, yes, volumes, secrets })
     },
     wish: async (what, id, more = {}) => {
       const body = await signed(`job.${what}`, { jobId: id, ...more })

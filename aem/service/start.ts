@@ -75,6 +75,7 @@ import {
 } from './staging/index.ts'
 import { endJobsOfRemovedMembers } from './removed-members.ts'
 import { UsageSync } from './usage-sync.ts'
+import { ClientJobs } from './client-jobs.ts'
 
 /** Starts the job plugin by connecting `aem/protocol` to this machine's disks, processes and network. */
 export async function startJobs(host: Host): Promise<RunningPlugin> {
@@ -105,6 +106,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     agent.findController(jobId, search),
   )
   const check = checkWith(trust)
+  const client = host.isClient ? new ClientJobs(host, controllers) : undefined
   if (!localJobs.isClosed) await forgetOldJobs(localJobs, { wallMs: host.runtime.wallMs, log })
 
   const fetchInput = inputFetcher({ self, inputs, controllers, controllerOf: (origin) => agent.controllerOf(origin) })
@@ -215,7 +217,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   const agent: JobAgent = new JobAgent(ports, { ...leaseOf(host), statementBytesMax })
   const records = new DirectoryPublisher(host, agent, controllers)
   const notifier = new Notifier({ host, service: agent, store: cursorStore, mailCommand })
-  const env: CallEnv<JobRequest, JobReply> = host.serve(jobWire, agent)
+  const env: CallEnv<JobRequest, JobReply> = host.serve(jobWire, client ?? agent)
   const remoteJobs = new RemoteJobs({ agent, controllers, env, hints: host.events })
   const logGroups = new LogGroups({
     host,
@@ -247,6 +249,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     ...resultSettings,
     ...keep,
     jobs: { show: (prefix, call) => jobs.show(prefix, call) },
+    client,
     localUnitIds: () => ports.units.list(),
   })
   await agent.start(env)
@@ -292,12 +295,12 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   const jobs = new JobApi(api, resolver)
   const localUnits = new LocalUnitApi(api)
   const { nodes, runtime } = host
-  const watch = new TopSampler({ self, gpus, nodes, agent, launcher, controllers })
+  const watch = new TopSampler({ self, isClient: host.isClient, gpus, nodes, agent, launcher, controllers })
   const { crypto } = runtime
   const usageSync = new UsageSync({ self, ledger, controllers, crypto, runtime, log, kept: () => logGroups.kept })
   const accounts = new UsageAccounts({ ledger, controllers, crypto, vo: trust.vo })
   const explainer = new JobExplainer({ self, nodes, runtime, agent, logGroups, controllers, jobs, localUnits })
-  return {
+  const running = {
     routes: asRoutes(
       jobRoutes({
         limits: { statementBytesMax },
@@ -338,4 +341,5 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
       await database.close()
     },
   }
+  return client ? { routes: client.forwarding(running.routes), stop: running.stop } : running
 }

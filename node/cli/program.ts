@@ -50,6 +50,7 @@ export function createProgram(session: Session): Command {
     .description('start the daemon, creating a grid if this machine is not in one')
     .addHelpText('after', examples('up --detach', 'up --grid lab --name lab-1'))
     .addOption(new Option('--join <ticket>', 'join a grid with this ticket (`env` reads $ROOST_TICKET)'))
+    .addOption(clientOption())
     .addOption(new Option('--grid <name>', 'the name of a new grid').conflicts('join'))
     .addOption(setting('name', '<name>'))
     .addOption(setting('listen', '<addresses>'))
@@ -87,8 +88,12 @@ export function createProgram(session: Session): Command {
   program
     .command('join')
     .description('join a grid with a ticket and start the daemon')
-    .addHelpText('after', examples('join TICKET --name lab-2', 'join --ticket-file /etc/roost/ticket'))
+    .addHelpText(
+      'after',
+      examples('join TICKET --name lab-2', 'join --client TICKET', 'join --ticket-file /etc/roost/ticket'),
+    )
     .argument('[ticket]', 'the ticket printed by `roost invite` (default: $ROOST_TICKET)')
+    .addOption(clientOption())
     .option('--ticket-file <file>', 'read the ticket from a file (`-` reads standard input)')
     .addOption(setting('name', '<name>'))
     .addOption(setting('listen', '<addresses>'))
@@ -268,6 +273,11 @@ function termOf(command: Command): string {
 /** Collects the values of a repeatable flag. */
 function collect(value: string, before: readonly string[] = []): readonly string[] {
   return [...before, value]
+}
+
+function clientOption(): Option {
+  const about = 'join as a client, which submits jobs and uses files, but runs and stores nothing'
+  return new Option('--client', about).conflicts(['cores', 'memory', 'gpus', 'disk', 'when', 'announce'])
 }
 
 function setting(key: SettingKey, value: string): Option {

@@ -76,6 +76,9 @@ export function createSession(host: CommandLineHost, globals: Globals, warnings?
     location,
     fetch: async (input, init) => (await daemonFetch())(input, init),
     node: async () => (await status()).id,
+    submitNode: once(async () =>
+      (await import('../client/index.ts')).fetchSubmitNode(await daemonFetch(), await status()),
+    ),
     sign: async (action, body) => (await signer())({ action, body }),
     keys: {
       get: async (name) => (await keyring()).get(name),

@@ -3,7 +3,7 @@ export { linesOf } from './lines.ts'
 export { keyringOf } from './keyring.ts'
 export { requestInvite } from './invite.ts'
 export { describeProcess, isSameProcess, type ProcessIdentity } from './process-identity.ts'
-export { fetchStatus, signAsUser, signerFor } from './sign.ts'
+export { fetchStatus, fetchSubmitNode, signAsUser, signerFor } from './sign.ts'
 export { socketFetch, type SocketFetchOptions } from './socket-fetch.ts'
 export {
   DAEMON_NODE_FLAGS,

@@ -21,6 +21,11 @@ export async function signerFor(
   return (statement) => signStatement(user, grid.fingerprint, statement)
 }
 
+/** Returns the node for which to sign a submission: the daemon's own or, on a client, its gateway. */
+export async function fetchSubmitNode(fetch: Fetch, { id, isClient }: Status): Promise<string> {
+  return isClient ? ((await (await fetch('/gateway')).json()) as { id: string }).id : id
+}
+
 /** Fetches the daemon's status, which identifies its node and grid. */
 export async function fetchStatus(fetch: Fetch): Promise<Status> {
   return (await (await fetch('/status', { signal: AbortSignal.timeout(STATUS_TIMEOUT_MS) })).json()) as Status

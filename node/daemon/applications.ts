@@ -32,7 +32,14 @@ const PER_UNIT_COUNT_MAX = 16
 const RESOLVE_MS = 5_000
 const KNOWN_MS = 250
 
+const NO_RECORDS = {
+  answer(): never {
+    throw new RoostError('DENIED', 'this machine is a client, which stores no records')
+  },
+}
+
 export interface ApplicationParts {
+  readonly isClient?: boolean
   readonly data: DataDirectory
   readonly network: Network
   readonly discovery: Discovery
@@ -73,7 +80,7 @@ export class DaemonApplications {
       },
       network.runtime,
     )
-    this.#directory.start(network.serve(applicationsWire, this.#directory))
+    this.#directory.start(network.serve(applicationsWire, parts.isClient ? NO_RECORDS : this.#directory))
   }
 
   /** Starts serving the directory and resumes the publications of the previous run. */

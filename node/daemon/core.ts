@@ -85,6 +85,7 @@ export class DaemonCore implements Core {
       addresses: [...network.addresses()],
       reach: describeReach(network.reach(), this.#parts).state,
       api: about.api(),
+      ...(this.#parts.client && { isClient: true, gateway: this.#parts.client.lastGateway?.name }),
       grid: {
         name: vo.name,
         fingerprint: vo.fingerprint,
@@ -98,14 +99,25 @@ export class DaemonCore implements Core {
     }
   }
 
-  /** Returns this node, followed by the others sorted by name. */
+  /** Returns this node, unless it is a client, followed by the others sorted by name. */
   nodes(): readonly NodeReport[] {
-    const [own, ...others] = this.#parts.discovery.list()
-    const byName = others.toSorted(
-      (one, other) => one.name.localeCompare(other.name, 'en', { numeric: true }) || (one.id < other.id ? -1 : 1),
-    )
-    return [own!, ...byName].map((node) => report(node))
+    const isOther = ({ id }: NodeInfo): number => Number(id !== this.#parts.network.self)
+    const sorted = this.#parts.discovery
+      .list()
+      .toSorted(
+        (one, other) =>
+          isOther(one) - isOther(other) ||
+          one.name.localeCompare(other.name, 'en', { numeric: true }) ||
+          (one.id < other.id ? -1 : 1),
+      )
+    return sorted.map((node) => report(node))
   }
+
+  async gateway(): Promise<string> {
+    return this.#parts.client?.gateway() ?? this.#parts.network.self
+  }
+
+  readonly search: Core['search'] = (query, options) => this.#parts.discovery.find(query, options)
 
   async node(idOrName: string): Promise<NodeReport> {
     const node = this.#resolve(idOrName)

@@ -28,6 +28,7 @@ import { startIdleGc } from './idle-gc.ts'
 import { Tunnels } from './tunnels.ts'
 import { startPeriodicTasks } from './periodic-tasks.ts'
 import { openApiListeners, type ApiListeners } from './api-listeners.ts'
+import { clientSurface, readClientMode, saveClientMode } from '../gateway/index.ts'
 
 /** How long leave messages have to reach peers before connections close. */
 const GOODBYE_MS = 300
@@ -36,6 +37,9 @@ const DRAIN_MS_MAX = 8_000
 
 /** The owner of replica groups' publications. It is not a valid plugin name, so it cannot collide with one. */
 const GROUPS_OWNER = 'roost:groups'
+
+/** A client opens no port for peers, and has nothing to advertise. */
+const CLIENT_OPTIONS = { listen: [], announce: [], sensors: {}, software: [] } as const
 
 export interface DaemonDependencies {
   readonly log: Logger
@@ -70,14 +74,16 @@ export async function startDaemon(options: DaemonOptions, dependencies: DaemonDe
 }
 
 async function start(
-  options: DaemonOptions,
+  given: DaemonOptions,
   dependencies: DaemonDependencies,
   cleanups: (() => void | Promise<void>)[],
 ): Promise<Daemon> {
   const { log } = dependencies
   const startedAtMs = Date.now()
-  const data = await openDataDirectory(options.dataDir)
+  const data = await openDataDirectory(given.dataDir)
   cleanups.push(() => data.close())
+  const isClient = await readClientMode(given)
+  const options: DaemonOptions = { ...given, isClient, ...(isClient && CLIENT_OPTIONS) }
   const nodeKey = await loadOrCreateKey(data.file('node.key'))
   const runtime = createRuntime(nodeKey)
   // Names come from discovery, which starts after the network.
@@ -86,6 +92,7 @@ async function start(
   const { vo, network, link, labels, contacts } = await enterGrid(options, { data, nodeKey, runtime, log, peerName })
   cleanups.push(() => link.stop())
   cleanups.push(() => network.stop())
+  await saveClientMode(data.path, isClient)
 
   const stateStore = new NodeStateStore(data, log)
   const policy = new GridPolicy(
@@ -98,7 +105,8 @@ async function start(
   cleanups.push(() => self.gpus.stop())
   await self.load()
   if (Object.keys(labels).length > 0) await self.change({ set: labels, removed: [] })
-  const discovery = await startDiscovery({ name: options.name, contacts, self, stateStore, network, log })
+  const { discovery, client, stop } = await startDiscovery({ options, contacts, self, stateStore, network, vo, log })
+  cleanups.push(stop)
   knownNodes = discovery
   link.useDiscovery(discovery)
   self.gpus.watch(() => discovery.update({ attributes: self.attributes() }))
@@ -108,9 +116,10 @@ async function start(
   cleanups.push(() => sensors.stop())
   cleanups.push(startPeriodicTasks({ discovery, network, link, self, log }))
 
-  const applications = await DaemonApplications.start({ data, network, discovery, trust: vo.trust, log })
+  const applications = await DaemonApplications.start({ isClient, data, network, discovery, trust: vo.trust, log })
   cleanups.push(() => applications.stop())
   const groups = new DaemonGroups({
+    isClient,
     network,
     applications: applications.of({ type: 'plugin', plugin: GROUPS_OWNER }),
     database: await GroupDatabase.open(data.file('groups'), log),
@@ -135,6 +144,7 @@ async function start(
       dataDir: data.path,
       network,
       nodes: discovery,
+      gateway: client && (() => client.gateway()),
       trust: vo.trust,
       policy,
       maintenance,
@@ -154,6 +164,7 @@ async function start(
   const intake = new Intake()
   let listeners: ApiListeners | undefined
   const core = new DaemonCore({
+    client,
     link,
     discovery,
     network,
@@ -180,7 +191,14 @@ async function start(
     requireRole: (caller, role) => requireRole(vo.roster.view, caller.member ?? vo.member, role),
   })
   served.resolve(surface)
-  listeners = await openApiListeners(surface, { data, network, intake, apiPort: options.apiPort, log, vo })
+  listeners = await openApiListeners(client ? clientSurface(surface, client, log) : surface, {
+    data,
+    network,
+    intake,
+    apiPort: options.apiPort,
+    log,
+    vo,
+  })
   cleanups.push(() => listeners.close())
   cleanups.push(startIdleGc(log))
   return runningDaemon({

@@ -4,20 +4,39 @@ import type { Network } from '../net/index.ts'
 import type { JoinedGrid } from './grid.ts'
 import type { NodeStateStore } from './state-store.ts'
 import type { SelfDescription } from './self-description.ts'
+import { startClientDiscovery, type ClientDiscovery } from '../gateway/index.ts'
+import type { DaemonOptions } from './options.ts'
+
+interface DiscoveryParts {
+  readonly options: Pick<DaemonOptions, 'name' | 'isClient' | 'plugins'>
+  readonly contacts: JoinedGrid['contacts']
+  readonly self: SelfDescription
+  readonly stateStore: NodeStateStore
+  readonly network: Network
+  readonly vo: JoinedGrid['vo']
+  readonly log: Log
+}
+
+/** Starts discovery: by gossip on a node, and through a gateway on a client, for which it is also returned as `client`. */
+export async function startDiscovery(
+  parts: DiscoveryParts,
+): Promise<{ discovery: Discovery; client?: ClientDiscovery; stop: () => void }> {
+  const { options, contacts: seeds, stateStore, network, vo } = parts
+  // Gossip stops with the network.
+  if (!options.isClient) return { discovery: await startGossip(parts), stop: () => {} }
+  const plugins = ['aem', 'xfs'].filter((name) => name in options.plugins)
+  const started = startClientDiscovery(
+    { network, vo, store: (kept) => void stateStore.saveDiscovery(kept) },
+    { name: options.name, seeds, plugins, kept: await stateStore.discovery() },
+  )
+  return { ...started, client: started.discovery }
+}
 
 /**
  * Connects discovery to the real network. Descriptors supply dial addresses, lost connections trigger probes, and
  * rejected messages count against the sender's score.
  */
-export async function startDiscovery(parts: {
-  readonly name: string
-  readonly contacts: JoinedGrid['contacts']
-  readonly self: SelfDescription
-  readonly stateStore: NodeStateStore
-  readonly network: Network
-  readonly log: Log
-}): Promise<Discovery> {
-  const { name, contacts, self, stateStore, network, log } = parts
+async function startGossip({ options, contacts, self, stateStore, network, log }: DiscoveryParts): Promise<Discovery> {
   const discovery = createDiscovery(
     {
       host: network,
@@ -29,7 +48,7 @@ export async function startDiscovery(parts: {
       },
     },
     {
-      name,
+      name: options.name,
       addresses: network.addresses(),
       attributes: self.attributes(),
       seeds: contacts.filter(({ peer }) => peer !== network.self),

@@ -59,6 +59,7 @@ export async function enterGrid(
       listen: options.listen.map((address) => multiaddrOf(address, options.port)),
       announce: options.announce ?? [],
       store: data.db,
+      isClient: options.isClient === true,
     },
     { admission, runtime, vo: () => entered().fingerprint, log, peerName },
   )

@@ -7,14 +7,14 @@ import type { Vo } from '../vo/index.ts'
 import { checkCertificate } from './certificate-check.ts'
 import { checkMembership } from './membership-check.ts'
 import type { RosterLink } from './roster-link.ts'
-import { checkReach } from './net-check.ts'
+import { checkReach, type NetCheckDependencies } from './net-check.ts'
 import type { Sensors } from '../sensors/index.ts'
 import { checkRefusals } from './refusals.ts'
 
 type Check = DoctorReply['checks'][number]
 
 /** The daemon components that the health checks inspect. */
-export interface HealthDependencies {
+export interface HealthDependencies extends NetCheckDependencies {
   readonly discovery: Discovery
   readonly network: Network
   readonly vo: Vo
@@ -40,8 +40,7 @@ const FREE_BYTES_FAIL = 16 * 1024 ** 2
 export async function checkHealth(parts: HealthDependencies): Promise<DoctorReply> {
   return {
     checks: [
-      checkListening(parts),
-      checkPeers(parts),
+      ...(parts.client ? [] : [checkListening(parts), checkPeers(parts)]),
       checkReach(parts),
       ...checkBans(parts),
       checkRefusals(parts),

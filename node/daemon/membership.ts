@@ -187,7 +187,7 @@ export class DaemonMembership implements VoSurface {
     const holdsRecovery = isFirst && !view.appointments[0]?.isBackup
     const others = discovery
       .list()
-      .slice(1)
+      .filter(({ id }) => id !== vo.certificates.node.id)
       .filter(({ id }) => !keys.includes(id) && view.standingOf('node', id) !== 'revoked')
     const cases: [readonly PeerId[], string][] = [
       [

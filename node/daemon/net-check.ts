@@ -1,14 +1,18 @@
 import type { Discovery, PeerId } from '../../overlay/index.ts'
 import type { Network, Reach } from '../net/index.ts'
 import type { DoctorReply, NetCheck } from '../surface/index.ts'
+import type { ClientDiscovery } from '../gateway/index.ts'
 
 export interface NetCheckDependencies {
   readonly discovery: Discovery
   readonly network: Network
+  /** Set on a client. */
+  readonly client?: ClientDiscovery | undefined
 }
 
 /** Describes how other nodes reach this one, with a hint if that could be improved. */
-export function describeReach(reach: Reach, { discovery, network }: NetCheckDependencies): NetCheck {
+export function describeReach(reach: Reach, { discovery, network, client }: NetCheckDependencies): NetCheck {
+  if (client) return describeClient(client.lastGateway?.name)
   const nameOf = (id: PeerId): string => discovery.get(id)?.name ?? id
   const othersCount = discovery.list().filter(({ id, state }) => id !== network.self && state !== 'left').length
   const { addresses, relays, witnesses, relayedPeersCount } = reach
@@ -39,6 +43,12 @@ export function checkReach(parts: NetCheckDependencies): DoctorReply['checks'][n
     detail: `${state}: ${detail}`,
     ...(hint !== undefined && { hint }),
   }
+}
+
+function describeClient(gateway: string | undefined): NetCheck {
+  const none = { addresses: [], relays: [], relayedPeersCount: 0, witnesses: [] }
+  if (gateway !== undefined) return { ...none, state: 'client', detail: `only dials out; its gateway is ${gateway}` }
+  return { ...none, state: 'cut-off', ...describeState({ state: 'cut-off', witnesses: [] }, true, []) }
 }
 
 function describeState(

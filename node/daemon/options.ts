@@ -20,6 +20,8 @@ export interface DaemonOptions {
   readonly apiPort: number
   /** A ticket to redeem at start-up. Without a ticket or saved credentials, the daemon creates a new grid. */
   readonly ticket?: string
+  /** Whether to join as a client. Without a ticket, the daemon keeps the mode in which it joined. */
+  readonly isClient?: boolean
   /** The name of a new grid. Default: a generated name. */
   readonly gridName?: string
   /** The plugins to run, by built-in or package name, with their settings. */

@@ -23,6 +23,8 @@ export interface PluginHostingDependencies {
   readonly dataDir: string
   readonly network: Network
   readonly nodes: Nodes
+  /** Set on a client. */
+  readonly gateway?: Host['gateway']
   readonly trust: Trust
   readonly policy: Omit<Policy, 'demand'>
   readonly maintenance: Maintenance
@@ -69,6 +71,7 @@ export async function leaseHost(
     log: dependencies.log.child({ plugin: plugin.name }),
     runtime: network.runtime,
     surroundings: network.runtime,
+    ...(dependencies.gateway && { isClient: true, gateway: dependencies.gateway }),
     nodes: {
       list: () => nodes.list(),
       get: (id) => nodes.get(id),

@@ -6,3 +6,5 @@ export const SOCKET_NAME = 'roost.sock'
 export const TOKEN_NAME = 'api.token'
 /** The log of a detached daemon. */
 export const LOG_NAME = 'daemon.log'
+/** Exists if this machine is a client. It is deleted with the credentials. */
+export const CLIENT_MARKER = 'vo/client'

@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 
 /** The inputs that determine the default paths. */
@@ -29,6 +30,17 @@ export function configDirectoryPath(explicit?: string, from: PathEnvironment = o
   return (
     explicit || from.env['ROOST_CONFIG_DIR'] || inHome(from, 'XDG_CONFIG_HOME', '.config') || SYSTEM_CONFIG_DIRECTORY
   )
+}
+
+/** Returns the default context's data directory, and the directory that holds those of the other contexts. */
+export function contextDataRoots(env: PathEnvironment['env']): readonly [string, string] {
+  const first = dataDirectoryPath(undefined, { env: { ...env, ROOST_DATA: undefined }, uid: process.getuid?.() })
+  return [first, `${first}-contexts`]
+}
+
+/** Returns whether a data directory holds the credentials for a grid. */
+export function hasGrid(dataDir: string): boolean {
+  return existsSync(join(dataDir, 'vo', 'node.crt'))
 }
 
 function inHome({ env, uid }: PathEnvironment, variable: string, fallback: string): string | undefined {

@@ -230,7 +230,10 @@ class Libp2pNetwork implements Network {
     })
   }
 
-  async start({ listen, announce = [] }: NetworkOptions, { admission, log }: NetworkDependencies): Promise<void> {
+  async start(
+    { listen, announce = [], isClient = false }: NetworkOptions,
+    { admission, log }: NetworkDependencies,
+  ): Promise<void> {
     const { libp2p } = this.#node
     await this.#gate.attach(libp2p)
     const streams = (count: number) => ({
@@ -266,7 +269,7 @@ class Libp2pNetwork implements Network {
     for (const protocol of await dropUndeclaredProtocols(libp2p))
       log.error({ protocol }, 'not serving a protocol that does not declare who may use it')
     this.#directory.start()
-    this.#reachability.start(announce)
+    this.#reachability.start(announce, { usesRelays: !isClient })
     this.#sleepDetector.start()
     this.#pruner.start()
     this.#keepalive.start(() => libp2p.getConnections())

@@ -36,6 +36,8 @@ const CREATE_POLL_MS = 10
 const FOUND_COUNT_MAX = 1_000
 
 export interface DaemonGroupsParts {
+  /** Whether this machine is a client, which uses groups but hosts no replicas. */
+  readonly isClient?: boolean
   readonly network: ProtocolHost
   readonly applications: ApplicationDirectory
   readonly database: GroupDatabase
@@ -69,6 +71,7 @@ export class DaemonGroups {
     return {
       register: async (kind, make) => {
         checkName(kind)
+        if (this.#parts.isClient) return
         if (this.#kinds.has(kind))
           throw new RoostError('CONFLICT', `another plugin has registered the group kind ${kind}`)
         this.#kinds.set(kind, make)
@@ -140,6 +143,7 @@ export class DaemonGroups {
     const { database, applications, network } = this.#parts
     const name = { kind: checkName(named.kind), name: checkName(named.name) }
     const fullName = applicationOf(name)
+    if (this.#parts.isClient) throw new RoostError('DENIED', `a client cannot host group ${fullName}`)
     const make = this.#kinds.get(name.kind)
     if (make === undefined) throw new RoostError('USAGE', `no plugin has registered the group kind ${name.kind}`)
     const isHere = database.list().some(({ group }) => applicationOf(parseGroupId(group)!) === fullName)

@@ -9,6 +9,9 @@ export const CORE_ACCESS: AccessTable = {
   'GET /nodes/{id}': { callers: LOCAL_OR_PEER },
   'GET /members': { callers: LOCAL_OR_PEER },
   'POST /find': { callers: LOCAL_OR_PEER },
+  'GET /gateway': { callers: LOCAL },
+  'GET /gateway/nodes': { callers: ['peer'] },
+  'POST /gateway/search': { callers: ['peer'] },
 
   // This machine. Its owner needs no role, and keeps control of it after a revocation.
   'PUT /labels': { callers: ['owner'] },

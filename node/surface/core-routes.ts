@@ -1,5 +1,5 @@
 import { createRoute, OpenAPIHono, z } from '@hono/zod-openapi'
-import type { Caller, RouteBindings } from '../../overlay/contract/index.ts'
+import type { Caller, RouteBindings, Nodes } from '../../overlay/contract/index.ts'
 import { RoostError } from '../../overlay/index.ts'
 import {
   doctorReplySchema,
@@ -35,6 +35,9 @@ import { findLines, JSON_LINES } from './find-lines.ts'
 export interface Core {
   status(): Status
   nodes(): readonly NodeReport[]
+  /** Returns the node that accepts this machine's jobs. */
+  gateway(): Promise<string>
+  readonly search: Nodes['find']
   members(): { readonly id: string; readonly name: string }[]
   /** Returns a node by name, id or unique id prefix, with its dynamic attributes if it responds. */
   node(id: string): Promise<NodeReport>

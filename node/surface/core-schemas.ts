@@ -24,9 +24,9 @@ export const errorSchema = z
   })
   .openapi('Error')
 
-const reachStateSchema = z.enum(['reachable', 'relayed', 'cut-off', 'unknown']).openapi({
+const reachStateSchema = z.enum(['reachable', 'relayed', 'cut-off', 'unknown', 'client']).openapi({
   description:
-    '`reachable`: peers can dial this node. `relayed`: they connect through a relay. `cut-off`: they cannot connect. `unknown`: no peer has tested it yet.',
+    '`reachable`: peers can dial this node. `relayed`: they connect through a relay. `cut-off`: they cannot connect. `unknown`: no peer has tested it yet. `client`: a connected client, which only dials out.',
 })
 
 const maintenanceWindowSchema = z
@@ -96,6 +96,8 @@ export const statusSchema = z
     dataDir: z.string(),
     addresses: z.array(z.string()),
     reach: reachStateSchema,
+    isClient: z.boolean().optional().openapi({ description: 'True if this machine joined with `--client`.' }),
+    gateway: z.string().optional().openapi({ description: "The name of a connected client's gateway." }),
     api: z.string().openapi({ description: 'The loopback URL. Its bearer token is in the data directory.' }),
     grid: z.object({
       name: z.string(),

@@ -22,6 +22,8 @@ export type {
   PolicyReport,
   Status,
 } from './core-schemas.ts'
+export { errorResponse } from './error-response.ts'
+export { gatewayResultSchema, gatewayViewSchema, type GatewaySearch, type GatewayView } from './gateway-routes.ts'
 export { httpStatus } from './http-status.ts'
 export {
   bearerCaller,

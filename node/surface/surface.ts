@@ -9,6 +9,7 @@ import { applicationRoutes, type ApplicationSurface } from './application-routes
 import { coreRoutes, type Core } from './core-routes.ts'
 import { errorResponse, routeNotFound } from './error-response.ts'
 import { voRoutes, type VoSurface } from './vo-routes.ts'
+import { gatewayRoutes } from './gateway-routes.ts'
 
 /** The size limit for a request body, except on a plugin's streaming routes (`Routes.isStream`). */
 export const REQUEST_BYTES_MAX = 8 * 1024 * 1024
@@ -117,7 +118,10 @@ function isStream(
 
 /** Returns all routes that do not belong to a plugin. */
 function ownRoutes(core: Core, applications: ApplicationSurface, vo: VoSurface) {
-  return coreRoutes(core).route('/', applicationRoutes(applications)).route('/', voRoutes(vo))
+  return coreRoutes(core)
+    .route('/', applicationRoutes(applications))
+    .route('/', gatewayRoutes(core))
+    .route('/', voRoutes(vo))
 }
 
 export type CoreRoutes = ReturnType<typeof ownRoutes>

@@ -19,6 +19,8 @@ export interface CommandContext {
   readonly fetch: Fetch
   /** Returns the daemon's node id. The lookup is cached and shared with `sign`. */
   node(): Promise<PeerId>
+  /** Returns the node for which to sign a submission: `node()`, or a client's gateway. It is the same throughout a command. */
+  readonly submitNode?: () => Promise<PeerId>
   /** Signs a request as the user. Throws `NOT_MEMBER` if the user has no key or certificate for this grid. */
   sign(action: string, body: Plain): Promise<SignedStatement>
   readonly keys: Keyring

@@ -98,6 +98,10 @@ export interface Host extends ProtocolHost {
   /** The settings under `plugins.<name>` or under the package's name. Default: `{}`. */
   readonly config: Readonly<Record<string, unknown>>
   readonly log: Log
+  /** Whether this machine is a client. It is then not in `nodes.list()`, hosts no replicas and serves no peers. */
+  readonly isClient?: boolean
+  /** On a client, returns the node that acts for it. Throws `PEER_UNREACHABLE` while the client is offline. */
+  readonly gateway?: () => Promise<PeerId>
   readonly nodes: Nodes
   readonly directory: Directory
   readonly groups: Groups

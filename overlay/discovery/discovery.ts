@@ -108,6 +108,14 @@ export interface Discovery extends Nodes {
   own(): Descriptor
   /** Changes this node's descriptor and announces it immediately. Throws `ATTRIBUTE_INVALID`. */
   update(fields: { name?: string; addresses?: readonly string[]; attributes?: Attributes }): void
+  /** Announces a graceful leave. Wait briefly before closing the connections. */
+  leave(): void
+  /** Returns the state to persist for the next run. */
+  kept(): Plain
+}
+
+/** Discovery on a node that takes part in gossip, which a client does not. */
+export interface GossipDiscovery extends Discovery {
   /** Adds bootstrap contacts. */
   seed(contacts: readonly Contact[]): void
   /**
@@ -125,10 +133,6 @@ export interface Discovery extends Nodes {
   /** Statistics about this node's selection tables. */
   readonly selectionState: SelectionState
   readonly secureSamplingState: SecureSamplingState
-  /** Announces a graceful leave. Wait briefly before closing the connections. */
-  leave(): void
-  /** Returns the state to persist for the next run. */
-  kept(): Plain
 }
 
 export interface SelectionState {
@@ -148,7 +152,7 @@ export interface SelectionState {
 }
 
 /** Mounts and connects peer sampling, secure sampling, membership, selection and live queries. */
-export function createDiscovery(dependencies: DiscoveryDependencies, options: DiscoveryOptions): Discovery {
+export function createDiscovery(dependencies: DiscoveryDependencies, options: DiscoveryOptions): GossipDiscovery {
   return new MountedDiscovery(dependencies, options)
 }
 
@@ -158,7 +162,7 @@ export function createDiscovery(dependencies: DiscoveryDependencies, options: Di
  * are removed from selection and the views. Other descriptors go directly to selection. Random nodes come from secure
  * sampling once it is available.
  */
-class MountedDiscovery implements Discovery {
+class MountedDiscovery implements GossipDiscovery {
   readonly #runtime: Runtime
   readonly #store: (kept: Plain) => void
   readonly #onEvent: (event: DiscoveryEvent) => void

@@ -5,6 +5,7 @@ export {
   type DiscoveryDependencies,
   type DiscoveryEvent,
   type DiscoveryOptions,
+  type GossipDiscovery,
 } from './discovery.ts'
 export type {
   Candidate,

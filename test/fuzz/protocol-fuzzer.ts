@@ -6,7 +6,7 @@ import {
   seededRng,
   type CallEnv,
   type Descriptor,
-  type Discovery,
+  type GossipDiscovery,
   type DiscoveryOptions,
   type Env,
   type PeerId,
@@ -75,7 +75,7 @@ const LABEL = 'Honest'
 interface Attacker {
   readonly id: PeerId
   readonly forger: Forger
-  readonly discovery: Discovery
+  readonly discovery: GossipDiscovery
   readonly envs: ReadonlyMap<string, Env<unknown, unknown, unknown>>
   readonly calls: ReadonlyMap<string, CallEnv<unknown, unknown>>
 }
@@ -89,7 +89,7 @@ export class ProtocolFuzzer {
   amplification = 0
   readonly #options: Required<ProtocolFuzzerOptions>
   readonly #rng: Rng
-  readonly #honest = new Map<PeerId, Discovery>()
+  readonly #honest = new Map<PeerId, GossipDiscovery>()
   readonly #attackers: Attacker[] = []
   readonly #templates = new Templates()
   /** Every descriptor ever signed, keyed by node, sequence number and content. */
@@ -202,7 +202,7 @@ export class ProtocolFuzzer {
     index: number,
     attributes: DiscoveryOptions['attributes'],
     seedId: PeerId | undefined,
-  ): Discovery {
+  ): GossipDiscovery {
     return createDiscovery(
       {
         host,
@@ -313,8 +313,9 @@ export class ProtocolFuzzer {
     )
   }
 
-  async #ask(discovery: Discovery, where: string): Promise<readonly PeerId[]> {
-    const find = (): ReturnType<Discovery['find']> => discovery.find({ where, count: 1_000 }, { timeoutMs: 10_000 })
+  async #ask(discovery: GossipDiscovery, where: string): Promise<readonly PeerId[]> {
+    const find = (): ReturnType<GossipDiscovery['find']> =>
+      discovery.find({ where, count: 1_000 }, { timeoutMs: 10_000 })
     return (await this.simulation.runTask(find, 20_000)).candidates.map(({ id }) => id)
   }
 

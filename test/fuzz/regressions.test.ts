@@ -3,7 +3,7 @@ import {
   createDiscovery,
   samplingWire,
   selectionWire,
-  type Discovery,
+  type GossipDiscovery,
   type Env,
   type PeerId,
   type ProtocolHost,
@@ -65,8 +65,8 @@ function addNode(
   name: string,
   seed?: PeerId,
   andThen: Another = () => undefined,
-): { readonly id: PeerId; readonly discovery: () => Discovery } {
-  let discovery: Discovery | undefined
+): { readonly id: PeerId; readonly discovery: () => GossipDiscovery } {
+  let discovery: GossipDiscovery | undefined
   const id = simulation.addNode({
     mount: (node) => {
       discovery = createDiscovery(

@@ -49,7 +49,15 @@ export class Members {
     throw new RoostError('SIGNATURE_REQUIRED', `requests for volume ${volume} must be signed`)
   }
 
-  #signerOf(volume: string, text: string): Member {
+  /** Throws unless a member has signed the request for the peer that sends it. */
+  requireSignedForPeer(volume: string, { env, req }: Context<RouteBindings>): void {
+    const statement = req.header(STATEMENT_HEADER)
+    if (statement === undefined)
+      throw new RoostError('SIGNATURE_REQUIRED', `requests for volume ${volume} must be signed`)
+    this.#signerOf(volume, statement, env.caller.peer)
+  }
+
+  #signerOf(volume: string, text: string, node: string = this.#runtime.self): Member {
     const signed = this.#read.get(text) ?? read(text)
     const { id } = this.#trust.check(signed, USE_ACTION, { fresh: false })
     const { atMs, nonce, body } = signed.statement
@@ -57,11 +65,11 @@ export class Members {
     if (ageMs > STATEMENT_AGE_MS_MAX || -ageMs > STATEMENT_AHEAD_MS_MAX)
       throw new RoostError('STATEMENT_STALE', 'the signed request has expired or is dated in the future')
     const use = readBody(body, 'body')
-    if (use.volume !== volume || use.node !== this.#runtime.self)
+    if (use.volume !== volume || use.node !== node)
       throw new RoostError('DENIED', `the request was not signed for volume ${volume} on this node`)
     this.#read.set(text, signed)
     if (this.#read.size > READ_COUNT_MAX) this.#read.delete(this.#read.keys().next().value!)
-    return { id, word: { ...use, atMs, nonce, signature: signed.signature } }
+    return { id, statement: text, word: { ...use, atMs, nonce, signature: signed.signature } }
   }
 }
 

@@ -37,6 +37,7 @@ import { transferRoutes, Transfers } from './transfers/index.ts'
 import { TemporaryUrls } from './temporary-urls.ts'
 import { VolumeMaintenance } from './maintenance.ts'
 import { maintenanceRoutes } from './maintenance-routes.ts'
+import { catalogCreatorOf, clientCatalogRoutes } from './client-catalogs.ts'
 
 /** The default store capacity, as a fraction of the total size of its disk. */
 const SHARE = 0.5
@@ -44,12 +45,12 @@ const SHARE = 0.5
 /** Starts the file plugin by connecting the protocols in `xfs/protocol` to the local disk and the daemon's network. */
 export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
   const stopping = new AbortController()
-  const host = dataHost(pluginHost, stopping.signal)
+  const host = { ...dataHost(pluginHost, stopping.signal), createCatalogElsewhere: catalogCreatorOf(pluginHost) }
   pluginHost.policy.declare(FILES_POLICY_SCHEMA)
   const directory = join(pluginHost.dataDir, 'store')
   const volumes = new Volumes(host)
   const losses = new Losses(volumes)
-  const capacityBytes = await capacityOf(pluginHost)
+  const capacityBytes = pluginHost.isClient ? 0 : await capacityOf(pluginHost)
   const store = await openStore({
     directory,
     capacityBytes,
@@ -105,6 +106,7 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
         snapshotRoutes({ host, volumes, members }),
         transferRoutes({ transfers, members }),
         nameRoutes({ files, temporaryUrls, members }),
+        clientCatalogRoutes(volumes, members),
         groupRoutes({ host, volumes, members }),
       ],
       transport.routes,

@@ -19,7 +19,7 @@ import { encodeStatement } from './statement.ts'
 import { secretsInputs, secretValues } from './job-secrets.ts'
 import type { RegistryLogin } from '../../secrets/index.ts'
 
-type SubmitContext = Pick<CommandContext, 'fetch' | 'node' | 'sign' | 'keys'> &
+type SubmitContext = Pick<CommandContext, 'fetch' | 'node' | 'submitNode' | 'sign' | 'keys'> &
   Partial<Pick<CommandContext, 'output' | 'signal'>>
 
 export interface Submittable extends JobWithInputs {
@@ -94,7 +94,7 @@ export async function signJob(
   const grants = await grantVolumes(context, volumes ?? volumesOf(readDescription(raw)))
   const body = {
     // The signature binds the job to the node that will control it.
-    controller: await context.node(),
+    controller: await (context.submitNode ?? context.node)(),
     description: raw,
     inputs: files.map(({ name, bytes, sha256 }) => ({ name, bytes: bytes.length, sha256 })),
     ...(key !== undefined && { key }),
@@ -132,11 +132,14 @@ function grantVolumes(
 }
 
 /** Warns if the grid is too small to replicate the job log fully. */
-export function warnIfUnderReplicated({ output }: CommandContext, { copies, copiesWanted }: Submitted): void {
+export function warnIfUnderReplicated(
+  { output }: CommandContext,
+  { copies, copiesWanted, gateway = 'this machine' }: Submitted,
+): void {
   if (copies >= copiesWanted) return
   const now =
     copies === 1
-      ? 'the job log is stored only on this machine; if it goes down, the job waits and units on other machines are stopped'
+      ? `the job log is stored only on ${gateway}; if it goes down, the job waits and units on other machines are stopped`
       : `the job log is stored on ${copies} machines`
   output.progress(`${now} (${copiesWanted} replicas once the grid has enough machines)`, 'warning')
 }

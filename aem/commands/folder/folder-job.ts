@@ -3,7 +3,7 @@ import type { LocalInput } from '../../folder-scan/index.ts'
 import type { JobDescription, JobFields } from '../../protocol/index.ts'
 
 /** What sending a folder needs from its caller. The client library has no `output`, and is never prompted. */
-export type FolderContext = Pick<CommandContext, 'fetch' | 'node' | 'sign'> &
+export type FolderContext = Pick<CommandContext, 'fetch' | 'node' | 'submitNode' | 'sign'> &
   Partial<Pick<CommandContext, 'output' | 'signal'>>
 
 export interface FolderJob {

@@ -83,7 +83,7 @@ class Upload {
   }
 
   async run(): Promise<Snapshot> {
-    const controller = await this.#context.node()
+    const controller = await (this.#context.submitNode ?? this.#context.node)()
     for (const { file } of this.#job.yes ? [] : this.#inputs) {
       const concern = statSync(file).isDirectory() ? homeConcern(file) : undefined
       if (concern !== undefined) await requireConsent(this.#context, concern)

@@ -49,7 +49,8 @@ export class SubmitApi {
         ...(lacks && { lacks }),
       }
     }
-    if (caller.via === 'peer') {
+    // A peer is either a submit node that forwards to its leader, or a client whose job is signed for this node.
+    if (caller.via === 'peer' && verified.submission.controller !== self) {
       this.#requireLeader(caller.peer)
       const view = await submitJob(form, verified, this.#dependencies)
       return submitted(view, view.controller)

@@ -19,6 +19,7 @@ const SHARED_MS = 900
 
 export interface TopDependencies {
   readonly self: PeerId
+  readonly isClient?: boolean | undefined
   readonly nodes: Pick<Nodes, 'get'>
   readonly gpus?: GpuMonitor | undefined
   readonly agent: Pick<JobAgent, 'running'>
@@ -69,7 +70,10 @@ export class TopSampler {
       answer.status === 'rejected' ? [unreachedNode(asked[index]!, answer.reason)] : [],
     )
     const notAsked = others.slice(CONTROLLERS_ASKED_MAX).map((node) => ({ node, reason: 'skipped: too many nodes' }))
-    return { nodes: [own, ...nodes], ...controllers.nodeCoverage([...unreached, ...notAsked]) }
+    return {
+      nodes: this.#dependencies.isClient ? nodes : [own, ...nodes],
+      ...controllers.nodeCoverage([...unreached, ...notAsked]),
+    }
   }
 
   async #gpus(): Promise<NonNullable<TopNode['gpus']>> {

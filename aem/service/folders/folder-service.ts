@@ -107,8 +107,9 @@ export class FolderService implements FolderAccess {
    * long transfer. The client repeats the request until the copy is complete.
    */
   async replicate(request: Request, caller: Caller): Promise<TransferProgress & { isComplete: boolean }> {
-    requireLocal(caller)
     const { permit } = await this.#authorize(request, caller)
+    if (permit.origin !== this.#dependencies.host.self)
+      throw new RoostError('DENIED', 'only the submit node replicates a folder')
     const key = snapshotKey(permit)
     const copying = this.#polled.get(key) ?? this.#replicateOwn(permit).finally(() => this.#polled.delete(key))
     this.#polled.set(key, copying)
@@ -174,13 +175,13 @@ export class FolderService implements FolderAccess {
     if ((await this.#store.missing(permit)).chunks.length > 0) throw folderNotStored()
   }
 
-  /** Accepts a local client of the submit node that the owner named, or a replica of that node's job log. */
+  /** Accepts a folder that its owner signed for this node, or one from a replica of its submit node's job log. */
   async #authorize(request: Request, { peer }: Caller): Promise<{ permit: Permit; chunks: readonly Uint8Array[] }> {
     const { host, logGroups } = this.#dependencies
     const { statement, chunks } = await readChunkMessage(request)
     if (statement === undefined) throw new RoostError('SIGNATURE_REQUIRED', 'the body has no field `statement`')
     const permit = this.#verify(decodeStatement(statement))
-    if (peer === undefined ? permit.origin !== host.self : !logGroups().mayGive(peer, permit.origin))
+    if (permit.origin !== host.self && (peer === undefined || !logGroups().mayGive(peer, permit.origin)))
       throw new RoostError('DENIED', `this node does not store the folders submitted at ${permit.origin}`)
     this.#usedAtMs = performance.now()
     return { permit, chunks }

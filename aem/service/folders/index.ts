@@ -1,1 +1,2 @@
 export { FolderService } from './folder-service.ts'
+export { readChunkMessage } from './chunk-message.ts'

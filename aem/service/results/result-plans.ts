@@ -31,6 +31,8 @@ export interface ResultPlansDependencies extends Pick<
   'self' | 'agent' | 'logGroups' | 'remoteJobs' | 'readers'
 > {
   readonly jobs: Pick<JobApi, 'show'>
+  /** Set on a client, which has no job log. */
+  readonly client?: { wasSentFrom(jobId: JobId, directory: string | undefined): boolean } | undefined
   readonly store: BackupStore
   /** Lists the units that this node has run. */
   localUnitIds(): Promise<readonly UnitId[]>
@@ -96,8 +98,9 @@ export class ResultPlans {
 
   /** Checks in this node's own log that a job was submitted here, so that no peer can choose where files are written. */
   async #isLocal(id: JobId, directory: string | undefined): Promise<boolean> {
-    const { self, agent, logGroups } = this.#dependencies
+    const { self, agent, logGroups, client } = this.#dependencies
     const submittedId = submittedIdOf(id)
+    if (client) return client.wasSentFrom(submittedId, directory)
     const view = (await agent.answersFor(submittedId)) ? await agent.find(submittedId) : logGroups.view(submittedId)
     return view?.controller === self && view.description.stage.directory === directory
   }

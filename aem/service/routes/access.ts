@@ -27,7 +27,7 @@ export const JOB_ACCESS: AccessTable = {
   // Folders
   'POST /folders/missing': signed('job.send-folder'),
   'POST /folders/chunks': signed('job.send-folder'),
-  'POST /folders/replicate': { callers: LOCAL, signed: 'job.send-folder' },
+  'POST /folders/replicate': signed('job.send-folder'),
   'GET /folders/shared': { callers: ['owner'] },
   'POST /jobs/{id}/folder': NODES,
 

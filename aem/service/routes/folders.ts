@@ -32,7 +32,7 @@ const routes = {
   replicate: createRoute({
     method: 'post',
     path: '/folders/replicate',
-    summary: 'Copy a snapshot to the job log replicas (local callers only)',
+    summary: 'Copy a snapshot to the job log replicas of the submit node',
     description: BODY,
     responses: json(
       z.object({ isComplete: z.boolean(), sentBytes: z.int(), totalBytes: z.int() }),

@@ -27,11 +27,13 @@ export async function reportStart(
     dataDir: status.dataDir,
     addresses: status.addresses,
     grid: status.grid,
+    ...(status.isClient && { isClient: true }),
     warnings,
   })
   output.line(`node     ${status.name} (${status.id})`)
   output.line(`grid     ${status.grid.name} (${status.grid.fingerprint.slice(0, 16)})`)
-  printAddresses(output, status.addresses, 9)
+  if (status.isClient) output.line('mode     client: runs and stores nothing, and only dials out')
+  else printAddresses(output, status.addresses, 9)
   output.line(`log      ${status.dataDir}/${LOG_NAME}`)
   for (const warning of warnings) output.progress(`warning: ${warning}`)
   const failures = describeFailedPlugins(status)

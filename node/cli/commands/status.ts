@@ -18,7 +18,8 @@ export async function status(session: Session): Promise<void> {
   else output.line(`member   until ${new Date(grid.certificateNotAfterMs).toISOString()}`)
   output.line(`nodes    ${nodes.alive} alive, ${nodes.suspect} suspect, ${nodes.dead} dead, ${nodes.left} left`)
   output.line(`reach    ${report.reach}${report.reach === 'cut-off' ? '; run `roost net check` for advice' : ''}`)
-  printAddresses(output, report.addresses, 9)
+  if (report.isClient) output.line(`gateway  ${report.gateway ?? 'none: this client is offline'}`)
+  else printAddresses(output, report.addresses, 9)
   printMaintenance(session, report.maintenance)
   output.line(
     `daemon   ${report.version}, process ${report.pid}, up for ${formatDuration(Date.now() - report.startedAtMs)}`,

@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { asRoostError, EXIT, parseTicket, RoostError } from '../../../overlay/index.ts'
 import { makeDataDir, startDaemon, type StartedDaemon } from '../../client/index.ts'
@@ -6,6 +7,7 @@ import { QuietExit } from '../failure.ts'
 import type { Flags } from '../action.ts'
 import { isDataExplicit, type Session } from '../session.ts'
 import { reportStart } from './start-report.ts'
+import { CLIENT_MARKER, hasGrid } from '../../data/index.ts'
 
 /** The value of `--join` that stands for `$ROOST_TICKET`. Any local user can read a daemon's arguments. */
 const FROM_ENVIRONMENT = 'env'
@@ -18,6 +20,10 @@ export async function up(session: Session, _args: readonly string[], typed: Flag
   const settings = await ownSettings(session, flags)
   // Validate the ticket before creating any files.
   if (typeof flags['join'] === 'string') parseTicket(flags['join'])
+  else if (flags['client'] && !(hasGrid(settings.dataDir) && existsSync(resolve(settings.dataDir, CLIENT_MARKER))))
+    throw new RoostError('USAGE', 'a machine becomes a client when it joins a grid', {
+      hint: 'run `roost join --client TICKET`; if it is already a node of that grid, run `roost leave` first',
+    })
   if (flags['detach']) {
     await reportStart(session, await startDetached(session, settings, flags), { hasJoined: 'join' in flags })
     return
@@ -28,6 +34,7 @@ export async function up(session: Session, _args: readonly string[], typed: Flag
       ...settings,
       ...(typeof flags['join'] === 'string' && { ticket: flags['join'] }),
       ...(typeof flags['grid'] === 'string' && { gridName: flags['grid'] }),
+      isClient: flags['client'] === true,
       logFormat: process.stderr.isTTY ? 'pretty' : 'json',
     }),
   )
@@ -43,6 +50,7 @@ export async function startDetached(session: Session, settings: Settings, flags:
     args: [
       ...(typeof flags['join'] === 'string' ? ['--join', FROM_ENVIRONMENT] : []),
       ...given(flags, ['grid', ...SETTING_FLAGS]).flatMap(([name, text]) => [`--${name}`, text]),
+      ...(flags['client'] ? ['--client'] : []),
       // The daemon has a different working directory.
       ...(globals.config === undefined ? [] : ['--config', resolve(globals.config)]),
       ...(globals.verbose ? ['--verbose'] : []),

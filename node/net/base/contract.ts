@@ -43,6 +43,8 @@ export interface NetworkOptions {
   readonly listen: readonly string[]
   /** Multiaddrs to advertise ahead of the listen addresses, for example a forwarded port or a DNS name. */
   readonly announce?: readonly string[]
+  /** Whether to stay unreachable: a client reserves no relays and serves no DHT records. */
+  readonly isClient?: boolean
   /** Storage for DHT records and peers: a directory for a separate database, or an open database. Default: memory. */
   readonly store?: string | Level<string, Uint8Array>
   /** Overrides for `RELAY_LIMITS`. They apply while this node is reachable and relays for nodes that are not. */

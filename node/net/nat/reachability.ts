@@ -59,6 +59,7 @@ export class Reachability {
   #calls: CallEnv<DialBackRequest, DialBackReply> | undefined
   #announced: readonly string[] = []
   #advertised = ''
+  #usesRelays = true
   #networkLocation = ''
 
   constructor(parts: ReachabilityDependencies) {
@@ -70,7 +71,7 @@ export class Reachability {
       store: node.reservations,
       nowMs,
       log,
-      candidates: () => this.#candidates(),
+      candidates: () => (this.#usesRelays ? this.#candidates() : []),
       ping: (peer, signal) => node.libp2p.services.ping.ping(peerIdFromString(peer), { signal }),
       disconnect,
       onChange: () => this.#advertiseAddresses(),
@@ -96,7 +97,8 @@ export class Reachability {
   }
 
   /** Starts the checks. The `announce` multiaddrs are always advertised first, whatever the checks find. */
-  start(announce: readonly string[]): void {
+  start(announce: readonly string[], { usesRelays = true } = {}): void {
+    this.#usesRelays = usesRelays
     const { gate, driver, dialer, runtime, node } = this.#parts
     this.#announced = announce.map((address) => multiaddr(`${address}/p2p/${runtime.self}`).toString())
     const service = new DialBack({

@@ -114,7 +114,7 @@ export interface GridNodeDependencies {
 
 /** Creates the libp2p node without starting it, so it has no sockets or timers yet. */
 export async function makeGridNode(
-  { privateKey, listen, announce = [], store, relay }: NetworkOptions,
+  { privateKey, listen, announce = [], store, relay, isClient = false }: NetworkOptions,
   { gate, counters, validate, prefer, isReachable, isNear }: GridNodeDependencies,
 ): Promise<GridNode> {
   const limits = { ...RELAY_LIMITS, ...relay }
@@ -199,7 +199,7 @@ export async function makeGridNode(
           protocol: KAD_PROTOCOL,
           // The default mapper drops private addresses, which many grids use.
           peerInfoMapper: passthroughMapper,
-          clientMode: false,
+          clientMode: isClient,
           validators: { [JOB_NAMESPACE]: (key, value) => validate(key, value) },
           selectors: { [JOB_NAMESPACE]: (_key, values) => best(values, prefer) },
         })(components_) as Dht

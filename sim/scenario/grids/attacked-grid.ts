@@ -1,5 +1,5 @@
 import { DescriptorChecker } from '../../../overlay/descriptor/index.ts'
-import { createDiscovery, type Discovery, type DiscoveryOptions } from '../../../overlay/discovery/index.ts'
+import { createDiscovery, type GossipDiscovery, type DiscoveryOptions } from '../../../overlay/discovery/index.ts'
 import { Infiltration, type AttackName } from '../../adversary/index.ts'
 import type { NodeHost, Simulation } from '../../engine/index.ts'
 import type { AttackedViews } from '../../metrics/index.ts'
@@ -22,7 +22,7 @@ export class AttackedGrid extends GridNodes {
   readonly #options: AttackedGridOptions
   readonly #checker = new DescriptorChecker({ countMax: CHECKED_COUNT_MAX })
   readonly #infiltration: Infiltration
-  readonly #discoveries: (Discovery | undefined)[] = []
+  readonly #discoveries: (GossipDiscovery | undefined)[] = []
 
   constructor(simulation: Simulation, options: AttackedGridOptions) {
     super(simulation)
@@ -45,7 +45,7 @@ export class AttackedGrid extends GridNodes {
   }
 
   /** Returns the discovery service of a node, which must be up. */
-  discoveryAt(index: number): Discovery {
+  discoveryAt(index: number): GossipDiscovery {
     return this.#discoveries[index]!
   }
 
@@ -92,7 +92,7 @@ export class AttackedGrid extends GridNodes {
     return [{ peer: this.idAt(0), addresses: ADDRESSES }, ...drawn.slice(1)]
   }
 
-  #viewsBy(viewOf: (discovery: Discovery) => readonly { readonly peer: string }[]): AttackedViews {
+  #viewsBy(viewOf: (discovery: GossipDiscovery) => readonly { readonly peer: string }[]): AttackedViews {
     return {
       nodesCount: this.nodesCount,
       isUp: (index) => this.isUp(index),

@@ -1,6 +1,6 @@
 import type { Attributes } from '../../../overlay/attributes/index.ts'
 import { DescriptorChecker } from '../../../overlay/descriptor/index.ts'
-import { createDiscovery, type Discovery } from '../../../overlay/discovery/index.ts'
+import { createDiscovery, type GossipDiscovery } from '../../../overlay/discovery/index.ts'
 import { Interning, type Runtime } from '../../../overlay/env/index.ts'
 import type { Slice } from '../../../overlay/secure-sampling/index.ts'
 import { ExpressionCache } from '../../../overlay/live/index.ts'
@@ -27,7 +27,7 @@ export interface GridOptions {
   readonly keepsDisks?: boolean
   readonly infiltration?: Infiltration | undefined
   /** Called at every start of a node. It may mount further protocols. */
-  readonly onStart?: (index: number, discovery: Discovery, host: NodeHost) => void
+  readonly onStart?: (index: number, discovery: GossipDiscovery, host: NodeHost) => void
 }
 
 /** A grid that runs the daemon's full discovery stack. Node i is machine i of the population. */
@@ -52,7 +52,7 @@ export class DiscoveryGrid extends GridNodes {
   readonly #batch: SamplingBatch | undefined
   readonly #attributes: Attributes[] = []
   readonly #addresses: (readonly string[])[] = []
-  readonly #discoveries: (Discovery | undefined)[] = []
+  readonly #discoveries: (GossipDiscovery | undefined)[] = []
   #runtime: Runtime | undefined
 
   constructor(simulation: Simulation, options: GridOptions) {
@@ -102,7 +102,7 @@ export class DiscoveryGrid extends GridNodes {
   }
 
   /** Returns the discovery service of a node, which must be up. */
-  discoveryAt(index: number): Discovery {
+  discoveryAt(index: number): GossipDiscovery {
     return this.#discoveries[index]!
   }
 

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import {
   createDiscovery,
   DescriptorChecker,
-  type Discovery,
+  type GossipDiscovery,
   type DiscoveryEvent,
   type PeerId,
   type ProtocolHost,
@@ -28,7 +28,7 @@ async function gridWith(
   const simulation = new Simulation({ seed: 8 })
   const checker = new DescriptorChecker({ countMax: 10_000 })
   const attackers = new Set<PeerId>()
-  const honest: Discovery[] = []
+  const honest: GossipDiscovery[] = []
   const refusals: { readonly by: PeerId; readonly peer: PeerId; readonly reason: string }[] = []
   const askedAttackers: { readonly by: PeerId; readonly peer: PeerId }[] = []
   const tampering = (node: NodeHost): ProtocolHost =>

@@ -3,7 +3,7 @@ import {
   DescriptorChecker,
   type Attributes,
   type Contact,
-  type Discovery,
+  type GossipDiscovery,
   type DiscoveryEvent,
   type DiscoveryOptions,
   type PeerId,
@@ -25,7 +25,7 @@ export interface GridOptions extends Omit<SimulationOptions, 'seed' | 'replay'> 
 export class Grid {
   readonly simulation: Simulation
   readonly ids: PeerId[] = []
-  readonly discoveries = new Map<PeerId, Discovery>()
+  readonly discoveries = new Map<PeerId, GossipDiscovery>()
   readonly disks = new Map<PeerId, Disk>()
   readonly events: DiscoveryEvent[] = []
   /** Each node's address book: node id to peer id to addresses. */
@@ -77,12 +77,12 @@ export class Grid {
     return { peer: id, addresses: [addressOf(this.ids.indexOf(id))] }
   }
 
-  at(id: PeerId): Discovery {
+  at(id: PeerId): GossipDiscovery {
     return this.discoveries.get(id)!
   }
 
   /** Returns the running nodes in order. */
-  up(): Discovery[] {
+  up(): GossipDiscovery[] {
     return this.simulation.upIds.map((id) => this.at(id))
   }
 

@@ -1,5 +1,11 @@
 import { expect, test } from 'vitest'
-import { createDiscovery, DescriptorChecker, peerKey, type Discovery, type PeerId } from '../../../overlay/index.ts'
+import {
+  createDiscovery,
+  DescriptorChecker,
+  peerKey,
+  type GossipDiscovery,
+  type PeerId,
+} from '../../../overlay/index.ts'
 import { Simulation } from '../../../sim/engine/index.ts'
 import { withAlteredAnswers } from './altered-answers.ts'
 
@@ -10,7 +16,7 @@ const UNREADY_PART = 5
 test('if no member of a cell is ready, the search asks each only once, includes those members and ends', async () => {
   const simulation = new Simulation({ seed: 3 })
   const checker = new DescriptorChecker({ countMax: 10_000 })
-  const discoveries: Discovery[] = []
+  const discoveries: GossipDiscovery[] = []
   const asked: string[] = []
   const matchesAsked = new Set<PeerId>()
   for (let index = 0; index < NODE_COUNT; index++) {

@@ -11,6 +11,8 @@ export interface DataHost {
   /** `vo` is the fingerprint of the grid's authority. */
   readonly trust: { readonly vo: string }
   readonly policy: Pick<Policy, 'authorize'>
+  /** Set on a client, which hosts no catalogs. `statement` is the member's encoded request. */
+  readonly createCatalogElsewhere?: ((name: string, statement: string) => Promise<void>) | undefined
   /** Resolves after the delay. Rejects with `CANCELLED` when the node stops. */
   sleep(delayMs: number): Promise<void>
   /** Returns the hexadecimal SHA-256 hash that names an object. */

@@ -11,6 +11,8 @@ type OmitFromEach<Union, Known extends string> = Union extends unknown ? Omit<Un
 export interface Member {
   readonly id: PeerId
   readonly word?: SignedAuthorization
+  /** The encoded request from which `word` was taken. */
+  readonly statement?: string
   /** A volume grant, which any node working for the member may present. */
   readonly loan?: VolumeGrant
   /** The key of an encrypted volume. It is never sent to the catalog. */

@@ -152,7 +152,7 @@ export class Volumes {
   }
 
   /** Creates a volume. Throws `EEXIST` if the name is taken. */
-  async make(name: string, { id: by, word }: Member, policy: VolumePolicy): Promise<VolumeInfo> {
+  async make(name: string, { id: by, word, statement = '' }: Member, policy: VolumePolicy): Promise<VolumeInfo> {
     const { runtime, log } = this.#host
     if (!word) throw new RoostError('SIGNATURE_REQUIRED', `creating volume ${name} requires a signed request`)
     const { quotaBytes, keyId, ...rest } = policy
@@ -170,7 +170,7 @@ export class Volumes {
     }
     // The catalog checks the policy too, but a rejection there would leave an empty replica group behind.
     this.#host.policy.authorize(creationRequest(found))
-    await this.#create(name)
+    await (this.#host.createCatalogElsewhere?.(name, statement) ?? this.createCatalog(name))
     const volume = this.of(name)
     await volume.execute('entry', found)
     log.info({ volume: name, keepersCount: volume.group?.configuration.voters.length }, 'created volume')
@@ -178,7 +178,7 @@ export class Volumes {
   }
 
   /** Creates the replica group for a catalog. Reuses a group that a crash has left without a volume. */
-  async #create(name: string): Promise<void> {
+  async createCatalog(name: string): Promise<void> {
     const { groups } = this.#host
     try {
       await groups.create(VOLUMES_KIND, name, { members: chooseCatalogReplicas(this.#host) })

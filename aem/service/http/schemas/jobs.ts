@@ -16,6 +16,7 @@ export const submittedSchema = z
     id: jobId,
     copies,
     copiesWanted: z.int(),
+    gateway: z.string().optional().openapi({ description: 'On a client, the name of the node that accepted the job.' }),
     lacks: z.string().optional().openapi({
       description: 'Warnings, one per line: a feature that this node lacks, or why no node can run the job.',
     }),

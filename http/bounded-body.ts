@@ -1,4 +1,4 @@
-import { RoostError } from '../../../overlay/index.ts'
+import { RoostError } from '../overlay/index.ts'
 
 /** Reads an untrusted response as text. Stops and throws `MESSAGE_TOO_LARGE` as soon as it exceeds `bytesMax`. */
 export async function boundedText(response: Response, bytesMax: number): Promise<string> {

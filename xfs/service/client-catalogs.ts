@@ -1,0 +1,46 @@
+import { createRoute, OpenAPIHono, z } from '@hono/zod-openapi'
+import { boundedJson } from '../../http/index.ts'
+import type { Host, RouteBindings } from '../../overlay/contract/index.ts'
+import { errorFromRecord } from '../../overlay/index.ts'
+import type { DataHost, Volumes } from '../protocol/index.ts'
+import { STATEMENT_HEADER, type Members } from './members.ts'
+import { json, refuseInvalid } from './openapi.ts'
+import { volumeParamsSchema } from './schemas.ts'
+
+const CREATE_MS = 60_000
+const ANSWER_BYTES_MAX = 65_536
+
+const route = createRoute({
+  method: 'post',
+  path: '/volumes/{volume}/catalog',
+  summary: 'Host an empty catalog for a volume that a client is about to create',
+  description: "Peers only. Send a member's signed `fs.use` request for the calling node in `roost-statement`.",
+  request: { params: volumeParamsSchema },
+  responses: json(z.object({}), 'The catalog is ready'),
+})
+
+/** Creates the route with which a gateway hosts the catalog of a client's new volume. */
+export function clientCatalogRoutes(volumes: Volumes, members: Members): OpenAPIHono<RouteBindings> {
+  const app = new OpenAPIHono<RouteBindings>({ defaultHook: refuseInvalid })
+  app.openapi(route, async (context) => {
+    const { volume } = context.req.valid('param')
+    members.requireSignedForPeer(volume, context)
+    await volumes.createCatalog(volume)
+    return context.json({}, 200)
+  })
+  return app
+}
+
+/** Returns a client's way to create a catalog, or undefined on a node. */
+export function catalogCreatorOf({ gateway, peerFetch }: Host): DataHost['createCatalogElsewhere'] {
+  if (!gateway) return undefined
+  return async (name, statement) => {
+    const response = await peerFetch(await gateway())(`http://peer/xfs/volumes/${encodeURIComponent(name)}/catalog`, {
+      method: 'POST',
+      headers: { [STATEMENT_HEADER]: statement },
+      signal: AbortSignal.timeout(CREATE_MS),
+    })
+    const body = (await boundedJson(response, ANSWER_BYTES_MAX)) as { error?: unknown } | null
+    if (!response.ok) throw errorFromRecord(body?.error)
+  }
+}
