@@ -13,7 +13,7 @@ import {
   type FindEvent,
   type FindQuery,
 } from './node/client/index.ts'
-import { loadSettings } from './node/config/index.ts'
+import { loadSettings, selectContext } from './node/config/index.ts'
 import { SOCKET_NAME } from './node/data/index.ts'
 import type { CoreRoutes } from './node/surface/index.ts'
 import type { Fetch, SignedStatement } from './overlay/contract/index.ts'
@@ -30,6 +30,8 @@ export interface ConnectOptions {
   /** The daemon's data directory. This and `userDir` default to the configured directories. */
   readonly dataDir?: string
   readonly userDir?: string
+  /** The context to use if there is no `dataDir`. Default: `ROOST_CONTEXT`, or the current context. */
+  readonly context?: string
   /** Aborts all requests in flight, which then fail with `CANCELLED`. */
   readonly signal?: AbortSignal
 }
@@ -76,7 +78,8 @@ export interface RoostClient extends FileBytes {
 
 /** Creates a client for the local daemon's Unix socket. No connection is made until the first request. */
 export async function connect(options: ConnectOptions = {}): Promise<RoostClient> {
-  const settings = await loadSettings({ flags: {}, env: process.env, pluginNames: [] })
+  const selected = selectContext({ data: options.dataDir, context: options.context }, process.env)
+  const settings = await loadSettings({ context: selected, flags: {}, env: process.env, pluginNames: [] })
   const { dataDir = settings.dataDir, userDir = settings.userDir, signal = new AbortController().signal } = options
   const request = socketFetch(join(dataDir, SOCKET_NAME), { signal, unreachableHint: 'start it: `roost up`' })
   const fetch: Fetch = async (input, init) => nativeResponse(await request(input, init))

@@ -6,6 +6,7 @@ export interface Globals {
   readonly verbose: boolean
   readonly data?: string
   readonly config?: string
+  readonly context?: string
 }
 
 export interface Scan {
@@ -16,14 +17,14 @@ export interface Scan {
   readonly words: readonly string[]
 }
 
-const WITH_VALUE = ['--data', '--config'] as const
+const WITH_VALUE = ['--data', '--config', '--context'] as const
 
 /**
  * Extracts the global flags and the command name before full parsing, because they decide which plugin to load and how
  * to print errors. Stops at `--`. Throws `USAGE` if a flag has no value.
  */
 export function scanGlobals(args: readonly string[]): Scan {
-  const values: { data?: string; config?: string } = {}
+  const values: { data?: string; config?: string; context?: string } = {}
   let json = false
   let verbose = false
   const words: string[] = []
@@ -33,12 +34,13 @@ export function scanGlobals(args: readonly string[]): Scan {
     const flag = WITH_VALUE.find((name) => arg === name || arg.startsWith(`${name}=`))
     if (flag) {
       const value = arg === flag ? args[++index] : arg.slice(flag.length + 1)
-      if (!value) throw new RoostError('USAGE', `${flag} needs a path`)
-      values[flag === '--data' ? 'data' : 'config'] = value
+      if (!value) throw new RoostError('USAGE', `${flag} needs a ${flag === '--context' ? 'name' : 'path'}`)
+      values[flag.slice(2) as keyof typeof values] = value
     } else if (arg === '--json') json = true
     else if (arg === '--verbose') verbose = true
     else if (!arg.startsWith('-')) words.push(arg)
   }
+  if (values.data && values.context) throw new RoostError('USAGE', 'give either --data or --context, not both')
   const word = words[0] === 'help' && words.length > 1 ? words[1] : words[0]
   return { globals: { json, verbose, ...values }, words, ...(word !== undefined && { word }) }
 }

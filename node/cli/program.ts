@@ -6,6 +6,7 @@ import { OTHER_COMMANDS } from './help-groups.ts'
 import { addNodeCommands } from './node-program.ts'
 import type { Session } from './session.ts'
 import { addMembershipCommands } from './vo-program.ts'
+import { addContextCommands } from './context-program.ts'
 
 /** Returns whether a top-level command with this name is registered. */
 export function hasCommand(program: Command, word: string): boolean {
@@ -25,6 +26,7 @@ export function createProgram(session: Session): Command {
     .option('--verbose', 'print stack traces for errors')
     .option('--data <dir>', "the daemon's data directory")
     .option('--config <file>', 'read only this configuration file')
+    .option('--context <name>', 'use this context instead of the current one')
     .configureOutput({
       writeOut: (text) => session.host.stdout.write(text),
       writeErr: (text) => session.host.stderr.write(text),
@@ -115,6 +117,7 @@ export function createProgram(session: Session): Command {
     .description('leave the grid, stop the daemon and delete its credentials')
     .addHelpText('after', examples('leave'))
     .action(lazily(actions.leave))
+  addContextCommands(program, lazily, examples)
   const vo = program
     .command('vo')
     .description("manage the grid's virtual organisation")

@@ -2,7 +2,14 @@ import { homedir } from 'node:os'
 import { dirname, isAbsolute, join } from 'node:path'
 import type { CommandContext, Fetch, Keyring } from '../../overlay/contract/index.ts'
 import type { DaemonOptions } from '../daemon/index.ts'
-import { loadSettings, type Environment, type Settings, type SettingTexts } from '../config/index.ts'
+import {
+  loadSettings,
+  type Environment,
+  type Settings,
+  type SettingTexts,
+  selectContext,
+  type Context,
+} from '../config/index.ts'
 import { SOCKET_NAME } from '../data/index.ts'
 import type { BuiltInPlugins } from '../host/index.ts'
 import { QuietExit } from './failure.ts'
@@ -34,27 +41,39 @@ export interface Session extends CommandContext {
   settings(flags?: SettingTexts): Promise<Settings>
   /** Locates the daemon that commands use. */
   location(): Promise<DaemonLocation>
+  /** Returns a session for another context. */
+  inContext(name: string): Session
 }
 
 /** Creates a session. Settings, the daemon's location and the Ctrl-C handler are all set up on first use. */
 export function createSession(host: CommandLineHost, globals: Globals, warnings?: Warnings): Session {
   const output = createOutput(host, globals, warnings)
-  const settingsWith = (flags: SettingTexts, warn?: (text: string) => void): Promise<Settings> =>
+  // Select once, so that `roost context use` does not affect a command that is running.
+  let selected: Context | undefined
+  const context = (): Context | undefined => (selected ??= selectContext(globals, host.env))
+  const settingsWith = async (flags: SettingTexts, warn?: (text: string) => void): Promise<Settings> =>
     loadSettings({
       flags: { ...flags, ...(globals.data !== undefined && { data: globals.data }) },
       env: host.env,
+      context: context(),
       configFile: globals.config,
       pluginNames: Object.keys(host.builtInPlugins),
       warn,
     })
   const settings = once(() => settingsWith({}))
   const location = once(async () =>
-    locateDaemon(await settings(), { env: host.env, isExplicit: isDataExplicit(globals, host.env), output }),
+    locateDaemon(await settings(), {
+      env: host.env,
+      isExplicit: isDataExplicit(globals, host.env) || context()?.id !== undefined,
+      output,
+    }),
   )
   const daemonFetch = once(async (): Promise<Fetch> => {
     const { socketFetch } = await import('../client/index.ts')
     const { dataDir, dev } = await location()
-    const unreachableHint = dev ? 'start one: `roost dev up -n 3`' : 'start it: `roost up`'
+    const unreachableHint = dev
+      ? 'start one: `roost dev up -n 3`'
+      : `start it: \`roost${globals.context ? ` --context ${globals.context}` : ''} up\``
     return socketFetch(join(dataDir, SOCKET_NAME), { signal: interruptSignal(), unreachableHint })
   })
   const keyring = once(async (): Promise<Keyring> => {
@@ -74,6 +93,10 @@ export function createSession(host: CommandLineHost, globals: Globals, warnings?
     // Only the commands that start a daemon pass flags, so the others do not repeat the warnings.
     settings: (flags) => (flags ? settingsWith(flags, (text) => output.progress(text, 'warning')) : settings()),
     location,
+    inContext(name) {
+      const { data: _data, ...others } = globals
+      return createSession(host, { ...others, context: name }, warnings)
+    },
     fetch: async (input, init) => (await daemonFetch())(input, init),
     node: async () => (await status()).id,
     submitNode: once(async () =>
@@ -86,12 +109,12 @@ export function createSession(host: CommandLineHost, globals: Globals, warnings?
       remove: async (name) => (await keyring()).remove(name),
     },
     last: {
-      get: (kind) => (last ??= lastIds(lastFile(host.env))).get(kind),
-      set: (kind, id) => (last ??= lastIds(lastFile(host.env))).set(kind, id),
+      get: (kind) => (last ??= lastIds(lastFile(host.env, context()))).get(kind),
+      set: (kind, id) => (last ??= lastIds(lastFile(host.env, context()))).set(kind, id),
     },
     get stateDir() {
       // In a dev grid, this must be inside a directory that `roost dev down` removes.
-      return join(dirname(lastFile(host.env)), host.env['ROOST_DEV_DIR'] ? 'user/state' : '')
+      return join(dirname(lastFile(host.env, context())), host.env['ROOST_DEV_DIR'] && !context() ? 'user/state' : '')
     },
     exit: (exitStatus) => {
       throw new QuietExit(exitStatus)
@@ -102,17 +125,17 @@ export function createSession(host: CommandLineHost, globals: Globals, warnings?
   }
 }
 
-/** Returns whether the user specified a data directory, which takes precedence over any dev grid. */
+/** Returns whether the user specified a data directory or a context, which takes precedence over any dev grid. */
 export function isDataExplicit(globals: Globals, env: Environment): boolean {
-  return globals.data !== undefined || Boolean(env['ROOST_DATA'])
+  return Boolean(globals.data || globals.context || env['ROOST_DATA'] || env['ROOST_CONTEXT'])
 }
 
 /** Returns the path of the `@last` file: in the dev grid if one is selected, otherwise in the XDG state directory. */
-function lastFile(env: Environment): string {
-  if (env['ROOST_DEV_DIR']) return join(env['ROOST_DEV_DIR'], 'last.json')
+function lastFile(env: Environment, context: Context | undefined): string {
+  if (env['ROOST_DEV_DIR'] && !context) return join(env['ROOST_DEV_DIR'], 'last.json')
   const stateHome = env['XDG_STATE_HOME']
   const home = stateHome && isAbsolute(stateHome) ? stateHome : join(env['HOME'] || homedir(), '.local', 'state')
-  return join(home, 'roost', 'last.json')
+  return join(home, 'roost', context?.id ? `contexts/${context.id}` : '', 'last.json')
 }
 
 /** Memoises an async function. Failures are not cached, because the daemon may come back. */

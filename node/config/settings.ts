@@ -8,13 +8,19 @@ import { parseLabel, type Warn } from './label.ts'
 import { defaultPaths, type Environment } from './paths.ts'
 import type { Layer } from './schema.ts'
 import { DEFAULT_LISTEN, DEFAULT_PORT, DEFAULT_SOFTWARE } from './defaults.ts'
+import { contextDataDir, type Context } from './contexts.ts'
 
 /** The daemon options that are merged from flags, environment variables and configuration files. */
-export type Settings = Omit<DaemonOptions, 'ticket' | 'gridName' | 'logFormat'>
+export type Settings = Omit<DaemonOptions, 'ticket' | 'gridName' | 'logFormat'> & {
+  /** The name of the context, unless it is the first one. */
+  readonly context?: string
+}
 
 export interface SettingsSources {
   readonly flags: SettingTexts
   readonly env: Environment
+  /** The result of `selectContext`. */
+  readonly context?: Context | undefined
   /** A file to read instead of the user and system configuration files. It must exist. */
   readonly configFile?: string | undefined
   /** The plugins that run unless a configuration file disables them. */
@@ -32,16 +38,20 @@ export interface SettingsSources {
  */
 export async function loadSettings(sources: SettingsSources): Promise<Settings> {
   const paths = defaultPaths(sources.env)
-  const texts = { ...textsFromEnvironment(sources.env), ...sources.flags }
   const files = sources.configFile === undefined ? paths.configFiles.filter(existsSync) : [resolve(sources.configFile)]
-  const layers = [
-    await layerFromTexts(texts, sources.warn),
+  const variables = Object.entries(textsFromEnvironment(sources.env)).filter(([key]) => !(key in sources.flags))
+  const flags = await layerFromTexts(sources.flags, sources.warn)
+  const shared = [
+    await layerFromTexts(Object.fromEntries(variables), sources.warn),
     ...(await readFiles(files, sources.configFile === undefined, sources.warn)),
   ]
+  const context = sources.context?.id === undefined ? undefined : sources.context
+  const layers = [flags, ...(context ? await contextLayers(context, shared, sources) : shared)]
 
   const first = <Key extends keyof Layer>(key: Key): Layer[Key] =>
     layers.find((layer) => layer[key] !== undefined)?.[key]
   return {
+    ...(context && { context: context.name }),
     dataDir: first('data') ?? paths.dataDir,
     userDir: first('user') ?? paths.userDir,
     name: first('name') ?? (hostname() || 'node'),
@@ -56,6 +66,21 @@ export async function loadSettings(sources: SettingsSources): Promise<Settings> 
     software: first('software') ?? DEFAULT_SOFTWARE,
     logLevel: first('log-level') ?? 'info',
   }
+}
+
+/** Puts a context's own settings before the shared ones, without those that two daemons cannot share. */
+async function contextLayers(
+  context: Context,
+  shared: readonly Layer[],
+  { env, warn }: SettingsSources,
+): Promise<Layer[]> {
+  const data = contextDataDir(context, env)
+  const own = await readFiles([resolve(data, 'config.yaml')].filter(existsSync), true, warn)
+  const inherited = shared.map(({ plugins = {}, ...layer }) => ({
+    ...layer,
+    plugins: plugins['xfs'] ? { ...plugins, xfs: { ...plugins['xfs'], port: 0 } } : plugins,
+  }))
+  return [{ data }, ...own, { port: context.port ?? 0, 'api-port': 0, announce: [] }, ...inherited]
 }
 
 async function readFiles(files: readonly string[], optional: boolean, warn?: Warn): Promise<Layer[]> {

@@ -270,10 +270,15 @@ export const ERROR_CODES = {
   ALREADY_JOINED: {
     exit: EXIT.conflict,
     meaning: 'this machine is already a member of a grid',
-    hint: 'run `roost leave` first',
+    hint: 'run `roost leave` first, or add `--context NEW-NAME` to be in both grids',
   },
   // nodes, jobs, records and objects
   NODE_NOT_FOUND: { exit: EXIT.notFound, meaning: 'no node has this id', hint: 'list nodes with `roost nodes`' },
+  CONTEXT_NOT_FOUND: {
+    exit: EXIT.notFound,
+    meaning: 'no context has this name',
+    hint: 'list contexts with `roost context list`',
+  },
   MEMBER_NOT_FOUND: {
     exit: EXIT.notFound,
     meaning: 'no member has this name or id',

@@ -33,7 +33,7 @@ export async function completion(
 }
 
 function collect(command: Command, path: readonly string[]): Completions[] {
-  const globals = ['--json', '--verbose', '--data', '--config', '--help']
+  const globals = ['--json', '--verbose', '--data', '--config', '--context', '--help']
   const own: Completions = {
     path,
     commands: [

@@ -34,3 +34,4 @@ export const actions = {
 } satisfies Record<string, () => Promise<Action>>
 
 export const loadVoActions = (): Promise<typeof import('./vo.ts')> => import('./vo.ts')
+export const loadContextActions = (): Promise<typeof import('./context.ts')> => import('./context.ts')

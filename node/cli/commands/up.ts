@@ -8,6 +8,7 @@ import type { Flags } from '../action.ts'
 import { isDataExplicit, type Session } from '../session.ts'
 import { reportStart } from './start-report.ts'
 import { CLIENT_MARKER, hasGrid } from '../../data/index.ts'
+import { inContextFor } from './enter-context.ts'
 
 /** The value of `--join` that stands for `$ROOST_TICKET`. Any local user can read a daemon's arguments. */
 const FROM_ENVIRONMENT = 'env'
@@ -17,10 +18,20 @@ export async function up(session: Session, _args: readonly string[], typed: Flag
   const flags = typed['join'] === FROM_ENVIRONMENT ? { ...typed, join: session.host.env['ROOST_TICKET'] ?? '' } : typed
   // The daemon's child processes must not inherit the ticket.
   delete process.env['ROOST_TICKET']
+  const { join: ticket, grid: name } = flags
+  const grid = typeof ticket === 'string' ? parseTicket(ticket) : typeof name === 'string' ? { name } : undefined
+  // Unlike `join`, this command adds a context only if the user names it.
+  if (!grid || session.globals.context === undefined) return start(session, flags)
+  await inContextFor(session, { grid, flags }, (chosen) => start(chosen, flags))
+}
+
+async function start(session: Session, flags: Flags): Promise<void> {
   const settings = await ownSettings(session, flags)
-  // Validate the ticket before creating any files.
-  if (typeof flags['join'] === 'string') parseTicket(flags['join'])
-  else if (flags['client'] && !(hasGrid(settings.dataDir) && existsSync(resolve(settings.dataDir, CLIENT_MARKER))))
+  if (
+    flags['client'] &&
+    !flags['join'] &&
+    !(hasGrid(settings.dataDir) && existsSync(resolve(settings.dataDir, CLIENT_MARKER)))
+  )
     throw new RoostError('USAGE', 'a machine becomes a client when it joins a grid', {
       hint: 'run `roost join --client TICKET`; if it is already a node of that grid, run `roost leave` first',
     })

@@ -18,19 +18,25 @@ const LOCATION_VARIABLES = [
 export interface DaemonFlags {
   readonly data?: string
   readonly config?: string
+  readonly context?: string
 }
 
 /** Returns an ssh_config(5) entry that reaches `host`, which may be a pattern, through this installation of roost. */
-export function sshConfig(host: string, { data, config, unit }: DaemonFlags & { readonly unit?: number }): string {
+export function sshConfig(
+  host: string,
+  { data, config, context, unit }: DaemonFlags & { readonly unit?: number },
+): string {
   const variables = LOCATION_VARIABLES.flatMap((name) => {
     const path = process.env[name]
     return path ? [`${name}=${resolve(path)}`] : []
   })
+  if (process.env['ROOST_CONTEXT']) variables.push(`ROOST_CONTEXT=${process.env['ROOST_CONTEXT']}`)
   const words = [
     ...(variables.length > 0 ? ['env', ...variables] : []),
     ...process.argv.slice(0, 2),
     ...(data === undefined ? [] : ['--data', resolve(data)]),
     ...(config === undefined ? [] : ['--config', resolve(config)]),
+    ...(context === undefined ? [] : ['--context', context]),
     'ssh',
     ...(unit === undefined ? [] : ['--unit', String(unit)]),
   ]
