@@ -16,8 +16,8 @@ export async function signerFor(
   { grid }: Status,
 ): Promise<(statement: Unsigned) => Promise<SignedStatement>> {
   // Loaded on demand, because most commands sign nothing.
-  const { openUser, signStatement } = await import('../keys/index.ts')
-  const user = await openUser(userDir)
+  const { openUser, signStatement, userIn } = await import('../keys/index.ts')
+  const user = userIn(await openUser(userDir), grid.fingerprint)
   return (statement) => signStatement(user, grid.fingerprint, statement)
 }
 

@@ -110,7 +110,7 @@ async function throughTemporary(
 }
 
 /** Makes changes to a directory's entries durable. */
-async function syncDirectory(path: string): Promise<void> {
+export async function syncDirectory(path: string): Promise<void> {
   const directory = await open(path, 'r')
   try {
     await directory.sync()

@@ -60,6 +60,6 @@ export function sha256(bytes: Uint8Array): Uint8Array {
   return new Uint8Array(hash('sha256', bytes, 'buffer'))
 }
 
-function bytesToSign(context: string, value: Plain): Uint8Array {
+export function bytesToSign(context: string, value: Plain): Uint8Array {
   return encode(['roost', context, value])
 }

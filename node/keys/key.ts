@@ -1,4 +1,4 @@
-import { createPrivateKey, createPublicKey, generateKeyPairSync, sign } from 'node:crypto'
+import { createPrivateKey, createPublicKey, generateKeyPairSync, hkdfSync, sign } from 'node:crypto'
 import type { KeyObject } from 'node:crypto'
 import type { PeerId } from '../../overlay/index.ts'
 import { peerIdOf } from './peer-id.ts'
@@ -16,6 +16,12 @@ export interface Key {
 
 export function generateKey(): Key {
   return keyFrom(generateKeyPairSync('ed25519').privateKey)
+}
+
+/** Derives a key from a random secret, so that its holder can prove possession without revealing it. */
+export function deriveKey(purpose: string, secret: Uint8Array): Key {
+  const seed = Buffer.from(hkdfSync('sha256', secret, '', purpose, 32))
+  return keyFrom(createPrivateKey({ key: Buffer.concat([PKCS8_PREFIX, seed]), format: 'der', type: 'pkcs8' }))
 }
 
 /** Parses a PKCS #8 PEM key (RFC 8410) as written by `pemOf`. Returns undefined unless it is an ed25519 private key. */
@@ -54,6 +60,7 @@ export function spkiOf(raw: Uint8Array): Buffer {
   return Buffer.concat([SPKI_PREFIX, raw])
 }
 
+const PKCS8_PREFIX = Buffer.from('302e020100300506032b657004220420', 'hex')
 const SPKI_PREFIX = Buffer.from('302a300506032b6570032100', 'hex')
 
 function keyFrom(privateKey: KeyObject): Key {

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import { readFileSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { CERTIFICATE_BYTES_MAX, NONCE_BYTES, RoostError, signStatement as signWith } from '../../overlay/index.ts'
@@ -7,22 +7,28 @@ import type { Crypto, PeerId, Plain } from '../../overlay/index.ts'
 import type { SignedStatement } from '../../overlay/contract/index.ts'
 import { configDirectoryPath, makePrivateDirectory, mapDiskError, writeFileAtomic } from '../data/index.ts'
 import { createCrypto } from './crypto.ts'
-import { loadOrCreateKey } from './key-file.ts'
+import { loadKey, loadOrCreateKey, readPrivateFile } from './key-file.ts'
 import type { Key } from './key.ts'
 
 /**
  * A local user's identity, which is all that the CLI needs to sign requests. It consists of `user.key` in the
- * configuration directory and one `certificates/<fingerprint>.crt` for each grid.
+ * configuration directory and one `certificates/<fingerprint>.crt` for each grid. A login has a directory of the same
+ * form, `logins/<fingerprint>/`, which takes precedence in its grid.
  */
 export interface User {
   /** The user's public key, encoded as a peer id. */
   readonly id: PeerId
+  /** The member for whom the key signs, if it is that of a login. */
+  readonly member?: PeerId | undefined
   readonly directory: string
   readonly key: Key
   readonly crypto: Crypto
 }
 
 const KEY_FILE = 'user.key'
+/** The file in a login's directory that holds the member's id. */
+export const MEMBER_FILE = 'member'
+const MEMBER_FILE_BYTES_MAX = 128
 const CERTIFICATES = 'certificates'
 
 /**
@@ -32,6 +38,31 @@ const CERTIFICATES = 'certificates'
 export async function openUser(directory: string = configDirectoryPath()): Promise<User> {
   const key = await loadOrCreateKey(join(directory, KEY_FILE))
   return { id: key.id, directory, key, crypto: createCrypto(key) }
+}
+
+/** Returns the user's login in a grid or, without one, the user. Throws `KEY_INVALID` if the login is damaged. */
+export function userIn(user: User, fingerprint: string): User {
+  const directory = loginDirectory(user.directory, fingerprint)
+  if (user.member !== undefined || !existsSync(directory)) return user
+  const key = loadKey(join(directory, KEY_FILE))
+  const member = readPrivateFile(join(directory, MEMBER_FILE), MEMBER_FILE_BYTES_MAX)?.toString().trim()
+  if (key && member) return { id: key.id, member, directory, key, crypto: createCrypto(key) }
+  throw new RoostError('KEY_INVALID', `the login in ${directory} is incomplete`, {
+    hint: 'remove that directory and log in again',
+  })
+}
+
+export function memberIdOf({ id, member = id }: User): PeerId {
+  return member
+}
+
+export function loginDirectory(userDir: string, fingerprint: string): string {
+  return join(userDir, 'logins', checkedFingerprint(fingerprint))
+}
+
+/** Deletes the key of the user's login in a grid, if there is one. */
+export function removeLogin(userDir: string, fingerprint: string): Promise<void> {
+  return rm(loginDirectory(userDir, fingerprint), { recursive: true, force: true })
 }
 
 /**
@@ -57,7 +88,8 @@ export async function signStatement(
       },
     )
   const statement = { action, body, atMs: wallMs, nonce: Uint8Array.from(nonce) }
-  return signWith(statement, { fingerprint, signer: user.id, certificate }, user.crypto)
+  const signed = signWith(statement, { fingerprint, signer: memberIdOf(user), certificate }, user.crypto)
+  return user.member === undefined ? signed : { ...signed, login: user.id }
 }
 
 /** Returns the user's DER certificate for a grid, or undefined if there is none. */
@@ -92,6 +124,10 @@ export async function membershipsOf(user: User): Promise<string[]> {
 }
 
 function certificatePath(user: User, fingerprint: string): string {
+  return join(user.directory, CERTIFICATES, `${checkedFingerprint(fingerprint)}.crt`)
+}
+
+function checkedFingerprint(fingerprint: string): string {
   if (!/^[0-9a-f]{64}$/.test(fingerprint)) throw new RoostError('USAGE', `invalid grid fingerprint: ${fingerprint}`)
-  return join(user.directory, CERTIFICATES, `${fingerprint}.crt`)
+  return fingerprint
 }

@@ -3,6 +3,7 @@ import {
   administer,
   currentIds,
   FOUNDER,
+  isSession,
   isVoName,
   RECOVERY,
   revocationOf,
@@ -11,6 +12,7 @@ import {
 } from '../../overlay/index.ts'
 import type {
   Act,
+  ActOf,
   Appointment,
   MemberRole,
   PeerId,
@@ -20,10 +22,19 @@ import type {
 } from '../../overlay/index.ts'
 import type { Member } from '../../overlay/contract/index.ts'
 import { makePrivateDirectory, writeFileAtomic } from '../data/index.ts'
-import { createCrypto, generateKey, keyFromPem, loadKey, pemOf, type Key, type User } from '../keys/index.ts'
+import {
+  createCrypto,
+  generateKey,
+  keyFromPem,
+  loadKey,
+  memberIdOf,
+  pemOf,
+  type Key,
+  type User,
+} from '../keys/index.ts'
 import type { CredentialFiles } from './credential-files.ts'
 import type { RosterFile } from './roster-file.ts'
-import { notAdminError, requireNotRevoked } from './standing.ts'
+import { notAdminError, requireNotRevoked, requireSession } from './standing.ts'
 
 /** The folder in the user's directory for admin keys that have replaced `user.key`. Each file is named after its key. */
 const ADMIN_KEYS = 'admin-keys'
@@ -63,7 +74,7 @@ export class VoAdmin {
       const trial = roster.copy()
       trial.append(act, this.#signer(), wallMs())
       const isLockedOut =
-        trial.view.roleOf(this.#user.id) !== 'admin' || trial.view.standingOf('node', this.#parts.self) !== 'active'
+        trial.view.roleOf(this.#member) !== 'admin' || trial.view.standingOf('node', this.#parts.self) !== 'active'
       if (isLockedOut || revocationOf(trial.view, targets).keep.length > 0)
         throw new RoostError(
           'CONFLICT',
@@ -82,7 +93,24 @@ export class VoAdmin {
     this.#requireNotRevoked(id)
     if (role !== 'admin')
       await this.#commit([...this.#retireAuthority(role === 'node' ? [id] : []), roleChangeOf(view, id, role)])
-    else if (view.roleOf(id) !== 'admin') await this.#commit([{ type: 'appoint', member: id, name, key: id }])
+    else if (view.roleOf(id) !== 'admin')
+      await this.#commit([{ type: 'appoint', member: id, name, key: this.#oldestKeyOf(id, name) }])
+  }
+
+  /** Makes the key of one of an admin's sessions an admin key. */
+  async appointSession({ id: member, name }: Member, key: PeerId): Promise<void> {
+    await this.#commit([{ type: 'appoint', member, name, key }])
+  }
+
+  /** Ends sessions beyond dispute, together with these appointments of their member. */
+  async logOut(logout: ActOf<'logout'>, ends: readonly string[]): Promise<void> {
+    const demotion = { ...roleChangeOf(this.#view, logout.member, 'member'), ends }
+    await this.#commit([logout, ...this.#retireAuthority(logout.nodes), ...(ends.length > 0 ? [demotion] : [])])
+  }
+
+  /** The user's appointments whose keys are on this machine. */
+  get ownAppointments(): string[] {
+    return this.#signers().flatMap(({ appointment }) => appointment ?? [])
   }
 
   async setGroup(group: string, members: readonly PeerId[], isIn: boolean): Promise<void> {
@@ -102,7 +130,7 @@ export class VoAdmin {
   /** Cancels a ticket. Members may cancel their own. */
   async cancelTicket({ ticket, issuer, requester }: RosterTicket): Promise<void> {
     const { rosterFile, wallMs } = this.#parts
-    const isOwn = [issuer, requester].includes(this.#user.id) && this.#view.mayInvite(this.#user.id)
+    const isOwn = [issuer, requester].includes(this.#member) && this.#view.mayInvite(this.#member)
     rosterFile.roster.append({ type: 'cancel', ticket }, isOwn ? this.#user : this.#signer(), wallMs())
     await rosterFile.save()
   }
@@ -135,7 +163,7 @@ export class VoAdmin {
   /** Records that a key from `startBackup` is saved, and deletes this machine's copy. Returns whether it outranks all admins. */
   async confirmBackup(pem: string): Promise<boolean> {
     const key = parseRecoveryKey(pem)
-    const { id: member } = this.#user
+    const member = this.#member
     const name = this.#view.members.get(member)?.name ?? ''
     if (!this.#appointmentOf(key)) this.#apply([{ type: 'appoint', member, name, key: key.id }], this.#signer())
     const signer = this.#recoverySigner(key)
@@ -146,7 +174,7 @@ export class VoAdmin {
 
   /** Makes this node's user an admin with a recovery key. `name` is for a user who is not a member yet. */
   async recover(pem: string, name: string): Promise<void> {
-    const { id: member } = this.#user
+    const member = this.#member
     requireNotRevoked(this.#view, 'member', member)
     const signer = this.#recoverySigner(parseRecoveryKey(pem))
     // Use a new key, since the reason for the recovery may be that an earlier one has leaked.
@@ -177,6 +205,20 @@ export class VoAdmin {
     return this.#parts.user
   }
 
+  get #member(): PeerId {
+    return memberIdOf(this.#user)
+  }
+
+  /** Returns the key of a member's most senior permanent session. Their first key may have been stolen. */
+  #oldestKeyOf(member: PeerId, name: string): PeerId {
+    const sessions = this.#view.keyHoldersOf(member).filter(isSession)
+    const oldest = sessions.find(({ logout, expiresAtMs }) => !logout && expiresAtMs === Infinity)
+    if (oldest || sessions.length === 0) return oldest?.id ?? member
+    throw new RoostError('CONFLICT', `${name} has no session that could hold admin rights`, {
+      hint: 'ask them to log in without --expires',
+    })
+  }
+
   /** The authority's key can admit anyone, so it must go when its machine or its owner goes. */
   #retireAuthority(removed: readonly PeerId[]): Act[] {
     const { view, authority } = this.#parts.rosterFile.roster
@@ -204,20 +246,21 @@ export class VoAdmin {
   #signers(): RosterSigner[] {
     const user = this.#user
     return this.#view.admins.flatMap(({ id: appointment, key: id, member }) => {
-      const key = member === user.id && (id === user.id ? user.key : loadKey(this.#keyFile(id)))
+      const key = member === this.#member && (id === user.id ? user.key : loadKey(this.#keyFile(id)))
       return key ? [{ id, appointment, crypto: createCrypto(key) }] : []
     })
   }
 
   #signer(): RosterSigner {
     const { admins } = this.#view
-    requireNotRevoked(this.#view, 'member', this.#user.id)
+    requireNotRevoked(this.#view, 'member', this.#member)
+    requireSession(this.#view, { member: this.#member, key: this.#user.id, wallMs: this.#parts.wallMs() })
     const [signer] = this.#signers()
     if (signer) return signer
-    const own = admins.find(({ member }) => member === this.#user.id)
+    const own = admins.find(({ member }) => member === this.#member)
     if (own)
       throw new RoostError('DENIED', 'your admin key is not on this machine', {
-        hint: `copy it to ${this.#keyFile(own.key)}, or run \`roost vo recover FILE\``,
+        hint: 'run `roost vo sessions grant THIS-MACHINE` on the machine that has it, or `roost vo recover FILE` here',
       })
     throw notAdminError(this.#view)
   }

@@ -23,10 +23,10 @@ import { AttemptLimit } from './attempt-limit.ts'
 import type { Authority } from './authority.ts'
 import type { CertificateChecker } from './check.ts'
 import type { RosterFile } from './roster-file.ts'
-import { requireNotRevoked, requireStanding } from './standing.ts'
+import { requireNotRevoked, requireSession, requireStanding } from './standing.ts'
 
 /** How much of the roster a reply carries. The new node pulls the rest when it connects. */
-const FIRST_PAGE_BYTES = 32 * 1024
+export const FIRST_PAGE_BYTES = 32 * 1024
 
 /** The keys for which certificates are wanted. */
 export type Holders = { readonly node: PeerId; readonly member?: PeerId }
@@ -123,7 +123,12 @@ export class JoinService {
     if (user !== undefined) {
       this.#checkPossession(peer, user, sha256(secret))
       requireNotRevoked(roster.view, 'member', user.id)
+      requireSession(roster.view, { member: user.id, key: user.id, wallMs: this.#parts.wallMs() })
     }
+    if (!hasRoster && roster.view.hasLogins)
+      throw new RoostError('USAGE', "this version of roost cannot verify the logins of this grid's members", {
+        hint: 'upgrade roost on this machine and try again',
+      })
     if (terms && !hasRoster && (terms.role === 'node' || terms.labels.length > 0))
       throw new RoostError('USAGE', "this version of roost cannot apply the ticket's role and labels", {
         hint: 'upgrade roost on this machine and try again',

@@ -10,7 +10,7 @@ import {
 } from '../../overlay/index.ts'
 import type { RosterJoinReply, RosterOptions, JoinRequest, Plain, Ticket } from '../../overlay/index.ts'
 import { makePrivateDirectory, type DataDirectory } from '../data/index.ts'
-import { createCrypto, loadMemberCertificate, sha256, storeMemberCertificate } from '../keys/index.ts'
+import { createCrypto, loadMemberCertificate, sha256, storeMemberCertificate, withSshKeys } from '../keys/index.ts'
 import type { User } from '../keys/index.ts'
 import { Authority, createAuthority, selfSign } from './authority.ts'
 import { CertificateChecker, readAuthority } from './check.ts'
@@ -18,6 +18,9 @@ import type { Certified } from './check.ts'
 import { CredentialFiles } from './credential-files.ts'
 import { friendlyVoName, systemUserName } from './names.ts'
 import { foundRoster } from './founding.ts'
+import { GridUser } from './grid-user.ts'
+import { loginRequestFor, memberInReply } from './login-service.ts'
+import { PendingLogin } from './pending-login.ts'
 import { provenUser } from './own-certificates.ts'
 import { RosterFile } from './roster-file.ts'
 import { Vo, signerOf } from './vo.ts'
@@ -90,7 +93,8 @@ export async function loadVo(parts: VoDependencies): Promise<Vo | undefined> {
     await files.storeNode(renewed)
     credentials = { ...credentials, node: renewed }
   }
-  const member = parts.user && (await loadMember(checker, authority, parts.user, wallMs))
+  const user = parts.user && new GridUser(parts.user, checker.authority.fingerprint)
+  const member = user && (await loadMember(checker, user.member ? undefined : authority, user, wallMs))
   const rosterFile = await RosterFile.open(files.rosterPath, rosterOptions(checker, parts))
   if (authority && !rosterFile.roster.view.founding) {
     const name = member?.name ?? systemUserName()
@@ -105,8 +109,8 @@ export async function loadVo(parts: VoDependencies): Promise<Vo | undefined> {
     })
     await rosterFile.save()
   }
-  const vo = new Vo(parts, { credentials, checker, authority, member, rosterFile })
-  if (!authority) await vo.certificates.renewFromRoster()
+  const vo = new Vo({ ...parts, ...(user && { user }) }, { credentials, checker, authority, member, rosterFile })
+  if (!authority || user?.member) await vo.certificates.renewFromRoster()
   return vo
 }
 
@@ -125,10 +129,12 @@ export async function joinWithTicket(parts: VoDependencies, options: JoinOptions
   const files = new CredentialFiles(parts.data)
   await requireNotJoined(files, parts, ticket)
   const name = checkedUserName(options.userName)
-  const reply = rosterJoinReplyShape(
-    await options.request(ticket.addresses, redemption(parts, ticket, name)),
-    'join reply',
+  const login = ticket.isLogin && parts.user && (await PendingLogin.open(parts.user.directory, ticket.fingerprint))
+  const answer = await options.request(
+    ticket.addresses,
+    login ? await loginRequestFor(ticket, login, parts) : redemption(parts, ticket, name),
   )
+  const reply = rosterJoinReplyShape(answer, 'join reply')
   const checker = checkReply(reply, ticket, parts)
   const { fingerprint } = checker.authority
   const roster = new Roster(rosterOptions(checker, parts))
@@ -138,6 +144,7 @@ export async function joinWithTicket(parts: VoDependencies, options: JoinOptions
   if (!roster.view.founding && (!reply.node || (member && !reply.member)))
     throw new RoostError('CREDENTIAL_INVALID', 'the reply has neither certificates nor a roster')
   options.onLabels?.(reply.labels ?? [])
+  if (login) await login.complete(memberInReply(answer), wallMs)
   if (member)
     await storeMemberCertificate(
       member,
@@ -209,7 +216,7 @@ function checkerFor(authority: Uint8Array, wallMs: number): CertificateChecker {
 }
 
 function rosterOptions({ authority }: CertificateChecker, { nodeKey }: VoDependencies): RosterOptions {
-  return { authority: authority.id, fingerprint: authority.fingerprint, crypto: createCrypto(nodeKey) }
+  return { authority: authority.id, fingerprint: authority.fingerprint, crypto: withSshKeys(createCrypto(nodeKey)) }
 }
 
 async function loadAuthority(files: CredentialFiles, checker: CertificateChecker): Promise<Authority | undefined> {

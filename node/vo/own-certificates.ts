@@ -45,7 +45,8 @@ export class OwnCertificates {
   get isUnlisted(): boolean {
     const { view } = this.#parts.roster
     if (!view.founding) return false
-    const isMemberUnlisted = this.member && view.standingOf('member', this.member.id) === 'unknown'
+    const isMemberUnlisted =
+      this.member && view.standingOf('member', this.#parts.user?.member ?? this.member.id) === 'unknown'
     return isMemberUnlisted || view.standingOf('node', this.node.id) === 'unknown'
   }
 
@@ -53,7 +54,10 @@ export class OwnCertificates {
   async renew(ask: (request: JoinRequest) => Promise<unknown>): Promise<boolean> {
     const { roster, wallMs } = this.#parts
     requireNotRevoked(roster.view, 'node', this.node.id)
-    const wantsAuthority = wallMs() >= this.renewAtMs || this.node.isSelfSigned || this.member?.isSelfSigned
+    // The authority never certifies a login's key: daemons of the first release would take it for another member.
+    const isLogin = this.#parts.user?.member !== undefined
+    const wantsAuthority =
+      wallMs() >= this.renewAtMs || this.node.isSelfSigned || (this.member?.isSelfSigned && !isLogin)
     if (!this.isUnlisted && !(wantsAuthority && roster.view.trustsAuthority)) return this.renewFromRoster()
     const reply = await ask(this.#request()).catch((error: unknown) => {
       if (roster.view.standingOf('node', this.node.id) !== 'active') throw error
@@ -80,13 +84,21 @@ export class OwnCertificates {
         current: Certified | undefined,
       ): Promise<Uint8Array> | undefined => {
         const dueMs = !current ? 0 : current.isSelfSigned ? renewAtMs(current) : current.untilMs - SELF_SIGN_BEFORE_MS
-        if (wallMs < dueMs || view.standingOf(role, key.id) !== 'active') return undefined
-        return selfSign(key, { role, name: view.members.get(key.id)?.name ?? key.id, wallMs })
+        const holder = view.memberOf(key.id)
+        if (wallMs < dueMs || view.standingOf(role, holder) !== 'active') return undefined
+        return selfSign(key, { role, name: view.members.get(holder)?.name ?? key.id, wallMs })
       }
       const node = await sign('node', nodeKey, this.node)
       const member = user && (await sign('member', user.key, this.member))
       return this.#install({ ...(node && { node }), ...(member && { member }) })
     })
+  }
+
+  /** Switches to the certificate of the user's current key, after a login or logout. */
+  reloadMember(): void {
+    const { user, checker } = this.#parts
+    const certificate = user && loadMemberCertificate(user, checker.authority.fingerprint)
+    this.member = certificate && checker.checkHolder(certificate, { role: 'member', id: user.id })
   }
 
   #request(): JoinRequest {
@@ -100,7 +112,7 @@ export class OwnCertificates {
       ...(nodeName && { nodeName }),
     }
     const certificate = user && loadMemberCertificate(user, fingerprint)
-    if (!user || !certificate || !this.member) return request
+    if (!user || !certificate || !this.member || user.member !== undefined) return request
     return {
       ...request,
       user: { ...provenUser(user, { fingerprint, node: nodeKey.id, name: this.member.name }), certificate },

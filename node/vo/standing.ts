@@ -1,4 +1,14 @@
-import { RoostError, type PeerId, type RosterView } from '../../overlay/index.ts'
+import {
+  CERTIFICATE_MS,
+  PUBLISH_ACTION,
+  RoostError,
+  sessionState,
+  STATEMENT_AHEAD_MS_MAX,
+  VOLUME_GRANT_ACTION,
+  type PeerId,
+  type RosterView,
+} from '../../overlay/index.ts'
+import type { Statement } from '../../overlay/contract/index.ts'
 import type { Certified } from './check.ts'
 
 type Kind = 'node' | 'member'
@@ -66,4 +76,40 @@ export function notAdminError({ founding, admins, members }: RosterView): RoostE
   return new RoostError('DENIED', 'only an admin can do this', {
     hint: `ask ${[...names].join(' or ') || 'an admin'}; with a recovery file, run \`roost vo recover FILE\``,
   })
+}
+
+/**
+ * The requests that nodes keep and check again, each with how far its date may lie after its session's end. A new
+ * publication is checked in no other way, so it gets no allowance for clock skew.
+ */
+const LASTING_ACTIONS: ReadonlyMap<string, number> = new Map([
+  ['job.submit', STATEMENT_AHEAD_MS_MAX],
+  ['job.modify', STATEMENT_AHEAD_MS_MAX],
+  [VOLUME_GRANT_ACTION, STATEMENT_AHEAD_MS_MAX],
+  [PUBLISH_ACTION, 0],
+])
+
+/** Throws unless a key may sign for a member. What a job needs and was `stored` before a logout lasts 30 more days. */
+export function requireSession(
+  view: RosterView,
+  { member, key, wallMs }: { readonly member: PeerId; readonly key: PeerId; readonly wallMs: number },
+  stored?: Pick<Statement, 'action' | 'atMs'>,
+): void {
+  const session = view.sessionOf(member, key)
+  if (session ? sessionState(session, wallMs) === 'active' : key === member) return
+  const name = view.members.get(member)?.name ?? member
+  const hint = 'log in with `roost vo login`'
+  if (!session) throw new RoostError('CREDENTIAL_INVALID', `this key is not logged in as ${name}`, { hint })
+  const endMs = Math.min(session.expiresAtMs, session.logout?.statement.atMs ?? Infinity)
+  if (
+    stored &&
+    stored.atMs <= endMs + (LASTING_ACTIONS.get(stored.action) ?? -Infinity) &&
+    wallMs < endMs + CERTIFICATE_MS
+  )
+    return
+  throw session.logout
+    ? new RoostError('CREDENTIAL_REVOKED', `this session of ${name} has been logged out`, { hint })
+    : new RoostError('CREDENTIAL_EXPIRED', `this session of ${name} expired at ${new Date(endMs).toISOString()}`, {
+        hint,
+      })
 }

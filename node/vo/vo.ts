@@ -6,6 +6,7 @@ import {
   pullRoster,
   rosterPage,
   rosterPullShape,
+  sessionState,
   ticketState,
   toBase64url,
   RoostError,
@@ -22,7 +23,7 @@ import {
 import type { SignedPolicy, Crypto, JoinReply, PeerId, Plain, Roster, RosterSigner } from '../../overlay/index.ts'
 import type { Member, SignedStatement, Trust } from '../../overlay/contract/index.ts'
 import type { DataDirectory } from '../data/index.ts'
-import { createCrypto, removeMemberCertificate, sha256 } from '../keys/index.ts'
+import { createCrypto, memberIdOf, removeMemberCertificate, sha256 } from '../keys/index.ts'
 import type { Key, User } from '../keys/index.ts'
 import { Authority } from './authority.ts'
 import type { Certified } from './check.ts'
@@ -32,10 +33,11 @@ import type { Credentials } from './credential-files.ts'
 import { VoAdmin } from './admin.ts'
 import { RELEASED_TICKETS } from './founding.ts'
 import { JoinService, type Holders } from './join-service.ts'
+import { isLoginRequest, LoginService } from './login-service.ts'
 import { MemberDirectory } from './member-directory.ts'
 import { OwnCertificates } from './own-certificates.ts'
 import type { RosterFile } from './roster-file.ts'
-import { requireNotRemoved, requireStanding } from './standing.ts'
+import { requireNotRemoved, requireSession, requireStanding } from './standing.ts'
 
 /** The daemon's resources that a `Vo` uses. */
 export interface VoDependencies {
@@ -95,6 +97,7 @@ export class Vo {
   readonly admin: VoAdmin
   readonly certificates: OwnCertificates
   readonly joins: JoinService
+  readonly user: User | undefined
   readonly rosterFile: RosterFile
   readonly roster: Roster
   /** The node that invited this one, with its addresses at that time. */
@@ -140,6 +143,16 @@ export class Vo {
       wallMs,
       nowMs,
     })
+    this.user = user
+    const logins = new LoginService({
+      self: nodeKey.id,
+      crypto,
+      authority: checker.authority,
+      rosterFile,
+      wallMs,
+      nowMs,
+      certify: async (node) => (authority ? this.joins.certify({ node }) : askAuthority?.({ node })),
+    })
     this.admission = {
       present: () => ({ certificates: [this.certificates.nodeCertificate], roster: roster.summary.digest }),
       check: (peer, presented) => this.#checkPeer(peer, presented),
@@ -148,13 +161,17 @@ export class Vo {
         await pullRoster(roster, (request) => pull({ ...request, certificates: [this.certificates.nodeCertificate] }))
       },
       answerPull: (peer, request) => this.#answerPull(peer, request),
-      join: (peer, request) => this.joins.answer(peer, request),
+      join: (peer, request) => (isLoginRequest(request) ? logins : this.joins).answer(peer, request),
     }
     this.members = new MemberDirectory(roster, () => this.knownMembers())
     this.trust = {
       members: this.members,
       vo: this.fingerprint,
-      user: user?.id,
+      get user() {
+        const session = user && roster.view.sessionOf(memberIdOf(user), user.id)
+        return user && (!session || sessionState(session, wallMs()) === 'active') ? memberIdOf(user) : undefined
+      },
+      requireSession: (member, key, stored) => requireSession(roster.view, { member, key, wallMs: wallMs() }, stored),
       check: (signed, action, { fresh }) => this.#checkStatement(signed, action, fresh),
       removed: () => roster.view.removed,
     }
@@ -195,7 +212,10 @@ export class Vo {
   /** The user who runs this node, if that user is a member. */
   get member(): Member | undefined {
     const { member } = this.certificates
-    return member && { id: member.id, name: member.name }
+    const id = this.trust.user
+    return member && id !== undefined
+      ? { id, name: member.name, ...(id !== member.id && { login: member.id }) }
+      : undefined
   }
 
   /** Returns the members in the roster, and any others whose certificates this daemon has verified since it started. */
@@ -217,11 +237,11 @@ export class Vo {
 
   /** Issues a ticket that this node redeems. Throws `DENIED` if its user may not invite, `USAGE` or `BUSY`. */
   async issueTicket(of: TicketTerms): Promise<Invitation> {
-    const { uses = 1, role = 'member', labels = [], requester = this.#signer.id } = of
+    const { uses = 1, role = 'member', labels = [], requester = this.trust.user ?? this.#signer.id } = of
     const { view } = this.roster
     const node = this.#parts.nodeKey.id
     requireStanding(view, 'node', this.certificates.node)
-    if (!view.mayInvite(this.#signer.id))
+    if (!view.mayInvite(this.#signer.id) || view.hasEnded(this.#signer.id))
       throw new RoostError('DENIED', 'this machine cannot issue tickets', {
         hint: "run `roost invite` on a member's machine",
       })
@@ -300,18 +320,20 @@ export class Vo {
 
   #checkStatement(value: SignedStatement, action: string, isFresh: boolean): Member {
     const signed = parseSignedStatement(value)
-    const { statement, signer, certificate, signature } = signed
+    const { statement, signer, login, certificate, signature } = signed
+    const key = login ?? signer
     const wallMs = this.#parts.wallMs()
     const { view } = this.roster
-    const certified = this.#checker.check(certificate, { role: 'member', id: signer, wallMs })
+    const certified = this.#checker.check(certificate, { role: 'member', id: key, wallMs })
+    requireSession(view, { member: signer, key, wallMs }, isFresh ? undefined : statement)
     const { id, name } = view.members.get(signer) ?? certified
     // A draining job still shows the submission that its owner signed, for example to stage its output.
     if (isFresh || action !== 'job.submit' || !this.#isDraining(signer)) {
-      requireStanding(view, 'member', certified)
+      requireStanding(view, 'member', key === signer ? certified : { id: signer, isSelfSigned: true })
       requireNotRemoved(view, signer)
     }
     if (!this.#verified.has(value)) {
-      if (!this.#crypto.verify(signer, STATEMENT_CONTEXT, statementToSign(this.fingerprint, statement), signature))
+      if (!this.#crypto.verify(key, STATEMENT_CONTEXT, statementToSign(this.fingerprint, statement), signature))
         throw new RoostError('SIGNATURE_INVALID', `the request was not signed by ${name} for this grid`)
       this.#verified.add(value)
     }
@@ -321,7 +343,7 @@ export class Vo {
         `the request was signed for ${JSON.stringify(statement.action)}, not for ${JSON.stringify(action)}`,
       )
     if (isFresh) this.#nonces.take(signer, statement, wallMs)
-    return { id, name }
+    return key === signer ? { id, name } : { id, name, login: key }
   }
 }
 

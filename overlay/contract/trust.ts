@@ -36,7 +36,9 @@ export interface SignedStatement {
   readonly statement: Statement
   /** The member's id: the peer id form of their first ed25519 public key. */
   readonly signer: string
-  /** The X.509 certificate of the signing key, DER-encoded: the member's first key, or that of one of their logins. */
+  /** The id of the signing key, if it is that of a login. */
+  readonly login?: string
+  /** The X.509 certificate of the signing key, DER-encoded. */
   readonly certificate: Uint8Array
   readonly signature: Uint8Array
 }
@@ -71,7 +73,7 @@ export interface Trust {
   readonly members?: Members
   /** Fingerprint of the VO's authority: SHA-256 of its public key, 64 hexadecimal digits. */
   readonly vo: string
-  /** The member id of the user who runs this node; a service may have none. */
+  /** The member id of the user who runs this node; a service may have none. It changes at a login or logout. */
   readonly user?: string | undefined
   /**
    * Verifies a signed request and returns the signer. Throws `MESSAGE_MALFORMED` for an invalid structure, then, in
@@ -79,6 +81,11 @@ export interface Trust {
    * `fresh`, also throws `STATEMENT_STALE` for an old or replayed request and `BUSY` if the nonce cache is full.
    */
   check(signed: SignedStatement, action: string, options: { readonly fresh: boolean }): Member
+  /**
+   * Throws unless a key may sign for a member; `check` includes this. `stored` describes a request that was signed
+   * earlier. If a job needs it, it stays valid after a logout.
+   */
+  requireSession?(member: string, key: string, stored?: Pick<Statement, 'action' | 'atMs'>): void
   /**
    * Returns the members who may no longer use the grid, for whom `check` throws `CREDENTIAL_REVOKED` or `DENIED`. Each
    * has the Unix time until which their running jobs may continue.

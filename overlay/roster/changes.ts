@@ -33,9 +33,11 @@ export function administer(roster: Roster, acts: readonly Act[], signer: RosterS
   roster.merge(trial.entries.map(({ statement }) => statement))
 }
 
-function validHeads({ appointments, valid }: RosterView, keys: readonly PeerId[]): string[] {
+function validHeads(view: RosterView, keys: readonly PeerId[]): string[] {
+  const { appointments, valid } = view
+  const sessions = keys.flatMap((key) => view.keyHoldersOf(key)).map(({ id }) => id)
   const held = appointments.filter(({ member }) => member !== undefined && keys.includes(member))
-  const logs = new Set([...keys, ...held.map(({ key, id }) => logOf(key, id))])
+  const logs = new Set([...keys, ...sessions, ...held.map(({ key, id }) => logOf(key, id))])
   // A key that has forked its log beyond the limit loses its shortest branches, rather than becoming irrevocable.
   return headsOf([...valid].filter(({ log }) => logs.has(log))).slice(0, LIST_COUNT_MAX)
 }

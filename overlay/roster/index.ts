@@ -1,6 +1,21 @@
 export type { Appointment } from './admins.ts'
 export { administer, currentIds, revocationOf, roleChangeOf } from './changes.ts'
 export { ROSTER_ROUND_MS, RosterGossip, rosterWire } from './gossip.ts'
+export {
+  CLAIM_CONTEXT,
+  claimToSign,
+  CREDENTIAL_CONTEXT,
+  credentialToSign,
+  isProvenCredential,
+  isProvenLogin,
+  LOGIN_CONTEXT,
+  loginClaimShape,
+  loginPermitShape,
+  permitToSign,
+} from './logins.ts'
+export type { LoginClaim, LoginPermit } from './logins.ts'
+export { descendsFrom, isSession, logoutOf, sessionState, type KeyHolder } from './sessions.ts'
+export { contentOf as rosterContentOf, ROSTER_CONTEXT } from './statement.ts'
 export { pullRoster, ROSTER_MESSAGE_BYTES_MAX, rosterPage, rosterPageShape, rosterPullShape } from './pull.ts'
 export type { RosterPage, RosterPull } from './pull.ts'
 export { Roster } from './roster.ts'

@@ -41,6 +41,7 @@ export function rosterPage(
 function visibleCount({ view, entries }: Roster, peer: PeerId): number {
   if (view.isDissolved || view.standingOf('node', peer) !== 'revoked') return entries.length
   const ids = [peer, ...(view.nodes.get(peer)?.owners ?? [])].map((key) => key && view.revocations.get(key)?.id)
+  ids.push(view.loggedOutNodes.get(peer))
   return entries.findLastIndex(({ id }) => ids.includes(id)) + 1
 }
 

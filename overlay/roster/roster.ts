@@ -1,6 +1,7 @@
 import type { Crypto, PeerId } from '../env/index.ts'
 import { RoostError } from '../error/index.ts'
 import { fromBase64url, possession, POSSESSION_CONTEXT } from '../vo/index.ts'
+import { isProvenCredential, isProvenLogin } from './logins.ts'
 import { headsOf, Logs } from './logs.ts'
 import {
   AFTER_COUNT_MAX,
@@ -126,7 +127,10 @@ export class Roster {
     const body = JSON.stringify(fields)
     if (body.length > BODY_CHARS_MAX || !readAct({ kind, body }))
       throw new RoostError('USAGE', `the ${kind} statement is invalid or too large`)
-    const after = headsOf(this.#logs.read(logOf(id, appointment))).slice(0, AFTER_COUNT_MAX)
+    const after = headsOf(this.#logs.read('under' in fields ? fields.under : logOf(id, appointment))).slice(
+      0,
+      AFTER_COUNT_MAX,
+    )
     const content = { kind, signer: id, ...(appointment && { appointment }), after, atMs: Math.floor(wallMs), body }
     return { ...content, signature: crypto.sign(ROSTER_CONTEXT, contentOf(this.authority, content)) }
   }
@@ -166,7 +170,8 @@ export class Roster {
 
   /** Returns the entry for a statement, or undefined if its log or a predecessor is unknown. */
   #link(id: string, statement: RosterStatement): RosterEntry | undefined {
-    const log = logOf(statement.signer, statement.appointment)
+    const act = readAct(statement)
+    const log = act?.type === 'login' ? act.under : logOf(statement.signer, statement.appointment)
     if (!this.#logBytes.has(log)) return undefined
     let depth = 0
     for (const before of statement.after) {
@@ -174,7 +179,7 @@ export class Roster {
       if (predecessor?.log !== log) return undefined
       depth = Math.max(depth, predecessor.depth + 1)
     }
-    return { id, statement, act: readAct(statement), log, depth }
+    return { id, statement, act, log, depth }
   }
 
   #hasRoom({ log, statement }: RosterEntry, { appointments }: RosterView): boolean {
@@ -188,6 +193,11 @@ export class Roster {
     const { authority, fingerprint, crypto } = this.#options
     if (!crypto.verify(statement.signer, ROSTER_CONTEXT, contentOf(authority, statement), statement.signature))
       return false
+    if (act?.type === 'credential') return isProvenCredential(act, this.#options)
+    if (act?.type === 'login') {
+      const credential = this.#logs.get(act.under)?.act
+      return credential?.type === 'credential' && isProvenLogin(act, credential, statement.signer, this.#options)
+    }
     if (act?.type !== 'admit' || !act.user) return true
     // Without the user's own signature, an inviter could rename a member or attribute machines to them.
     const ticket = act.ticket === undefined ? undefined : fromBase64url(act.ticket)
@@ -224,6 +234,8 @@ export class Roster {
 function logsOpenedBy({ id, act }: RosterEntry): string[] {
   if (act?.type === 'found') return [act.member, logOf(act.member, FOUNDER), logOf(act.recovery, RECOVERY)]
   if (act?.type === 'appoint') return [act.member, logOf(act.key, id)]
+  if (act?.type === 'credential') return [id]
+  if (act?.type === 'login') return [act.key]
   if (act?.type === 'rotate') return [logOf(act.key, id)]
   return act?.type === 'admit' && act.user ? [act.user.id] : []
 }

@@ -7,6 +7,7 @@ import {
   POLICY_CHARS_MAX,
   toBase64url,
 } from '../vo/index.ts'
+import { loginActs } from './logins.ts'
 
 /**
  * The permanent format of the roster: the signed statements that say who is in a grid. The envelope never changes. A
@@ -81,6 +82,7 @@ const actShape = shape.union({
     user: shape.optional(shape.record({ id: shape.peerId, name, proof: shape.text(86) })),
   }),
   appoint: shape.record({ member: shape.peerId, name, key: shape.peerId }),
+  ...loginActs,
   rotate: shape.record({ key: shape.peerId }),
   /** Declares that the signing key is in a recovery file. */
   backup: shape.record({}),

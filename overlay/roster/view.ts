@@ -1,6 +1,7 @@
 import type { PeerId } from '../env/index.ts'
 import { resolveAdmins, type Appointment } from './admins.ts'
-import { inLogOrder, type Logs } from './logs.ts'
+import type { Logs } from './logs.ts'
+import { isLogout, isSession, resolveSessions, type KeyHolder, type Logout } from './sessions.ts'
 import { logOf, type Act, type ActOf, type RosterEntry } from './statement.ts'
 
 export type MemberRole = 'admin' | 'member' | 'node'
@@ -48,8 +49,12 @@ export class RosterView {
   readonly valid = new Set<RosterEntry>()
   /** The members who may no longer use the grid, each with the Unix time until which their running jobs may continue. */
   readonly removed = new Map<PeerId, number>()
+  /** The machines that their owner has reported as stolen, each with the id of that statement. */
+  readonly loggedOutNodes = new Map<PeerId, string>()
   readonly isDissolved: boolean = false
   readonly #authority: PeerId
+  readonly #keyHolders = new Map<PeerId, ReadonlyMap<string, KeyHolder>>()
+  readonly #memberOfLogin = new Map<PeerId, PeerId>()
   readonly #tickets = new Map<string, RosterTicket>()
   readonly #settings = new Map<string, readonly Setting[]>()
   readonly #mentioned = { node: new Set<PeerId>(), member: new Set<PeerId>() }
@@ -73,9 +78,11 @@ export class RosterView {
     this.#addMember(founding.member, founding.name, [])
     this.#addNode(founding, founding.member, [])
     this.#applyAdminActs(entries)
-    this.#applyLog(logs, authority)
+    const logouts = entries.filter(isLogout)
+    this.#applyMember(logs, authority, logouts)
     // The iteration also visits the members that it adds.
-    for (const member of this.members.keys()) if (member !== authority) this.#applyLog(logs, member)
+    for (const member of this.members.keys()) if (member !== authority) this.#applyMember(logs, member, logouts)
+    this.#applyLogouts()
     this.#applyCancellations()
     this.#findRemoved(logs)
   }
@@ -115,19 +122,55 @@ export class RosterView {
     return this.#tickets.get(`${issuer} ${hash}`)
   }
 
+  /** Returns the member for whom a login's key signs. Any other key stands for itself. */
+  memberOf(key: PeerId): PeerId {
+    return this.members.has(key) ? key : (this.#memberOfLogin.get(key) ?? key)
+  }
+
+  /** Returns a member's sessions and credentials, including those that have ended, most senior first. */
+  keyHoldersOf(member: PeerId): KeyHolder[] {
+    return [...(this.#keyHolders.get(member)?.values() ?? [])]
+  }
+
+  sessionOf(member: PeerId, key: PeerId): KeyHolder | undefined {
+    const holder = this.#keyHolders.get(member)?.get(key)
+    return holder && isSession(holder) ? holder : undefined
+  }
+
+  /** Returns every registration of a credential's key. */
+  credentialsWith(key: string): KeyHolder[] {
+    return [...this.members.keys()].flatMap((member) =>
+      this.keyHoldersOf(member).filter(({ act }) => act?.type === 'credential' && act.key === key),
+    )
+  }
+
+  /** Returns whether a member is a node's only owner, or one that the node itself has agreed to. */
+  isOwnMachine(member: PeerId, node: PeerId): boolean {
+    const owners = this.nodes.get(node)?.owners
+    if (owners?.size === 1) return owners.has(member)
+    return this.keyHoldersOf(member).some(({ act }) => act?.type === 'login' && act.node === node && act.nodeProof)
+  }
+
+  get hasLogins(): boolean {
+    return this.#memberOfLogin.size > 0
+  }
+
   roleOf(member: PeerId): MemberRole {
     return this.#admins.has(member) ? 'admin' : (this.#roleAct(member)?.role ?? 'member')
   }
 
   standingOf(kind: 'node' | 'member', key: PeerId): KeyStanding {
     if (this.isDissolved || this.revocations.has(key)) return 'revoked'
+    if (kind === 'node' && this.loggedOutNodes.has(key)) return 'revoked'
     if (kind === 'member' && this.members.has(key)) return 'active'
     const node = kind === 'node' ? this.nodes.get(key) : undefined
     if (!node) return this.#mentioned[kind].has(key) ? 'void' : 'unknown'
     return [...node.owners].every((owner) => owner !== undefined && this.revocations.has(owner)) ? 'revoked' : 'active'
   }
 
-  mayInvite(member: PeerId): boolean {
+  /** Accepts a member's id, or the key of one of their logins. */
+  mayInvite(key: PeerId): boolean {
+    const member = this.memberOf(key)
     return this.members.has(member) && !this.removed.has(member)
   }
 
@@ -167,10 +210,35 @@ export class RosterView {
     }
   }
 
-  #applyLog(logs: Logs, signer: PeerId): void {
-    const cut = this.revocations.get(signer) ?? (this.roleOf(signer) === 'node' ? this.#roleAct(signer) : undefined)
-    if (cut) this.#endedLogs.add(signer)
-    for (const entry of inLogOrder(logs.read(signer, cut?.keep))) {
+  /** Applies the logs of all of a member's keys. */
+  #applyMember(logs: Logs, member: PeerId, byAdmins: readonly Logout[]): void {
+    const cut = this.revocations.get(member) ?? (this.roleOf(member) === 'node' ? this.#roleAct(member) : undefined)
+    const holders = resolveSessions(logs, member, { byAdmins, keep: cut?.keep })
+    this.#keyHolders.set(member, holders)
+    for (const holder of holders.values()) {
+      const { id, act, logout } = holder
+      if (cut || logout) this.#endedLogs.add(id)
+      if (act?.type === 'login' && !this.#memberOfLogin.has(id)) this.#memberOfLogin.set(id, member)
+      if (act?.type === 'login' && act.nodeProof !== undefined) this.#addNode(act, member, [])
+      this.#applyLog(holder)
+    }
+  }
+
+  /** Cancels the tickets of ended sessions, and removes the machines that their owners report as stolen. */
+  #applyLogouts(): void {
+    for (const ticket of this.#tickets.values()) if (this.hasEnded(ticket.issuer)) ticket.isCancelled = true
+    for (const { id, act, statement } of [...this.valid].filter(isLogout)) {
+      if (
+        statement.appointment === undefined &&
+        !this.sessionOf(act.member, statement.signer)?.entries.some((entry) => entry.id === id)
+      )
+        continue
+      for (const node of act.nodes) if (this.isOwnMachine(act.member, node)) this.loggedOutNodes.set(node, id)
+    }
+  }
+
+  #applyLog({ id: signer, member, entries }: KeyHolder): void {
+    for (const entry of entries) {
       const { act } = entry
       this.valid.add(entry)
       if (act?.type === 'ticket' && !this.ticket(signer, act.ticket))
@@ -178,7 +246,7 @@ export class RosterView {
       if (act?.type !== 'admit') continue
       const ticket = act.ticket === undefined ? undefined : this.ticket(signer, act.ticket)
       ticket?.admitted.push(act)
-      const inviters = signer === this.#authority ? [] : [ticket?.requester ?? signer, signer]
+      const inviters = signer === this.#authority ? [] : [ticket?.requester ?? member, member]
       if (act.user) this.#addMember(act.user.id, act.user.name, inviters)
       this.#addNode(act, act.user?.id, inviters)
     }
@@ -189,7 +257,10 @@ export class RosterView {
     for (const { act, statement } of this.valid) {
       if (act?.type !== 'cancel') continue
       for (const ticket of byHash.get(act.ticket) ?? [])
-        if (statement.appointment !== undefined || [ticket.issuer, ticket.requester].includes(statement.signer))
+        if (
+          statement.appointment !== undefined ||
+          [this.memberOf(ticket.issuer), ticket.requester].includes(this.memberOf(statement.signer))
+        )
           ticket.isCancelled = true
     }
   }
@@ -216,7 +287,7 @@ export class RosterView {
   }
 
   #addNode(
-    { node: id, nodeName: name }: ActOf<'found' | 'admit'>,
+    { node: id, nodeName: name }: ActOf<'found' | 'admit' | 'login'>,
     owner: PeerId | undefined,
     inviters: readonly PeerId[],
   ): void {

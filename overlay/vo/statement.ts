@@ -130,6 +130,7 @@ const statement: Shape<Statement> = (value, path) => {
 const signedStatement = shape.record({
   statement,
   signer: shape.peerId,
+  login: shape.optional(shape.peerId),
   certificate: shape.bytes(CERTIFICATE_BYTES_MAX),
   signature: exactBytes(64),
 })

@@ -27,9 +27,13 @@ export interface Ticket {
   readonly expiresAtMs: number
   /** Multiaddrs of the inviting node, each ending in `/p2p/<its peer id>`; at least one. */
   readonly addresses: readonly string[]
+  /** Whether it logs in as the member who issued it, instead of admitting a new one. */
+  readonly isLogin?: true
 }
 
 export const TICKET_PREFIX = 'roost1-'
+/** The first release recognises this prefix as that of another version. */
+const LOGIN_PREFIX = 'roost2-login-'
 export const TICKET_SECRET_BYTES = 16
 /** The default lifetime of a ticket. */
 export const TICKET_MS_DEFAULT = 24 * 60 * 60 * 1000
@@ -71,7 +75,10 @@ export function formatTicket(ticket: Ticket): string {
     ...addresses.flatMap((address) => lengthAndText(address.where)),
   ]
   const checked = Uint8Array.from([...bigEndian(LENGTH_BYTES + body.length + CHECKSUM_BYTES, LENGTH_BYTES), ...body])
-  return TICKET_PREFIX + toBase64url(Uint8Array.from([...checked, ...bigEndian(crc32(checked), CHECKSUM_BYTES)]))
+  return (
+    (ticket.isLogin ? LOGIN_PREFIX : TICKET_PREFIX) +
+    toBase64url(Uint8Array.from([...checked, ...bigEndian(crc32(checked), CHECKSUM_BYTES)]))
+  )
 }
 
 /**
@@ -81,6 +88,8 @@ export function formatTicket(ticket: Ticket): string {
 export function parseTicket(text: string): Ticket {
   if (text.length > TICKET_CHARS_MAX) throw malformed(`the ticket is too long: ${text.length} characters`)
   const compact = text.replace(/\s+/g, '')
+  if (compact.startsWith(LOGIN_PREFIX))
+    return { ...parseTicket(compact.replace(LOGIN_PREFIX, TICKET_PREFIX)), isLogin: true }
   if (!compact.startsWith(TICKET_PREFIX))
     throw /^roost\d+-/.test(compact)
       ? malformed('this ticket was created by another version of roost', 'use the version of roost that printed it')

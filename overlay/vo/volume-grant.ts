@@ -15,6 +15,8 @@ const grantFields = {
   atMs: shape.integer(),
   nonce: exactBytes(NONCE_BYTES),
   signature: exactBytes(64),
+  /** The signing key, if it is not the member's first. The verifier must check that it is theirs. */
+  login: shape.optional(shape.peerId),
 }
 export const volumeGrantShape = shape.record(grantFields)
 export type VolumeGrant = ShapeOf<typeof volumeGrantShape>
@@ -23,16 +25,19 @@ export type VolumeGrant = ShapeOf<typeof volumeGrantShape>
 export const keyedVolumeGrantShape = shape.record({ ...grantFields, key: shape.optional(exactBytes(32)) })
 export type KeyedVolumeGrant = ShapeOf<typeof keyedVolumeGrantShape>
 
-export function volumeGrantOf({ statement: { atMs, nonce }, signature }: SignedStatement, volume: string): VolumeGrant {
-  return { volume, atMs, nonce, signature }
+export function volumeGrantOf(
+  { statement: { atMs, nonce }, signature, login }: SignedStatement,
+  volume: string,
+): VolumeGrant {
+  return { volume, atMs, nonce, signature, ...(login && { login }) }
 }
 
 /** Returns whether the member signed this grant for the grid with the fingerprint `vo`. */
 export function verifyVolumeGrant(
   member: PeerId,
-  { volume, signature, ...fields }: VolumeGrant,
+  { volume, signature, login = member, ...fields }: VolumeGrant,
   { vo, crypto }: { readonly vo: string; readonly crypto: Pick<Crypto, 'verify'> },
 ): boolean {
   const signed = statementToSign(vo, { action: VOLUME_GRANT_ACTION, body: { volume }, ...fields })
-  return crypto.verify(member, STATEMENT_CONTEXT, signed, signature)
+  return crypto.verify(login, STATEMENT_CONTEXT, signed, signature)
 }

@@ -2,6 +2,7 @@ import { decode } from 'cborg'
 import type { Context } from 'hono'
 import type { Caller, RouteBindings, SignedStatement, Trust } from '../../overlay/contract/index.ts'
 import {
+  isOwner,
   parseSignedStatement,
   RoostError,
   shape,
@@ -35,7 +36,7 @@ export class Members {
     this.#runtime = runtime
   }
 
-  /** Returns the member who signed the request, or this node's user for an unsigned local request. */
+  /** Returns the member who signed the request, or the local caller's member for an unsigned one. */
   memberOf(volume: string, { env, req }: Context<RouteBindings>): Member {
     const statement = req.header(STATEMENT_HEADER)
     const key = req.header(KEY_HEADER)
@@ -43,9 +44,9 @@ export class Members {
     return key === undefined ? member : { ...member, key: keyOfText(key) }
   }
 
-  #userFor(volume: string, { via }: Caller): Member {
-    const { user } = this.#trust
-    if (user !== undefined && via !== 'peer' && via !== 'job') return { id: user }
+  #userFor(volume: string, caller: Caller): Member {
+    const user = isOwner(caller) ? this.#trust.user : caller.via === 'guest' ? caller.member?.id : undefined
+    if (user !== undefined) return { id: user }
     throw new RoostError('SIGNATURE_REQUIRED', `requests for volume ${volume} must be signed`)
   }
 
@@ -59,7 +60,7 @@ export class Members {
 
   #signerOf(volume: string, text: string, node: string = this.#runtime.self): Member {
     const signed = this.#read.get(text) ?? read(text)
-    const { id } = this.#trust.check(signed, USE_ACTION, { fresh: false })
+    const { id, login } = this.#trust.check(signed, USE_ACTION, { fresh: false })
     const { atMs, nonce, body } = signed.statement
     const ageMs = this.#runtime.wallMs - atMs
     if (ageMs > STATEMENT_AGE_MS_MAX || -ageMs > STATEMENT_AHEAD_MS_MAX)
@@ -69,7 +70,7 @@ export class Members {
       throw new RoostError('DENIED', `the request was not signed for volume ${volume} on this node`)
     this.#read.set(text, signed)
     if (this.#read.size > READ_COUNT_MAX) this.#read.delete(this.#read.keys().next().value!)
-    return { id, statement: text, word: { ...use, atMs, nonce, signature: signed.signature } }
+    return { id, statement: text, word: { ...use, atMs, nonce, signature: signed.signature, ...(login && { login }) } }
   }
 }
 

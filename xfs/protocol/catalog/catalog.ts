@@ -1,3 +1,4 @@
+import { RoostError, VOLUME_GRANT_ACTION } from '../../../overlay/index.ts'
 import type { ApplyContext, DefinedValue, PeerId, ReplicatedService } from '../../../overlay/index.ts'
 import { volumeNameOf } from '../objects.ts'
 import type { FileMaps } from './file-maps.ts'
@@ -68,6 +69,9 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   }
 
   admit(command: CatalogCommand): void {
+    if ('word' in command) this.#requireSession(command.by, command.word.login)
+    if ('loan' in command)
+      this.#requireSession(command.by, command.loan.login, { action: VOLUME_GRANT_ACTION, atMs: command.loan.atMs })
     const requests =
       command.type === 'found' ? [creationRequest(command)] : policyRequestsOf(command, this.#state.policyResource())
     for (const request of requests) this.#state.host.policy.authorize(request)
@@ -238,5 +242,15 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   restore(): (chunk: DefinedValue) => void {
     this.#state.peers.forget()
     return this.rows.restore()
+  }
+
+  #requireSession(
+    member: PeerId,
+    key: PeerId = member,
+    stored?: { readonly action: string; readonly atMs: number },
+  ): void {
+    const { requireSession } = this.#state.host
+    if (requireSession) requireSession(member, key, stored)
+    else if (key !== member) throw new RoostError('DENIED', 'this node cannot verify logins')
   }
 }

@@ -30,6 +30,8 @@ export const signedAuthorizationShape = shape.record({
   atMs: shape.integer(),
   nonce,
   signature: shape.bytes(64),
+  /** The signing key, if it is not the member's first. The leader checks that it is theirs. */
+  login: shape.optional(shape.peerId),
 })
 export type SignedAuthorization = ShapeOf<typeof signedAuthorizationShape>
 
@@ -61,13 +63,17 @@ export class NodeAuthorizations {
   }
 
   take(
-    { volume, node, atMs: saidMs, nonce: drawn, signature }: SignedAuthorization,
+    { volume, node, atMs: saidMs, nonce: drawn, signature, login }: SignedAuthorization,
     member: PeerId,
     { name, peer, atMs }: { readonly name: string; readonly peer: PeerId; readonly atMs: number },
     { vo, runtime }: { readonly vo: string; readonly runtime: { readonly crypto: Pick<Crypto, 'verify'> } },
   ): void {
     const signed = statementToSign(vo, { action: USE_ACTION, body: { volume, node }, atMs: saidMs, nonce: drawn })
-    if (volume !== name || node !== peer || !runtime.crypto.verify(member, STATEMENT_CONTEXT, signed, signature))
+    if (
+      volume !== name ||
+      node !== peer ||
+      !runtime.crypto.verify(login ?? member, STATEMENT_CONTEXT, signed, signature)
+    )
       throw new RoostError(
         'SIGNATURE_INVALID',
         `invalid authorisation from member ${member} for node ${peer} and volume ${name}`,

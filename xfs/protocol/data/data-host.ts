@@ -1,5 +1,6 @@
 import type { Groups, Log, Nodes, PeerId, Policy, Runtime } from '../../../overlay/index.ts'
 import type { Cipher } from './cipher.ts'
+import type { CatalogHost } from '../catalog/index.ts'
 
 /** The dependencies of the file protocols: a subset of the plugin host, plus sleeping, hashing and encryption. */
 export interface DataHost {
@@ -9,7 +10,7 @@ export interface DataHost {
   readonly groups: Groups
   readonly log: Log
   /** `vo` is the fingerprint of the grid's authority. */
-  readonly trust: { readonly vo: string }
+  readonly trust: Pick<CatalogHost, 'vo' | 'requireSession'>
   readonly policy: Pick<Policy, 'authorize'>
   /** Set on a client, which hosts no catalogs. `statement` is the member's encoded request. */
   readonly createCatalogElsewhere?: ((name: string, statement: string) => Promise<void>) | undefined

@@ -84,7 +84,14 @@ export class Volumes {
     const members = (volume: VolumeId): readonly PeerId[] =>
       this.of(volumeNameOf(volume)).group?.configuration.voters.map(({ peer }) => peer) ?? []
     await groups.register(VOLUMES_KIND, () => {
-      const catalog = new Catalog({ runtime, vo: trust.vo, policy, members, ...dependencies })
+      const catalog = new Catalog({
+        runtime,
+        vo: trust.vo,
+        requireSession: trust.requireSession,
+        policy,
+        members,
+        ...dependencies,
+      })
       this.#catalogs.push(catalog)
       return catalog
     })

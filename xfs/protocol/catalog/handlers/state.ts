@@ -25,6 +25,10 @@ export interface CatalogHost {
   /** The fingerprint of the grid's authority. */
   readonly vo: string
   readonly policy: Pick<Policy, 'authorize'>
+  /** Throws unless a key may sign for a member. */
+  readonly requireSession?:
+    | ((member: PeerId, key: PeerId, stored?: { readonly action: string; readonly atMs: number }) => void)
+    | undefined
   /** Returns the nodes that replicate the volume's catalog. */
   members(volume: VolumeId): readonly PeerId[]
   /** Returns the result of this node's latest repair round. */
