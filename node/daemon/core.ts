@@ -31,6 +31,7 @@ import { checkHealth, type HealthDependencies } from './health.ts'
 import type { MaintenancePlan } from './maintenance.ts'
 import { describeReach } from './net-check.ts'
 import type { SelfDescription } from './self-description.ts'
+import { issueWithDeputies } from './invitations.ts'
 
 /** The size limit for a signed invitation request. */
 const INVITE_BYTES_MAX = 65_536
@@ -152,7 +153,7 @@ export class DaemonCore implements Core {
     const { view } = vo.roster
     // A node signs only for its own user. The first machine serves everyone, as daemons of the first release expect.
     if (vo.isAuthority || (requester === vo.trust.user && view.mayInvite(requester)))
-      return vo.issueTicket({ ...terms, requester, addresses: this.#ticketAddresses() })
+      return issueWithDeputies(this.#parts, { ...terms, requester })
     if (!view.founding && ((terms.uses ?? 1) !== 1 || terms.role === 'node' || labels.length > 0))
       throw new RoostError('CONFLICT', 'this grid does not support --uses, --role and --label yet', {
         hint: 'upgrade roost on the machine that created the grid',
@@ -216,18 +217,6 @@ export class DaemonCore implements Core {
     const { discovery, self, maintenance } = this.#parts
     discovery.update({ attributes: self.attributes() })
     return { windows: [...maintenance.windows()] }
-  }
-
-  /**
-   * Returns the addresses for a ticket. Relayed addresses precede interface addresses, because a relayed node can be
-   * dialed directly only from its own network.
-   */
-  #ticketAddresses(): readonly string[] {
-    const addresses = this.#parts.network.addresses()
-    if (addresses.length > 0) return addresses
-    throw new RoostError('ADDRESS_UNAVAILABLE', 'cannot create a ticket: this node has no address', {
-      hint: 'set `listen` or `announce`, then run `roost net check`',
-    })
   }
 
   async #forwardInvite(signed: Uint8Array): Promise<Invite> {

@@ -18,7 +18,7 @@ export interface HealthDependencies extends NetCheckDependencies {
   readonly discovery: Discovery
   readonly network: Network
   readonly vo: Vo
-  readonly link: Pick<RosterLink, 'outdated'>
+  readonly link: Pick<RosterLink, 'outdated' | 'neighbours' | 'copies'>
   readonly plugins: PluginHost
   readonly sensors: Pick<Sensors, 'states'>
   readonly about: { readonly dataDir: string }

@@ -9,6 +9,7 @@ import {
 import type { CallEnv, CertifyRequest, Discovery, JoinReply, Log, PeerId, Plain } from '../../overlay/index.ts'
 import type { Admitted, Network } from '../net/index.ts'
 import { CatchUp, type Holders, type Vo } from '../vo/index.ts'
+import { RosterCopies } from './roster-copies.ts'
 
 /** How long a join waits for certificates from the first machine before it does without them. */
 const CERTIFY_MS = 5_000
@@ -19,6 +20,7 @@ const RECENT_COUNT = 16
 
 /** Connects the roster to the network: it gossips, saves and enforces changes, and renews this node's certificates. */
 export class RosterLink {
+  readonly copies: RosterCopies
   readonly #vo: Vo
   readonly #network: Network
   readonly #log: Log
@@ -35,6 +37,7 @@ export class RosterLink {
     this.#vo = vo
     this.#network = network
     this.#log = log
+    this.copies = new RosterCopies(vo, network)
     const known = async (): Promise<PeerId[]> =>
       (await this.#discovery.promise)
         .list()
@@ -44,7 +47,7 @@ export class RosterLink {
       { self: network.self, roster: vo.roster, known, connect: (peer) => network.connect(peer) },
       hasJustJoined,
     )
-    const gossip = new RosterGossip(vo.roster, () => this.#neighbours())
+    const gossip = new RosterGossip(vo.roster, () => this.neighbours())
     const env = network.mount(rosterWire, gossip, ({ peer, reason }) =>
       network.penalize(peer, { protocol: 'roster', reason }),
     )
@@ -131,7 +134,7 @@ export class RosterLink {
     const { contact, certificates } = this.#vo
     const discovery = await this.#discovery.promise
     let failure: unknown = new RoostError('AUTHORITY_UNREACHABLE', 'no address of the first machine is known')
-    for (const peer of new Set([authority, ...(certificates.isUnlisted ? this.#neighbours() : [])])) {
+    for (const peer of new Set([authority, ...(certificates.isUnlisted ? this.neighbours() : [])])) {
       const addresses = [...(discovery.get(peer)?.addresses ?? []), ...(peer === contact.peer ? contact.addresses : [])]
       try {
         if (addresses.length > 0) return (await this.#network.requestJoin(addresses, request)).reply
@@ -142,12 +145,13 @@ export class RosterLink {
     throw failure
   }
 
-  #neighbours(): PeerId[] {
+  /** Returns the connected peers that keep a roster. */
+  neighbours(): PeerId[] {
     return this.#network.connected().filter((peer) => this.#upgraded.has(peer))
   }
 
   #enrol(): void {
-    if (this.#vo.certificates.isUnlisted && this.#neighbours().length > 0) void this.renew()
+    if (this.#vo.certificates.isUnlisted && this.neighbours().length > 0) void this.renew()
   }
 
   #save(): void {

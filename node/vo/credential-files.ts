@@ -4,7 +4,7 @@ import { CERTIFICATE_BYTES_MAX, RoostError, shape } from '../../overlay/index.ts
 import type { PeerId } from '../../overlay/index.ts'
 import { makePrivateDirectory, mapDiskError, writeFileAtomic } from '../data/index.ts'
 import type { DataDirectory } from '../data/index.ts'
-import { loadKey, loadOrCreateKey } from '../keys/index.ts'
+import { loadKey, loadOrCreateKey, pemOf } from '../keys/index.ts'
 import type { Key } from '../keys/index.ts'
 
 /** A node's stored grid credentials. */
@@ -69,6 +69,10 @@ export class CredentialFiles {
     return loadKey(join(this.#directory, AUTHORITY_KEY))
   }
 
+  storeAuthorityKey(key: Key): Promise<void> {
+    return this.#write(AUTHORITY_KEY, pemOf(key))
+  }
+
   get rosterPath(): string {
     return join(this.#directory, 'roster')
   }
@@ -90,7 +94,7 @@ export class CredentialFiles {
     // An interrupted creation leaves the recovery key too, and no roster.
     if ((await this.authorityKey()) && (!this.recoveryKey() || (await exists(this.rosterPath))))
       throw new RoostError('CONFLICT', `${join(this.#directory, AUTHORITY_KEY)} belongs to an existing grid`, {
-        hint: 'restore all of vo/ with node.key; or move vo/ away, join with a ticket from any member and run `roost vo recover FILE`',
+        hint: 'move vo/ away and join with a ticket from any member; if the grid is from the first release, first upgrade one of its machines and run `roost vo recover authority.key` there',
       })
     await this.createRecoveryKey()
     return await loadOrCreateKey(join(this.#directory, AUTHORITY_KEY))

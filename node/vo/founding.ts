@@ -1,4 +1,4 @@
-import { shape, toBase64url, type Roster, type RosterSigner } from '../../overlay/index.ts'
+import { CERTIFICATE_MS, shape, toBase64url, type Roster, type RosterSigner } from '../../overlay/index.ts'
 import { decode } from '../codec/index.ts'
 import type { DataDirectory } from '../data/index.ts'
 import type { Authority } from './authority.ts'
@@ -22,6 +22,7 @@ export async function foundRoster(
     name,
     node,
     nodeName,
+    isNew,
     wallMs,
   }: {
     readonly data: DataDirectory
@@ -30,12 +31,15 @@ export async function foundRoster(
     readonly name: string
     readonly node: string
     readonly nodeName: string | undefined
+    /** False for a migration. */
+    readonly isNew: boolean
     readonly wallMs: number
   },
 ): Promise<void> {
   const recovery = (await new CredentialFiles(data).createRecoveryKey()).id
+  const migration = isNew ? {} : { unlistedUntilMs: Math.floor(wallMs) + CERTIFICATE_MS }
   roster.append(
-    { type: 'found', member: founder.id, name, node, ...(nodeName && { nodeName }), recovery },
+    { type: 'found', member: founder.id, name, node, ...(nodeName && { nodeName }), recovery, ...migration },
     authority.signer,
     wallMs,
   )

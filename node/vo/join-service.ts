@@ -35,13 +35,13 @@ export interface JoinServiceDependencies {
   readonly self: PeerId
   /** This node's user, who signs admissions. */
   readonly signer: RosterSigner
-  /** Present on the first machine. */
-  readonly authority: Authority | undefined
+  /** Returns the authority on the first machine. */
+  readonly authority: () => Authority | undefined
   /** Fetches certificates from the first machine. Resolves to undefined if it is unavailable. */
   readonly askAuthority: ((holders: Holders) => Promise<JoinReply | undefined>) | undefined
   readonly checker: CertificateChecker
   readonly rosterFile: RosterFile
-  readonly crypto: Pick<Crypto, 'verify'>
+  readonly crypto: Pick<Crypto, 'sign' | 'verify'>
   readonly wallMs: () => number
   readonly nowMs: () => number
 }
@@ -70,15 +70,15 @@ export class JoinService {
     const request = parseJoinRequest(value)
     const { fingerprint, name, certificate } = checker.authority
     if (request.fingerprint !== fingerprint)
-      throw request.type === 'redeem'
+      throw request.type !== 'renew'
         ? new RoostError('TICKET_UNKNOWN', `this ticket is for another grid, not for ${name}`)
         : new RoostError('CREDENTIAL_INVALID', `this certificate is for another grid, not for ${name}`)
     keyOf(peer)
     const { member, labels } =
-      request.type === 'redeem' ? this.#redeem(peer, request) : { member: this.#renew(peer, request), labels: [] }
+      request.type !== 'renew' ? this.#redeem(peer, request) : { member: this.#renew(peer, request), labels: [] }
     await rosterFile.save()
     const holders = { node: peer, ...(member && { member }) }
-    const issued = authority ? await this.certify(holders) : await askAuthority?.(holders)
+    const issued = authority() ? await this.certify(holders) : await askAuthority?.(holders)
     if (request.hasRoster) {
       const roster = rosterPage(rosterFile.roster, peer, { buckets: [], from: 0 }, FIRST_PAGE_BYTES)
       return { ...issued, authority: certificate, roster, labels, isMember: member !== undefined }
@@ -95,7 +95,8 @@ export class JoinService {
 
   /** Issues certificates for keys that the roster lists. Throws `AUTHORITY_UNREACHABLE` except on the first machine. */
   async certify({ node, member }: Holders): Promise<JoinReply> {
-    const { authority, rosterFile } = this.#parts
+    const { rosterFile } = this.#parts
+    const authority = this.#parts.authority()
     if (!authority) throw new RoostError('AUTHORITY_UNREACHABLE', "this node does not hold the authority's key")
     const issue = (role: 'node' | 'member', id: PeerId): Promise<Uint8Array> => {
       const { view } = rosterFile.roster
@@ -110,18 +111,21 @@ export class JoinService {
   /** Returns the member that was admitted with the node, if any, and the ticket's labels. */
   #redeem(
     peer: PeerId,
-    { secret, user, hasRoster, nodeName }: Extract<JoinRequest, { type: 'redeem' }>,
+    request: Extract<JoinRequest, { type: 'redeem' | 'claim' }>,
   ): { member: PeerId | undefined; labels: readonly string[] } {
     const {
       self,
       signer,
       rosterFile: { roster },
     } = this.#parts
-    const ticket = toBase64url(sha256(secret))
+    const { user, hasRoster, nodeName } = request
+    const hash = request.type === 'claim' ? request.ticket : sha256(request.secret)
+    const claim = request.type === 'claim' ? { claim: toBase64url(request.claim) } : {}
+    const ticket = toBase64url(hash)
     const terms = roster.view.ticket(signer.id, ticket)
     requireNotRevoked(roster.view, 'node', peer)
     if (user !== undefined) {
-      this.#checkPossession(peer, user, sha256(secret))
+      this.#checkPossession(peer, user, hash)
       requireNotRevoked(roster.view, 'member', user.id)
       requireSession(roster.view, { member: user.id, key: user.id, wallMs: this.#parts.wallMs() })
     }
@@ -135,8 +139,8 @@ export class JoinService {
       })
     const { role, labels } = redeemTicket(
       roster,
-      { node: peer, ticket, ...(nodeName && { nodeName }), ...ownerOf(user) },
-      { self, signer, wallMs: this.#parts.wallMs() },
+      { node: peer, ticket, ...claim, ...(nodeName && { nodeName }), ...ownerOf(user) },
+      { self, signer, crypto: this.#parts.crypto, wallMs: this.#parts.wallMs() },
     )
     return { member: role === 'member' ? user?.id : undefined, labels }
   }
@@ -158,10 +162,10 @@ export class JoinService {
       this.#checkPossession(peer, user, undefined)
     }
     if (view.nodes.has(peer) && (user === undefined || view.members.has(user.id))) return user?.id
-    if (!authority && !view.mayInvite(signer.id)) throw new RoostError('DENIED', 'this node cannot admit others')
+    if (!authority() && !view.mayInvite(signer.id)) throw new RoostError('DENIED', 'this node cannot admit others')
     roster.append(
       { type: 'admit', node: peer, ...(nodeName && { nodeName }), ...ownerOf(user) },
-      authority?.signer ?? signer,
+      authority()?.signer ?? signer,
       this.#parts.wallMs(),
     )
     return user?.id

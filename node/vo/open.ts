@@ -8,9 +8,9 @@ import {
   parseTicket,
   ticketPeer,
 } from '../../overlay/index.ts'
-import type { RosterJoinReply, RosterOptions, JoinRequest, Plain, Ticket } from '../../overlay/index.ts'
+import type { RosterJoinReply, RosterOptions, Plain, Ticket } from '../../overlay/index.ts'
 import { makePrivateDirectory, type DataDirectory } from '../data/index.ts'
-import { createCrypto, loadMemberCertificate, sha256, storeMemberCertificate, withSshKeys } from '../keys/index.ts'
+import { createCrypto, loadMemberCertificate, storeMemberCertificate, withSshKeys } from '../keys/index.ts'
 import type { User } from '../keys/index.ts'
 import { Authority, createAuthority, selfSign } from './authority.ts'
 import { CertificateChecker, readAuthority } from './check.ts'
@@ -21,7 +21,7 @@ import { foundRoster } from './founding.ts'
 import { GridUser } from './grid-user.ts'
 import { loginRequestFor, memberInReply } from './login-service.ts'
 import { PendingLogin } from './pending-login.ts'
-import { provenUser } from './own-certificates.ts'
+import { requestAdmission } from './redemption.ts'
 import { RosterFile } from './roster-file.ts'
 import { Vo, signerOf } from './vo.ts'
 import type { VoDependencies } from './vo.ts'
@@ -71,7 +71,7 @@ export async function createVo(parts: VoDependencies, options: CreateVoOptions =
     authorityPeer: id,
     authorityAddresses: [],
   })
-  return requireLoaded(await loadVo(parts), fingerprint)
+  return requireLoaded(await loadVo(parts, { isNew: true }), fingerprint)
 }
 
 /**
@@ -79,7 +79,10 @@ export async function createVo(parts: VoDependencies, options: CreateVoOptions =
  * roster lists their keys. Throws `CREDENTIAL_INVALID` if the files are corrupt or belong to another node key, and disk
  * and key file errors.
  */
-export async function loadVo(parts: VoDependencies): Promise<Vo | undefined> {
+export async function loadVo(
+  parts: VoDependencies,
+  { isNew = false }: { readonly isNew?: boolean } = {},
+): Promise<Vo | undefined> {
   const files = new CredentialFiles(parts.data)
   let credentials = await files.load()
   if (credentials === undefined) return undefined
@@ -105,6 +108,7 @@ export async function loadVo(parts: VoDependencies): Promise<Vo | undefined> {
       name,
       node: node.id,
       nodeName: parts.nodeName,
+      isNew,
       wallMs,
     })
     await rosterFile.save()
@@ -130,10 +134,13 @@ export async function joinWithTicket(parts: VoDependencies, options: JoinOptions
   await requireNotJoined(files, parts, ticket)
   const name = checkedUserName(options.userName)
   const login = ticket.isLogin && parts.user && (await PendingLogin.open(parts.user.directory, ticket.fingerprint))
-  const answer = await options.request(
-    ticket.addresses,
-    login ? await loginRequestFor(ticket, login, parts) : redemption(parts, ticket, name),
-  )
+  const applicant = { node: parts.nodeKey.id, nodeName: parts.nodeName, user: parts.user, userName: name }
+  const { contact, reply: answer } = login
+    ? {
+        contact: { peer: ticketPeer(ticket), addresses: ticket.addresses },
+        reply: await options.request(ticket.addresses, await loginRequestFor(ticket, login, parts)),
+      }
+    : await requestAdmission(ticket, applicant, options.request)
   const reply = rosterJoinReplyShape(answer, 'join reply')
   const checker = checkReply(reply, ticket, parts)
   const { fingerprint } = checker.authority
@@ -156,8 +163,8 @@ export async function joinWithTicket(parts: VoDependencies, options: JoinOptions
   await files.store({
     authority: reply.authority,
     node: reply.node ?? (await selfSign(nodeKey, { role: 'node', name: nodeKey.id, wallMs })),
-    authorityPeer: ticketPeer(ticket),
-    authorityAddresses: ticket.addresses,
+    authorityPeer: contact.peer,
+    authorityAddresses: contact.addresses,
   })
   return requireLoaded(await loadVo(parts), fingerprint)
 }
@@ -181,21 +188,6 @@ async function requireNotJoined(files: CredentialFiles, parts: VoDependencies, t
   throw fingerprint === ticket.fingerprint
     ? alreadyJoined(`this machine is already a member of this ticket's grid, ${name}`)
     : alreadyJoined(`this machine is a member of grid ${name}, but the ticket is for grid ${ticket.name}`)
-}
-
-function redemption(parts: VoDependencies, { fingerprint, secret }: Ticket, name: string): JoinRequest {
-  const request = {
-    type: 'redeem' as const,
-    fingerprint,
-    secret,
-    hasRoster: true,
-    ...(parts.nodeName && { nodeName: parts.nodeName }),
-  }
-  if (parts.user === undefined) return request
-  return {
-    ...request,
-    user: provenUser(parts.user, { fingerprint, node: parts.nodeKey.id, name, ticket: sha256(secret) }),
-  }
 }
 
 function checkReply(reply: RosterJoinReply, ticket: Ticket, parts: VoDependencies): CertificateChecker {

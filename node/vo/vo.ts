@@ -8,7 +8,7 @@ import {
   rosterPullShape,
   sessionState,
   ticketState,
-  toBase64url,
+  type TicketContact,
   RoostError,
   STATEMENT_CONTEXT,
   TICKET_MS_DEFAULT,
@@ -23,7 +23,7 @@ import {
 import type { SignedPolicy, Crypto, JoinReply, PeerId, Plain, Roster, RosterSigner } from '../../overlay/index.ts'
 import type { Member, SignedStatement, Trust } from '../../overlay/contract/index.ts'
 import type { DataDirectory } from '../data/index.ts'
-import { createCrypto, memberIdOf, removeMemberCertificate, sha256 } from '../keys/index.ts'
+import { createCrypto, memberIdOf, removeMemberCertificate } from '../keys/index.ts'
 import type { Key, User } from '../keys/index.ts'
 import { Authority } from './authority.ts'
 import type { Certified } from './check.ts'
@@ -31,11 +31,12 @@ import { CertificateChecker } from './check.ts'
 import { CredentialFiles } from './credential-files.ts'
 import type { Credentials } from './credential-files.ts'
 import { VoAdmin } from './admin.ts'
-import { RELEASED_TICKETS } from './founding.ts'
+import { foundRoster, RELEASED_TICKETS } from './founding.ts'
 import { JoinService, type Holders } from './join-service.ts'
 import { isLoginRequest, LoginService } from './login-service.ts'
 import { MemberDirectory } from './member-directory.ts'
 import { OwnCertificates } from './own-certificates.ts'
+import { ticketKeysOf } from './redemption.ts'
 import type { RosterFile } from './roster-file.ts'
 import { requireNotRemoved, requireSession, requireStanding } from './standing.ts'
 
@@ -78,6 +79,8 @@ export interface Invitation {
 export interface TicketTerms {
   /** This node's addresses, each ending in its peer id. */
   readonly addresses: readonly string[]
+  /** The nodes that redeem the ticket while this one is unreachable. */
+  readonly deputies?: readonly TicketContact[]
   readonly ttlMs?: number
   readonly uses?: number
   readonly role?: 'member' | 'node'
@@ -109,7 +112,7 @@ export class Vo {
   readonly #signer: RosterSigner
   readonly #checker: CertificateChecker
   readonly #nonces: NonceCache
-  readonly #authority: Authority | undefined
+  #authority: Authority | undefined
   /** Signed requests that have been verified. They are immutable and may be checked more than once. */
   readonly #verified = new WeakSet<SignedStatement>()
 
@@ -135,7 +138,7 @@ export class Vo {
     this.joins = new JoinService({
       self: nodeKey.id,
       signer,
-      authority,
+      authority: () => this.#authority,
       askAuthority,
       checker,
       rosterFile,
@@ -229,15 +232,13 @@ export class Vo {
   requireAccess(member: PeerId): void {
     const { view } = this.roster
     if (!this.#isDraining(member)) requireNotRemoved(view, member)
-    // A key that the roster does not list may belong to a member who has not upgraded yet.
-    const mayBeUnlisted = view.trustsAuthority && (member !== this.trust.user || this.member !== undefined)
-    if (!view.members.has(member) && !mayBeUnlisted)
+    if (!view.members.has(member) && !this.#mayBeUnlisted(member))
       throw new RoostError('NOT_MEMBER', `${member} is not a member of the grid`)
   }
 
-  /** Issues a ticket that this node redeems. Throws `DENIED` if its user may not invite, `USAGE` or `BUSY`. */
-  async issueTicket(of: TicketTerms): Promise<Invitation> {
-    const { uses = 1, role = 'member', labels = [], requester = this.trust.user ?? this.#signer.id } = of
+  /** Issues a ticket that this node or its deputies redeem. Throws `DENIED` if its user may not invite, `USAGE` or `BUSY`. */
+  async issueTicket(of: TicketTerms): Promise<Invitation & { readonly statementId: string }> {
+    const { uses = 1, role = 'member', labels = [], deputies = [], requester = this.trust.user ?? this.#signer.id } = of
     const { view } = this.roster
     const node = this.#parts.nodeKey.id
     requireStanding(view, 'node', this.certificates.node)
@@ -254,7 +255,7 @@ export class Vo {
     const expiresAtMs = Math.floor((wallMs + ttlMs) / 1000) * 1000
     const secret = Uint8Array.from(randomBytes(TICKET_SECRET_BYTES))
     const { name, fingerprint } = this
-    const ticket = formatTicket({ name, fingerprint, secret, expiresAtMs, addresses: of.addresses })
+    const ticket = formatTicket({ name, fingerprint, secret, expiresAtMs, addresses: of.addresses, deputies })
     if (
       view.tickets.filter((one) => one.node === node && ticketState(one, wallMs) === 'open').length >= TICKET_COUNT_MAX
     )
@@ -262,9 +263,36 @@ export class Vo {
         hint: 'cancel some with `roost vo tickets cancel`; one ticket can admit many machines with --uses',
       })
     const terms = { node, role, uses, expiresAtMs, labels, ...(requester !== this.#signer.id && { requester }) }
-    this.roster.append({ type: 'ticket', ticket: toBase64url(sha256(secret)), ...terms }, this.#signer, wallMs)
+    const keys = ticketKeysOf(secret, this.#signer.id, deputies, view)
+    const statementId = this.roster.append({ type: 'ticket', ...keys, ...terms }, this.#signer, wallMs)
     await this.rosterFile.save()
-    return { ticket, expiresAtMs }
+    return { ticket, expiresAtMs, statementId }
+  }
+
+  /**
+   * Migrates a grid of the first release whose first machine is lost. This node takes that machine's place, and its
+   * user becomes the admin. Throws `CONFLICT` if the grid already has a roster.
+   */
+  async adoptAuthority(key: Key, name: string): Promise<void> {
+    const { data, nodeKey, nodeName, wallMs } = this.#parts
+    if (this.roster.view.founding || this.#authority)
+      throw new RoostError(
+        'CONFLICT',
+        "this is the authority's key, which makes an admin only in a grid that has never had one",
+        {
+          hint: 'ask an admin, or use a file from `roost vo backup`; invitations and renewals work without either',
+        },
+      )
+    const authority = (this.#authority = new Authority(key, this.#checker.authority))
+    try {
+      await this.#files.storeAuthorityKey(key)
+      const founding = { data, authority, founder: this.#signer, name, node: nodeKey.id, nodeName }
+      await foundRoster(this.roster, { ...founding, isNew: false, wallMs: wallMs() })
+    } catch (error) {
+      this.#authority = undefined
+      throw error
+    }
+    await this.rosterFile.save()
   }
 
   /** Signs a policy for daemons of the first release. Returns undefined except on the first machine. */
@@ -312,6 +340,17 @@ export class Vo {
       return { statements: [] }
     }
     return rosterPage(this.roster, peer, pull)
+  }
+
+  /**
+   * Returns whether a key that the roster does not list may be a member's. Volume requests carry no certificate, so a
+   * migrated grid must allow for that until every member from the first release has renewed or expired.
+   */
+  #mayBeUnlisted(member: PeerId): boolean {
+    const { founding, trustsAuthority } = this.roster.view
+    if (!trustsAuthority || (member === this.trust.user && !this.member)) return false
+    const isMigrating = !founding || this.#parts.wallMs() < (founding.unlistedUntilMs ?? 0)
+    return isMigrating || this.#checker.members().some(({ id }) => id === member)
   }
 
   #isDraining(member: PeerId): boolean {

@@ -1,5 +1,6 @@
 import type { PeerId } from '../env/index.ts'
 import { RoostError } from '../error/index.ts'
+import { deputyLogsOf } from './deputies.ts'
 import { headsOf } from './logs.ts'
 import type { Roster } from './roster.ts'
 import { LIST_COUNT_MAX, logOf, type Act, type ActOf, type RosterSigner } from './statement.ts'
@@ -38,6 +39,8 @@ function validHeads(view: RosterView, keys: readonly PeerId[]): string[] {
   const sessions = keys.flatMap((key) => view.keyHoldersOf(key)).map(({ id }) => id)
   const held = appointments.filter(({ member }) => member !== undefined && keys.includes(member))
   const logs = new Set([...keys, ...sessions, ...held.map(({ key, id }) => logOf(key, id))])
+  for (const { log, issuers, holders } of [...valid].flatMap(deputyLogsOf))
+    if ([...issuers, ...holders].some((key) => logs.has(key))) logs.add(log)
   // A key that has forked its log beyond the limit loses its shortest branches, rather than becoming irrevocable.
   return headsOf([...valid].filter(({ log }) => logs.has(log))).slice(0, LIST_COUNT_MAX)
 }

@@ -2,6 +2,7 @@ import type { Crypto, PeerId } from '../env/index.ts'
 import { RoostError } from '../error/index.ts'
 import { fromBase64url, possession, POSSESSION_CONTEXT } from '../vo/index.ts'
 import { isProvenCredential, isProvenLogin } from './logins.ts'
+import { deputyLogsOf, hasTicketProofs } from './deputies.ts'
 import { headsOf, Logs } from './logs.ts'
 import {
   AFTER_COUNT_MAX,
@@ -91,6 +92,10 @@ export class Roster {
     return this.#summary
   }
 
+  has(id: string): boolean {
+    return this.#logs.get(id) !== undefined
+  }
+
   /** Calls `listener` after each merge that adds statements. Returns a function that unsubscribes. */
   watch(listener: (added: readonly RosterStatement[]) => void): () => void {
     this.#listeners.add(listener)
@@ -112,7 +117,8 @@ export class Roster {
       hasGaps ||= !entry
       if (!entry || !this.#hasRoom(entry, before)) continue
       if (source === 'unadmitted' && before.hasEnded(entry.log)) continue
-      isForged = !this.#isAuthentic(entry)
+      const opener = this.#logs.get(statement.appointment ?? '')
+      isForged = !this.#isAuthentic(entry) || !hasTicketProofs(entry, opener, this.#options.crypto)
       if (isForged) break
       this.#add(entry)
       added.push(statement)
@@ -211,7 +217,8 @@ export class Roster {
     this.#summary.add(entry.id)
     this.#bytes += bytes
     this.#logBytes.set(entry.log, (this.#logBytes.get(entry.log) ?? 0) + bytes)
-    for (const log of logsOpenedBy(entry)) if (!this.#logBytes.has(log)) this.#logBytes.set(log, 0)
+    for (const log of [...logsOpenedBy(entry), ...deputyLogsOf(entry).map((opened) => opened.log)])
+      if (!this.#logBytes.has(log)) this.#logBytes.set(log, 0)
     this.#view = undefined
   }
 

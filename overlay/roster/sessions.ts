@@ -26,6 +26,8 @@ interface Branch {
 export interface KeyHolder extends Branch {
   /** The valid part of its log. */
   readonly entries: readonly RosterEntry[]
+  /** The valid admissions by the deputies of its tickets, which the view adds. */
+  readonly byDeputies: RosterEntry[]
   /** The statement that ended it. */
   readonly logout: Logout | undefined
 }
@@ -62,7 +64,10 @@ export function logoutOf(
   targets: readonly KeyHolder[],
   nodes: readonly PeerId[] = [],
 ): ActOf<'logout'> {
-  const keep = headsOf(targets.flatMap(({ entries }) => entries)).slice(0, LIST_COUNT_MAX)
+  const keep = headsOf(targets.flatMap(({ entries, byDeputies }) => [...entries, ...byDeputies])).slice(
+    0,
+    LIST_COUNT_MAX,
+  )
   return { type: 'logout', member, ends: targets.map(({ id }) => id), keep, nodes }
 }
 
@@ -109,7 +114,7 @@ function walk(
       bySeniors.push(logout)
       if (logout.act.ends.some((senior) => holders.has(senior) && !holders.get(senior)?.logout)) challenge = logout
     }
-    const holder = { ...branch, entries, logout: own ?? cut }
+    const holder = { ...branch, entries, byDeputies: [], logout: own ?? cut }
     holders.set(id, holder)
     for (const entry of entries.toReversed()) stack.push(...branchOf(entry, holder))
   }

@@ -5,6 +5,7 @@ import {
   isVoName,
   nodeNameShape as nodeName,
   POLICY_CHARS_MAX,
+  TICKET_DEPUTIES_MAX,
   toBase64url,
 } from '../vo/index.ts'
 import { loginActs } from './logins.ts'
@@ -43,7 +44,7 @@ export const ticketLabelsShape = shape.list(shape.text(256), 16)
 export const rosterStatementShape = shape.record({
   kind: shape.text(32),
   signer: shape.peerId,
-  /** The appointment under which an admin signs. Absent if the signer acts as a member. */
+  /** The appointment under which an admin signs, or the ticket of a deputy. Absent if the signer acts as a member. */
   appointment: shape.optional(shape.text(64)),
   /** The latest statements in the same log, which makes each log a hash chain. */
   after: shape.list(id, AFTER_COUNT_MAX),
@@ -60,10 +61,18 @@ export const RECOVERY = 'recovery'
 export const FOUNDER = 'founder'
 
 const actShape = shape.union({
-  found: shape.record({ member: shape.peerId, name, node: shape.peerId, nodeName, recovery: shape.peerId }),
+  found: shape.record({
+    member: shape.peerId,
+    name,
+    node: shape.peerId,
+    nodeName,
+    recovery: shape.peerId,
+    /** For a migrated grid, when the last certificate from before the roster expires. */
+    unlistedUntilMs: shape.optional(time),
+  }),
   ticket: shape.record({
     ticket,
-    /** The only node that redeems the ticket. */
+    /** The node that issued the ticket, and is the first to be asked to redeem it. */
     node: shape.peerId,
     role: shape.oneOf('member', 'node'),
     uses: shape.integer(0, TICKET_USES_MAX),
@@ -71,6 +80,16 @@ const actShape = shape.union({
     labels: ticketLabelsShape,
     /** The member who asked for the ticket, if that is not the signer. */
     requester: shape.optional(shape.peerId),
+    /** The key that the secret derives, and its signature over `ticketEndorsement` in base64url. */
+    key: shape.optional(shape.peerId),
+    endorsement: shape.optional(shape.text(86)),
+    /** The other nodes that may redeem the ticket. */
+    deputies: shape.optional(
+      shape.list(
+        shape.record({ node: shape.peerId, owners: shape.list(shape.peerId, LIST_COUNT_MAX) }),
+        TICKET_DEPUTIES_MAX,
+      ),
+    ),
   }),
   cancel: shape.record({ ticket }),
   admit: shape.record({
@@ -78,11 +97,16 @@ const actShape = shape.union({
     nodeName,
     /** Absent for a node that was admitted on a certificate from the authority. */
     ticket: shape.optional(ticket),
+    /** The signature of the ticket's key over `ticketClaim`, in base64url. Required from a deputy. */
+    claim: shape.optional(shape.text(86)),
+    /** The user whom the claim names, if the ticket admits only the machine. */
+    claimant: shape.optional(shape.peerId),
     /** The node's owner, with their signature over `possession` in base64url. */
     user: shape.optional(shape.record({ id: shape.peerId, name, proof: shape.text(86) })),
   }),
   appoint: shape.record({ member: shape.peerId, name, key: shape.peerId }),
   ...loginActs,
+  rename: shape.record({ member: shape.peerId, name, replaces: ids }),
   rotate: shape.record({ key: shape.peerId }),
   /** Declares that the signing key is in a recovery file. */
   backup: shape.record({}),

@@ -1,7 +1,8 @@
-import type { PeerId } from '../env/index.ts'
+import type { Crypto, PeerId } from '../env/index.ts'
 import { RoostError } from '../error/index.ts'
+import { isProvenClaim } from './deputies.ts'
 import type { Roster } from './roster.ts'
-import type { ActOf, RosterSigner } from './statement.ts'
+import { logOf, type ActOf, type RosterSigner } from './statement.ts'
 import type { RosterTicket } from './view.ts'
 
 export type TicketState = 'open' | 'used' | 'expired' | 'cancelled'
@@ -12,18 +13,27 @@ export function ticketState({ isCancelled, admitted, uses, expiresAtMs }: Roster
   return wallMs >= expiresAtMs ? 'expired' : 'open'
 }
 
+export interface Redeemer {
+  readonly self: PeerId
+  /** The node's own cryptography, with which it signs as a deputy. */
+  readonly crypto: Pick<Crypto, 'sign' | 'verify'>
+  /** The key that signs the tickets that this node issues. */
+  readonly signer: RosterSigner
+  readonly wallMs: number
+}
+
 /**
- * Admits a node with a ticket that `signer` issued on the node `self`. No other node redeems that ticket, so its count
- * is exact even during a partition. The same node and user may repeat the request, in case the reply was lost. Throws
- * `TICKET_UNKNOWN`, `TICKET_USED`, `TICKET_CANCELLED` or `TICKET_EXPIRED`.
+ * Admits a node with a ticket that this node issued or is a deputy for. A request without a `claim` must have shown the
+ * secret. The count covers every admission that this node has learned of. The same node and user may repeat the
+ * request, in case the reply was lost. Throws `TICKET_UNKNOWN`, `TICKET_USED`, `TICKET_CANCELLED` or `TICKET_EXPIRED`.
  */
 export function redeemTicket(
   roster: Roster,
   request: Omit<ActOf<'admit'>, 'type'> & { readonly ticket: string },
-  { self, signer, wallMs }: { readonly self: PeerId; readonly signer: RosterSigner; readonly wallMs: number },
+  redeemer: Redeemer,
 ): RosterTicket {
-  const ticket = roster.view.ticket(signer.id, request.ticket)
-  if (ticket?.node !== self) throw new RoostError('TICKET_UNKNOWN', 'this ticket was not issued by this grid')
+  const { wallMs } = redeemer
+  const { ticket, signer } = findTicket(roster, request, redeemer)
   const { user: applicant, ...admission } = request
   const { node } = admission
   const user = ticket.role === 'node' ? undefined : applicant
@@ -38,6 +48,25 @@ export function redeemTicket(
       'TICKET_EXPIRED',
       `this ticket expired ${Math.ceil((wallMs - ticket.expiresAtMs) / 1000)} seconds ago by the inviter's clock`,
     )
-  if (!isRetry) roster.append({ type: 'admit', ...admission, ...(user && { user }) }, signer, wallMs)
+  // Other nodes verify a deputy's admission against the claim, which names the user even if the ticket admits none.
+  const owner = user ? { user } : signer.appointment && applicant ? { claimant: applicant.id } : {}
+  if (!isRetry) roster.append({ type: 'admit', ...admission, ...owner }, signer, wallMs)
   return ticket
+}
+
+function findTicket(
+  { view }: Roster,
+  request: Omit<ActOf<'admit'>, 'type'> & { readonly ticket: string },
+  { self, crypto, signer }: Redeemer,
+): { readonly ticket: RosterTicket; readonly signer: RosterSigner } {
+  const isProven = (ticket: RosterTicket): boolean => isProvenClaim(request, ticket, self, crypto)
+  const own = view.ticket(signer.id, request.ticket)
+  if (own?.node === self && (request.claim === undefined || isProven(own))) return { ticket: own, signer }
+  const ticket = view.tickets.find(
+    (one) => one.ticket === request.ticket && one.deputies?.some(({ node }) => node === self) && isProven(one),
+  )
+  if (!ticket) throw new RoostError('TICKET_UNKNOWN', 'this ticket was not issued by this grid')
+  if (!ticket.isCancelled && view.hasEnded(logOf(self, ticket.id)))
+    throw new RoostError('NOT_ADMITTED', 'this node may no longer redeem the ticket')
+  return { ticket, signer: { id: self, crypto, appointment: ticket.id } }
 }

@@ -1,7 +1,8 @@
 import type { PeerId } from '../env/index.ts'
 import { resolveAdmins, type Appointment } from './admins.ts'
-import type { Logs } from './logs.ts'
 import { isLogout, isSession, resolveSessions, type KeyHolder, type Logout } from './sessions.ts'
+import { deputyLogsOf } from './deputies.ts'
+import { inLogOrder, type Logs } from './logs.ts'
 import { logOf, type Act, type ActOf, type RosterEntry } from './statement.ts'
 
 export type MemberRole = 'admin' | 'member' | 'node'
@@ -21,6 +22,8 @@ export interface RosterNode {
 }
 
 export interface RosterTicket extends ActOf<'ticket'> {
+  /** The id of the statement. */
+  readonly id: string
   readonly issuer: PeerId
   readonly admitted: ActOf<'admit'>[]
   isCancelled: boolean
@@ -33,7 +36,7 @@ export interface RosterTicket extends ActOf<'ticket'> {
 export type KeyStanding = 'active' | 'revoked' | 'void' | 'unknown'
 
 type Stated<Type extends Act['type']> = ActOf<Type> & { readonly id: string }
-type Setting = Stated<'role' | 'group' | 'policy'>
+type Setting = Stated<'rename' | 'role' | 'group' | 'policy'>
 
 /** The membership that follows from a set of statements. It does not depend on any clock. */
 export class RosterView {
@@ -83,6 +86,7 @@ export class RosterView {
     // The iteration also visits the members that it adds.
     for (const member of this.members.keys()) if (member !== authority) this.#applyMember(logs, member, logouts)
     this.#applyLogouts()
+    this.#applyRenames()
     this.#applyCancellations()
     this.#findRemoved(logs)
   }
@@ -212,7 +216,7 @@ export class RosterView {
 
   /** Applies the logs of all of a member's keys. */
   #applyMember(logs: Logs, member: PeerId, byAdmins: readonly Logout[]): void {
-    const cut = this.revocations.get(member) ?? (this.roleOf(member) === 'node' ? this.#roleAct(member) : undefined)
+    const cut = this.#removalOf(member)
     const holders = resolveSessions(logs, member, { byAdmins, keep: cut?.keep })
     this.#keyHolders.set(member, holders)
     for (const holder of holders.values()) {
@@ -220,7 +224,7 @@ export class RosterView {
       if (cut || logout) this.#endedLogs.add(id)
       if (act?.type === 'login' && !this.#memberOfLogin.has(id)) this.#memberOfLogin.set(id, member)
       if (act?.type === 'login' && act.nodeProof !== undefined) this.#addNode(act, member, [])
-      this.#applyLog(holder)
+      this.#applyLog(logs, holder)
     }
   }
 
@@ -237,18 +241,59 @@ export class RosterView {
     }
   }
 
-  #applyLog({ id: signer, member, entries }: KeyHolder): void {
+  #applyLog(logs: Logs, holder: KeyHolder): void {
+    const { id: signer, entries } = holder
     for (const entry of entries) {
       const { act } = entry
       this.valid.add(entry)
-      if (act?.type === 'ticket' && !this.ticket(signer, act.ticket))
-        this.#tickets.set(`${signer} ${act.ticket}`, { ...act, issuer: signer, admitted: [], isCancelled: false })
-      if (act?.type !== 'admit') continue
-      const ticket = act.ticket === undefined ? undefined : this.ticket(signer, act.ticket)
-      ticket?.admitted.push(act)
-      const inviters = signer === this.#authority ? [] : [ticket?.requester ?? member, member]
-      if (act.user) this.#addMember(act.user.id, act.user.name, inviters)
-      this.#addNode(act, act.user?.id, inviters)
+      if (act?.type === 'ticket' && !this.ticket(signer, act.ticket)) {
+        const ticket = { ...act, id: entry.id, issuer: signer, admitted: [], isCancelled: false }
+        this.#tickets.set(`${signer} ${act.ticket}`, ticket)
+        this.#applyDeputyLogs(logs, entry, act.uses, holder)
+      }
+      if (act?.type === 'admit') this.#admit(act, holder)
+    }
+  }
+
+  #removalOf(key: PeerId): { readonly keep: readonly string[] } | undefined {
+    return this.revocations.get(key) ?? (this.roleOf(key) === 'node' ? this.#roleAct(key) : undefined)
+  }
+
+  /** Applies the admissions that every removal of a log's keys has kept, up to the ticket's uses for each deputy. */
+  #applyDeputyLogs(logs: Logs, opener: RosterEntry, uses: number, issuer: KeyHolder): void {
+    for (const { log, issuers, holders } of deputyLogsOf(opener)) {
+      const cuts = [
+        issuer.logout?.act,
+        ...[issuer.member, ...issuers].map((key) => this.#removalOf(key)),
+        ...holders.map((key) => this.revocations.get(key)),
+      ]
+      const kept = cuts.flatMap((cut) => (cut ? [new Set(logs.read(log, cut.keep))] : []))
+      if (kept.length > 0) this.#endedLogs.add(log)
+      const entries = logs.read(log).filter((entry) => kept.every((some) => some.has(entry)))
+      for (const entry of inLogOrder(entries).slice(0, uses)) {
+        this.valid.add(entry)
+        issuer.byDeputies.push(entry)
+        if (entry.act?.type === 'admit') this.#admit(entry.act, issuer)
+      }
+    }
+  }
+
+  #admit(act: ActOf<'admit'>, { id: signer, member }: KeyHolder): void {
+    const ticket = act.ticket === undefined ? undefined : this.ticket(signer, act.ticket)
+    // A node whose reply was lost may have been admitted again by a deputy.
+    const isRepeat =
+      this.nodes.has(act.node) &&
+      ticket?.admitted.some(({ node, user }) => node === act.node && user?.id === act.user?.id)
+    if (!isRepeat) ticket?.admitted.push(act)
+    const inviters = signer === this.#authority ? [] : [ticket?.requester ?? member, member]
+    if (act.user) this.#addMember(act.user.id, act.user.name, inviters)
+    this.#addNode(act, act.user?.id, inviters)
+  }
+
+  #applyRenames(): void {
+    for (const [act] of this.#settings.values()) {
+      const member = act?.type === 'rename' && this.members.get(act.member)
+      if (member) this.members.set(member.id, { ...member, name: act.name })
     }
   }
 

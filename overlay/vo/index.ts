@@ -50,6 +50,8 @@ export {
   formatTicket,
   parseTicket,
   ticketPeer,
+  TICKET_DEPUTIES_MAX,
+  type TicketContact,
 } from './ticket.ts'
 export type { Ticket } from './ticket.ts'
 export { loadMemberNames, memberNames, mentionsKey, type MemberNames } from './member-names.ts'

@@ -75,6 +75,15 @@ const joinRequest = shape.union({
     secret: exactBytes(TICKET_SECRET_BYTES),
     user: shape.optional(userRequest),
   }),
+  /** Like `redeem`, with the hash of the secret and a signature by the key that it derives. */
+  claim: shape.record({
+    fingerprint,
+    hasRoster,
+    nodeName: nodeNameShape,
+    ticket: exactBytes(32),
+    claim: exactBytes(64),
+    user: shape.optional(userRequest),
+  }),
   renew: shape.record({
     fingerprint,
     hasRoster,

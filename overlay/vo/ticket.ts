@@ -14,6 +14,9 @@ import { isVoName } from './names.ts'
  * Numbers are big-endian, and strings are a length byte followed by ASCII. The length detects truncation, and the
  * checksum detects any single wrong character. The peer id that ends every address is stored once.
  *
+ * A deputy takes the place of one address, as `/deputy/ID/or/ADDRESS/or/ADDRESS`. The first release cannot dial that,
+ * and skips it.
+ *
  * The format is not CBOR because protocol code imports no packages, and because a ticket of half the size is easier to
  * paste into an email.
  */
@@ -25,12 +28,22 @@ export interface Ticket {
   readonly secret: Uint8Array
   /** Unix time of expiry. The text form rounds it down to seconds. */
   readonly expiresAtMs: number
-  /** Multiaddrs of the inviting node, each ending in `/p2p/<its peer id>`; at least one. */
+  /** Multiaddrs of the inviting node, each ending in `/p2p/<its peer id>`; may be empty if there are deputies. */
   readonly addresses: readonly string[]
   /** Whether it logs in as the member who issued it, instead of admitting a new one. */
   readonly isLogin?: true
+  /** The nodes to ask, in order, if the inviting node is unreachable. */
+  readonly deputies?: readonly TicketContact[]
 }
 
+export interface TicketContact {
+  readonly peer: PeerId
+  /** Multiaddrs, each ending in `/p2p/<peer>`. */
+  readonly addresses: readonly string[]
+}
+
+export const TICKET_DEPUTIES_MAX = 3
+const DEPUTY = '/deputy/'
 export const TICKET_PREFIX = 'roost1-'
 /** The first release recognises this prefix as that of another version. */
 const LOGIN_PREFIX = 'roost2-login-'
@@ -59,8 +72,9 @@ export function ticketPeer(ticket: Ticket): PeerId {
 
 /** Encodes a ticket. Throws `USAGE` for an invalid name, no addresses, or addresses of several nodes. */
 export function formatTicket(ticket: Ticket): string {
-  const addresses = ticket.addresses.slice(0, TICKET_ADDRESS_COUNT_MAX).map(splitAddress)
-  const peer = addresses[0]?.peer
+  const deputies = (ticket.deputies ?? []).slice(0, TICKET_DEPUTIES_MAX).flatMap(formatDeputy)
+  const addresses = ticket.addresses.slice(0, TICKET_ADDRESS_COUNT_MAX - deputies.length).map(splitAddress)
+  const peer = (addresses[0] ?? deputies[0])?.peer
   if (peer === undefined) throw new RoostError('USAGE', 'a ticket needs an address where its grid can be reached')
   if (addresses.some((address) => address.peer !== peer))
     throw new RoostError('USAGE', 'all addresses in a ticket must belong to one node')
@@ -71,8 +85,8 @@ export function formatTicket(ticket: Ticket): string {
     ...bigEndian(Math.floor(ticket.expiresAtMs / 1000), EXPIRY_BYTES),
     ...lengthAndText(ticket.name),
     ...lengthAndText(peer),
-    addresses.length,
-    ...addresses.flatMap((address) => lengthAndText(address.where)),
+    addresses.length + deputies.length,
+    ...[...addresses, ...deputies].flatMap((address) => lengthAndText(address.where)),
   ]
   const checked = Uint8Array.from([...bigEndian(LENGTH_BYTES + body.length + CHECKSUM_BYTES, LENGTH_BYTES), ...body])
   return (
@@ -131,13 +145,32 @@ function readBody(reader: Reader): Ticket {
   const addressCount = reader.number(1)
   if (addressCount === 0 || addressCount > TICKET_ADDRESS_COUNT_MAX)
     throw malformed(`a ticket must have 1 to ${TICKET_ADDRESS_COUNT_MAX} addresses`)
-  const addresses = Array.from({ length: addressCount }, () => {
+  const places = Array.from({ length: addressCount }, () => {
     const where = reader.text()
     if (!WHERE.test(where)) throw malformed('the ticket contains an invalid address')
-    return `${where}/p2p/${peer}`
+    return where
   })
   if (!reader.isAtEnd) throw malformed('the ticket has trailing data')
-  return { name, fingerprint, secret, expiresAtMs, addresses }
+  const addresses = places.filter((where) => !where.startsWith(DEPUTY)).map((where) => `${where}/p2p/${peer}`)
+  const deputies = places.filter((where) => where.startsWith(DEPUTY)).map(parseDeputy)
+  return { name, fingerprint, secret, expiresAtMs, addresses, ...(deputies.length > 0 && { deputies }) }
+}
+
+/** Encodes a deputy with the addresses that fit. A node chooses its own addresses, so invalid ones are left out. */
+function formatDeputy({ peer, addresses }: TicketContact): { readonly where: string; readonly peer: PeerId }[] {
+  let where = DEPUTY + peer
+  for (const address of addresses) {
+    const place = address.replace(`/p2p/${peer}`, '')
+    const longer = `${where}/or${place}`
+    if (WHERE.test(place) && longer.length <= ADDRESS_CHARS_MAX) where = longer
+  }
+  return where === DEPUTY + peer ? [] : [{ where, peer }]
+}
+
+function parseDeputy(where: string): TicketContact {
+  const [peer = '', ...places] = where.slice(DEPUTY.length).split('/or/')
+  if (!PEER.test(peer) || places.length === 0) throw malformed('the ticket contains an invalid deputy')
+  return { peer, addresses: places.map((place) => `/${place}/p2p/${peer}`) }
 }
 
 /** Checks only the general syntax of a multiaddr. The network layer interprets it. */

@@ -7,6 +7,7 @@ import {
   applicationsWire,
   charterWire,
   certifyWire,
+  rosterAckWire,
   rosterWire,
   liveWire,
   membershipWire,
@@ -86,6 +87,7 @@ export const WIRES: readonly (Wire<any> | CallWire<any, any>)[] = [
   charterWire,
   rosterWire,
   certifyWire,
+  rosterAckWire,
 ]
 
 /** Protocols without a `Wire`, each with the targets or tests that cover it. */

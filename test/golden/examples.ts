@@ -180,7 +180,7 @@ const liveReply: Examples<LiveReply> = {
 
 const fingerprint = '0123456789abcdef'.repeat(4)
 const user = { id: other, name: 'ada', proof: signature }
-const joinRequest: Examples<JoinRequest> = {
+const joinRequest: Examples<Exclude<JoinRequest, { type: 'claim' }>> = {
   redeem: { type: 'redeem', fingerprint, secret: signature.slice(0, 16), user },
   renew: { type: 'renew', fingerprint, certificate: bytes, user: { ...user, certificate: bytes } },
 }

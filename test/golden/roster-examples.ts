@@ -1,4 +1,4 @@
-import { certifyWire, rosterWire, type Act, type ActOf } from '../../overlay/index.ts'
+import { certifyWire, parseJoinRequest, rosterAckWire, rosterWire, type Act, type ActOf } from '../../overlay/index.ts'
 import { readAct } from '../../overlay/roster/statement.ts'
 
 const key = '12D3KooWJAqFFM7mT2mVnXRYmVn5eMdUTPyQvWFfBKbDfDkNJDbX'
@@ -24,6 +24,7 @@ const acts: { [Type in Act['type']]: ActOf<Type> } = {
   cancel: { type: 'cancel', ticket: id },
   admit: { type: 'admit', node: key, nodeName: 'n2', ticket: id, user: { id: key, name: 'user', proof: id + id } },
   appoint: { type: 'appoint', member: key, name: 'user', key },
+  rename: { type: 'rename', member: key, name: 'user', replaces: [id] },
   rotate: { type: 'rotate', key },
   backup: { type: 'backup' },
   role: { type: 'role', member: key, role: 'node', ends: ['founder'], keep: [id], replaces: [id] },
@@ -33,7 +34,14 @@ const acts: { [Type in Act['type']]: ActOf<Type> } = {
   dissolve: { type: 'dissolve' },
 }
 
+const parseAct = (act: unknown): Act | undefined => readAct({ kind: (act as Act).type, body: JSON.stringify(act) })
+
 export const rosterProtocols = [
+  {
+    name: 'join-1-claim',
+    parse: parseJoinRequest,
+    examples: { claim: { type: 'claim', fingerprint: 'f'.repeat(64), ticket: bytes.slice(32), claim: bytes } },
+  },
   {
     name: 'roster-1',
     parse: rosterWire.parse,
@@ -46,9 +54,20 @@ export const rosterProtocols = [
   },
   {
     name: 'roster-acts-1',
-    parse: (act: unknown) => readAct({ kind: (act as Act).type, body: JSON.stringify(act) }),
+    parse: parseAct,
     examples: acts,
   },
+  {
+    name: 'roster-acts-1-optional',
+    parse: parseAct,
+    examples: {
+      found: { ...acts.found, unlistedUntilMs: atMs },
+      ticket: { ...acts.ticket, key, endorsement: id + id, deputies: [{ node: key, owners: [key] }] },
+      admit: { type: 'admit', node: key, ticket: id, claim: id + id, claimant: key },
+    },
+  },
+  { name: 'roster-ack-1-request', parse: rosterAckWire.parseRequest, examples: { request: { id } } },
+  { name: 'roster-ack-1-reply', parse: rosterAckWire.parseReply, examples: { reply: { isStored: true } } },
   {
     name: 'certify-1-request',
     parse: certifyWire.parseRequest,

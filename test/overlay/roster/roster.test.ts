@@ -278,7 +278,7 @@ test('a ticket is not overused during a partition, and only its issuer or an adm
   roster.append({ type: 'ticket', ticket, node: b, role: 'node', uses: 2, expiresAtMs: 9, labels: [] }, as(b), 1)
   const far = roster.copy()
   const redeem = (at: Roster, self: string): unknown =>
-    redeemTicket(at, { node: key(), ticket }, { self, signer: as(b), wallMs: 2 })
+    redeemTicket(at, { node: key(), ticket }, { self, crypto: new SimulatedCrypto(self, 1), signer: as(b), wallMs: 2 })
   roster.append({ type: 'cancel', ticket }, as(c), 1)
   redeem(roster, b)
   redeem(roster, b)
