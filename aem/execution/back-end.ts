@@ -35,6 +35,8 @@ export interface BackEnd extends Launcher, Suspender {
   runningUnit(unitId: UnitId): RunningUnit
   /** Updates the peer files of the units that have a peer on a node whose address has changed. */
   nodeChanged(node: PeerId): void
+  /** Removes the cached images, environments and folder copies that no unit is using. */
+  clearCaches?(): Promise<void>
   /** Stops monitoring. Units keep running, and `recover` finds them after a restart. */
   close(): void
 }

@@ -68,7 +68,18 @@ const TURN_MS = 60_000
 
 /** Sums allocated blocks, counting each once. Ignores holes, link targets, and unreadable or vanished files. */
 export async function bytesIn(directories: readonly string[]): Promise<number> {
-  const du = spawnClean('du', ['-skx', ...directories], { stdio: ['ignore', 'pipe', 'ignore'] })
-  const [diagnostics] = await Promise.all([text(du.stdout), once(du, 'close')])
+  const diagnostics = await runDu(['-skx', ...directories])
   return 1_024 * [...diagnostics.matchAll(/^\d+/gm)].reduce((sum, [kibibytes]) => sum + Number(kibibytes), 0)
+}
+
+/** Returns the sizes of a directory and of those up to `depth` levels below it, by path. Counts like `bytesIn`. */
+export async function sizesBelow(directory: string, depth: number): Promise<ReadonlyMap<string, number>> {
+  const lines = (await runDu(['-kH', '-d', String(depth), directory])).matchAll(/^(\d+)\t(.*)$/gm)
+  return new Map([...lines].map(([, kibibytes, path = '']) => [path, 1_024 * Number(kibibytes)]))
+}
+
+async function runDu(words: readonly string[]): Promise<string> {
+  const du = spawnClean('du', words, { stdio: ['ignore', 'pipe', 'ignore'] })
+  const [output] = await Promise.all([text(du.stdout), once(du, 'close')])
+  return output
 }

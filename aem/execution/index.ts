@@ -51,3 +51,6 @@ export {
   type UnitResults,
 } from './results/index.ts'
 export { ModuleCatalog, stepMessageSchema, StepService, type SendToUnit } from './tasks/index.ts'
+export { CgroupPool } from './cgroup/index.ts'
+export { sizesBelow } from './disk-quotas.ts'
+export { CpuAffinity, findLentProcesses, memoryOf, OwnerCpuMeter } from './lending/index.ts'

@@ -161,7 +161,9 @@ export class LocalLauncher implements BackEnd {
   async suspend(unitId: UnitId): Promise<void> {
     const unit = this.#units.get(unitId)
     if (unit === undefined || (await this.#groupOf(unit)) === undefined) return
-    await unlessEnded(unit, suspend(unit.directory!, freezerOf(unit.directory!, unit.cgroup)))
+    const freezer = freezerOf(unit.directory!, unit.cgroup)
+    // A unit that is marked as suspended may have been sent SIGCONT since.
+    await unlessEnded(unit, this.isSuspended(unitId) ? freezer.freeze() : suspend(unit.directory!, freezer))
   }
 
   async resume(unitId: UnitId): Promise<void> {
@@ -242,6 +244,14 @@ export class LocalLauncher implements BackEnd {
     await unit.cleared
     // Keep the unit's user id reserved until its files are gone.
     await unit.directory!.removeInBackground(this.#remover).finally(() => this.#units.delete(unitId))
+  }
+
+  async clearCaches(): Promise<void> {
+    const { capabilities, environments } = this.#dependencies
+    const active = (): Unit[] => [...this.#units.values()].filter((unit) => !hasEnded(unit))
+    await this.#setup.folders.clearSpares()
+    await capabilities?.images?.clear(new Set(active().flatMap(({ confinement }) => confinement?.image?.root ?? [])))
+    await environments?.clear(active())
   }
 
   directoryOf(unitId: UnitId): UnitDirectory {

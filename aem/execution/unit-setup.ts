@@ -221,6 +221,7 @@ export class UnitSetup {
       graceMs: this.#graceMs,
       run: order.checkpoint?.tool === undefined ? order.run : savableCommand(order.run, order.checkpoint.tool),
       console: consolePrefix(order, directory, isolator !== undefined),
+      affinity: capabilities.affinity?.prefix() ?? [],
       needsFiles: order.checkpoint?.tool !== undefined,
       ...(unit.cgroup && { cgroup: unit.cgroup.shimLines }),
       ...(isolator && {
@@ -327,7 +328,7 @@ export class UnitSetup {
   /** Creates the unit's cgroup if it needs one. On failure the unit runs with a per-process memory limit instead. */
   async #makeCgroup(unit: Unit): Promise<void> {
     const { capabilities, log } = this.#dependencies
-    if (!needsCgroup(unit.order)) return
+    if (!needsCgroup(unit.order) && !capabilities?.cgroups?.isLimited) return
     const { cores, limits, unitId } = unit.order
     const directory = unit.directory!
     try {

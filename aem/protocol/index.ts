@@ -140,6 +140,7 @@ export type {
   Suspender,
   UnitStore,
   GpusPort,
+  LendingPort,
   OfferedGpu,
 } from './ports/index.ts'
 export {
@@ -266,5 +267,6 @@ export {
   type Explained,
   type NodeFacts,
   type UnitWait,
+  describePause,
 } from './why/index.ts'
 export { isTransient } from './worker/index.ts'

@@ -18,6 +18,7 @@ import {
   type BatchSystem,
   type HostCapabilities,
 } from '../execution/index.ts'
+import type { ProcessLimits } from './lending/index.ts'
 
 type Dependencies = Pick<
   BatchDependencies,
@@ -36,7 +37,10 @@ type Dependencies = Pick<
 >
 
 /** Opens the back end that runs this node's units: the configured batch system, or else local processes. */
-export async function openBackEnd(host: Host, dependencies: Dependencies): Promise<BackEnd> {
+export async function openBackEnd(
+  host: Host,
+  { processLimits, ...dependencies }: Dependencies & { readonly processLimits?: ProcessLimits },
+): Promise<BackEnd> {
   const { self, log, dataDir, config } = host
   if (config['batch'] !== undefined) {
     const { system, directory, ...target } = readBatch(config['batch'])
@@ -49,7 +53,8 @@ export async function openBackEnd(host: Host, dependencies: Dependencies): Promi
     return launcher
   }
   const root = join(dataDir, 'units')
-  const capabilities = await probeHost({ root, images: join(dataDir, 'images'), offeredImages: imagesOf(host) }, log)
+  const probed = await probeHost({ root, images: join(dataDir, 'images'), offeredImages: imagesOf(host) }, log)
+  const capabilities = (await processLimits?.confine(probed)) ?? probed
   const serveJob: Host['serveJob'] = (path, job) => host.serveJob(path, job)
   const { user } = host.trust
   const held = { ...capabilities, users: usersOf(host) }

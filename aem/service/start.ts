@@ -58,6 +58,7 @@ import { expiredJobs, forgetOldJobs } from './forget-old-jobs.ts'
 import { monitorGpus } from './gpus.ts'
 import { checkWith, LogNotifier, originOf, keptForm, ReadAccess } from './http/index.ts'
 import { checkJobRights } from './job-rights.ts'
+import { JobLending, ProcessLimits } from './lending/index.ts'
 import { offerMetrics } from './metrics.ts'
 import { ControllerClient, DirectoryPublisher, RemoteJobs, stepSender } from './peers/index.ts'
 import { ResultService, resultSettingsOf } from './results/index.ts'
@@ -119,7 +120,9 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     logGroups: () => logGroups,
   })
   const steps = new StepService(stepSender(controllers), log)
+  const processLimits = new ProcessLimits(host)
   const launcher = await openBackEnd(host, {
+    processLimits,
     folders,
     steps,
     modules: new ModuleCatalog(),
@@ -140,7 +143,11 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
       agent.unitExited(unitId, exit)
     },
   })
-  const checkpointFiles = new CheckpointFiles(join(dataDir, 'inputs'), checkpointBytesOf(host))
+  const checkpointFiles = new CheckpointFiles(
+    join(dataDir, 'inputs'),
+    checkpointBytesOf(host),
+    () => host.lending?.disk.jobsBytes ?? Infinity,
+  )
   await checkpointFiles.sweep()
   const checkpoints = new Checkpoints({
     self,
@@ -166,6 +173,15 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     keep: (jobId, saved, write) => checkpoints.keep(jobId, saved, write),
   })
   const gpus = monitorGpus(host, () => agent.running(), { isUpgraded })
+  const capacity = capacityOf(host, launcher)
+  const lending: JobLending | undefined =
+    host.lending &&
+    new JobLending({
+      ...{ lending: host.lending, log, dataDir, launcher, gpus, processLimits, capacity },
+      agent: () => agent,
+      discard: (unitId) => agent.discard(unitId),
+      clearCaches: async () => void (await Promise.all([launcher.clearCaches?.(), folders.clear(), results.trim()])),
+    })
   const fitCheck = new FitCheck(host)
   const misfitOf: JobPorts['misfitOf'] = (description) => fitCheck.misfitOf(description)
   const ports: JobPorts = {
@@ -196,7 +212,8 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     remoteProgress: (jobId) => remoteJobs.progress(jobId),
     remoteJobsOf: (owner) => remoteJobs.unfinishedOf(owner),
     remoteReservation: (jobId) => remoteJobs.reservation(jobId),
-    capacity: capacityOf(host, launcher),
+    capacity: lending ?? capacity,
+    lending,
     gpus,
     isCluster: host.config['batch'] !== undefined,
     misfitOf,
@@ -253,6 +270,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     localUnitIds: () => ports.units.list(),
   })
   await agent.start(env)
+  lending?.start()
   await logGroups.start(env)
   // Remove inputs that a crash left behind for unacknowledged jobs. This is only safe without job log groups, whose
   // jobs are not in the local list.
@@ -266,8 +284,10 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   const stopWatching = host.nodes.watch(({ id }) => launcher.nodeChanged(id))
   const stopOffering = offerAttributes(host, launcher, (measured = {}) => ({
     ...offerOf(agent, launcher, measured),
-    ...(host.config['cores'] !== undefined && { JobCores: ports.capacity.cores }),
-    ...(host.config['memoryBytes'] !== undefined && { JobMemory: ports.capacity.memoryBytes }),
+    ...((host.config['cores'] ?? lending?.limits?.cores) !== undefined && { JobCores: ports.capacity.cores }),
+    ...((host.config['memoryBytes'] ?? lending?.limits?.memoryBytes) !== undefined && {
+      JobMemory: ports.capacity.memoryBytes,
+    }),
     [JOB_FORMAT_ATTRIBUTE]: JOB_FORMAT,
     ...folders.shared.attributes(usersOf(host) && (trust.user ?? '')),
     ...(files && { [VOLUMES_ATTRIBUTE]: true }),
@@ -332,6 +352,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
       records.stop()
       notifier.stop()
       usageSync.stop()
+      await lending?.stop()
       gpus?.stop()
       agent.stop()
       launcher.close()

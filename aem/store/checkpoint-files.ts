@@ -28,10 +28,13 @@ export interface KeptFile {
 export class CheckpointFiles {
   readonly #root: string
   readonly #bytesMax: number
+  readonly #lentBytes: () => number
   /** Total size of the archives that are being written. */
   #incomingBytes = 0
 
-  constructor(root: string, bytesMax = CHECKPOINTS_BYTES_MAX) {
+  /** `lentBytes` returns the disk space that the machine's owner lends to jobs. */
+  constructor(root: string, bytesMax = CHECKPOINTS_BYTES_MAX, lentBytes = (): number => Infinity) {
+    this.#lentBytes = lentBytes
     this.#root = root
     this.#bytesMax = bytesMax
   }
@@ -54,6 +57,8 @@ export class CheckpointFiles {
         'DISK_FULL',
         `not enough checkpoint space: ${keptBytes} of ${this.#bytesMax} bytes are in use (plugins.aem.checkpoints)`,
       )
+    if (keptBytes + bytes > this.#lentBytes())
+      throw new RoostError('DISK_FULL', 'the checkpoint does not fit in the disk space that this node lends')
     const unfinished = join(directory, `${UNFINISHED}${randomBytes(8).toString('hex')}`)
     this.#incomingBytes += bytes
     try {

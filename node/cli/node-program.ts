@@ -1,6 +1,7 @@
 import type { Command } from 'commander'
 import type { Action } from './action.ts'
 import { actions } from './commands/index.ts'
+import { addOfferCommands } from './offer-program.ts'
 
 /** Declares `roost node` and its subcommands, with which the owner of a machine controls it. */
 export function addNodeCommands(
@@ -11,7 +12,7 @@ export function addNodeCommands(
   const node = program
     .command('node')
     .description('inspect a node, or control what this machine lends')
-    .addHelpText('after', examples('node show lab-2', 'node drain --for 2h'))
+    .addHelpText('after', examples('node show lab-2', 'node offer --cores 2', 'node pause --for 2h'))
   node
     .command('show')
     .description("show a node's attributes and current measurements")
@@ -41,4 +42,5 @@ export function addNodeCommands(
     .addHelpText('after', examples('node undrain'))
     .argument('[node]', 'must be this node')
     .action(lazily(actions.undrainNode))
+  addOfferCommands(node, lazily, examples)
 }

@@ -7,7 +7,7 @@ import {
   shape,
   ticketLabelsShape,
 } from '../../overlay/index.ts'
-import type { Candidate, Member, NodeInfo } from '../../overlay/contract/index.ts'
+import type { Candidate, Member, NodeInfo, Lending } from '../../overlay/contract/index.ts'
 import { steadyClock } from '../clock/index.ts'
 import { decode } from '../codec/index.ts'
 import { parseLabel } from '../config/index.ts'
@@ -52,6 +52,7 @@ const inviteBody = shape.record({
 export interface CoreDependencies extends HealthDependencies {
   readonly self: SelfDescription
   readonly maintenance: MaintenancePlan
+  readonly lending: Lending
   readonly policy: GridPolicy
   /** Stops the daemon. `leave` also removes it from the grid. */
   readonly stop: (how: 'shutdown' | 'leave') => void
@@ -72,7 +73,7 @@ export class DaemonCore implements Core {
   }
 
   status(): Status {
-    const { discovery, network, vo, plugins, maintenance, about } = this.#parts
+    const { discovery, network, vo, plugins, maintenance, lending, about } = this.#parts
     const nodes = { alive: 0, suspect: 0, dead: 0, left: 0 }
     for (const { state } of discovery.list()) nodes[state]++
     return {
@@ -96,6 +97,7 @@ export class DaemonCore implements Core {
       },
       nodes,
       maintenance: [...maintenance.windows()],
+      ...(lending.refusal !== undefined && { pause: lending.pause ?? { reason: lending.refusal } }),
       plugins: plugins.states().map(({ error, ...state }) => ({ ...state, ...(error && { error: error.message }) })),
     }
   }

@@ -4,6 +4,7 @@ import type { Discovery } from '../../overlay/index.ts'
 import { openDataDirectory } from '../data/index.ts'
 import type { BuiltInPlugins, PluginHost } from '../host/index.ts'
 import { createRuntime, loadOrCreateKey } from '../keys/index.ts'
+import { MachineLending } from '../lending/index.ts'
 import { measureDynamic } from '../measure/index.ts'
 import { Sensors } from '../sensors/index.ts'
 import type { Network } from '../net/index.ts'
@@ -101,7 +102,10 @@ async function start(
   )
   const maintenance = new MaintenancePlan(stateStore, runtime)
   await maintenance.load()
-  const self = new SelfDescription(stateStore, options, maintenance)
+  const lending = await MachineLending.open({ path: data.file('offer.json'), runtime, log }, options.offer)
+  const self = new SelfDescription(stateStore, options, {
+    attributes: () => ({ ...maintenance.attributes(), ...lending.attributes() }),
+  })
   cleanups.push(() => self.gpus.stop())
   await self.load()
   if (Object.keys(labels).length > 0) await self.change({ set: labels, removed: [] })
@@ -111,7 +115,9 @@ async function start(
   link.useDiscovery(discovery)
   self.gpus.watch(() => discovery.update({ attributes: self.attributes() }))
   cleanups.push(() => stateStore.saveDiscovery(discovery.kept()))
-  discovery.offer('node', () => measureDynamic({ dataDir: data.path, production: !maintenance.isOn }))
+  discovery.offer('node', () =>
+    measureDynamic({ dataDir: data.path, production: !maintenance.isOn && !lending.refusal }),
+  )
   const sensors = new Sensors(options.sensors, { discovery, log })
   cleanups.push(() => sensors.stop())
   cleanups.push(startPeriodicTasks({ discovery, network, link, self, log }))
@@ -148,6 +154,7 @@ async function start(
       trust: vo.trust,
       policy,
       maintenance,
+      lending,
       gpus: self.gpus,
       applications,
       groups,
@@ -158,6 +165,8 @@ async function start(
     },
   })
   cleanups.push(() => plugins.stop())
+  cleanups.push(() => lending.stop())
+  await lending.start(() => discovery.update({ attributes: self.attributes() }))
   void applications.withdrawOrphans()
   observe(metrics, { network, discovery, applications, groups })
 
@@ -172,6 +181,7 @@ async function start(
     plugins,
     self,
     maintenance,
+    lending,
     policy,
     sensors,
     stop: dependencies.onStop,
@@ -179,6 +189,7 @@ async function start(
   })
   const surface = createSurface({
     core,
+    lending: () => lending,
     vo: new DaemonMembership({ vo, link, discovery, userName: options.userName }),
     applications: {
       directoryFor: (caller) => applications.for(caller),

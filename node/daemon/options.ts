@@ -1,5 +1,6 @@
 import type { AttributeValue } from '../../overlay/index.ts'
 import type { SensorOptions } from '../sensors/index.ts'
+import type { OfferChange } from '../lending/index.ts'
 
 /** The daemon's start-up options, after flags, environment and configuration files have been merged. */
 export interface DaemonOptions {
@@ -24,6 +25,8 @@ export interface DaemonOptions {
   readonly isClient?: boolean
   /** The name of a new grid. Default: a generated name. */
   readonly gridName?: string
+  /** Changes to what the machine lends, which are stored before any job can start. */
+  readonly offer?: OfferChange
   /** The plugins to run, by built-in or package name, with their settings. */
   readonly plugins: Readonly<Record<string, Readonly<Record<string, unknown>>>>
   /** Custom attributes set by the operator. */

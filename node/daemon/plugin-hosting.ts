@@ -6,6 +6,7 @@ import type {
   Host,
   JobCaller,
   JobSocket,
+  Lending,
   Maintenance,
   Nodes,
   Plugin,
@@ -28,6 +29,7 @@ export interface PluginHostingDependencies {
   readonly trust: Trust
   readonly policy: Omit<Policy, 'demand'>
   readonly maintenance: Maintenance
+  readonly lending: Lending
   readonly gpus: Gpus
   readonly applications: DaemonApplications
   readonly groups: DaemonGroups
@@ -92,6 +94,7 @@ export async function leaseHost(
       demand: (request) => policy.authorize(request),
     },
     maintenance: dependencies.maintenance,
+    lending: dependencies.lending,
     gpus: dependencies.gpus,
     mount(wire, protocol, onEvent) {
       track(() => network.unmount(wire.id))

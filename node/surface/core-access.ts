@@ -15,6 +15,10 @@ export const CORE_ACCESS: AccessTable = {
 
   // This machine. Its owner needs no role, and keeps control of it after a revocation.
   'PUT /labels': { callers: ['owner'] },
+  'GET /node/offer': { callers: ['owner'] },
+  'PUT /node/offer': { callers: ['owner'] },
+  'POST /node/pause': { callers: ['owner'] },
+  'DELETE /node/pause': { callers: ['owner'] },
   'POST /maintenance': { callers: ['owner'] },
   'DELETE /maintenance': { callers: ['owner'] },
   'GET /doctor': { callers: ['owner'] },

@@ -63,7 +63,7 @@ export const policySchema = z
  * The upper limit for a time or duration in a request. It ensures that a start time plus a duration is still a valid
  * date.
  */
-const TIME_MS_MAX = 4e15
+export const TIME_MS_MAX = 4e15
 
 export const maintenanceRequestSchema = z
   .object({
@@ -84,6 +84,13 @@ export const maintenanceRequestSchema = z
       .openapi({ description: 'Whether jobs that support checkpoints migrate to other nodes.' }),
   })
   .openapi('MaintenanceRequest')
+
+export const pauseSchema = z
+  .object({
+    reason: z.string(),
+    moveAtMs: z.number().optional().openapi({ description: 'When suspended jobs are moved to other nodes.' }),
+  })
+  .openapi('Pause', { description: "Why the machine's offer allows no jobs at present." })
 
 export const statusSchema = z
   .object({
@@ -110,6 +117,7 @@ export const statusSchema = z
         .openapi({ description: 'True if this node was revoked or the grid dissolved.' }),
     }),
     nodes: z.object({ alive: z.number(), suspect: z.number(), dead: z.number(), left: z.number() }),
+    pause: pauseSchema.optional(),
     maintenance: z
       .array(maintenanceWindowSchema)
       .openapi({ description: 'The periods in which the node accepts no work.' }),

@@ -10,6 +10,7 @@ import { coreRoutes, type Core } from './core-routes.ts'
 import { errorResponse, routeNotFound } from './error-response.ts'
 import { voRoutes, type VoSurface } from './vo-routes.ts'
 import { gatewayRoutes } from './gateway-routes.ts'
+import { lendingRoutes, type LendingSurface } from './lending-routes.ts'
 
 /** The size limit for a request body, except on a plugin's streaming routes (`Routes.isStream`). */
 export const REQUEST_BYTES_MAX = 8 * 1024 * 1024
@@ -24,6 +25,7 @@ export interface PluginRoutes {
 export interface SurfaceDependencies {
   readonly core: Core
   readonly vo: VoSurface
+  readonly lending: () => LendingSurface
   readonly applications: ApplicationSurface
   readonly plugins: PluginRoutes
   readonly metrics: { render(): Promise<{ contentType: string; text: string }> }
@@ -42,6 +44,7 @@ export type Surface = (request: Request, caller: Caller, chunks?: AsyncIterable<
 export function createSurface({
   core,
   vo,
+  lending,
   applications,
   plugins,
   metrics,
@@ -49,7 +52,7 @@ export function createSurface({
   log,
   requireRole,
 }: SurfaceDependencies): Surface {
-  const described = withOwnRoutes(ownRoutes(core, applications, vo))
+  const described = withOwnRoutes(ownRoutes(core, applications, vo, lending))
   const app = new Hono<RouteBindings>()
   app.onError((error) => errorResponse(error, log))
   app.notFound((context) => errorResponse(unknownRoute(context.env.caller, context.req.method, context.req.path), log))
@@ -117,11 +120,12 @@ function isStream(
 }
 
 /** Returns all routes that do not belong to a plugin. */
-function ownRoutes(core: Core, applications: ApplicationSurface, vo: VoSurface) {
+function ownRoutes(core: Core, applications: ApplicationSurface, vo: VoSurface, lending: () => LendingSurface) {
   return coreRoutes(core)
     .route('/', applicationRoutes(applications))
     .route('/', gatewayRoutes(core))
     .route('/', voRoutes(vo))
+    .route('/', lendingRoutes(lending))
 }
 
 export type CoreRoutes = ReturnType<typeof ownRoutes>

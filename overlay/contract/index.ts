@@ -30,6 +30,7 @@ export type {
 } from '../replica/index.ts'
 export type { Log } from '../env/index.ts'
 export type { GpuLoad, GpuProcess, Gpus } from './gpus.ts'
+export type { DiskShares, Lending, LendingJobs, LendingStore, LentResource, OfferLimits, Pause } from './lending.ts'
 export type { Maintenance, MaintenanceWindow } from './maintenance.ts'
 export type {
   Candidate,

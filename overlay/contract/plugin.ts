@@ -6,6 +6,7 @@ import type { Directory } from './directory.ts'
 import type { Events } from './events.ts'
 import type { Fetch } from './fetch.ts'
 import type { Gpus } from './gpus.ts'
+import type { Lending } from './lending.ts'
 import type { Maintenance } from './maintenance.ts'
 import type { Nodes } from './nodes.ts'
 import type { Caller, JobCaller, Trust } from './trust.ts'
@@ -110,6 +111,8 @@ export interface Host extends ProtocolHost {
   readonly policy: Policy
   /** The periods in which this machine accepts no work. */
   readonly maintenance: Maintenance
+  /** What the machine's owner lends. Absent on hosts without an offer. */
+  readonly lending?: Lending
   /** This machine's GPUs. Absent on hosts that do not detect them. */
   readonly gpus?: Gpus
   /**

@@ -54,11 +54,19 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
   const store = await openStore({
     directory,
     capacityBytes,
+    lentBytes: () => pluginHost.lending?.disk.storeBytes ?? Infinity,
     onDamaged: ({ volume, hash }) => {
       host.log.warn({ volume, hash }, 'an object on this disk is missing or corrupt; requesting repair')
       losses.report({ volume, hash }).catch(() => {})
     },
   })
+  if (pluginHost.lending)
+    pluginHost.lending.store = {
+      capacityBytes,
+      get usedBytes() {
+        return store.usage.usedBytes
+      },
+    }
   const { check } = new Capabilities(host, volumes)
   const transport = startTransport({ host: pluginHost, store, check }, { port: portOf(pluginHost) })
   const stores = new Stores(host)

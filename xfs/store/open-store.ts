@@ -40,7 +40,7 @@ export async function openFileStore(options: StoreOptions, runtime: StoreRuntime
   }
   const open = async (): Promise<FileStore> => {
     const index = await ObjectIndex.open(layout.index)
-    const space = new Space(options.capacityBytes)
+    const space = new Space(options.capacityBytes, options.lentBytes)
     const packs = new Packs({ disk, layout, index, space, entryOf })
     try {
       await recover({ disk, layout, index, packs, space, nowMs, entryOf })

@@ -14,12 +14,18 @@ const RESERVE = { bytesMax: 268_435_456, share: 0.05 } as const
 
 /** Accounts for a store's space. Space is reserved before each write, so the capacity is never overcommitted. */
 export class Space {
-  readonly #capacityBytes: number
+  readonly #configuredBytes: number
+  readonly #lentBytes: () => number
   #diskBytes = Infinity
   #usedBytes = 0
 
-  constructor(capacityBytes: number) {
-    this.#capacityBytes = capacityBytes
+  constructor(capacityBytes: number, lentBytes = (): number => Infinity) {
+    this.#configuredBytes = capacityBytes
+    this.#lentBytes = lentBytes
+  }
+
+  get #capacityBytes(): number {
+    return Math.min(this.#configuredBytes, this.#lentBytes())
   }
 
   get usedBytes(): number {

@@ -42,13 +42,13 @@ export async function sendJobActionToAll(
     names,
     describe,
     ...parameters
-  }: { names: readonly string[]; describe: (job: Job) => string } & JobActionParameters,
+  }: { names: readonly string[]; describe: (job: Job) => string | Promise<string> } & JobActionParameters,
 ): Promise<void> {
   const found = await Promise.all(names.map((name) => findJob(context, name)))
   const jobs: { id: string; state: string }[] = []
   for (const { id } of found) {
     const job = await sendJobAction(context, action, { id, ...parameters })
-    context.output.line(describe(job))
+    context.output.line(await describe(job))
     jobs.push({ id, state: job.state })
   }
   context.output.document({ jobs })

@@ -1,10 +1,13 @@
 import type { CommandContext } from '../../../overlay/contract/index.ts'
-import { loadMemberNames, type MemberNames } from '../../../overlay/index.ts'
+import { loadMemberNames, type MemberNames, type Attributes } from '../../../overlay/index.ts'
 import { shortId } from './format.ts'
+import { describePause } from '../../protocol/index.ts'
+import type { Job } from '../../service/index.ts'
 
 interface NamedNode {
   readonly id: string
   readonly name: string
+  readonly attributes: Attributes
 }
 
 /** Returns the text by which a node is shown. */
@@ -19,13 +22,27 @@ export async function fetchNode(context: CommandContext, name: string): Promise<
 export async function loadNodeNamer(context: CommandContext): Promise<NodeNamer> {
   if (context.output.json) return shortId
   try {
-    const { nodes } = (await (await context.fetch('http://roost/nodes')).json()) as { nodes: readonly NamedNode[] }
+    const nodes = await fetchNodes(context)
     const byName = Map.groupBy(nodes, ({ name }) => name)
     const names = new Map(nodes.filter(({ name }) => byName.get(name)!.length === 1).map(({ id, name }) => [id, name]))
     return (id) => names.get(id) || shortId(id)
   } catch {
     return shortId
   }
+}
+
+/** Explains that a running job is suspended for the owner of one of its machines, if it is. */
+export async function fetchPause(
+  context: CommandContext,
+  { units, reserved, description }: Job,
+): Promise<string | undefined> {
+  if (reserved || description?.attached || !units.some(({ state }) => state === 'running')) return undefined
+  const nodes = await fetchNodes(context).catch(() => [])
+  return describePause(units, (id) => nodes.find((node) => node.id === id))
+}
+
+async function fetchNodes(context: CommandContext): Promise<readonly NamedNode[]> {
+  return ((await (await context.fetch('http://roost/nodes')).json()) as { nodes: readonly NamedNode[] }).nodes
 }
 
 export interface Names {

@@ -1,5 +1,5 @@
 import type { CommandContext } from '../../../overlay/contract/index.ts'
-import { sendJobActionToAll, shortId } from '../client/index.ts'
+import { fetchPause, sendJobActionToAll, shortId } from '../client/index.ts'
 
 /** `roost suspend JOB...`: pauses running jobs. They keep their memory. */
 export async function suspend(
@@ -14,6 +14,9 @@ export async function suspend(
 export async function resume(context: CommandContext, names: readonly string[]): Promise<void> {
   await sendJobActionToAll(context, 'resume', {
     names,
-    describe: ({ id, state }) => `${shortId(id)} is resumed: ${state}`,
+    describe: async (job) => {
+      const pause = await fetchPause(context, job)
+      return `${shortId(job.id)} ${pause === undefined ? `is resumed: ${job.state}` : `cannot continue yet: ${pause}`}`
+    },
   })
 }

@@ -21,6 +21,7 @@ import {
   allEvents,
   commandText,
   duration,
+  fetchPause,
   jobEvents,
   loadNames,
   pause,
@@ -39,7 +40,7 @@ const WATCH_MS = 1_000
 
 /** The `--json` output: the job, the names of its state in other systems, and its history. */
 interface JobDetails extends Job {
-  /** The reason why a job that has been matched to nodes has not started. */
+  /** The reason why a job that has been matched to nodes has not started, or is suspended by one. */
   readonly why?: string
   readonly names: StateNames
   readonly attempts: readonly Attempt[]
@@ -66,7 +67,10 @@ async function fetchDetails(context: CommandContext, name: string): Promise<JobD
   // An array has too many events to show here; `roost events` prints them.
   const events = job.array ? [] : await allEvents(context, job.id)
   // A matched job may still be waiting on one of its nodes.
-  const why = job.state === 'matched' && job.description ? (await whyJob(context, job.id)).headline : undefined
+  const why =
+    job.state === 'matched' && job.description
+      ? (await whyJob(context, job.id)).headline
+      : await fetchPause(context, job)
   return { ...job, ...(why && { why }), names: STATE_NAMES[job.state], attempts: attemptsOf(events), events }
 }
 

@@ -18,7 +18,26 @@ export interface CgroupDriver {
   readonly features: ReadonlySet<CgroupFeature>
   /** Creates an empty group with a unique `name`. On failure, cleans up and rethrows the system's error. */
   make(name: string, limits: CgroupLimits): Promise<Cgroup>
+  /** Describes a group that can hold other groups, without creating it. */
+  parent(name: string): ParentGroup
+  /** Whether all groups share a limit, so that every unit needs one. */
+  readonly isLimited?: boolean
 }
+
+/** Hard limits for several groups together. */
+export interface PoolLimits {
+  readonly cores?: number | undefined
+  readonly memoryBytes?: number | undefined
+}
+
+export interface ParentGroup {
+  readonly directories: readonly string[]
+  /** Writes the limits, and returns a driver for the groups that they apply to. The directories must exist. */
+  limit(limits: PoolLimits): Promise<CgroupDriver>
+}
+
+/** The kernel's default period for CPU quotas. */
+export const CPU_PERIOD_US = 100_000
 
 export interface CgroupUsage {
   readonly memoryPeakBytes?: number

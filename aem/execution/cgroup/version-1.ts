@@ -9,6 +9,8 @@ import {
   type CgroupRecord,
   type CgroupUsage,
   type ShimLine,
+  CPU_PERIOD_US,
+  type ParentGroup,
 } from './cgroup.ts'
 import {
   endProcess,
@@ -42,18 +44,40 @@ export class CgroupV1Driver implements CgroupDriver {
   readonly version = 1
   readonly features: ReadonlySet<CgroupFeature>
   readonly #bases: V1Bases
+  readonly #sharesMemoryLimit: boolean
 
   /** `bases` must contain at least one controller. */
-  constructor(bases: V1Bases) {
+  constructor(bases: V1Bases, { sharesMemoryLimit = false } = {}) {
+    this.#sharesMemoryLimit = sharesMemoryLimit
     this.#bases = bases
     this.features = new Set(V1_CONTROLLERS.flatMap((name) => (bases[name] && FEATURES[name] ? [FEATURES[name]] : [])))
+  }
+
+  parent(name: string): ParentGroup {
+    const bases: V1Bases = Object.fromEntries(Object.entries(this.#bases).map(([key, base]) => [key, join(base, name)]))
+    const { cpu, memory } = bases
+    return {
+      directories: [...new Set(Object.values(bases))],
+      async limit({ cores, memoryBytes }) {
+        if (cpu) await writeGroupFile(join(cpu, 'cpu.cfs_quota_us'), cores ? cores * CPU_PERIOD_US : -1)
+        if (memory) {
+          await tryToWrite(join(memory, 'memory.use_hierarchy'), 1)
+          // The limit that includes swap may never be below the other one.
+          await tryToWrite(join(memory, 'memory.memsw.limit_in_bytes'), -1)
+          await writeGroupFile(join(memory, 'memory.limit_in_bytes'), memoryBytes ?? -1)
+          await tryToWrite(join(memory, 'memory.memsw.limit_in_bytes'), memoryBytes ?? -1)
+        }
+        return new CgroupV1Driver(bases, { sharesMemoryLimit: true })
+      },
+    }
   }
 
   async make(name: string, limits: CgroupLimits): Promise<Cgroup> {
     const directories: Partial<Record<V1Controller, string>> = {}
     for (const controller of V1_CONTROLLERS) {
       const base = this.#bases[controller]
-      if (base !== undefined && isOfUse(controller, limits)) directories[controller] = join(base, name)
+      const isNeeded = isOfUse(controller, limits) || (controller === 'memory' && this.#sharesMemoryLimit)
+      if (base !== undefined && isNeeded) directories[controller] = join(base, name)
     }
     const made: string[] = []
     try {

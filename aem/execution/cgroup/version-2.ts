@@ -9,6 +9,8 @@ import {
   type CgroupRecord,
   type CgroupUsage,
   type ShimLine,
+  CPU_PERIOD_US,
+  type ParentGroup,
 } from './cgroup.ts'
 import {
   endProcess,
@@ -41,6 +43,25 @@ export class CgroupV2Driver implements CgroupDriver {
       ...(enabled.has('cpu') ? (['cpu'] as const) : []),
       ...(enabled.has('pids') ? (['processes'] as const) : []),
     ])
+  }
+
+  parent(name: string): ParentGroup {
+    const directory = join(this.#base, name)
+    const file = (leaf: string): string => join(directory, leaf)
+    return {
+      directories: [directory],
+      limit: async ({ cores, memoryBytes }) => {
+        if (this.features.has('cpu'))
+          await writeGroupFile(file('cpu.max'), `${cores ? cores * CPU_PERIOD_US : 'max'} ${CPU_PERIOD_US}`)
+        if (this.features.has('memory')) {
+          await writeGroupFile(file('memory.max'), memoryBytes ?? 'max')
+          await tryToWrite(file('memory.swap.max'), memoryBytes === undefined ? 'max' : 0)
+        }
+        for (const controller of ['memory', 'cpu', 'pids'])
+          await tryToWrite(file('cgroup.subtree_control'), `+${controller}`)
+        return new CgroupV2Driver(directory)
+      },
+    }
   }
 
   async make(name: string, { cores, memoryBytes, processesCount }: CgroupLimits): Promise<Cgroup> {

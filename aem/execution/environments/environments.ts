@@ -123,6 +123,12 @@ export class Environments {
       .catch((cause: unknown) => this.#dependencies.log.warn({ cause }, 'failed to evict an environment'))
   }
 
+  /** Removes the environments that none of these units uses. Does nothing while one is being looked up or built. */
+  async clear(units: readonly Unit[]): Promise<void> {
+    if (this.#busy.size === 0)
+      await this.#cache.evict(0, new Set(units.flatMap((unit) => unit.environment?.root ?? [])))
+  }
+
   async #findOrBuild(key: string, request: EnvironmentRequest): Promise<BuiltEnvironment> {
     const cached = await this.#cache.find(key)
     if (cached) return cached

@@ -101,6 +101,10 @@ export class UnitFolders {
     await this.#spares.put(reuseKey(unit), unit.directory!.work, copy, isWanted)
   }
 
+  clearSpares(): Promise<void> {
+    return this.#spares.clear()
+  }
+
   async #fill(unit: Unit, snapshot: Snapshot, { reuses }: { readonly reuses: boolean }): Promise<void> {
     const { order, directory, confinement, staging } = unit
     const { signal } = unit.preparation

@@ -38,18 +38,43 @@ export class GpuMonitor implements GpusPort {
   #sampledMs = -Infinity
   #timer: NodeJS.Timeout | undefined
   #isStopped = false
+  #countMax: number | undefined
 
   constructor(dependencies: MonitorDependencies) {
     this.#dependencies = dependencies
-    dependencies.machine.advertise((devices) => groupGpus(devices.filter(dependencies.isOffered)))
+    this.limit(undefined)
+  }
+
+  /** Offers at most `countMax` devices: the last ones, because the first usually drives the owner's display. */
+  limit(countMax: number | undefined): void {
+    this.#countMax = countMax
+    this.#dependencies.machine.advertise((devices) => groupGpus(this.#offered(devices)))
+  }
+
+  /** The number of devices that would be offered without a limit. */
+  get availableCount(): number {
+    return this.#devices().filter(this.#dependencies.isOffered).length
+  }
+
+  /** Measures how many GPUs are busy outside roost. A device that units use too counts fully or not at all. */
+  async outsideLoad(): Promise<number> {
+    await this.refresh()
+    const allocated = new Set(this.#dependencies.allocated().map(({ id }) => id))
+    let percent = 0
+    for (const [id, { utilizationPercent }] of this.#loads) {
+      const isShared =
+        allocated.has(id) || performance.now() - (this.#releasedMs.get(id) ?? -Infinity) < UTILIZATION_LAG_MS
+      percent += (isShared ? undefined : utilizationPercent) ?? (this.#busy.has(id) ? 100 : 0)
+    }
+    return percent / 100
   }
 
   get hidesDevices(): boolean {
-    return this.#dependencies.hidesDevices && this.#devices().length > 0
+    return (this.#dependencies.hidesDevices || this.#countMax !== undefined) && this.#devices().length > 0
   }
 
   list(): readonly OfferedGpu[] {
-    const offered = this.#devices().filter(this.#dependencies.isOffered).slice(0, GPUS_MAX)
+    const offered = this.#offered(this.#devices()).slice(0, GPUS_MAX)
     return offered.map((device) => ({ ...device, isBusy: this.#busy.has(device.id) }))
   }
 
@@ -85,6 +110,11 @@ export class GpuMonitor implements GpusPort {
   stop(): void {
     this.#isStopped = true
     clearTimeout(this.#timer)
+  }
+
+  #offered(devices: readonly GpuDevice[]): readonly GpuDevice[] {
+    const available = devices.filter(this.#dependencies.isOffered)
+    return available.slice(Math.max(0, available.length - (this.#countMax ?? Infinity)))
   }
 
   /** Returns the detected devices or, if there are none, those that the owner has declared with the label `Gpus`. */

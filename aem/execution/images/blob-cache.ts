@@ -47,14 +47,14 @@ export class BlobCache {
       })
     } finally {
       this.#inUse.delete(files)
-      if (hasGrown) await this.#evict()
+      if (hasGrown) await this.evict(this.#bytesMax)
     }
   }
 
   /** Enforces the size limit, and removes downloads that a crash interrupted. */
-  async #evict(): Promise<void> {
+  async evict(bytesMax: number): Promise<void> {
     const blobs: { file: string; size: number; mtimeMs: number }[] = []
-    for (const name of await readdir(this.#root)) {
+    for (const name of await readdir(this.#root).catch(() => [])) {
       const file = join(this.#root, name)
       const found = await stat(file).catch(() => undefined)
       if (found) blobs.push({ file, size: found.size, mtimeMs: found.mtimeMs })
@@ -63,7 +63,7 @@ export class BlobCache {
     const isInUse = (file: string): boolean => [...this.#inUse].some((files) => files.has(file))
     for (const { file, size } of blobs.toSorted((one, other) => other.mtimeMs - one.mtimeMs)) {
       const isPartial = file.endsWith(PARTIAL)
-      if ((!isPartial && bytes + size <= this.#bytesMax) || isInUse(file)) bytes += size
+      if ((!isPartial && bytes + size <= bytesMax) || isInUse(file)) bytes += size
       else await this.#mutex.run(isPartial ? file.slice(0, -PARTIAL.length) : file, () => rm(file, { force: true }))
     }
   }

@@ -120,6 +120,12 @@ export class Images {
     })
   }
 
+  /** Removes all cached layers, and the images that are neither in use nor recently requested. */
+  async clear(seen: ReadonlySet<string>): Promise<void> {
+    await this.#blobs.evict(0)
+    await (this.#evicting ??= this.#evict(seen, 0).finally(() => (this.#evicting = undefined)))
+  }
+
   async #unpacked(key: string, source: ImageSource, seen: () => ReadonlySet<string>): Promise<Image> {
     const image = (await this.#readCached(key)) ?? (await this.#unpackOnce(key, source))
     this.#evicting ??= this.#evict(new Set([...seen(), image.root])).finally(() => (this.#evicting = undefined))
@@ -183,7 +189,7 @@ export class Images {
     }
   }
 
-  async #evict(seen: ReadonlySet<string>): Promise<void> {
+  async #evict(seen: ReadonlySet<string>, bytesMax = this.#options.keptBytesMax): Promise<void> {
     const { root } = this.#dependencies
     const images = []
     for (const name of await readdir(root)) {
@@ -193,7 +199,7 @@ export class Images {
     }
     let bytes = images.reduce((sum, image) => sum + image.bytes, 0)
     for (const { directory, ...image } of images.toSorted((one, other) => one.usedMs - other.usedMs)) {
-      if (bytes <= this.#options.keptBytesMax) return
+      if (bytes <= bytesMax) return
       if (seen.has(join(directory, 'root')) || Date.now() - image.usedMs < this.#options.recentMs) continue
       const away = await mkdtemp(join(root, UNFINISHED))
       // Check and rename synchronously, so that no unit is handed an image that is being evicted.

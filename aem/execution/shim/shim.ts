@@ -54,6 +54,8 @@ export interface ShimOptions {
   readonly wrapper?: readonly string[]
   /** A prefix that sets up standard input before the wrapper starts (../exec/console.ts). */
   readonly console?: readonly string[]
+  /** A prefix that restricts everything after it to some processors. */
+  readonly affinity?: readonly string[]
 }
 
 /** Returns the `sh` arguments that start a unit under the shell shim. */
@@ -81,12 +83,12 @@ export function cgroupLines(cgroup: readonly ShimLine[] = []): string {
 }
 
 /** Returns the command that a shim runs and the signals to ignore when starting it. */
-export function commandOf({ run, wrapper, console = [] }: ShimOptions): {
+export function commandOf({ run, wrapper, console = [], affinity = [] }: ShimOptions): {
   readonly ignored: string
   readonly command: string[]
 } {
   const command = typeof run === 'string' ? ['sh', '-c', run] : run
-  return { ignored: wrapper ? IGNORED_SIGNALS : '', command: [...console, ...(wrapper ?? []), ...command] }
+  return { ignored: wrapper ? IGNORED_SIGNALS : '', command: [...affinity, ...console, ...(wrapper ?? []), ...command] }
 }
 
 /** The ignorable signals that would kill a wrapper. */

@@ -133,6 +133,16 @@ export class JobAgent implements Service<JobRequest, JobReply> {
     await this.#openHost().endUnitsOf(removed, OWNER_REMOVED)
   }
 
+  /** Suspends, resumes or moves local units after a change in `JobPorts.lending`. */
+  reclaim(): Promise<void> {
+    return this.#openHost().reclaim()
+  }
+
+  /** Deletes the files of a finished local unit to free disk space. Returns false if they may still be needed. */
+  discard(unitId: UnitId): Promise<boolean> {
+    return this.#openHost().discard(unitId)
+  }
+
   /** Stops accepting new units on this node. */
   drain(): void {
     this.#host?.resources.drain()

@@ -14,6 +14,7 @@ import type {
 } from '../model/index.ts'
 import type { Launcher, Publisher, Saver, Suspender } from './launcher.ts'
 import type { ControllerStore, JobArchive, JobStore, LedgerStore, UnitStore } from './stores.ts'
+import type { LendingPort } from './lending.ts'
 
 /** Everything that the scheduler needs from its host, apart from `CallEnv`. */
 export interface JobPorts {
@@ -61,6 +62,8 @@ export interface JobPorts {
   readonly keepMs?: number
   /** Returns the node's current maintenance windows. Default: none. */
   readonly maintenance?: () => readonly MaintenanceWindow[]
+  /** The owner's limits and pauses. Default: none. */
+  readonly lending?: LendingPort | undefined
   /** Called for each event once it is durable, in order within a job, as a hint for watchers. Must not throw. */
   readonly onJobEvent?: (event: JobEvent, view: JobView) => void
   /** Receives errors for the host to log, such as store failures and orphaned processes. Must not throw. */

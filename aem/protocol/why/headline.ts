@@ -3,6 +3,7 @@ import { countText, listText, spanText } from '../base/index.ts'
 import { arranged, unarrangedText } from '../jobspec/index.ts'
 import { foundIn, type Condition, type Wanted } from './condition.ts'
 import { extremes } from './group.ts'
+import { pauseOf } from './pause.ts'
 import { numberText, valueText } from './text.ts'
 import type { Verdict, VerdictKind } from './verdict.ts'
 
@@ -187,7 +188,10 @@ function waitText(matching: readonly Verdict[], missingCount: number, wallMs: nu
   if (busy.length > 0) parts.push(countText(busy.length, 'is busy', 'are busy'))
   const [reserved] = of('reserved')
   if (reserved) parts.push(`${countText(of('reserved').length, 'has', 'have')} ${reserved.text}`)
-  if (of('draining').length > 0) parts.push(countText(of('draining').length, 'is in maintenance', 'are in maintenance'))
+  const pausedCount = of('draining').filter(({ node }) => pauseOf(node.attributes)).length
+  const drainingCount = of('draining').length - pausedCount
+  if (pausedCount > 0) parts.push(countText(pausedCount, 'is paused', 'are paused'))
+  if (drainingCount > 0) parts.push(countText(drainingCount, 'is in maintenance', 'are in maintenance'))
   if (of('avoided').length > 0)
     parts.push(
       countText(of('avoided').length, 'is blocklisted after job failures', 'are blocklisted after job failures'),

@@ -5,6 +5,7 @@ import { inTheWayText } from '../reservations/index.ts'
 import { fits, UNLIMITED_MS, gpuShortage, minus } from '../scheduling/index.ts'
 import { availableAtMs, demandIn, type CapacityReport } from './capacity-report.ts'
 import { valuesFor, type Condition, type Wanted } from './condition.ts'
+import { pauseOf } from './pause.ts'
 import { closingText, valueText } from './text.ts'
 
 /** The information about one node from which its verdict is derived. */
@@ -29,7 +30,7 @@ export interface NodeFacts {
  * Why a node is not running a job:
  * - `condition`: it fails a requirement.
  * - `unreachable`: it did not reply.
- * - `draining`: it is in maintenance, or will be before the unit ends.
+ * - `draining`: it is paused or in maintenance, or will be before the unit ends.
  * - `too-small`: a unit would not fit even if it were idle.
  * - `avoided`: it is blocklisted.
  * - `reserved`: its resources are reserved now, or before the unit ends.
@@ -146,7 +147,9 @@ function conditionText(condition: Condition, { attributes }: NodeFacts): string 
 /** Describes the maintenance that blocks the unit, if any. */
 function maintenanceText(attributes: Attributes, { limitMs }: Wanted): string | undefined {
   if (attributeOf(attributes, 'Production') === false)
-    return `draining: ${String(attributeOf(attributes, 'Maintenance') ?? 'not accepting new jobs')}`
+    return (
+      pauseOf(attributes) ?? `draining: ${String(attributeOf(attributes, 'Maintenance') ?? 'not accepting new jobs')}`
+    )
   const freeSeconds = attributeOf(attributes, 'FreeTime')
   if (typeof freeSeconds !== 'number' || freeSeconds * 1_000 >= (limitMs ?? UNLIMITED_MS)) return undefined
   return closingText(freeSeconds * 1_000, limitMs)

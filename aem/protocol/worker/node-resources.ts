@@ -64,6 +64,7 @@ export class NodeResources {
       present: () => this.#present(),
       closures: () => this.maintenance.closures,
       closedDuring: (span) => this.maintenance.closedDuring(span),
+      lending: ports.lending,
       units: () => this.#units.values(),
       ask,
       end,
@@ -77,7 +78,7 @@ export class NodeResources {
         capacity: this.inventory.total,
         state: () => this.#nodeState(),
         factorOf: (owner, nowMs) => this.#usage.factorOf(owner, nowMs),
-        queueBlocker: (request) => this.maintenance.queueBlocker(request),
+        queueBlocker: (request) => this.#lendingBlocker(request) ?? this.maintenance.queueBlocker(request),
         demotions: () => this.claims.demotions(),
         onWaiting: () => this.#preemptor?.look(),
       },
@@ -94,7 +95,7 @@ export class NodeResources {
 
   /** The resources available to a new job: not allocated, reserved or offered. Zero while the node drains. */
   get free(): Resources {
-    if (this.maintenance.isOn) return { cores: 0, memoryBytes: 0 }
+    if (this.maintenance.isOn || this.#ports.lending?.refusal) return { cores: 0, memoryBytes: 0 }
     const free = this.#queue.beside(this.#allocations.free(this.#context.runtime.nowMs))
     return leastOf(free, this.reserved.calendar.spareAt(this.#context.runtime.wallMs) ?? free)
   }
@@ -145,6 +146,7 @@ export class NodeResources {
     const { unitId, holdMs, claim, reservation } = asked
     const need = this.inventory.demandOf(asked)
     if (this.#isDraining) return refused('the node is shutting down')
+    if (this.#ports.lending?.refusal) return refused(this.#ports.lending.refusal)
     const { nowMs } = this.#context.runtime
     const untilMs = nowMs + Math.min(holdMs, HOLD_MS_MAX)
     const { jobId } = parseUnitId(unitId)!
@@ -189,6 +191,7 @@ export class NodeResources {
     const reason = span
       ? this.reserved.calendar.confirm(unitId, { ...need, jobId, owner, span })
       : (this.#ports.launcher.refusalFor?.(order) ??
+        this.#lendingBlocker(need) ??
         this.#confirmBlocker(order) ??
         this.#allocations.confirm(unitId, need, nowMs, order.reservation))
     if (reason === undefined) this.claims.confirmed(unitId)
@@ -260,6 +263,14 @@ export class NodeResources {
         this.maintenance.startBlocker({ limitMs: 0 }) ?? this.reserved.calendar.reservationBlocker(reservation, unit)
       )
     return this.maintenance.startBlocker(unit) ?? this.reserved.calendar.startBlocker(unit)
+  }
+
+  /** Returns why the owner's offer, which can change while a unit waits, rules the unit out. */
+  #lendingBlocker(need: Demand): string | undefined {
+    const { refusal, limits } = this.#ports.lending ?? {}
+    return (
+      refusal ?? (limits && !fits(need, this.inventory.total) ? 'the unit needs more than the node lends' : undefined)
+    )
   }
 
   /** Repeats the start checks at confirmation, when the unit's owner has been verified. */

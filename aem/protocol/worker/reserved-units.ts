@@ -1,9 +1,9 @@
 import { EVICT_MS, RESERVED_LOOK_MS, Waker, type UnitExit } from '../base/index.ts'
 import { allocatedTo, type UnitOrder } from '../model/index.ts'
-import { inBackground, type JobContext } from '../ports/index.ts'
+import { inBackground, type JobContext, type LendingPort } from '../ports/index.ts'
 import { ReservationCalendar, type Reserved, type ReservingNode } from '../reservations/index.ts'
 import type { Span } from '../jobspec/index.ts'
-import { plus, shareIn } from '../scheduling/index.ts'
+import { plus, shareIn, fits, minus, type Resources } from '../scheduling/index.ts'
 import type { UnitRecord } from './unit-record.ts'
 
 /**
@@ -32,7 +32,7 @@ export class ReservedUnits {
     try {
       while (!unit.hasEnded) {
         const { wallMs } = this.#context.runtime
-        const closed = this.#node.closedDuring(span)
+        const closed = this.#node.closedDuring(span) ?? this.#withdrawal(unit.order)
         if (wallMs >= span.untilMs) await this.#node.exited(unit, { kind: 'exited', code: 0 })
         else if (closed !== undefined) await this.#node.exited(unit, { kind: 'unstartable', reason: closed })
         else {
@@ -84,6 +84,21 @@ export class ReservedUnits {
     }
   }
 
+  /** Returns why the machine's owner has taken a reservation's resources back, if so. Earlier reservations stay. */
+  #withdrawal(order: UnitOrder): string | undefined {
+    const { pause, limits } = this.#node.lending ?? {}
+    const own = reservedBy(order)
+    if (this.#context.runtime.wallMs >= Math.max(own.span.fromMs, pause?.moveAtMs ?? Infinity)) return pause?.reason
+    if (!limits) return undefined
+    let left: Resources = this.#node.capacity
+    for (const other of this.calendar.list) {
+      if (other.jobId === own.jobId) break
+      if (other.span.untilMs > own.span.fromMs && fits(other, left)) left = minus(left, other)
+    }
+    const hasGpus = Object.entries(own.gpus ?? {}).every(([id, share]) => share <= shareIn(left, id))
+    return hasGpus && fits(own, left) ? undefined : 'the node no longer lends enough for the reservation'
+  }
+
   #evict(unit: UnitRecord, reason: string): void {
     unit.isEvicted = true
     inBackground(this.#context, unit.id, this.#node.end(unit, reason))
@@ -92,6 +107,7 @@ export class ReservedUnits {
 
 /** The node operations that reservations need. */
 export interface ReservedUnitsNode extends ReservingNode {
+  readonly lending?: LendingPort | undefined
   units(): Iterable<UnitRecord>
   /** Returns the reason for a maintenance window that overlaps this period, if any. */
   closedDuring(span: Span): string | undefined

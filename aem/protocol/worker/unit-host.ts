@@ -3,7 +3,9 @@ import { EVENTS_COUNT_MAX, unitIdOf, type UnitExit, type UnitId } from '../base/
 import type { Assignment, JobReply, UnitOrder } from '../model/index.ts'
 import { inBackground, retryForever, type JobPorts, type JobContext } from '../ports/index.ts'
 import { ControllerRegistry } from './controller-registry.ts'
+import { isWithheld, visibleEvents } from './eviction.ts'
 import { NodeResources } from './node-resources.ts'
+import { Reclaimer } from './reclaimer.ts'
 import { confirmed, refused, type RequestOf } from './replies.ts'
 import { steadyMs, UnitRecord } from './unit-record.ts'
 import { UnitRetention } from './unit-retention.ts'
@@ -32,6 +34,7 @@ export class UnitHost {
   readonly #ports: JobPorts
   readonly resources: NodeResources
   readonly #runner: UnitRunner
+  readonly #reclaimer: Reclaimer | undefined
   readonly #registry: ControllerRegistry
   readonly #units = new Map<UnitId, UnitRecord>()
   readonly #kept: UnitRetention
@@ -59,6 +62,14 @@ export class UnitHost {
       registry: this.#registry,
       resources: this.resources,
     })
+    if (ports.lending)
+      this.#reclaimer = new Reclaimer(context, {
+        lending: ports.lending,
+        launcher: ports.launcher,
+        resources: this.resources,
+        controllerOf: (origin) => this.controllerOf(origin),
+        end: (unit, reason) => this.#runner.end(unit, reason),
+      })
   }
 
   get(unitId: UnitId): UnitRecord | undefined {
@@ -89,6 +100,7 @@ export class UnitHost {
       if (!unit.status.isSettled) this.#runner.report(unit)
     }
     this.resources.reserved.stopOrphanedUnits()
+    this.#reclaimer?.recover()
     for (const { order, state } of found.values()) {
       if (this.#units.has(order.unitId) || state === 'exited' || order.attached) continue
       this.#context.onError(
@@ -159,6 +171,7 @@ export class UnitHost {
     const isFirst = await unit.append(({ phase }) => (phase === 'confirmed' ? { type: 'starting' } : undefined))
     this.resources.claims.started(unitId)
     if (isFirst) this.#runner.launch(unit)
+    this.#reclaimer?.watch()
     return unit.status.phase === 'released' ? refused('the unit was stopped') : { type: 'noted' }
   }
 
@@ -171,6 +184,10 @@ export class UnitHost {
       return { type: 'noted' }
     }
     this.#require(unit, from)
+    if (!isOnlyHeld && isWithheld(unit)) {
+      unit.isGivenUp = true
+      unit.reporting.wake()
+    }
     if (!isOnlyHeld) await this.#runner.end(unit, reason)
     return { type: 'noted' }
   }
@@ -183,13 +200,26 @@ export class UnitHost {
         await this.#runner.end(unit, reason)
   }
 
+  /** Applies a change in what the machine's owner lends. */
+  async reclaim(): Promise<void> {
+    this.resources.reserved.wake()
+    await this.#reclaimer?.review()
+  }
+
+  /** Deletes a finished unit's files early. Returns false if they may still be needed. */
+  async discard(unitId: UnitId): Promise<boolean> {
+    const saving = this.#units.get(unitId)?.saving
+    return (!saving || saving.outcome !== undefined) && this.#kept.discard(unitId)
+  }
+
   async suspend(from: PeerId, { unitId, isOn }: RequestOf<'suspend'>): Promise<JobReply> {
     const unit = await this.#find(unitId, from)
     if (unit.hasEnded) return { type: 'noted' }
     if (unit.status.phase !== 'running') return refused('the unit has not started yet')
     if (unit.isBeingPacked) return refused('the unit is being checkpointed')
     const { launcher } = this.#ports
-    await (isOn ? launcher.suspend(unitId) : launcher.resume(unitId))
+    if (this.#reclaimer) await this.#reclaimer.setSuspended(unit, isOn)
+    else await (isOn ? launcher.suspend(unitId) : launcher.resume(unitId))
     return { type: 'noted' }
   }
 
@@ -204,6 +234,7 @@ export class UnitHost {
   async signal(from: PeerId, { unitId, signal, wish: requestId }: RequestOf<'signal'>): Promise<JobReply> {
     const unit = await this.#find(unitId, from)
     if (unit.status.phase !== 'running') return refused('the unit is not running')
+    if (signal === 'CONT' && this.#reclaimer?.has(unit)) return refused("the machine's owner has suspended the unit")
     if (unit.signalled.isNew(requestId)) await this.#ports.launcher.signal(unitId, signal)
     return { type: 'noted' }
   }
@@ -214,7 +245,9 @@ export class UnitHost {
 
   async events(from: PeerId, request: RequestOf<'unit-events'>): Promise<JobReply> {
     const unit = await this.#find(request.unitId, from)
-    const events = unit.unitEvents.filter((event) => event.number >= request.from).slice(0, EVENTS_COUNT_MAX)
+    const events = visibleEvents(unit)
+      .filter((event) => event.number >= request.from)
+      .slice(0, EVENTS_COUNT_MAX)
     return { type: 'events', events }
   }
 

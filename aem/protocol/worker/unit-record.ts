@@ -47,6 +47,14 @@ export class UnitRecord {
   saving: { readonly checkpoint: number; outcome: JobReply | undefined } | undefined
   /** Whether the unit is suspended for a checkpoint. Other suspend and resume requests are refused meanwhile. */
   isBeingPacked = false
+  /** Whether the program has been signalled to write its state for a checkpoint, and still has time to do so. */
+  isWritingState = false
+  /** Whether the unit is suspended for the machine's owner. */
+  isPaused = false
+  /** Whether the controller is known not to want the unit any more. */
+  isGivenUp = false
+  /** When the controller first acknowledged the unit's eviction. */
+  evictionNotedMs: number | undefined
   /** When the controller last accepted a request to migrate the unit. */
   moveAskedMs: number | undefined
 

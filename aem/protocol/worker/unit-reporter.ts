@@ -3,6 +3,7 @@ import { recordOf, CONTROLLER_TIMEOUT_REASON, type UsageRecord } from '../model/
 import { isStopping, retryForever, type JobContext, type LedgerStore } from '../ports/index.ts'
 import { discoverController, type ControllerLookup } from './controller-search.ts'
 import type { UnitRecord } from './unit-record.ts'
+import { announceEviction, isWithheld } from './eviction.ts'
 
 /**
  * Reports unit events until the controller acknowledges them, however long it is down. For a confirmed unit that has
@@ -74,6 +75,7 @@ export class UnitReporter {
     const { controller: origin } = unit.order
     try {
       const controller = this.#actions.controllerOf(origin)
+      if (isWithheld(unit) && !(await announceEviction(this.#context, controller, unit))) return false
       const record = this.#recordOf(unit)
       const report = { type: 'unit-report', unitId: unit.id, home: origin, events, ...(record && { record }) } as const
       const reply = await this.#context.ask(controller, report)

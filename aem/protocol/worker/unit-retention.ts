@@ -10,6 +10,8 @@ export const UNITS_KEPT_COUNT_MAX = 20_000
 export const UNITS_RECENT_COUNT = 1_000
 /** How many units are unloaded or deleted in one batch. */
 export const UNITS_FORGOTTEN_COUNT = 50
+/** How long files are kept even if the disk limit is exceeded, so that a waiting client can fetch its results. */
+const KEEP_MS_MIN = 60_000
 
 /**
  * Keeps the files of settled units until they expire. All but the most recent are *unloaded*: their logs and
@@ -59,6 +61,14 @@ export class UnitRetention {
   resume(): void {
     this.#untilMs = new Map([...this.#untilMs].sort(([, one], [, other]) => one - other))
     this.#watch()
+  }
+
+  /** Deletes a unit before it expires. Returns false if it has only just settled, or not at all. */
+  async discard(unitId: UnitId): Promise<boolean> {
+    const settledMs = (this.#untilMs.get(unitId) ?? Infinity) - (this.#ports.keepMs ?? KEEP_MS)
+    if (this.#context.runtime.nowMs - settledMs < KEEP_MS_MIN) return false
+    await this.#forget([unitId])
+    return true
   }
 
   #watch(): void {

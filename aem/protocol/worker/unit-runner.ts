@@ -12,6 +12,7 @@ import {
 import { watchAlerts } from './alert-watching.ts'
 import type { ControllerRegistry } from './controller-registry.ts'
 import type { RegisterController } from './controller-search.ts'
+import { evictionOf } from './eviction.ts'
 import { UnitLeases } from './leases.ts'
 import type { NodeResources } from './node-resources.ts'
 import { sampleUnit } from './sampler.ts'
@@ -122,7 +123,10 @@ export class UnitRunner {
   async noteExit(unit: UnitRecord, exit: UnitExit): Promise<void> {
     const { launcher } = this.#ports
     const [usage, empty = []] = [launcher.usageOf?.(unit.id), launcher.emptyStreamsOf?.(unit.id)]
-    const end = { exit, ...(usage && { usage }), ...(empty.length > 0 && { empty }) }
+    // Whatever an evicted program returns, it has neither finished nor failed.
+    const reason = evictionOf(unit)
+    const outcome: UnitExit = reason === undefined ? exit : { kind: 'vanished', reason }
+    const end = { exit: outcome, ...(usage && { usage }), ...(empty.length > 0 && { empty }) }
     await retryForever(this.#context, unit.id, () =>
       unit.append((status) => (unit.hasEnded || status.phase === 'confirmed' ? undefined : { type: 'exited', ...end })),
     )

@@ -3,6 +3,7 @@ import { MOVE_AGAIN_MS, MOVE_LOOK_MS, shorten, WRITTEN_LOOK_MS } from '../base/i
 import type { JobReply, JobRequest } from '../model/index.ts'
 import { inBackground, isStopping, reasonOf, type JobContext, type Launcher, type Saver } from '../ports/index.ts'
 import type { UnitRecord } from './unit-record.ts'
+import { evictionOf } from './eviction.ts'
 
 /**
  * The worker's side of checkpoints. It saves units on request, and asks controllers to migrate them when the node
@@ -36,8 +37,10 @@ export class UnitSaver {
     { checkpoint, place, keepers: replicas }: JobRequest & { type: 'save' },
   ): Promise<JobReply> {
     try {
-      await this.#waitForStateWrite(unit)
+      await this.#waitForStateWrite(unit).finally(() => (unit.isWritingState = false))
+      requireNotEvicted(unit)
       const bytes = await this.#pack(unit, checkpoint)
+      requireNotEvicted(unit)
       await this.#ports.saver.give(unit.id, { checkpoint, place, keepers: replicas })
       return { type: 'saved', bytes }
     } catch (thrown) {
@@ -60,11 +63,14 @@ export class UnitSaver {
     const { signal, withinMs = 0, tool } = unit.order.checkpoint ?? {}
     if (signal === undefined || unit.hasEnded) return
     const { runtime, sleep } = this.#context
+    unit.isWritingState = true
+    while (unit.isPaused && !unit.hasEnded) await sleep(WRITTEN_LOOK_MS)
     await this.#ports.launcher.signal(unit.id, signal)
-    for (const untilMs = runtime.nowMs + withinMs; !unit.hasEnded && runtime.nowMs < untilMs;) {
+    for (let untilMs = runtime.nowMs + withinMs; !unit.hasEnded && runtime.nowMs < untilMs;) {
       if (tool !== undefined && (await this.#ports.saver.hasToolFailed?.(unit.id)))
         throw new RoostError('UNIT_FAILED', `${tool} could not save the processes; see the unit's stderr`)
       await sleep(Math.min(WRITTEN_LOOK_MS, untilMs - runtime.nowMs))
+      if (unit.isPaused) untilMs = runtime.nowMs + withinMs
     }
     // Without the saved processes, the job could not resume from this sandbox.
     if (tool !== undefined && !unit.hasEnded) throw new RoostError('UNIT_FAILED', 'timed out saving the processes')
@@ -113,6 +119,12 @@ export interface UnitSaverPorts {
   controllerOf(origin: PeerId): PeerId
   /** Returns the reason why units must migrate away, if they must. */
   movesOut(): string | undefined
+}
+
+/** Throws if the unit was killed, perhaps while it was writing its state. The previous checkpoint is then safer. */
+function requireNotEvicted(unit: UnitRecord): void {
+  const eviction = evictionOf(unit)
+  if (eviction !== undefined) throw new RoostError('UNIT_FAILED', eviction)
 }
 
 function isMovable({ order, status }: UnitRecord): boolean {

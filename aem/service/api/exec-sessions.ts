@@ -18,6 +18,7 @@ import {
   type UnitId,
 } from '../../protocol/index.ts'
 import { arrivedVia } from '../http/index.ts'
+import { requireNotPaused } from '../lending/index.ts'
 
 /** Maximum number of concurrent exec sessions on a node. */
 const SESSIONS_COUNT_MAX = 64
@@ -64,6 +65,7 @@ export class ExecSessions {
   }
 
   #start(unit: RunningUnit, request: Exec): ReadableStream<Uint8Array> {
+    if (request.service !== 'console') requireNotPaused(unit.directory)
     if (this.#sessions.size >= SESSIONS_COUNT_MAX)
       throw new RoostError('BUSY', `this node has reached its limit of ${SESSIONS_COUNT_MAX} exec sessions`)
     const session = startSession(unit, request)

@@ -8,6 +8,7 @@ import {
   parseCapacityReport,
   readDescription,
   requirementOf,
+  describePause,
   describeStatus,
   submittedIdOf,
   waitText,
@@ -103,7 +104,9 @@ export class JobExplainer {
     }
     const view = await agent.find(id)
     const job = { id, state, reason }
-    const status = describeStatus(view, (node) => nodes.get(node)?.name || node)
+    const pause =
+      view.reserved || view.description.attached ? undefined : describePause(view.units, (node) => nodes.get(node))
+    const status = pause ?? describeStatus(view, (node) => nodes.get(node)?.name || node)
     if (status !== undefined && isGrowing(view)) {
       const shortfall = shortfallOf(view)
       const explained = await this.#explain(view.description, call, { jobId: id, shortfall })

@@ -200,6 +200,11 @@ export class FolderService implements FolderAccess {
     return { statement, owner, sha256: requireHash(sha256), origin: controller }
   }
 
+  /** Removes the folders that no job needs. */
+  clear(): Promise<void> {
+    return this.#store.collectGarbage(0)
+  }
+
   #collectGarbage(): void {
     const nowMs = performance.now()
     if (nowMs - this.#usedAtMs > 2 * COLLECTION_MS && nowMs - this.#collectedAtMs < IDLE_COLLECTION_MS) return

@@ -106,6 +106,14 @@ export class BackupStore {
       }
   }
 
+  /** Removes the oldest backups until the rest fit within a size limit that has been lowered. */
+  async trim(): Promise<void> {
+    await this.#load()
+    let bytes = 0
+    for (const backup of this.#all().sort((one, other) => other.untilMs - one.untilMs))
+      if ((bytes += costOf(backup)) > this.#options.bytesMax) this.#remove(backup)
+  }
+
   #append(node: PeerId, part: BackupBatch['parts'][number], keepMs: number): void {
     const { unitId, offset, data, totalBytes: bytes } = part
     if (!parseUnitId(unitId)) throw new RoostError('MESSAGE_MALFORMED', 'the backup has an invalid unit id')

@@ -17,6 +17,9 @@ import { ResultPlans, type ResultPlansDependencies } from './result-plans.ts'
 import { ResultRouter } from './result-router.ts'
 import type { ResultSettings } from './settings.ts'
 
+/** The largest share of the lent disk space that other nodes' backups may take. */
+const LENT_DISK_SHARE = 0.1
+
 const SWEEP_MS = 60_000
 /** How long a client waits for backups that are still under way. */
 const FLUSH_MS = 20_000
@@ -45,7 +48,13 @@ export class ResultService {
   constructor(dependencies: ResultServiceDependencies) {
     const { host, launcher, controllers, logGroups, storeBytes, backupBytes, keepMs = KEEP_MS } = dependencies
     const wallMs = (): number => host.runtime.wallMs
-    const store = new BackupStore(join(host.dataDir, 'backups'), { bytesMax: storeBytes, keepMs, wallMs })
+    const store = new BackupStore(join(host.dataDir, 'backups'), {
+      get bytesMax() {
+        return Math.min(storeBytes, LENT_DISK_SHARE * (host.lending?.limits.diskBytes ?? Infinity))
+      },
+      keepMs,
+      wallMs,
+    })
     const likelyHolders = (jobId: JobId): readonly PeerId[] => {
       const origin = logGroups.view(jobId)?.controller ?? controllers.known(jobId) ?? host.self
       return [origin, ...logGroups.replicasOf(origin)]
@@ -65,6 +74,11 @@ export class ResultService {
     this.#sweeper = setInterval(() => {
       store.sweep().catch((error: unknown) => host.log.warn({ error }, 'failed to remove expired backups'))
     }, SWEEP_MS).unref()
+  }
+
+  /** Applies a lowered disk limit to the stored backups. */
+  trim(): Promise<void> {
+    return this.#store.trim()
   }
 
   /** Records and backs up what a unit wrote. Never rejects, because a failure here must not change the unit's outcome. */

@@ -21,10 +21,10 @@ export async function drainNode(session: Session, [name]: readonly string[], fla
     ...(reason !== undefined && { reason }),
     ...(checkpoint && { movesOut: true }),
   }
-  const id = await requireLocalNode(session, name)
+  const { id, pause } = await requireLocalNode(session, name)
   const reply = await send<MaintenanceWindows>(session, 'POST', '/maintenance', request)
   session.output.document(reply)
-  printMaintenance(session, reply.windows)
+  printMaintenance(session, reply.windows, pause)
   const { attributes } = await get<NodeReport>(session, `/nodes/${id}`)
   if (Number(attributes['RunningJobs']) > 0)
     session.output.progress(`units still running on this node: ${attributes['RunningJobs']}`)
@@ -32,16 +32,21 @@ export async function drainNode(session: Session, [name]: readonly string[], fla
 
 /** Implements `roost node undrain [NODE]`. */
 export async function undrainNode(session: Session, [name]: readonly string[]): Promise<void> {
-  await requireLocalNode(session, name)
+  const { pause } = await requireLocalNode(session, name)
   const reply = await send<MaintenanceWindows>(session, 'DELETE', '/maintenance')
   session.output.document(reply)
-  printMaintenance(session, reply.windows)
+  printMaintenance(session, reply.windows, pause)
 }
 
 /** Prints whether this machine accepts work, and its maintenance windows. */
-export function printMaintenance({ output }: Session, windows: MaintenanceWindows['windows']): void {
+export function printMaintenance(
+  { output }: Session,
+  windows: MaintenanceWindows['windows'],
+  pause: Status['pause'],
+): void {
   const nowMs = Date.now()
-  if (!windows.some(({ fromMs }) => fromMs <= nowMs)) output.line('work     production')
+  if (pause) output.line(`work     ${pause.reason}; see \`roost node offer\``)
+  else if (!windows.some(({ fromMs }) => fromMs <= nowMs)) output.line('work     production')
   for (const { fromMs, untilMs, reason } of windows.toSorted((one, other) => one.fromMs - other.fromMs)) {
     const until = untilMs === undefined ? '' : ` until ${formatTime(untilMs)}`
     const when = fromMs <= nowMs ? `work     draining${until}` : `planned  draining from ${formatTime(fromMs)}${until}`
@@ -50,14 +55,14 @@ export function printMaintenance({ output }: Session, windows: MaintenanceWindow
 }
 
 /**
- * Returns the local node's id. Throws `DENIED` if `name` is another node, because a machine can only be drained
+ * Returns the local node's status. Throws `DENIED` if `name` is another node, because a machine can only be drained
  * locally.
  */
-async function requireLocalNode(session: Session, name: string | undefined): Promise<string> {
+async function requireLocalNode(session: Session, name: string | undefined): Promise<Status> {
   const own = await get<Status>(session, '/status')
-  if (name === undefined) return own.id
+  if (name === undefined) return own
   const node = await get<NodeReport>(session, `/nodes/${encodeURIComponent(name)}`)
-  if (node.id === own.id) return own.id
+  if (node.id === own.id) return own
   throw new RoostError('DENIED', `${node.name} is another machine; only its owner can drain or undrain it`, {
     hint: 'run the command on that machine',
   })

@@ -16,11 +16,18 @@ export async function nodes(session: Session): Promise<void> {
     state: node.state,
     for: formatDuration(node.sinceMs),
     ...machineCells(node.attributes),
+    lends: lendsText(node.attributes),
     maintenance: String(node.attributes['Maintenance'] ?? ''),
   }))
   const columns = ['id', 'name', 'state', 'for', 'cores', 'memory', 'disk', 'os', 'arch']
+  if (rows.some(({ lends }) => lends !== '')) columns.push('lends')
   if (rows.some(({ maintenance }) => maintenance !== '')) columns.push('maintenance')
   session.output.table(rows, columns)
+}
+
+function lendsText({ JobCores: cores, JobMemory: bytes }: Attributes): string {
+  const coresText = typeof cores === 'number' && `${cores} ${cores === 1 ? 'core' : 'cores'}`
+  return [coresText, typeof bytes === 'number' && formatBytes(bytes)].filter(Boolean).join(', ')
 }
 
 /** Returns the table cells that summarise a machine's hardware and operating system. */

@@ -6,6 +6,8 @@ import type { DoctorReply } from '../../surface/index.ts'
 import { printAddresses } from '../addresses.ts'
 import { get } from '../request.ts'
 import type { Session } from '../session.ts'
+import type { LendingReport } from '../../lending/index.ts'
+import { describeOffer } from './offer.ts'
 
 /**
  * Prints the identity and warnings of a daemon that was started in the background. Throws `PLUGIN_FAILED` if a plugin
@@ -16,9 +18,13 @@ export async function reportStart(
   { pid, status }: StartedDaemon,
   { hasJoined }: { readonly hasJoined: boolean },
 ): Promise<void> {
+  const { dataDir } = status
+  const fetch = socketFetch(join(dataDir, SOCKET_NAME), { signal, unreachableHint: `see ${join(dataDir, LOG_NAME)}` })
+  const lending = await get<LendingReport>({ fetch }, '/node/offer')
   const warnings = [
+    ...lending.warnings,
     ...status.plugins.flatMap((plugin) => plugin.warnings ?? []),
-    ...(hasJoined ? await fetchJobRightsWarnings(status.dataDir, signal) : []),
+    ...(hasJoined ? await fetchJobRightsWarnings(fetch) : []),
   ]
   output.document({
     id: status.id,
@@ -28,6 +34,7 @@ export async function reportStart(
     addresses: status.addresses,
     grid: status.grid,
     ...(status.isClient && { isClient: true }),
+    lending,
     warnings,
   })
   output.line(`node     ${status.name} (${status.id})`)
@@ -35,6 +42,8 @@ export async function reportStart(
   if (status.isClient) output.line('mode     client: runs and stores nothing, and only dials out')
   else printAddresses(output, status.addresses, 9)
   output.line(`log      ${status.dataDir}/${LOG_NAME}`)
+  output.line(`lends    ${describeOffer(lending)}`)
+  output.line('         change it with `roost node offer`; take the machine back with `roost node pause`')
   for (const warning of warnings) output.progress(`warning: ${warning}`)
   const failures = describeFailedPlugins(status)
   if (failures.length > 0)
@@ -44,8 +53,7 @@ export async function reportStart(
 }
 
 /** Asks the daemon whether other members' jobs will run as its own user. The job plugin provides this check. */
-async function fetchJobRightsWarnings(dataDir: string, signal: AbortSignal): Promise<string[]> {
-  const fetch = socketFetch(join(dataDir, SOCKET_NAME), { signal, unreachableHint: `see ${join(dataDir, LOG_NAME)}` })
+async function fetchJobRightsWarnings(fetch: Session['fetch']): Promise<string[]> {
   const { checks } = await get<DoctorReply>({ fetch }, '/doctor')
   return checks.filter(({ name }) => name === 'job rights').map(({ detail, hint }) => `${detail}; ${hint}`)
 }

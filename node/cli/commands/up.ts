@@ -6,6 +6,7 @@ import type { SettingKey, Settings } from '../../config/index.ts'
 import { QuietExit } from '../failure.ts'
 import type { Flags } from '../action.ts'
 import { isDataExplicit, type Session } from '../session.ts'
+import { OFFER_FLAGS, readOfferFlags } from './offer-flags.ts'
 import { reportStart } from './start-report.ts'
 import { CLIENT_MARKER, hasGrid } from '../../data/index.ts'
 import { inContextFor } from './enter-context.ts'
@@ -39,10 +40,12 @@ async function start(session: Session, flags: Flags): Promise<void> {
     await reportStart(session, await startDetached(session, settings, flags), { hasJoined: 'join' in flags })
     return
   }
+  const offer = await readOfferFlags(flags)
   makeDataDir(settings.dataDir)
   const status = await reportErrorsToParent(() =>
     session.host.runDaemon({
       ...settings,
+      ...(offer && { offer }),
       ...(typeof flags['join'] === 'string' && { ticket: flags['join'] }),
       ...(typeof flags['grid'] === 'string' && { gridName: flags['grid'] }),
       isClient: flags['client'] === true,
@@ -55,12 +58,13 @@ async function start(session: Session, flags: Flags): Promise<void> {
 /** Runs `roost up` with the same flags in a background process, and waits until it is ready. */
 export async function startDetached(session: Session, settings: Settings, flags: Flags): Promise<StartedDaemon> {
   const { host, globals, signal } = session
+  await readOfferFlags(flags)
   session.output.progress('starting the daemon')
   return startDaemon({
     entry: host.entry,
     args: [
       ...(typeof flags['join'] === 'string' ? ['--join', FROM_ENVIRONMENT] : []),
-      ...given(flags, ['grid', ...SETTING_FLAGS]).flatMap(([name, text]) => [`--${name}`, text]),
+      ...given(flags, ['grid', ...SETTING_FLAGS, ...OFFER_FLAGS]).flatMap(([name, text]) => [`--${name}`, text]),
       ...(flags['client'] ? ['--client'] : []),
       // The daemon has a different working directory.
       ...(globals.config === undefined ? [] : ['--config', resolve(globals.config)]),

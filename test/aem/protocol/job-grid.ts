@@ -90,6 +90,8 @@ export interface GridOptions {
   readonly publish?: Publisher['publish']
   /** Number of sites, which are assigned to machines round-robin. */
   readonly sitesCount?: number
+  /** Returns further ports for a machine's daemon, each time it starts. */
+  readonly portsOf?: (machine: Machine) => Partial<JobPorts>
   /** Returns the member who answers for a node. Default: each node answers for itself. */
   readonly sponsorOf?: (node: PeerId) => string
 }
@@ -384,6 +386,7 @@ export class JobGrid {
       preempts: this.ids.indexOf(self) >= this.#options.machineCount - (this.#options.preemptingCount ?? 0),
       ...(this.#options.keepMs !== undefined && { keepMs: this.#options.keepMs }),
       ...(!this.#bugs.ignoresMaintenance && { maintenance: () => machine.maintenance }),
+      ...this.#options.portsOf?.(machine),
       onJobEvent: (event, view) => this.#publish(self, view.id, event),
       onError: ({ about, error }) => this.errors.push(`${about}: ${String(error)}`),
     }

@@ -57,6 +57,7 @@ function serve(played: Partial<ApplicationSurface>): void {
   surface = createSurface({
     requireRole: () => {},
     vo: {} as never,
+    lending: {} as never,
     core: {} as Core,
     applications,
     plugins: { running: () => undefined, failure: () => undefined, all: () => [] },

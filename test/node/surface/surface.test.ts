@@ -55,6 +55,7 @@ beforeEach(() => {
   failures = { sick: new RoostError('PLUGIN_FAILED', 'sick: no such device') }
   surface = createSurface({
     vo: {} as never,
+    lending: {} as never,
     core,
     applications: {} as ApplicationSurface,
     plugins: {

@@ -51,6 +51,8 @@ export interface StoreOptions {
   readonly directory: string
   /** The space that the node offers for volumes. */
   readonly capacityBytes: number
+  /** Returns a further limit, which can change while the store is open. */
+  readonly lentBytes?: () => number
   /** Called when a stored object turns out to be corrupt or missing, so that it can be restored from another node. */
   readonly onDamaged?: (name: ObjectName) => void
 }

@@ -1,0 +1,3 @@
+export { CpuAffinity } from './cpu-affinity.ts'
+export { findLentProcesses, memoryOf } from './lent-processes.ts'
+export { OwnerCpuMeter } from './owner-cpu.ts'

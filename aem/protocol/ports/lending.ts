@@ -1,0 +1,23 @@
+import type { UnitId } from '../base/index.ts'
+
+/** What a unit does once the machine's owner no longer needs its resources. */
+export type AfterPause = 'run' | 'suspend'
+
+/** The terms on which the machine's owner lends it. All values are live. */
+export interface LendingPort {
+  /** The owner's limits, which `JobPorts.capacity` and `gpus` already reflect. Undefined if there are none. */
+  readonly limits: Readonly<Partial<Record<'cores' | 'memoryBytes' | 'gpus', number | undefined>>> | undefined
+  /** Set while all units must be suspended. From the Unix time `moveAtMs` on, they must leave. */
+  readonly pause: { readonly reason: string; readonly moveAtMs?: number | undefined } | undefined
+  /** Why no unit may start, if none may. */
+  readonly refusal: string | undefined
+  /** Returns why a unit must leave because of what it was measured to use, if it must. */
+  overuseOf(unitId: UnitId): string | undefined
+  isSuspended(unitId: UnitId): boolean
+  /** Marks the units that are suspended for the machine's owner. Marks survive a restart of the daemon. */
+  readonly marks: {
+    get(unitId: UnitId): AfterPause | undefined
+    set(unitId: UnitId, after: AfterPause): void
+    delete(unitId: UnitId): void
+  }
+}

@@ -1,0 +1,20 @@
+import { attributeOf, type Attributes } from '../../../overlay/index.ts'
+
+/** Returns a text such as `paused by its owner` if a node advertises a pause, which is a kind of maintenance. */
+export function pauseOf(attributes: Attributes): string | undefined {
+  const reason = attributeOf(attributes, 'Maintenance')
+  return typeof reason === 'string' && /^paused (by|outside|until|because) its /.test(reason) ? reason : undefined
+}
+
+/** Explains that a job is suspended, if one of its units is on a paused node. */
+export function describePause(
+  units: readonly { readonly state: string; readonly node?: string | undefined }[],
+  nodeOf: (id: string) => { readonly name: string; readonly attributes: Attributes } | undefined,
+): string | undefined {
+  for (const { state, node: id } of units) {
+    const node = state === 'running' && id !== undefined ? nodeOf(id) : undefined
+    const pause = node && pauseOf(node.attributes)
+    if (pause) return `it is suspended because ${node.name} is ${pause}; it will resume there or be moved`
+  }
+  return undefined
+}

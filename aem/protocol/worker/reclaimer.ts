@@ -1,0 +1,196 @@
+import { Mutex, type PeerId } from '../../../overlay/index.ts'
+import { shorten } from '../base/index.ts'
+import { inBackground, unlessStopping, type JobContext, type JobPorts, type LendingPort } from '../ports/index.ts'
+import { askToPreempt, EVICTED } from './eviction.ts'
+import type { NodeResources } from './node-resources.ts'
+import type { UnitRecord } from './unit-record.ts'
+
+const REVIEW_MS = 1_000
+/** How often a suspension is repeated. Without a freezer, a program can arrange to be sent SIGCONT. */
+const SUSPEND_AGAIN_MS = 10_000
+const ASK_AGAIN_MS = 3_000
+/** How long a unit may continue to download and build during a pause. Those steps cannot be suspended. */
+const PREPARE_MS_MAX = 5_000
+/** How long a controller has to stop a unit that must leave, without and with a checkpoint. */
+export const VACATE_MS = { plain: 10_000, checkpoint: 600_000 } as const
+
+interface ReclaimerPorts {
+  readonly lending: LendingPort
+  readonly launcher: JobPorts['launcher']
+  readonly resources: Pick<NodeResources, 'running' | 'inventory'>
+  controllerOf(origin: PeerId): PeerId
+  end(unit: UnitRecord, reason: string): Promise<void>
+}
+
+/** The progress of taking one unit's resources back, in monotonic time. */
+interface Progress {
+  readonly sinceMs: number
+  suspendedMs: number
+  askedMs: number
+  leavingSinceMs?: number
+}
+
+/**
+ * Gives a machine back to its owner, in the steps of HTCondor's desktop policy. A unit is first *suspended*, and resumes
+ * if the need passes. If it lasts, the unit must *leave*: its controller is asked to preempt it, which takes a checkpoint
+ * if possible. If the controller does not stop it in time, the unit is *evicted* (`eviction.ts`). Only the second step
+ * depends on another node.
+ */
+export class Reclaimer {
+  readonly #context: JobContext
+  readonly #ports: ReclaimerPorts
+  readonly #progress = new WeakMap<UnitRecord, Progress>()
+  readonly #mutex = new Mutex()
+  #isWatching = false
+
+  constructor(context: JobContext, ports: ReclaimerPorts) {
+    this.#context = context
+    this.#ports = ports
+  }
+
+  /** Takes over the units that the previous daemon run had suspended. */
+  recover(): void {
+    for (const unit of this.#units) if (this.#ports.lending.marks.get(unit.id)) this.#progressOf(unit)
+    this.watch()
+  }
+
+  /** Keeps reviewing the units for as long as the owner's terms could affect one. Call it when a unit starts. */
+  watch(): void {
+    if (this.#isWatching || !this.#hasWork) return
+    this.#isWatching = true
+    const { runtime, sleep, onError } = this.#context
+    const watching = async (): Promise<void> => {
+      do {
+        await sleep(REVIEW_MS)
+        await this.review().catch((error: unknown) => onError(runtime.self, error))
+      } while (this.#hasWork)
+      this.#isWatching = false
+    }
+    inBackground(this.#context, runtime.self, watching())
+  }
+
+  /** Suspends, resumes and evicts units as the current terms require. It does not wait for other nodes. */
+  review(): Promise<void> {
+    this.watch()
+    return this.#mutex.run(async () => {
+      const excess = this.#excess()
+      const steps = this.#units.map((unit) => this.#review(unit, excess.has(unit)))
+      await Promise.allSettled(steps)
+      await Promise.all(steps)
+    })
+  }
+
+  /** Returns whether the machine's owner has suspended this unit. */
+  has(unit: UnitRecord): boolean {
+    return this.#progress.has(unit)
+  }
+
+  /** Suspends or resumes a unit for its job's owner. During a pause, this takes effect when the pause ends. */
+  setSuspended(unit: UnitRecord, isOn: boolean): Promise<void> {
+    const { lending, launcher } = this.#ports
+    return this.#mutex.run(async () => {
+      if (this.has(unit)) lending.marks.set(unit.id, isOn ? 'suspend' : 'run')
+      else await (isOn ? launcher.suspend(unit.id) : launcher.resume(unit.id))
+    })
+  }
+
+  async #review(unit: UnitRecord, isExcess: boolean): Promise<void> {
+    const { lending, launcher } = this.#ports
+    const { nowMs, wallMs, self } = this.#context.runtime
+    const overuse = isExcess ? 'now lends less than its jobs request' : lending.overuseOf(unit.id)
+    const cause = overuse ?? (lending.pause && `is ${lending.pause.reason}`)
+    if (cause === undefined) return this.#release(unit)
+    if (unit.status.stopping !== undefined) {
+      unit.isEvicted = true
+      return
+    }
+    const progress = this.#progressOf(unit)
+    const reason = shorten(`${this.#context.nameOf(self)} ${cause}`)
+    const isRunning = unit.status.phase === 'running'
+    const isDue = wallMs >= (lending.pause?.moveAtMs ?? Infinity)
+    if (overuse !== undefined || isDue || (!isRunning && nowMs - progress.sinceMs >= PREPARE_MS_MAX))
+      progress.leavingSinceMs ??= nowMs
+    const vacateMs = isRunning && unit.order.checkpoint ? VACATE_MS.checkpoint : VACATE_MS.plain
+    // An expired lease would end the unit too, but at the cost of a retry.
+    const isLeaseOver =
+      unit.order.leaseMs !== undefined && launcher.uptimeMs + REVIEW_MS >= (unit.leasedUntilMs ?? Infinity)
+    if (isLeaseOver || nowMs - (progress.leavingSinceMs ?? nowMs) >= vacateMs) {
+      unit.isEvicted = true
+      return this.#ports.end(unit, EVICTED + reason)
+    }
+    try {
+      if (isRunning && !unit.isBeingPacked) await this.#suspend(unit, progress)
+    } catch (thrown) {
+      progress.leavingSinceMs ??= nowMs
+      throw thrown
+    } finally {
+      this.#askToMove(unit, progress, reason)
+    }
+  }
+
+  /** Keeps a unit suspended, except while it writes the checkpoint with which it leaves. */
+  async #suspend(unit: UnitRecord, progress: Progress): Promise<void> {
+    const { lending, launcher } = this.#ports
+    const { nowMs } = this.#context.runtime
+    const isSuspended = lending.isSuspended(unit.id)
+    if (!lending.marks.get(unit.id)) lending.marks.set(unit.id, isSuspended ? 'suspend' : 'run')
+    unit.isPaused = !(unit.isWritingState && progress.leavingSinceMs !== undefined)
+    if (!unit.isPaused) return launcher.resume(unit.id)
+    if (isSuspended && nowMs - progress.suspendedMs < SUSPEND_AGAIN_MS) return
+    progress.suspendedMs = nowMs
+    await launcher.suspend(unit.id)
+  }
+
+  #askToMove(unit: UnitRecord, progress: Progress, reason: string): void {
+    const { nowMs } = this.#context.runtime
+    if (progress.leavingSinceMs === undefined || nowMs - progress.askedMs < ASK_AGAIN_MS) return
+    progress.askedMs = nowMs
+    const asking = askToPreempt(this.#context, this.#ports.controllerOf(unit.order.controller), unit, reason)
+    inBackground(this.#context, unit.id, asking.catch(unlessStopping))
+  }
+
+  async #release(unit: UnitRecord): Promise<void> {
+    const { lending, launcher } = this.#ports
+    if (!this.has(unit) || unit.isBeingPacked) return
+    if (lending.marks.get(unit.id) === 'run') await launcher.resume(unit.id)
+    lending.marks.delete(unit.id)
+    this.#progress.delete(unit)
+    unit.isPaused = false
+  }
+
+  /** Returns the units that do not fit within the limits. Older units, which have more work to lose, stay. */
+  #excess(): ReadonlySet<UnitRecord> {
+    const { lending, resources } = this.#ports
+    let { cores = Infinity, memoryBytes = Infinity } = lending.limits ?? {}
+    const lentGpus = new Set(resources.inventory.devices.map(({ id }) => id))
+    const confirmedMs = ({ unitEvents }: UnitRecord): number => unitEvents[0]?.atMs ?? 0
+    const excess = new Set<UnitRecord>()
+    for (const unit of this.#units.toSorted((one, other) => confirmedMs(one) - confirmedMs(other))) {
+      const { order } = unit
+      const hasLostGpu = lending.limits?.gpus !== undefined && order.devices?.some(({ id }) => !lentGpus.has(id))
+      if (hasLostGpu || order.cores > cores || (order.memoryBytes ?? 0) > memoryBytes) excess.add(unit)
+      else if (unit.status.stopping === undefined) {
+        cores -= order.cores
+        memoryBytes -= order.memoryBytes ?? 0
+      }
+    }
+    return excess
+  }
+
+  #progressOf(unit: UnitRecord): Progress {
+    const sinceMs = this.#context.runtime.nowMs
+    const progress = this.#progress.get(unit) ?? { sinceMs, suspendedMs: -Infinity, askedMs: -Infinity }
+    this.#progress.set(unit, progress)
+    return progress
+  }
+
+  get #hasWork(): boolean {
+    const { limits, pause } = this.#ports.lending
+    return this.#units.some((unit) => limits !== undefined || pause !== undefined || this.has(unit))
+  }
+
+  /** The units that the terms apply to. An attached process is the owner's own program. */
+  get #units(): UnitRecord[] {
+    return this.#ports.resources.running.filter(({ order, isEnding }) => !order.attached && !isEnding)
+  }
+}

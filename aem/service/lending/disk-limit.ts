@@ -1,0 +1,64 @@
+import { join } from 'node:path'
+import { sizesBelow, UnitDirectory } from '../../execution/index.ts'
+import type { UnitId } from '../../protocol/index.ts'
+
+/** The share of the limit above which caches are emptied, so that they do not crowd out jobs and files. */
+const CACHES_SHARE = 0.9
+
+export interface DiskLimitDependencies {
+  /** The job plugin's data directory. */
+  readonly dataDir: string
+  clearCaches(): Promise<void>
+  /** Deletes a finished unit's files. Returns false if they may not be deleted yet. */
+  discard(unitId: UnitId): Promise<boolean>
+}
+
+export interface DiskUse {
+  readonly totalBytes: number
+  /** The size of each unit's directory, whether the unit is running or has finished. */
+  readonly units: ReadonlyMap<UnitId, number>
+  /** What the limit leaves for all those directories. */
+  readonly unitsBytesMax: number
+}
+
+/** Measures the job plugin's files. Near the limit, it first empties the caches. */
+export async function measureDisk(dependencies: DiskLimitDependencies, limitBytes: number): Promise<DiskUse> {
+  const use = await measure(dependencies.dataDir, limitBytes)
+  if (use.totalBytes <= CACHES_SHARE * limitBytes) return use
+  await dependencies.clearCaches()
+  return measure(dependencies.dataDir, limitBytes)
+}
+
+/**
+ * Deletes finished units until the files fit, and returns their new size. The largest go first, so that the fewest jobs
+ * lose their results. It stops at one that is about to become deletable, rather than delete many small ones for it.
+ */
+export async function discardFinished(
+  { discard }: DiskLimitDependencies,
+  { totalBytes, units }: DiskUse,
+  { limitBytes, staying }: { readonly limitBytes: number; readonly staying: ReadonlySet<UnitId> },
+): Promise<number> {
+  let [bytes, pendingBytes] = [totalBytes, 0]
+  for (const [unitId, unitBytes] of [...units].sort(([, one], [, other]) => other - one)) {
+    if (bytes - pendingBytes < limitBytes) break
+    if (staying.has(unitId)) continue
+    if (await discard(unitId)) bytes -= unitBytes
+    else pendingBytes += unitBytes
+  }
+  return bytes
+}
+
+async function measure(dataDir: string, limitBytes: number): Promise<DiskUse> {
+  const sizes = await sizesBelow(dataDir, 2)
+  const listed = await Promise.all(
+    ['units', 'batch'].map((name) => UnitDirectory.list(join(dataDir, name)).catch(() => [])),
+  )
+  const units = new Map(listed.flat().map(({ unitId, directory }) => [unitId, sizes.get(directory.path) ?? 0]))
+  // The database holds job logs, which a node cannot give up.
+  const totalBytes = (sizes.get(dataDir) ?? 0) - (sizes.get(join(dataDir, 'database')) ?? 0)
+  return {
+    totalBytes,
+    units,
+    unitsBytesMax: [...units.values()].reduce((sum, bytes) => sum + bytes, limitBytes - totalBytes),
+  }
+}

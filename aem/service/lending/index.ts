@@ -1,0 +1,3 @@
+export { JobLending } from './job-lending.ts'
+export { ProcessLimits } from './process-limits.ts'
+export { requireNotPaused } from './pause-marks.ts'

@@ -1,0 +1,269 @@
+import { appendFileSync } from 'node:fs'
+import type { Lending, LendingJobs, LentResource, Log, OfferLimits, Pause } from '../../../overlay/contract/index.ts'
+import { Mutex } from '../../../overlay/index.ts'
+import {
+  findLentProcesses,
+  memoryOf,
+  OwnerCpuMeter,
+  type BackEnd,
+  type GpuMonitor,
+  type UnitDirectory,
+} from '../../execution/index.ts'
+import {
+  bytesText,
+  type Capacity,
+  type JobAgent,
+  type LendingPort,
+  type UnitId,
+  type UnitOrder,
+} from '../../protocol/index.ts'
+import { discardFinished, measureDisk, type DiskLimitDependencies } from './disk-limit.ts'
+import { findOveruse } from './overuse.ts'
+import { pauseMarks } from './pause-marks.ts'
+import type { ProcessLimits } from './process-limits.ts'
+
+/** The shortest interval between measurements, and that for the disk while no unit runs. */
+const METER_MS = 1_000
+const IDLE_DISK_MS = 15_000
+/** The share of the time that each kind of measurement may take. */
+const METER_SHARE_MAX = 0.05
+
+interface JobLendingDependencies extends DiskLimitDependencies {
+  readonly lending: Lending
+  readonly log: Log
+  readonly launcher: BackEnd
+  readonly gpus: GpuMonitor | undefined
+  readonly processLimits: ProcessLimits
+  /** The capacity without an offer. */
+  readonly capacity: Capacity
+  readonly agent: () => Pick<JobAgent, 'running' | 'reclaim'>
+}
+
+interface LentUnit {
+  readonly order: UnitOrder
+  readonly directory: UnitDirectory
+}
+
+/** Connects the owner's offer to the worker, and meters the memory and disk that all units use together. */
+export class JobLending implements LendingJobs, LendingPort, Capacity {
+  readonly #dependencies: JobLendingDependencies
+  readonly #ownerCpu = new OwnerCpuMeter(() => this.#units().map(({ directory }) => directory))
+  readonly #meters = [() => this.#meterProcesses(), () => this.#meterDisk()].map((measure) => ({
+    measure,
+    mutex: new Mutex(),
+    dueMs: 0,
+  }))
+  /** The units that must leave, with the reasons. */
+  readonly #overuse = new WeakMap<UnitDirectory, string>()
+  readonly #killed = new WeakSet<UnitDirectory>()
+  /** The limits that were last applied, and the units that were running then. */
+  #applied: { readonly limits?: OfferLimits; readonly units: ReadonlySet<UnitId> } = { units: new Set() }
+  #diskMeasuredMs = -Infinity
+  #usedMemoryBytes = 0
+  #timer: NodeJS.Timeout | undefined
+  readonly marks = pauseMarks((unitId) => this.#directoryOf(unitId))
+  diskBytes = 0
+
+  constructor(dependencies: JobLendingDependencies) {
+    this.#dependencies = dependencies
+    dependencies.gpus?.limit(dependencies.lending.limits.gpus)
+  }
+
+  /** Starts enforcing the offer. Call it once the worker has recovered its units. */
+  start(): void {
+    const { lending, log } = this.#dependencies
+    lending.jobs = this
+    if (this.limits) this.apply().catch((error: unknown) => log.warn({ error }, 'failed to apply the offer'))
+  }
+
+  async stop(): Promise<void> {
+    this.#dependencies.lending.jobs = undefined
+    clearInterval(this.#timer)
+    await this.#dependencies.processLimits.close()
+  }
+
+  /** The lent cores. Without memory no job can run, even if it requests none. */
+  get cores(): number {
+    const { lending, capacity } = this.#dependencies
+    return lending.limits.memoryBytes === 0 ? 0 : Math.min(capacity.cores, lending.limits.cores ?? Infinity)
+  }
+
+  get memoryBytes(): number {
+    const { lending, capacity } = this.#dependencies
+    return Math.min(capacity.memoryBytes, lending.limits.memoryBytes ?? Infinity)
+  }
+
+  get limits(): OfferLimits | undefined {
+    const { limits } = this.#dependencies.lending
+    return (limits.cores ?? limits.memoryBytes ?? limits.gpus ?? limits.diskBytes) === undefined ? undefined : limits
+  }
+
+  get pause(): Pause | undefined {
+    return this.#dependencies.lending.pause
+  }
+
+  get refusal(): string | undefined {
+    return this.#dependencies.lending.refusal
+  }
+
+  get suspendedCount(): number {
+    return this.#units().filter(({ order }) => this.marks.get(order.unitId)).length
+  }
+
+  overuseOf(unitId: UnitId): string | undefined {
+    const directory = this.#directoryOf(unitId)
+    return directory && this.#overuse.get(directory)
+  }
+
+  isSuspended(unitId: UnitId): boolean {
+    return this.#directoryOf(unitId)?.suspendedAtS !== undefined
+  }
+
+  async apply(): Promise<void> {
+    const { lending, gpus, agent } = this.#dependencies
+    const { limits } = lending
+    if (limits !== this.#applied.limits) {
+      this.#applied = { limits, units: new Set(this.#units().map(({ order }) => order.unitId)) }
+      this.#diskMeasuredMs = -Infinity
+      gpus?.limit(limits.gpus)
+      clearInterval(this.#timer)
+      if (this.limits) this.#timer = setInterval(() => void this.#meter(performance.now()), METER_MS).unref()
+      await agent().reclaim()
+      await this.#meter(Infinity)
+    }
+    await agent().reclaim()
+  }
+
+  resources(): ReturnType<LendingJobs['resources']> {
+    const { lending, capacity, gpus, processLimits } = this.#dependencies
+    const orders = this.#units().map(({ order }) => order)
+    const ifSet = (limit: keyof OfferLimits, more: Pick<LentResource, 'used' | 'enforcedBy'>): typeof more =>
+      lending.limits[limit] === undefined ? {} : more
+    return {
+      cores: {
+        lent: this.cores,
+        total: capacity.cores,
+        used: orders.reduce((sum, { cores }) => sum + cores, 0),
+        ...ifSet('cores', { enforcedBy: processLimits.describe('cpu') }),
+      },
+      memory: {
+        lent: this.memoryBytes,
+        total: capacity.memoryBytes,
+        ...ifSet('memoryBytes', { used: this.#usedMemoryBytes, enforcedBy: processLimits.describe('memory') }),
+      },
+      gpus: {
+        lent: gpus?.list().length ?? 0,
+        total: gpus?.availableCount ?? 0,
+        used: new Set(orders.flatMap(({ devices = [] }) => devices.map(({ id }) => id))).size,
+        ...ifSet('gpus', { enforcedBy: gpus ? 'device allocation' : 'none: the batch system assigns GPUs' }),
+      },
+    }
+  }
+
+  ownerCpuLoad(): Promise<number> {
+    return this.#ownerCpu.measure()
+  }
+
+  async ownerGpuLoad(): Promise<number> {
+    return (await this.#dependencies.gpus?.outsideLoad()) ?? 0
+  }
+
+  /** Runs the measurements that are due by `nowMs`. A slow one does not delay the other. */
+  async #meter(nowMs: number): Promise<void> {
+    const { log } = this.#dependencies
+    const due = this.#meters.filter(({ dueMs }) => dueMs <= nowMs)
+    await Promise.all(
+      due.map((meter) =>
+        meter.mutex.run(async () => {
+          const beganMs = performance.now()
+          meter.dueMs = Infinity
+          await meter.measure().catch((error: unknown) => log.warn({ error }, 'failed to meter jobs; will retry'))
+          meter.dueMs = beganMs + (performance.now() - beganMs) / METER_SHARE_MAX
+        }),
+      ),
+    )
+  }
+
+  async #meterProcesses(): Promise<void> {
+    const { lending, processLimits } = this.#dependencies
+    const { memoryBytes = Infinity } = lending.limits
+    const directories = this.#units().map(({ directory }) => directory)
+    const processes = directories.length > 0 ? findLentProcesses(directories) : new Map<string, number[]>()
+    const pids = [...processes.values()].flat()
+    this.#usedMemoryBytes = memoryBytes === Infinity ? 0 : memoryOf(pids, 'fast')
+    if (this.#usedMemoryBytes > memoryBytes) {
+      const sizes = new Map([...processes].map(([sandbox, own]) => [sandbox, memoryOf(own, 'exact')]))
+      this.#usedMemoryBytes = [...sizes.values()].reduce((sum, bytes) => sum + bytes, 0)
+      await this.#shed('memory', memoryBytes, ({ directory }) => sizes.get(directory.work))
+    }
+    await processLimits.apply(pids, this.#usedMemoryBytes)
+  }
+
+  async #meterDisk(): Promise<void> {
+    const { lending } = this.#dependencies
+    const { limits, disk } = lending
+    const limitBytes = disk.jobsBytes
+    if (limitBytes === Infinity) return
+    const isIdle = this.#units().length === 0
+    if (isIdle && performance.now() - this.#diskMeasuredMs < IDLE_DISK_MS) return
+    if (isIdle) this.#diskMeasuredMs = performance.now()
+    const use = await measureDisk(this.#dependencies, limitBytes)
+    if (limits !== lending.limits || lending.jobs !== this) return
+    await this.#shed('disk', use.unitsBytesMax, ({ order }) => use.units.get(order.unitId))
+    const staying = new Set(this.#staying().map(({ order }) => order.unitId))
+    this.diskBytes = await discardFinished(this.#dependencies, use, { limitBytes, staying })
+  }
+
+  /** Moves or kills units until the others fit within a limit. */
+  async #shed(
+    resource: 'memory' | 'disk',
+    limitBytes: number,
+    sizeOf: (unit: LentUnit) => number | undefined,
+  ): Promise<void> {
+    const uses = this.#staying().map((unit) => ({
+      unitId: unit.order.unitId,
+      bytes: sizeOf(unit) ?? 0,
+      requestedBytes: (resource === 'memory' ? unit.order.memoryBytes : unit.order.limits.diskBytes) ?? 0,
+      predatesLimit: this.#applied.units.has(unit.order.unitId),
+    }))
+    const { launcher } = this.#dependencies
+    for (const { unitId, action } of findOveruse(uses, limitBytes)) {
+      const directory = launcher.directoryOf(unitId)
+      if (action === 'move') {
+        this.#overuse.set(directory, `lends less ${resource} than its jobs use`)
+        continue
+      }
+      try {
+        const note = `roost: killed: this machine has only ${bytesText(limitBytes)} of ${resource} to lend\n`
+        appendFileSync(directory.stream('stderr'), note)
+        if (resource === 'disk') directory.markOverQuota(limitBytes)
+      } finally {
+        this.#killed.add(directory)
+        await launcher.signal(unitId, 'KILL')
+      }
+    }
+  }
+
+  #staying(): LentUnit[] {
+    return this.#units().filter(({ directory }) => !this.#overuse.has(directory) && !this.#killed.has(directory))
+  }
+
+  #units(): LentUnit[] {
+    return this.#dependencies
+      .agent()
+      .running()
+      .flatMap(({ order }) => {
+        const directory = this.#directoryOf(order.unitId)
+        return directory && !order.attached ? [{ order, directory }] : []
+      })
+  }
+
+  /** Returns undefined for a unit whose preparation has not begun. */
+  #directoryOf(unitId: UnitId): UnitDirectory | undefined {
+    try {
+      return this.#dependencies.launcher.directoryOf(unitId)
+    } catch {
+      return undefined
+    }
+  }
+}

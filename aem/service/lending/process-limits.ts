@@ -1,0 +1,62 @@
+import type { Host, OfferLimits } from '../../../overlay/contract/index.ts'
+import { CgroupPool, CpuAffinity, type HostCapabilities } from '../../execution/index.ts'
+
+type LimitsHost = Pick<Host, 'self' | 'log' | 'lending'>
+
+/** Has the kernel hold all local jobs together to the lent cores and memory, as far as it allows. */
+export class ProcessLimits {
+  readonly #host: LimitsHost
+  #affinity: CpuAffinity | undefined
+  #pool: CgroupPool | undefined
+  /** The limits that the cgroup has. */
+  #applied: OfferLimits = {}
+  #hasFailed = false
+
+  constructor(host: LimitsHost) {
+    this.#host = host
+  }
+
+  /** Returns the capabilities with which units start within the limits. A batch back end does not call this. */
+  async confine(capabilities: HostCapabilities): Promise<HostCapabilities> {
+    const { self, lending } = this.#host
+    this.#affinity = new CpuAffinity(() => lending?.limits.cores)
+    this.#pool = capabilities.cgroups && new CgroupPool(capabilities.cgroups, `lent-${self}`)
+    await this.#limitPool(0)
+    return { ...capabilities, cgroups: this.#pool, affinity: this.#affinity }
+  }
+
+  /** Applies the current limits to running processes, which use `usedBytes` of memory. */
+  async apply(pids: readonly number[], usedBytes: number): Promise<void> {
+    await this.#limitPool(usedBytes)
+    await this.#affinity?.pin(pids)
+  }
+
+  /** Names the mechanisms that enforce a limit on this machine. */
+  describe(resource: 'cpu' | 'memory'): string {
+    const mechanisms = [
+      this.#pool?.features.has(resource) && !this.#hasFailed && 'cgroup',
+      resource === 'cpu' && this.#affinity?.isAvailable && 'CPU affinity',
+      resource === 'memory' && this.#affinity && process.platform === 'linux' && 'metering',
+    ]
+    return mechanisms.filter(Boolean).join(', ') || 'scheduling only'
+  }
+
+  async close(): Promise<void> {
+    await this.#pool?.close()
+  }
+
+  async #limitPool(usedBytes: number): Promise<void> {
+    const { cores, memoryBytes: wantedBytes } = this.#host.lending?.limits ?? {}
+    // Below the current use, the kernel would kill jobs that are about to move.
+    const memoryBytes = usedBytes > (wantedBytes ?? Infinity) ? this.#applied.memoryBytes : wantedBytes
+    if (!this.#hasFailed && cores === this.#applied.cores && memoryBytes === this.#applied.memoryBytes) return
+    try {
+      await this.#pool?.limit({ cores, memoryBytes })
+      this.#applied = { cores, memoryBytes }
+      this.#hasFailed = false
+    } catch (cause) {
+      if (!this.#hasFailed) this.#host.log.warn({ cause }, 'failed to limit the cgroup of all jobs; will retry')
+      this.#hasFailed = true
+    }
+  }
+}

@@ -1,0 +1,71 @@
+import type { LendingReport } from '../../lending/index.ts'
+import type { Flags } from '../action.ts'
+import { formatBytes, formatDuration, parseDurationMs } from '../quantity.ts'
+import { get, send } from '../request.ts'
+import type { Session } from '../session.ts'
+import { readDelayMs, readOfferFlags } from './offer-flags.ts'
+
+/** `roost node offer`: applies the flags, if any, and prints what the machine lends. */
+export async function offerNode(session: Session, _args: readonly string[], flags: Flags): Promise<void> {
+  const { output } = session
+  const change = await readOfferFlags(flags)
+  const report: LendingReport = await (change
+    ? send(session, 'PUT', '/node/offer', change)
+    : get(session, '/node/offer'))
+  const rows = Object.entries(report.resources).map(([resource, { lent, total, used, enforcedBy = 'no limit' }]) => {
+    const text = resource === 'memory' || resource === 'disk' ? formatBytes : String
+    const amounts = { lends: text(lent), of: text(total), used: used === undefined ? '' : text(used) }
+    return { resource, ...amounts, enforcement: enforcedBy }
+  })
+  output.table(rows, ['resource', 'lends', 'of', 'used', 'enforcement'])
+  output.line('')
+  output.line(`files    up to ${formatBytes(report.storeBytes)} of the disk`)
+  output.line(`move     jobs that have been suspended for ${formatDuration(report.offer.moveAfterMs)}`)
+  if (report.offer.when === undefined) output.line('when     always')
+  printState(session, report)
+  for (const warning of report.warnings) output.progress(`warning: ${warning}`)
+}
+
+/** Implements `roost node pause`. */
+export async function pauseNode(session: Session, _args: readonly string[], flags: Flags): Promise<void> {
+  const { for: length, moveAfter } = flags
+  const request = {
+    ...(typeof length === 'string' && { forMs: parseDurationMs(length, '--for') }),
+    ...(typeof moveAfter === 'string' && { moveAfterMs: readDelayMs(moveAfter, '--move-after') }),
+  }
+  printState(session, await send<LendingReport>(session, 'POST', '/node/pause', request))
+  session.output.progress('end the pause with `roost node resume`')
+}
+
+/** Implements `roost node resume`. */
+export async function resumeNode(session: Session): Promise<void> {
+  const report = await send<LendingReport>(session, 'DELETE', '/node/pause')
+  printState(session, report)
+  if (report.pause) session.output.progress('to lend the machine now, run `roost node offer --when always`')
+}
+
+/** Summarises an offer in one line. */
+export function describeOffer({ offer, resources, storeBytes, pause }: LendingReport): string {
+  const { cores, memory, gpus, disk } = resources
+  const parts = [
+    cores && `${cores.lent} of ${cores.total} cores`,
+    memory && `${formatBytes(memory.lent)} of memory`,
+    gpus?.total && `${gpus.lent} of ${gpus.total} GPUs`,
+    disk?.enforcedBy ? `${formatBytes(disk.lent)} of disk` : `any free disk (${formatBytes(storeBytes)} for files)`,
+    offer.when === undefined ? 'at all times' : `when ${offer.when}`,
+  ]
+  return `${parts.filter(Boolean).join(', ')}${pause ? `; now ${pause.reason}` : ''}`
+}
+
+function printState({ output }: Session, report: LendingReport): void {
+  const { offer, pause, suspendedCount } = report
+  output.document(report)
+  const readings = Object.entries(report.readings).map(([name, value]) => `${name} = ${value}`)
+  if (offer.when !== undefined) output.line(`when     ${offer.when}`)
+  if (readings.length > 0) output.line(`now      ${readings.join(', ')}`)
+  output.line(`state    ${pause?.reason ?? 'lending'}`)
+  if (suspendedCount === 0) return
+  const leftMs = pause ? (pause.moveAtMs ?? Infinity) - Date.now() : 0
+  const moving = leftMs > 0 ? `to be moved in ${formatDuration(leftMs + 999)}` : 'being moved'
+  output.line(`jobs     ${suspendedCount} suspended, ${leftMs === Infinity ? 'to resume after the pause' : moving}`)
+}

@@ -1,0 +1,58 @@
+import type { LendingJobs, Pause } from '../../overlay/contract/index.ts'
+import type { Runtime } from '../../overlay/index.ts'
+import { measureBattery } from '../measure/index.ts'
+import { readClock, type Condition, type Readings } from './condition.ts'
+
+/** How long a condition on the load must fail before jobs are suspended. One sample is not enough. */
+const SUSPEND_AFTER_MS = 3_000
+
+type Clocks = Pick<Runtime, 'nowMs' | 'wallMs'>
+type Loads = Pick<LendingJobs, 'ownerCpuLoad' | 'ownerGpuLoad'>
+
+/** Follows a condition over time. One that depends on the load changes its state only after a delay. */
+export class ConditionWatch {
+  readonly condition: Condition
+  readonly #clocks: Clocks
+  /** Undefined until the first sample. */
+  #state: { readonly isMet: boolean; readonly sinceWallMs: number } | undefined
+  /** Since when all samples have contradicted the state. */
+  #differsSinceMs: number | undefined
+  readings: Readings = {}
+
+  constructor(condition: Condition, clocks: Clocks) {
+    this.condition = condition
+    this.#clocks = clocks
+  }
+
+  pause(moveAfterMs: number): Pause | undefined {
+    if (!this.#state) return { reason: "paused until its owner's load has been measured" }
+    if (this.#state.isMet) return undefined
+    const reason = this.condition.usesOnlyClock ? 'paused outside its hours' : "paused by its owner's --when condition"
+    return { reason, moveAtMs: this.#state.sinceWallMs + moveAfterMs }
+  }
+
+  async sample(loads: Loads | undefined, resumeAfterMs: number): Promise<void> {
+    if (this.condition.usesLoad && !loads) return
+    this.readings = await this.#read(loads).catch(() => ({}))
+    const isMet = this.condition.holds(this.readings)
+    const { nowMs, wallMs } = this.#clocks
+    if (isMet !== this.#state?.isMet) {
+      const delayMs = isMet ? resumeAfterMs : SUSPEND_AFTER_MS
+      if (this.#state && this.condition.usesLoad && nowMs - (this.#differsSinceMs ??= nowMs) < delayMs) return
+      this.#state = { isMet, sinceWallMs: Math.floor(wallMs) }
+    }
+    this.#differsSinceMs = undefined
+  }
+
+  /** Measures only what the condition uses. Sampling a GPU, for example, keeps it awake. */
+  async #read(loads: Loads | undefined): Promise<Readings> {
+    const { names } = this.condition
+    const all: Readings = {
+      ...readClock(this.#clocks.wallMs),
+      ...(names.some((name) => name.endsWith('Battery')) && (await measureBattery())),
+      ...(loads && names.includes('OwnerCpuLoad') && { OwnerCpuLoad: await loads.ownerCpuLoad() }),
+      ...(loads && names.includes('OwnerGpuLoad') && { OwnerGpuLoad: await loads.ownerGpuLoad() }),
+    }
+    return Object.fromEntries(names.map((name) => [name, all[name]]))
+  }
+}

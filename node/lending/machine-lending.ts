@@ -1,0 +1,233 @@
+import { statfsSync } from 'node:fs'
+import { dirname } from 'node:path'
+import type {
+  DiskShares,
+  Lending,
+  LendingJobs,
+  LendingStore,
+  Log,
+  OfferLimits,
+  Pause,
+} from '../../overlay/contract/index.ts'
+import { Mutex, RoostError, type Attributes, type Runtime } from '../../overlay/index.ts'
+import { ConditionWatch } from './condition-watch.ts'
+import { parseCondition } from './condition.ts'
+import {
+  changeOffer,
+  readOffer,
+  writeOffer,
+  type LendingReport,
+  type OfferChange,
+  type PauseRequest,
+  type StoredOffer,
+} from './offer.ts'
+
+/** How long jobs stay suspended by default. A longer time loses less work, but keeps their memory from the owner. */
+const MOVE_AFTER_MS = 120_000
+/** How long the owner's load must stay low by default, so that jobs do not resume between two compiler runs. */
+const RESUME_AFTER_MS = 30_000
+const SAMPLE_MS = 5_000
+/** The file store's largest share of the disk limit. The rest keeps a full store from locking jobs out. */
+const STORE_SHARE = 0.8
+
+interface LendingDependencies {
+  /** The file that stores the offer. */
+  readonly path: string
+  readonly runtime: Pick<Runtime, 'nowMs' | 'wallMs'>
+  readonly log: Pick<Log, 'info' | 'warn'>
+}
+
+/** Keeps the owner's offer, decides when the machine is paused, and has the plugins apply both. */
+export class MachineLending implements Lending {
+  readonly #dependencies: LendingDependencies
+  readonly #mutex = new Mutex()
+  #stored: StoredOffer = { offer: {} }
+  #isDamaged = false
+  #watch: ConditionWatch | undefined
+  /** Publishes the node's attributes. Set between `start` and `stop`. */
+  #announce: (() => void) | undefined
+  #appliedPause: string | undefined
+  #timer: NodeJS.Timeout | undefined
+  jobs: LendingJobs | undefined
+  store: LendingStore | undefined
+
+  private constructor(dependencies: LendingDependencies) {
+    this.#dependencies = dependencies
+  }
+
+  /** Loads the offer and applies `change`. If the file is damaged, the machine is paused until the offer is set again. */
+  static async open(dependencies: LendingDependencies, change?: OfferChange): Promise<MachineLending> {
+    const lending = new MachineLending(dependencies)
+    try {
+      const stored = await readOffer(dependencies.path)
+      lending.#watch = await lending.#watchFor(stored.offer.when)
+      lending.#stored = stored
+    } catch (cause) {
+      dependencies.log.warn({ path: dependencies.path, cause }, 'cannot read the offer; set it with `roost node offer`')
+      lending.#isDamaged = true
+    }
+    if (change) await lending.setOffer(change)
+    return lending
+  }
+
+  /** Starts following the condition. Call it once the plugins have started. */
+  async start(announce: () => void): Promise<void> {
+    this.#announce = announce
+    await this.check()
+  }
+
+  stop(): void {
+    this.#announce = undefined
+    clearTimeout(this.#timer)
+  }
+
+  get limits(): OfferLimits {
+    return this.#stored.offer
+  }
+
+  get pause(): Pause | undefined {
+    if (this.#isDamaged) return { reason: 'paused because its offer cannot be read' }
+    const unmet = this.#watch?.pause(this.#stored.offer.moveAfterMs ?? MOVE_AFTER_MS)
+    if (!this.#stored.pause || this.#pauseLeftMs <= 0) return unmet
+    const { untilMs, moveAtMs } = this.#stored.pause
+    if (untilMs === undefined) return { reason: 'paused by its owner', moveAtMs }
+    const reason = `paused by its owner until ${new Date(untilMs).toISOString().replace(/T(.{8}).*/, ' $1 UTC')}`
+    return { reason, ...(moveAtMs < untilMs && { moveAtMs }) }
+  }
+
+  get refusal(): string | undefined {
+    const isFull = this.limits.diskBytes !== undefined && (this.jobs?.diskBytes ?? 0) >= this.disk.jobsBytes
+    return this.pause?.reason ?? (isFull ? 'the disk space that it lends is used up' : undefined)
+  }
+
+  get disk(): DiskShares {
+    const { diskBytes = Infinity } = this.limits
+    const storedBytes = this.store?.usedBytes ?? 0
+    const shareBytes = Math.floor(diskBytes * STORE_SHARE)
+    return {
+      jobsBytes: diskBytes - Math.min(storedBytes, shareBytes),
+      storeBytes: Math.max(0, Math.min(shareBytes, diskBytes - (this.jobs?.diskBytes ?? 0))),
+      isStoreOver: storedBytes > shareBytes || diskBytes === 0,
+    }
+  }
+
+  /** Returns the attributes to advertise. A pause appears as maintenance, which daemons of every release understand. */
+  attributes(): Attributes {
+    const { refusal } = this
+    return refusal === undefined ? {} : { Maintenance: refusal }
+  }
+
+  /** Stores and applies a change. If it is invalid or cannot be stored, nothing changes. */
+  setOffer(change: OfferChange): Promise<LendingReport> {
+    return this.#change((stored) => ({ ...stored, offer: changeOffer(stored.offer, change) }))
+  }
+
+  /** Suspends all jobs. By default they are moved at once if the pause is known to outlast their wait. */
+  startPause({ forMs, moveAfterMs }: PauseRequest): Promise<LendingReport> {
+    return this.#change(({ offer }) => {
+      this.#requireIntact()
+      const nowMs = Math.floor(this.#dependencies.runtime.wallMs)
+      const usualMs = offer.moveAfterMs ?? MOVE_AFTER_MS
+      const moveAtMs = nowMs + (moveAfterMs ?? ((forMs ?? 0) > usualMs ? 0 : usualMs))
+      return { offer, pause: { moveAtMs, ...(forMs !== undefined && { untilMs: nowMs + forMs }) } }
+    })
+  }
+
+  /** Ends the owner's pause. The condition still applies. */
+  endPause(): Promise<LendingReport> {
+    return this.#change(({ offer }) => {
+      this.#requireIntact()
+      return { offer }
+    })
+  }
+
+  /** Samples the condition, and applies the start or end of a pause. */
+  check(): Promise<void> {
+    return this.#mutex
+      .run(async () => {
+        await this.#watch?.sample(this.jobs, this.#stored.offer.resumeAfterMs ?? RESUME_AFTER_MS)
+        if (this.pause?.reason === this.#appliedPause) this.#schedule()
+        else await this.#apply()
+      })
+      .catch((error: unknown) => this.#dependencies.log.warn({ error }, 'failed to apply the offer'))
+  }
+
+  report(): LendingReport {
+    const { offer } = this.#stored
+    const { pause, jobs, store } = this
+    const { moveAfterMs = MOVE_AFTER_MS, resumeAfterMs = RESUME_AFTER_MS, diskBytes = Infinity } = offer
+    const { blocks, bsize } = statfsSync(dirname(this.#dependencies.path))
+    const measured = { used: (jobs?.diskBytes ?? 0) + (store?.usedBytes ?? 0), enforcedBy: 'metering' }
+    const disk = { lent: Math.min(diskBytes, blocks * bsize), total: blocks * bsize }
+    const resources = { ...jobs?.resources(), disk: { ...disk, ...(diskBytes < Infinity && measured) } }
+    return {
+      offer: { ...offer, moveAfterMs, resumeAfterMs },
+      resources,
+      storeBytes: Math.min(store?.capacityBytes ?? 0, Math.floor(diskBytes * STORE_SHARE)),
+      ...(pause && { pause }),
+      suspendedCount: jobs?.suspendedCount ?? 0,
+      readings: this.#watch?.readings ?? {},
+      warnings: this.#warnings(resources),
+    }
+  }
+
+  #warnings(resources: LendingReport['resources']): string[] {
+    const { cores, memoryBytes: memory, gpus, diskBytes: disk } = this.limits
+    const limits: Readonly<Record<string, number | undefined>> = { cores, memory, gpus, disk }
+    const warnings = Object.entries(resources)
+      .filter(([name, { total }]) => (limits[name] ?? 0) > total)
+      .map(([name]) => `--${name} is more than this machine has to lend`)
+    if (this.disk.isStoreOver && this.store?.usedBytes)
+      warnings.push('the file store is over its limit; it keeps its data until other nodes have taken it')
+    if (!this.pause && this.refusal !== undefined) warnings.push(`this machine accepts no jobs: ${this.refusal}`)
+    return [...warnings, ...(this.#watch?.condition.warnings ?? [])]
+  }
+
+  #change(changed: (stored: StoredOffer) => StoredOffer): Promise<LendingReport> {
+    return this.#mutex.run(async () => {
+      const stored = changed(this.#stored)
+      const watch = await this.#watchFor(stored.offer.when)
+      await writeOffer(this.#dependencies.path, stored)
+      this.#stored = stored
+      this.#watch = watch
+      this.#isDamaged = false
+      await this.#apply()
+      return this.report()
+    })
+  }
+
+  async #watchFor(when: string | undefined): Promise<ConditionWatch | undefined> {
+    if (when === undefined) return undefined
+    if (when === this.#stored.offer.when) return this.#watch
+    const watch = new ConditionWatch(parseCondition(when), this.#dependencies.runtime)
+    await watch.sample(this.jobs, 0)
+    return watch
+  }
+
+  async #apply(): Promise<void> {
+    if (!this.#announce) return
+    this.#appliedPause = this.pause?.reason
+    this.#dependencies.log.info({ ...this.limits }, `this machine is ${this.#appliedPause ?? 'lending'}`)
+    this.#schedule()
+    this.#announce()
+    await this.jobs?.apply()
+  }
+
+  #schedule(): void {
+    clearTimeout(this.#timer)
+    if (!this.#announce || (!this.#watch && this.#appliedPause === undefined)) return
+    const leftMs = this.#pauseLeftMs
+    this.#timer = setTimeout(() => void this.check(), leftMs > 0 ? Math.min(leftMs, SAMPLE_MS) : SAMPLE_MS).unref()
+  }
+
+  get #pauseLeftMs(): number {
+    return (this.#stored.pause?.untilMs ?? Infinity) - this.#dependencies.runtime.wallMs
+  }
+
+  #requireIntact(): void {
+    if (this.#isDamaged)
+      throw new RoostError('CONFLICT', `this machine is paused because ${this.#dependencies.path} cannot be read`, {
+        hint: 'set the limits again with `roost node offer`, or lend everything with `roost node offer --reset`',
+      })
+  }
+}

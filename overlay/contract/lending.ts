@@ -1,0 +1,67 @@
+/** Upper limits on what a machine lends to all grid work together. An absent limit means no limit. */
+export interface OfferLimits {
+  readonly cores?: number | undefined
+  readonly memoryBytes?: number | undefined
+  readonly gpus?: number | undefined
+  readonly diskBytes?: number | undefined
+}
+
+/** A period in which the owner has the machine back. Times are Unix times by its clock. */
+export interface Pause {
+  /** Starts with `paused`, such as `paused by its owner`. */
+  readonly reason: string
+  /** When suspended jobs must leave the machine. Absent if the pause ends before that. */
+  readonly moveAtMs?: number | undefined
+}
+
+/** One resource that the machine lends. Amounts are cores, devices or bytes. */
+export interface LentResource {
+  readonly lent: number
+  /** What the machine would lend without an offer. */
+  readonly total: number
+  readonly used?: number | undefined
+  /** How the limit is enforced, if there is one. */
+  readonly enforcedBy?: string | undefined
+}
+
+/** The plugin that runs jobs on the machine. */
+export interface LendingJobs {
+  /** Applies the current limits and pause. Resolves once jobs are suspended or resumed. */
+  apply(): Promise<void>
+  resources(): Readonly<Record<'cores' | 'memory' | 'gpus', LentResource>>
+  /** Measures how many cores programs outside roost have kept busy since the last call. */
+  ownerCpuLoad(): Promise<number>
+  /** Measures how many GPUs programs outside roost keep busy. */
+  ownerGpuLoad(): Promise<number>
+  readonly suspendedCount: number
+  /** The size of sandboxes, caches, checkpoints and backups. It is measured only under a disk limit. */
+  readonly diskBytes: number
+}
+
+/** The plugin that stores volumes' data on the machine. */
+export interface LendingStore {
+  readonly usedBytes: number
+  /** The capacity without an offer. */
+  readonly capacityBytes: number
+}
+
+/** How the disk limit is divided. Without a limit, all sizes are Infinity. */
+export interface DiskShares {
+  readonly jobsBytes: number
+  /** The size up to which the file store accepts data. */
+  readonly storeBytes: number
+  /** Whether the file store must move data to other nodes. */
+  readonly isStoreOver: boolean
+}
+
+/** What the machine's owner lends to the grid. All values are live. */
+export interface Lending {
+  readonly limits: OfferLimits
+  readonly pause: Pause | undefined
+  /** Why the machine accepts no new jobs: a pause, or a used-up disk limit. */
+  readonly refusal: string | undefined
+  readonly disk: DiskShares
+  /** Each of the two plugins sets its field while it runs. */
+  jobs: LendingJobs | undefined
+  store: LendingStore | undefined
+}

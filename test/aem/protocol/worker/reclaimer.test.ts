@@ -1,0 +1,231 @@
+import { describe, expect, test } from 'vitest'
+import type { JobId, LendingPort, UnitId } from '../../../../aem/protocol/index.ts'
+import type { AfterPause } from '../../../../aem/protocol/ports/index.ts'
+import { VACATE_MS } from '../../../../aem/protocol/worker/reclaimer.ts'
+import type { Plain } from '../../../../overlay/index.ts'
+import { ALWAYS, type Machine } from '../../../../sim/jobs/index.ts'
+import { JobGrid } from '../job-grid.ts'
+
+const LONG = 'exit 0 in 3000000'
+const NO_RETRIES = { nodeLoss: 0, exit: 0 }
+
+type Terms = { -readonly [Key in keyof LendingPort]: LendingPort[Key] }
+
+function termsFor(machine: Machine): Terms {
+  return {
+    limits: undefined,
+    pause: undefined,
+    refusal: undefined,
+    marks: new Map<UnitId, AfterPause>(),
+    overuseOf: () => undefined,
+    isSuspended: (unitId) => machine.suspended.has(unitId),
+  }
+}
+
+/** Builds a grid in which jobs are submitted at `origin` and can run only on `lender`, until `origin` is undrained. */
+async function lendingGrid({ seed = 1, lossShare = 0, losesMarks = false } = {}) {
+  const all = new Map<Machine, Terms>()
+  const grid = new JobGrid({
+    ...{ seed, lossShare, machineCount: 2, cores: 2 },
+    portsOf(machine) {
+      const lending = all.get(machine) ?? termsFor(machine)
+      if (losesMarks) lending.marks = new Map()
+      all.set(machine, lending)
+      const capacity = {
+        memoryBytes: 2 ** 34,
+        get cores() {
+          return lending.limits?.cores ?? 2
+        },
+      }
+      return { lending, capacity }
+    },
+  })
+  for (const [name, check] of Object.entries(ALWAYS)) grid.sim.invariant(name, () => check(grid), { everyMs: 1_000 })
+  for (const machine of grid.machines.values()) machine.diskFaultShare = 0
+  await grid.sim.run(100)
+  const [origin, lender] = grid.ids as [string, string]
+  const machine = grid.machines.get(lender)!
+  const run = (ms: number) => grid.sim.run(ms)
+  const change = async (terms: Partial<Terms>): Promise<void> => {
+    Object.assign(all.get(machine)!, terms)
+    grid.sim.act(0, () => void grid.services.get(lender)!.reclaim())
+    await run(10)
+  }
+  const reason = 'paused by its owner'
+  grid.drain(origin)
+  await run(10)
+  return {
+    ...{ grid, origin, lender, machine, run, change },
+    pause: (moveInMs = Infinity) => change({ pause: { reason, moveAtMs: grid.wallMs + moveInMs }, refusal: reason }),
+    resume: () => change({ pause: undefined, refusal: undefined }),
+    /** Returns the jobs whose processes are using the lender's CPU. */
+    active: () => machine.running.filter(({ unitId }) => !machine.suspended.has(unitId)).map(({ jobId }) => jobId),
+    async start(description: Record<string, Plain> = {}): Promise<JobId> {
+      const id = grid.submit(origin, { run: LONG, ...description })
+      await run(2_000)
+      return id
+    },
+    async restart(): Promise<void> {
+      grid.crash(lender)
+      grid.restart(lender)
+      await run(2_000)
+    },
+  }
+}
+
+describe('a short pause', () => {
+  test('suspends jobs at once, admits none, and resumes them in the same attempt', async () => {
+    const { grid, start, pause, resume, active, run } = await lendingGrid()
+    const first = await start()
+    await pause(120_000)
+    expect(active()).toEqual([])
+    const second = await start()
+    await run(100_000)
+    expect(grid.view(second)!.state).toBe('queued')
+    await resume()
+    expect(active()).toEqual([first])
+    await run(60_000)
+    expect(active()).toEqual([first, second])
+    expect(grid.view(first)).toMatchObject({ state: 'running', attempt: 1 })
+  })
+
+  test("cannot be ended by the job's owner", async () => {
+    const { grid, origin, machine, start, pause, resume, active, run } = await lendingGrid()
+    const id = await start({ checkpoint: { signal: 'USR1', within: '30s' } })
+    await pause()
+    for (const action of ['suspend', 'resume', 'signal', 'checkpoint'] as const) {
+      grid.sign(action, id, origin, action === 'signal' ? { signal: 'CONT' } : {})
+      for (let step = 0; step < 30; step++) {
+        await run(100)
+        expect(active()).toEqual([])
+      }
+    }
+    expect(machine.signals).toEqual([])
+    await resume()
+    await run(1_000)
+    expect(active()).toEqual([id])
+    expect(machine.signals.map(({ signal }) => signal)).toEqual(['USR1'])
+  })
+
+  test('leaves a job suspended that its owner had suspended, even after a restart', async () => {
+    const { grid, origin, start, pause, resume, restart, active, run } = await lendingGrid()
+    const [suspended, other] = [await start(), await start()]
+    grid.sign('suspend', suspended, origin)
+    await run(1_000)
+    await pause()
+    await restart()
+    expect(active()).toEqual([])
+    await resume()
+    expect(active()).toEqual([other])
+  })
+})
+
+describe('a long pause', () => {
+  test('moves a job more often than it may be retried', async () => {
+    const { grid, machine, start, pause, resume, run } = await lendingGrid()
+    const id = await start()
+    for (let round = 0; round < 5; round++) {
+      await pause(5_000)
+      await run(8_000)
+      expect(machine.running).toEqual([])
+      await resume()
+      await run(60_000)
+    }
+    expect(grid.view(id)).toMatchObject({ state: 'running', retried: NO_RETRIES })
+    expect(machine.started).toHaveLength(6)
+  })
+
+  test('lets a job write a checkpoint, from which it continues elsewhere', async () => {
+    const { grid, origin, machine, start, pause, active, run } = await lendingGrid()
+    const id = await start({ checkpoint: { signal: 'USR1', within: '20s' } })
+    grid.undrain(origin)
+    await pause(5_000)
+    await run(10_000)
+    expect(active()).toEqual([id])
+    await run(30_000)
+    expect(machine.running).toEqual([])
+    expect(grid.machines.get(origin)!.started[0]!.doneMs).toBeGreaterThan(0)
+    expect(grid.view(id)).toMatchObject({ state: 'running', retried: NO_RETRIES })
+  })
+
+  test.each([
+    ['a job', {}, VACATE_MS.plain],
+    ['a job with checkpoints', { checkpoint: true }, 45_000],
+    ['a job without a lease', { checkpoint: true, 'on-node-loss': 'wait' }, VACATE_MS.checkpoint],
+  ])('evicts %s whose controller is down, without charging a retry', async (_, description, withinMs) => {
+    const { grid, origin, machine, start, pause, restart, run } = await lendingGrid()
+    const id = await start(description)
+    grid.crash(origin)
+    await pause(0)
+    await run(withinMs + 2_000)
+    expect(machine.running).toEqual([])
+    await restart()
+    grid.undrain(origin)
+    grid.restart(origin)
+    await run(60_000)
+    expect(grid.view(id)).toMatchObject({ state: 'running', retried: NO_RETRIES, units: [{ node: origin }] })
+    expect([...machine.unitLogs.values()].map((log) => log.at(-1)!.type)).toEqual(['settled'])
+  })
+
+  test('keeps a reservation until its period begins', async () => {
+    const { grid, origin, lender, pause, run } = await lendingGrid()
+    grid.reserve(origin, { inMs: 300_000, forMs: 600_000 })
+    await run(2_000)
+    await pause(0)
+    await run(290_000)
+    expect(grid.services.get(lender)!.capacityReport().reserved).toHaveLength(1)
+    await run(20_000)
+    expect(grid.services.get(lender)!.capacityReport().reserved).toBeUndefined()
+  })
+})
+
+describe('a lower offer', () => {
+  test('moves the newest job, which returns when the offer is raised', async () => {
+    const { grid, start, change, active, run } = await lendingGrid()
+    const [older, newer] = [await start(), await start()]
+    await change({ limits: { cores: 1 } })
+    expect(active()).toEqual([older])
+    await run(30_000)
+    expect(grid.view(newer)).toMatchObject({ state: 'queued', retried: NO_RETRIES })
+    await change({ limits: undefined })
+    await run(30_000)
+    expect(active()).toEqual([older, newer])
+  })
+
+  test('gives up only the reservations that no longer fit', async () => {
+    const { grid, origin, lender, change, run } = await lendingGrid()
+    for (const inMs of [300_000, 310_000, 900_000]) grid.reserve(origin, { inMs })
+    await run(5_000)
+    const [first, , last] = grid.services.get(lender)!.capacityReport().reserved!
+    await change({ limits: { cores: 1 } })
+    await run(5_000)
+    expect(grid.services.get(lender)!.capacityReport().reserved).toEqual([first, last])
+  })
+})
+
+describe('random pauses, restarts and lost messages', () => {
+  async function simulate(seed: number, losesMarks: boolean): Promise<void> {
+    const lending = await lendingGrid({ seed, lossShare: 0.05, losesMarks })
+    const { grid, machine, run, active } = lending
+    const { rng } = grid.sim
+    const ids = [await lending.start(), await lending.start({ checkpoint: true })]
+    for (let round = 0; round < 8; round++) {
+      await run(rng.below(40_000))
+      await lending.pause(rng.below(30_000))
+      if (rng.below(2) === 0) await lending.restart()
+      await run(2_000 + rng.below(20_000))
+      expect(active(), 'no job runs during a pause').toEqual([])
+      await lending.resume()
+      await run(2_000)
+      expect(active(), 'no job stays suspended').toHaveLength(machine.running.length)
+    }
+    await run(180_000)
+    for (const id of ids) expect(grid.view(id)).toMatchObject({ state: 'running', retried: NO_RETRIES })
+  }
+
+  test.each([1, 2, 3, 4, 5, 6])('cost no job a retry (seed %i)', (seed) => simulate(seed, false))
+
+  test('expose a daemon that forgets which units it has suspended', async () => {
+    await expect(simulate(1, true)).rejects.toThrow('no job stays suspended')
+  })
+})
