@@ -94,6 +94,7 @@ export {
   STATE_NAMES,
   SUBMIT_ACTION,
   usageRecord,
+  ownsJobsOf,
   VerifiedSubmission,
   viewOf,
   type Attempt,

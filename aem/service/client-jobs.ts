@@ -60,10 +60,7 @@ export class ClientJobs implements Service<JobRequest, JobReply> {
 
   async #submit(request: Request): Promise<Submitted> {
     const form = await readForm(request)
-    const { description, controller } = VerifiedSubmission.verify(
-      form.statement,
-      checkWith(this.#host.trust),
-    ).submission
+    const { description, controller } = VerifiedSubmission.verify(form.statement, checkWith(this.#host)).submission
     requireIndependent(description)
     const response = await this.#send(controller, '/jobs', { body: formOf(form), signal: request.signal })
     const submitted = submittedSchema.parse(await boundedJson(response, JOB_BYTES_MAX))

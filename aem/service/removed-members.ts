@@ -1,5 +1,5 @@
 import type { Host } from '../../overlay/contract/index.ts'
-import type { JobAgent } from '../protocol/index.ts'
+import { submittedIdOf, type JobAgent, type JobId } from '../protocol/index.ts'
 
 /** How often to look for the jobs of removed members. Polling also covers failovers, restarts and the end of a drain. */
 const SWEEP_MS = 2_000
@@ -11,10 +11,14 @@ export function endJobsOfRemovedMembers({ trust, log }: Pick<Host, 'trust' | 'lo
   const timer = setInterval(() => {
     const removed = trust.removed?.()
     if (!removed?.size) return
-    agent.endUnitsOf(removed).catch(onError)
+    const deadlineOf = (owner: string, jobId: JobId): number | undefined => {
+      const handover = trust.handovers?.().get(owner)
+      return removed.get(handover?.jobs.has(submittedIdOf(jobId)) ? handover.heir : owner)
+    }
+    agent.endUnitsOf(deadlineOf).catch(onError)
     // A job log without a quorum can stall, which must not delay the units.
     cancelling ??= agent
-      .cancelJobsOf(removed)
+      .cancelJobsOf(deadlineOf)
       .catch(onError)
       .finally(() => (cancelling = undefined))
   }, SWEEP_MS).unref()

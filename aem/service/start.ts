@@ -106,7 +106,8 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   const controllers: ControllerClient = new ControllerClient(host, (jobId, search) =>
     agent.findController(jobId, search),
   )
-  const check = checkWith(trust)
+  const check = checkWith(host)
+  const heirOf = (member: string): string | undefined => trust.handovers?.().get(member)?.heir
   const client = host.isClient ? new ClientJobs(host, controllers) : undefined
   if (!localJobs.isClosed) await forgetOldJobs(localJobs, { wallMs: host.runtime.wallMs, log })
 
@@ -206,6 +207,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     registry: openControllerStore(database),
     ledger,
     check,
+    heirOf,
     keeps: (jobId) => logGroups.keeps(jobId),
     replicasOf: (origin) => logGroups.replicasOf(origin),
     remoteEnd: (jobId) => remoteJobs.end(jobId),
@@ -312,7 +314,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     sessions: new ExecSessions(launcher, check, host.runtime.self),
   }
   const resolver = new JobResolver(api)
-  const jobs = new JobApi(api, resolver)
+  const jobs = new JobApi({ ...api, heirOf }, resolver)
   const localUnits = new LocalUnitApi(api)
   const { nodes, runtime } = host
   const watch = new TopSampler({ self, isClient: host.isClient, gpus, nodes, agent, launcher, controllers })

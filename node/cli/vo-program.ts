@@ -1,6 +1,6 @@
 import { Argument, type Command } from 'commander'
 import type { Action } from './action.ts'
-import { loadVoActions } from './commands/index.ts'
+import { loadVoActions, actions } from './commands/index.ts'
 
 /** Declares the membership commands under `roost vo`. */
 export function addMembershipCommands(
@@ -21,6 +21,13 @@ export function addMembershipCommands(
     .option('--drain <duration>', "let the members' running jobs continue for this long")
     .option('--undo', 'also undo all their invitations and admin actions')
     .action(run('revoke'))
+  vo.command('handover')
+    .description("give a member's volumes and jobs to another; the first can then no longer use the grid")
+    .addHelpText('after', examples('vo handover bob carol', 'vo handover --undo bob'))
+    .argument('<from>', 'a name or id')
+    .argument('[to]', 'the member who takes over')
+    .option('--undo', 'reverse an earlier handover')
+    .action(lazily(actions.handover))
   vo.command('role')
     .description("set a member's role")
     .addHelpText('after', examples('vo role bob admin'))

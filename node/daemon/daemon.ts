@@ -30,6 +30,7 @@ import { Tunnels } from './tunnels.ts'
 import { startPeriodicTasks } from './periodic-tasks.ts'
 import { openApiListeners, type ApiListeners } from './api-listeners.ts'
 import { clientSurface, readClientMode, saveClientMode } from '../gateway/index.ts'
+import { declareDeparture, declareMode } from './own-entry.ts'
 
 /** How long leave messages have to reach peers before connections close. */
 const GOODBYE_MS = 300
@@ -94,6 +95,7 @@ async function start(
   cleanups.push(() => link.stop())
   cleanups.push(() => network.stop())
   await saveClientMode(data.path, isClient)
+  declareMode({ vo, network, log }, isClient)
 
   const stateStore = new NodeStateStore(data, log)
   const policy = new GridPolicy(
@@ -190,7 +192,7 @@ async function start(
   const surface = createSurface({
     core,
     lending: () => lending,
-    vo: new DaemonMembership({ vo, link, discovery, userName: options.userName }),
+    vo: new DaemonMembership({ surface: served.promise, vo, link, discovery, userName: options.userName }),
     applications: {
       directoryFor: (caller) => applications.for(caller),
       openTunnel: (name, tunnelOptions) => tunnels.open(name, tunnelOptions),
@@ -251,7 +253,10 @@ function runningDaemon(parts: RunningParts): Daemon {
     stop(how) {
       stopping ??= (async () => {
         await drain(parts)
-        if (how === 'leave') await vo.leave()
+        if (how === 'leave') {
+          await declareDeparture(parts)
+          await vo.leave()
+        }
         await runCleanups(cleanups, log)
       })()
       return stopping

@@ -15,12 +15,14 @@ import type {
   RoleRequest,
   TicketReport,
   VoSurface,
+  Surface,
 } from '../surface/index.ts'
 import { resolveName, type Vo } from '../vo/index.ts'
 import type { RosterLink } from './roster-link.ts'
 
 export interface MembershipDependencies {
   readonly vo: Vo
+  readonly surface: Promise<Surface>
   readonly link: Pick<RosterLink, 'outdated'>
   readonly discovery: Pick<Discovery, 'get' | 'list'>
   /** The name that the daemon's user gets on becoming a member. */
@@ -45,6 +47,7 @@ export class DaemonMembership implements VoSurface {
         name,
         role: view.roleOf(id),
         state: stateOf('member', id),
+        heir: view.handovers.get(id)?.heir,
         groups: groups
           .filter(([, members]) => members.includes(id))
           .map(([group]) => group)
@@ -55,6 +58,7 @@ export class DaemonMembership implements VoSurface {
         id,
         name,
         state: stateOf('node', id),
+        ...(view.nodes.get(id)?.isClient && { isClient: true }),
         owners: [...(view.nodes.get(id)?.owners ?? [])].filter((owner) => owner !== undefined),
         invitedBy: [...(view.nodes.get(id)?.invitedBy ?? [])],
       })),
@@ -106,6 +110,12 @@ export class DaemonMembership implements VoSurface {
       people.map(({ id }) => id),
       isIn,
     )
+  }
+
+  readonly handOver: VoSurface['handOver'] = async (request) => {
+    const { handOver } = await import('./handover.ts')
+    const report = await handOver(request, this.#parts.vo, await this.#parts.surface)
+    return { ...report, warnings: [...report.warnings, ...this.#removalWarnings([])] }
   }
 
   tickets(): TicketReport[] {
@@ -226,7 +236,7 @@ export class DaemonMembership implements VoSurface {
 
   #nodes(): Member[] {
     const ids = new Set([...this.#view.nodes.keys(), ...this.#parts.discovery.list().map(({ id }) => id)])
-    return [...ids].map((id) => this.#named(id))
+    return [...ids].filter((id) => !this.#view.nodes.get(id)?.hasLeft).map((id) => this.#named(id))
   }
 }
 

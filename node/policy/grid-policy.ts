@@ -73,7 +73,7 @@ export class GridPolicy implements Omit<Policy, 'demand'> {
   }
 
   authorize(request: PolicyRequest): void {
-    this.#dependencies.vo.requireAccess(request.member)
+    this.#dependencies.vo.requireAccess(request.member, request.resource)
     const denialReason = this.#denialReason?.(request)
     if (denialReason === undefined) return
     const { action, resource } = request

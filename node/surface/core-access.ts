@@ -43,6 +43,7 @@ export const CORE_ACCESS: AccessTable = {
   'GET /vo/tickets': { callers: LOCAL },
   'DELETE /vo/tickets/{id}': { callers: ['owner'], role: 'member' },
   'POST /vo/revocations': { callers: ['owner'], role: 'admin' },
+  'POST /vo/handover': { callers: ['owner'], role: 'admin' },
   'POST /vo/roles': { callers: ['owner'], role: 'admin' },
   'POST /vo/groups': { callers: ['owner'], role: 'admin' },
   'POST /vo/backup': { callers: ['owner'], role: 'admin' },

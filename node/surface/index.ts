@@ -24,6 +24,7 @@ export type {
 } from './core-schemas.ts'
 export { errorResponse } from './error-response.ts'
 export { gatewayResultSchema, gatewayViewSchema, type GatewaySearch, type GatewayView } from './gateway-routes.ts'
+export type { HandoverReport, HandoverRequest } from './handover-routes.ts'
 export { httpStatus } from './http-status.ts'
 export {
   bearerCaller,

@@ -11,6 +11,7 @@ import { errorResponse, routeNotFound } from './error-response.ts'
 import { voRoutes, type VoSurface } from './vo-routes.ts'
 import { gatewayRoutes } from './gateway-routes.ts'
 import { lendingRoutes, type LendingSurface } from './lending-routes.ts'
+import { handoverRoutes } from './handover-routes.ts'
 
 /** The size limit for a request body, except on a plugin's streaming routes (`Routes.isStream`). */
 export const REQUEST_BYTES_MAX = 8 * 1024 * 1024
@@ -124,6 +125,7 @@ function ownRoutes(core: Core, applications: ApplicationSurface, vo: VoSurface, 
   return coreRoutes(core)
     .route('/', applicationRoutes(applications))
     .route('/', gatewayRoutes(core))
+    .route('/', handoverRoutes(vo))
     .route('/', voRoutes(vo))
     .route('/', lendingRoutes(lending))
 }

@@ -2,6 +2,7 @@ import { createRoute, OpenAPIHono, z } from '@hono/zod-openapi'
 import type { Member, RouteBindings } from '../../overlay/contract/index.ts'
 import { CERTIFICATE_MS } from '../../overlay/index.ts'
 import { json, localOnly, refuseInvalid } from './core-routes.ts'
+import type { HandOver } from './handover-routes.ts'
 
 const strings = z.array(z.string())
 const named = z.object({ id: z.string(), name: z.string() })
@@ -16,8 +17,8 @@ const recoveryFile = z.object({ text: z.string().max(16_384) })
 
 const membersSchema = z
   .object({
-    members: z.array(named.extend({ role, state, groups: strings, invitedBy: strings })),
-    nodes: z.array(named.extend({ state, owners: strings, invitedBy: strings })),
+    members: z.array(named.extend({ role, state, groups: strings, invitedBy: strings, heir: z.string().optional() })),
+    nodes: z.array(named.extend({ state, owners: strings, invitedBy: strings, isClient: z.boolean().optional() })),
     admins: strings.openapi({ description: 'Member ids, most senior first.' }),
     hasBackup: z.boolean(),
     isDissolved: z.boolean(),
@@ -62,6 +63,7 @@ export interface VoSurface {
   revoke(request: RevokeRequest): Promise<RevokeReport>
   setRole(request: RoleRequest): Promise<Member & { warnings: string[] }>
   setGroup(request: GroupRequest): Promise<void>
+  readonly handOver: HandOver
   tickets(): TicketReport[]
   cancelTicket(id: string): Promise<void>
   startBackup(): string

@@ -34,7 +34,7 @@ import {
 } from '../keys/index.ts'
 import type { CredentialFiles } from './credential-files.ts'
 import type { RosterFile } from './roster-file.ts'
-import { notAdminError, requireNotRevoked, requireSession } from './standing.ts'
+import { notAdminError, requireNotRevoked, requireSession, requireNotHandedOver } from './standing.ts'
 
 /** The folder in the user's directory for admin keys that have replaced `user.key`. Each file is named after its key. */
 const ADMIN_KEYS = 'admin-keys'
@@ -91,6 +91,7 @@ export class VoAdmin {
     const view = this.#view
     this.#signer()
     this.#requireNotRevoked(id)
+    if (role === 'admin' || view.roleOf(id) === role) requireNotHandedOver(view, id)
     if (role !== 'admin')
       await this.#commit([...this.#retireAuthority(role === 'node' ? [id] : []), roleChangeOf(view, id, role)])
     else if (view.roleOf(id) !== 'admin')
@@ -133,6 +134,11 @@ export class VoAdmin {
     const isOwn = [issuer, requester].includes(this.#member) && this.#view.mayInvite(this.#member)
     rosterFile.roster.append({ type: 'cancel', ticket }, isOwn ? this.#user : this.#signer(), wallMs())
     await rosterFile.save()
+  }
+
+  async handOver(handover: Omit<ActOf<'handover'>, 'type' | 'replaces'>): Promise<void> {
+    const setting = { type: 'handover', ...handover } as const
+    await this.#commit([{ ...setting, replaces: currentIds(this.#view, setting) }])
   }
 
   async dissolve(): Promise<void> {

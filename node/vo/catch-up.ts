@@ -73,7 +73,7 @@ export class CatchUp {
     } = this.#parts
     const theirs = view.nodes.get(peer)?.owners
     const others = [...view.nodes.values()].filter(
-      ({ id }) => id !== self && id !== peer && view.standingOf('node', id) === 'active',
+      ({ id, isClient }) => !isClient && id !== self && id !== peer && view.standingOf('node', id) === 'active',
     )
     const independent = others.filter(({ owners }) => ![...owners].some((owner) => owner && theirs?.has(owner)))
     return new Set((independent.length > 0 ? independent : others).map(({ id }) => id))

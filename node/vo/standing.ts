@@ -7,6 +7,7 @@ import {
   VOLUME_GRANT_ACTION,
   type PeerId,
   type RosterView,
+  type Handover,
 } from '../../overlay/index.ts'
 import type { Statement } from '../../overlay/contract/index.ts'
 import type { Certified } from './check.ts'
@@ -35,6 +36,8 @@ export function requireStanding(
   requireNotRevoked(view, kind, id)
   const standing = view.standingOf(kind, id)
   if (standing === 'active' || (standing === 'unknown' && !isSelfSigned && view.trustsAuthority)) return
+  if (kind === 'node' && view.nodes.get(id)?.hasLeft)
+    throw new RoostError('CREDENTIAL_INVALID', `node ${id} has left the grid`, { hint: 'join again with a new ticket' })
   const why = standing === 'void' ? 'was invited by a member who has been removed' : "is not in the grid's roster"
   throw new RoostError('CREDENTIAL_INVALID', `${kind} ${id} ${why}`)
 }
@@ -42,6 +45,7 @@ export function requireStanding(
 /** Throws unless a member may use the grid's resources, which a node-only member may not. */
 export function requireNotRemoved(view: RosterView, member: PeerId): void {
   requireNotRevoked(view, 'member', member)
+  requireNotHandedOver(view, member)
   if (view.removed.has(member))
     throw new RoostError(
       'DENIED',
@@ -112,4 +116,20 @@ export function requireSession(
     : new RoostError('CREDENTIAL_EXPIRED', `this session of ${name} expired at ${new Date(endMs).toISOString()}`, {
         hint,
       })
+}
+
+/** Throws `DENIED` if a member's volumes and jobs belong to someone else now. */
+export function requireNotHandedOver({ handovers, members }: RosterView, member: PeerId): void {
+  const handover = handovers.get(member)
+  if (!handover) return
+  const [name, heir] = [member, handover.heir].map((id) => members.get(id)?.name ?? id)
+  throw new RoostError('DENIED', `${name}'s volumes and jobs have been handed to ${heir}`, {
+    hint: `an admin can reverse that with \`roost vo handover --undo ${name}\``,
+  })
+}
+
+/** Returns a member's handover if it has unfinished jobs, and their heir's jobs may still run. */
+export function continuingHandover(view: RosterView, member: PeerId, wallMs: number): Handover | undefined {
+  const handover = view.handovers.get(member)
+  return handover?.jobs.size && wallMs < (view.removed.get(handover.heir) ?? Infinity) ? handover : undefined
 }

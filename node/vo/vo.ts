@@ -38,7 +38,7 @@ import { MemberDirectory } from './member-directory.ts'
 import { OwnCertificates } from './own-certificates.ts'
 import { ticketKeysOf } from './redemption.ts'
 import type { RosterFile } from './roster-file.ts'
-import { requireNotRemoved, requireSession, requireStanding } from './standing.ts'
+import { requireNotRemoved, requireSession, requireStanding, continuingHandover } from './standing.ts'
 
 /** The daemon's resources that a `Vo` uses. */
 export interface VoDependencies {
@@ -175,8 +175,9 @@ export class Vo {
         return user && (!session || sessionState(session, wallMs()) === 'active') ? memberIdOf(user) : undefined
       },
       requireSession: (member, key, stored) => requireSession(roster.view, { member, key, wallMs: wallMs() }, stored),
-      check: (signed, action, { fresh }) => this.#checkStatement(signed, action, fresh),
+      check: (signed, action, { fresh, job }) => this.#checkStatement(signed, action, fresh, job),
       removed: () => roster.view.removed,
+      handovers: () => roster.view.handovers,
     }
   }
 
@@ -229,8 +230,11 @@ export class Vo {
   }
 
   /** Throws if a member has been removed, unless their running jobs may still continue. */
-  requireAccess(member: PeerId): void {
+  requireAccess(member: PeerId, resource?: { readonly type: string; readonly id: string }): void {
     const { view } = this.roster
+    const wallMs = this.#parts.wallMs()
+    const handover = resource?.type === 'Volume' && continuingHandover(view, member, wallMs)
+    if (handover && handover.volumes.has(resource.id) && wallMs < handover.untilMs) return
     if (!this.#isDraining(member)) requireNotRemoved(view, member)
     if (!view.members.has(member) && !this.#mayBeUnlisted(member))
       throw new RoostError('NOT_MEMBER', `${member} is not a member of the grid`)
@@ -335,7 +339,7 @@ export class Vo {
     const pull = rosterPullShape(request, 'pull')
     const { nodes, revocations } = this.roster.view
     try {
-      if (!nodes.has(peer) && !revocations.has(peer)) this.#checkPeer(peer, request)
+      if (nodes.get(peer)?.hasLeft || (!nodes.has(peer) && !revocations.has(peer))) this.#checkPeer(peer, request)
     } catch {
       return { statements: [] }
     }
@@ -357,7 +361,7 @@ export class Vo {
     return this.#parts.wallMs() < (this.roster.view.removed.get(member) ?? 0)
   }
 
-  #checkStatement(value: SignedStatement, action: string, isFresh: boolean): Member {
+  #checkStatement(value: SignedStatement, action: string, isFresh: boolean, job?: string): Member {
     const signed = parseSignedStatement(value)
     const { statement, signer, login, certificate, signature } = signed
     const key = login ?? signer
@@ -366,8 +370,9 @@ export class Vo {
     const certified = this.#checker.check(certificate, { role: 'member', id: key, wallMs })
     requireSession(view, { member: signer, key, wallMs }, isFresh ? undefined : statement)
     const { id, name } = view.members.get(signer) ?? certified
-    // A draining job still shows the submission that its owner signed, for example to stage its output.
-    if (isFresh || action !== 'job.submit' || !this.#isDraining(signer)) {
+    const isInherited = job !== undefined && continuingHandover(view, signer, wallMs)?.jobs.has(job)
+    // A draining or inherited job still shows the submission that its owner signed, for example to stage its output.
+    if (isFresh || action !== 'job.submit' || !(isInherited || this.#isDraining(signer))) {
       requireStanding(view, 'member', key === signer ? certified : { id: signer, isSelfSigned: true })
       requireNotRemoved(view, signer)
     }

@@ -46,8 +46,8 @@ export const KNOWN_ATTRIBUTES: readonly KnownAttribute[] = [
   ...known(false, 'set', undefined, 'Images', 'Checkpointers'),
   // The node's environment modules: their names or, if there are many, a Bloom filter of them.
   ...known(false, 'set', undefined, 'ModuleNames', 'ModuleFilter'),
-  // The newest job format that the node reads. Absent for format 1.
-  ...known(false, 'integer', undefined, 'JobFormat'),
+  // The newest job and catalog formats that the node reads. Absent for format 1.
+  ...known(false, 'integer', undefined, 'JobFormat', 'CatalogFormat'),
   // Set on a node that represents a batch cluster.
   ...known(false, 'text', undefined, 'BatchSystem', 'Partition'),
   ...known(false, 'real', 'bit/s', 'Bandwidth'),

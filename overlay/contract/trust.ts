@@ -1,4 +1,5 @@
 import type { PeerId, Plain } from '../env/index.ts'
+import type { Handover } from '../roster/index.ts'
 
 /** The sender of a request and the listener on which it arrived. */
 export interface Caller {
@@ -79,8 +80,11 @@ export interface Trust {
    * Verifies a signed request and returns the signer. Throws `MESSAGE_MALFORMED` for an invalid structure, then, in
    * order: `CREDENTIAL_INVALID` or `CREDENTIAL_EXPIRED`, `SIGNATURE_INVALID`, and `DENIED` for a different action. With
    * `fresh`, also throws `STATEMENT_STALE` for an old or replayed request and `BUSY` if the nonce cache is full.
+   * `job` is the id of a submission, which stays valid if a handover lists it.
    */
-  check(signed: SignedStatement, action: string, options: { readonly fresh: boolean }): Member
+  check(signed: SignedStatement, action: string, options: { readonly fresh: boolean; readonly job?: string }): Member
+  /** Returns the members whose volumes and jobs belong to someone else now. */
+  readonly handovers?: () => ReadonlyMap<string, Handover>
   /**
    * Throws unless a key may sign for a member; `check` includes this. `stored` describes a request that was signed
    * earlier. If a job needs it, it stays valid after a logout.

@@ -22,6 +22,7 @@ import {
 } from './statement.ts'
 import { Summary } from './summary.ts'
 import { RosterView } from './view.ts'
+import { AS_NODE, nodeLogsOf, fitsNodeLog, NODE_LOG_BYTES_MAX } from './node-log.ts'
 
 export interface RosterLimits {
   /** The size at which one log accepts no more statements. */
@@ -188,9 +189,12 @@ export class Roster {
     return { id, statement, act, log, depth }
   }
 
-  #hasRoom({ log, statement }: RosterEntry, { appointments }: RosterView): boolean {
+  #hasRoom(entry: RosterEntry, { appointments }: RosterView): boolean {
+    const { log, statement } = entry
     const bytes = bytesOf(statement)
-    if ((this.#logBytes.get(log) ?? 0) + bytes > this.#limits.logBytesMax) return false
+    const logBytes = (this.#logBytes.get(log) ?? 0) + bytes
+    if (statement.appointment === AS_NODE && (!fitsNodeLog(entry) || logBytes > NODE_LOG_BYTES_MAX)) return false
+    if (logBytes > this.#limits.logBytesMax) return false
     const isAdmin = appointments.some(({ id, key, isActive }) => isActive && logOf(key, id) === log)
     return this.#bytes + bytes <= (isAdmin ? 2 : 1) * this.#limits.bytesMax
   }
@@ -217,7 +221,11 @@ export class Roster {
     this.#summary.add(entry.id)
     this.#bytes += bytes
     this.#logBytes.set(entry.log, (this.#logBytes.get(entry.log) ?? 0) + bytes)
-    for (const log of [...logsOpenedBy(entry), ...deputyLogsOf(entry).map((opened) => opened.log)])
+    for (const log of [
+      ...logsOpenedBy(entry),
+      ...nodeLogsOf(entry),
+      ...deputyLogsOf(entry).map((opened) => opened.log),
+    ])
       if (!this.#logBytes.has(log)) this.#logBytes.set(log, 0)
     this.#view = undefined
   }

@@ -132,6 +132,18 @@ const actShape = shape.union({
   }),
   policy: shape.record({ edition: shape.integer(1), text: shape.text(POLICY_CHARS_MAX), replaces: ids }),
   dissolve: shape.record({}),
+  /** See `Handover`. */
+  handover: shape.record({
+    member: shape.peerId,
+    heir: shape.peerId,
+    jobs: shape.list(shape.text(32), LIST_COUNT_MAX),
+    volumes: shape.list(shape.text(64), LIST_COUNT_MAX),
+    untilMs: time,
+    replaces: ids,
+  }),
+  mode: shape.record({ isClient: shape.boolean }),
+  /** Gives up these admissions of the signing node. */
+  leave: shape.record({ admissions: ids }),
 })
 
 /** The meaning of a statement: its kind, as `type`, and its parsed body. */

@@ -37,7 +37,9 @@ export function redeemTicket(
   const { user: applicant, ...admission } = request
   const { node } = admission
   const user = ticket.role === 'node' ? undefined : applicant
-  const isRetry = ticket.admitted.some((earlier) => earlier.node === node && earlier.user?.id === user?.id)
+  const isRetry =
+    !roster.view.nodes.get(node)?.hasLeft &&
+    ticket.admitted.some((earlier) => earlier.node === node && earlier.user?.id === user?.id)
   if (!isRetry && ticket.admitted.length >= ticket.uses) {
     const how = ticket.uses > 1 ? `${ticket.uses} times` : 'by another machine or user'
     throw new RoostError('TICKET_USED', `this ticket has already been used ${how}`)

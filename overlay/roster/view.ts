@@ -4,6 +4,8 @@ import { isLogout, isSession, resolveSessions, type KeyHolder, type Logout } fro
 import { deputyLogsOf } from './deputies.ts'
 import { inLogOrder, type Logs } from './logs.ts'
 import { logOf, type Act, type ActOf, type RosterEntry } from './statement.ts'
+import { resolveHandovers, type Handover } from './handovers.ts'
+import { applyNodeLogs } from './node-log.ts'
 
 export type MemberRole = 'admin' | 'member' | 'node'
 
@@ -18,6 +20,8 @@ export interface RosterNode {
   readonly name: string | undefined
   /** The members that the node joined as. Includes undefined if it joined without one. */
   readonly owners: Set<PeerId | undefined>
+  isClient?: boolean
+  hasLeft?: boolean
   readonly invitedBy: Set<PeerId>
 }
 
@@ -31,12 +35,12 @@ export interface RosterTicket extends ActOf<'ticket'> {
 
 /**
  * What the roster says about a key. `void` means that its only admissions are invalid, for example because its inviter
- * had been revoked. Unlike a revoked key, it may join again.
+ * had been revoked or it has left. Unlike a revoked key, it may join again.
  */
 export type KeyStanding = 'active' | 'revoked' | 'void' | 'unknown'
 
 type Stated<Type extends Act['type']> = ActOf<Type> & { readonly id: string }
-type Setting = Stated<'rename' | 'role' | 'group' | 'policy'>
+type Setting = Stated<'handover' | 'rename' | 'role' | 'group' | 'policy'>
 
 /** The membership that follows from a set of statements. It does not depend on any clock. */
 export class RosterView {
@@ -54,6 +58,8 @@ export class RosterView {
   readonly removed = new Map<PeerId, number>()
   /** The machines that their owner has reported as stolen, each with the id of that statement. */
   readonly loggedOutNodes = new Map<PeerId, string>()
+  /** The members whose volumes and jobs belong to someone else now. They are also in `removed`. */
+  readonly handovers: ReadonlyMap<PeerId, Handover> = new Map()
   readonly isDissolved: boolean = false
   readonly #authority: PeerId
   readonly #keyHolders = new Map<PeerId, ReadonlyMap<string, KeyHolder>>()
@@ -88,7 +94,12 @@ export class RosterView {
     this.#applyLogouts()
     this.#applyRenames()
     this.#applyCancellations()
+    this.handovers = resolveHandovers(
+      [...this.#settings.values()].flatMap(([act]) => (act?.type === 'handover' ? act : [])),
+    )
+    for (const member of this.handovers.keys()) this.removed.set(member, 0)
     this.#findRemoved(logs)
+    applyNodeLogs(logs, this.nodes.values(), this.valid)
   }
 
   /** The active appointments of people, without recovery keys. */
@@ -169,7 +180,8 @@ export class RosterView {
     if (kind === 'member' && this.members.has(key)) return 'active'
     const node = kind === 'node' ? this.nodes.get(key) : undefined
     if (!node) return this.#mentioned[kind].has(key) ? 'void' : 'unknown'
-    return [...node.owners].every((owner) => owner !== undefined && this.revocations.has(owner)) ? 'revoked' : 'active'
+    if ([...node.owners].every((owner) => owner !== undefined && this.revocations.has(owner))) return 'revoked'
+    return node.hasLeft ? 'void' : 'active'
   }
 
   /** Accepts a member's id, or the key of one of their logins. */

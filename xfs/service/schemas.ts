@@ -42,6 +42,7 @@ export const volumeSchema = z
     name: text,
     id: text,
     owner: peer,
+    creator: peer.optional().openapi({ description: 'The former owner, after a handover.' }),
     copiesCount: count.openapi({ description: 'The number of copies of each object.' }),
     quorumCount: count.openapi({ description: 'The number of copies required before a write succeeds.' }),
     quotaBytes: count.optional(),

@@ -38,6 +38,7 @@ import { TemporaryUrls } from './temporary-urls.ts'
 import { VolumeMaintenance } from './maintenance.ts'
 import { maintenanceRoutes } from './maintenance-routes.ts'
 import { catalogCreatorOf, clientCatalogRoutes } from './client-catalogs.ts'
+import { followHandovers } from './handovers.ts'
 
 /** The default store capacity, as a fraction of the total size of its disk. */
 const SHARE = 0.5
@@ -87,6 +88,7 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
   new Collector({ host, store, volumes, losses }).run().catch(() => {})
   const stopOffering = host.nodes.offer('xfs', () => ({
     ...storeAttributesOf(pluginHost, store, capacityBytes),
+    CatalogFormat: 2,
     ...advertiseLeaderless(host, volumes.localReplicas()),
   }))
   pluginHost.metrics.gauge('store_used_bytes', "Bytes used by this node's object store", () => store.usage.usedBytes)
@@ -100,6 +102,7 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
     'Hedged reads sent to a second store because the first was slow',
     () => fileAccess.reader.hedging.hedgedCount,
   )
+  const stopFollowing = followHandovers(pluginHost, volumes)
   const maintenance = new VolumeMaintenance({ host, volumes, copies })
   const scrubbing = new Scrubbing({ host: pluginHost, store })
   const transfers = await Transfers.open({ host: pluginHost, files }, join(pluginHost.dataDir, 'transfers'))
@@ -125,6 +128,7 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
       repairLoop.stop()
       stopping.abort()
       stopOffering()
+      stopFollowing()
       await transport.close()
       await store.close()
     },

@@ -17,10 +17,14 @@ export function readModification(value: unknown): { readonly jobId: JobId; reado
 
 /** Returns the period in a modify request. Throws `DENIED` unless the owner signed it for this reservation. */
 export function modifiedSpan(
-  { owner: by, body }: { readonly owner: PeerId; readonly body: Plain },
+  {
+    owner,
+    body,
+    inherits = [],
+  }: { readonly owner: PeerId; readonly body: Plain; readonly inherits?: readonly PeerId[] | undefined },
   reservation: { readonly jobId: JobId; readonly owner: PeerId },
 ): Span {
   const { jobId, reserved } = readModification(body)
-  if (jobId === reservation.jobId && by === reservation.owner) return reserved
+  if (jobId === reservation.jobId && [owner, ...inherits].includes(reservation.owner)) return reserved
   throw new RoostError('DENIED', 'the signed request is for a different reservation')
 }

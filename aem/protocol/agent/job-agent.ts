@@ -25,7 +25,14 @@ import {
   type UnitStatus,
 } from '../model/index.ts'
 import { NodeBlocklist, PREEMPTS_ATTRIBUTE, type Avoided } from '../placement/index.ts'
-import { LeaderContext, type JobPorts, type JobStore, type JobContext, type Leadership } from '../ports/index.ts'
+import {
+  LeaderContext,
+  type JobPorts,
+  type JobStore,
+  type JobContext,
+  type Leadership,
+  type RemovalDeadline,
+} from '../ports/index.ts'
 import { findController, type SearchPorts } from '../watch/index.ts'
 import { Refusals, type CapacityReport, type Refusal } from '../why/index.ts'
 import { startOf, UnitHost } from '../worker/index.ts'
@@ -123,13 +130,13 @@ export class JobAgent implements Service<JobRequest, JobReply> {
     return findController(jobId, this.#context!, ports)
   }
 
-  /** Cancels the jobs of removed members. Each member maps to the Unix time until which running jobs may continue. */
-  async cancelJobsOf(removed: ReadonlyMap<string, number>): Promise<void> {
+  /** Cancels the jobs of removed members. */
+  async cancelJobsOf(removed: RemovalDeadline): Promise<void> {
     await Promise.all(this.#controllers.ready().map(({ actions }) => actions.cancelJobsOf(removed, OWNER_REMOVED)))
   }
 
   /** Ends the local units of removed members, whose controller may be gone or may be their own machine. */
-  async endUnitsOf(removed: ReadonlyMap<string, number>): Promise<void> {
+  async endUnitsOf(removed: RemovalDeadline): Promise<void> {
     await this.#openHost().endUnitsOf(removed, OWNER_REMOVED)
   }
 

@@ -23,9 +23,10 @@ import {
   readSize,
   type JobView,
   type UnitView,
+  ownsJobsOf,
 } from '../model/index.ts'
 import type { Placer } from '../placement/index.ts'
-import { isStopping, type JobContext } from '../ports/index.ts'
+import { isStopping, type JobContext, type RemovalDeadline } from '../ports/index.ts'
 import type { ControllerPorts } from './controller-ports.ts'
 import { appendSentEvent, resizeJob } from './job-changes.ts'
 import type { JobTable } from './job-table.ts'
@@ -66,10 +67,10 @@ export class ActionHandler {
   }
 
   /** Cancels these owners' jobs. A running job continues until its owner's deadline, but starts no more array elements. */
-  async cancelJobsOf(deadlines: ReadonlyMap<string, number>, reason: string): Promise<void> {
+  async cancelJobsOf(deadlineOf: RemovalDeadline, reason: string): Promise<void> {
     const { self: by, wallMs } = this.#context.runtime
     for (const { id, owner, state, cancelling } of this.#table.views()) {
-      const deadlineMs = deadlines.get(owner)
+      const deadlineMs = deadlineOf(owner, id)
       if (deadlineMs === undefined || isFinal(state) || cancelling) continue
       const job = this.#table.get(id)
       if (!job) continue
@@ -234,10 +235,11 @@ export class ActionHandler {
     const requestId = jobIdOf(statement, this.#context.runtime.crypto)
     const view = this.#table.view(jobId)
     const isRetry = view !== undefined && isApplied?.(view, requestId) === true
-    const { owner: by, body } = this.#ports.check(statement, signedNameOf(action), { fresh: !isRetry })
+    const checked = this.#ports.check(statement, signedNameOf(action), { fresh: !isRetry })
+    const { owner: by, body } = checked
     const signed = readActionBody(body)
     if (signed.jobId !== jobId) throw new RoostError('DENIED', 'the signed request is for a different job')
-    if (by !== owned.view.owner) throw new RoostError('DENIED', `job ${jobId} belongs to another user`)
+    if (!ownsJobsOf(checked, owned.view.owner)) throw new RoostError('DENIED', `job ${jobId} belongs to another user`)
     if (owned.view.reserved && !appliesToReservations)
       throw new RoostError('CONFLICT', `${jobId} is a reservation: it can only be modified, resized or cancelled`)
     return { jobId, owned, by, reason: signed.reason, body, statement, requestId }

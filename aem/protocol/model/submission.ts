@@ -44,6 +44,13 @@ export const SUBMIT_ACTION = 'job.submit'
 export interface CheckedStatement {
   readonly owner: string
   readonly body: Plain
+  /** The members whose jobs have been handed to the signer. */
+  readonly inherits?: readonly string[] | undefined
+}
+
+/** Returns whether a request's signer owns the jobs that `submitter` submitted. */
+export function ownsJobsOf({ owner, inherits }: CheckedStatement, submitter: string): boolean {
+  return owner === submitter || inherits?.includes(submitter) === true
 }
 
 /**

@@ -17,15 +17,17 @@ export class VerifiedSubmission implements CheckedStatement {
   readonly statement: NonNullable<Plain>
   readonly owner: string
   readonly body: Plain
+  readonly inherits: CheckedStatement['inherits']
   /** The parsed form of `body`. */
   readonly submission: Submission
   readonly #check: CheckStatement
 
   private constructor(statement: NonNullable<Plain>, check: CheckStatement) {
-    const { owner, body } = check(statement, SUBMIT_ACTION, { fresh: false })
+    const { owner, body, inherits } = check(statement, SUBMIT_ACTION, { fresh: false })
     this.statement = statement
     this.owner = owner
     this.body = body
+    this.inherits = inherits
     this.submission = readSubmission(body)
     this.#check = check
   }

@@ -2,7 +2,7 @@ import { Semaphore, shuffle, type PeerId } from '../../../overlay/index.ts'
 import { FIND_MS, REPLACE_MS, shorten, utcText, type JobId } from '../base/index.ts'
 import type { ControlledJob } from '../log/index.ts'
 import { isFinal, shortfallOf, runningUnits, type ReservationView } from '../model/index.ts'
-import { isStopping, reasonOf, type JobContext, type NodesPort } from '../ports/index.ts'
+import { isStopping, reasonOf, type JobContext, type NodesPort, type JobPorts } from '../ports/index.ts'
 import {
   arranged,
   requirementOf,
@@ -16,7 +16,7 @@ import {
 } from '../jobspec/index.ts'
 import { conditionsOf, wantedOf } from '../why/index.ts'
 
-export interface ReservedNodesPorts {
+export interface ReservedNodesPorts extends Pick<JobPorts, 'heirOf'> {
   readonly nodes: NodesPort
   /** Looks up a reservation. Rejects if its controller is unreachable. */
   readonly reservationOf: (jobId: JobId) => Promise<ReservationView>
@@ -106,7 +106,8 @@ export class ReservedNodes {
     const { wallMs, nowMs, rng } = this.#context.runtime
     const { reserved, state } = reservation
     if (!reserved) return refused(`${description.reservation} is a job, not a reservation`)
-    if (reservation.owner !== owner) return refused('its reservation belongs to another member')
+    const [holder, user] = [reservation.owner, owner].map((member) => this.#ports.heirOf?.(member) ?? member)
+    if (holder !== user) return refused('its reservation belongs to another member')
     if (isFinal(state) || wallMs >= reserved.untilMs) return refused('its reservation has ended')
     this.#beginMs.set(job, nowMs + reserved.fromMs - wallMs)
     if (wallMs < reserved.fromMs) return `its reservation begins at ${utcText(reserved.fromMs)}`

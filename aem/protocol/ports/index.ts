@@ -9,6 +9,7 @@ export type {
   JobContext,
   JobInputs,
   JobPorts,
+  RemovalDeadline,
   JobProgress,
   MaintenanceWindow,
   NodesPort,

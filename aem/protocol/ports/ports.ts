@@ -34,6 +34,8 @@ export interface JobPorts {
   readonly registry: ControllerStore
   readonly ledger: LedgerStore
   readonly check: CheckStatement
+  /** Returns the member to whom a member's jobs have been handed, if any. */
+  readonly heirOf?: (member: string) => string | undefined
   /** Returns whether this node stores a job's log, regardless of which node controls it. */
   readonly keeps?: (jobId: JobId) => Promise<boolean>
   /** Returns the replicas of an origin's job log, if this node is one of them. */
@@ -154,3 +156,6 @@ export interface JobProgress extends Pick<JobView, 'state'> {
 interface NamedJob extends Pick<JobView, 'id' | 'state' | 'submittedAtMs'> {
   readonly name: string
 }
+
+/** Returns the Unix time until which a removed member's job may run, or undefined if it may continue. */
+export type RemovalDeadline = (owner: string, jobId: JobId) => number | undefined

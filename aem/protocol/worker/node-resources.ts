@@ -277,7 +277,7 @@ export class NodeResources {
   #confirmBlocker({ owner, limits, reservation }: UnitOrder): string | undefined {
     if (reservation === undefined) return this.maintenance.startBlocker({ limitMs: limits.timeMs })
     const reserved = this.reserved.calendar.list.find(({ jobId }) => jobId === reservation)
-    if (reserved && reserved.owner !== owner)
+    if (reserved && reserved.owner !== owner && this.#ports.heirOf?.(reserved.owner) !== owner)
       throw new RoostError('DENIED', `reservation ${reservation} belongs to another member`)
     return reserved
       ? this.maintenance.startBlocker({ limitMs: 0 })

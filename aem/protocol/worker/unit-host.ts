@@ -1,7 +1,7 @@
 import { RoostError, type PeerId } from '../../../overlay/index.ts'
 import { EVENTS_COUNT_MAX, unitIdOf, type UnitExit, type UnitId } from '../base/index.ts'
 import type { Assignment, JobReply, UnitOrder } from '../model/index.ts'
-import { inBackground, retryForever, type JobPorts, type JobContext } from '../ports/index.ts'
+import { inBackground, retryForever, type JobPorts, type JobContext, type RemovalDeadline } from '../ports/index.ts'
 import { ControllerRegistry } from './controller-registry.ts'
 import { isWithheld, visibleEvents } from './eviction.ts'
 import { NodeResources } from './node-resources.ts'
@@ -193,10 +193,10 @@ export class UnitHost {
   }
 
   /** Ends the units of the owners whose deadline, in Unix time, has passed. */
-  async endUnitsOf(deadlines: ReadonlyMap<string, number>, reason: string): Promise<void> {
+  async endUnitsOf(deadlineOf: RemovalDeadline, reason: string): Promise<void> {
     const { wallMs } = this.#context.runtime
     for (const unit of this.#units.values())
-      if (!unit.hasEnded && wallMs >= (deadlines.get(unit.order.owner) ?? Infinity))
+      if (!unit.hasEnded && wallMs >= (deadlineOf(unit.order.owner, unit.order.jobId) ?? Infinity))
         await this.#runner.end(unit, reason)
   }
 

@@ -56,7 +56,12 @@ export class ExecSessions {
   ): Promise<ReadableStream<Uint8Array>> {
     const find = (): RunningUnit => this.#launcher.runningUnit(unitId)
     const { order } = find()
-    const { owner, body } = this.#check(statement, EXEC_ACTION, { fresh: true })
+    const { owner, body, inherits } = this.#check(statement, EXEC_ACTION, { fresh: true })
+    // The job holds its submitter's secrets, and runs without isolation on their machines.
+    if (inherits?.includes(order.owner))
+      throw new RoostError('DENIED', `job ${order.jobId} was handed over, so no commands can be run in it`, {
+        hint: 'read its output with `roost logs`, or start your own copy with `roost rerun`',
+      })
     const request = readExec(body, 'exec')
     const { jobId, unit: index, via } = request
     if (owner !== order.owner || jobId !== order.jobId || index !== order.index || !arrivedVia(via, caller, this.#self))

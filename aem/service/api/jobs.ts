@@ -8,6 +8,8 @@ import {
   type JobEvent,
   type JobId,
   type JobView,
+  volumesOf,
+  type JobPorts,
 } from '../../protocol/index.ts'
 import {
   bodyOf,
@@ -35,7 +37,8 @@ const JOBS_LISTED_MAX = 1_000
 type Dependencies = Pick<
   ApiDependencies,
   'agent' | 'inputs' | 'controllers' | 'logGroups' | 'archive' | 'readers' | 'remoteJobs'
->
+> &
+  Pick<JobPorts, 'heirOf'>
 
 /** Lists, shows and acts on jobs. A request about a job that another node controls is forwarded there. */
 export class JobApi {
@@ -51,7 +54,10 @@ export class JobApi {
     const { agent, controllers, archive, logGroups } = this.#dependencies
     await logGroups.waitForTakeover()
     const logs = logGroups.statuses()
-    const own = agent.views().filter(filterJobs(query)).map(summaryOf)
+    const own = agent
+      .views()
+      .filter(filterJobs(query, this.#dependencies.heirOf))
+      .map((view) => this.#withHeir(summaryOf(view)))
     const isAsked = caller.via === 'peer'
     const nodes = isAsked ? [] : await controllers.of(query.user)
     const { answers, unreached } = await controllers.list(query, nodes)
@@ -74,7 +80,7 @@ export class JobApi {
     if (location.controller === undefined) {
       const view = await agent.find(location.id)
       const job = readers.mayRead(view, call) ? ownJob(view) : publicJob(view)
-      return { ...job, copies: logGroups.copiesOf(view.controller) }
+      return { ...this.#withHeir(job), copies: logGroups.copiesOf(view.controller) }
     }
     const response = await this.#dependencies.remoteJobs.ask(location.id, `/jobs/${location.id}`, forwardedInit(call))
     const job = jobSchema.parse(await boundedJson(response, JOB_BYTES_MAX))
@@ -82,6 +88,12 @@ export class JobApi {
     if (job.id !== location.id)
       throw new RoostError('MESSAGE_MALFORMED', `the controller returned a different job than ${location.id}`)
     return job
+  }
+
+  /** Shows a job that has been handed over as its heir's. */
+  #withHeir<Shown extends Job | JobSummary>(job: Shown): Shown {
+    const heir = this.#dependencies.heirOf?.(job.owner)
+    return heir === undefined ? job : { ...job, owner: heir, submittedBy: job.owner }
   }
 
   /** Returns the job description as its owner signed it. */
@@ -153,6 +165,7 @@ function unitsCountOf(view: JobView): number {
 function summaryOf(view: JobView): JobSummary {
   const { id, owner, state, reason, controller, description, array, reserved } = view
   const { submittedAtMs, startedAtMs, endedAtMs, exitCode } = view
+  const volumes = endedAtMs === undefined ? volumesOf(description) : []
   return {
     id,
     name: description.name,
@@ -163,6 +176,7 @@ function summaryOf(view: JobView): JobSummary {
     controller,
     unitsCount: array ? array.indexes.length * description.nodes : unitsCountOf(view),
     ...(reserved && { reserved: { ...reserved } }),
+    ...(volumes.length > 0 && { volumes: [...volumes] }),
     submittedAtMs,
     ...(startedAtMs !== undefined && { startedAtMs }),
     ...(endedAtMs !== undefined && { endedAtMs }),

@@ -14,13 +14,16 @@ export interface JobFilter {
 }
 
 /** Returns a predicate for the filter. Finished jobs are excluded unless `all` is set or `state` selects them. */
-export function filterJobs(filter: JobFilter): (view: JobView) => boolean {
+export function filterJobs(
+  filter: JobFilter,
+  heirOf?: (member: string) => string | undefined,
+): (view: JobView) => boolean {
   const { prefix = '', user, state, label, sinceMs = 0, reserved, all } = filter
   const states = state === undefined ? undefined : new Set(state.split(','))
   const labels = label === undefined ? [] : (readLabelFilter(label) ?? [])
   return (view) =>
     view.id.startsWith(prefix) &&
-    (user === undefined || view.owner === user) &&
+    (user === undefined || view.owner === user || heirOf?.(view.owner) === user) &&
     (reserved === undefined || reserved === (view.reserved !== undefined)) &&
     (states === undefined ? all || !isFinal(view.state) : states.has(view.state)) &&
     view.submittedAtMs >= sinceMs &&

@@ -15,6 +15,7 @@ import {
   type CheckStatement,
   type JobId,
   type JobView,
+  ownsJobsOf,
 } from '../../protocol/index.ts'
 import type { Job } from './schemas/index.ts'
 import { STATEMENT_HEADER } from './statement-header.ts'
@@ -59,13 +60,13 @@ export class ReadAccess {
   mayRead(job: { readonly id: JobId; readonly owner: PeerId }, { statement, caller, isPassedOn }: Reading): boolean {
     if (statement === undefined) return false
     const value = decodeStatement(Buffer.from(statement, 'base64'))
-    const { owner, body } = this.#check(value, READ_ACTION, { fresh: false })
+    const checked = this.#check(value, READ_ACTION, { fresh: false })
     const ageMs = this.#runtime.wallMs - (value as unknown as SignedStatement).statement.atMs
     if (ageMs > STATEMENT_AGE_MS_MAX || -ageMs > STATEMENT_AHEAD_MS_MAX)
       throw new RoostError('STATEMENT_STALE', 'the signed request has expired or is dated in the future')
-    const { jobId, via } = readReading(body)
+    const { jobId, via } = readReading(checked.body)
     if (!isPassedOn && !arrivedVia(via, caller, this.#runtime.self)) return false
-    return jobId === submittedIdOf(job.id) && owner === job.owner
+    return jobId === submittedIdOf(job.id) && ownsJobsOf(checked, job.owner)
   }
 
   require(job: { readonly id: JobId; readonly owner: PeerId }, reading: Reading): void {

@@ -1,7 +1,7 @@
 import { decode, encode } from 'cborg'
 import { RoostError, shape, type Plain } from '../../../overlay/index.ts'
-import type { SignedStatement, Trust } from '../../../overlay/contract/index.ts'
-import { STATEMENT_BYTES_MAX, type CheckStatement } from '../../protocol/index.ts'
+import type { Host, SignedStatement } from '../../../overlay/contract/index.ts'
+import { STATEMENT_BYTES_MAX, type CheckStatement, jobIdOf } from '../../protocol/index.ts'
 
 const signedStatement = shape.record({
   statement: shape.record({
@@ -43,12 +43,15 @@ export function originOf(value: Plain & {}): unknown {
 }
 
 /** Adapts the daemon's trust service to the signature check that the job protocol expects. */
-export function checkWith(trust: Trust): CheckStatement {
+export function checkWith({ trust, runtime }: Pick<Host, 'trust' | 'runtime'>): CheckStatement {
   return (value, action, options) => {
     signedStatement(value, 'statement')
     // Pass the original object, because the trust service caches verifications by identity.
     const signed = value as unknown as SignedStatement
-    const member = trust.check(signed, action, options)
-    return { owner: member.id, body: signed.statement.body }
+    const handovers = trust.handovers?.()
+    const job = handovers?.has(signed.signer) && jobIdOf(value as Plain & {}, runtime.crypto)
+    const member = trust.check(signed, action, job ? { ...options, job } : options)
+    const inherits = [...(handovers ?? [])].flatMap(([former, { heir }]) => (heir === member.id ? former : []))
+    return { owner: member.id, inherits, body: signed.statement.body }
   }
 }

@@ -21,7 +21,7 @@ const ENDED_KEPT_MS = 2 * 24 * 3_600_000
  * rest follow if the grid grows.
  */
 export class DirectoryPublisher {
-  readonly #host: Pick<Host, 'self' | 'directory' | 'log' | 'runtime'>
+  readonly #host: Pick<Host, 'self' | 'directory' | 'log' | 'runtime'> & Partial<Pick<Host, 'trust'>>
   readonly #agent: Pick<JobAgent, 'views' | 'leaderships'>
   readonly #grid: Pick<ControllerClient, 'isSmallGrid'>
   /** When each job's record must be republished. A job without an entry is due immediately. */
@@ -31,7 +31,7 @@ export class DirectoryPublisher {
   #isPutting = false
 
   constructor(
-    host: Pick<Host, 'self' | 'directory' | 'log' | 'runtime'>,
+    host: Pick<Host, 'self' | 'directory' | 'log' | 'runtime'> & Partial<Pick<Host, 'trust'>>,
     agent: Pick<JobAgent, 'views' | 'leaderships'>,
     grid: Pick<ControllerClient, 'isSmallGrid'>,
   ) {
@@ -82,7 +82,9 @@ export class DirectoryPublisher {
 
   /** Announces this node as a controller for a user. The directory deduplicates and retries announcements. */
   #announce(user: string): void {
-    const { directory, log } = this.#host
+    const { directory, log, trust } = this.#host
+    const heir = trust?.handovers?.().get(user)?.heir
+    if (heir !== undefined) this.#announce(heir)
     directory
       .announceUser(user)
       .catch((error: unknown) => log.debug({ user, error }, 'failed to announce user in the directory'))

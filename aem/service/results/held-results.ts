@@ -8,6 +8,7 @@ import {
   type CheckStatement,
   type JobId,
   type UnitId,
+  ownsJobsOf,
 } from '../../protocol/index.ts'
 import { encodeFiles, sha256Of, type FileRequest, type ListLine, type ListRequest } from '../../results/index.ts'
 import { decodeStatement, type ReadAccess, type Reading } from '../http/index.ts'
@@ -97,7 +98,7 @@ export class HeldResults {
     else {
       const later = VerifiedSubmission.verify(decodeStatement(Buffer.from(call.submission, 'base64')), check)
       if (
-        later.owner !== owner ||
+        !ownsJobsOf(later, owner) ||
         !later.submission.description.stage.results?.some((job) => submittedIdOf(job) === id)
       )
         throw new RoostError('DENIED', `the results of job ${id} are available only to its owner's jobs that name it`)

@@ -10,6 +10,7 @@ import {
   type JobView,
   type SavedState,
   type UnitOrder,
+  ownsJobsOf,
 } from '../../protocol/index.ts'
 import type { CheckpointFiles, SavedUnit } from '../../store/index.ts'
 import { decodeStatement, encodeStatement, type SavedSandbox } from '../http/index.ts'
@@ -77,10 +78,11 @@ export class Checkpoints {
 
   /** Serves a stored sandbox archive to another job of the same owner, whose signed submission names the checkpoint. */
   async past(unit: SavedUnit, statement: Uint8Array, part: WantedPart): Promise<Response> {
-    const { owner, submission } = VerifiedSubmission.verify(decodeStatement(statement), this.#dependencies.check)
+    const later = VerifiedSubmission.verify(decodeStatement(statement), this.#dependencies.check)
+    const { submission } = later
     const { job, checkpoint } = submission.description.checkpoint?.from ?? {}
     const isAsked = job === unit.jobId && checkpoint === unit.checkpoint
-    if (!isAsked || this.#requireView(unit.jobId).owner !== owner)
+    if (!isAsked || !ownsJobsOf(later, this.#requireView(unit.jobId).owner))
       throw new RoostError(
         'DENIED',
         `a checkpoint of job ${unit.jobId} is available only to its owner's jobs that name it`,

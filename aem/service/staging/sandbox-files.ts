@@ -6,6 +6,7 @@ import {
   type CheckStatement,
   type SandboxFile,
   type UnitId,
+  ownsJobsOf,
 } from '../../protocol/index.ts'
 import { decodeStatement, encodeStatement } from '../http/index.ts'
 import { fileAnswer, peerFile, type ControllerClient, type RemoteJobs, type WantedPart } from '../peers/index.ts'
@@ -46,12 +47,13 @@ export class SandboxFiles {
     const { launcher, check } = this.#dependencies
     const { work } = launcher.directoryOf(unitId)
     const order = launcher.orderOf(unitId)!
-    const { owner, submission } = VerifiedSubmission.verify(decodeStatement(statement), check)
+    const later = VerifiedSubmission.verify(decodeStatement(statement), check)
+    const { submission } = later
     const isAsked = (submission.description.stage.from ?? []).some(({ url }) => {
       const asked = sandboxFileOf(url)
       return asked?.job === order.jobId && asked.unit === order.index && asked.path === path
     })
-    if (!isAsked || owner !== order.owner)
+    if (!isAsked || !ownsJobsOf(later, order.owner))
       throw new RoostError(
         'DENIED',
         `a file in the sandbox of job ${order.jobId} is available only to its owner's jobs that name it`,

@@ -8,6 +8,7 @@ export const actions = {
   doctor: async () => (await import('./doctor.ts')).doctor,
   join: async () => (await import('./join.ts')).join,
   invite: async () => (await import('./invite.ts')).invite,
+  handover: async () => (await import('./handover.ts')).handover,
   leave: async () => (await import('./leave.ts')).leave,
   nodes: async () => (await import('./nodes.ts')).nodes,
   showNode: async () => (await import('./node.ts')).showNode,

@@ -8,5 +8,12 @@ export async function leave(session: Session): Promise<void> {
   const status = await stopDaemon(session.fetch, '/leave')
   session.output.document({ id: status.id, name: status.name, grid: status.grid.name })
   session.output.line(`${status.name} has left the grid ${status.grid.name}`)
-  session.output.progress('join a grid with `roost join TICKET`, or create one with `roost up`')
+  if (status.reach === 'cut-off' && !status.grid.isRevoked)
+    session.output.progress(
+      `no node was connected, so the roster may still list this machine; an admin can run \`roost vo revoke ${status.name}\``,
+      'warning',
+    )
+  const { context } = await session.settings()
+  if (context) session.output.progress(`remove its context with \`roost context remove ${context}\``)
+  else session.output.progress('join a grid with `roost join TICKET`, or create one with `roost up`')
 }

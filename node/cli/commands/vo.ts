@@ -23,7 +23,10 @@ export async function members(session: Session): Promise<void> {
     .map((node) => ({ ...node, name: '-', role: 'node', groups: [] }))
   const rows = [...report.members, ...ownerless].map(({ id, name, role, state, groups, invitedBy }) => {
     const owned = report.nodes.filter((node) => node.id === id || node.owners.includes(id))
-    const nodes = owned.map((node) => machines.short(node.id) + (node.state === state ? '' : ` (${node.state})`))
+    const nodes = owned.map(
+      (node) =>
+        machines.short(node.id) + (node.isClient ? ' (client)' : '') + (node.state === state ? '' : ` (${node.state})`),
+    )
     return {
       name,
       id: id.slice(0, ID_CHARS),
@@ -36,6 +39,8 @@ export async function members(session: Session): Promise<void> {
   })
   session.output.document(report)
   session.output.table(rows, ['name', 'id', 'role', 'state', 'groups', 'inviter', 'nodes'])
+  for (const { name, heir } of report.members)
+    if (heir) session.output.progress(`${name}'s volumes and jobs have been handed to ${people.short(heir)}`)
   if (report.isDissolved) session.output.progress('the grid has been dissolved')
   else if (report.admins.length > 1)
     session.output.progress(`admins, most senior first: ${list(report.admins.map(people.short))}`)

@@ -42,6 +42,10 @@ import {
   stageExtents,
   writeFile,
   type CatalogHost,
+  admitHeir,
+  pendingHeirs,
+  setHeir,
+  type HeirChange,
 } from './handlers/index.ts'
 
 /**
@@ -69,6 +73,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   }
 
   admit(command: CatalogCommand): void {
+    if (command.type === 'set-heir') return admitHeir(this.#state, command)
     if ('word' in command) this.#requireSession(command.by, command.word.login)
     if ('loan' in command)
       this.#requireSession(command.by, command.loan.login, { action: VOLUME_GRANT_ACTION, atMs: command.loan.atMs })
@@ -83,6 +88,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     this.#state.atMs = atMs
     if (command.type === 'tidy') return collectGarbage(this.#state, { atMs: command.atMs, groupMs: atMs })
     this.maps.sweep(atMs)
+    if (command.type === 'set-heir') return setHeir(this.#state, command)
     if (command.type === 'add-copy') return addCopy(this.#state, command)
     if (command.type === 'drop-copy') return dropCopy(this.#state, command)
     if (command.type === 'trimmed') return clearMaintenanceFlag(this.#state, 'hasSurplus')
@@ -229,6 +235,10 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   /** A secret that proves that the sender of a command hosts a catalog replica. */
   get replicasKey(): Uint8Array {
     return this.#state.deriveKey('keepers')
+  }
+
+  pendingHeirs(): HeirChange[] {
+    return pendingHeirs(this.#state)
   }
 
   peerOf(store: number): PeerId {

@@ -190,6 +190,8 @@ export const catalogCommand = shape.union({
   'remove-snapshot': shape.record({ ...by, name: text }),
   /** Garbage-collects expired rows, in a larger batch than other commands do on the side. */
   tidy: shape.record(by),
+  /** Records a handover from the roster. A member who is their own heir gets everything back. */
+  'set-heir': shape.record({ ...by, member: shape.peerId, heir: shape.peerId }),
   /** Appends extents to an upload. Without `map`, starts a new upload. */
   stage: shape.record({ ...by, map: shape.optional(number), ...attested }),
   /**
@@ -328,6 +330,7 @@ export const catalogReply = shape.union({
   volume: shape.record({
     id: text,
     owner: shape.peerId,
+    creator: shape.optional(shape.peerId),
     copiesCount: number,
     quorumCount: number,
     ...tuning,

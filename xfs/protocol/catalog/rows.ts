@@ -19,6 +19,8 @@ export interface Volume extends Tuning {
   /** A secret known only to the catalog replicas. The keys that grant access to file maps are derived from it. */
   readonly secret: Uint8Array
   readonly owner: number
+  /** The heir of each member whose files have been handed over; see heirs.ts. */
+  readonly heirs?: Readonly<Record<string, number>>
   /** The number of replicas of each object. `quorumCount` of them must exist before a write succeeds. */
   readonly copiesCount: number
   readonly quorumCount: number
@@ -112,6 +114,7 @@ export interface Reservation {
 }
 
 export const SECRET_BYTES = 16
+export const HEIRS_COUNT_MAX = 1_000
 export const KEY_ID_BYTES = 16
 export const ATTRIBUTES_COUNT_MAX = 16
 const ATTRIBUTE_BYTES_MAX = 1_024
@@ -147,6 +150,7 @@ const volume = shape.record({
   keyId: shape.optional(shape.bytes(KEY_ID_BYTES)),
   usedBytes: number,
   nextInode: number,
+  heirs: shape.optional(shape.table(number, { countMax: HEIRS_COUNT_MAX, keyCharsMax: 16 })),
   epoch: shape.optional(number),
   isAttested: shape.optional(shape.boolean),
   isUneven: shape.optional(shape.boolean),

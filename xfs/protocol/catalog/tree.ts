@@ -4,6 +4,7 @@ import { posixError } from './posix.ts'
 import type { Place } from './messages.ts'
 import type { TreeTables } from './snapshot-trees.ts'
 import type { Inode, Rows, Volume } from './rows.ts'
+import { actsAsOwner } from './heirs.ts'
 
 export const ROOT = 1
 
@@ -103,10 +104,19 @@ export class Tree {
 
   /** Reports whether a member has a right on an inode. The volume's owner has all rights. */
   may(right: Right, number: number, by: number): boolean {
-    if (by === this.#volumeOwner) return true
+    if (this.ownsVolume(by)) return true
     const inode = this.inode(number)
     const isInGroup = inode.group !== undefined && this.#rows.groups.get(inode.group)?.includes(by) === true
-    return mayUse(inode, { by, isInGroup }, right)
+    return mayUse(
+      actsAsOwner(this.#volume, by, inode.owner) ? { ...inode, owner: by } : inode,
+      { by, isInGroup },
+      right,
+    )
+  }
+
+  ownsVolume(by: number): boolean {
+    const volume = this.#volume
+    return actsAsOwner(volume, by, volume.owner)
   }
 
   /** Throws `EACCES` unless the member has the right. */
@@ -116,7 +126,8 @@ export class Tree {
 
   /** Throws `EPERM` unless the member owns the inode or the volume. */
   requireOwner(number: number, by: number, path: string): void {
-    if (by !== this.inode(number).owner && by !== this.#volumeOwner) throw posixError('EPERM', path)
+    if (!actsAsOwner(this.#volume, by, this.inode(number).owner) && !this.ownsVolume(by))
+      throw posixError('EPERM', path)
   }
 
   /** Returns the name for a new entry. Throws unless the name is free and the member may write to the directory. */
@@ -169,7 +180,7 @@ export class Tree {
   requireRemovable({ directory, inode, path }: ExistingPath, by: number): void {
     this.require('write', directory, by, path)
     const { mode, owner } = this.inode(directory)
-    if ((mode & STICKY) !== 0 && by !== owner) this.requireOwner(inode, by, path)
+    if ((mode & STICKY) !== 0 && !actsAsOwner(this.#volume, by, owner)) this.requireOwner(inode, by, path)
   }
 
   /** Reports whether `directory` is `other` or one of its descendants. */
@@ -189,7 +200,7 @@ export class Tree {
     this.setInode(directory, { ...inode, ...times, linksCount: inode.linksCount + linksCount })
   }
 
-  get #volumeOwner(): number {
-    return (this.#rows.volume.get('') as Volume).owner
+  get #volume(): Volume {
+    return this.#rows.volume.get('') as Volume
   }
 }

@@ -89,4 +89,5 @@ const ACTIONS: Readonly<
   trimmed: undefined,
   rebalanced: undefined,
   tidy: undefined,
+  'set-heir': undefined,
 }

@@ -1,4 +1,4 @@
-import { shuffle, type Absences, type GroupState, type PeerId } from '../../../overlay/index.ts'
+import { shuffle, type Absences, type GroupState, type PeerId, type NodeInfo } from '../../../overlay/index.ts'
 import { zoneByZone } from '../placement.ts'
 import type { DataHost } from './data-host.ts'
 import { filterDraining } from './draining.ts'
@@ -30,6 +30,16 @@ export function chooseCatalogReplicas(
     drawn,
     Array.from(except, (id) => zoneOf(host, id)),
   ).slice(0, wantedCount)
+}
+
+/** Returns whether a known member of a catalog's group runs the first release. */
+export function hasOutdatedReplica({ nodes }: Pick<DataHost, 'nodes'>, group: GroupState | undefined): boolean {
+  const { voters = [], learners = [] } = group?.configuration ?? {}
+  return [...voters.map(({ peer }) => peer), ...learners].some((peer) => isOutdated(nodes.get(peer)))
+}
+
+function isOutdated(node: NodeInfo | undefined): boolean {
+  return node !== undefined && node.attributes['CatalogFormat'] === undefined
 }
 
 /** Waits until all learners of a group have become voters, or until the timeout. */
@@ -65,12 +75,15 @@ const NO_CHANGE: Change = { fresh: [] }
 export async function maintainCatalogReplicas(
   dependencies: CatalogReplicasContext,
   volume: Pick<Volume, 'name' | 'group' | 'change'>,
+  { needsCurrentFormat = false } = {},
 ): Promise<boolean> {
   const { host } = dependencies
   const { group, name } = volume
   if (group?.role !== 'leader') return false
   const { fresh, going } = await nextChange(dependencies, group)
   if (fresh.length === 0 && going === undefined) return false
+  // The choice is random, so a later round can find an upgraded node.
+  if (needsCurrentFormat && fresh.some((peer) => isOutdated(host.nodes.get(peer)))) return false
   await Promise.all(fresh.map((peer) => volume.change('add', peer)))
   // A single replica may hand over to another single one, but a catalog with three never drops below three.
   const leftCountMin = group.configuration.voters.length < CATALOG_REPLICAS_COUNT ? 1 : CATALOG_REPLICAS_COUNT

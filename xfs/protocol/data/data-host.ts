@@ -10,7 +10,7 @@ export interface DataHost {
   readonly groups: Groups
   readonly log: Log
   /** `vo` is the fingerprint of the grid's authority. */
-  readonly trust: Pick<CatalogHost, 'vo' | 'requireSession'>
+  readonly trust: Pick<CatalogHost, 'vo' | 'handovers' | 'requireSession'>
   readonly policy: Pick<Policy, 'authorize'>
   /** Set on a client, which hosts no catalogs. `statement` is the member's encoded request. */
   readonly createCatalogElsewhere?: ((name: string, statement: string) => Promise<void>) | undefined

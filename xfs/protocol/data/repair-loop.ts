@@ -85,7 +85,8 @@ export class RepairLoop {
     const { host, repair, copies, stores } = this.#dependencies
     try {
       // Move catalog replicas first, so that a node is safe to remove once the health report shows no objects on it.
-      if (await maintainCatalogReplicas({ host, absences: this.#absences, stores }, volume)) return 0
+      const format = { needsCurrentFormat: catalog.volume?.heirs !== undefined }
+      if (await maintainCatalogReplicas({ host, absences: this.#absences, stores }, volume, format)) return 0
       if (catalog.hasGarbage) await this.#collectGarbage(volume)
       const startMs = host.runtime.nowMs
       const isComplete = await repair.round(volume, catalog)

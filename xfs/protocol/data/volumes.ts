@@ -21,7 +21,7 @@ import {
 import { volumeNameOf, type VolumeId } from '../objects.ts'
 import { catalogUnreachable, describeDownNodes, findLeaderless, listDownNodes } from './availability.ts'
 import type { DataHost } from './data-host.ts'
-import { chooseCatalogReplicas, waitForVoters, CATALOG_REPLICAS_COUNT } from './catalog-replicas.ts'
+import { chooseCatalogReplicas, waitForVoters, CATALOG_REPLICAS_COUNT, hasOutdatedReplica } from './catalog-replicas.ts'
 import { VolumeKeys } from './cipher.ts'
 import type { Member } from './volume-session.ts'
 
@@ -87,6 +87,8 @@ export class Volumes {
       const catalog = new Catalog({
         runtime,
         vo: trust.vo,
+        handovers: trust.handovers,
+        hasOutdatedReplica: (id) => hasOutdatedReplica(this.#host, this.of(volumeNameOf(id)).group),
         requireSession: trust.requireSession,
         policy,
         members,

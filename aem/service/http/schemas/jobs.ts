@@ -23,6 +23,8 @@ export const submittedSchema = z
   })
   .openapi('Submitted')
 
+const submittedBy = z.string().max(64).optional().openapi({ description: 'The former owner, after a handover.' })
+
 export const jobSchema = z
   .object({
     id: jobId,
@@ -31,6 +33,7 @@ export const jobSchema = z
     name: z.string().default(''),
     labels: z.record(z.string(), z.string()).default({}),
     owner: z.string().max(64),
+    submittedBy,
     controller: peer,
     description: descriptionSchema.optional().openapi({ description: 'Visible only to the owner, like `inputs`.' }),
     inputs: z.array(z.object({ name: z.string(), bytes: z.number(), sha256: z.string() })).optional(),
@@ -81,6 +84,11 @@ const jobSummarySchema = z
     name: z.string(),
     labels: z.record(z.string(), z.string()).default({}),
     owner: z.string(),
+    submittedBy,
+    volumes: z
+      .array(z.string().max(64))
+      .optional()
+      .openapi({ description: 'The volumes that an unfinished job names.' }),
     state: z.enum(JOB_STATES),
     reason: z.string(),
     controller: peer,

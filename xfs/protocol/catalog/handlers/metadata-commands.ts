@@ -17,10 +17,10 @@ export function setMetadata(
 ): CatalogReply {
   const { inode: number, path } = state.tree.findExisting(place, by)
   if ((mode ?? owner ?? group) !== undefined) state.tree.requireOwner(number, by, path)
-  if (group && !state.groups.membersOf(group).includes(by) && by !== state.requireVolume().owner)
+  if (group && !state.groups.membersOf(group).includes(by) && !state.tree.ownsVolume(by))
     throw posixError('EPERM', path, `you are not a member of group ${group}`)
   // Only the volume's owner may change ownership. Otherwise members could have their files attributed to others.
-  if (owner !== undefined && by !== state.requireVolume().owner) throw posixError('EPERM', path)
+  if (owner !== undefined && !state.tree.ownsVolume(by)) throw posixError('EPERM', path)
   if (modifiedMs !== undefined || sizeBytes !== undefined || attributes) state.tree.require('write', number, by, path)
   if (sizeBytes !== undefined) truncateFile(state, number, sizeBytes, { path, by, atMs, groupMs, index })
   const { group: groupBefore, ...inode } = state.tree.inode(number)

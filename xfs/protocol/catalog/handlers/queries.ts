@@ -61,7 +61,7 @@ function findEntries(
     { directory, above: path.replace(/\/+$/, ''), where, after },
     {
       wallMs: state.host.runtime.wallMs,
-      ownerOf: (inode) => state.peers.peerOf(tree.inode(inode).owner),
+      ownerOf: (inode) => state.ownerId(tree.inode(inode).owner),
       isOpen: (inode) => (['read', 'enter'] as const).every((right) => tree.may(right, inode, by)),
     },
   )

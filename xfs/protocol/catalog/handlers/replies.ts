@@ -26,7 +26,7 @@ export function describeInode(state: CatalogState, number: number, tree: Tree): 
   return {
     ...inode,
     inode: number,
-    owner: state.peers.peerOf(owner),
+    owner: state.ownerId(owner),
     ...(members && { members: describeRights(state, members) }),
     ...(defaults && { defaults: { ...defaults, members: describeRights(state, defaults.members) } }),
   }
@@ -52,6 +52,7 @@ export function describeVolume(
     hasSurplus: _hasSurplus,
     isUneven: _isUneven,
     isAttested: _isAttested,
+    heirs,
     owner,
     ...volume
   }: Volume,
@@ -61,7 +62,8 @@ export function describeVolume(
     .map((one) => ({ ...describeDeadline(state, one), bytes: one.bytes }))
   return {
     ...volume,
-    owner: state.peers.peerOf(owner),
+    owner: state.ownerId(owner),
+    ...(heirs?.[owner] !== undefined && { creator: state.peers.peerOf(owner) }),
     inodesCount: state.rows.inodes.size,
     ...(reservations.length > 0 && { reservations }),
   }

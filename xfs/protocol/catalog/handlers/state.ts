@@ -15,6 +15,7 @@ import { Snapshots } from '../snapshots.ts'
 import { policyRequest, type PolicyResource } from '../vo-policy.ts'
 import { NodeAuthorizations } from '../node-authorizations.ts'
 import { Tree } from '../tree.ts'
+import { currentOwner } from '../heirs.ts'
 
 /**
  * The node that hosts a catalog replica. It helps to answer queries on the leader, but never affects the replicated
@@ -29,6 +30,9 @@ export interface CatalogHost {
   readonly requireSession?:
     | ((member: PeerId, key: PeerId, stored?: { readonly action: string; readonly atMs: number }) => void)
     | undefined
+  readonly handovers?: (() => ReadonlyMap<PeerId, { readonly heir: PeerId }>) | undefined
+  /** Returns whether a replica runs the first release, which would skip newer commands and diverge. */
+  hasOutdatedReplica?(volume: VolumeId): boolean
   /** Returns the nodes that replicate the volume's catalog. */
   members(volume: VolumeId): readonly PeerId[]
   /** Returns the result of this node's latest repair round. */
@@ -80,7 +84,7 @@ export class CatalogState {
 
   requireVolumeOwner(by: number): Volume {
     const volume = this.requireVolume()
-    if (by === volume.owner) return volume
+    if (this.tree.ownsVolume(by)) return volume
     throw posixError('EPERM', volumeNameOf(volume.id), 'only the owner of the volume can do this')
   }
 
@@ -90,9 +94,14 @@ export class CatalogState {
     this.host.policy.authorize(policyRequest(by, action, this.policyResource()))
   }
 
+  /** Returns the id of a recorded owner or, after a handover, of their heir. */
+  ownerId(owner: number): PeerId {
+    return this.peers.peerOf(currentOwner(this.requireVolume(), owner))
+  }
+
   policyResource(): PolicyResource {
     const volume = this.requireVolume()
-    return { ...volume, owner: this.peers.peerOf(volume.owner) }
+    return { ...volume, owner: this.ownerId(volume.owner) }
   }
 
   /** Selects the tree for reading a path: the live tree or that of a snapshot. */
