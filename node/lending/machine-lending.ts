@@ -100,13 +100,17 @@ export class MachineLending implements Lending {
     return this.pause?.reason ?? (isFull ? 'the disk space that it lends is used up' : undefined)
   }
 
+  get storeBytesMax(): number {
+    const { diskBytes = Infinity } = this.limits
+    return Math.max(0, Math.min(Math.floor(diskBytes * STORE_SHARE), diskBytes - (this.jobs?.diskBytes ?? 0)))
+  }
+
   get disk(): DiskShares {
     const { diskBytes = Infinity } = this.limits
     const storedBytes = this.store?.usedBytes ?? 0
     const shareBytes = Math.floor(diskBytes * STORE_SHARE)
     return {
       jobsBytes: diskBytes - Math.min(storedBytes, shareBytes),
-      storeBytes: Math.max(0, Math.min(shareBytes, diskBytes - (this.jobs?.diskBytes ?? 0))),
       isStoreOver: storedBytes > shareBytes || diskBytes === 0,
     }
   }

@@ -48,8 +48,6 @@ export interface LendingStore {
 /** How the disk limit is divided. Without a limit, all sizes are Infinity. */
 export interface DiskShares {
   readonly jobsBytes: number
-  /** The size up to which the file store accepts data. */
-  readonly storeBytes: number
   /** Whether the file store must move data to other nodes. */
   readonly isStoreOver: boolean
 }
@@ -61,6 +59,8 @@ export interface Lending {
   /** Why the machine accepts no new jobs: a pause, or a used-up disk limit. */
   readonly refusal: string | undefined
   readonly disk: DiskShares
+  /** The size up to which the file store accepts data. Unlike `disk`, it does not read `store`. */
+  readonly storeBytesMax: number
   /** Each of the two plugins sets its field while it runs. */
   jobs: LendingJobs | undefined
   store: LendingStore | undefined

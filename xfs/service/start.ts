@@ -55,7 +55,7 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
   const store = await openStore({
     directory,
     capacityBytes,
-    lentBytes: () => pluginHost.lending?.disk.storeBytes ?? Infinity,
+    lentBytes: () => pluginHost.lending?.storeBytesMax ?? Infinity,
     onDamaged: ({ volume, hash }) => {
       host.log.warn({ volume, hash }, 'an object on this disk is missing or corrupt; requesting repair')
       losses.report({ volume, hash }).catch(() => {})

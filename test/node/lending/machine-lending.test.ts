@@ -98,9 +98,10 @@ test('divides one disk limit between jobs and the file store', async () => {
   const lending = await open({ diskBytes: 100 })
   lending.store = { usedBytes: 30, capacityBytes: 1_000 }
   jobs.diskBytes = 50
-  expect(lending.disk).toEqual({ jobsBytes: 70, storeBytes: 50, isStoreOver: false })
+  expect(lending.disk).toEqual({ jobsBytes: 70, isStoreOver: false })
+  expect(lending.storeBytesMax).toBe(50)
   await lending.setOffer({ diskBytes: 20 })
-  expect(lending.disk).toEqual({ jobsBytes: 4, storeBytes: 0, isStoreOver: true })
+  expect(lending.disk).toEqual({ jobsBytes: 4, isStoreOver: true })
   expect(lending.refusal).toContain('used up')
 })
 
