@@ -271,3 +271,4 @@ export {
   describePause,
 } from './why/index.ts'
 export { isTransient } from './worker/index.ts'
+export { JobPolicy, subjectOf } from './policy/index.ts'

@@ -9,7 +9,9 @@ import {
   LogGroups,
   FILE_URL,
   JobAgent,
+  JobPolicy,
   jobWire,
+  subjectOf,
   LocalJobStore,
   JOB_FORMAT,
   JOB_FORMAT_ATTRIBUTE,
@@ -187,6 +189,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   const misfitOf: JobPorts['misfitOf'] = (description) => fitCheck.misfitOf(description)
   const ports: JobPorts = {
     nodes: host.nodes,
+    policy: host.policy.placement,
     launcher,
     saver: sandboxCopies,
     keepResults: (order) => results.keep(order),
@@ -306,6 +309,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     growth,
     check,
     misfitOf,
+    policyOf: (job) => new JobPolicy(ports, subjectOf(job)),
     sendsMail: mailCommand !== undefined,
     readers,
     crypto: host.runtime.crypto,
@@ -321,7 +325,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   const { crypto } = runtime
   const usageSync = new UsageSync({ self, ledger, controllers, crypto, runtime, log, kept: () => logGroups.kept })
   const accounts = new UsageAccounts({ ledger, controllers, crypto, vo: trust.vo })
-  const explainer = new JobExplainer({ self, nodes, runtime, agent, logGroups, controllers, jobs, localUnits })
+  const explainer = new JobExplainer({ ...api, nodes, runtime, jobs, localUnits })
   const running = {
     routes: asRoutes(
       jobRoutes({

@@ -2,6 +2,7 @@ import type { Command } from 'commander'
 import type { Action } from './action.ts'
 import { actions } from './commands/index.ts'
 import { addOfferCommands } from './offer-program.ts'
+import { addNodePolicyCommands } from './policy-program.ts'
 
 /** Declares `roost node` and its subcommands, with which the owner of a machine controls it. */
 export function addNodeCommands(
@@ -19,6 +20,7 @@ export function addNodeCommands(
     .addHelpText('after', examples('node show lab-2'))
     .argument('<id>', 'node name, id or id prefix')
     .action(lazily(actions.showNode))
+  addNodePolicyCommands(node, lazily, examples)
   node
     .command('label')
     .description('set attributes of this node (name=value), or remove them (-name)')

@@ -7,6 +7,7 @@ import { addNodeCommands } from './node-program.ts'
 import type { Session } from './session.ts'
 import { addMembershipCommands } from './vo-program.ts'
 import { addContextCommands } from './context-program.ts'
+import { addGridPolicyCommands } from './policy-program.ts'
 
 /** Returns whether a top-level command with this name is registered. */
 export function hasCommand(program: Command, word: string): boolean {
@@ -123,27 +124,7 @@ export function createProgram(session: Session): Command {
     .description("manage the grid's virtual organisation")
     .addHelpText('after', examples('vo members', 'vo policy show'))
   addMembershipCommands(vo, lazily, examples)
-  const policy = vo
-    .command('policy')
-    .description("manage the grid's access policy")
-    .addHelpText('after', examples('vo policy set policy.cedar'))
-  policy
-    .command('show')
-    .description('print the policy')
-    .addHelpText('after', examples('vo policy show --schema'))
-    .option('--schema', 'print the Cedar schema for policies instead')
-    .action(lazily(actions.showPolicy))
-  policy
-    .command('set')
-    .description('set the policy for all nodes (admins only)')
-    .addHelpText('after', examples('vo policy set policy.cedar'))
-    .argument('<file>', 'rules in the Cedar language (`-` reads standard input)')
-    .action(lazily(actions.setPolicy))
-  policy
-    .command('clear')
-    .description('remove the policy, so that nothing is forbidden')
-    .addHelpText('after', examples('vo policy clear'))
-    .action(lazily(actions.clearPolicy))
+  addGridPolicyCommands(vo, lazily, examples)
   program
     .command('nodes')
     .description('list the nodes known to this one')

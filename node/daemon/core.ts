@@ -152,6 +152,7 @@ export class DaemonCore implements Core {
     const terms = inviteBody(request.statement.body ?? {}, 'body')
     const labels = (terms.labels ?? []).map((label) => parseLabel(label))
     checkAttributes(Object.fromEntries(labels.map(({ name, value }) => [name, value])))
+    this.#parts.policy.authorizeInvitation(requester, terms)
     const { view } = vo.roster
     // A node signs only for its own user. The first machine serves everyone, as daemons of the first release expect.
     if (vo.isAuthority || (requester === vo.trust.user && view.mayInvite(requester)))
@@ -188,8 +189,11 @@ export class DaemonCore implements Core {
   }
 
   async setPolicy(text: string): Promise<PolicyReport> {
-    await this.#parts.policy.set(text)
-    return this.policy()
+    const warnings = await this.#parts.policy.set(text)
+    const outdated = this.#parts.link.outdated().map((id) => this.#parts.discovery.get(id)?.name ?? id)
+    if (text !== '' && outdated.length > 0 && this.#parts.policy.rules.ruleSet.rules.some(({ isLegacy }) => !isLegacy))
+      warnings.push(`an older roost enforces only the rules about files; upgrade it on ${outdated.join(', ')}`)
+    return { ...this.policy(), warnings }
   }
 
   doctor(): Promise<DoctorReply> {

@@ -8,7 +8,7 @@ import { MachineLending } from '../lending/index.ts'
 import { measureDynamic } from '../measure/index.ts'
 import { Sensors } from '../sensors/index.ts'
 import type { Network } from '../net/index.ts'
-import { GridPolicy } from '../policy/index.ts'
+import { GridPolicy, startPolicies } from '../policy/index.ts'
 import { DaemonGroups, GroupDatabase } from '../replica/index.ts'
 import { createSurface, MetricsRegistry, type Surface } from '../surface/index.ts'
 import { requireRole, type Vo } from '../vo/index.ts'
@@ -124,6 +124,7 @@ async function start(
   cleanups.push(() => sensors.stop())
   cleanups.push(startPeriodicTasks({ discovery, network, link, self, log }))
 
+  const policies = await startPolicies(policy, { vo, network, nodes: discovery, data, log })
   const applications = await DaemonApplications.start({ isClient, data, network, discovery, trust: vo.trust, log })
   cleanups.push(() => applications.stop())
   const groups = new DaemonGroups({
@@ -138,6 +139,7 @@ async function start(
     network,
     vo: vo.fingerprint,
     log,
+    policy: policies.applications,
     published: () => applications.published(),
     resolve: (name, options) => applications.resolve(name, { ...options, mustAnswer: true }),
   })
@@ -155,6 +157,7 @@ async function start(
       gateway: client && (() => client.gateway()),
       trust: vo.trust,
       policy,
+      placement: policies.placement,
       maintenance,
       lending,
       gpus: self.gpus,
@@ -193,8 +196,9 @@ async function start(
     core,
     lending: () => lending,
     vo: new DaemonMembership({ surface: served.promise, vo, link, discovery, userName: options.userName }),
+    policies: policies.surface,
     applications: {
-      directoryFor: (caller) => applications.for(caller),
+      directoryFor: (caller) => policies.applications.guard(applications.for(caller), caller),
       openTunnel: (name, tunnelOptions) => tunnels.open(name, tunnelOptions),
     },
     plugins,

@@ -28,6 +28,7 @@ export interface PluginHostingDependencies {
   readonly gateway?: Host['gateway']
   readonly trust: Trust
   readonly policy: Omit<Policy, 'demand'>
+  readonly placement: NonNullable<Policy['placement']>
   readonly maintenance: Maintenance
   readonly lending: Lending
   readonly gpus: Gpus
@@ -89,6 +90,7 @@ export async function leaseHost(
     },
     trust: dependencies.trust,
     policy: {
+      placement: dependencies.placement,
       declare: (schema) => policy.declare(schema),
       authorize: (request) => policy.authorize(request),
       demand: (request) => policy.authorize(request),

@@ -7,6 +7,7 @@ import {
   type PeerId,
   type SignedApplicationRecord,
 } from '../../overlay/index.ts'
+import type { ApplicationPolicy } from '../policy/index.ts'
 
 /** The connect timeout. A local program accepts immediately if it is running. */
 const CONNECT_MS = 5_000
@@ -20,7 +21,7 @@ export interface TunnelAccess {
 
 /**
  * Throws `DENIED` unless the record is published in this grid. The connection gate has already checked that the peer is
- * a member. A finer access policy would belong here.
+ * a member.
  */
 function requireMayConnect({ record, vo }: TunnelAccess): void {
   if (record.vo !== vo) throw new RoostError('DENIED', `${record.name} is published in another grid`)
@@ -33,7 +34,7 @@ function requireMayConnect({ record, vo }: TunnelAccess): void {
 export async function connectToEndpoint(
   peer: PeerId,
   asked: unknown,
-  { published, vo }: { readonly published: readonly SignedApplicationRecord[]; readonly vo: string },
+  { published, vo, policy }: { readonly policy?: ApplicationPolicy; readonly published: readonly SignedApplicationRecord[]; readonly vo: string },
 ): Promise<Socket> {
   const { name, instance, owner, endpoint } = parseTunnelRequest(asked)
   const signed = published.find(
@@ -44,6 +45,7 @@ export async function connectToEndpoint(
   if (signed === undefined || address === undefined)
     throw new RoostError('APPLICATION_NOT_FOUND', `this node does not publish the requested endpoint of ${name}`)
   requireMayConnect({ peer, record: signed.record, vo })
+  await policy?.requireConnect(peer, name)
   const { hostname, port } = new URL(address)
   const host = hostname.replace(/^\[|\]$/g, '')
   if (!isLocalHost(host))

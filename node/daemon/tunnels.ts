@@ -5,6 +5,7 @@ import {
   ANY_OWNER,
   RoostError,
   asRoostError,
+  isPolicyDenial,
   ownerOf,
   ambiguousOwnerError,
   shuffle,
@@ -15,6 +16,7 @@ import {
 } from '../../overlay/index.ts'
 import { joinStreams, type Network } from '../net/index.ts'
 import type { OpenTunnel, TunnelEvent } from '../surface/index.ts'
+import type { ApplicationPolicy } from '../policy/index.ts'
 import { connectToEndpoint } from './tunnel-end.ts'
 
 /** The maximum number of forwarded local ports. */
@@ -32,6 +34,7 @@ export interface TunnelParts {
   readonly network: Network
   readonly vo: string
   readonly log: Log
+  readonly policy?: ApplicationPolicy
   /** Returns this node's publications, which are the only valid targets of inbound tunnels. */
   published(): readonly SignedApplicationRecord[]
   /** Returns the records of live publishers of `name` in random order, optionally for one owner only. */
@@ -49,7 +52,7 @@ export class Tunnels {
   constructor(parts: TunnelParts) {
     this.#parts = parts
     parts.network.serveTunnels((peer, request) =>
-      connectToEndpoint(peer, request, { published: parts.published(), vo: parts.vo }),
+      connectToEndpoint(peer, request, { ...parts, published: parts.published() }),
     )
   }
 
@@ -58,6 +61,7 @@ export class Tunnels {
    * `APPLICATION_NOT_FOUND`, `PORT_TAKEN`, `BUSY`, or `ID_AMBIGUOUS` if no owner is given and several publish the name.
    */
   async open(name: string, options: Parameters<OpenTunnel>[1]): Promise<{ readonly port: number }> {
+    this.#parts.policy?.requireForward(name)
     if (this.#listeners.size >= LISTENERS_COUNT_MAX)
       throw new RoostError('BUSY', `the limit of ${LISTENERS_COUNT_MAX} forwarded ports has been reached`)
     const listener = new Listener(this.#parts, name, options)
@@ -164,7 +168,7 @@ class Listener {
         this.#resolved = undefined
       }
     }
-    if (targets.length === 0) throw failure
+    if (targets.length === 0 || isPolicyDenial(failure)) throw failure
     throw new RoostError(
       'ENDPOINT_UNREACHABLE',
       `cannot connect to any of the ${targets.length} endpoints of ${this.#name}`,
@@ -175,8 +179,8 @@ class Listener {
   }
 
   async #open({ publisher, request }: TunnelTarget, signal: AbortSignal): Promise<Duplex> {
-    const { network, published, vo } = this.#parts
-    if (publisher === network.self) return await connectToEndpoint(publisher, request, { published: published(), vo })
+    const { network, published } = this.#parts
+    if (publisher === network.self) return await connectToEndpoint(publisher, request, { ...this.#parts, published: published() })
     return await network.openTunnel(publisher, request as unknown as Plain, signal)
   }
 
@@ -196,9 +200,10 @@ class Listener {
     return this.#resolved.records
   }
 
-  #resolve(): Promise<readonly SignedApplicationRecord[]> {
+  async #resolve(): Promise<readonly SignedApplicationRecord[]> {
     const isAny = this.#owner === undefined || this.#owner === ANY_OWNER
-    return this.#parts.resolve(this.#name, isAny ? {} : { owner: this.#owner! })
+    const records = await this.#parts.resolve(this.#name, isAny ? {} : { owner: this.#owner! })
+    return records.filter(({ record }) => this.#parts.policy?.isVisible(record) ?? true)
   }
 }
 

@@ -1,11 +1,12 @@
 import {
-  asRoostError,
   PolicyGossip,
   signedPolicyShape,
   charterWire,
   verifyPolicy,
   Mutex,
-  RoostError,
+  policyDenied,
+  TICKET_MS_DEFAULT,
+  type PeerId,
   type SignedPolicy,
   type PolicyGossipEnv,
   type PolicyGossipEvent,
@@ -13,16 +14,17 @@ import {
   type Policy,
   type PolicyRequest,
 } from '../../overlay/index.ts'
-import { BoundedCache } from '../keys/index.ts'
+import type { MemberProfile } from '../../overlay/contract/index.ts'
 import type { Network } from '../net/index.ts'
-import type { Vo } from '../vo/index.ts'
-import { CedarPolicy } from './cedar.ts'
-
-/** The number of cached decisions. Cedar takes 0.5 ms per request, and writing many files repeats the same request. */
-const DECIDED_COUNT_MAX = 1_024
+import type { TicketTerms, Vo } from '../vo/index.ts'
+import { ActiveRules } from './active-rules.ts'
+import type { NodeProfile } from './entities.ts'
+import { legacyTextOf } from './legacy-text.ts'
+import { reviewPolicy, type ReviewedPolicy } from './review.ts'
+import { gridSchemas, type PolicySchemas } from './schema.ts'
 
 export interface GridPolicyDependencies {
-  readonly vo: Pick<Vo, 'authorityId' | 'signPolicy' | 'isAuthority' | 'roster' | 'admin' | 'requireAccess'>
+  readonly vo: Pick<Vo, 'authorityId' | 'signPolicy' | 'isAuthority' | 'roster' | 'members' | 'admin' | 'requireAccess'>
   readonly network: Pick<Network, 'mount' | 'runtime' | 'connected' | 'onAdmitted' | 'penalize'>
   /** Saves the signed policy durably. */
   readonly keep: (signedPolicy: SignedPolicy) => Promise<void>
@@ -31,17 +33,16 @@ export interface GridPolicyDependencies {
 
 /**
  * This node's copy of the grid policy, which plugins consult. Admins set it in the roster. Daemons of the first release
- * know only a policy that the authority has signed, so the first machine keeps the two equal.
+ * know only a policy that the authority has signed, so the first machine translates it for them.
  */
 export class GridPolicy implements Omit<Policy, 'demand'> {
   readonly #dependencies: GridPolicyDependencies
   readonly #gossip: PolicyGossip
   readonly #env: PolicyGossipEnv
-  readonly #schemas = new Set(['entity Member;'])
+  readonly #declared = new Set<string>()
   #signedPolicy: SignedPolicy | undefined
-  #current = { edition: 0, text: '' }
-  /** Returns the reason for denying a request. Undefined if the policy is empty. */
-  #denialReason: ((request: PolicyRequest) => string | undefined) | undefined
+  #edition = 0
+  #rules = new ActiveRules({ text: '' }, 'grid')
   readonly #mutex = new Mutex()
 
   /** Starts with the policy saved by the previous run, unless it belongs to a grid that this node has left. */
@@ -65,37 +66,69 @@ export class GridPolicy implements Omit<Policy, 'demand'> {
    * against.
    */
   report(): { edition: number; text: string; schema: string } {
-    return { ...this.#current, schema: this.#schema }
+    return { edition: this.#edition, text: this.#rules.source.text, schema: this.schemas.current }
   }
 
   declare(schema: string): void {
-    this.#schemas.add(schema.trim())
+    this.#declared.add(schema.trim())
+  }
+
+  get rules(): ActiveRules {
+    return this.#rules
+  }
+
+  get schemas(): PolicySchemas {
+    return gridSchemas(this.#declared)
+  }
+
+  /** Returns a principal's role and groups. A machine without an owner acts as itself, in the role `node`. */
+  readonly profileOf = (id: PeerId): MemberProfile => {
+    const { members, roster } = this.#dependencies.vo
+    const member = roster.view.members.get(id)
+    if (!member && roster.view.nodes.get(id)?.owners.has(undefined)) return { id, name: id, role: 'node', groups: [] }
+    return members.profileOf(member ?? { id, name: id })
   }
 
   authorize(request: PolicyRequest): void {
     this.#dependencies.vo.requireAccess(request.member, request.resource)
-    const denialReason = this.#denialReason?.(request)
-    if (denialReason === undefined) return
-    const { action, resource } = request
-    const what = `the grid policy forbids ${action} on ${resource.type.toLowerCase()} ${resource.id}`
-    throw new RoostError('DENIED', denialReason === '' ? what : `${what}: ${denialReason}`, {
-      hint: 'see `roost vo policy show`; admins set the policy',
-    })
+    const denial = this.denial(request)
+    if (denial !== undefined) throw policyDenied(denial)
   }
 
-  /** Signs, saves and gossips a new policy. Throws `POLICY_INVALID`, or `DENIED` if this node's user is not an admin. */
-  async set(policy: string): Promise<void> {
-    if (policy !== '') new CedarPolicy(policy).validate(this.#schema)
-    await this.#dependencies.vo.admin.setPolicy(this.#nextEdition(), policy)
+  /** Throws `DENIED` unless a member may issue a ticket with these terms. */
+  authorizeInvitation(member: PeerId, terms: Omit<TicketTerms, 'addresses'>): void {
+    const { role = 'member', uses = 1, ttlMs = TICKET_MS_DEFAULT, labels = [] } = terms
+    const attributes = { role, uses: Math.ceil(uses), ttlSeconds: Math.ceil(ttlMs / 1_000), labels }
+    this.authorize({ member, action: 'vo.invite', resource: { type: 'Invitation', id: '', attributes } })
+  }
+
+  /** Returns why a request is denied. Without `node`, only the rules that deny it on every node count. */
+  denial(request: PolicyRequest, node?: NodeProfile): string | undefined {
+    const reason = this.#rules.denial({ request, node, profileOf: this.profileOf })
+    if (reason === undefined) return undefined
+    const { action, resource } = request
+    const isNamed = resource.id !== '' && !action.startsWith('job.')
+    return `the grid policy forbids ${action}${isNamed ? ` on ${resource.type.toLowerCase()} ${resource.id}` : ''}: ${reason}`
+  }
+
+  /** Checks a draft. Throws `POLICY_INVALID`. */
+  review(text: string): ReviewedPolicy {
+    return reviewPolicy(text, 'grid', { members: this.#dependencies.vo.members, schemas: this.schemas })
+  }
+
+  /**
+   * Signs, saves and gossips a new policy, and returns warnings. No rule can forbid this. Throws `POLICY_INVALID`, or
+   * `DENIED` if this node's user is not an admin.
+   */
+  async set(text: string): Promise<string[]> {
+    const { names = [], warnings = [] } = text === '' ? {} : this.review(text)
+    await this.#dependencies.vo.admin.setPolicy({ edition: this.#nextEdition(), text, names })
+    return warnings
   }
 
   /** Also uses the clock, because a node restored from a backup does not know the latest version. */
   #nextEdition(): number {
-    return Math.max(this.#current.edition + 1, Math.floor(this.#dependencies.network.runtime.wallMs))
-  }
-
-  get #schema(): string {
-    return [...this.#schemas].join('\n\n')
+    return Math.max(this.#edition + 1, Math.floor(this.#dependencies.network.runtime.wallMs))
   }
 
   #onEvent(event: PolicyGossipEvent): void {
@@ -113,19 +146,22 @@ export class GridPolicy implements Omit<Policy, 'demand'> {
   #update(): void {
     const { vo, log } = this.#dependencies
     const signed = vo.admin.isFounderInCharge ? this.#signedPolicy : undefined
-    const { edition, text } = vo.roster.view.policy ?? { edition: signed?.edition ?? 0, text: signed?.policy ?? '' }
-    if (edition === this.#current.edition && text === this.#current.text) return
-    this.#current = { edition, text }
-    this.#denialReason = text === '' ? undefined : createEvaluator(text)
-    log.info({ edition }, 'grid policy applied')
+    const { edition, text, names } = vo.roster.view.policy ?? { edition: signed?.edition ?? 0, text: signed?.policy ?? '' }
+    if (edition !== this.#edition || text !== this.#rules.source.text) {
+      this.#edition = edition
+      this.#rules = new ActiveRules({ text, names }, 'grid')
+      log.info({ edition }, 'grid policy applied')
+    } else if (!/Group|Role/.test(text)) return
     if (vo.isAuthority) this.#inBackground(() => this.#mirror())
   }
 
   /** Copies a policy of the first release into the roster, or the roster's policy to daemons of the first release. */
   async #mirror(): Promise<void> {
     const { vo } = this.#dependencies
-    const { edition, text } = this.#current
-    if (edition > 0 && !vo.roster.view.policy && vo.admin.canSign) await vo.admin.setPolicy(edition, text)
+    const [edition, rules] = [this.#edition, this.#rules]
+    let { text } = rules.source
+    if (edition > 0 && !vo.roster.view.policy && vo.admin.canSign) await vo.admin.setPolicy({ edition, text })
+    if (text !== '' && rules.source.names) text = legacyTextOf(rules.ruleSet, vo.members.list())
     if (text === (this.#signedPolicy?.policy ?? '')) return
     const signedPolicy = vo.signPolicy({ edition: Math.max(edition, this.#gossip.edition + 1), policy: text })
     if (!signedPolicy) return
@@ -137,26 +173,5 @@ export class GridPolicy implements Omit<Policy, 'demand'> {
     this.#mutex
       .run(save)
       .catch((error: unknown) => this.#dependencies.log.error({ error }, 'failed to save the grid policy'))
-  }
-}
-
-/**
- * Returns a caching evaluator. The engine loads on the first request, which most nodes never get. A policy that cannot
- * be evaluated, such as one from a newer roost, denies everything.
- */
-function createEvaluator(text: string): (request: PolicyRequest) => string | undefined {
-  const decided = new BoundedCache<string, { readonly denialReason: string | undefined }>(DECIDED_COUNT_MAX)
-  let policy: CedarPolicy | undefined
-  let fault: string | undefined
-  return (request) => {
-    if (fault !== undefined) return fault
-    try {
-      const key = JSON.stringify(request)
-      const decision = decided.get(key) ?? { denialReason: (policy ??= new CedarPolicy(text)).denialReason(request) }
-      decided.set(key, decision)
-      return decision.denialReason
-    } catch (thrown) {
-      return (fault = `this node cannot evaluate it: ${asRoostError(thrown).message}`)
-    }
   }
 }

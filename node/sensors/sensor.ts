@@ -81,8 +81,8 @@ function failure(message: string): RoostError {
   return new RoostError('SENSOR_FAILED', message)
 }
 
-/** Kills a sensor and its child processes. */
-function killGroup(pid: number | undefined): void {
+/** Kills a detached program and its child processes. */
+export function killGroup(pid: number | undefined): void {
   try {
     if (pid !== undefined) process.kill(-pid, 'SIGKILL')
   } catch {

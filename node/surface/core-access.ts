@@ -35,6 +35,10 @@ export const CORE_ACCESS: AccessTable = {
 
   // Policies
   'GET /vo/policy': { callers: LOCAL_OR_PEER },
+  'POST /vo/policy/explain': { callers: LOCAL },
+  'POST /vo/policy/test': { callers: LOCAL },
+  'GET /node/policy': { callers: ['owner'] },
+  'PUT /node/policy': { callers: ['owner'] },
   'PUT /vo/policy': { callers: ['owner'], role: 'admin' },
 
   // Membership. The daemon signs changes with its own user's key, so they are closed to guests.

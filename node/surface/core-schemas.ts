@@ -56,6 +56,7 @@ export const policySchema = z
       .openapi({ description: 'The policy version, which increases with each change. 0 if no policy was ever set.' }),
     text: z.string(),
     schema: z.string().openapi({ description: 'The Cedar schema of the entities and actions that rules can use.' }),
+    warnings: z.array(z.string()).optional().openapi({ description: 'Likely mistakes in a policy that was just set.' }),
   })
   .openapi('Policy')
 

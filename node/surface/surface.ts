@@ -8,6 +8,7 @@ import { CORE_ACCESS } from './core-access.ts'
 import { applicationRoutes, type ApplicationSurface } from './application-routes.ts'
 import { coreRoutes, type Core } from './core-routes.ts'
 import { errorResponse, routeNotFound } from './error-response.ts'
+import { policyRoutes, type PolicySurface } from './policy-routes.ts'
 import { voRoutes, type VoSurface } from './vo-routes.ts'
 import { gatewayRoutes } from './gateway-routes.ts'
 import { lendingRoutes, type LendingSurface } from './lending-routes.ts'
@@ -27,6 +28,7 @@ export interface SurfaceDependencies {
   readonly core: Core
   readonly vo: VoSurface
   readonly lending: () => LendingSurface
+  readonly policies: PolicySurface
   readonly applications: ApplicationSurface
   readonly plugins: PluginRoutes
   readonly metrics: { render(): Promise<{ contentType: string; text: string }> }
@@ -46,6 +48,7 @@ export function createSurface({
   core,
   vo,
   lending,
+  policies,
   applications,
   plugins,
   metrics,
@@ -53,7 +56,7 @@ export function createSurface({
   log,
   requireRole,
 }: SurfaceDependencies): Surface {
-  const described = withOwnRoutes(ownRoutes(core, applications, vo, lending))
+  const described = withOwnRoutes(ownRoutes(core, applications, vo, lending, policies))
   const app = new Hono<RouteBindings>()
   app.onError((error) => errorResponse(error, log))
   app.notFound((context) => errorResponse(unknownRoute(context.env.caller, context.req.method, context.req.path), log))
@@ -121,12 +124,13 @@ function isStream(
 }
 
 /** Returns all routes that do not belong to a plugin. */
-function ownRoutes(core: Core, applications: ApplicationSurface, vo: VoSurface, lending: () => LendingSurface) {
+function ownRoutes(core: Core, applications: ApplicationSurface, vo: VoSurface, lending: () => LendingSurface, policies: PolicySurface) {
   return coreRoutes(core)
     .route('/', applicationRoutes(applications))
     .route('/', gatewayRoutes(core))
     .route('/', handoverRoutes(vo))
     .route('/', voRoutes(vo))
+    .route('/', policyRoutes(policies))
     .route('/', lendingRoutes(lending))
 }
 

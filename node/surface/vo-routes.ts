@@ -75,7 +75,7 @@ export interface VoSurface {
   dissolve(grid: string): Promise<string[]>
 }
 
-const body = <Schema extends z.ZodType>(schema: Schema) =>
+export const body = <Schema extends z.ZodType>(schema: Schema) =>
   ({ body: { required: true, content: { 'application/json': { schema } } } }) as const
 
 const routes = {

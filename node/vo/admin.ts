@@ -124,8 +124,8 @@ export class VoAdmin {
     await this.#commit(settings.map((setting) => ({ ...setting, isIn, replaces: currentIds(this.#view, setting) })))
   }
 
-  async setPolicy(edition: number, text: string): Promise<void> {
-    await this.#commit([{ type: 'policy', edition, text, replaces: currentIds(this.#view, { type: 'policy' }) }])
+  async setPolicy(policy: Omit<ActOf<'policy'>, 'type' | 'replaces'>): Promise<void> {
+    await this.#commit([{ type: 'policy', ...policy, replaces: currentIds(this.#view, { type: 'policy' }) }])
   }
 
   /** Cancels a ticket. Members may cancel their own. */

@@ -48,6 +48,8 @@ export const KNOWN_ATTRIBUTES: readonly KnownAttribute[] = [
   ...known(false, 'set', undefined, 'ModuleNames', 'ModuleFilter'),
   // The newest job and catalog formats that the node reads. Absent for format 1.
   ...known(false, 'integer', undefined, 'JobFormat', 'CatalogFormat'),
+  // The version of the node's own policy. Absent if it has none.
+  ...known(false, 'integer', undefined, 'NodePolicy'),
   // Set on a node that represents a batch cluster.
   ...known(false, 'text', undefined, 'BatchSystem', 'Partition'),
   ...known(false, 'real', 'bit/s', 'Bandwidth'),
@@ -117,7 +119,7 @@ function times(factor: number): (value: AttributeValue) => AttributeValue {
 
 /** The built-in attributes that the first release lacks, in lower case. */
 const LATER_KEYS: ReadonlySet<string> = new Set(
-  'gpudevices jobcores jobmemory modulenames modulefilter jobformat freegpus freegpumemory'.split(' '),
+  'gpudevices jobcores jobmemory modulenames modulefilter jobformat nodepolicy freegpus freegpumemory'.split(' '),
 )
 
 /**

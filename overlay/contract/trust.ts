@@ -17,6 +17,8 @@ export interface Caller {
 export interface JobCaller {
   readonly id: string
   readonly unit: string
+  /** The member who submitted the job. */
+  readonly owner?: string
 }
 
 /** A request for a user to sign. The fields other than `body` limit it to one purpose and a short time. */

@@ -30,7 +30,9 @@ export {
 } from './messages.ts'
 export type { JoinReply, JoinRequest, Presented, UserRequest } from './messages.ts'
 export { NAME_CHARS_MAX, isMemberName, isVoName } from './names.ts'
-export type { Policy, PolicyRequest } from './policy.ts'
+export { nodePolicyWire } from './node-policy-wire.ts'
+export { isPolicyDenial, NO_TIME_LIMIT_SECONDS, pinnedNamesShape, policyDenied } from './policy.ts'
+export type { PlacementPolicy, Policy, PolicyDecision, PolicyNode, PolicyRequest } from './policy.ts'
 export {
   NONCE_BYTES,
   NonceCache,

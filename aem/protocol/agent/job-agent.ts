@@ -56,6 +56,7 @@ export class JobAgent implements Service<JobRequest, JobReply> {
   #ends: EndWatcher | undefined
   #blocklist: NodeBlocklist | undefined
   #isOpen = false
+  #unwatchPolicy: (() => void) | undefined
   #unwatch: (() => void) | undefined
 
   constructor(ports: JobPorts, options: JobOptions = {}) {
@@ -97,6 +98,9 @@ export class JobAgent implements Service<JobRequest, JobReply> {
     this.#unwatch = this.#ports.nodes.watch((node) => {
       for (const controller of this.#controllers.ready()) controller.nodeChanged(node.id)
       if (node.state === 'alive') host.nodeIsBack(node.id)
+    })
+    this.#unwatchPolicy = this.#ports.policy?.watch(() => {
+      for (const controller of this.#controllers.ready()) controller.queue.nodeChanged(env.self)
     })
     own?.controller.lifecycle.resumeAll()
   }
@@ -159,6 +163,7 @@ export class JobAgent implements Service<JobRequest, JobReply> {
   stop(): void {
     this.#isOpen = false
     this.#unwatch?.()
+    this.#unwatchPolicy?.()
   }
 
   answer(from: PeerId, request: JobRequest): Promise<JobReply> {

@@ -185,7 +185,7 @@ export class ActionHandler {
 
   /** Records a new size for a running job. Repeating the request has no effect. */
   protected async resize({ requestId, owned, by, body }: AuthorizedAction): Promise<JobView> {
-    await resizeJob(owned, readSize(body), { by, wish: requestId })
+    await resizeJob(owned, readSize(body), { by, wish: requestId }, this.#ports)
     return owned.view
   }
 

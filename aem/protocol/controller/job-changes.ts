@@ -1,15 +1,23 @@
 import { RoostError } from '../../../overlay/index.ts'
 import { resized, type Requester } from '../actions/index.ts'
 import type { ControlledJob } from '../log/index.ts'
-import { isFinal, type JobEventPayload, type Size } from '../model/index.ts'
+import { isFinal, runningUnits, type JobEventPayload, type Size } from '../model/index.ts'
+import { JobPolicy, subjectOf } from '../policy/index.ts'
+import type { ControllerPorts } from './controller-ports.ts'
 
 /** The maximum number of events that a job's owner and programs may send. The job log is never truncated. */
 const SENT_COUNT_MAX = 10_000
 
-/** Records a new size, requested by the owner or by a program in the job. */
-export async function resizeJob(job: ControlledJob, size: Size, requester: Requester): Promise<void> {
+/** Records a new size, requested by the owner or by a program in the job. A policy can deny growth. */
+export async function resizeJob(job: ControlledJob, size: Size, requester: Requester, ports: ControllerPorts): Promise<void> {
   if (job.view.description.array) throw new RoostError('CONFLICT', 'array elements cannot be resized')
-  if (await job.append((view) => resized(view, size, requester))) job.wakeAll()
+  const isChanged = await job.append((view) => {
+    const event = resized(view, size, requester)
+    if (event?.type === 'resized' && event.missing > (view.growth?.count ?? 0))
+      new JobPolicy(ports, subjectOf({ ...view, size: runningUnits(view).length + event.missing })).require()
+    return event
+  })
+  if (isChanged) job.wakeAll()
 }
 
 /** Appends a user event to the job log. Returns the reason if the job does not accept it. */

@@ -186,7 +186,7 @@ export function orderOf(submission: Submission, owner: string, assignment: Assig
 }
 
 /** Returns whether a job selects GPU nodes by an attribute, label or name instead of requesting devices. */
-function usesUnallocatedGpus({ gpus, where, rank = '' }: JobDescription): boolean {
+export function usesUnallocatedGpus({ gpus, where, rank = '' }: JobDescription): boolean {
   return gpus === undefined && /gpu|cuda|nvidia|rocm/i.test(`${where} ${rank}`)
 }
 

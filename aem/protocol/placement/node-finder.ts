@@ -11,7 +11,8 @@ import {
   type Leadership,
   type JobPorts,
 } from '../ports/index.ts'
-import { arranged, unarrangedText, volumeInputsOf, environmentRank, type JobDescription } from '../jobspec/index.ts'
+import { arranged, unarrangedText, volumeInputsOf, environmentRank } from '../jobspec/index.ts'
+import { AllowedNodes, JobPolicy, subjectOf } from '../policy/index.ts'
 import { CandidateCache } from './candidate-cache.ts'
 import { hasLargeFolder } from './folder-locality.ts'
 import { InputLocality, nearestFirst, ranksByInput } from './input-locality.ts'
@@ -39,6 +40,8 @@ const ARRANGED_COUNT = 200
 const CHOSEN_COUNT = 50
 /** How many nodes with the same name are checked when looking for a migration target. */
 const SAME_NAME_COUNT_MAX = 16
+/** How long to avoid a node that denied a job against the forecast. Its copy of the policy may be a moment behind. */
+const POLICY_AVOID_MS = 3_000
 
 export interface PlacerPorts extends ReservedNodesPorts, Pick<JobPorts, 'misfitOf'> {
   readonly blocklist: Pick<NodeBlocklist, 'avoided'>
@@ -67,9 +70,19 @@ export class NodeFinder {
     this.candidates = new CandidateCache(context.runtime)
   }
 
+  policyOf({ view }: ControlledJob): JobPolicy {
+    return new JobPolicy(this.#ports, subjectOf(view))
+  }
+
+  /** Returns the key under which a search is cached. Jobs share it only if policies treat them alike. */
+  cacheKey(job: ControlledJob, where: string = whereOf(job.view.description)): string {
+    return where + this.policyOf(job).classKey
+  }
+
   async findFor(job: ControlledJob): Promise<Found> {
     const { attached, reserve, reservation } = job.view.description
-    if (attached) return [this.#leadership.origin]
+    const { origin } = this.#leadership
+    if (attached) return (this.#ports.policy && (await this.policyOf(job).denialOn({ id: origin }))) ?? [origin]
     if (reserve) return this.reserved.free(job)
     return reservation === undefined ? this.#find(job) : this.reserved.within(job)
   }
@@ -78,9 +91,10 @@ export class NodeFinder {
    * Returns the cached reason why a similar job just found no capacity. Only new jobs use it, because a waiting job is
    * woken when capacity may have changed.
    */
-  knownShortage({ view }: ControlledJob): string | undefined {
+  knownShortage(job: ControlledJob): string | undefined {
+    const { view } = job
     return view.state === 'submitted' && takesAnyNode(view)
-      ? this.candidates.shortage(whereOf(view.description))
+      ? this.candidates.shortage(this.cacheKey(job))
       : undefined
   }
 
@@ -90,7 +104,8 @@ export class NodeFinder {
     const { envFrom, arrangement } = description
     const rank = description.rank ?? (envFrom && environmentRank(job.view.owner, envFrom))
     const { count, countMin, taken } = shortfallOf(job.view)
-    const { nodes, blocklist } = this.#ports
+    const { blocklist } = this.#ports
+    const nodes = new AllowedNodes(this.#context, this.#ports, job.view)
     const unwilling = this.#avoidedBy(job)
     const unfit = new Set([...taken, ...unwilling])
     const { from: left = [], to } = job.view.checkpoints?.move ?? {}
@@ -107,16 +122,16 @@ export class NodeFinder {
       if (
         bad.size > 0 &&
         answer.candidates.length < countMin &&
-        !(await this.#hasEnoughNodes(description, countMin, except))
+        !(await this.#hasEnoughNodes(job, countMin, except))
       )
         answer = await nodes.find(query, { timeoutMs: FIND_MS, except: unfit })
       const counts = { takenCount: taken.size, unwillingCount: unwilling.size, badCount: bad.size }
-      let shortage = answer.candidates.length < countMin ? shortageOf(count, answer, counts) : undefined
+      let shortage = answer.candidates.length < countMin ? nodes.explain(shortageOf(count, answer, counts)) : undefined
       if (shortage !== undefined && this.#ports.misfitOf && taken.size === 0)
         shortage = (await this.#ports.misfitOf({ ...description, nodes: countMin })) ?? shortage
       if (takesAnyNode(job.view) && !asksForLive(description) && unwilling.size === 0)
         this.candidates.note(
-          query.where,
+          this.cacheKey(job, query.where),
           answer.candidates.map(({ id }) => id),
           shortage,
         )
@@ -127,7 +142,7 @@ export class NodeFinder {
         const free = `${count} nodes requested, ${answer.candidates.length} available`
         return `${free}; ${unarrangedText(answer.candidates, countMin, arrangement!)}`
       }
-      const isFirst = to !== undefined && (found.includes(to) || (!arrangement && (await this.#isFit(to, query))))
+      const isFirst = to !== undefined && (found.includes(to) || (!arrangement && (await this.#isFit(to, query, nodes))))
       return isFirst ? [to, ...found.filter((id) => id !== to)] : found
     } catch (thrown) {
       if (isStopping(thrown)) throw thrown
@@ -146,14 +161,15 @@ export class NodeFinder {
     const unfit = new Set([...taken, ...this.#avoidedBy(job), ...(checkpoints?.move?.from ?? [])])
     const except = new Set([...unfit, ...this.#ports.blocklist.avoided.keys()])
     const isLikeOthers = takesAnyNode(job.view) && !wasTried
-    const known = isLikeOthers ? this.candidates.nodes(sized).filter((node) => !except.has(node)) : []
+    const known = isLikeOthers ? this.candidates.nodes(this.cacheKey(job, sized)).filter((node) => !except.has(node)) : []
     if (known.length > 0) return shuffle(known, rng)
     const query = {
       count: count + (arrangement ? ARRANGED_COUNT : DRAWN_COUNT),
       ...(rank !== undefined && { rank }),
     }
+    const allowed = new AllowedNodes(this.#context, this.#ports, job.view)
     const find = async (text: string, but: ReadonlySet<PeerId>): Promise<FindAnswer['candidates']> =>
-      (await this.#ports.nodes.find({ ...query, where: text }, { timeoutMs: FIND_MS, except: but })).candidates
+      (await allowed.find({ ...query, where: text }, { timeoutMs: FIND_MS, except: but })).candidates
     let candidates = await find(sized, except)
     if (candidates.length < count && except.size > unfit.size) candidates = await find(sized, unfit)
     // A node may be configured to offer more than its hardware has.
@@ -164,14 +180,15 @@ export class NodeFinder {
     const places = this.#queues.get(job)
     const queuedFirst = inOrder.toSorted((one, other) => Number(places.has(other.id)) - Number(places.has(one.id)))
     const nodes = this.#arranged(job, queuedFirst, count).map(({ id }) => id)
-    if (isLikeOthers) this.candidates.note(sized, nodes)
+    if (isLikeOthers) this.candidates.note(this.cacheKey(job, sized), nodes)
     return nodes
   }
 
   /** Returns whether `count` nodes could run the job, now or once they are free. */
-  async #hasEnoughNodes(description: JobDescription, count: number, except: ReadonlySet<PeerId>): Promise<boolean> {
-    const query = { where: largeEnough(eligibleWhere(description), description), count }
-    return (await this.#ports.nodes.find(query, { timeoutMs: FIND_MS, except })).candidates.length >= count
+  async #hasEnoughNodes({ view }: ControlledJob, count: number, except: ReadonlySet<PeerId>): Promise<boolean> {
+    const query = { where: largeEnough(eligibleWhere(view.description), view.description), count }
+    const nodes = new AllowedNodes(this.#context, this.#ports, view)
+    return (await nodes.find(query, { timeoutMs: FIND_MS, except })).candidates.length >= count
   }
 
   /** Orders candidates by `spread` or `pack`. Returns too few if the constraint cannot be met. */
@@ -185,17 +202,17 @@ export class NodeFinder {
   }
 
   /** Returns whether a specific node matches a query. */
-  async #isFit(node: PeerId, { where }: { readonly where: string }): Promise<boolean> {
+  async #isFit(node: PeerId, { where }: { readonly where: string }, nodes: AllowedNodes): Promise<boolean> {
     const name = this.#ports.nodes.get(node)?.attributes?.['Name']
     if (typeof name !== 'string') return false
     const query = { where: `(${where}) && Name == ${JSON.stringify(name)}`, count: SAME_NAME_COUNT_MAX }
-    const { candidates } = await this.#ports.nodes.find(query, { timeoutMs: FIND_MS })
+    const { candidates } = await nodes.find(query, { timeoutMs: FIND_MS })
     return candidates.some(({ id }) => id === node)
   }
 
-  avoid(job: ControlledJob, node: PeerId): void {
+  avoid(job: ControlledJob, node: PeerId, { isPolicy }: { readonly isPolicy?: boolean }): void {
     const avoided = this.#avoided.get(job) ?? new Map<PeerId, number>()
-    this.#avoided.set(job, avoided.set(node, this.#context.runtime.nowMs + AVOID_MS))
+    this.#avoided.set(job, avoided.set(node, this.#context.runtime.nowMs + (isPolicy ? POLICY_AVOID_MS : AVOID_MS)))
   }
 
   isAvoided(job: ControlledJob, node: PeerId): boolean {

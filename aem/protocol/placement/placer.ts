@@ -5,7 +5,7 @@ import type { Decision, ControlledJob } from '../log/index.ts'
 import { isActive, isGrowing, shortfallOf, type QueuePlace } from '../model/index.ts'
 import { isStopping, retryForever, type JobContext, type Leadership } from '../ports/index.ts'
 import { NodeFinder, type PlacerPorts } from './node-finder.ts'
-import { asksForLive, takesAnyNode, whereOf } from './node-query.ts'
+import { asksForLive, takesAnyNode } from './node-query.ts'
 import { decided, joined, moved, rejected, type PlacementGroup } from './placement-events.ts'
 import { RemoteQueues } from './remote-queues.ts'
 import { isFound } from './reserved-nodes.ts'
@@ -48,6 +48,8 @@ export class Placer {
 
   /** Makes one attempt to place or grow a job. Returns the reason if the job must wait. */
   async attempt(job: ControlledJob): Promise<string | undefined> {
+    const denial = this.#ports.policy && (await this.#applyPolicy(job))
+    if (denial !== undefined) return denial
     const offers = this.#queues.offersTo(job)
     if (offers.length === 0) {
       const shortage = this.#finder.knownShortage(job)
@@ -69,12 +71,23 @@ export class Placer {
     return reason
   }
 
+  /** Leaves the queues of nodes that policies no longer allow. Returns the reason if they allow no node at all. */
+  async #applyPolicy(job: ControlledJob): Promise<string | undefined> {
+    const policy = this.#finder.policyOf(job)
+    const queuedAt = [...this.#queues.get(job).keys()].map((id) => ({ id }))
+    // The other queues are checked when they make an offer, so that a slow node does not delay this one.
+    const offers = this.#queues.offersTo(job)
+    const asked = offers.length > 0 ? queuedAt.filter(({ id }) => offers.includes(id)) : queuedAt
+    if (asked.length > 0) this.#queues.lose(job, [...(await policy.denialsOn(asked)).keys()])
+    return policy.denial
+  }
+
   /** Tries a cached candidate for a job that has not been tried before. Returns false if a search is needed. */
   async #placeFromCache(job: ControlledJob): Promise<boolean> {
     if (this.#singles.has(job) || !takesAnyNode(job.view)) return false
     return this.#finder.candidates.fill(
-      whereOf(job.view.description),
-      async (node) => !this.#finder.isAvoided(job, node) && (await this.#placeSingle(job, [node])) === undefined,
+      this.#finder.cacheKey(job),
+      async (node) => !this.#finder.isAvoided(job, node) && this.#finder.policyOf(job).denialOn({ id: node }) === undefined && (await this.#placeSingle(job, [node])) === undefined,
     )
   }
 
@@ -115,7 +128,7 @@ export class Placer {
       }
       single.node = undefined
       if (refusal.isOver || !refusal.isAnswer) single.next = group.attempt + 1
-      if (refusal.isPermanent) this.#finder.avoid(job, node)
+      if (refusal.isPermanent) this.#finder.avoid(job, node, refusal)
       if (!refusal.isAnswer) this.#workers.release(job, group, [node], 'the node did not confirm the unit')
       refusals.push(`${this.#context.nameOf(node)}: ${refusal.reason}`)
     }
@@ -253,8 +266,11 @@ export class Placer {
   async queue(job: ControlledJob, restMs: number): Promise<boolean> {
     const { description } = job.view
     if (this.#queues.isFresh(job)) return true
+    const policy = this.#finder.policyOf(job)
+    if (policy.denial !== undefined) return false
     if (description.reserve || description.reservation !== undefined) return false
     if (description.attached) {
+      if (policy.denialOn({ id: this.#leadership.origin }) !== undefined) return false
       await this.#queues.join(job, [this.#leadership.origin], restMs)
       return this.#queues.isQueued(job)
     }

@@ -2,7 +2,7 @@ import { Semaphore, shuffle, type PeerId } from '../../../overlay/index.ts'
 import { FIND_MS, REPLACE_MS, shorten, utcText, type JobId } from '../base/index.ts'
 import type { ControlledJob } from '../log/index.ts'
 import { isFinal, shortfallOf, runningUnits, type ReservationView } from '../model/index.ts'
-import { isStopping, reasonOf, type JobContext, type NodesPort, type JobPorts } from '../ports/index.ts'
+import { isStopping, reasonOf, type JobContext, type JobPorts, type NodesPort } from '../ports/index.ts'
 import {
   arranged,
   requirementOf,
@@ -15,8 +15,9 @@ import {
   type Span,
 } from '../jobspec/index.ts'
 import { conditionsOf, wantedOf } from '../why/index.ts'
+import { AllowedNodes, JobPolicy, subjectOf } from '../policy/index.ts'
 
-export interface ReservedNodesPorts extends Pick<JobPorts, 'heirOf'> {
+export interface ReservedNodesPorts extends Pick<JobPorts, 'heirOf' | 'policy'> {
   readonly nodes: NodesPort
   /** Looks up a reservation. Rejects if its controller is unreachable. */
   readonly reservationOf: (jobId: JobId) => Promise<ReservationView>
@@ -70,10 +71,11 @@ export class ReservedNodes {
     const { count, countMin } = shortfallOf(job.view)
     const query = { where: requirementOf(description), count: ASKED_COUNT_MAX, ...(rank !== undefined && { rank }) }
     const except = new Set(runningUnits(job.view).map(({ node }) => node!))
-    const { candidates, rejections } = await this.#ports.nodes.find(query, { timeoutMs: FIND_MS, except })
+    const allowed = new AllowedNodes(this.#context, this.#ports, job.view)
+    const { candidates, rejections } = await allowed.find(query, { timeoutMs: FIND_MS, except })
     const silentCount = rejections.filter(({ reason }) => reason === 'silent').length
     if (candidates.length < countMin) {
-      const reason = `${nodesText(countMin)} requested, ${candidates.length} reachable and matching \`where\``
+      const reason = allowed.explain(`${nodesText(countMin)} requested, ${candidates.length} reachable and matching \`where\``)
       return candidates.length + silentCount < countMin ? refused(reason) : reason
     }
     const free = await this.#freeOf(job, candidates, { span, countMin })
@@ -86,9 +88,13 @@ export class ReservedNodes {
     return job.view.placement === 'placed' ? reason : refused(reason)
   }
 
-  /** Returns a reservation's current nodes if all of them are free in another period. */
+  /** Returns a reservation's current nodes if all of them are free in another period. Throws `DENIED` if a policy forbids it. */
   async stay(job: ControlledJob, span: Span): Promise<Found> {
     const nodes = runningUnits(job.view).map(({ node }) => ({ id: node! }))
+    if (this.#ports.policy) {
+ const policy = new JobPolicy(this.#ports, subjectOf({ ...job.view, reserved: span }))
+ await Promise.all(nodes.map(async (node) => policy.requireOn(node)))
+}
     const free = await this.#freeOf(job, nodes, { span, countMin: nodes.length })
     return isFound(free) ? free.map(({ id }) => id) : free
   }
@@ -118,8 +124,10 @@ export class ReservedNodes {
       return !attributes || conditions.every((condition) => condition.holds(attributes, this.#context.runtime))
     }
     const kept = reservation.units.filter(({ state, isGivenBack }) => state === 'running' && !isGivenBack)
-    const fitting = kept.map(({ node }) => node!).filter((node) => !taken.has(node) && isFit(node))
-    const reason = `${nodesText(countMin)} requested, ${fitting.length} matching in its reservation`
+    let fitting = kept.map(({ node }) => node!).filter((node) => !taken.has(node) && isFit(node))
+    const allowed = new AllowedNodes(this.#context, this.#ports, job.view)
+    if (this.#ports.policy) fitting = (await allowed.filter(fitting.map((id) => ({ id })))).map(({ id }) => id)
+    const reason = allowed.explain(`${nodesText(countMin)} requested, ${fitting.length} matching in its reservation`)
     if (fitting.length < countMin) return reason
     const { arrangement = {} } = description
     const inOrder = shuffle(fitting, rng).map((id) => ({ id, attributes: this.#ports.nodes.get(id)?.attributes ?? {} }))

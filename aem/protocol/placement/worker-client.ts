@@ -1,4 +1,4 @@
-import { asRoostError, Semaphore, shuffle, type PeerId } from '../../../overlay/index.ts'
+import { asRoostError, isPolicyDenial, Semaphore, shuffle, type PeerId } from '../../../overlay/index.ts'
 import { HOLD_MS, shorten, unitIdOf } from '../base/index.ts'
 import type { ControlledJob } from '../log/index.ts'
 import { absentUnits, shortfallOf, savedStateOf, type JobReply, type JobRequest } from '../model/index.ts'
@@ -97,7 +97,7 @@ export class WorkerClient {
         const { refusal, isLeased } = await this.confirm(job, group, { index, node, peers })
         if (isLeased) leased.add(index)
         if (refusal === undefined) return void units.push(index)
-        if (refusal.isPermanent) this.#finder.avoid(job, node)
+        if (refusal.isPermanent) this.#finder.avoid(job, node, refusal)
         if (refusal.isPermanent || tries === CONFIRM_TRIES)
           reason ??= `${this.#context.nameOf(node)} did not confirm: ${refusal.reason}`
       }
@@ -181,6 +181,7 @@ export class WorkerClient {
       return {
         reason: `${reasonOf(thrown)} (${code})`,
         isPermanent: !TRANSIENT_CODES.has(code),
+        isPolicy: isPolicyDenial(thrown),
         isAnswer: false,
         isOver: false,
       }
@@ -198,6 +199,8 @@ interface Refusal {
   readonly reason: string
   /** Whether a retry would fail too, for example because the signature is rejected. */
   readonly isPermanent: boolean
+  /** Whether a policy denied the request. */
+  readonly isPolicy?: boolean
   /** Whether the worker replied, so that the request certainly had no effect. */
   readonly isAnswer: boolean
   /** Whether the worker knows this unit id as already ended. */

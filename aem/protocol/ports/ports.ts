@@ -1,4 +1,4 @@
-import type { Attributes, PeerId, Plain, Runtime, GpuDevice } from '../../../overlay/index.ts'
+import type { Attributes, PeerId, PlacementPolicy, Plain, Runtime, GpuDevice } from '../../../overlay/index.ts'
 import type { JobId } from '../base/index.ts'
 import type { JobDescription } from '../jobspec/index.ts'
 import type {
@@ -36,6 +36,8 @@ export interface JobPorts {
   readonly check: CheckStatement
   /** Returns the member to whom a member's jobs have been handed, if any. */
   readonly heirOf?: (member: string) => string | undefined
+  /** Decides who may run what on which node. Default: nothing is forbidden. */
+  readonly policy?: PlacementPolicy | undefined
   /** Returns whether this node stores a job's log, regardless of which node controls it. */
   readonly keeps?: (jobId: JobId) => Promise<boolean>
   /** Returns the replicas of an origin's job log, if this node is one of them. */

@@ -37,7 +37,7 @@ export function groupVerdicts(verdicts: readonly Verdict[], conditions: readonly
 function keyOf({ kind, failed, text, node, gpuShortfall }: Verdict): string {
   if (gpuShortfall !== undefined) return gpuShortfall
   if (kind === 'condition') return `condition ${failed[0]}`
-  if (kind === 'refused') return `refused ${node.refusal?.reason}`
+  if (kind === 'refused') return `refused ${node.denial ?? node.refusal?.reason}`
   return kind === 'unreachable' || kind === 'draining' || kind === 'reserved' ? `${kind} ${text}` : kind
 }
 
@@ -48,7 +48,7 @@ function textOf(members: readonly Verdict[], conditions: readonly Condition[]): 
   if (first.kind === 'busy') return `busy: ${first.gpuShortfall ?? 'not enough free resources'}`
   if (first.kind === 'avoided') return 'blocklisted: several jobs in a row failed within seconds'
   if (first.kind === 'too-small') return 'too small for a unit, even when idle'
-  if (first.kind === 'refused') return `refused: ${first.node.refusal!.reason}`
+  if (first.kind === 'refused') return first.node.denial ?? `refused: ${first.node.refusal!.reason}`
   return first.text
 }
 

@@ -35,7 +35,7 @@ export function talliesOf(verdicts: readonly Verdict[], conditions: readonly Con
     return {
       condition: text,
       failedCount: failed.length,
-      failedAloneCount: failed.filter((verdict) => verdict.failed.length === 1 && verdict.node.hasAnswered).length,
+      failedAloneCount: failed.filter((verdict) => verdict.failed.length === 1 && verdict.node.hasAnswered && !verdict.node.denial).length,
     }
   })
 }
@@ -71,6 +71,8 @@ export function headlineOf(
   },
 ): string {
   if (verdicts.length === 0) return 'no known node could run it'
+  const denial = verdicts[0]?.node.denial
+  if (denial !== undefined && verdicts.every(({ node }) => node.denial === denial)) return denial
   const matching = verdicts.filter(isMatching)
   if (matching.length < wanted.nodes) {
     const shortfall = shortfallOf(verdicts, conditions, { matchingCount: matching.length, wanted, coverage })
@@ -91,8 +93,8 @@ export function headlineOf(
 }
 
 /** Returns whether a node meets the job's requirements, even if it is unavailable now. */
-export function isMatching({ kind }: Verdict): boolean {
-  return MATCHING_KINDS.has(kind)
+export function isMatching({ kind, node }: Verdict): boolean {
+  return MATCHING_KINDS.has(kind) && node.denial === undefined
 }
 
 const MATCHING_KINDS: ReadonlySet<VerdictKind> = new Set(['free', 'reserved', 'busy', 'refused', 'draining', 'avoided'])
@@ -125,10 +127,19 @@ export function shortfallOf(
   if (count('unreachable') > 0) parts.push(`${count('unreachable')} that may match cannot be reached`)
   if (count('too-small') > 0)
     parts.push(`${countText(count('too-small'), 'node is', 'nodes are')} too small for a unit`)
+  parts.push(...denialTexts(verdicts))
   const isSplit = parts.length === 1 && matchingCount === 0 && conditions.length > 1
   if (isSplit) parts.push('each condition is met by some node, but no node meets them all')
   if (!coverage.isWhole) parts.push(`only a sample of ${coverage.nodesCount} nodes was checked`)
   return parts.join('; ')
+}
+
+/** Describes the nodes that meet the job's conditions but are excluded by a policy. */
+function denialTexts(verdicts: readonly Verdict[]): string[] {
+  const denied = verdicts.filter(({ kind, node }) => kind === 'refused' && node.denial !== undefined)
+  return [...Map.groupBy(denied, ({ text }) => text)]
+    .slice(0, UNMET_SHOWN_MAX)
+    .map(([text, { length }]) => `${countText(length, 'node')} excluded: ${text}`)
 }
 
 /** The maximum number of unsatisfiable conditions named in the headline. */

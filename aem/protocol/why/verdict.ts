@@ -20,6 +20,8 @@ export interface NodeFacts {
   readonly report?: CapacityReport
   /** The job's position and estimated start, if it is in this node's queue. */
   readonly queued?: { readonly aheadCount: number; readonly startInMs?: number | undefined }
+  /** Why a policy forbids the job on this node. */
+  readonly denial?: string | undefined
   /** The node's latest refusal of this job. */
   readonly refusal?: { readonly reason: string; readonly agoMs: number }
   /** If the node is blocklisted: the number of failed jobs and the time remaining. */
@@ -35,7 +37,7 @@ export interface NodeFacts {
  * - `avoided`: it is blocklisted.
  * - `reserved`: its resources are reserved now, or before the unit ends.
  * - `busy`: its resources are in use.
- * - `refused`: it rejected the job.
+ * - `refused`: it rejected the job, or a policy forbids the job there.
  * - `free`: nothing prevents it.
  */
 export const VERDICT_KINDS = [
@@ -77,6 +79,7 @@ export function verdictOf(
   const about = { node, failed }
   const [first] = failed
   if (first !== undefined) return { ...about, kind: 'condition', text: conditionText(conditions[first]!, node) }
+  if (node.denial !== undefined) return { ...about, kind: 'refused', text: node.denial }
   if (!node.hasAnswered) return { ...about, kind: 'unreachable', text: UNREACHABLE[node.state] }
   const maintenance = maintenanceText(node.attributes, wanted)
   if (maintenance !== undefined) return { ...about, kind: 'draining', text: maintenance }

@@ -2,6 +2,7 @@ import { RoostError, type PeerId } from '../../../overlay/index.ts'
 import { EVENTS_COUNT_MAX, unitIdOf, type UnitExit, type UnitId } from '../base/index.ts'
 import type { Assignment, JobReply, UnitOrder } from '../model/index.ts'
 import { inBackground, retryForever, type JobPorts, type JobContext, type RemovalDeadline } from '../ports/index.ts'
+import { authorizeOrder } from '../policy/index.ts'
 import { ControllerRegistry } from './controller-registry.ts'
 import { isWithheld, visibleEvents } from './eviction.ts'
 import { NodeResources } from './node-resources.ts'
@@ -137,7 +138,7 @@ export class UnitHost {
     }
   }
 
-  async #confirm(from: PeerId, unitId: UnitId, assignment: Assignment): Promise<JobReply> {
+  async #confirm(from: PeerId, unitId: UnitId, assignment: Assignment, isAllowed = false): Promise<JobReply> {
     await this.#confirming.get(unitId)?.catch(() => undefined)
     const known = this.#units.get(unitId)
     if (known) {
@@ -147,6 +148,9 @@ export class UnitHost {
     if (this.#isUnloaded(unitId)) return refused('the unit has ended')
     this.#registry.require(assignment.controller, from)
     const order = verifyOrder(assignment, this.#context.runtime, this.#ports)
+    const deciding = isAllowed ? undefined : authorizeOrder(order, this.#context.runtime.self, this.#ports)
+    // Anything may change while an authorisation program runs, so repeat the checks afterwards.
+    if (deciding) return deciding.then(() => this.#confirm(from, unitId, assignment, true))
     const claim = this.resources.claimOf(unitId)
     if (claim && !matchesClaim(claim, order))
       return refused('the owner, time limit or priority of the queue entry does not match the signed job')

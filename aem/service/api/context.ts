@@ -1,6 +1,6 @@
 import type { Crypto, PeerId } from '../../../overlay/index.ts'
 import type { BackEnd } from '../../execution/index.ts'
-import type { LogGroups, CheckStatement, JobAgent, JobPorts } from '../../protocol/index.ts'
+import type { LogGroups, CheckStatement, JobAgent, JobPolicy, JobPorts, JobView } from '../../protocol/index.ts'
 import type { DiskArchive, InputFiles } from '../../store/index.ts'
 import type { LogNotifier, ReadAccess, Reading } from '../http/index.ts'
 import type { ControllerClient, RemoteJobs } from '../peers/index.ts'
@@ -20,6 +20,7 @@ export interface ApiDependencies {
   readonly crypto: Pick<Crypto, 'hash'>
   readonly remoteJobs: RemoteJobs
   readonly sessions: ExecSessions
+  readonly policyOf: (job: Pick<JobView, 'owner' | 'description'>) => JobPolicy
   readonly sendsMail: boolean
   readonly misfitOf: JobPorts['misfitOf']
   /** Whether this node can access volumes. */

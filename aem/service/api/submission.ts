@@ -16,8 +16,9 @@ import type { FolderService } from '../folders/index.ts'
 import type { SubmittedForm } from '../http/index.ts'
 import type { ControllerClient } from '../peers/index.ts'
 import { replicateInputs } from '../staging/index.ts'
+import type { ApiDependencies } from './context.ts'
 
-export interface SubmitDependencies {
+export interface SubmitDependencies extends Pick<ApiDependencies, 'policyOf'> {
   readonly agent: JobAgent
   readonly inputs: InputFiles
   readonly folders: Pick<FolderService, 'keep'>
@@ -54,6 +55,7 @@ export async function submitJob(
   requireFeasible(description)
   const submitted = await agent.submitted(verified)
   if (submitted) return submitted
+  dependencies.policyOf({ owner: verified.owner, description }).require()
   // A job that resumes from a checkpoint finds its folder there.
   if (description.stage.snapshot && !description.checkpoint?.from)
     await dependencies.folders.keep(form.statement, dependencies.logGroups.replicasOf(origin))

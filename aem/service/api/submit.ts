@@ -61,6 +61,8 @@ export class SubmitApi {
       try {
         const leader = await logGroups.ownLeader()
         if (leader === self) return submitted(await submitJob(form, verified, this.#dependencies))
+        // The leader may have an older policy, or run a release that has none for jobs.
+        this.#dependencies.policyOf({ owner: verified.owner, description: verified.submission.description }).require()
         const init = { method: 'POST', body: formOf(form) }
         const inTime = AbortSignal.any([signal, AbortSignal.timeout(LEADER_REQUEST_MS)])
         const response = await controllers.ask(leader, '/jobs', { ...init, signal: inTime })

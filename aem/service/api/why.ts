@@ -3,6 +3,7 @@ import { RoostError, type PeerId } from '../../../overlay/index.ts'
 import {
   explain,
   isGrowing,
+  type JobPolicy,
   shortfallOf,
   longestOf,
   parseCapacityReport,
@@ -35,7 +36,7 @@ import {
   type Why,
 } from '../http/index.ts'
 import type { ControllerClient } from '../peers/index.ts'
-import type { ApiRequest } from './context.ts'
+import type { ApiDependencies, ApiRequest } from './context.ts'
 import type { JobApi } from './jobs.ts'
 import type { LocalUnitApi } from './local-units.ts'
 
@@ -61,6 +62,7 @@ const WHY_BYTES_MAX = 4_194_304
 
 export interface WhyDependencies {
   readonly self: PeerId
+  readonly policyOf: ApiDependencies['policyOf']
   readonly nodes: Host['nodes']
   readonly runtime: Host['runtime']
   readonly agent: Pick<
@@ -103,13 +105,14 @@ export class JobExplainer {
       return whySchema.parse(await boundedJson(response, WHY_BYTES_MAX))
     }
     const view = await agent.find(id)
+    const policy = this.#dependencies.policyOf(view)
     const job = { id, state, reason }
     const pause =
       view.reserved || view.description.attached ? undefined : describePause(view.units, (node) => nodes.get(node))
     const status = pause ?? describeStatus(view, (node) => nodes.get(node)?.name || node)
     if (status !== undefined && isGrowing(view)) {
       const shortfall = shortfallOf(view)
-      const explained = await this.#explain(view.description, call, { jobId: id, shortfall })
+      const explained = await this.#explain(view.description, call, { jobId: id, shortfall, policy })
       const wanted = `${shortfall.count} more ${shortfall.count === 1 ? 'unit' : 'units'} requested`
       return { job, ...whyOf({ ...explained, headline: `${status}; ${wanted}: ${explained.headline}` }) }
     }
@@ -121,13 +124,15 @@ export class JobExplainer {
         ...(wait && 'activity' in wait && wait),
       }
     }
-    return { job, ...whyOf(await this.#explain(view.description, call, { jobId: id, shortfall: shortfallOf(view) })) }
+    return { job, ...whyOf(await this.#explain(view.description, call, { jobId: id, shortfall: shortfallOf(view), policy })) }
   }
 
   /** Explains a description that has not been submitted. Requests from peers are denied. */
   async ofDescription(raw: unknown, call: ApiRequest): Promise<Why> {
     if (call.caller.via === 'peer') throw new RoostError('DENIED', 'send this request to your local node')
-    return whyOf(await this.#explain(readDescription(raw), call))
+    const [description, owner] = [readDescription(raw), call.caller.member?.id]
+    const policy = owner === undefined ? undefined : this.#dependencies.policyOf({ owner, description })
+    return whyOf(await this.#explain(description, call, { policy }))
   }
 
   /** Returns the attributes of the nodes that run jobs, with the `Cores` and `Memory` that they offer to jobs. */
@@ -189,14 +194,16 @@ export class JobExplainer {
   async #explain(
     description: JobDescription,
     { signal }: ApiRequest,
-    { jobId, shortfall }: { readonly jobId?: JobId; readonly shortfall?: Shortfall } = {},
+    { jobId, shortfall, policy }: { readonly policy: JobPolicy | undefined; readonly jobId?: JobId; readonly shortfall?: Shortfall },
   ): Promise<Explained> {
     if (this.#underWayCount >= AT_ONCE_MAX)
       throw new RoostError('BUSY', 'too many `why` requests are in progress', { hint: 'try again in a few seconds' })
     this.#underWayCount++
     try {
       const { runtime } = this.#dependencies
-      const { facts, isWhole: isComplete } = await this.#look(description, { jobId, signal })
+      const { facts: seen, isWhole: isComplete } = await this.#look(description, { jobId, signal })
+      const denials = await policy?.denialsOn(seen.filter(({ hasAnswered }) => hasAnswered))
+      const facts = seen.map((node) => ({ ...node, denial: denials?.get(node.id) ?? policy?.denial }))
       const coverage = { nodesCount: facts.length, isWhole: isComplete }
       const first = explain(description, facts, { coverage, runtime, shortfall })
       const asked = ['busy', 'free'].flatMap((wanted) =>

@@ -18,9 +18,6 @@ export const actions = {
   resumeNode: async () => (await import('./offer.ts')).resumeNode,
   drainNode: async () => (await import('./maintenance.ts')).drainNode,
   undrainNode: async () => (await import('./maintenance.ts')).undrainNode,
-  showPolicy: async () => (await import('./policy.ts')).showPolicy,
-  setPolicy: async () => (await import('./policy.ts')).setPolicy,
-  clearPolicy: async () => (await import('./policy.ts')).clearPolicy,
   find: async () => (await import('./find.ts')).find,
   checkNet: async () => (await import('./net.ts')).checkNet,
   publishApplication: async () => (await import('./app.ts')).publishApplication,
@@ -37,5 +34,6 @@ export const actions = {
   completion: async () => (await import('./completion.ts')).completion,
 } satisfies Record<string, () => Promise<Action>>
 
+export const loadPolicyActions = (): Promise<typeof import('./policy.ts')> => import('./policy.ts')
 export const loadVoActions = (): Promise<typeof import('./vo.ts')> => import('./vo.ts')
 export const loadContextActions = (): Promise<typeof import('./context.ts')> => import('./context.ts')

@@ -55,6 +55,7 @@ beforeEach(() => {
 function serve(played: Partial<ApplicationSurface>): void {
   applications = { ...applications, ...played }
   surface = createSurface({
+    policies: {} as never,
     requireRole: () => {},
     vo: {} as never,
     lending: {} as never,

@@ -1,0 +1,3 @@
+export { AllowedNodes } from './allowed-nodes.ts'
+export { authorizeOrder, JobPolicy } from './job-policy.ts'
+export { requestOf, subjectOf, type PolicySubject } from './subject.ts'

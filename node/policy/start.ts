@@ -1,0 +1,33 @@
+import type { Log, Nodes } from '../../overlay/contract/index.ts'
+import type { DataDirectory } from '../data/index.ts'
+import type { Network } from '../net/index.ts'
+import type { PolicySurface } from '../surface/index.ts'
+import type { Vo } from '../vo/index.ts'
+import { ApplicationPolicy } from './application-policy.ts'
+import { PolicyExplainer } from './explainer.ts'
+import type { GridPolicy } from './grid-policy.ts'
+import { NodePolicy } from './node-policy.ts'
+import { PolicyDecisions } from './policy-decisions.ts'
+
+export interface Policies {
+  readonly placement: PolicyDecisions
+  readonly applications: ApplicationPolicy
+  readonly surface: PolicySurface
+}
+
+/** Loads this node's own policy, and connects it and the grid policy to those who consult them. */
+export async function startPolicies(
+  grid: GridPolicy,
+  { vo, network, nodes, data, log }: { vo: Vo; network: Network; nodes: Nodes; data: DataDirectory; log: Log },
+): Promise<Policies> {
+  const { members, roster } = vo
+  const own = new NodePolicy({ file: data.file('policy.json'), members, nodes, log, nowMs: () => network.runtime.nowMs })
+  await own.load()
+  const decisions = new PolicyDecisions({ grid, own, roster, nodes, network })
+  const explainer = new PolicyExplainer({ grid, decisions, members, nodes, requireAccess: (id) => vo.requireAccess(id) })
+  return {
+    placement: decisions,
+    applications: new ApplicationPolicy(network.self, grid, decisions),
+    surface: { explainer, own },
+  }
+}
