@@ -68,7 +68,10 @@ export interface SetupDependencies {
   /** The result of `probeHost`. Default: no capabilities. */
   readonly capabilities?: HostCapabilities
   /** Serves the job API on a Unix socket at `path`. If absent, units get no socket. */
-  readonly serveJob?: (path: string, job: { readonly id: string; readonly unit: UnitId; readonly owner: string }) => Promise<JobSocket>
+  readonly serveJob?: (
+    path: string,
+    job: { readonly id: string; readonly unit: UnitId; readonly owner: string },
+  ) => Promise<JobSocket>
 }
 
 /** Prepares a unit's environment, starts it, and releases its system resources. */
@@ -313,7 +316,8 @@ export class UnitSetup {
     if (serveJob === undefined) return undefined
     try {
       const { confinement } = unit
-      const serve = (path: string): Promise<JobSocket> => serveJob(path, { id: jobId, unit: unitId, owner: unit.order.owner })
+      const serve = (path: string): Promise<JobSocket> =>
+        serveJob(path, { id: jobId, unit: unitId, owner: unit.order.owner })
       unit.socket = await UnitSocket.open(unit.directory!, serve, {
         isSeparate: confinement !== undefined,
         path: before,

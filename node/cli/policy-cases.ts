@@ -14,12 +14,14 @@ export interface CaseLine extends PolicyCase {
 export function parseCases(content: string, file: string): CaseLine[] {
   const cases = content.split(/\r\n?|\n/).flatMap((text, index): CaseLine[] => {
     const line = index + 1
-    const fault = (message: string): RoostError => new RoostError('USAGE', `${file}:${line}: ${message}`, { hint: HINT, file, line })
+    const fault = (message: string): RoostError =>
+      new RoostError('USAGE', `${file}:${line}: ${message}`, { hint: HINT, file, line })
     const words = (text.match(WORD) ?? []).filter((word) => !word.startsWith('#'))
     if (words.includes('"')) throw fault('a quote is not closed')
     const [expect, member, action, ...rest] = words.map((word) => word.replaceAll('"', ''))
     if (expect === undefined) return []
-    if (expect !== 'allow' && expect !== 'deny' && expect !== 'depends') throw fault('a case starts with allow, deny or depends')
+    if (expect !== 'allow' && expect !== 'deny' && expect !== 'depends')
+      throw fault('a case starts with allow, deny or depends')
     if (member === undefined || action === undefined) throw fault('a case needs a member and an action')
     const { rule, ...attributes } = parseAttributes(rest, fault)
     return [{ line, text: words.join(' '), expect, member, action, attributes, ...(rule !== undefined && { rule }) }]

@@ -44,10 +44,19 @@ export function addGridPolicyCommands(vo: Command, lazily: Lazily, examples: Exa
   policy
     .command('explain')
     .description('show why a request is allowed or denied')
-    .addHelpText('after', examples('vo policy explain bob job.submit gpus=1 timeLimitSeconds=2h node=lab-3', 'vo policy explain bob fs.write name=archive owner=alice'))
+    .addHelpText(
+      'after',
+      examples(
+        'vo policy explain bob job.submit gpus=1 timeLimitSeconds=2h node=lab-3',
+        'vo policy explain bob fs.write name=archive owner=alice',
+      ),
+    )
     .argument('<member>', 'a name or id')
     .argument('<action>', 'job.submit, job.reserve, app.publish, app.connect, vo.invite, fs.read, fs.write, ...')
-    .argument('[attributes...]', 'NAME=VALUE for the resource; also node=, node.LABEL=, member.role= and member.groups=')
+    .argument(
+      '[attributes...]',
+      'NAME=VALUE for the resource; also node=, node.LABEL=, member.role= and member.groups=',
+    )
     .option('--file <file>', 'use this policy file instead of the policies in force')
     .action(lazily(load('explainPolicy')))
 }

@@ -13,6 +13,5 @@ export async function readTextFile(file: string, bytesMax: number): Promise<stri
     throw new RoostError('USAGE', `${file} cannot be read: ${(cause as Error).message}`, { cause })
   }
   const encoding = bytes[0] === 0xff ? 'utf-16le' : bytes[0] === 0xfe ? 'utf-16be' : 'utf-8'
-  return new TextDecoder(encoding)
-    .decode(bytes)
+  return new TextDecoder(encoding).decode(bytes)
 }

@@ -34,7 +34,15 @@ function requireMayConnect({ record, vo }: TunnelAccess): void {
 export async function connectToEndpoint(
   peer: PeerId,
   asked: unknown,
-  { published, vo, policy }: { readonly policy?: ApplicationPolicy; readonly published: readonly SignedApplicationRecord[]; readonly vo: string },
+  {
+    published,
+    vo,
+    policy,
+  }: {
+    readonly policy?: ApplicationPolicy
+    readonly published: readonly SignedApplicationRecord[]
+    readonly vo: string
+  },
 ): Promise<Socket> {
   const { name, instance, owner, endpoint } = parseTunnelRequest(asked)
   const signed = published.find(

@@ -180,7 +180,8 @@ class Listener {
 
   async #open({ publisher, request }: TunnelTarget, signal: AbortSignal): Promise<Duplex> {
     const { network, published } = this.#parts
-    if (publisher === network.self) return await connectToEndpoint(publisher, request, { ...this.#parts, published: published() })
+    if (publisher === network.self)
+      return await connectToEndpoint(publisher, request, { ...this.#parts, published: published() })
     return await network.openTunnel(publisher, request as unknown as Plain, signal)
   }
 

@@ -28,7 +28,11 @@ export class ApplicationPolicy {
       ...directory,
       publish: async (publication) => {
         const member = caller.job?.owner ?? publication.statement?.signer ?? caller.member?.id
-        await this.#require(member === undefined ? this.#usersOf(this.#self) : [member], 'app.publish', publication.name)
+        await this.#require(
+          member === undefined ? this.#usersOf(this.#self) : [member],
+          'app.publish',
+          publication.name,
+        )
         return directory.publish(publication)
       },
       resolve: async (name, options) => (await directory.resolve(name, options)).filter(isVisible),

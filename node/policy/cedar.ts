@@ -9,6 +9,18 @@ import { locationOf } from './policy-text.ts'
  */
 const PERMIT_ALL = 'permit (principal, action, resource);'
 
+/** Advice for common mistakes, by the engine's message. */
+const HINTS: readonly (readonly [RegExp, string])[] = [
+  [
+    /attribute .* on entity type `Member`/,
+    'write principal == Member::"NAME", principal in Role::"admin" or principal in Group::"NAME"',
+  ],
+  [
+    /the types (Group|Member|Role)\b.* not compatible/,
+    'a list holds one type; write: principal in Role::"admin" || principal in Group::"NAME"',
+  ],
+]
+
 type Answer = { type: 'success' } | { type: 'failure'; errors: Engine.DetailedError[] }
 
 /**
@@ -24,14 +36,18 @@ export class Cedar {
     unwrap(() => this.#engine.checkParsePolicySet({ staticPolicies: text }), text)
   }
 
-  /** Checks names and types against a schema. */
-  validate(text: string, schema: string): void {
-    const { validationErrors } = unwrap(() => this.#engine.validate({ schema, policies: { staticPolicies: text } }))
+  /** Checks names and types against a schema, and returns the lines of the rules that can never match. */
+  validate(text: string, schema: string): number[] {
+    const { validationErrors, validationWarnings } = unwrap(() =>
+      this.#engine.validate({ schema, policies: { staticPolicies: text } }),
+    )
     // The errors come in no fixed order. An unknown name is the likely cause of any others.
     const [first] = validationErrors
       .map(({ error }) => invalid(error, text))
       .sort((one, other) => rankOf(one) - rankOf(other) || one.message.localeCompare(other.message))
     if (first) throw first
+    const impossible = validationWarnings.filter(({ error }) => error.message.includes('impossible'))
+    return impossible.flatMap(({ error }) => invalid(error, text).line ?? [])
   }
 
   parseRule(rule: string): Engine.PolicyJson {
@@ -76,9 +92,7 @@ function unwrap<Result extends Answer>(work: () => Result, text?: string): Resul
 }
 
 function invalid({ message, help, sourceLocations: [at] = [] }: Engine.DetailedError, text?: string): RoostError {
-  const hint = /attribute .* on entity type `Member`/.test(message)
-    ? 'write principal == Member::"NAME", principal in Role::"admin" or principal in Group::"NAME"'
-    : (help ?? at?.label)
+  const hint = HINTS.find(([pattern]) => pattern.test(message))?.[1] ?? help ?? at?.label
   // Cedar's offsets are in bytes.
   const location = at && text && locationOf(text, Buffer.from(text).subarray(0, at.start).toString().length)
   return new RoostError(

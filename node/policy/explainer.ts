@@ -79,16 +79,28 @@ export class PolicyExplainer {
       ...(role !== undefined && { role }),
       ...(groups !== undefined && { groups: parseList(groups) }),
     }
-    const { labels = [], given = [] } = Object.groupBy(Object.entries(rest), ([key]) => key.startsWith('node.') ? 'labels' : 'given')
+    const { labels = [], given = [] } = Object.groupBy(Object.entries(rest), ([key]) =>
+      key.startsWith('node.') ? 'labels' : 'given',
+    )
     const request = sampleRequest({ member: member.id, action, given: Object.fromEntries(given) }, schema, (other) =>
       other === name ? member.id : members.resolve(other).id,
     )
     const profileOf: Question['profileOf'] = (id) => (id === member.id ? member : grid.profileOf(id))
     if (nodeName === undefined && labels.length === 0) return { request, profileOf, isHypothetical, machine: undefined }
     if (!isNodeAction(action)) throw new RoostError('USAGE', `${action} does not depend on a node`)
-    const machine = nodeName === undefined ? undefined : resolveName(nodeName, nodes.list().filter(({ state }) => state !== 'left'), 'node')
+    const machine =
+      nodeName === undefined
+        ? undefined
+        : resolveName(
+            nodeName,
+            nodes.list().filter(({ state }) => state !== 'left'),
+            'node',
+          )
     const added = Object.fromEntries(labels.map(([key, value]) => [key.slice('node.'.length), value]))
-    const node = decisions.profileOf({ id: machine?.id ?? '', attributes: withLabels(machine?.attributes ?? {}, added) })
+    const node = decisions.profileOf({
+      id: machine?.id ?? '',
+      attributes: withLabels(machine?.attributes ?? {}, added),
+    })
     return { request, profileOf, node, isHypothetical, machine }
   }
 
@@ -99,7 +111,9 @@ export class PolicyExplainer {
       const { code, message } = asRoostError(thrown)
       if (code !== 'MEMBER_NOT_FOUND') throw thrown
       if (mayBeUnknown) return { id: name, name, role: 'member', groups: [] }
-      throw new RoostError(code, message, { hint: 'for someone who has not joined, add member.role=member or member.groups=GROUP' })
+      throw new RoostError(code, message, {
+        hint: 'for someone who has not joined, add member.role=member or member.groups=GROUP',
+      })
     }
   }
 }

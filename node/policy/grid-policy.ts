@@ -146,7 +146,10 @@ export class GridPolicy implements Omit<Policy, 'demand'> {
   #update(): void {
     const { vo, log } = this.#dependencies
     const signed = vo.admin.isFounderInCharge ? this.#signedPolicy : undefined
-    const { edition, text, names } = vo.roster.view.policy ?? { edition: signed?.edition ?? 0, text: signed?.policy ?? '' }
+    const { edition, text, names } = vo.roster.view.policy ?? {
+      edition: signed?.edition ?? 0,
+      text: signed?.policy ?? '',
+    }
     if (edition !== this.#edition || text !== this.#rules.source.text) {
       this.#edition = edition
       this.#rules = new ActiveRules({ text, names }, 'grid')

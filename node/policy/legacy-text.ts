@@ -5,7 +5,8 @@ import type { RuleSet } from './rule-set.ts'
 import { isLaterTerm } from './schema.ts'
 import { vocabularyOf } from './vocabulary.ts'
 
-const TOO_LONG = '@reason("the policy is too long for this version of roost; upgrade it") forbid (principal, action, resource);'
+const TOO_LONG =
+  '@reason("the policy is too long for this version of roost; upgrade it") forbid (principal, action, resource);'
 
 /**
  * Translates a policy for daemons of the first release, which know members only by key. It omits the rules that do not
@@ -48,7 +49,10 @@ interface Container {
 function membershipOf(left: Expr, right: Expr, members: readonly MemberProfile[]): Expr {
   const { Set: items, Value: value, 'if-then-else': choice } = right as Container
   if (choice) {
-    const parts = Object.entries(choice).map(([key, part]) => [key, key === 'if' ? part : membershipOf(left, part, members)])
+    const parts = Object.entries(choice).map(([key, part]) => [
+      key,
+      key === 'if' ? part : membershipOf(left, part, members),
+    ])
     return { 'if-then-else': Object.fromEntries(parts) }
   }
   if (items) {

@@ -1,6 +1,14 @@
 import type { Nodes } from '../../overlay/contract/index.ts'
 import { nodePolicyWire } from '../../overlay/index.ts'
-import type { PeerId, PlacementPolicy, PolicyDecision, PolicyNode, PolicyRequest, ProtocolHost, Roster } from '../../overlay/index.ts'
+import type {
+  PeerId,
+  PlacementPolicy,
+  PolicyDecision,
+  PolicyNode,
+  PolicyRequest,
+  ProtocolHost,
+  Roster,
+} from '../../overlay/index.ts'
 import { AnswerCache } from './answer-cache.ts'
 import type { NodeProfile } from './entities.ts'
 import type { GridPolicy } from './grid-policy.ts'
@@ -62,7 +70,9 @@ export class PolicyDecisions implements PlacementPolicy {
   /** Asks a node what its own policy says now. Rejects if the node is unreachable. */
   async askNode(request: PolicyRequest, { id, attributes }: PolicyNode): Promise<string | undefined> {
     if (id === this.#parts.network.self) return nodeDenialText(request, await this.#ownDenial(request))
-    return attributes?.[NODE_POLICY_ATTRIBUTE] === undefined ? undefined : nodeDenialText(request, await this.#ask(id, request))
+    return attributes?.[NODE_POLICY_ATTRIBUTE] === undefined
+      ? undefined
+      : nodeDenialText(request, await this.#ask(id, request))
   }
 
   classOf(request: PolicyRequest): string {

@@ -48,7 +48,8 @@ export class AuthorizationProgram {
       node,
     })
     return this.#answers.get(input, async () => {
-      if (this.#pendingCount >= PENDING_COUNT_MAX) return { denial: 'its authorisation program is overloaded', keepMs: 0 }
+      if (this.#pendingCount >= PENDING_COUNT_MAX)
+        return { denial: 'its authorisation program is overloaded', keepMs: 0 }
       this.#pendingCount++
       return this.#semaphore
         .run(() => this.#run(input))
@@ -94,5 +95,8 @@ export class AuthorizationProgram {
 /** Returns the first line of untrusted text, without control characters. */
 export function firstLine(text: string, charsMax: number): string {
   const [line = ''] = text.trim().split(/[\r\n]/, 1)
-  return line.replace(/\p{Cc}/gu, ' ').slice(0, charsMax).toWellFormed()
+  return line
+    .replace(/\p{Cc}/gu, ' ')
+    .slice(0, charsMax)
+    .toWellFormed()
 }

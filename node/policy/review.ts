@@ -22,7 +22,8 @@ export function reviewPolicy(
   const known = members.list()
   const names: PinnedName[] = []
   const warnings: string[] = []
-  const warn = (index: number, warning: string): number => warnings.push(`line ${locationOf(text, index).line}: ${warning}`)
+  const warn = (index: number, warning: string): number =>
+    warnings.push(`line ${locationOf(text, index).line}: ${warning}`)
   for (const [name, index] of entitiesIn(text, 'Member')) {
     try {
       const { id } = members.resolve(name)
@@ -31,7 +32,10 @@ export function reviewPolicy(
       const { code, message, hint } = asRoostError(thrown)
       if (code !== 'MEMBER_NOT_FOUND')
         throw new RoostError('POLICY_INVALID', message, { hint, ...locationOf(text, index) })
-      const guess = guessText(name, known.map((member) => member.name))
+      const guess = guessText(
+        name,
+        known.map((member) => member.name),
+      )
       warn(index, `unknown member "${name}"${guess}; if someone joins under that name, set the policy again`)
     }
   }
@@ -40,7 +44,7 @@ export function reviewPolicy(
     if (!groups.includes(group))
       warn(index, `unknown group "${group}"${guessText(group, groups)}; \`roost vo group add\` creates it`)
   const ruleSet = new RuleSet({ text, names }, level)
-  ruleSet.validate(schemas)
+  for (const line of ruleSet.validate(schemas)) warnings.push(`line ${line}: this rule can never match`)
   for (const { isLegacy, actions, json, start } of ruleSet.rules)
     if (isLegacy && !actions && json.resource.op === 'All')
       warn(start, 'this rule covers only files; to cover more, list its actions, such as Action::"job.submit"')

@@ -86,11 +86,17 @@ export class RuleSet {
     })
   }
 
-  /** Checks names and types. Throws `POLICY_INVALID`. */
-  validate({ current, legacy }: PolicySchemas): void {
+  /** Checks names and types, and returns the lines of the rules that can never match. Throws `POLICY_INVALID`. */
+  validate({ current, legacy }: PolicySchemas): number[] {
     const isForFiles = ({ isLegacy, actions }: Rule): boolean => isLegacy && !actions
-    this.cedar.validate(this.#textWithout(isForFiles), current)
-    this.cedar.validate(this.#textWithout((rule) => !isForFiles(rule)), legacy)
+    const others = this.cedar.validate(this.#textWithout(isForFiles), current)
+    return [
+      ...others,
+      ...this.cedar.validate(
+        this.#textWithout((rule) => !isForFiles(rule)),
+        legacy,
+      ),
+    ]
   }
 
   /** Returns the outcome of each rule that covers the action. */
@@ -119,14 +125,22 @@ export class RuleSet {
   classOf(question: Question): string {
     const { vocabulary } = this.#rulesFor(question.request.action)
     if (!this.evaluate(question).some(({ outcome }) => outcome === 'depends-on-node')) return ''
-    return JSON.stringify([cedarCallOf(question, vocabulary), vocabulary.terms.has('owners') && question.request.member])
+    return JSON.stringify([
+      cedarCallOf(question, vocabulary),
+      vocabulary.terms.has('owners') && question.request.member,
+    ])
   }
 
   #rulesFor(action: string): ActionRules {
     let found = this.#byAction.get(action)
     if (found) return found
-    const rules = this.rules.filter(({ actions, isLegacy }) => actions?.has(action) ?? !(isLegacy && isLaterTerm(action)))
-    this.cedar.prepare(action, rules.map(({ resolved }) => resolved))
+    const rules = this.rules.filter(
+      ({ actions, isLegacy }) => actions?.has(action) ?? !(isLegacy && isLaterTerm(action)),
+    )
+    this.cedar.prepare(
+      action,
+      rules.map(({ resolved }) => resolved),
+    )
     found = { rules, vocabulary: vocabularyOf(rules.map(({ json }) => json)) }
     this.#byAction.set(action, found)
     return found

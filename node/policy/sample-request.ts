@@ -1,5 +1,11 @@
 import type { SchemaJson } from '@cedar-policy/cedar-wasm/nodejs'
-import { NO_TIME_LIMIT_SECONDS, parseBytes, parseDurationMs, RoostError, TICKET_MS_DEFAULT } from '../../overlay/index.ts'
+import {
+  NO_TIME_LIMIT_SECONDS,
+  parseBytes,
+  parseDurationMs,
+  RoostError,
+  TICKET_MS_DEFAULT,
+} from '../../overlay/index.ts'
 import type { PeerId, PolicyRequest } from '../../overlay/index.ts'
 import { guessText } from './review.ts'
 
@@ -41,7 +47,8 @@ export function sampleRequest(
   const attributes: Record<string, Value> = {}
   for (const [name, declared] of Object.entries(types)) {
     const [kind, text] = [declared.name ?? declared.type, given[name]]
-    if (text !== undefined) attributes[name] = kind === 'Member' ? { member: memberId(text) } : parseValue(name, kind, text)
+    if (text !== undefined)
+      attributes[name] = kind === 'Member' ? { member: memberId(text) } : parseValue(name, kind, text)
     else if (declared.required !== false) attributes[name] = DEFAULTS[name] ?? empty[kind] ?? ''
   }
   for (const [total, each] of Object.entries(TOTALS))
@@ -50,9 +57,15 @@ export function sampleRequest(
 }
 
 /** Throws `USAGE` unless a word is one of the known ones. */
-export function requireKnown<Word extends string>(what: string, word: string, known: readonly Word[]): asserts word is Word {
+export function requireKnown<Word extends string>(
+  what: string,
+  word: string,
+  known: readonly Word[],
+): asserts word is Word {
   if (known.some((one) => one === word)) return
-  throw new RoostError('USAGE', `unknown ${what} "${word}"${guessText(word, known)}`, { hint: `use one of: ${known.join(', ')}` })
+  throw new RoostError('USAGE', `unknown ${what} "${word}"${guessText(word, known)}`, {
+    hint: `use one of: ${known.join(', ')}`,
+  })
 }
 
 export function parseList(text: string): string[] {

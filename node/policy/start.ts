@@ -21,10 +21,22 @@ export async function startPolicies(
   { vo, network, nodes, data, log }: { vo: Vo; network: Network; nodes: Nodes; data: DataDirectory; log: Log },
 ): Promise<Policies> {
   const { members, roster } = vo
-  const own = new NodePolicy({ file: data.file('policy.json'), members, nodes, log, nowMs: () => network.runtime.nowMs })
+  const own = new NodePolicy({
+    file: data.file('policy.json'),
+    members,
+    nodes,
+    log,
+    nowMs: () => network.runtime.nowMs,
+  })
   await own.load()
   const decisions = new PolicyDecisions({ grid, own, roster, nodes, network })
-  const explainer = new PolicyExplainer({ grid, decisions, members, nodes, requireAccess: (id) => vo.requireAccess(id) })
+  const explainer = new PolicyExplainer({
+    grid,
+    decisions,
+    members,
+    nodes,
+    requireAccess: (id) => vo.requireAccess(id),
+  })
   return {
     placement: decisions,
     applications: new ApplicationPolicy(network.self, grid, decisions),

@@ -53,4 +53,12 @@ export type {
   TicketReport,
   VoSurface,
 } from './vo-routes.ts'
-export type { NodePolicyChange, NodePolicyReport, PolicyCase, PolicyExplanation, PolicyQuery, PolicySurface, PolicyTestReport } from './policy-routes.ts'
+export type {
+  NodePolicyChange,
+  NodePolicyReport,
+  PolicyCase,
+  PolicyExplanation,
+  PolicyQuery,
+  PolicySurface,
+  PolicyTestReport,
+} from './policy-routes.ts'

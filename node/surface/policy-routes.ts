@@ -10,7 +10,9 @@ const CASES_COUNT_MAX = 1_000
 const strings = z.array(z.string())
 const word = z.string().max(1_024)
 const text = z.string().max(POLICY_CHARS_MAX)
-const decision = z.enum(['allow', 'deny', 'depends']).openapi({ description: '`depends`: on the node, which was not given.' })
+const decision = z
+  .enum(['allow', 'deny', 'depends'])
+  .openapi({ description: '`depends`: on the node, which was not given.' })
 
 const querySchema = z.object({
   member: word,

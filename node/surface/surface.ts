@@ -124,7 +124,13 @@ function isStream(
 }
 
 /** Returns all routes that do not belong to a plugin. */
-function ownRoutes(core: Core, applications: ApplicationSurface, vo: VoSurface, lending: () => LendingSurface, policies: PolicySurface) {
+function ownRoutes(
+  core: Core,
+  applications: ApplicationSurface,
+  vo: VoSurface,
+  lending: () => LendingSurface,
+  policies: PolicySurface,
+) {
   return coreRoutes(core)
     .route('/', applicationRoutes(applications))
     .route('/', gatewayRoutes(core))

@@ -131,9 +131,13 @@ const actShape = shape.union({
     isIn: shape.boolean,
     replaces: ids,
   }),
-  policy: shape.record({ edition: shape.integer(1), text: shape.text(POLICY_CHARS_MAX),
-/** Absent in a policy from the first release, which covers only that release's actions. */
-names: shape.optional(pinnedNamesShape), replaces: ids }),
+  policy: shape.record({
+    edition: shape.integer(1),
+    text: shape.text(POLICY_CHARS_MAX),
+    /** Absent in a policy from the first release, which covers only that release's actions. */
+    names: shape.optional(pinnedNamesShape),
+    replaces: ids,
+  }),
   dissolve: shape.record({}),
   /** See `Handover`. */
   handover: shape.record({

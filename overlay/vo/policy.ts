@@ -17,7 +17,9 @@ export interface PolicyRequest {
     readonly type: string
     readonly id: string
     /** The resource's attributes. Numbers must be integers. */
-    readonly attributes: Readonly<Record<string, string | number | boolean | readonly string[] | { readonly member: PeerId }>>
+    readonly attributes: Readonly<
+      Record<string, string | number | boolean | readonly string[] | { readonly member: PeerId }>
+    >
   }
 }
 

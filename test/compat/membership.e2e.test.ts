@@ -37,6 +37,12 @@ test('a released grid migrates in place, with its members, tickets and policy', 
   await n1.text('vo role user-n1 member')
   await expect.poll(() => n2.text('vo members')).toMatch(/user-n1 +\w+ +member/)
   expect(await policyOf(n2)).toBe(POLICY)
+  const forGroup = '@reason("staff only") forbid (principal, action, resource) unless { principal in Group::"staff" };'
+  await n2.text('vo policy set -', forGroup)
+  await expect.poll(() => policyOf(n4)).toContain('staff only')
+  await expect(n4.text('fs mk mine')).rejects.toThrow('staff only')
+  await n2.text('vo group add staff user-n2')
+  await expect.poll(() => policyOf(n4)).toContain('Member::"12D3')
   await n2.text('vo policy clear')
   await expect.poll(() => policyOf(n4)).toBe('')
   expect((await n2.json('vo', 'revoke', 'user-n3')).warnings).toEqual([expect.stringContaining('upgrade it on n4')])

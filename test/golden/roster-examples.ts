@@ -1,4 +1,12 @@
-import { certifyWire, parseJoinRequest, rosterAckWire, rosterWire, type Act, type ActOf } from '../../overlay/index.ts'
+import {
+  certifyWire,
+  nodePolicyWire,
+  parseJoinRequest,
+  rosterAckWire,
+  rosterWire,
+  type Act,
+  type ActOf,
+} from '../../overlay/index.ts'
 import { readAct } from '../../overlay/roster/statement.ts'
 
 const key = '12D3KooWJAqFFM7mT2mVnXRYmVn5eMdUTPyQvWFfBKbDfDkNJDbX'
@@ -68,6 +76,22 @@ export const rosterProtocols = [
   },
   { name: 'roster-ack-1-request', parse: rosterAckWire.parseRequest, examples: { request: { id } } },
   { name: 'roster-ack-1-reply', parse: rosterAckWire.parseReply, examples: { reply: { isStored: true } } },
+  {
+    name: 'node-policy-1-request',
+    parse: nodePolicyWire.parseRequest,
+    examples: {
+      request: {
+        member: key,
+        action: 'job.submit',
+        resource: { type: 'Job', id: 'a', attributes: { name: 'a', priority: -1, exclusive: false } },
+      },
+    },
+  },
+  {
+    name: 'node-policy-1-reply',
+    parse: nodePolicyWire.parseReply,
+    examples: { allowed: {}, denied: { denial: 'no' } },
+  },
   {
     name: 'certify-1-request',
     parse: certifyWire.parseRequest,

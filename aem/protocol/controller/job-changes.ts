@@ -9,7 +9,12 @@ import type { ControllerPorts } from './controller-ports.ts'
 const SENT_COUNT_MAX = 10_000
 
 /** Records a new size, requested by the owner or by a program in the job. A policy can deny growth. */
-export async function resizeJob(job: ControlledJob, size: Size, requester: Requester, ports: ControllerPorts): Promise<void> {
+export async function resizeJob(
+  job: ControlledJob,
+  size: Size,
+  requester: Requester,
+  ports: ControllerPorts,
+): Promise<void> {
   if (job.view.description.array) throw new RoostError('CONFLICT', 'array elements cannot be resized')
   const isChanged = await job.append((view) => {
     const event = resized(view, size, requester)

@@ -45,7 +45,9 @@ export class UnitRequests {
   ): Promise<JobReply> {
     const job = this.#table.withUnit(unitId, from)
     if (!job) return NO_SUCH_UNIT
-    return this.#replyTo(() => resizeJob(job, size, { fromUnit: parseUnitId(unitId)!.index, wish: requestId }, this.#ports))
+    return this.#replyTo(() =>
+      resizeJob(job, size, { fromUnit: parseUnitId(unitId)!.index, wish: requestId }, this.#ports),
+    )
   }
 
   /** Migrates a job away from a draining node. */

@@ -24,6 +24,7 @@ export { CHECKPOINTED_CODE, checkpointPlan, type CheckpointPlan } from './checkp
 export { DEPENDENCY_TYPES, type Dependency } from './dependencies.ts'
 export {
   allocatedBytes,
+  isStaged,
   unitSizeOf,
   type Isolation,
   type JobDescription,

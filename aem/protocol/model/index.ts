@@ -58,7 +58,14 @@ export { EXIT_CODES, exitCodeOf, isLost, outcomeOf } from './outcome.ts'
 export { isGrowing, isUnplaced, needsNodes, shortfallOf, type Shortfall } from './shortfall.ts'
 export { absentUnits, ownUnits, peerListOf, readSize, runningUnits, savedUnits, type Size } from './size.ts'
 export { STATE_NAMES, type StateNames } from './state-names.ts'
-export { orderOf, ownsJobsOf, SUBMIT_ACTION, type CheckedStatement, type CheckStatement } from './submission.ts'
+export {
+  orderOf,
+  ownsJobsOf,
+  SUBMIT_ACTION,
+  usesUnallocatedGpus,
+  type CheckedStatement,
+  type CheckStatement,
+} from './submission.ts'
 export { type UnitGpu } from './unit-gpu.ts'
 export {
   applyUnitEvent,

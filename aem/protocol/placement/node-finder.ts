@@ -93,9 +93,7 @@ export class NodeFinder {
    */
   knownShortage(job: ControlledJob): string | undefined {
     const { view } = job
-    return view.state === 'submitted' && takesAnyNode(view)
-      ? this.candidates.shortage(this.cacheKey(job))
-      : undefined
+    return view.state === 'submitted' && takesAnyNode(view) ? this.candidates.shortage(this.cacheKey(job)) : undefined
   }
 
   /** Returns enough free nodes, best first, or the reason why there are too few. */
@@ -119,11 +117,7 @@ export class NodeFinder {
       const except = new Set([...unfit, ...bad])
       let answer = await nodes.find(query, { timeoutMs: FIND_MS, except })
       // Fall back to blocklisted nodes and migration sources, but not if better nodes exist and are merely busy.
-      if (
-        bad.size > 0 &&
-        answer.candidates.length < countMin &&
-        !(await this.#hasEnoughNodes(job, countMin, except))
-      )
+      if (bad.size > 0 && answer.candidates.length < countMin && !(await this.#hasEnoughNodes(job, countMin, except)))
         answer = await nodes.find(query, { timeoutMs: FIND_MS, except: unfit })
       const counts = { takenCount: taken.size, unwillingCount: unwilling.size, badCount: bad.size }
       let shortage = answer.candidates.length < countMin ? nodes.explain(shortageOf(count, answer, counts)) : undefined
@@ -142,7 +136,8 @@ export class NodeFinder {
         const free = `${count} nodes requested, ${answer.candidates.length} available`
         return `${free}; ${unarrangedText(answer.candidates, countMin, arrangement!)}`
       }
-      const isFirst = to !== undefined && (found.includes(to) || (!arrangement && (await this.#isFit(to, query, nodes))))
+      const isFirst =
+        to !== undefined && (found.includes(to) || (!arrangement && (await this.#isFit(to, query, nodes))))
       return isFirst ? [to, ...found.filter((id) => id !== to)] : found
     } catch (thrown) {
       if (isStopping(thrown)) throw thrown
@@ -161,7 +156,9 @@ export class NodeFinder {
     const unfit = new Set([...taken, ...this.#avoidedBy(job), ...(checkpoints?.move?.from ?? [])])
     const except = new Set([...unfit, ...this.#ports.blocklist.avoided.keys()])
     const isLikeOthers = takesAnyNode(job.view) && !wasTried
-    const known = isLikeOthers ? this.candidates.nodes(this.cacheKey(job, sized)).filter((node) => !except.has(node)) : []
+    const known = isLikeOthers
+      ? this.candidates.nodes(this.cacheKey(job, sized)).filter((node) => !except.has(node))
+      : []
     if (known.length > 0) return shuffle(known, rng)
     const query = {
       count: count + (arrangement ? ARRANGED_COUNT : DRAWN_COUNT),

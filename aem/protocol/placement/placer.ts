@@ -78,7 +78,7 @@ export class Placer {
     // The other queues are checked when they make an offer, so that a slow node does not delay this one.
     const offers = this.#queues.offersTo(job)
     const asked = offers.length > 0 ? queuedAt.filter(({ id }) => offers.includes(id)) : queuedAt
-    if (asked.length > 0) this.#queues.lose(job, [...(await policy.denialsOn(asked)).keys()])
+    if (asked.length > 0) this.#queues.withdraw(job, [...(await policy.denialsOn(asked)).keys()])
     return policy.denial
   }
 
@@ -87,7 +87,10 @@ export class Placer {
     if (this.#singles.has(job) || !takesAnyNode(job.view)) return false
     return this.#finder.candidates.fill(
       this.#finder.cacheKey(job),
-      async (node) => !this.#finder.isAvoided(job, node) && this.#finder.policyOf(job).denialOn({ id: node }) === undefined && (await this.#placeSingle(job, [node])) === undefined,
+      async (node) =>
+        !this.#finder.isAvoided(job, node) &&
+        this.#finder.policyOf(job).denialOn({ id: node }) === undefined &&
+        (await this.#placeSingle(job, [node])) === undefined,
     )
   }
 

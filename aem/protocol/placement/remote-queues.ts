@@ -134,6 +134,12 @@ export class RemoteQueues {
   leave(job: ControlledJob): void {
     const nodes = [...this.get(job).keys()]
     this.#places.delete(job)
+    this.withdraw(job, nodes)
+  }
+
+  /** Leaves some queues, so that those nodes keep nothing free for the job. */
+  withdraw(job: ControlledJob, nodes: readonly PeerId[]): void {
+    this.lose(job, nodes)
     const leaving = this.#each(nodes, async (node) => {
       await this.#context.ask(node, { type: 'leave', jobId: job.id }).catch(unlessStopping)
     })

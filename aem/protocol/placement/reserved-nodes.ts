@@ -75,7 +75,9 @@ export class ReservedNodes {
     const { candidates, rejections } = await allowed.find(query, { timeoutMs: FIND_MS, except })
     const silentCount = rejections.filter(({ reason }) => reason === 'silent').length
     if (candidates.length < countMin) {
-      const reason = allowed.explain(`${nodesText(countMin)} requested, ${candidates.length} reachable and matching \`where\``)
+      const reason = allowed.explain(
+        `${nodesText(countMin)} requested, ${candidates.length} reachable and matching \`where\``,
+      )
       return candidates.length + silentCount < countMin ? refused(reason) : reason
     }
     const free = await this.#freeOf(job, candidates, { span, countMin })
@@ -92,9 +94,9 @@ export class ReservedNodes {
   async stay(job: ControlledJob, span: Span): Promise<Found> {
     const nodes = runningUnits(job.view).map(({ node }) => ({ id: node! }))
     if (this.#ports.policy) {
- const policy = new JobPolicy(this.#ports, subjectOf({ ...job.view, reserved: span }))
- await Promise.all(nodes.map(async (node) => policy.requireOn(node)))
-}
+      const policy = new JobPolicy(this.#ports, subjectOf({ ...job.view, reserved: span }))
+      await Promise.all(nodes.map(async (node) => policy.requireOn(node)))
+    }
     const free = await this.#freeOf(job, nodes, { span, countMin: nodes.length })
     return isFound(free) ? free.map(({ id }) => id) : free
   }

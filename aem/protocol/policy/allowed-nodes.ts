@@ -9,6 +9,8 @@ import { subjectOf } from './subject.ts'
 const SEARCHES_COUNT_MAX = 16
 const GROWTH = 4
 const BATCH_COUNT_MAX = 1_000
+/** Extra nodes that are worth another search, so that waiting jobs do not all queue at the first one found. */
+const SPARE_COUNT = 3
 /** How long to wait for nodes' own policies once enough nodes have agreed, so that a slow one does not delay jobs. */
 const STRAGGLER_MS = 250
 
@@ -43,7 +45,8 @@ export class AllowedNodes implements Pick<NodesPort, 'find'> {
     const allowed = new Set<Node>()
     const pending: Promise<void>[] = []
     for (const node of nodes) {
-      const note = (denial: string | undefined): void => void (denial === undefined ? allowed.add(node) : this.#denials.set(node.id, denial))
+      const note = (denial: string | undefined): void =>
+        void (denial === undefined ? allowed.add(node) : this.#denials.set(node.id, denial))
       const decision = policy.denialOn(node)
       if (decision instanceof Promise) pending.push(decision.then(note))
       else note(decision)
@@ -59,12 +62,13 @@ export class AllowedNodes implements Pick<NodesPort, 'find'> {
   async #find(...[query, options]: Parameters<NodesPort['find']>): Promise<FindAnswer> {
     const { reserve, arrangement, rank } = this.#view.description
     const neededCount = (reserve ?? arrangement ?? rank) === undefined ? shortfallOf(this.#view).count : query.count
+    const enoughCount = Math.min(query.count, neededCount + SPARE_COUNT)
     const except = new Set(options.except)
     let candidates: Candidates = []
     for (let [searches, count] = [1, query.count]; ; searches++) {
       const answer = await this.#ports.nodes.find({ ...query, count }, { ...options, except })
       candidates = [...candidates, ...(await this.filter(answer.candidates, neededCount - candidates.length))]
-      if (candidates.length >= neededCount || answer.candidates.length < count || searches === SEARCHES_COUNT_MAX)
+      if (candidates.length >= enoughCount || answer.candidates.length < count || searches === SEARCHES_COUNT_MAX)
         return { candidates: candidates.slice(0, query.count), rejections: answer.rejections }
       for (const { id } of answer.candidates) except.add(id)
       count = Math.min(count * GROWTH, BATCH_COUNT_MAX)

@@ -52,9 +52,16 @@ export class JobPolicy {
 }
 
 /** Checks a verified order on the worker that would run it, like `JobPolicy.requireOn`. */
-export function authorizeOrder(order: UnitOrder, self: PeerId, ports: Pick<JobPorts, 'policy' | 'nodes'>): Promise<undefined> | undefined {
+export function authorizeOrder(
+  order: UnitOrder,
+  self: PeerId,
+  ports: Pick<JobPorts, 'policy' | 'nodes'>,
+): Promise<undefined> | undefined {
   if (!ports.policy) return undefined
-  return new JobPolicy(ports, subjectOfOrder(order)).requireOn({ id: self, attributes: ports.nodes.get(self)?.attributes ?? {} })
+  return new JobPolicy(ports, subjectOfOrder(order)).requireOn({
+    id: self,
+    attributes: ports.nodes.get(self)?.attributes ?? {},
+  })
 }
 
 function throwIfDenied(denial: string | undefined): undefined {

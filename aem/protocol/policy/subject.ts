@@ -1,5 +1,12 @@
 import { NO_TIME_LIMIT_SECONDS, type Attributes, type PolicyRequest } from '../../../overlay/index.ts'
-import { allocatedBytes, elementCountOf, formatImageReference, isRegistryImage, isStaged, parseImageReference } from '../jobspec/index.ts'
+import {
+  allocatedBytes,
+  elementCountOf,
+  formatImageReference,
+  isRegistryImage,
+  isStaged,
+  parseImageReference,
+} from '../jobspec/index.ts'
 import type { JobDescription, Span } from '../jobspec/index.ts'
 import { usesUnallocatedGpus, type JobView, type UnitOrder } from '../model/index.ts'
 

@@ -35,7 +35,9 @@ export function talliesOf(verdicts: readonly Verdict[], conditions: readonly Con
     return {
       condition: text,
       failedCount: failed.length,
-      failedAloneCount: failed.filter((verdict) => verdict.failed.length === 1 && verdict.node.hasAnswered && !verdict.node.denial).length,
+      failedAloneCount: failed.filter(
+        (verdict) => verdict.failed.length === 1 && verdict.node.hasAnswered && !verdict.node.denial,
+      ).length,
     }
   })
 }

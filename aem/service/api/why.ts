@@ -124,7 +124,10 @@ export class JobExplainer {
         ...(wait && 'activity' in wait && wait),
       }
     }
-    return { job, ...whyOf(await this.#explain(view.description, call, { jobId: id, shortfall: shortfallOf(view), policy })) }
+    return {
+      job,
+      ...whyOf(await this.#explain(view.description, call, { jobId: id, shortfall: shortfallOf(view), policy })),
+    }
   }
 
   /** Explains a description that has not been submitted. Requests from peers are denied. */
@@ -194,7 +197,11 @@ export class JobExplainer {
   async #explain(
     description: JobDescription,
     { signal }: ApiRequest,
-    { jobId, shortfall, policy }: { readonly policy: JobPolicy | undefined; readonly jobId?: JobId; readonly shortfall?: Shortfall },
+    {
+      jobId,
+      shortfall,
+      policy,
+    }: { readonly policy: JobPolicy | undefined; readonly jobId?: JobId; readonly shortfall?: Shortfall },
   ): Promise<Explained> {
     if (this.#underWayCount >= AT_ONCE_MAX)
       throw new RoostError('BUSY', 'too many `why` requests are in progress', { hint: 'try again in a few seconds' })

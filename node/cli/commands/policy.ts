@@ -10,7 +10,12 @@ import { readTextFile } from '../text-file.ts'
 const FILE_BYTES_MAX = 4 * POLICY_CHARS_MAX
 const APPLIED = 'policy applied; other nodes receive it within seconds, or when they come back online'
 const DECISIONS = { allow: 'allowed', deny: 'denied', depends: 'depends on the node' }
-const OUTCOMES = { forbids: 'forbids', fails: 'fails, so forbids', passes: 'does not match', 'depends-on-node': 'depends on the node' }
+const OUTCOMES = {
+  forbids: 'forbids',
+  fails: 'fails, so forbids',
+  passes: 'does not match',
+  'depends-on-node': 'depends on the node',
+}
 
 /** `roost vo policy show`: prints only the policy on stdout, so that it can be edited and set again. */
 export async function showPolicy(session: Session, _args: readonly string[], flags: Flags): Promise<void> {
@@ -33,7 +38,9 @@ export async function clearPolicy(session: Session): Promise<void> {
 export async function testPolicy(session: Session, [file, table]: readonly string[]): Promise<void> {
   if (file === '-' && table === '-') throw new RoostError('USAGE', 'only one of the files can be standard input')
   const cases = table === undefined ? [] : parseCases(await readTextFile(table, FILE_BYTES_MAX), table)
-  const tested = await withPolicy(file, (text) => send<PolicyTestReport>(session, 'POST', '/vo/policy/test', { text, cases }))
+  const tested = await withPolicy(file, (text) =>
+    send<PolicyTestReport>(session, 'POST', '/vo/policy/test', { text, cases }),
+  )
   const report = { ...tested, results: tested.results.map((result, index) => ({ ...cases[index], ...result })) }
   printReport(session, report)
   const failed = report.results.filter(({ isPassed }) => !isPassed)
@@ -46,7 +53,11 @@ export async function testPolicy(session: Session, [file, table]: readonly strin
   if (failed.length > 0) session.exit(EXIT.failed)
 }
 
-export async function explainPolicy(session: Session, [member, action, ...words]: readonly string[], flags: Flags): Promise<void> {
+export async function explainPolicy(
+  session: Session,
+  [member, action, ...words]: readonly string[],
+  flags: Flags,
+): Promise<void> {
   const { output } = session
   const attributes = parseAttributes(words, (message) => new RoostError('USAGE', message))
   const explained = await withPolicy(flags['file']?.toString(), (text) =>
@@ -55,7 +66,9 @@ export async function explainPolicy(session: Session, [member, action, ...words]
   output.document(explained)
   const { name, role, groups } = explained.member
   const values = Object.entries(explained.resource).map(([key, value]) =>
-    key === 'timeLimitSeconds' && value === NO_TIME_LIMIT_SECONDS ? `${key}=unlimited` : `${key}=${JSON.stringify(value)}`,
+    key === 'timeLimitSeconds' && value === NO_TIME_LIMIT_SECONDS
+      ? `${key}=unlimited`
+      : `${key}=${JSON.stringify(value)}`,
   )
   output.line(`${DECISIONS[explained.decision]}: ${explained.reason}`)
   output.line(`member   ${name}; role ${role}; ${groups.length > 0 ? `groups ${groups.join(', ')}` : 'no groups'}`)
@@ -63,7 +76,12 @@ export async function explainPolicy(session: Session, [member, action, ...words]
   if (explained.rules.length === 0) return
   output.line('')
   output.table(
-    explained.rules.map(({ line, id = '-', outcome, reason = '' }) => ({ line, rule: id, result: OUTCOMES[outcome], reason })),
+    explained.rules.map(({ line, id = '-', outcome, reason = '' }) => ({
+      line,
+      rule: id,
+      result: OUTCOMES[outcome],
+      reason,
+    })),
     ['line', 'rule', 'result', 'reason'],
   )
 }
@@ -77,12 +95,16 @@ export async function showNodePolicy(session: Session, _args: readonly string[],
 
 export async function setNodePolicy(session: Session, [file]: readonly string[], flags: Flags): Promise<void> {
   const program = typeof flags['program'] === 'string' ? resolve(flags['program']) : undefined
-  if (file === undefined && program === undefined) throw new RoostError('USAGE', 'give a file of rules, --program, or both')
+  if (file === undefined && program === undefined)
+    throw new RoostError('USAGE', 'give a file of rules, --program, or both')
   printChange(session, await withPolicy(file, (text) => send(session, 'PUT', '/node/policy', { text, program })))
 }
 
 export async function clearNodePolicy(session: Session, _args: readonly string[], flags: Flags): Promise<void> {
-  printChange(session, await send(session, 'PUT', '/node/policy', { program: '', ...(!flags['program'] && { text: '' }) }))
+  printChange(
+    session,
+    await send(session, 'PUT', '/node/policy', { program: '', ...(!flags['program'] && { text: '' }) }),
+  )
 }
 
 function printChange(session: Session, report: NodePolicyReport): void {

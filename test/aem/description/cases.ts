@@ -30,6 +30,6 @@ export function readCase(
   }
 }
 
-function folderOf(folder: string): string {
+export function folderOf(folder: string): string {
   return join(process.env['ROOST_CASES'] ?? join(import.meta.dirname, '../../../../shared/cases'), folder)
 }

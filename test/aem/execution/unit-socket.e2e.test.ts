@@ -28,7 +28,9 @@ describe("a unit's socket", () => {
     const order = orderFor('printf %s "$ROOST_SOCKET"')
     await run(started, order)
     const directory = started.launcher.directoryOf(order.unitId)
-    expect(served).toEqual([{ path: join(directory.path, 'socket'), job: { id: order.jobId, unit: order.unitId, owner: order.owner } }])
+    expect(served).toEqual([
+      { path: join(directory.path, 'socket'), job: { id: order.jobId, unit: order.unitId, owner: order.owner } },
+    ])
     expect(readFileSync(directory.stream('stdout'), 'utf8')).toBe(served[0]!.path)
     expect(ended).toEqual([served[0]!.path])
   })

@@ -88,6 +88,8 @@ export interface GridOptions {
   readonly clusters?: boolean
   /** Copies units' outputs to volumes. */
   readonly publish?: Publisher['publish']
+  /** Replaces some of a node's ports. */
+  readonly portsOf?: (node: NodeHost, ports: JobPorts) => Partial<JobPorts>
   /** Number of sites, which are assigned to machines round-robin. */
   readonly sitesCount?: number
   /** Returns further ports for a machine's daemon, each time it starts. */
@@ -390,6 +392,7 @@ export class JobGrid {
       onJobEvent: (event, view) => this.#publish(self, view.id, event),
       onError: ({ about, error }) => this.errors.push(`${about}: ${String(error)}`),
     }
+    Object.assign(ports, this.#options.portsOf?.(node, ports))
     const service = (late.service = new JobAgent(ports, { leaseMs: this.#options.leaseMs ?? LEASE_MS }))
     this.services.set(self, service)
     service

@@ -21,6 +21,7 @@ test('a submission is retried across a leader change', async () => {
     Response.json({ id: 'job' }),
   ]
   const logGroups = { admit: () => {}, ownLeader: async () => other, copiesOf: () => 3, copiesWanted: 3 }
+  const policyOf = () => ({ require: () => {} })
   const controllers = {
     ask: async () => {
       const answer = answers.shift()!
@@ -28,7 +29,7 @@ test('a submission is retried across a leader change', async () => {
       return answer
     },
   }
-  const jobs = new SubmitApi({ self: origin, logGroups, controllers, check } as never)
+  const jobs = new SubmitApi({ self: origin, logGroups, controllers, check, policyOf } as never)
   const asking = { caller: { via: 'user' }, signal: new AbortController().signal }
   expect(await jobs.submit(submission(), asking as never)).toMatchObject({ id: 'job', copies: 3 })
   answers.push(new RoostError('DENIED', 'not you'))
