@@ -91,7 +91,7 @@ async function start(
   // Names come from discovery, which starts after the network.
   let knownNodes: Discovery | undefined
   const peerName = (peer: string): string => knownNodes?.get(peer)?.name ?? peer
-  const { vo, network, link, labels, contacts } = await enterGrid(options, { data, nodeKey, runtime, log, peerName })
+  const { vo, network, link, addressBook, labels, contacts } = await enterGrid(options, { data, nodeKey, runtime, log, peerName })
   cleanups.push(() => link.stop())
   cleanups.push(() => network.stop())
   await saveClientMode(data.path, isClient)
@@ -115,6 +115,7 @@ async function start(
   cleanups.push(stop)
   knownNodes = discovery
   link.useDiscovery(discovery)
+  cleanups.push(addressBook.follow(network.self, discovery))
   self.gpus.watch(() => discovery.update({ attributes: self.attributes() }))
   cleanups.push(() => stateStore.saveDiscovery(discovery.kept()))
   discovery.offer('node', () =>

@@ -1,5 +1,5 @@
 import type { AttributeValue, PeerId, Plain, Runtime } from '../../overlay/index.ts'
-import { RoostError } from '../../overlay/index.ts'
+import { asRoostError, parseTicket, RoostError } from '../../overlay/index.ts'
 import type { Log } from '../../overlay/contract/index.ts'
 import { parseLabel } from '../config/index.ts'
 import type { DataDirectory } from '../data/index.ts'
@@ -8,15 +8,17 @@ import { createNetwork, type Admission, type Network } from '../net/index.ts'
 import { createVo, joinWithTicket, loadVo, type Vo, type VoDependencies } from '../vo/index.ts'
 import type { DaemonOptions } from './options.ts'
 import { RosterLink } from './roster-link.ts'
+import { AddressBook } from './address-book.ts'
 
 /** The credentials and network of a node that is a grid member. */
 export interface JoinedGrid {
   readonly vo: Vo
   readonly network: Network
   readonly link: RosterLink
+  readonly addressBook: AddressBook
   /** The labels of the ticket, if one has just been redeemed. */
   readonly labels: Readonly<Record<string, AttributeValue>>
-  /** Seed nodes for discovery: the inviting node, as named by the ticket. */
+  /** Seed nodes for discovery: the inviting node, and those in the address book. */
   readonly contacts: readonly { readonly peer: PeerId; readonly addresses: readonly string[] }[]
 }
 
@@ -53,16 +55,23 @@ export async function enterGrid(
     answerPull: (peer, request) => entered().admission.answerPull(peer, request),
     join: (peer, request) => entered().admission.join(peer, request),
   }
-  const network = await createNetwork(
+  const listenOn = (port: number): Promise<Network> => createNetwork(
     {
       privateKey: rawPrivateKey(nodeKey),
-      listen: options.listen.map((address) => multiaddrOf(address, options.port)),
+      listen: options.listen.map((address) => multiaddrOf(address, port)),
       announce: options.announce ?? [],
       store: data.db,
       isClient: options.isClient === true,
     },
     { admission, runtime, vo: () => entered().fingerprint, log, peerName },
   )
+  const addressBook = await AddressBook.open(data, log)
+  // If any port will do, prefer the one that other nodes already know.
+  const preferred = options.port || addressBook.port
+  const network = await listenOn(preferred).catch((error: unknown) => {
+    if (preferred === options.port || asRoostError(error).code !== 'PORT_TAKEN') throw error
+    return listenOn(0)
+  })
   const labels: Record<string, AttributeValue> = {}
   try {
     vo ??= await redeem(dependencies, options, network, (texts) => {
@@ -81,7 +90,14 @@ export async function enterGrid(
       .connect(vo.contact.peer)
       .catch((error: unknown) => log.warn({ error }, 'failed to fetch the roster; will retry'))
   }
-  return { vo, network, link, labels, contacts: [vo.contact] }
+  const deputies = options.ticket === undefined ? undefined : (parseTicket(options.ticket).deputies ?? [])
+  addressBook.enter(vo.fingerprint, options.port === 0 ? pickedPortOf(network, options) : 0, deputies)
+  return { vo, network, link, addressBook, labels, contacts: contactsOf(vo, addressBook) }
+}
+
+function contactsOf({ contact, roster }: Vo, { contacts }: AddressBook): JoinedGrid['contacts'] {
+  const others = contacts.filter(({ peer }) => roster.view.standingOf('node', peer) !== 'revoked')
+  return others.some(({ peer }) => peer === contact.peer) ? others : [contact, ...others]
 }
 
 async function loadOrCreate(dependencies: VoDependencies, options: DaemonOptions): Promise<Vo> {
@@ -108,4 +124,10 @@ function redeem(
 
 function multiaddrOf(address: string, port: number): string {
   return `/${address.includes(':') ? 'ip6' : 'ip4'}/${address}/tcp/${port}`
+}
+
+/** Returns the port of the first listener, or 0 if there is none. */
+function pickedPortOf(network: Network, { announce = [] }: DaemonOptions): number {
+  const own = network.addresses().filter((address) => !announce.some((announced) => address.startsWith(announced)))
+  return Number(own.map((address) => /^\/ip[46]\/[^/]+\/tcp\/(\d+)\/p2p\/\w+$/.exec(address)?.[1]).find(Boolean) ?? 0)
 }
