@@ -8,7 +8,7 @@ import {
 } from '../../overlay/index.ts'
 import type { CallEnv, CertifyRequest, Discovery, JoinReply, Log, PeerId, Plain } from '../../overlay/index.ts'
 import type { Admitted, Network } from '../net/index.ts'
-import { CatchUp, type Holders, type Vo } from '../vo/index.ts'
+import { CatchUp, isNodeRemoved, type Holders, type Vo } from '../vo/index.ts'
 import { RosterCopies } from './roster-copies.ts'
 
 /** How long a join waits for certificates from the first machine before it does without them. */
@@ -170,8 +170,7 @@ export class RosterLink {
   #disconnectRemoved(): void {
     const { view } = this.#vo.roster
     for (const peer of this.#network.connected()) {
-      const standing = view.standingOf('node', peer)
-      if (standing === 'active' || (standing === 'unknown' && view.trustsAuthority)) continue
+      if (!isNodeRemoved(view, peer)) continue
       this.#log.info({ peer }, 'disconnecting a node that is no longer in the grid')
       this.#network.disconnect(peer, 'revoked')
     }

@@ -133,3 +133,9 @@ export function continuingHandover(view: RosterView, member: PeerId, wallMs: num
   const handover = view.handovers.get(member)
   return handover?.jobs.size && wallMs < (view.removed.get(handover.heir) ?? Infinity) ? handover : undefined
 }
+
+/** Returns whether a node that was once admitted has lost its place in the grid. */
+export function isNodeRemoved(view: RosterView, node: PeerId): boolean {
+  const standing = view.standingOf('node', node)
+  return standing !== 'active' && !(standing === 'unknown' && view.trustsAuthority)
+}

@@ -38,7 +38,7 @@ import { MemberDirectory } from './member-directory.ts'
 import { OwnCertificates } from './own-certificates.ts'
 import { ticketKeysOf } from './redemption.ts'
 import type { RosterFile } from './roster-file.ts'
-import { requireNotRemoved, requireSession, requireStanding, continuingHandover } from './standing.ts'
+import { isNodeRemoved, requireNotRemoved, requireSession, requireStanding, continuingHandover } from './standing.ts'
 
 /** The daemon's resources that a `Vo` uses. */
 export interface VoDependencies {
@@ -178,6 +178,7 @@ export class Vo {
       check: (signed, action, { fresh, job }) => this.#checkStatement(signed, action, fresh, job),
       removed: () => roster.view.removed,
       handovers: () => roster.view.handovers,
+      isNodeRemoved: (node) => isNodeRemoved(roster.view, node),
     }
   }
 

@@ -97,4 +97,6 @@ export interface Trust {
    * has the Unix time until which their running jobs may continue.
    */
   removed?(): ReadonlyMap<string, number>
+  /** Returns whether a node has been removed from the grid. A plugin needs this only for listeners of its own. */
+  isNodeRemoved?(node: PeerId): boolean
 }

@@ -46,6 +46,10 @@ export class ConnectionKeys {
     return issued
   }
 
+  withdraw(isRemoved: (peer: PeerId) => boolean): void {
+    for (const { identity, peer } of this.#keys.values()) if (isRemoved(peer)) this.#keys.delete(identity)
+  }
+
   find(identity: string): ConnectionKey | undefined {
     const issued = this.#keys.get(identity)
     return issued !== undefined && issued.untilMs > this.#nowMs() ? issued : undefined

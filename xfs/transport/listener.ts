@@ -21,7 +21,7 @@ const CONNECTIONS_OF_PEER_MAX = 2 * CONNECTIONS_PER_PEER_MAX
 const IDLE_MS = 2 * REQUEST_MS
 
 export interface ListenerDependencies {
-  readonly host: Pick<Host, 'self' | 'runtime' | 'nodes'>
+  readonly host: Pick<Host, 'self' | 'runtime' | 'nodes'> & Partial<Pick<Host, 'trust'>>
   readonly own: LocalObjects
 }
 
@@ -33,6 +33,7 @@ export class Listener {
   readonly #keyOf = new WeakMap<TLSSocket, ConnectionKey>()
   readonly #sockets = new Map<TLSSocket, PeerId>()
   readonly #buffers = new Buffers()
+  readonly #unwatch: (() => void) | undefined
   #listening: Promise<Server> | undefined
 
   /** Port 0 selects any free port. */
@@ -41,6 +42,7 @@ export class Listener {
     this.#dependencies = dependencies
     this.#port = port
     this.#keys = new ConnectionKeys(() => runtime.nowMs)
+    this.#unwatch = dependencies.host.trust?.members?.watch(() => this.#disconnectRemoved())
   }
 
   /** Issues a connection key to a peer. The first call starts the server. */
@@ -55,6 +57,7 @@ export class Listener {
   }
 
   async close(): Promise<void> {
+    this.#unwatch?.()
     const server = await this.#listening?.catch(() => undefined)
     for (const socket of this.#sockets.keys()) socket.destroy()
     await new Promise<unknown>((resolve) => (server === undefined ? resolve(undefined) : server.close(resolve)))
@@ -121,6 +124,12 @@ export class Listener {
         clearTimeout(late)
       }
     })
+  }
+
+  #disconnectRemoved(): void {
+    const isRemoved = (peer: PeerId): boolean => this.#dependencies.host.trust?.isNodeRemoved?.(peer) === true
+    this.#keys.withdraw(isRemoved)
+    for (const [socket, peer] of this.#sockets) if (isRemoved(peer)) socket.destroy()
   }
 
   #countOf(peer: PeerId): number {
