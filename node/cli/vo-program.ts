@@ -33,9 +33,20 @@ export function addMembershipCommands(
     .addHelpText('after', examples('vo role bob admin'))
     .argument('<member>', 'a name or id')
     .addArgument(
-      new Argument('<role>', 'a member with the role `node` only lends machines').choices(['admin', 'member', 'node']),
+      new Argument('<role>', 'a member with the role `node` (or `node-only`) only lends machines').choices([
+        'admin',
+        'member',
+        'node',
+        'node-only',
+      ]),
     )
     .action(run('role'))
+  vo.command('rename')
+    .description("change a member's name, for example if two people have the same one")
+    .addHelpText('after', examples('vo rename ubuntu@lab-7 bob'))
+    .argument('<member>', 'a name, NAME@MACHINE or id')
+    .argument('<name>', 'the new name')
+    .action(run('rename'))
   const group = vo
     .command('group')
     .description('list groups, or change their members')
@@ -63,7 +74,7 @@ export function addMembershipCommands(
     .command('cancel')
     .description('cancel a ticket; machines that have used it stay in the grid')
     .addHelpText('after', examples('vo tickets cancel 3f9a1c0b7d2e4a65'))
-    .argument('<id>', 'the id shown by `roost vo tickets`')
+    .argument('<id>', 'the id shown by `roost vo tickets`, or the ticket itself')
     .action(run('cancelTicket'))
   vo.command('backup')
     .description('write a recovery file, whose holder can become an admin')
@@ -73,7 +84,10 @@ export function addMembershipCommands(
   vo.command('recover')
     .description('become an admin with a recovery file')
     .addHelpText('after', examples('vo recover lab.recovery'))
-    .argument('<file>', 'the recovery file (`-` reads standard input)')
+    .argument(
+      '<file>',
+      'the recovery file, or authority.key for a grid of the first release (`-` reads standard input)',
+    )
     .action(run('recover'))
   vo.command('rotate')
     .description('replace your admin key; you keep your jobs and volumes')

@@ -1,4 +1,12 @@
-import { Mutex, shape, type Discovery, type Log, type PeerId, type ShapeOf, type TicketContact } from '../../overlay/index.ts'
+import {
+  Mutex,
+  shape,
+  type Discovery,
+  type Log,
+  type PeerId,
+  type ShapeOf,
+  type TicketContact,
+} from '../../overlay/index.ts'
 import { decode, encode } from '../codec/index.ts'
 import type { DataDirectory, Store } from '../data/index.ts'
 
@@ -10,7 +18,10 @@ const BYTES_MAX = 256 * 1024
 const bookShape = shape.record({
   grid: shape.text(64),
   port: shape.integer(0, 65_535),
-  contacts: shape.list(shape.record({ peer: shape.peerId, addresses: shape.list(shape.text(512), 64) }), CONTACTS_COUNT_MAX),
+  contacts: shape.list(
+    shape.record({ peer: shape.peerId, addresses: shape.list(shape.text(512), 64) }),
+    CONTACTS_COUNT_MAX,
+  ),
 })
 
 /**
@@ -63,7 +74,10 @@ export class AddressBook {
       const isFull = this.contacts.length === CONTACTS_COUNT_MAX
       const replaced = known ?? (isFull && this.contacts.find(({ peer }) => discovery.get(peer)?.state !== 'alive'))
       if (isFull && !replaced) return
-      this.#save({ ...this.#book, contacts: [...this.contacts.filter((one) => one !== replaced), { peer: id, addresses }] })
+      this.#save({
+        ...this.#book,
+        contacts: [...this.contacts.filter((one) => one !== replaced), { peer: id, addresses }],
+      })
     })
     return () => {
       unwatch()

@@ -91,7 +91,13 @@ async function start(
   // Names come from discovery, which starts after the network.
   let knownNodes: Discovery | undefined
   const peerName = (peer: string): string => knownNodes?.get(peer)?.name ?? peer
-  const { vo, network, link, addressBook, labels, contacts } = await enterGrid(options, { data, nodeKey, runtime, log, peerName })
+  const { vo, network, link, addressBook, labels, contacts } = await enterGrid(options, {
+    data,
+    nodeKey,
+    runtime,
+    log,
+    peerName,
+  })
   cleanups.push(() => link.stop())
   cleanups.push(() => network.stop())
   await saveClientMode(data.path, isClient)

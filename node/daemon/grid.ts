@@ -55,16 +55,17 @@ export async function enterGrid(
     answerPull: (peer, request) => entered().admission.answerPull(peer, request),
     join: (peer, request) => entered().admission.join(peer, request),
   }
-  const listenOn = (port: number): Promise<Network> => createNetwork(
-    {
-      privateKey: rawPrivateKey(nodeKey),
-      listen: options.listen.map((address) => multiaddrOf(address, port)),
-      announce: options.announce ?? [],
-      store: data.db,
-      isClient: options.isClient === true,
-    },
-    { admission, runtime, vo: () => entered().fingerprint, log, peerName },
-  )
+  const listenOn = (port: number): Promise<Network> =>
+    createNetwork(
+      {
+        privateKey: rawPrivateKey(nodeKey),
+        listen: options.listen.map((address) => multiaddrOf(address, port)),
+        announce: options.announce ?? [],
+        store: data.db,
+        isClient: options.isClient === true,
+      },
+      { admission, runtime, vo: () => entered().fingerprint, log, peerName },
+    )
   const addressBook = await AddressBook.open(data, log)
   // If any port will do, prefer the one that other nodes already know.
   const preferred = options.port || addressBook.port

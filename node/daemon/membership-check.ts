@@ -18,7 +18,7 @@ export function checkMembership(view: RosterView, self: PeerId, outdatedNames: r
       warning(
         'admins',
         'joins and renewals still depend on the first machine',
-        'upgrade roost on the machine that created the grid',
+        'upgrade roost on the machine that created the grid; if it is lost, run `roost vo recover authority.key` with its backup',
       ),
     ]
   const admins = [...new Set(view.admins.map(({ member = '' }) => view.members.get(member)))].map(

@@ -10,6 +10,7 @@ import type { Member } from '../../overlay/contract/index.ts'
 import type {
   GroupRequest,
   MembersReport,
+  RenameRequest,
   RevokeReport,
   RevokeRequest,
   RoleRequest,
@@ -17,13 +18,17 @@ import type {
   VoSurface,
   Surface,
 } from '../surface/index.ts'
-import { resolveName, type Vo } from '../vo/index.ts'
+import type { Vo } from '../vo/index.ts'
 import type { RosterLink } from './roster-link.ts'
+import { keyFromPem } from '../keys/index.ts'
+
+/** How many neighbours a change waits for, so that it survives the loss of this machine. */
+const COPIES_COUNT = 3
 
 export interface MembershipDependencies {
   readonly vo: Vo
   readonly surface: Promise<Surface>
-  readonly link: Pick<RosterLink, 'outdated'>
+  readonly link: Pick<RosterLink, 'outdated' | 'neighbours' | 'copies'>
   readonly discovery: Pick<Discovery, 'get' | 'list'>
   /** The name that the daemon's user gets on becoming a member. */
   readonly userName: string
@@ -68,13 +73,26 @@ export class DaemonMembership implements VoSurface {
     }
   }
 
+  member(nameOrId: string): Member {
+    const { id, name } = this.#parts.vo.members.resolveCurrent(nameOrId)
+    return { id, name }
+  }
+
+  async rename({ member, name }: RenameRequest): Promise<Member> {
+    const { id } = this.member(member)
+    await this.#parts.vo.admin.rename(id, name)
+    await this.#spread()
+    return { id, name }
+  }
+
   async revoke({ targets, ...options }: RevokeRequest): Promise<RevokeReport> {
     const { vo } = this.#parts
     const everyone = [...this.#people(), ...this.#nodes()]
-    const keys = targets.map((target) => resolveName(target, everyone, 'member or node').id)
+    const keys = targets.map((target) => vo.members.resolveWithNodes(target, this.#nodes()).id)
     const before = this.#view
     const warnings = this.#removalWarnings(keys)
     await vo.admin.revoke(keys, options)
+    await this.#spread()
     const view = this.#view
     const isGone = (kind: 'node' | 'member', id: PeerId): boolean =>
       before.standingOf(kind, id) === 'active' && view.standingOf(kind, id) !== 'active'
@@ -94,15 +112,16 @@ export class DaemonMembership implements VoSurface {
   }
 
   async setRole({ member, role }: RoleRequest): Promise<Member & { warnings: string[] }> {
-    const person = resolveName(member, this.#people(), 'member')
+    const person = this.member(member)
     const isDemotion = role === 'node' || (role === 'member' && this.#view.roleOf(person.id) === 'admin')
     const warnings = isDemotion ? this.#removalWarnings([person.id]) : []
     await this.#parts.vo.admin.setRole(person, role)
+    await this.#spread()
     return { ...person, warnings }
   }
 
   async setGroup({ group, members, isIn }: GroupRequest): Promise<void> {
-    const people = members.map((member) => resolveName(member, this.#people(), 'member'))
+    const people = members.map((member) => this.member(member))
     const outsider = isIn ? undefined : people.find(({ id }) => !this.#view.groups.get(group)?.includes(id))
     if (outsider) throw new RoostError('MEMBER_NOT_FOUND', `${outsider.name} is not in group ${group}`)
     await this.#parts.vo.admin.setGroup(
@@ -110,11 +129,13 @@ export class DaemonMembership implements VoSurface {
       people.map(({ id }) => id),
       isIn,
     )
+    await this.#spread()
   }
 
   readonly handOver: VoSurface['handOver'] = async (request) => {
     const { handOver } = await import('./handover.ts')
     const report = await handOver(request, this.#parts.vo, await this.#parts.surface)
+    await this.#spread()
     return { ...report, warnings: [...report.warnings, ...this.#removalWarnings([])] }
   }
 
@@ -132,7 +153,7 @@ export class DaemonMembership implements VoSurface {
     }))
   }
 
-  async cancelTicket(id: string): Promise<void> {
+  async cancelTicket(id: string): Promise<string[]> {
     const matching = this.#view.tickets.filter((ticket) => ticketId(ticket) === id)
     const ticket = matching.find(({ issuer }) => issuer === this.#parts.vo.trust.user) ?? matching[0]
     if (!ticket)
@@ -140,6 +161,14 @@ export class DaemonMembership implements VoSurface {
         hint: 'list them with `roost vo tickets`',
       })
     await this.#parts.vo.admin.cancelTicket(ticket)
+    const { vo, link, discovery } = this.#parts
+    const redeemers = [ticket.node, ...(ticket.deputies ?? []).map(({ node }) => node)].filter(
+      (node) =>
+        node !== vo.certificates.node.id && this.#view.standingOf('node', node) === 'active' && discovery.get(node),
+    )
+    const counts = await Promise.all(redeemers.map((node) => link.copies.confirm([node])))
+    const unreached = redeemers.filter((_, index) => counts[index] === 0).map((node) => this.#named(node).name)
+    return unreached.map((name) => `${name} is unreachable, and accepts the ticket until the cancellation reaches it`)
   }
 
   startBackup(): string {
@@ -151,19 +180,29 @@ export class DaemonMembership implements VoSurface {
     ].join('\n')
   }
 
-  confirmBackup(text: string): Promise<boolean> {
-    return this.#parts.vo.admin.confirmBackup(text)
+  async confirmBackup(text: string): Promise<boolean> {
+    const outranksAll = await this.#parts.vo.admin.confirmBackup(text)
+    await this.#spread()
+    return outranksAll
   }
 
   async recover(text: string): Promise<Member> {
     const { vo, userName } = this.#parts
-    await vo.admin.recover(text, vo.member?.name ?? userName)
+    const name = vo.member?.name ?? userName
+    const key = keyFromPem(text)
+    if (key?.id === vo.authorityId) {
+      this.#requireFirstMachineLost()
+      await vo.adoptAuthority(key, name)
+    } else await vo.admin.recover(text, name)
     await vo.certificates.renewFromRoster()
+    await this.#spread()
     return this.#named(vo.trust.user ?? '')
   }
 
-  rotate(): Promise<string> {
-    return this.#parts.vo.admin.rotate()
+  async rotate(): Promise<string> {
+    const file = await this.#parts.vo.admin.rotate()
+    await this.#spread()
+    return file
   }
 
   async dissolve(grid: string): Promise<string[]> {
@@ -179,6 +218,25 @@ export class DaemonMembership implements VoSurface {
 
   get #view(): RosterView {
     return this.#parts.vo.roster.view
+  }
+
+  /** Waits until a few other nodes have stored the latest change, or have failed to answer. */
+  async #spread(): Promise<void> {
+    const { link, discovery } = this.#parts
+    const peers = link
+      .neighbours()
+      .filter((id) => discovery.get(id)?.state === 'alive' && this.#view.standingOf('node', id) === 'active')
+    await link.copies.confirm(peers.slice(0, COPIES_COUNT))
+  }
+
+  /** Two machines with the authority's key would each start a roster, and split the grid. */
+  #requireFirstMachineLost(): void {
+    const { vo, discovery } = this.#parts
+    const first = discovery.get(vo.authorityPeer)
+    if (!this.#view.founding && first?.state === 'alive')
+      throw new RoostError('CONFLICT', `the grid's first machine, ${first.name}, is still running`, {
+        hint: 'upgrade roost there instead',
+      })
   }
 
   /** Explains what removing these keys leaves open. */

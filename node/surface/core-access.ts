@@ -44,6 +44,8 @@ export const CORE_ACCESS: AccessTable = {
   // Membership. The daemon signs changes with its own user's key, so they are closed to guests.
   'POST /invites': { callers: LOCAL_OR_PEER, signed: 'vo.invite' },
   'GET /vo/members': { callers: LOCAL },
+  'GET /vo/members/{name}': { callers: LOCAL },
+  'POST /vo/names': { callers: ['owner'], role: 'admin' },
   'GET /vo/tickets': { callers: LOCAL },
   'DELETE /vo/tickets/{id}': { callers: ['owner'], role: 'member' },
   'POST /vo/revocations': { callers: ['owner'], role: 'admin' },

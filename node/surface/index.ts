@@ -47,6 +47,7 @@ export type { OpenTunnel, TunnelEvent } from './tunnel-lines.ts'
 export type {
   GroupRequest,
   MembersReport,
+  RenameRequest,
   RevokeReport,
   RevokeRequest,
   RoleRequest,

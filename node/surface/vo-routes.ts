@@ -1,7 +1,7 @@
 import { createRoute, OpenAPIHono, z } from '@hono/zod-openapi'
 import type { Member, RouteBindings } from '../../overlay/contract/index.ts'
 import { CERTIFICATE_MS } from '../../overlay/index.ts'
-import { json, localOnly, refuseInvalid } from './core-routes.ts'
+import { json, refuseInvalid } from './core-routes.ts'
 import type { HandOver } from './handover-routes.ts'
 
 const strings = z.array(z.string())
@@ -34,6 +34,7 @@ const revokeSchema = z.object({
   invited: z.array(named).openapi({ description: 'Those whom they invited or appointed, and who remain in the grid.' }),
   warnings: strings,
 })
+const renameRequestSchema = z.object({ member: name, name })
 const roleRequestSchema = z.object({ member: name, role })
 const groupRequestSchema = z.object({ group: name, members: names, isIn: z.boolean() })
 const ticketSchema = z
@@ -53,6 +54,7 @@ const ticketSchema = z
 export type MembersReport = z.infer<typeof membersSchema>
 export type RevokeRequest = z.infer<typeof revokeRequestSchema>
 export type RevokeReport = z.infer<typeof revokeSchema>
+export type RenameRequest = z.infer<typeof renameRequestSchema>
 export type RoleRequest = z.infer<typeof roleRequestSchema>
 export type GroupRequest = z.infer<typeof groupRequestSchema>
 export type TicketReport = z.infer<typeof ticketSchema>
@@ -60,12 +62,15 @@ export type TicketReport = z.infer<typeof ticketSchema>
 /** The operations behind the membership routes. They act as the daemon's user. */
 export interface VoSurface {
   members(): MembersReport
+  member(nameOrId: string): Member
+  rename(request: RenameRequest): Promise<Member>
   revoke(request: RevokeRequest): Promise<RevokeReport>
   setRole(request: RoleRequest): Promise<Member & { warnings: string[] }>
   setGroup(request: GroupRequest): Promise<void>
   readonly handOver: HandOver
   tickets(): TicketReport[]
-  cancelTicket(id: string): Promise<void>
+  /** Returns warnings. */
+  cancelTicket(id: string): Promise<string[]>
   startBackup(): string
   confirmBackup(text: string): Promise<boolean>
   recover(text: string): Promise<Member>
@@ -84,6 +89,20 @@ const routes = {
     path: '/vo/members',
     summary: "List the grid's members and nodes",
     responses: json(membersSchema, 'The roster'),
+  }),
+  member: createRoute({
+    method: 'get',
+    path: '/vo/members/{name}',
+    summary: 'Find a member by name, `NAME@MACHINE`, id or part of an id',
+    request: { params: z.object({ name }) },
+    responses: json(named, 'The member'),
+  }),
+  rename: createRoute({
+    method: 'post',
+    path: '/vo/names',
+    summary: 'Rename a member',
+    request: body(renameRequestSchema),
+    responses: json(named, 'The member'),
   }),
   revoke: createRoute({
     method: 'post',
@@ -117,7 +136,7 @@ const routes = {
     path: '/vo/tickets/{id}',
     summary: 'Cancel a ticket',
     request: { params: z.object({ id: name }) },
-    responses: json(z.object({ id: z.string() }), 'The ticket is cancelled'),
+    responses: json(z.object({ id: z.string(), warnings: strings }), 'The ticket is cancelled'),
   }),
   startBackup: createRoute({
     method: 'post',
@@ -154,16 +173,12 @@ const routes = {
   }),
 }
 
-/** Creates the membership routes. None of them is available to other nodes. */
+/** Creates the membership routes. */
 export function voRoutes(vo: VoSurface) {
-  const app = new OpenAPIHono<RouteBindings>({ defaultHook: refuseInvalid })
-  for (const route of Object.values(routes))
-    app.use(route.getRoutingPath(), (context, next) => {
-      localOnly(context.env.caller)
-      return next()
-    })
-  return app
+  return new OpenAPIHono<RouteBindings>({ defaultHook: refuseInvalid })
     .openapi(routes.members, (context) => context.json(vo.members(), 200))
+    .openapi(routes.member, (context) => context.json(vo.member(context.req.valid('param').name), 200))
+    .openapi(routes.rename, async (context) => context.json(await vo.rename(context.req.valid('json')), 200))
     .openapi(routes.revoke, async (context) => context.json(await vo.revoke(context.req.valid('json')), 200))
     .openapi(routes.role, async (context) => context.json(await vo.setRole(context.req.valid('json')), 200))
     .openapi(routes.group, async (context) => {
@@ -173,8 +188,7 @@ export function voRoutes(vo: VoSurface) {
     .openapi(routes.tickets, (context) => context.json({ tickets: vo.tickets() }, 200))
     .openapi(routes.cancel, async (context) => {
       const { id } = context.req.valid('param')
-      await vo.cancelTicket(id)
-      return context.json({ id }, 200)
+      return context.json({ id, warnings: await vo.cancelTicket(id) }, 200)
     })
     .openapi(routes.startBackup, (context) => context.json({ text: vo.startBackup() }, 200))
     .openapi(routes.confirmBackup, async (context) =>

@@ -4,6 +4,7 @@ import {
   currentIds,
   FOUNDER,
   isSession,
+  isMemberName,
   isVoName,
   RECOVERY,
   revocationOf,
@@ -70,6 +71,7 @@ export class VoAdmin {
       ...(undo && { keep: [] }),
       ...(drainMs && { drainUntilMs: wallMs() + drainMs }),
     }
+    this.#requireAdminMachine(targets)
     if (undo) {
       const trial = roster.copy()
       trial.append(act, this.#signer(), wallMs())
@@ -112,6 +114,20 @@ export class VoAdmin {
   /** The user's appointments whose keys are on this machine. */
   get ownAppointments(): string[] {
     return this.#signers().flatMap(({ appointment }) => appointment ?? [])
+  }
+
+  /** Throws `CONFLICT` if another member, other than a revoked one, has that name. */
+  async rename(member: PeerId, name: string): Promise<void> {
+    const { members, revocations } = this.#view
+    if (!isMemberName(name))
+      throw new RoostError('USAGE', `invalid member name ${JSON.stringify(name)}`, {
+        hint: "use up to 40 letters and digits, with spaces and . _ - @ ' between them",
+      })
+    if (!members.has(member))
+      throw new RoostError('CONFLICT', `${member} is not in the roster yet`, { hint: 'upgrade roost on their machine' })
+    if ([...members.values()].some((one) => one.name === name && one.id !== member && !revocations.has(one.id)))
+      throw new RoostError('CONFLICT', `another member is named ${name}`, { hint: 'choose another name' })
+    await this.#commit([{ type: 'rename', member, name, replaces: currentIds(this.#view, { type: 'rename', member }) }])
   }
 
   async setGroup(group: string, members: readonly PeerId[], isIn: boolean): Promise<void> {
@@ -230,6 +246,20 @@ export class VoAdmin {
     const { view, authority } = this.#parts.rosterFile.roster
     const isAffected = removed.some((key) => key === view.founding?.member || key === view.founding?.node)
     return isAffected ? [revocationOf(view, [authority])] : []
+  }
+
+  /** Throws if this machine is a target and no admin would have one left, from which to administer. */
+  #requireAdminMachine(targets: readonly PeerId[]): void {
+    const view = this.#view
+    if (!targets.includes(this.#parts.self)) return
+    const admins = view.admins.filter(({ member = '' }) => !targets.includes(member))
+    const left = [...view.nodes.values()].filter(
+      ({ id }) => !targets.includes(id) && view.standingOf('node', id) === 'active',
+    )
+    if (!left.some(({ owners }) => admins.some(({ member }) => owners.has(member))))
+      throw new RoostError('CONFLICT', 'this would remove the only machine of the last admin', {
+        hint: 'appoint another one first with `roost vo role MEMBER admin`',
+      })
   }
 
   #requireNotRevoked(member: PeerId): void {

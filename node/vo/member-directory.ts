@@ -30,8 +30,44 @@ export class MemberDirectory implements Members {
     return [...owners, ...invitedBy].find((member) => member !== undefined)
   }
 
+  /** Finds a member by id, part of an id, name, or `NAME@MACHINE`. */
   resolve(nameOrId: string): MemberProfile {
-    return resolveName(nameOrId, this.list(), 'member')
+    const { view } = this.#roster
+    const all = this.list()
+    const matching = matchesOf(nameOrId, all)
+    const machinesOf = (id: PeerId): string[] =>
+      [...view.nodes.values()].flatMap(({ name, owners }) => (name && owners.has(id) ? [name] : []))
+    const onMachine = all.filter(
+      ({ id, name }) => nameOrId.startsWith(`${name}@`) && machinesOf(id).includes(nameOrId.slice(name.length + 1)),
+    )
+    return requireOne(nameOrId, [...new Set([...matching, ...onMachine])], 'member', ({ id, name }) => {
+      const [machine] = machinesOf(id)
+      return `${id} (${name}${machine ? `@${machine}` : ''}${view.revocations.has(id) ? ', revoked' : ''})`
+    })
+  }
+
+  /** Like `resolve`, but a name that revoked members share with exactly one other member means that member. */
+  resolveCurrent(nameOrId: string): MemberProfile {
+    const [only, other] = matchesOf(nameOrId, this.list()).filter(({ id }) => !this.#roster.view.revocations.has(id))
+    return only && !other && !nameOrId.includes('@') ? only : this.resolve(nameOrId)
+  }
+
+  /** Finds a member or one of `nodes`. A name that a member shares only with their own machines means the member. */
+  resolveWithNodes(nameOrId: string, nodes: readonly Member[]): Member {
+    const { view } = this.#roster
+    const people = matchesOf(nameOrId, this.list())
+    const machines = matchesOf(nameOrId, nodes).filter(
+      ({ id }) => !people.some((one) => view.nodes.get(id)?.owners.has(one.id)),
+    )
+    if (machines.length === 0 && (people.length > 0 || nameOrId.includes('@'))) return this.resolveCurrent(nameOrId)
+    const active = machines.filter(({ id }) => view.standingOf('node', id) !== 'revoked')
+    const matching: Member[] = [...people, ...(active.length > 0 ? active : machines)]
+    return requireOne(
+      nameOrId,
+      matching,
+      'member or node',
+      (one) => `${one.id} (${machines.includes(one) ? 'node' : 'member'})`,
+    )
   }
 
   watch(listener: () => void): () => void {
@@ -55,16 +91,25 @@ function groupsByMember(view: RosterView): Map<PeerId, string[]> {
 
 /** Finds exactly one member or node by id, name or part of an id. People and nodes choose their own names. */
 export function resolveName<Named extends Member>(text: string, candidates: readonly Named[], kind: string): Named {
+  return requireOne(text, matchesOf(text, candidates), kind, ({ id }) => id)
+}
+
+function matchesOf<Named extends Member>(text: string, candidates: readonly Named[]): Named[] {
   const hasPart = (id: PeerId): boolean =>
     text.length >= ID_PART_CHARS_MIN && (id.startsWith(text) || id.endsWith(text))
   const exact = candidates.find(({ id }) => id === text)
-  const matching = exact ? [exact] : candidates.filter(({ id, name }) => name === text || hasPart(id))
+  return exact ? [exact] : candidates.filter(({ id, name }) => name === text || hasPart(id))
+}
+
+function requireOne<Named extends Member>(
+  text: string,
+  matching: readonly Named[],
+  kind: string,
+  describe: (one: Named) => string,
+): Named {
   if (matching.length > 1)
     throw new RoostError('ID_AMBIGUOUS', `"${text}" matches more than one ${kind}`, {
-      hint: `use one of these ids, which \`roost vo members\` explains: ${matching
-        .slice(0, 8)
-        .map(({ id }) => id)
-        .join(', ')}`,
+      hint: `use one of ${matching.slice(0, 8).map(describe).join(', ')}; an admin can change a member's name with \`roost vo rename\``,
       data: { ids: matching.map(({ id }) => id) },
     })
   if (!matching[0]) throw new RoostError('MEMBER_NOT_FOUND', `no ${kind} has the name or id "${text}"`)

@@ -74,7 +74,7 @@ export function requireRole(
 export function notAdminError({ founding, admins, members }: RosterView): RoostError {
   if (!founding)
     return new RoostError('DENIED', 'this grid has no admins yet', {
-      hint: 'upgrade roost on the machine that created the grid',
+      hint: 'upgrade roost on the machine that created the grid; if it is lost, run `roost vo recover authority.key` with its backup',
     })
   const names = new Set(admins.map(({ member = '' }) => members.get(member)?.name))
   return new RoostError('DENIED', 'only an admin can do this', {

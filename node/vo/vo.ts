@@ -219,7 +219,11 @@ export class Vo {
     const { member } = this.certificates
     const id = this.trust.user
     return member && id !== undefined
-      ? { id, name: member.name, ...(id !== member.id && { login: member.id }) }
+      ? {
+          id,
+          name: this.roster.view.members.get(id)?.name ?? member.name,
+          ...(id !== member.id && { login: member.id }),
+        }
       : undefined
   }
 

@@ -56,7 +56,7 @@ export {
   type TicketContact,
 } from './ticket.ts'
 export type { Ticket } from './ticket.ts'
-export { loadMemberNames, memberNames, mentionsKey, type MemberNames } from './member-names.ts'
+export { loadMemberNames, memberNames, mentionsKey, resolveMemberId, type MemberNames } from './member-names.ts'
 export { fromBase64url, toBase64url } from './base64url.ts'
 export { exactBytes, nodeNameShape } from './shapes.ts'
 export { isOwner } from './caller.ts'

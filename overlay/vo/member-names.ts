@@ -1,4 +1,5 @@
 import type { PeerId } from '../env/index.ts'
+import { RoostError } from '../error/index.ts'
 
 /** The length of a shortened id: the prefix that all ids share, and six more characters. */
 const SHORT_ID_CHARS = 14
@@ -18,6 +19,8 @@ interface NamedMember {
 
 /** Formats member ids for display. Members choose their own names, so only the id identifies one. */
 export interface MemberNames {
+  /** The number of known members. */
+  readonly count: number
   /** Returns the name, with the short id if another known member shares it, or only the short id if it is unknown. */
   short(id: PeerId): string
   /** Returns the full id, followed by the name if it is known. */
@@ -42,6 +45,17 @@ export async function loadMemberNames(context: {
   }
 }
 
+/** Returns the id of the member that a user typed. A full id needs no lookup. Throws `MEMBER_NOT_FOUND` or `ID_AMBIGUOUS`. */
+export async function resolveMemberId(
+  context: { fetch(url: string): Promise<{ json(): Promise<unknown> }> },
+  text: string,
+): Promise<PeerId> {
+  if (/^12D3Koo\w{45}$/.test(text)) return text
+  if (/^\.{0,2}$/.test(text)) throw new RoostError('USAGE', `expected a member's name or id, got "${text}"`)
+  const response = await context.fetch(`http://roost/vo/members/${encodeURIComponent(text)}`)
+  return ((await response.json()) as NamedMember).id
+}
+
 export function memberNames(members: readonly NamedMember[]): MemberNames {
   const names = new Map(members.map(({ id, name }) => [id, name]))
   const byName = Map.groupBy(members, ({ name }) => name)
@@ -52,6 +66,7 @@ export function memberNames(members: readonly NamedMember[]): MemberNames {
     return byName.get(name)?.length === 1 ? name : `${name} (${shortId})`
   }
   return {
+    count: members.length,
     short,
     nameOf: (id) => names.get(id),
     inText: (text) =>

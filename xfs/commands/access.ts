@@ -1,5 +1,5 @@
 import type { CommandContext } from '../../overlay/contract/index.ts'
-import { loadMemberNames, RoostError, type MemberNames } from '../../overlay/index.ts'
+import { loadMemberNames, resolveMemberId, RoostError, type MemberNames } from '../../overlay/index.ts'
 import type { FileChange, FileEntry } from '../service/index.ts'
 import { expand } from './expand.ts'
 import { GridFiles } from './grid-files.ts'
@@ -24,7 +24,7 @@ export async function access(
   const changes = [
     ...(removeAll ? [{ of: 'mask', isDefault: false } as const] : []),
     ...(removeDefault ? [{ of: 'mask', isDefault: true } as const] : []),
-    ...words.map(changeOf),
+    ...(await Promise.all(words.map(changeOf).map((change) => withMemberId(context, change)))),
   ]
   const files: { readonly path: string; readonly entries: readonly string[] }[] = []
   for (const location of await expand(grid, [path])) {
@@ -41,7 +41,11 @@ export async function access(
   }
 }
 
-/** Adds the member's name to an ACL entry as a comment. The id stays, because it is what changes the entry. */
+async function withMemberId(context: CommandContext, change: Change): Promise<Change> {
+  return change.member === undefined ? change : { ...change, member: await resolveMemberId(context, change.member) }
+}
+
+/** Adds the member's name to an ACL entry as a comment. The id stays, because names need not be unique. */
 function withMemberName(entry: string, members: MemberNames): string {
   const name = members.nameOf(entry.split(':').at(-2) ?? '')
   return name === undefined ? entry : `${entry}  # ${name}`
@@ -70,10 +74,9 @@ function rightsText(rights: number): string {
 }
 
 const TAGS = { u: 'member', g: 'group', m: 'mask', o: 'other' } as const
-const WORD =
-  /^(-?)(d(?:efault)?:)?(u(?:ser)?|g(?:roup)?|m(?:ask)?|o(?:ther)?):(?:(12D3Koo\w{45})?(?::([rwx-]{1,3}|[0-7]))?)$/
+const WORD = /^(-?)(d(?:efault)?:)?(u(?:ser)?|g(?:roup)?|m(?:ask)?|o(?:ther)?):(?:([^:]+)?(?::([rwx-]{1,3}|[0-7]))?)$/
 
-/** Parses an ACL entry such as `user:ID:rw-`, `default:mask::rx` or `-u:ID`. */
+/** Parses an ACL entry such as `user:NAME:rw-`, `default:mask::rx` or `-u:NAME`. */
 export function changeOf(word: string): Change {
   const [, minus, isDefault, tag, member, rights] = WORD.exec(word) ?? []
   const of = tag === undefined ? undefined : TAGS[tag[0] as keyof typeof TAGS]
@@ -83,7 +86,7 @@ export function changeOf(word: string): Change {
     throw new RoostError('USAGE', `invalid ACL entry ${JSON.stringify(word)}`, {
       hint: /^-?(d\w*:)?g/.test(word)
         ? 'named group entries are not supported; set the group with `roost fs chgrp` and use group::rw'
-        : 'use user:ID:rw, mask::r or other::-; prefix default: for new files; -user:ID removes an entry',
+        : 'use user:NAME:rw, mask::r or other::-; prefix default: for new files; -user:NAME removes an entry',
     })
   return {
     of: isOwner ? 'owner' : of,

@@ -295,7 +295,7 @@ function registerChanging(fs: Command, context: CommandContext): void {
     )
   fs.command('chown')
     .description('change the owner of files (volume owner only)')
-    .argument('<member>', 'member id of the new owner')
+    .argument('<member>', 'name or id of the new owner')
     .argument('<paths...>', PATH)
     .option('-R, --recursive', 'change directories recursively')
     .action(async (owner: string, paths: string[], options: RightsOptions) =>
@@ -312,7 +312,7 @@ function registerChanging(fs: Command, context: CommandContext): void {
   fs.command('group')
     .description("list a volume's groups or their members; the volume owner can also change them")
     .argument('<volume>', 'volume name')
-    .argument('[words...]', 'group name, followed by member ids to add (ID) or remove (-ID)')
+    .argument('[words...]', 'group name, followed by members to add (NAME) or remove (-NAME)')
     .allowUnknownOption()
     .action(async (volume: string, words: string[]) =>
       (await import('./owners.ts')).group(context, volumeName(volume), words),
@@ -320,7 +320,7 @@ function registerChanging(fs: Command, context: CommandContext): void {
   fs.command('acl')
     .description('show or change access control lists, using getfacl and setfacl syntax')
     .argument('<path>', PATH)
-    .argument('[entries...]', 'entries to set (user:ID:rw, default:user:ID:rwx, mask::r) or remove (-user:ID)')
+    .argument('[entries...]', 'entries to set (user:NAME:rw, default:user:NAME:rwx, mask::r) or remove (-user:NAME)')
     .option('--remove-all', 'remove all entries for individual members')
     .option('--remove-default', "remove a directory's default ACL")
     .allowUnknownOption()

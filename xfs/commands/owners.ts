@@ -1,5 +1,5 @@
 import type { CommandContext } from '../../overlay/contract/index.ts'
-import { loadMemberNames, RoostError } from '../../overlay/index.ts'
+import { loadMemberNames, resolveMemberId } from '../../overlay/index.ts'
 import { runConcurrently } from '../protocol/index.ts'
 import type { FileEntry } from '../service/index.ts'
 import { expand } from './expand.ts'
@@ -27,13 +27,13 @@ export function changeMode(
 }
 
 /** Implements `roost fs chown`. */
-export function changeOwner(
+export async function changeOwner(
   context: CommandContext,
   owner: string,
   paths: readonly string[],
   options: RightsOptions = {},
 ): Promise<void> {
-  const rights = { owner: memberOf(owner) }
+  const rights = { owner: await resolveMemberId(context, owner) }
   return changePermissions(context, paths, () => rights, options)
 }
 
@@ -47,7 +47,7 @@ export function changeGroup(
   return changePermissions(context, paths, () => ({ group: name }), options)
 }
 
-/** Implements `roost fs group`: lists groups, lists a group's members, or adds (`ID`) and removes (`-ID`) members. */
+/** Implements `roost fs group`: lists groups, lists a group's members, or adds (`NAME`) and removes (`-NAME`) members. */
 export async function group(
   context: CommandContext,
   volume: string,
@@ -56,8 +56,10 @@ export async function group(
   const grid = new GridFiles(context)
   const route = `/volumes/${volume}/groups${name === undefined ? '' : `/${encodeURIComponent(name)}`}`
   if (words.length > 0) {
-    const given = words.filter((word) => !word.startsWith('-')).map(memberOf)
-    const gone = words.filter((word) => word.startsWith('-')).map((word) => memberOf(word.slice(1)))
+    const idsOf = (names: readonly string[]): Promise<string[]> =>
+      Promise.all(names.map((one) => resolveMemberId(context, one)))
+    const given = await idsOf(words.filter((word) => !word.startsWith('-')))
+    const gone = await idsOf(words.filter((word) => word.startsWith('-')).map((word) => word.slice(1)))
     await grid.send(volume, 'PATCH', route, { given, gone })
     return
   }
@@ -91,11 +93,4 @@ async function changePermissions(
       }
   }
   await runConcurrently(changes())
-}
-
-function memberOf(word: string): string {
-  if (/^12D3Koo\w{45}$/.test(word)) return word
-  throw new RoostError('USAGE', `invalid member id ${JSON.stringify(word)}`, {
-    hint: "member ids start with 12D3Koo; `roost fs stat` shows the id of a file's owner",
-  })
 }

@@ -1,4 +1,10 @@
-import { parseDurationMs, RoostError } from '../../../overlay/index.ts'
+import {
+  loadMemberNames,
+  parseDurationMs,
+  resolveMemberId,
+  RoostError,
+  type MemberNames,
+} from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { isLabelName, JOB_STATES, LABEL_NAME_RULE } from '../../protocol/index.ts'
 import type { JobList, JobSummary } from '../../service/index.ts'
@@ -21,9 +27,12 @@ const WATCH_MS = 2_000
 export async function list(context: CommandContext, options: ListOptions): Promise<void> {
   const query = await queryOf(context, options)
   if (options.watch) return watchList(context, query, options)
-  const reply = await requestJson<JobList>(context, `/jobs?${query}`)
+  const [reply, members] = await Promise.all([
+    requestJson<JobList>(context, `/jobs?${query}`),
+    loadMemberNames(context),
+  ])
   context.output.document(reply)
-  showList(context, reply, options)
+  showList(context, reply, members, options)
   requireCoverage(context, reply, 'the job list')
 }
 
@@ -33,7 +42,7 @@ async function queryOf(context: CommandContext, options: ListOptions): Promise<U
   if (options.state !== undefined) query.set('state', states(options.state))
   if (options.label !== undefined) query.set('label', options.label.map(label).join(','))
   if (options.since !== undefined) query.set('sinceMs', String(pastMs('--since', options.since)))
-  if (options.user !== undefined) query.set('user', options.user === 'me' ? await ownId(context) : options.user)
+  if (options.user !== undefined) query.set('user', await userIdOf(context, options.user))
   return query
 }
 
@@ -81,7 +90,10 @@ async function watchList(context: CommandContext, query: URLSearchParams, option
   let before: ReadonlyMap<string, string> | undefined
   let gapsBefore = '[]'
   for (;;) {
-    const reply = await requestJson<JobList>(context, `/jobs?${query}`)
+    const [reply, members] = await Promise.all([
+      requestJson<JobList>(context, `/jobs?${query}`),
+      loadMemberNames(context),
+    ])
     const gaps = JSON.stringify(reply.unreached)
     // A job that is missing from a degraded list may still exist, so it keeps its last known state.
     const now = new Map(reply.isDegraded ? before : undefined)
@@ -92,10 +104,10 @@ async function watchList(context: CommandContext, query: URLSearchParams, option
       context.output.record(reply)
     if (screen.isTerminal || before === undefined) {
       screen.begin()
-      showList(context, reply, options)
+      showList(context, reply, members, options)
     } else {
       if (changed.length > 0) screen.begin()
-      if (changed.length > 0) show(context, changed)
+      if (changed.length > 0) show(context, changed, members)
       for (const id of gone) context.output.line(`${shortId(id)} is no longer listed`)
     }
     if (screen.isTerminal || gaps !== gapsBefore) warnUnreached(context, reply)
@@ -105,7 +117,7 @@ async function watchList(context: CommandContext, query: URLSearchParams, option
   }
 }
 
-function show({ output }: CommandContext, jobs: readonly JobSummary[]): void {
+function show({ output }: CommandContext, jobs: readonly JobSummary[], members: MemberNames): void {
   output.table(
     jobs.map((job) => ({
       id: shortId(job.id),
@@ -114,9 +126,10 @@ function show({ output }: CommandContext, jobs: readonly JobSummary[]): void {
       units: job.unitsCount,
       exit: job.exitCode ?? '',
       submitted: ago(job.submittedAtMs),
+      user: members.short(job.owner),
       reason: job.reason,
     })),
-    ['id', 'name', 'state', 'units', 'exit', 'submitted', 'reason'],
+    ['id', 'name', 'state', 'units', 'exit', 'submitted', ...(members.count > 1 ? ['user'] : []), 'reason'],
   )
 }
 
@@ -126,13 +139,13 @@ function emptyText({ all, state }: ListOptions): string {
     : 'no queued or running jobs; use `roost ps --all` to include finished jobs'
 }
 
-function showList(context: CommandContext, reply: JobList, options: ListOptions): void {
+function showList(context: CommandContext, reply: JobList, members: MemberNames, options: ListOptions): void {
   if (reply.jobs.length === 0) reportEmpty(context, reply, emptyText(options))
-  else show(context, reply.jobs)
+  else show(context, reply.jobs, members)
   if (!reply.isWhole) context.output.progress('the list is truncated; showing the newest jobs', 'warning')
 }
 
-/** Returns the user's key id, by signing a request that is never sent. */
-export async function ownId(context: CommandContext): Promise<string> {
-  return (await context.sign('job.list', {})).signer
+/** Resolves the value of `--user`. For `me`, it signs a request that is never sent. */
+export async function userIdOf(context: CommandContext, text: string): Promise<string> {
+  return text === 'me' ? (await context.sign('job.list', {})).signer : resolveMemberId(context, text)
 }

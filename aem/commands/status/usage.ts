@@ -13,7 +13,7 @@ import {
   shortId,
 } from '../client/index.ts'
 import { sizeText } from '../../../terminal/index.ts'
-import { ownId, pastMs } from './list.ts'
+import { pastMs, userIdOf } from './list.ts'
 
 export interface UsageOptions {
   readonly by?: string
@@ -45,7 +45,7 @@ async function queryOf(
   { user, job, node, since, until }: UsageOptions,
 ): Promise<URLSearchParams> {
   const query = new URLSearchParams()
-  if (user !== undefined) query.set('user', user === 'me' ? await ownId(context) : user)
+  if (user !== undefined) query.set('user', await userIdOf(context, user))
   if (job !== undefined) query.set('job', decodeURIComponent(jobName(context, job)))
   if (node !== undefined) query.set('node', (await fetchNode(context, node)).id)
   if (since !== undefined) query.set('fromMs', String(pastMs('--since', since)))

@@ -1,4 +1,11 @@
-import { ANY_OWNER, PUBLISH_ACTION, RoostError, ambiguousOwnerError } from '../../../overlay/index.ts'
+import {
+  ANY_OWNER,
+  PUBLISH_ACTION,
+  RoostError,
+  ambiguousOwnerError,
+  asRoostError,
+  resolveMemberId,
+} from '../../../overlay/index.ts'
 import type { ApplicationReport, Status } from '../../surface/index.ts'
 import type { Session } from '../session.ts'
 
@@ -11,7 +18,7 @@ export interface OwnedName {
 
 /**
  * Resolves `[OWNER/]NAME`. A bare name means the user's own application or, failing that, the only one with that name.
- * The owner is an id, a unique id prefix, `me`, `@last` (the last job) or `any`. Throws `APPLICATION_NOT_FOUND` or
+ * The owner is a member's name, an id, a unique id prefix, `me`, `@last` (the last job) or `any`. Throws `APPLICATION_NOT_FOUND` or
  * `ID_AMBIGUOUS`.
  */
 export async function ownedName(session: Session, text: string): Promise<OwnedName> {
@@ -23,7 +30,8 @@ export async function ownedName(session: Session, text: string): Promise<OwnedNa
   const owners = await ownersOf(session, name)
   const own = ownerText === undefined || ownerText === 'me' ? await localOwnerId(session) : undefined
   if (own !== undefined && (ownerText === 'me' || owners.includes(own))) return { name, owner: own }
-  const matching = owners.filter((id) => id.startsWith(ownerText ?? ''))
+  const prefix = ownerText ? await memberIdOr(session, ownerText) : ''
+  const matching = owners.filter((id) => id.startsWith(prefix))
   if (matching.length > 1) throw ambiguousOwnerError(name, matching)
   if (matching[0] === undefined) throw notPublished(text)
   return { name, owner: matching[0] }
@@ -38,6 +46,15 @@ export async function localOwnerId(session: Session): Promise<string> {
     if (!(thrown instanceof RoostError) || thrown.code !== 'NOT_MEMBER') throw thrown
     return ((await (await session.fetch('/status')).json()) as Status).id
   }
+}
+
+/** Returns the id of the member with this name. Any other text may be the start of a job's or a node's id. */
+async function memberIdOr(session: Session, text: string): Promise<string> {
+  if (text.startsWith('12D3')) return text
+  return resolveMemberId(session, text).catch((thrown: unknown) => {
+    if (!['MEMBER_NOT_FOUND', 'ROUTE_NOT_FOUND'].includes(asRoostError(thrown).code)) throw thrown
+    return text
+  })
 }
 
 function lastJob(session: Session): string {

@@ -10,7 +10,7 @@ import type { Session } from '../session.ts'
 export async function invite(session: Session, _args: readonly string[], flags: Flags): Promise<void> {
   const ttlMs = parseDurationMs(String(flags['ttl']), '--ttl')
   const uses = parseCount(String(flags['uses']), '--uses', { min: 1, max: TICKET_USES_MAX })
-  const role = String(flags['role'])
+  const role = flags['role'] === 'node-only' ? 'node' : String(flags['role'])
   if (role !== 'member' && role !== 'node')
     throw new RoostError('USAGE', `--role: expected member or node, got "${role}"`, {
       hint: 'to add an admin, invite them as a member and then run `roost vo role MEMBER admin`',

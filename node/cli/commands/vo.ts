@@ -1,5 +1,6 @@
+import { hash } from 'node:crypto'
 import { resolve } from 'node:path'
-import { CERTIFICATE_MS, memberNames, RoostError } from '../../../overlay/index.ts'
+import { CERTIFICATE_MS, memberNames, parseTicket, RoostError } from '../../../overlay/index.ts'
 import type { Member } from '../../../overlay/contract/index.ts'
 import { createFileAtomic } from '../../data/index.ts'
 import type { MembersReport, RevokeReport, TicketReport } from '../../surface/index.ts'
@@ -11,6 +12,7 @@ import type { Session } from '../session.ts'
 
 /** The length of a displayed id: the prefix that all ids share, and six more characters. */
 const ID_CHARS = 14
+const TICKET_ID_CHARS = 16
 
 /** `roost vo members`: lists people, then the machines that belong to no member. */
 export async function members(session: Session): Promise<void> {
@@ -41,6 +43,12 @@ export async function members(session: Session): Promise<void> {
   session.output.table(rows, ['name', 'id', 'role', 'state', 'groups', 'inviter', 'nodes'])
   for (const { name, heir } of report.members)
     if (heir) session.output.progress(`${name}'s volumes and jobs have been handed to ${people.short(heir)}`)
+  const current = report.members.filter(({ state }) => state !== 'revoked')
+  for (const [name, namesakes] of Map.groupBy(current, (member) => member.name))
+    if (namesakes.length > 1)
+      session.output.progress(
+        `${namesakes.length} members are named ${name}; write ${name}@MACHINE, or use \`roost vo rename\``,
+      )
   if (report.isDissolved) session.output.progress('the grid has been dissolved')
   else if (report.admins.length > 1)
     session.output.progress(`admins, most senior first: ${list(report.admins.map(people.short))}`)
@@ -57,9 +65,14 @@ export async function revoke(session: Session, targets: readonly string[], flags
     session.output.line(`invited or appointed by them, and still in the grid: ${list(report.invited)}`)
 }
 
-export async function role(session: Session, [member, wanted]: readonly string[]): Promise<void> {
+export async function role(session: Session, [member, given]: readonly string[]): Promise<void> {
+  const wanted = given === 'node-only' ? 'node' : given
   const reply = await send<Member>(session, 'POST', '/vo/roles', { member, role: wanted })
   finish(session, { ...reply, role: wanted }, `${reply.name} now has the role ${wanted}`)
+}
+
+export async function rename(session: Session, [member, name]: readonly string[]): Promise<void> {
+  finish(session, await send(session, 'POST', '/vo/names', { member, name }), `${member} is now named ${name}`)
 }
 
 export async function groups(session: Session): Promise<void> {
@@ -85,7 +98,8 @@ export async function tickets(session: Session, _args: readonly string[], flags:
   session.output.table(rows, ['id', 'state', 'role', 'used', 'expires', 'issuer', 'node', 'labels'])
 }
 
-export async function cancelTicket(session: Session, [id = '']: readonly string[]): Promise<void> {
+export async function cancelTicket(session: Session, [text = '']: readonly string[]): Promise<void> {
+  const id = text.trim().startsWith('roost') ? hash('sha256', parseTicket(text).secret).slice(0, TICKET_ID_CHARS) : text
   finish(session, await send(session, 'DELETE', `/vo/tickets/${encodeURIComponent(id)}`), `cancelled ticket ${id}`)
 }
 

@@ -42,7 +42,7 @@ describe('an ACL', () => {
     expect(setAccess(fixture, '/f', '-user:OTHER')).toEqual(['user::rw-', 'group::r--', 'other::---'])
     const changes = [{ of: 'mask', isDefault: false } as const, changeOf(`u:${OTHER}:x`) as AccessChange]
     expect(fixture.execute({ type: 'set-access', ...place('/f'), changes })).toMatchObject({ entry: { mode: 0o610 } })
-    for (const word of ['g:lab:r', 'user:ann:r', 'u::', '-u::r', 'mask:12D3:r']) expect(() => changeOf(word)).toThrow()
+    for (const word of ['g:lab:r', 'user:ann', 'u::', '-u::r', 'mask:12D3:r']) expect(() => changeOf(word)).toThrow()
   })
 
   test('is checked on every access, and only the owner can change it', () => {
