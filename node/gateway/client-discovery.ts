@@ -11,6 +11,7 @@ export const STAGGER_MS = 3_000
 /** How long a node that has failed is asked last. */
 export const AVOID_MS = 30_000
 const ASKED_COUNT_MAX = 8
+const MOVES_COUNT_MAX = 2
 /** The most nodes whose addresses are kept for the next start. */
 const CONTACTS_COUNT_MAX = 64
 
@@ -130,11 +131,13 @@ export class ClientDiscovery implements Discovery {
 
   async #refresh(): Promise<PeerId> {
     try {
-      const [preferred] = this.#candidates()
       // After a suspend, the first attempt can fail on a connection that died meanwhile.
-      const gateway = await this.#connect().catch(() => this.#connect())
-      const [best] = this.#candidates()
-      return best === gateway || best === preferred ? gateway : await this.#connect()
+      let gateway = await this.#connect().catch(() => this.#connect())
+      // The answer may reveal a better node, or that this one lacks a plugin.
+      for (let count = 0; count < MOVES_COUNT_MAX && this.#candidates()[0] !== gateway; count++)
+        gateway = await this.#connect()
+      this.#refreshedAtMs = this.#parts.runtime.wallMs
+      return (this.#gateway = gateway)
     } catch (thrown) {
       this.#gateway = undefined
       this.#setNodes(this.list().map((node) => (node.state === 'alive' ? { ...node, state: 'suspect' } : node)))
@@ -152,8 +155,7 @@ export class ClientDiscovery implements Discovery {
     // Keep earlier contacts too, because a gateway that has just started knows few nodes.
     this.#setContacts([...nodes.map(({ id, addresses }) => ({ peer: id, addresses })), ...this.#contacts])
     if (JSON.stringify(this.kept()) !== before) store(this.kept())
-    this.#refreshedAtMs = runtime.wallMs
-    return (this.#gateway = peer)
+    return peer
   }
 
   async #ask(peer: PeerId): Promise<{ peer: PeerId; view: GatewayView }> {

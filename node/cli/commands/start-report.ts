@@ -20,9 +20,9 @@ export async function reportStart(
 ): Promise<void> {
   const { dataDir } = status
   const fetch = socketFetch(join(dataDir, SOCKET_NAME), { signal, unreachableHint: `see ${join(dataDir, LOG_NAME)}` })
-  const lending = await get<LendingReport>({ fetch }, '/node/offer')
+  const lending = status.isClient ? undefined : await get<LendingReport>({ fetch }, '/node/offer')
   const warnings = [
-    ...lending.warnings,
+    ...(lending?.warnings ?? []),
     ...status.plugins.flatMap((plugin) => plugin.warnings ?? []),
     ...(hasJoined ? await fetchJobRightsWarnings(fetch) : []),
   ]
@@ -42,8 +42,10 @@ export async function reportStart(
   if (status.isClient) output.line('mode     client: runs and stores nothing, and only dials out')
   else printAddresses(output, status.addresses, 9)
   output.line(`log      ${status.dataDir}/${LOG_NAME}`)
-  output.line(`lends    ${describeOffer(lending)}`)
-  output.line('         change it with `roost node offer`; take the machine back with `roost node pause`')
+  if (lending) {
+    output.line(`lends    ${describeOffer(lending)}`)
+    output.line('         change it with `roost node offer`; take the machine back with `roost node pause`')
+  }
   for (const warning of warnings) output.progress(`warning: ${warning}`)
   const failures = describeFailedPlugins(status)
   if (failures.length > 0)

@@ -15,6 +15,7 @@ import {
   rosterPage,
   seededRng,
   toBase64url,
+  AS_NODE,
 } from '../../../overlay/index.ts'
 import type { Act, ActOf, RosterLimits, RosterSigner, RosterStatement } from '../../../overlay/index.ts'
 import { contentOf, ROSTER_CONTEXT } from '../../../overlay/roster/statement.ts'
@@ -37,6 +38,11 @@ const empty = (limits?: RosterLimits): Roster =>
 function admit(id: string): ActOf<'admit'> {
   const proof = toBase64url(as(id).crypto.sign(POSSESSION_CONTEXT, possession({ fingerprint, node: id, name: 'user' })))
   return { type: 'admit', node: id, user: { id, name: 'user', proof } }
+}
+
+function handover({ view }: Roster, member: string, heir: string): Act {
+  const setting = { type: 'handover', member } as const
+  return { ...setting, heir, jobs: [], volumes: [], untilMs: 0, replaces: currentIds(view, setting) }
 }
 
 /** Returns a roster in which `a` is the founder, and `b` and `c` are members. */
@@ -63,6 +69,7 @@ function outcome({ view }: Roster): unknown {
     groups,
     policy,
     isDissolved,
+    handovers: view.handovers,
     roles: people.map((id) => view.roleOf(id)),
   }
 }
@@ -78,6 +85,7 @@ const KINDS = [
   'rotate',
   'group',
   'policy',
+  'handover',
   'sync',
 ] as const
 const step = fc.record({
@@ -105,6 +113,7 @@ function play(start: Roster, script: readonly Step[], first: readonly RosterSign
     const acts: Record<typeof kind, Act> = {
       admit: admit(target),
       appoint: appoint(target),
+      handover: handover(roster, target, people[atMs % people.length]!),
       revoke: revocationOf(view, [target]),
       undo: { type: 'revoke', keys: [target], keep: [] },
       member: roleChangeOf(view, target, 'member'),
@@ -286,4 +295,27 @@ test('a ticket is not overused during a partition, and only its issuer or an adm
   expect(() => redeem(far, d)).toThrow('not issued')
   far.append({ type: 'cancel', ticket }, founder, 1)
   expect(() => redeem(far, b)).toThrow('cancelled')
+})
+
+describe('a handover', () => {
+  test('needs an admin, follows a chain, and has no effect in a cycle', () => {
+    const roster = founded()
+    const heirs = (): unknown[] => [b, c].map((member) => roster.view.handovers.get(member)?.heir)
+    roster.append(handover(roster, b, c), as(c), 1)
+    expect(heirs()).toEqual([undefined, undefined])
+    roster.append(handover(roster, b, c), founder, 1)
+    roster.append(handover(roster, c, a), founder, 1)
+    expect(heirs()).toEqual([a, a])
+    roster.append(handover(roster, c, b), founder, 1)
+    expect(heirs()).toEqual([undefined, undefined])
+    expect(roster.view.removed.size).toBe(0)
+  })
+})
+
+test("a node's own log can neither remove another node nor hold an admin's acts", () => {
+  const roster = founded()
+  roster.append({ type: 'leave', admissions: roster.entries.map(({ id }) => id) }, as(b, AS_NODE), 1)
+  expect([a, b, c].map((node) => roster.view.standingOf('node', node))).toEqual(['active', 'void', 'active'])
+  for (const act of [appoint(c), admit(d), handover(roster, a, c)])
+    expect(() => roster.append(act, as(c, AS_NODE), 1)).toThrow('accepts no more statements')
 })

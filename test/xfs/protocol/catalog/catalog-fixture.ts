@@ -40,6 +40,7 @@ export interface CatalogFixtureOptions {
   readonly isAttested?: boolean
   /** The VO's policy. */
   readonly authorize?: CatalogHost['policy']['authorize']
+  readonly host?: Partial<CatalogHost>
   readonly health?: () => Health | undefined
 }
 
@@ -53,6 +54,7 @@ export class CatalogFixture {
     quorumCount = 1,
     health = () => undefined,
     authorize = () => {},
+    host,
     ...policy
   }: CatalogFixtureOptions = {}) {
     this.catalog = new Catalog({
@@ -63,6 +65,7 @@ export class CatalogFixture {
       health,
       damaged: () => {},
       requestRepair: () => {},
+      ...host,
     })
     this.execute({
       type: 'found',
