@@ -1,20 +1,18 @@
-import { join } from 'node:path'
 import { hc } from 'hono/client'
 import { loadSubmitJob, type Job, type JobApp, type JobAction } from './aem/index.ts'
 import { loadFileClient, type FileApp, type FileBytes } from './xfs/index.ts'
 import {
+  fetchFor,
   fetchStatus,
   fetchSubmitNode,
   findStream,
   keyringOf,
   nativeResponse,
   signAsUser,
-  socketFetch,
   type FindEvent,
   type FindQuery,
 } from './node/client/index.ts'
 import { loadSettings, selectContext } from './node/config/index.ts'
-import { SOCKET_NAME } from './node/data/index.ts'
 import type { CoreRoutes } from './node/surface/index.ts'
 import type { Fetch, SignedStatement } from './overlay/contract/index.ts'
 import type { Plain } from './overlay/index.ts'
@@ -81,7 +79,12 @@ export async function connect(options: ConnectOptions = {}): Promise<RoostClient
   const selected = selectContext({ data: options.dataDir, context: options.context }, process.env)
   const settings = await loadSettings({ context: selected, flags: {}, env: process.env, pluginNames: [] })
   const { dataDir = settings.dataDir, userDir = settings.userDir, signal = new AbortController().signal } = options
-  const request = socketFetch(join(dataDir, SOCKET_NAME), { signal, unreachableHint: 'start it: `roost up`' })
+  const request = await fetchFor(dataDir, {
+    userDir,
+    env: process.env,
+    signal,
+    unreachableHint: 'start it: `roost up`',
+  })
   const fetch: Fetch = async (input, init) => nativeResponse(await request(input, init))
   const sign: RoostClient['sign'] = (action, body) => signAsUser(userDir, fetch, { action, body })
   const signed = async (action: string, body: Plain): Promise<Uint8Array<ArrayBuffer>> => {

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Output } from '../../overlay/contract/index.ts'
 import type { Environment, Settings } from '../config/index.ts'
-import { SOCKET_NAME } from '../data/index.ts'
+import { GUEST_FILE, SOCKET_NAME } from '../data/index.ts'
 
 /** The directories of a local daemon and of the user identity for its grid. */
 export interface DaemonLocation {
@@ -33,7 +33,8 @@ export async function locateDaemon(
   const { devDir, firstRunning } = await import('../dev/index.ts')
   const dir = devDir(env)
   const chosen = Boolean(env['ROOST_DEV_DIR'])
-  if (!chosen && (existsSync(join(own.dataDir, SOCKET_NAME)) || !existsSync(dir))) return own
+  if (!chosen && ([SOCKET_NAME, GUEST_FILE].some((name) => existsSync(join(own.dataDir, name))) || !existsSync(dir)))
+    return own
   const daemon = await firstRunning(dir)
   if (!daemon) return chosen ? { ...own, dataDir: join(dir, '1'), userDir: join(dir, 'user'), dev: dir } : own
   if (!chosen)

@@ -1,5 +1,6 @@
 import type { Command } from 'commander'
 import type { Action } from './action.ts'
+import { addGuestCommands } from './account-program.ts'
 import { actions } from './commands/index.ts'
 import { addOfferCommands } from './offer-program.ts'
 import { addNodePolicyCommands } from './policy-program.ts'
@@ -44,5 +45,6 @@ export function addNodeCommands(
     .addHelpText('after', examples('node undrain'))
     .argument('[node]', 'must be this node')
     .action(lazily(actions.undrainNode))
+  addGuestCommands(node, lazily, examples)
   addOfferCommands(node, lazily, examples)
 }

@@ -1,6 +1,7 @@
 import { Command, Option } from 'commander'
 import { SETTING_KEYS, type SettingKey } from '../config/index.ts'
 import type { Action, Flags } from './action.ts'
+import { addAccountCommands } from './account-program.ts'
 import { actions } from './commands/index.ts'
 import { OTHER_COMMANDS } from './help-groups.ts'
 import { addNodeCommands } from './node-program.ts'
@@ -97,6 +98,7 @@ export function createProgram(session: Session): Command {
     )
     .argument('[ticket]', 'the ticket printed by `roost invite` (default: $ROOST_TICKET)')
     .addOption(clientOption())
+    .option('--via <account>', 'use the daemon that this Unix user shares, instead of starting one')
     .option('--ticket-file <file>', 'read the ticket from a file (`-` reads standard input)')
     .addOption(setting('name', '<name>'))
     .addOption(setting('listen', '<addresses>'))
@@ -107,8 +109,14 @@ export function createProgram(session: Session): Command {
   program
     .command('invite')
     .description('print a ticket that lets machines join')
-    .addHelpText('after', examples('invite --ttl 1h', 'invite --uses 50 --role node --label Site=lyon'))
+    .addHelpText(
+      'after',
+      examples('invite --ttl 1h', 'invite --self', 'invite --uses 50 --role node --label Site=lyon'),
+    )
     .option('--ttl <duration>', 'how long the ticket is valid, for example 90m, 24h or 7d', '24h')
+    .addOption(
+      new Option('--self', 'for another machine of yours, which logs in as you').conflicts(['uses', 'role', 'label']),
+    )
     .option('--uses <number>', 'how many machines can join with it', '1')
     .option('--role <role>', '`member`, or `node` for machines that only lend resources', 'member')
     .option('--label <name=value>', 'a label for the machines that join (repeatable)', collect)
@@ -123,6 +131,7 @@ export function createProgram(session: Session): Command {
     .command('vo')
     .description("manage the grid's virtual organisation")
     .addHelpText('after', examples('vo members', 'vo policy show'))
+  addAccountCommands(vo, lazily, examples)
   addMembershipCommands(vo, lazily, examples)
   addGridPolicyCommands(vo, lazily, examples)
   program

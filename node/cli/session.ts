@@ -10,7 +10,6 @@ import {
   selectContext,
   type Context,
 } from '../config/index.ts'
-import { SOCKET_NAME } from '../data/index.ts'
 import type { BuiltInPlugins } from '../host/index.ts'
 import { QuietExit } from './failure.ts'
 import type { Globals } from './globals.ts'
@@ -69,12 +68,12 @@ export function createSession(host: CommandLineHost, globals: Globals, warnings?
     }),
   )
   const daemonFetch = once(async (): Promise<Fetch> => {
-    const { socketFetch } = await import('../client/index.ts')
-    const { dataDir, dev } = await location()
+    const { fetchFor } = await import('../client/index.ts')
+    const { dataDir, userDir, dev } = await location()
     const unreachableHint = dev
       ? 'start one: `roost dev up -n 3`'
       : `start it: \`roost${globals.context ? ` --context ${globals.context}` : ''} up\``
-    return socketFetch(join(dataDir, SOCKET_NAME), { signal: interruptSignal(), unreachableHint })
+    return fetchFor(dataDir, { userDir, env: host.env, signal: interruptSignal(), unreachableHint })
   })
   const keyring = once(async (): Promise<Keyring> => {
     const { keyringOf } = await import('../client/index.ts')

@@ -1,4 +1,5 @@
 export { findStream, type FindEvent, type FindQuery } from './find.ts'
+export { fetchFor, loadGuestClient } from './daemon-fetch.ts'
 export { linesOf } from './lines.ts'
 export { keyringOf } from './keyring.ts'
 export { requestInvite } from './invite.ts'

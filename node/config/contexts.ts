@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { isVoName, RoostError, shape, type ShapeOf } from '../../overlay/index.ts'
-import { contextDataRoots, hasGrid, makePrivateDirectory, writeFileAtomic } from '../data/index.ts'
+import { contextDataRoots, chosenDaemonIn, hasGrid, makePrivateDirectory, writeFileAtomic } from '../data/index.ts'
 import { defaultPaths, type Environment } from './paths.ts'
 
 /**
@@ -107,7 +107,7 @@ export function contextDataDir({ id }: Context, env: Environment): string {
 
 /** Returns the grid that a data directory belongs to, unverified. Damaged credentials are left to the daemon to report. */
 export function gridIn(dataDir: string): { readonly name: string; readonly fingerprint: string } | undefined {
-  if (!hasGrid(dataDir)) return undefined
+  if (!hasGrid(dataDir)) return chosenDaemonIn(dataDir)?.grid
   // Loaded on demand, because every command imports this module.
   const { X509Certificate } = process.getBuiltinModule('node:crypto')
   try {

@@ -13,6 +13,7 @@ import {
   type Surface,
 } from '../surface/index.ts'
 import type { Vo } from '../vo/index.ts'
+import type { SharedListener } from './accounts/index.ts'
 import type { Intake } from './intake.ts'
 
 export interface ApiListeners {
@@ -23,13 +24,21 @@ export interface ApiListeners {
 
 /**
  * Serves the HTTP API on the Unix socket (for the daemon's user), on loopback (with a bearer token) and over libp2p
- * (for peers).
+ * (for peers). If the owner allows it, a second socket serves other Unix users.
  */
 export async function openApiListeners(
   surface: Surface,
-  parts: { data: DataDirectory; network: Network; intake: Intake; apiPort: number; log: Log; vo: Pick<Vo, 'member'> },
+  parts: {
+    data: DataDirectory
+    network: Network
+    intake: Intake
+    guests: SharedListener
+    apiPort: number
+    log: Log
+    vo: Pick<Vo, 'member'>
+  },
 ): Promise<ApiListeners> {
-  const { data, network, intake, apiPort, log, vo } = parts
+  const { data, network, intake, guests, apiPort, log, vo } = parts
   const listener = (admit: (request: IncomingMessage) => Caller): NodeListener =>
     intake.guard(nodeListener(surface, admit, log))
   const token = randomBytes(32).toString('base64url')
@@ -40,6 +49,7 @@ export async function openApiListeners(
     listener((request) => ({ ...bearer(request), member: vo.member })),
   )
   try {
+    await guests.start(surface)
     const socket = await listenOnSocket(
       data.file(SOCKET_NAME),
       listener(() => ({ via: 'socket', member: vo.member })),
@@ -48,10 +58,10 @@ export async function openApiListeners(
     network.serveHttp(listener((request) => ({ via: 'peer', peer: callerOf(request) })))
     return {
       api: loopback.url,
-      close: async () => void (await Promise.all([closeServer(socket), closeServer(loopback.server)])),
+      close: async () => void (await Promise.all([closeServer(socket), closeServer(loopback.server), guests.close()])),
     }
   } catch (error) {
-    await closeServer(loopback.server)
+    await Promise.all([closeServer(loopback.server), guests.close()])
     throw error
   }
 }

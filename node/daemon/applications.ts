@@ -26,7 +26,7 @@ import type { DataDirectory } from '../data/index.ts'
 import type { Network } from '../net/index.ts'
 import { PublicationStore, type StoredPublication, type Owner } from './publications.ts'
 
-/** The maximum number of publications per unit. Each unit of an array has its own allowance. */
+/** The maximum number of publications per unit or guest. Each unit of an array has its own allowance. */
 const PER_UNIT_COUNT_MAX = 16
 /** The timeout for resolving a name. Replicas normally answer within milliseconds. */
 const RESOLVE_MS = 5_000
@@ -87,7 +87,7 @@ export class DaemonApplications {
   static async start(parts: ApplicationParts): Promise<DaemonApplications> {
     const applications = new DaemonApplications(parts)
     for (const stored of await applications.#store.list())
-      if (stored.owner.type === 'node') applications.#resume(stored)
+      if (stored.owner.type !== 'unit') applications.#resume(stored)
       else applications.#unadopted.push(stored)
     return applications
   }
@@ -133,9 +133,10 @@ export class DaemonApplications {
   }
 
   /**
-   * Returns the directory as seen by an API caller. A unit acts for itself, and any other caller for the node's user.
+   * Returns the directory as seen by an API caller. Units and guests act for themselves, and any other caller for the node's user.
    */
   for(caller: Caller): ApplicationDirectory {
+    if (caller.via === 'guest') return this.of({ type: 'guest', member: caller.member?.id ?? '' })
     return this.of(
       caller.job === undefined ? { type: 'node' } : { type: 'unit', unit: caller.job.unit, job: caller.job.id },
     )
@@ -176,6 +177,8 @@ export class DaemonApplications {
 
   async #publish(publication: Publication, owner: Owner): Promise<Application> {
     const { statement } = publication
+    if (owner.type === 'guest' && statement?.signer !== owner.member)
+      throw new RoostError('SIGNATURE_REQUIRED', 'a guest must sign what they publish')
     const fields = checkPublication({
       name: publication.name,
       instance: publication.instance ?? instanceOf(owner),
@@ -216,10 +219,10 @@ export class DaemonApplications {
       throw new RoostError('CONFLICT', `another owner already publishes ${fields.name} on this node`, {
         hint: 'choose a different name or instance',
       })
-    if (known !== undefined || owner.type !== 'unit') return
+    if (known !== undefined || owner.type === 'node' || owner.type === 'plugin') return
     const ofUnit = [...this.#publications.values()].filter((stored) => isSame(stored.owner, owner))
     if (ofUnit.length >= PER_UNIT_COUNT_MAX)
-      throw new RoostError('BUSY', `a unit can publish at most ${PER_UNIT_COUNT_MAX} applications`)
+      throw new RoostError('BUSY', `a ${owner.type} can publish at most ${PER_UNIT_COUNT_MAX} applications`)
   }
 
   async #announce(stored: StoredPublication): Promise<SignedApplicationRecord> {
@@ -239,7 +242,7 @@ export class DaemonApplications {
       if (asRoostError(error).code === 'RECORD_REFUSED') return
       this.#publications.delete(keyOf(fields))
       // The member's certificate may have expired, so publish under the node's identity alone.
-      if (statement !== undefined) this.#resume({ fields, owner })
+      if (statement !== undefined && owner.type !== 'guest') this.#resume({ fields, owner })
     })
   }
 
@@ -280,6 +283,7 @@ function instanceOf(owner: Owner): string {
 
 function isSame(left: Owner, right: Owner): boolean {
   if (left.type === 'unit') return right.type === 'unit' && left.unit === right.unit
+  if (left.type === 'guest') return right.type === 'guest' && left.member === right.member
   if (left.type === 'plugin') return right.type === 'plugin' && left.plugin === right.plugin
   return right.type === 'node'
 }

@@ -7,7 +7,7 @@ import {
   shape,
   ticketLabelsShape,
 } from '../../overlay/index.ts'
-import type { Candidate, Member, NodeInfo, Lending } from '../../overlay/contract/index.ts'
+import type { Caller, Candidate, Member, NodeInfo, Lending } from '../../overlay/contract/index.ts'
 import { steadyClock } from '../clock/index.ts'
 import { decode } from '../codec/index.ts'
 import { parseLabel } from '../config/index.ts'
@@ -145,7 +145,7 @@ export class DaemonCore implements Core {
     }
   }
 
-  async invite(signed: Uint8Array): Promise<Invite> {
+  async invite(signed: Uint8Array, caller?: Caller): Promise<Invite> {
     const { vo } = this.#parts
     const request = parseSignedStatement(decode(signed, { bytesMax: INVITE_BYTES_MAX }))
     const { id: requester } = vo.trust.check(request, 'vo.invite', { fresh: true })
@@ -154,8 +154,9 @@ export class DaemonCore implements Core {
     checkAttributes(Object.fromEntries(labels.map(({ name, value }) => [name, value])))
     this.#parts.policy.authorizeInvitation(requester, terms)
     const { view } = vo.roster
-    // A node signs only for its own user. The first machine serves everyone, as daemons of the first release expect.
-    if (vo.isAuthority || (requester === vo.trust.user && view.mayInvite(requester)))
+    const isLocal = requester === vo.trust.user || requester === caller?.member?.id
+    // A node signs only for local users. The first machine serves everyone, as daemons of the first release expect.
+    if (vo.isAuthority || (isLocal && view.mayInvite(vo.trust.user ?? '')))
       return issueWithDeputies(this.#parts, { ...terms, requester })
     if (!view.founding && ((terms.uses ?? 1) !== 1 || terms.role === 'node' || labels.length > 0))
       throw new RoostError('CONFLICT', 'this grid does not support --uses, --role and --label yet', {

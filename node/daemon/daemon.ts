@@ -12,6 +12,7 @@ import { GridPolicy, startPolicies } from '../policy/index.ts'
 import { DaemonGroups, GroupDatabase } from '../replica/index.ts'
 import { createSurface, MetricsRegistry, type Surface } from '../surface/index.ts'
 import { requireRole, type Vo } from '../vo/index.ts'
+import { DaemonSessions, Enrolment, SharedListener } from './accounts/index.ts'
 import { DaemonApplications } from './applications.ts'
 import { DaemonCore } from './core.ts'
 import { startDiscovery } from './discovery.ts'
@@ -184,6 +185,9 @@ async function start(
 
   const intake = new Intake()
   let listeners: ApiListeners | undefined
+  const enrolment = new Enrolment({ vo, nodeKey, network, discovery })
+  const guests = new SharedListener({ data, vo, runtime, nodeName: options.name, enrolment, intake, log })
+  const sessions = new DaemonSessions({ vo, link, network, discovery, enrolment, guests })
   const core = new DaemonCore({
     client,
     link,
@@ -202,7 +206,7 @@ async function start(
   const surface = createSurface({
     core,
     lending: () => lending,
-    vo: new DaemonMembership({ surface: served.promise, vo, link, discovery, userName: options.userName }),
+    vo: new DaemonMembership({ sessions, surface: served.promise, vo, link, discovery, userName: options.userName }),
     policies: policies.surface,
     applications: {
       directoryFor: (caller) => policies.applications.guard(applications.for(caller), caller),
@@ -219,6 +223,7 @@ async function start(
     data,
     network,
     intake,
+    guests,
     apiPort: options.apiPort,
     log,
     vo,

@@ -6,7 +6,7 @@ import {
   type RosterTicket,
   type RosterView,
 } from '../../overlay/index.ts'
-import type { Member } from '../../overlay/contract/index.ts'
+import type { Caller, Member } from '../../overlay/contract/index.ts'
 import type {
   GroupRequest,
   MembersReport,
@@ -14,6 +14,7 @@ import type {
   RevokeReport,
   RevokeRequest,
   RoleRequest,
+  SessionSurface,
   TicketReport,
   VoSurface,
   Surface,
@@ -27,6 +28,7 @@ const COPIES_COUNT = 3
 
 export interface MembershipDependencies {
   readonly vo: Vo
+  readonly sessions: SessionSurface
   readonly surface: Promise<Surface>
   readonly link: Pick<RosterLink, 'outdated' | 'neighbours' | 'copies'>
   readonly discovery: Pick<Discovery, 'get' | 'list'>
@@ -40,6 +42,10 @@ export class DaemonMembership implements VoSurface {
 
   constructor(parts: MembershipDependencies) {
     this.#parts = parts
+  }
+
+  get sessions(): SessionSurface {
+    return this.#parts.sessions
   }
 
   members(): MembersReport {
@@ -153,13 +159,18 @@ export class DaemonMembership implements VoSurface {
     }))
   }
 
-  async cancelTicket(id: string): Promise<string[]> {
+  async cancelTicket(id: string, caller?: Caller): Promise<string[]> {
     const matching = this.#view.tickets.filter((ticket) => ticketId(ticket) === id)
     const ticket = matching.find(({ issuer }) => issuer === this.#parts.vo.trust.user) ?? matching[0]
     if (!ticket)
       throw new RoostError('TICKET_UNKNOWN', `no ticket has the id ${id}`, {
         hint: 'list them with `roost vo tickets`',
       })
+    if (
+      caller?.via === 'guest' &&
+      (ticket.requester !== caller.member?.id || ticket.issuer !== this.#parts.vo.user?.id)
+    )
+      throw new RoostError('DENIED', 'through a shared daemon, you can cancel only the tickets that it issued for you')
     await this.#parts.vo.admin.cancelTicket(ticket)
     const { vo, link, discovery } = this.#parts
     const redeemers = [ticket.node, ...(ticket.deputies ?? []).map(({ node }) => node)].filter(

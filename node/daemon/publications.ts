@@ -8,10 +8,11 @@ import { DURABLE, mapDiskError, type DataDirectory, type Store } from '../data/i
 const PUBLICATION_BYTES_MAX = 65_536
 
 /**
- * The owner of a publication: the node's user, a plugin or a unit. The last two lose their publications when they stop.
+ * The owner of a publication: the node's user, a guest, a plugin or a unit. The last two lose their publications when they stop.
  */
 export type Owner =
   | { readonly type: 'node' }
+  | { readonly type: 'guest'; readonly member: string }
   | { readonly type: 'plugin'; readonly plugin: string }
   | { readonly type: 'unit'; readonly unit: string; readonly job: string }
 

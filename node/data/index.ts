@@ -1,6 +1,6 @@
 export { DURABLE, openDataDirectory } from './data-directory.ts'
 export type { DataDirectory, Store } from './data-directory.ts'
-export { CLIENT_MARKER, LOG_NAME, SOCKET_NAME, TOKEN_NAME } from './names.ts'
+export { CLIENT_MARKER, GUEST_FILE, LOG_NAME, SOCKET_NAME, TOKEN_NAME } from './names.ts'
 export { mapDiskError } from './disk-error.ts'
 export { openLevel, SMALL_MEMORY } from './open-database.ts'
 export type { RecoveringLevel } from './open-database.ts'
@@ -8,3 +8,12 @@ export { SYSTEM_CONFIG_DIRECTORY, configDirectoryPath, contextDataRoots, dataDir
 export type { PathEnvironment } from './paths.ts'
 export { createFileAtomic, makePrivateDirectory, syncDirectory, writeFileAtomic } from './write-file.ts'
 export type { WriteFileOptions } from './write-file.ts'
+export {
+  chosenDaemonIn,
+  isControlledByOwner,
+  listSharedSockets,
+  ownSharedDirectory,
+  requireNotGuest,
+  sharedSocketName,
+} from './shared-sockets.ts'
+export type { ChosenDaemon, SharedSocket } from './shared-sockets.ts'

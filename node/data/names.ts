@@ -8,3 +8,5 @@ export const TOKEN_NAME = 'api.token'
 export const LOG_NAME = 'daemon.log'
 /** Exists if this machine is a client. It is deleted with the credentials. */
 export const CLIENT_MARKER = 'vo/client'
+/** Names the shared daemon that a user without a daemon of their own has chosen. */
+export const GUEST_FILE = 'shared-daemon.json'

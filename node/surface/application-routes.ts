@@ -25,6 +25,7 @@ import { JSON_LINES } from './find-lines.ts'
 import { tunnelLines, type OpenTunnel } from './tunnel-lines.ts'
 
 const STATEMENT_BYTES_MAX = 65_536
+const UNPRIVILEGED_PORT_MIN = 1_024
 
 /** The daemon operations behind the application routes. They throw `RoostError`s. */
 export interface ApplicationSurface {
@@ -133,6 +134,8 @@ export function applicationRoutes(applications: ApplicationSurface) {
       const { name } = context.req.valid('param')
       const { port, owner } = context.req.valid('json')
       const { signal } = context.req.raw
+      if (context.env.caller.via === 'guest' && port > 0 && port < UNPRIVILEGED_PORT_MIN)
+        throw new RoostError('DENIED', `a guest cannot listen on a port below ${UNPRIVILEGED_PORT_MIN}`)
       const ownerFilter = owner === undefined ? {} : { owner }
       const lines = await tunnelLines(applications.openTunnel, name, { port, ...ownerFilter, signal })
       return context.body(lines, 200, { 'content-type': JSON_LINES }) as never

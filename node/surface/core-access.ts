@@ -26,12 +26,22 @@ export const CORE_ACCESS: AccessTable = {
   'POST /shutdown': { callers: ['owner'] },
   'POST /leave': { callers: ['owner'] },
 
+  // Sessions. A guest signs each change with their own key.
+  'GET /vo/sessions': { callers: LOCAL },
+  'POST /vo/credentials': { callers: LOCAL, role: 'member' },
+  'POST /vo/logouts': { callers: LOCAL, role: 'member' },
+  'POST /vo/sessions/admins': { callers: ['owner'], role: 'admin' },
+  // A ticket or an SSH key is the credential.
+  'POST /vo/sessions': { callers: ['owner'] },
+  'GET /node/guests': { callers: LOCAL },
+  'PUT /node/guests': { callers: ['owner'] },
+
   // Applications
-  'POST /applications': { callers: ['owner', 'job'] },
+  'POST /applications': { callers: [...LOCAL, 'job'] },
   'POST /applications/find': { callers: [...LOCAL_OR_PEER, 'job'] },
   'GET /applications/{name}': { callers: [...LOCAL_OR_PEER, 'job'] },
-  'DELETE /applications/{name}': { callers: ['owner', 'job'] },
-  'POST /applications/{name}/tunnel': { callers: ['owner'] },
+  'DELETE /applications/{name}': { callers: [...LOCAL, 'job'] },
+  'POST /applications/{name}/tunnel': { callers: LOCAL },
 
   // Policies
   'GET /vo/policy': { callers: LOCAL_OR_PEER },
@@ -47,7 +57,7 @@ export const CORE_ACCESS: AccessTable = {
   'GET /vo/members/{name}': { callers: LOCAL },
   'POST /vo/names': { callers: ['owner'], role: 'admin' },
   'GET /vo/tickets': { callers: LOCAL },
-  'DELETE /vo/tickets/{id}': { callers: ['owner'], role: 'member' },
+  'DELETE /vo/tickets/{id}': { callers: LOCAL, role: 'member' },
   'POST /vo/revocations': { callers: ['owner'], role: 'admin' },
   'POST /vo/handover': { callers: ['owner'], role: 'admin' },
   'POST /vo/roles': { callers: ['owner'], role: 'admin' },

@@ -44,7 +44,7 @@ export interface Core {
   /** Finds nodes. `onNode` receives each as soon as it responds or, for a ranked query, at the end in rank order. */
   find(request: FindRequest, signal: AbortSignal, onNode?: (node: FoundNode) => void): Promise<FindReply>
   /** Issues a ticket for a member's encoded `vo.invite` request, forwarding it to the authority node if necessary. */
-  invite(signed: Uint8Array): Promise<Invite>
+  invite(signed: Uint8Array, caller?: Caller): Promise<Invite>
   label(request: LabelsRequest): Promise<NodeReport>
   /** Schedules a maintenance window, during which this node accepts no work. */
   drain(request: MaintenanceRequest): Promise<MaintenanceWindows>
@@ -202,7 +202,7 @@ export function coreRoutes(core: Core) {
       return context.body(await findLines(core, request, signal), 200, { 'content-type': JSON_LINES }) as never
     })
     .openapi(routes.invite, async (context) =>
-      context.json(await core.invite(new Uint8Array(await context.req.arrayBuffer())), 200),
+      context.json(await core.invite(new Uint8Array(await context.req.arrayBuffer()), context.env.caller), 200),
     )
     .openapi(routes.label, async (context) => {
       localOnly(context.env.caller)

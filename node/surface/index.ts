@@ -63,3 +63,15 @@ export type {
   PolicySurface,
   PolicyTestReport,
 } from './policy-routes.ts'
+export { guestSurface } from './guest-surface.ts'
+export type {
+  CredentialRequest,
+  LoginRequest,
+  LogoutReport,
+  LogoutRequest,
+  SessionReport,
+  SessionsReport,
+  SessionSurface,
+  SharingReport,
+  StatementDraft,
+} from './session-routes.ts'

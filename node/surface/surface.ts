@@ -9,6 +9,7 @@ import { applicationRoutes, type ApplicationSurface } from './application-routes
 import { coreRoutes, type Core } from './core-routes.ts'
 import { errorResponse, routeNotFound } from './error-response.ts'
 import { policyRoutes, type PolicySurface } from './policy-routes.ts'
+import { sessionRoutes } from './session-routes.ts'
 import { voRoutes, type VoSurface } from './vo-routes.ts'
 import { gatewayRoutes } from './gateway-routes.ts'
 import { lendingRoutes, type LendingSurface } from './lending-routes.ts'
@@ -137,6 +138,10 @@ function ownRoutes(
     .route('/', handoverRoutes(vo))
     .route('/', voRoutes(vo))
     .route('/', policyRoutes(policies))
+    .route(
+      '/',
+      sessionRoutes(() => vo.sessions),
+    )
     .route('/', lendingRoutes(lending))
 }
 

@@ -1,8 +1,9 @@
 import { createRoute, OpenAPIHono, z } from '@hono/zod-openapi'
-import type { Member, RouteBindings } from '../../overlay/contract/index.ts'
+import type { Caller, Member, RouteBindings } from '../../overlay/contract/index.ts'
 import { CERTIFICATE_MS } from '../../overlay/index.ts'
 import { json, refuseInvalid } from './core-routes.ts'
 import type { HandOver } from './handover-routes.ts'
+import type { SessionSurface } from './session-routes.ts'
 
 const strings = z.array(z.string())
 const named = z.object({ id: z.string(), name: z.string() })
@@ -61,6 +62,7 @@ export type TicketReport = z.infer<typeof ticketSchema>
 
 /** The operations behind the membership routes. They act as the daemon's user. */
 export interface VoSurface {
+  readonly sessions: SessionSurface
   members(): MembersReport
   member(nameOrId: string): Member
   rename(request: RenameRequest): Promise<Member>
@@ -70,7 +72,7 @@ export interface VoSurface {
   readonly handOver: HandOver
   tickets(): TicketReport[]
   /** Returns warnings. */
-  cancelTicket(id: string): Promise<string[]>
+  cancelTicket(id: string, caller?: Caller): Promise<string[]>
   startBackup(): string
   confirmBackup(text: string): Promise<boolean>
   recover(text: string): Promise<Member>
@@ -188,7 +190,7 @@ export function voRoutes(vo: VoSurface) {
     .openapi(routes.tickets, (context) => context.json({ tickets: vo.tickets() }, 200))
     .openapi(routes.cancel, async (context) => {
       const { id } = context.req.valid('param')
-      return context.json({ id, warnings: await vo.cancelTicket(id) }, 200)
+      return context.json({ id, warnings: await vo.cancelTicket(id, context.env.caller) }, 200)
     })
     .openapi(routes.startBackup, (context) => context.json({ text: vo.startBackup() }, 200))
     .openapi(routes.confirmBackup, async (context) =>

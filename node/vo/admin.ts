@@ -147,7 +147,7 @@ export class VoAdmin {
   /** Cancels a ticket. Members may cancel their own. */
   async cancelTicket({ ticket, issuer, requester }: RosterTicket): Promise<void> {
     const { rosterFile, wallMs } = this.#parts
-    const isOwn = [issuer, requester].includes(this.#member) && this.#view.mayInvite(this.#member)
+    const isOwn = [this.#view.memberOf(issuer), requester].includes(this.#member) && this.#view.mayInvite(this.#member)
     rosterFile.roster.append({ type: 'cancel', ticket }, isOwn ? this.#user : this.#signer(), wallMs())
     await rosterFile.save()
   }

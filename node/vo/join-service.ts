@@ -120,7 +120,8 @@ export class JoinService {
     } = this.#parts
     const { user, hasRoster, nodeName } = request
     const hash = request.type === 'claim' ? request.ticket : sha256(request.secret)
-    const claim = request.type === 'claim' ? { claim: toBase64url(request.claim) } : {}
+    const claim =
+      request.type === 'claim' ? { claim: toBase64url(request.claim), ...(request.isGuest && { isGuest: true }) } : {}
     const ticket = toBase64url(hash)
     const terms = roster.view.ticket(signer.id, ticket)
     requireNotRevoked(roster.view, 'node', peer)

@@ -37,6 +37,8 @@ export interface Applicant {
   readonly nodeName: string | undefined
   readonly user: User | undefined
   readonly userName: string
+  /** Whether the request passes through another user's daemon, which must not see the secret. */
+  readonly isGuest?: boolean
 }
 
 /** Derives the key with which a ticket's holder signs claims. The roster's hash of the secret does not reveal it. */
@@ -77,9 +79,10 @@ export async function requestAdmission(
   const failures: RoostError[] = []
   for (const contact of [...issuer, ...deputies]) {
     // The issuer may be a daemon of the first release, which understands only the secret itself.
-    const request = deputies.includes(contact)
-      ? claimOf(ticket, applicant, contact.peer)
-      : { type: 'redeem', secret, ...applicationOf(ticket, applicant) }
+    const request =
+      applicant.isGuest || deputies.includes(contact)
+        ? claimOf(ticket, applicant, contact.peer)
+        : { type: 'redeem', secret, ...applicationOf(ticket, applicant) }
     try {
       return { contact, reply: await send(contact.addresses, request) }
     } catch (thrown) {

@@ -65,8 +65,8 @@ export function requireRole(
   if (member) requireNotRemoved(view, member.id)
   if (role === 'admin' && !(member && view.roleOf(member.id) === 'admin')) throw notAdminError(view)
   if (!member)
-    throw new RoostError('DENIED', 'only a member can do this, and this machine joined without one', {
-      hint: "run the command on a member's machine",
+    throw new RoostError('DENIED', 'only a member can do this, and none is logged in on this machine', {
+      hint: "run `roost vo login`, or use a member's machine",
     })
 }
 

@@ -279,6 +279,11 @@ export const ERROR_CODES = {
     meaning: 'no context has this name',
     hint: 'list contexts with `roost context list`',
   },
+  SESSION_NOT_FOUND: {
+    exit: EXIT.notFound,
+    meaning: 'the member has no session or SSH key with this name or id',
+    hint: 'list them with `roost vo sessions` and `roost vo ssh-key`',
+  },
   MEMBER_NOT_FOUND: {
     exit: EXIT.notFound,
     meaning: 'no member has this name or id',

@@ -74,6 +74,8 @@ export function logoutOf(
 interface Removals {
   /** The admins' logouts of this member, most senior first. */
   readonly byAdmins: readonly Logout[]
+  /** The keys that only an admin or they themselves can log out, so that a lesser login cannot lock an admin out. */
+  readonly adminKeys: readonly PeerId[]
   /** If the member has been removed, the heads of their logs that stay valid. */
   readonly keep: readonly string[] | undefined
 }
@@ -92,7 +94,7 @@ export function resolveSessions(logs: Logs, member: PeerId, removals: Removals):
 function walk(
   logs: Logs,
   member: PeerId,
-  { byAdmins, keep }: Removals,
+  { byAdmins, adminKeys, keep }: Removals,
   upheld: readonly Logout[],
 ): { holders: Map<string, KeyHolder>; challenge: Logout | undefined } {
   const holders = new Map<string, KeyHolder>()
@@ -105,14 +107,19 @@ function walk(
     const { id } = branch
     if (holders.has(id)) continue
     const endsIt = ({ act }: Logout): boolean => act.member === member && act.ends.includes(id)
-    const cut = bySeniors.find(endsIt) ?? upheld.find(endsIt)
+    const cut = adminKeys.includes(id) ? byAdmins.find(endsIt) : (bySeniors.find(endsIt) ?? upheld.find(endsIt))
     let entries = within(inLogOrder(logs.read(id, keep)), cut && logs.read(id, cut.act.keep))
     const own = entries.filter(isLogout).find(endsIt)
     entries = within(entries, own && logs.read(id, [own.id]))
     for (const logout of entries.filter(isLogout)) {
       if (logout.act.member !== member) continue
       bySeniors.push(logout)
-      if (logout.act.ends.some((senior) => holders.has(senior) && !holders.get(senior)?.logout)) challenge = logout
+      if (
+        logout.act.ends.some(
+          (senior) => holders.has(senior) && !adminKeys.includes(senior) && !holders.get(senior)?.logout,
+        )
+      )
+        challenge = logout
     }
     const holder = { ...branch, entries, byDeputies: [], logout: own ?? cut }
     holders.set(id, holder)

@@ -102,6 +102,8 @@ const actShape = shape.union({
     claim: shape.optional(shape.text(86)),
     /** The user whom the claim names, if the ticket admits only the machine. */
     claimant: shape.optional(shape.peerId),
+    /** Whether the user only shares the node's daemon. The statement then says nothing about the node. */
+    isGuest: shape.optional(shape.boolean),
     /** The node's owner, with their signature over `possession` in base64url. */
     user: shape.optional(shape.record({ id: shape.peerId, name, proof: shape.text(86) })),
   }),

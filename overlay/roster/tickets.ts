@@ -36,6 +36,10 @@ export function redeemTicket(
   const { ticket, signer } = findTicket(roster, request, redeemer)
   const { user: applicant, ...admission } = request
   const { node } = admission
+  if (admission.isGuest && ticket.role === 'node')
+    throw new RoostError('USAGE', 'this ticket admits only a machine, and this one is already in the grid', {
+      hint: 'ask for a ticket without `--role node`',
+    })
   const user = ticket.role === 'node' ? undefined : applicant
   const isRetry =
     !roster.view.nodes.get(node)?.hasLeft &&

@@ -166,6 +166,11 @@ export class RosterView {
     return this.keyHoldersOf(member).some(({ act }) => act?.type === 'login' && act.node === node && act.nodeProof)
   }
 
+  /** Returns every key that has held a member's admin rights. */
+  adminKeysOf(member: PeerId): PeerId[] {
+    return this.appointments.filter((one) => one.member === member).map(({ key }) => key)
+  }
+
   get hasLogins(): boolean {
     return this.#memberOfLogin.size > 0
   }
@@ -229,7 +234,7 @@ export class RosterView {
   /** Applies the logs of all of a member's keys. */
   #applyMember(logs: Logs, member: PeerId, byAdmins: readonly Logout[]): void {
     const cut = this.#removalOf(member)
-    const holders = resolveSessions(logs, member, { byAdmins, keep: cut?.keep })
+    const holders = resolveSessions(logs, member, { byAdmins, adminKeys: this.adminKeysOf(member), keep: cut?.keep })
     this.#keyHolders.set(member, holders)
     for (const holder of holders.values()) {
       const { id, act, logout } = holder
@@ -244,13 +249,19 @@ export class RosterView {
   #applyLogouts(): void {
     for (const ticket of this.#tickets.values()) if (this.hasEnded(ticket.issuer)) ticket.isCancelled = true
     for (const { id, act, statement } of [...this.valid].filter(isLogout)) {
-      if (
-        statement.appointment === undefined &&
-        !this.sessionOf(act.member, statement.signer)?.entries.some((entry) => entry.id === id)
-      )
-        continue
-      for (const node of act.nodes) if (this.isOwnMachine(act.member, node)) this.loggedOutNodes.set(node, id)
+      const isAdmin = statement.appointment !== undefined
+      if (!isAdmin && !this.sessionOf(act.member, statement.signer)?.entries.some((entry) => entry.id === id)) continue
+      for (const node of act.nodes)
+        if (this.isOwnMachine(act.member, node) && (isAdmin || this.#endsSessionAt(node, act)))
+          this.loggedOutNodes.set(node, id)
     }
+  }
+
+  /** Returns whether a logout has ended a session that made a node its member's: a login there, or else the first key. */
+  #endsSessionAt(node: PeerId, { member, ends }: ActOf<'logout'>): boolean {
+    const holders = this.keyHoldersOf(member)
+    const logins = holders.filter(({ act }) => act?.type === 'login' && act.node === node && act.nodeProof)
+    return (logins.length > 0 ? logins : holders.slice(0, 1)).some(({ id, logout }) => logout && ends.includes(id))
   }
 
   #applyLog(logs: Logs, holder: KeyHolder): void {
@@ -299,7 +310,7 @@ export class RosterView {
     if (!isRepeat) ticket?.admitted.push(act)
     const inviters = signer === this.#authority ? [] : [ticket?.requester ?? member, member]
     if (act.user) this.#addMember(act.user.id, act.user.name, inviters)
-    this.#addNode(act, act.user?.id, inviters)
+    if (!act.isGuest) this.#addNode(act, act.user?.id, inviters)
   }
 
   #applyRenames(): void {
@@ -326,7 +337,7 @@ export class RosterView {
     for (const { act } of logs.all) {
       if (act?.type === 'role' && this.roleOf(act.member) === 'node') this.removed.set(act.member, 0)
       if (act?.type !== 'admit') continue
-      this.#mentioned.node.add(act.node)
+      if (!act.isGuest) this.#mentioned.node.add(act.node)
       if (!act.user) continue
       this.#mentioned.member.add(act.user.id)
       if (!this.members.has(act.user.id)) this.removed.set(act.user.id, 0)

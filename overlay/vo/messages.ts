@@ -77,6 +77,8 @@ const joinRequest = shape.union({
   }),
   /** Like `redeem`, with the hash of the secret and a signature by the key that it derives. */
   claim: shape.record({
+    /** Whether only the user joins, through the shared daemon of a node that is already in the grid. */
+    isGuest: shape.optional(shape.boolean),
     fingerprint,
     hasRoster,
     nodeName: nodeNameShape,

@@ -1,4 +1,4 @@
-import { LOCAL_OR_PEER, type AccessTable, type RouteAccess } from '../../overlay/index.ts'
+import { LOCAL, LOCAL_OR_PEER, type AccessTable, type RouteAccess } from '../../overlay/index.ts'
 import { USE_ACTION } from '../protocol/index.ts'
 
 /** For what everyone in the grid may see or start. */
@@ -59,11 +59,11 @@ export const FILE_ACCESS: AccessTable = {
   'POST /scrub': OPEN,
   'POST /stores/{store}/scrub': OPEN,
 
-  // Transfers use the disk, keys and network of the daemon's user.
-  'POST /transfers': { callers: ['owner'], signed: USE_ACTION },
-  'GET /transfers': { callers: ['owner'] },
-  'GET /transfers/{transfer}': { callers: ['owner'] },
-  'DELETE /transfers/{transfer}': { callers: ['owner'] },
+  // Transfers. A guest sees only their own, and can copy only between volumes.
+  'POST /transfers': { callers: LOCAL, signed: USE_ACTION },
+  'GET /transfers': { callers: LOCAL },
+  'GET /transfers/{transfer}': { callers: LOCAL },
+  'DELETE /transfers/{transfer}': { callers: LOCAL },
 
   // Objects. Reads and writes need a capability from the volume's catalog.
   'POST /objects/invitation': { callers: ['peer'] },

@@ -141,6 +141,8 @@ export class FolderService implements FolderAccess {
   /** Tells a local client whether a directory is on a shared file system. */
   async locate(directory: string, caller: Caller): Promise<{ shared?: { name: string; directory: string } }> {
     requireLocal(caller)
+    // The daemon would resolve a guest's path with its owner's permissions.
+    if (caller.via === 'guest') return {}
     const shared = await this.shared.find(directory)
     return shared ? { shared } : {}
   }

@@ -28,7 +28,7 @@ export const JOB_ACCESS: AccessTable = {
   'POST /folders/missing': signed('job.send-folder'),
   'POST /folders/chunks': signed('job.send-folder'),
   'POST /folders/replicate': signed('job.send-folder'),
-  'GET /folders/shared': { callers: ['owner'] },
+  'GET /folders/shared': { callers: LOCAL },
   'POST /jobs/{id}/folder': NODES,
 
   // Scheduling, load and usage

@@ -9,7 +9,7 @@ import {
   requireFreeName,
   selectContext,
 } from '../../config/index.ts'
-import { CLIENT_MARKER, hasGrid } from '../../data/index.ts'
+import { chosenDaemonIn, CLIENT_MARKER, hasGrid } from '../../data/index.ts'
 import type { Session } from '../session.ts'
 import { ownDaemonStatus } from './own-daemon.ts'
 
@@ -27,18 +27,19 @@ export async function list(session: Session): Promise<void> {
         isCurrent: name === stored.current,
         grid: gridIn(dataDir),
         isClient: existsSync(join(dataDir, CLIENT_MARKER)),
+        via: chosenDaemonIn(dataDir)?.account,
         isRunning: (await ownDaemonStatus(dataDir, signal)) !== undefined,
         dataDir,
       }
     }),
   )
   output.document({ contexts })
-  const rows = contexts.map(({ name, isCurrent, grid, isClient, isRunning, dataDir }) => ({
+  const rows = contexts.map(({ name, isCurrent, grid, isClient, via, isRunning, dataDir }) => ({
     current: isCurrent ? '*' : '',
     name,
     grid: grid?.name ?? '-',
-    mode: grid ? (isClient ? 'client' : 'node') : '-',
-    daemon: isRunning ? 'running' : 'stopped',
+    mode: via ? 'guest' : grid ? (isClient ? 'client' : 'node') : '-',
+    daemon: via ? `${via}'s` : isRunning ? 'running' : 'stopped',
     data: dataDir,
   }))
   output.table(rows, ['current', 'name', 'grid', 'mode', 'daemon', 'data'])
@@ -85,7 +86,7 @@ export async function remove(session: Session, [given = '']: readonly string[]):
     throw new RoostError('CONFLICT', `${name} is the first context, which cannot be removed`, {
       hint: `to leave its grid, run \`roost --context ${name} leave\``,
     })
-  if (hasGrid(dataDir))
+  if (hasGrid(dataDir) || chosenDaemonIn(dataDir))
     throw new RoostError('CONFLICT', `context ${name} is still in a grid`, {
       hint: `run \`roost --context ${name} leave\` first`,
     })

@@ -1,5 +1,6 @@
 import { asRoostError, EXIT } from '../../../overlay/index.ts'
-import type { DoctorReply } from '../../surface/index.ts'
+import { chosenDaemonIn } from '../../data/index.ts'
+import type { DoctorReply, SessionsReport } from '../../surface/index.ts'
 import { QuietExit } from '../failure.ts'
 import { get } from '../request.ts'
 import type { Session } from '../session.ts'
@@ -9,13 +10,16 @@ import { localChecks, type Check } from './doctor-checks.ts'
 export async function doctor(session: Session): Promise<void> {
   const location = await session.location()
   const settings = await session.settings()
-  const daemon = await daemonChecks(session)
-  const local = await localChecks({
-    ...location,
-    listen: settings.listen,
-    port: settings.port,
-    daemonRuns: daemon.runs,
-  })
+  const shared = chosenDaemonIn(location.dataDir)
+  const daemon = await daemonChecks(session, shared?.account)
+  const local = shared
+    ? []
+    : await localChecks({
+        ...location,
+        listen: settings.listen,
+        port: settings.port,
+        daemonRuns: daemon.runs,
+      })
   // The daemon's check replaces a local check of the same name.
   const reported = new Set(daemon.checks.map((check) => check.name))
   const checks = [...local.filter((check) => !reported.has(check.name)), ...daemon.checks]
@@ -28,9 +32,15 @@ export async function doctor(session: Session): Promise<void> {
   if (checks.some((check) => check.state === 'failed')) throw new QuietExit(EXIT.failed)
 }
 
-async function daemonChecks(session: Session): Promise<{ runs: boolean; checks: readonly Check[] }> {
+async function daemonChecks(
+  session: Session,
+  sharedBy: string | undefined,
+): Promise<{ runs: boolean; checks: readonly Check[] }> {
   try {
-    return { runs: true, checks: (await get<DoctorReply>(session, '/doctor')).checks }
+    if (sharedBy === undefined) return { runs: true, checks: (await get<DoctorReply>(session, '/doctor')).checks }
+    const { member } = await get<SessionsReport>(session, '/vo/sessions')
+    const detail = `logged in as ${member.name} at the daemon of ${sharedBy}, who can run the other checks`
+    return { runs: true, checks: [{ name: 'daemon', state: 'ok', detail }] }
   } catch (thrown) {
     const error = asRoostError(thrown)
     const runs = error.code !== 'DAEMON_UNREACHABLE'

@@ -10,7 +10,6 @@ import {
   requireFreeName,
   type Context,
 } from '../../config/index.ts'
-import { hasGrid } from '../../data/index.ts'
 import type { Flags } from '../action.ts'
 import type { Session } from '../session.ts'
 
@@ -53,7 +52,7 @@ export async function inContextFor(
   try {
     await enter(session.inContext(context.name))
   } finally {
-    if (!hasGrid(contextDataDir(context, env)))
+    if (!gridIn(contextDataDir(context, env)))
       await changeContexts(env, ({ contexts }) => ({ contexts: contexts.filter(({ id }) => id !== context.id) }))
     else if (named === undefined) await switchTo(session, context)
     else session.output.progress(`added context ${named}; switch to it with \`roost context use ${named}\``)

@@ -7,6 +7,7 @@ export const actions = {
   status: async () => (await import('./status.ts')).status,
   doctor: async () => (await import('./doctor.ts')).doctor,
   join: async () => (await import('./join.ts')).join,
+  login: async () => (await import('./join.ts')).login,
   invite: async () => (await import('./invite.ts')).invite,
   handover: async () => (await import('./handover.ts')).handover,
   leave: async () => (await import('./leave.ts')).leave,
@@ -35,5 +36,6 @@ export const actions = {
 } satisfies Record<string, () => Promise<Action>>
 
 export const loadPolicyActions = (): Promise<typeof import('./policy.ts')> => import('./policy.ts')
+export const loadAccountActions = (): Promise<typeof import('./accounts/index.ts')> => import('./accounts/index.ts')
 export const loadVoActions = (): Promise<typeof import('./vo.ts')> => import('./vo.ts')
 export const loadContextActions = (): Promise<typeof import('./context.ts')> => import('./context.ts')

@@ -9,6 +9,7 @@ import type { Session } from '../session.ts'
 /** `roost invite`: prints only the ticket on stdout, so that it can be piped. */
 export async function invite(session: Session, _args: readonly string[], flags: Flags): Promise<void> {
   const ttlMs = parseDurationMs(String(flags['ttl']), '--ttl')
+  if (flags['self']) return (await import('./accounts/index.ts')).inviteSelf(session, ttlMs)
   const uses = parseCount(String(flags['uses']), '--uses', { min: 1, max: TICKET_USES_MAX })
   const role = flags['role'] === 'node-only' ? 'node' : String(flags['role'])
   if (role !== 'member' && role !== 'node')

@@ -2,6 +2,7 @@ import { parseTicket, RoostError } from '../../../overlay/index.ts'
 import type { Flags } from '../action.ts'
 import { readSecretFile } from '../secret-file.ts'
 import type { Session } from '../session.ts'
+import { enterGrid } from './accounts/index.ts'
 import { ownDaemonStatus } from './own-daemon.ts'
 import { reportStart } from './start-report.ts'
 import { ownSettings, startDetached } from './up.ts'
@@ -9,8 +10,24 @@ import { inContextFor } from './enter-context.ts'
 
 /** `roost join TICKET`: redeems the ticket and leaves the daemon running in the background. */
 export async function join(session: Session, [argument]: readonly string[], flags: Flags): Promise<void> {
-  const ticket = await readTicket(session, argument, flags['ticketFile'])
-  await inContextFor(session, { grid: parseTicket(ticket), flags }, (chosen) => redeem(chosen, ticket, flags))
+  await enter(session, await readTicket(session, argument, flags['ticketFile']), flags, true)
+}
+
+/** `roost vo login`: like `join`, but an SSH key can take the ticket's place on a machine that is in the grid. */
+export async function login(session: Session, [argument]: readonly string[], flags: Flags): Promise<void> {
+  if (argument !== undefined || flags['ticketFile'] !== undefined || session.host.env['ROOST_TICKET'])
+    return enter(session, await readTicket(session, argument, flags['ticketFile']), flags, false)
+  const notJoined = new RoostError('USAGE', 'this machine is not in a grid', {
+    hint: "add a ticket from `roost invite --self`, or the grid's address from `roost vo ssh-key`; run those where you are logged in",
+  })
+  await enterGrid(session, { ticket: undefined, flags, isJoin: false, start: () => Promise.reject(notJoined) })
+}
+
+async function enter(session: Session, text: string, flags: Flags, isJoin: boolean): Promise<void> {
+  const ticket = parseTicket(text)
+  await inContextFor(session, { grid: ticket, flags }, (chosen) =>
+    enterGrid(chosen, { ticket, flags, isJoin, start: () => redeem(chosen, text, flags) }),
+  )
 }
 
 async function redeem(session: Session, ticket: string, flags: Flags): Promise<void> {

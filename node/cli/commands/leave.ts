@@ -1,10 +1,12 @@
 import { stopDaemon } from '../../client/index.ts'
 import type { Session } from '../session.ts'
+import { leaveAccount } from './accounts/index.ts'
 import { refuseUnnamedDev } from './own-daemon.ts'
 
 /** `roost leave`: notifies the grid, deletes the node's credentials and stops the daemon. */
 export async function leave(session: Session): Promise<void> {
   await refuseUnnamedDev(session)
+  if (await leaveAccount(session)) return
   const status = await stopDaemon(session.fetch, '/leave')
   session.output.document({ id: status.id, name: status.name, grid: status.grid.name })
   session.output.line(`${status.name} has left the grid ${status.grid.name}`)

@@ -8,7 +8,7 @@ import type { Flags } from '../action.ts'
 import { isDataExplicit, type Session } from '../session.ts'
 import { OFFER_FLAGS, readOfferFlags } from './offer-flags.ts'
 import { reportStart } from './start-report.ts'
-import { CLIENT_MARKER, hasGrid } from '../../data/index.ts'
+import { CLIENT_MARKER, hasGrid, requireNotGuest } from '../../data/index.ts'
 import { inContextFor } from './enter-context.ts'
 
 /** The value of `--join` that stands for `$ROOST_TICKET`. Any local user can read a daemon's arguments. */
@@ -28,6 +28,7 @@ export async function up(session: Session, _args: readonly string[], typed: Flag
 
 async function start(session: Session, flags: Flags): Promise<void> {
   const settings = await ownSettings(session, flags)
+  requireNotGuest(settings.dataDir)
   if (
     flags['client'] &&
     !flags['join'] &&

@@ -38,7 +38,7 @@ const routes = {
 }
 
 /**
- * Creates the transfer routes, relative to `/xfs`. Only this node's user may call them, since transfers use that user's
+ * Creates the transfer routes, relative to `/xfs`. Only this node's user may name a URL, since that uses their
  * disk, keys and network.
  */
 export function transferRoutes({ transfers, members }: { readonly transfers: Transfers; readonly members: Members }) {
@@ -46,6 +46,14 @@ export function transferRoutes({ transfers, members }: { readonly transfers: Tra
     .openapi(routes.start, async (context) => {
       requireUser(context.env.caller)
       const transfer = context.req.valid('json')
+      if (context.env.caller.via === 'guest' && !('volume' in transfer.from && 'volume' in transfer.to))
+        throw new RoostError(
+          'DENIED',
+          "a shared daemon copies only between volumes, because anything else would use its owner's files and keys",
+          {
+            hint: 'use `roost fs put` and `roost fs get`',
+          },
+        )
       const volume = [transfer.to, transfer.from].find((location) => 'volume' in location)?.volume
       if (volume === undefined)
         throw new RoostError('USAGE', 'neither the source nor the destination is in a volume', {
@@ -56,15 +64,15 @@ export function transferRoutes({ transfers, members }: { readonly transfers: Tra
     })
     .openapi(routes.list, (context) => {
       requireUser(context.env.caller)
-      return context.json({ transfers: transfers.list() }, 200)
+      return context.json({ transfers: transfers.list(guestOf(context.env.caller)) }, 200)
     })
     .openapi(routes.get, (context) => {
       requireUser(context.env.caller)
-      return context.json(transfers.get(context.req.valid('param').transfer), 200)
+      return context.json(transfers.get(context.req.valid('param').transfer, guestOf(context.env.caller)), 200)
     })
     .openapi(routes.cancel, async (context) => {
       requireUser(context.env.caller)
-      return context.json(await transfers.cancel(context.req.valid('param').transfer), 200)
+      return context.json(await transfers.cancel(context.req.valid('param').transfer, guestOf(context.env.caller)), 200)
     })
 }
 
@@ -73,4 +81,8 @@ function requireUser({ via }: Caller): void {
   throw new RoostError('DENIED', "only a node's own user can manage its transfers", {
     hint: 'run the command on that machine',
   })
+}
+
+function guestOf({ via, member }: Caller): string | undefined {
+  return via === 'guest' ? (member?.id ?? '') : undefined
 }

@@ -33,6 +33,11 @@ export class Transfer {
     this.#record = record
   }
 
+  isVisibleTo(guest: string | undefined): boolean {
+    const { member, from, to } = this.#record
+    return guest === undefined || (member === guest && 'volume' in from && 'volume' in to)
+  }
+
   get report(): TransferReport {
     const { member: _member, isPlaced: _isPlaced, isNameDerived: _isNameDerived, ...report } = this.#record
     return { ...report, from: redact(report.from), to: redact(report.to) }

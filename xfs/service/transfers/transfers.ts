@@ -68,17 +68,18 @@ export class Transfers {
     return transfer.report
   }
 
-  list(): TransferReport[] {
-    return Array.from(this.#known.values(), ({ report }) => report)
+  /** Lists the transfers. With `guest`, this method and the next two see only that member's transfers between volumes. */
+  list(guest?: string): TransferReport[] {
+    return [...this.#known.values()].filter((transfer) => transfer.isVisibleTo(guest)).map(({ report }) => report)
   }
 
-  get(id: string): TransferReport {
-    return this.#find(id).report
+  get(id: string, guest?: string): TransferReport {
+    return this.#find(id, guest).report
   }
 
   /** Cancels a transfer, and resolves once its partial files have been removed. */
-  async cancel(id: string): Promise<TransferReport> {
-    const transfer = this.#find(id)
+  async cancel(id: string, guest?: string): Promise<TransferReport> {
+    const transfer = this.#find(id, guest)
     await transfer.cancel()
     return transfer.report
   }
@@ -121,8 +122,8 @@ export class Transfers {
     await this.#dependencies.history.forget(id)
   }
 
-  #find(id: string): Transfer {
-    const found = [...this.#known].filter(([known]) => known.startsWith(id))
+  #find(id: string, guest: string | undefined): Transfer {
+    const found = [...this.#known].filter(([known, transfer]) => known.startsWith(id) && transfer.isVisibleTo(guest))
     if (found.length === 1) return found[0]![1]
     throw new RoostError(
       'TRANSFER_NOT_FOUND',

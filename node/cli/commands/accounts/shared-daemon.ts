@@ -1,0 +1,120 @@
+import { spawnSync } from 'node:child_process'
+import { basename } from 'node:path'
+import {
+  HELLO_CONTEXT,
+  RoostError,
+  sharedDaemonHelloShape,
+  type SharedDaemonHello,
+  type Ticket,
+} from '../../../../overlay/index.ts'
+import { socketFetch } from '../../../client/index.ts'
+import { listSharedSockets, sharedSocketName, type ChosenDaemon, type SharedSocket } from '../../../data/index.ts'
+import { createCrypto, generateKey } from '../../../keys/index.ts'
+import type { SharingReport } from '../../../surface/index.ts'
+import { get, send } from '../../request.ts'
+import type { Session } from '../../session.ts'
+
+/** Limits on what any local user can make a search cost. */
+const HELLO_MS = 10_000
+const HELLO_BYTES_MAX = 4_096
+const SOCKETS_PER_ACCOUNT_MAX = 32
+
+export type SharedDaemon = ChosenDaemon & SharedDaemonHello
+
+/** `roost node guests [on|off]` */
+export async function guests(session: Session, [setting]: readonly string[]): Promise<void> {
+  const { output } = session
+  const report = await (setting === undefined
+    ? get<SharingReport>(session, '/node/guests')
+    : send<SharingReport>(session, 'PUT', '/node/guests', { isShared: setting === 'on' }))
+  output.document(report)
+  output.line(
+    report.isShared
+      ? 'other users of this machine can use this daemon, each as themselves'
+      : 'only you can use this daemon',
+  )
+  const via = `--via ${accountOf(process.getuid?.() ?? 0)}`
+  if (report.isShared)
+    output.progress(`a new member runs \`roost join TICKET ${via}\`, and an existing one \`roost vo login ${via}\``)
+}
+
+/**
+ * Chooses a shared daemon. Its account sees all that its guests do, and any user can offer one, so the user must name
+ * the account unless it is root or its daemon issued the ticket. `others` are the accounts that could be named.
+ */
+export async function chooseSharedDaemon(
+  { host }: Session,
+  {
+    ticket,
+    via,
+    chosen,
+  }: {
+    readonly ticket: Ticket | undefined
+    readonly via: string | undefined
+    readonly chosen: ChosenDaemon | undefined
+  },
+): Promise<{ readonly daemon: SharedDaemon | undefined; readonly others: readonly string[] }> {
+  // A user who joins a second time, with another data directory, means to start a second daemon.
+  const sockets = listSharedSockets(host.env).filter(
+    ({ uid }) => via !== undefined || chosen || uid !== process.getuid?.(),
+  )
+  const byAccount = Map.groupBy(sockets, ({ uid }) => uid)
+  const found = await Promise.all(
+    [...byAccount.values()].flatMap((some) => some.slice(0, SOCKETS_PER_ACCOUNT_MAX).map(greet)),
+  )
+  const daemons = found.flat().filter(({ grid }) => !ticket || grid.fingerprint === ticket.fingerprint)
+  const trusted = daemons.filter(({ uid, account, node }) => {
+    if (via !== undefined) return via === account || via === String(uid)
+    if (chosen) return uid === chosen.uid && node === chosen.node
+    return uid === 0 || ticket?.addresses[0]?.endsWith(`/p2p/${node}`)
+  })
+  const required = via ?? chosen?.account
+  if (required !== undefined && trusted.length === 0)
+    throw new RoostError(
+      'DAEMON_UNREACHABLE',
+      `${required} shares no running daemon${ticket ? ` of the grid ${ticket.name}` : ''}`,
+      {
+        hint: 'ask them to run `roost node guests on`',
+      },
+    )
+  if (new Set(trusted.map(({ grid }) => grid.fingerprint)).size > 1)
+    throw new RoostError(
+      'ID_AMBIGUOUS',
+      `daemons of several grids are shared: ${trusted.map(({ grid }) => grid.name).join(', ')}`,
+      {
+        hint: "add a ticket, or the grid's address from `roost vo ssh-key`",
+      },
+    )
+  return { daemon: trusted[0], others: [...new Set(daemons.map(({ account }) => account))] }
+}
+
+/** Returns the daemon behind a socket, or nothing if it does not prove that it listens there. */
+async function greet({ path, uid }: SharedSocket): Promise<SharedDaemon[]> {
+  try {
+    const { body } = await socketFetch(path, { signal: AbortSignal.timeout(HELLO_MS), unreachableHint: '' })(
+      '/guest/hello',
+    )
+    let bytes = Buffer.alloc(0)
+    for await (const chunk of body ?? []) {
+      bytes = Buffer.concat([bytes, chunk])
+      if (bytes.length > HELLO_BYTES_MAX) return []
+    }
+    const hello = sharedDaemonHelloShape(JSON.parse(bytes.toString()), 'hello')
+    const isProven = createCrypto(generateKey()).verify(
+      hello.node,
+      HELLO_CONTEXT,
+      [uid, path],
+      Buffer.from(hello.proof, 'base64url'),
+    )
+    return isProven && basename(path) === sharedSocketName(hello.node)
+      ? [{ ...hello, uid, account: accountOf(uid) }]
+      : []
+  } catch {
+    return []
+  }
+}
+
+function accountOf(uid: number): string {
+  const { status, stdout } = spawnSync('id', ['-nu', String(uid)], { encoding: 'utf8' })
+  return status === 0 ? stdout.trim() : String(uid)
+}

@@ -1,0 +1,16 @@
+import { join } from 'node:path'
+import type { Fetch } from '../../overlay/contract/index.ts'
+import { chosenDaemonIn, SOCKET_NAME } from '../data/index.ts'
+import type { GuestOptions } from './guest-fetch.ts'
+import { socketFetch, type SocketFetchOptions } from './socket-fetch.ts'
+
+/** Loads the client for shared daemons, which most users do not need. */
+export const loadGuestClient = (): Promise<typeof import('./guest-fetch.ts')> => import('./guest-fetch.ts')
+
+/** Returns a `fetch` for a data directory's own daemon, or for the shared daemon that stands in for it. */
+export async function fetchFor(dataDir: string, options: GuestOptions & SocketFetchOptions): Promise<Fetch> {
+  const shared = chosenDaemonIn(dataDir)
+  return shared
+    ? (await loadGuestClient()).guestFetch(shared, options)
+    : socketFetch(join(dataDir, SOCKET_NAME), options)
+}

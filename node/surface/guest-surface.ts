@@ -1,0 +1,76 @@
+import { Hono } from 'hono'
+import { bodyLimit } from 'hono/body-limit'
+import type { Log, Member, Trust } from '../../overlay/contract/index.ts'
+import {
+  GUEST_ACTION,
+  GUEST_HEADER,
+  parseSignedStatement,
+  RoostError,
+  shape,
+  STATEMENT_AGE_MS_MAX,
+  type PeerId,
+  type Plain,
+  type SharedDaemonHello,
+} from '../../overlay/index.ts'
+import { decode, encode } from '../codec/index.ts'
+import { errorResponse } from './error-response.ts'
+import type { Surface } from './surface.ts'
+
+/** The size limit for what a user can send before they have proved who they are. */
+const ANONYMOUS_BYTES_MAX = 32_768
+
+const guestBody = shape.record({ node: shape.peerId })
+
+export interface GuestDependencies {
+  readonly self: PeerId
+  readonly trust: Pick<Trust, 'check'>
+  readonly hello: SharedDaemonHello
+  /** Passes a guest's join or login on to the node that handles it. */
+  readonly enrol: (request: unknown) => Promise<Plain>
+  readonly log: Log
+}
+
+/**
+ * Wraps the API for the socket that every local user can open. A request reaches the API only with a member's signed
+ * header. Without one, a user can only ask who the daemon is, and present a ticket or an SSH key.
+ */
+export function guestSurface(surface: Surface, dependencies: GuestDependencies): Surface {
+  const { hello, enrol, log } = dependencies
+  const tooLarge = new RoostError(
+    'MESSAGE_TOO_LARGE',
+    `the request body exceeds the limit of ${ANONYMOUS_BYTES_MAX} bytes`,
+  )
+  const anonymous = new Hono()
+    .use(bodyLimit({ maxSize: ANONYMOUS_BYTES_MAX, onError: () => errorResponse(tooLarge, log) }))
+    .get('/guest/hello', (context) => context.json(hello))
+    .post('/guest/enrol', async ({ req }) => {
+      const request = decode(new Uint8Array(await req.arrayBuffer()), { bytesMax: ANONYMOUS_BYTES_MAX })
+      return new Response(encode(await enrol(request)) as Uint8Array<ArrayBuffer>)
+    })
+    .notFound(() =>
+      errorResponse(
+        new RoostError('DENIED', 'you are not logged in at this daemon', { hint: 'run `roost vo login`' }),
+        log,
+      ),
+    )
+    .onError((error) => errorResponse(error, log))
+  return async (request, _caller, chunks) => {
+    const header = request.headers.get(GUEST_HEADER)
+    if (header === null) return anonymous.fetch(request)
+    try {
+      return await surface(request, { via: 'guest', member: memberIn(header, dependencies) }, chunks)
+    } catch (error) {
+      return errorResponse(error, log)
+    }
+  }
+}
+
+function memberIn(header: string, { self, trust }: GuestDependencies): Member {
+  const signed = parseSignedStatement(decode(Buffer.from(header, 'base64'), { bytesMax: ANONYMOUS_BYTES_MAX }))
+  const member = trust.check(signed, GUEST_ACTION, { fresh: false })
+  if (guestBody(signed.statement.body, 'body').node !== self)
+    throw new RoostError('DENIED', `the ${GUEST_HEADER} header was signed for another node`)
+  if (Math.abs(Date.now() - signed.statement.atMs) > STATEMENT_AGE_MS_MAX)
+    throw new RoostError('STATEMENT_STALE', `the ${GUEST_HEADER} header has expired`)
+  return member
+}

@@ -1,0 +1,18 @@
+import { shape, type ShapeOf } from '../env/index.ts'
+
+/** The action that another Unix user signs, with the body `{ node }`, to identify themselves to a shared daemon. */
+export const GUEST_ACTION = 'daemon.use'
+/** The header that carries that request, as base64-encoded CBOR. */
+export const GUEST_HEADER = 'roost-guest'
+/** The context in which a node signs the uid and the path of its shared socket, so that a proxy cannot pose as it. */
+export const HELLO_CONTEXT = 'roost/shared-daemon/1'
+
+/** What a shared daemon tells any local user about itself. */
+export const sharedDaemonHelloShape = shape.record({
+  node: shape.peerId,
+  nodeName: shape.text(256),
+  grid: shape.record({ name: shape.text(64), fingerprint: shape.text(64) }),
+  /** The signature under `HELLO_CONTEXT`, in base64url. */
+  proof: shape.text(86),
+})
+export type SharedDaemonHello = ShapeOf<typeof sharedDaemonHelloShape>
