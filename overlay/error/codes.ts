@@ -58,7 +58,7 @@ export const ERROR_CODES = {
   POLICY_INVALID: {
     exit: EXIT.usage,
     meaning: 'the policy has a syntax error or refers to an unknown action, type or attribute',
-    hint: 'list the available names with `roost vo policy show --schema`; see docs/security.md for examples',
+    hint: 'list the available names with `roost vo policy show --schema`; see docs/operations/policies.md for examples',
   },
   MESSAGE_MALFORMED: {
     exit: EXIT.failed,
