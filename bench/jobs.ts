@@ -5,13 +5,15 @@
 // Baseline: fork and exec of `true`. With `--beside 'ssh host'`, `ssh host true` alternates with `roost run -- true`.
 //
 // Options: `--only TEXT` runs the parts whose name contains TEXT. `--quick` runs all parts briefly.
+// `--policy FILE` sets a grid policy first.
 
 import { spawn } from 'node:child_process'
-import { symlinkSync } from 'node:fs'
+import { readFileSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { encodeStatement } from '../aem/commands/client/statement.ts'
+import { send } from '../node/cli/request.ts'
 import { openUser, signStatement, type User } from '../node/keys/index.ts'
 import type { Fetch } from '../overlay/contract/index.ts'
 import type { Plain } from '../overlay/index.ts'
@@ -24,6 +26,7 @@ const { values } = parseArgs({
   options: {
     quick: { type: 'boolean' },
     beside: { type: 'string' },
+    policy: { type: 'string' },
     only: { type: 'string', default: '' },
   },
 })
@@ -242,6 +245,11 @@ await withGrid(
   DAEMON_COUNT,
   async (grid) => {
     const jobs = await Jobs.on(grid)
+    if (values.policy !== undefined) {
+      await send({ fetch: jobs.first }, 'PUT', '/vo/policy', { text: readFileSync(values.policy, 'utf8') })
+      // Each node loads Cedar for its first job.
+      await jobs.end(await jobs.submit(await jobs.prepare({ ...TRUE, nodes: DAEMON_COUNT })))
+    }
     // The first job makes the node create its job log group.
     await jobs.end(await jobs.submit(await jobs.prepare(TRUE)))
     for (const [name, measure] of Object.entries(PARTS)) if (name.includes(values.only)) await measure(jobs, grid)

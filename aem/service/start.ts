@@ -309,6 +309,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     growth,
     check,
     misfitOf,
+    nodes: host.nodes,
     policyOf: (job) => new JobPolicy(ports, subjectOf(job)),
     sendsMail: mailCommand !== undefined,
     readers,
@@ -325,7 +326,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   const { crypto } = runtime
   const usageSync = new UsageSync({ self, ledger, controllers, crypto, runtime, log, kept: () => logGroups.kept })
   const accounts = new UsageAccounts({ ledger, controllers, crypto, vo: trust.vo })
-  const explainer = new JobExplainer({ ...api, nodes, runtime, jobs, localUnits })
+  const explainer = new JobExplainer({ ...api, runtime, jobs, localUnits })
   const running = {
     routes: asRoutes(
       jobRoutes({

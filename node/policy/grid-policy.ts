@@ -24,7 +24,10 @@ import { reviewPolicy, type ReviewedPolicy } from './review.ts'
 import { gridSchemas, type PolicySchemas } from './schema.ts'
 
 export interface GridPolicyDependencies {
-  readonly vo: Pick<Vo, 'authorityId' | 'signPolicy' | 'isAuthority' | 'roster' | 'members' | 'admin' | 'requireAccess'>
+  readonly vo: Pick<
+    Vo,
+    'authorityId' | 'signPolicy' | 'isAuthority' | 'roster' | 'members' | 'joins' | 'admin' | 'requireAccess'
+  >
   readonly network: Pick<Network, 'mount' | 'runtime' | 'connected' | 'onAdmitted' | 'penalize'>
   /** Saves the signed policy durably. */
   readonly keep: (signedPolicy: SignedPolicy) => Promise<void>
@@ -57,6 +60,13 @@ export class GridPolicy implements Omit<Policy, 'demand'> {
     )
     this.#env = network.mount(charterWire, this.#gossip, (event) => this.#onEvent(event))
     network.onAdmitted((peer) => this.#gossip.announceVersion(peer, this.#env))
+    vo.joins.authorizeTicket = ({ issuer, requester = issuer, role, uses, labels, expiresAtMs }) =>
+      this.authorizeInvitation(vo.roster.view.memberOf(requester), {
+        role,
+        uses,
+        labels,
+        ttlMs: expiresAtMs - network.runtime.wallMs,
+      })
     vo.roster.watch(() => this.#update())
     this.#update()
   }
@@ -99,7 +109,8 @@ export class GridPolicy implements Omit<Policy, 'demand'> {
   authorizeInvitation(member: PeerId, terms: Omit<TicketTerms, 'addresses'>): void {
     const { role = 'member', uses = 1, ttlMs = TICKET_MS_DEFAULT, labels = [] } = terms
     const attributes = { role, uses: Math.ceil(uses), ttlSeconds: Math.ceil(ttlMs / 1_000), labels }
-    this.authorize({ member, action: 'vo.invite', resource: { type: 'Invitation', id: '', attributes } })
+    const denial = this.denial({ member, action: 'vo.invite', resource: { type: 'Invitation', id: '', attributes } })
+    if (denial !== undefined) throw policyDenied(denial)
   }
 
   /** Returns why a request is denied. Without `node`, only the rules that deny it on every node count. */

@@ -25,7 +25,7 @@ const EMPTY: Stored = { edition: 0, text: '', names: [], program: '' }
 
 export interface NodePolicyDependencies extends ProgramDependencies {
   readonly file: string
-  readonly members: Pick<Members, 'list' | 'resolve'>
+  readonly members: Pick<Members, 'get' | 'list' | 'resolve'>
   readonly nodes: Pick<Nodes, 'offer'>
 }
 
@@ -87,7 +87,9 @@ export class NodePolicy {
   /** Decides by the rules and then, if they allow the request, by the program. */
   denial(question: Question): PolicyDecision {
     if (this.#isDamaged) return 'the saved policy is damaged; its owner must set it again'
-    return this.#rules.denial(question) ?? this.#program?.denial(question)
+    // Unlike rules, a program also sees the names of members whom the roster does not list yet.
+    const profileOf: Question['profileOf'] = (id) => this.#dependencies.members.get(id) ?? question.profileOf(id)
+    return this.#rules.denial(question) ?? this.#program?.denial({ ...question, profileOf })
   }
 
   #review(text: string): ReviewedPolicy {

@@ -1,4 +1,4 @@
-import type { Nodes } from '../../overlay/contract/index.ts'
+import type { Nodes, Trust } from '../../overlay/contract/index.ts'
 import { nodePolicyWire } from '../../overlay/index.ts'
 import type {
   PeerId,
@@ -25,6 +25,7 @@ export interface PolicyDecisionsDependencies {
   readonly grid: Pick<GridPolicy, 'rules' | 'denial' | 'profileOf'>
   readonly own: Pick<NodePolicy, 'isSet' | 'denial'>
   readonly roster: Pick<Roster, 'view' | 'watch'>
+  readonly trust: Pick<Trust, 'user'>
   readonly nodes: Pick<Nodes, 'get'>
   readonly network: Pick<ProtocolHost, 'self' | 'runtime' | 'serve'>
 }
@@ -89,7 +90,11 @@ export class PolicyDecisions implements PlacementPolicy {
   }
 
   profileOf({ id, attributes = this.#parts.nodes.get(id)?.attributes ?? {} }: PolicyNode): NodeProfile {
-    const owners = [...(this.#parts.roster.view.nodes.get(id)?.owners ?? [])].filter((owner) => owner !== undefined)
+    const { roster, network, trust } = this.#parts
+    // Members sign admissions, so a node does not take the roster's word for who owns it.
+    const isOwner = (owner: PeerId | undefined): owner is PeerId =>
+      owner !== undefined && (id !== network.self || owner === trust.user)
+    const owners = [...(roster.view.nodes.get(id)?.owners ?? [])].filter(isOwner)
     return { name: String(attributes['Name'] ?? id), owners, attributes }
   }
 

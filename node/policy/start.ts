@@ -29,7 +29,7 @@ export async function startPolicies(
     nowMs: () => network.runtime.nowMs,
   })
   await own.load()
-  const decisions = new PolicyDecisions({ grid, own, roster, nodes, network })
+  const decisions = new PolicyDecisions({ grid, own, roster, trust: vo.trust, nodes, network })
   const explainer = new PolicyExplainer({
     grid,
     decisions,

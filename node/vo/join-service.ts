@@ -16,6 +16,7 @@ import type {
   PeerId,
   Plain,
   RosterSigner,
+  RosterTicket,
   UserRequest,
 } from '../../overlay/index.ts'
 import { publicKeyOf, sha256 } from '../keys/index.ts'
@@ -52,6 +53,8 @@ export interface JoinServiceDependencies {
  * available, because daemons of the first release accept no others.
  */
 export class JoinService {
+  /** Throws if the grid policy forbids a ticket. The policy sets it when it is loaded. */
+  authorizeTicket: ((ticket: RosterTicket) => void) | undefined
   readonly #parts: JoinServiceDependencies
   readonly #limit = new AttemptLimit()
 
@@ -141,7 +144,7 @@ export class JoinService {
     const { role, labels } = redeemTicket(
       roster,
       { node: peer, ticket, ...claim, ...(nodeName && { nodeName }), ...ownerOf(user) },
-      { self, signer, crypto: this.#parts.crypto, wallMs: this.#parts.wallMs() },
+      { self, signer, authorize: this.authorizeTicket, crypto: this.#parts.crypto, wallMs: this.#parts.wallMs() },
     )
     return { member: role === 'member' ? user?.id : undefined, labels }
   }

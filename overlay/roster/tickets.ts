@@ -20,6 +20,8 @@ export interface Redeemer {
   /** The key that signs the tickets that this node issues. */
   readonly signer: RosterSigner
   readonly wallMs: number
+  /** Throws if the grid policy forbids a ticket that is otherwise valid. */
+  readonly authorize?: ((ticket: RosterTicket) => void) | undefined
 }
 
 /**
@@ -54,6 +56,7 @@ export function redeemTicket(
       'TICKET_EXPIRED',
       `this ticket expired ${Math.ceil((wallMs - ticket.expiresAtMs) / 1000)} seconds ago by the inviter's clock`,
     )
+  if (!isRetry) redeemer.authorize?.(ticket)
   // Other nodes verify a deputy's admission against the claim, which names the user even if the ticket admits none.
   const owner = user ? { user } : signer.appointment && applicant ? { claimant: applicant.id } : {}
   if (!isRetry) roster.append({ type: 'admit', ...admission, ...owner }, signer, wallMs)

@@ -39,6 +39,17 @@ export class JobPolicy {
     return new Map(denials.flatMap(([id, denial]) => (denial === undefined ? [] : [[id, denial]])))
   }
 
+  /** Returns a reason if each of these nodes is known to forbid the job. It does not wait for any. */
+  denialOnAll(nodes: readonly PolicyNode[]): string | undefined {
+    let first: string | undefined
+    for (const node of nodes) {
+      const decision = this.denialOn(node)
+      if (typeof decision !== 'string') return undefined
+      first ??= decision
+    }
+    return first
+  }
+
   /** Throws `DENIED` if the job may not run on any node. */
   require(): void {
     throwIfDenied(this.denial)

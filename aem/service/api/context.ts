@@ -1,3 +1,4 @@
+import type { Nodes } from '../../../overlay/contract/index.ts'
 import type { Crypto, PeerId } from '../../../overlay/index.ts'
 import type { BackEnd } from '../../execution/index.ts'
 import type { LogGroups, CheckStatement, JobAgent, JobPolicy, JobPorts, JobView } from '../../protocol/index.ts'
@@ -8,6 +9,7 @@ import type { ExecSessions } from './exec-sessions.ts'
 
 export interface ApiDependencies {
   readonly self: PeerId
+  readonly nodes: Nodes
   readonly agent: JobAgent
   readonly launcher: BackEnd
   readonly inputs: InputFiles

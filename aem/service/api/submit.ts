@@ -21,7 +21,7 @@ const RETRYABLE_CODES: ReadonlySet<string> = new Set([
 
 const NO_MAIL = 'this node is not set up to send mail; see `plugins.aem.mail` in docs/reference/configuration.md'
 
-type Dependencies = SubmitDependencies & Pick<ApiDependencies, 'sendsMail' | 'misfitOf'>
+type Dependencies = SubmitDependencies & Pick<ApiDependencies, 'sendsMail' | 'nodes' | 'misfitOf'>
 
 /** Receives submissions, and forwards them if another node leads the job log. */
 export class SubmitApi {
@@ -41,7 +41,7 @@ export class SubmitApi {
       job: Pick<Submitted, 'id' | 'lacks'> & Partial<JobView>,
       origin = self,
     ): Promise<Submitted> => {
-      const lacks = job.description ? await this.#warningFor(job.description) : job.lacks
+      const lacks = job.description ? await this.#warningFor(job.description, verified.owner) : job.lacks
       return {
         id: job.id,
         copies: logGroups.copiesOf(origin),
@@ -76,11 +76,14 @@ export class SubmitApi {
   }
 
   /** Returns a line for each thing that a job needs and the grid lacks. */
-  async #warningFor(description: JobDescription): Promise<string> {
+  async #warningFor(description: JobDescription, owner: string): Promise<string> {
     const { sendsMail, misfitOf } = this.#dependencies
     // A reservation does not wait: it is refused with its own reason.
     const misfit = description.reserve ? undefined : await misfitOf?.(description)
+    const policy = this.#dependencies.policyOf({ owner, description })
+    const denial = !description.reserve && policy.classKey !== '' && policy.denialOnAll(this.#dependencies.nodes.list())
     const warnings = [
+      denial && `no known node may run the job: ${denial}`,
       description.notify?.mail !== undefined && !sendsMail && NO_MAIL,
       description.signal && !description.limits.timeMs && 'the job has no time limit, so its `signal` is never sent',
       misfit && `the job cannot start until the grid changes: ${misfit}`,

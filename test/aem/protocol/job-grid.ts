@@ -89,7 +89,7 @@ export interface GridOptions {
   /** Copies units' outputs to volumes. */
   readonly publish?: Publisher['publish']
   /** Replaces some of a node's ports. */
-  readonly portsOf?: (node: NodeHost, ports: JobPorts) => Partial<JobPorts>
+  readonly wrapPorts?: (node: NodeHost, ports: JobPorts) => Partial<JobPorts>
   /** Number of sites, which are assigned to machines round-robin. */
   readonly sitesCount?: number
   /** Returns further ports for a machine's daemon, each time it starts. */
@@ -392,7 +392,7 @@ export class JobGrid {
       onJobEvent: (event, view) => this.#publish(self, view.id, event),
       onError: ({ about, error }) => this.errors.push(`${about}: ${String(error)}`),
     }
-    Object.assign(ports, this.#options.portsOf?.(node, ports))
+    Object.assign(ports, this.#options.wrapPorts?.(node, ports))
     const service = (late.service = new JobAgent(ports, { leaseMs: this.#options.leaseMs ?? LEASE_MS }))
     this.services.set(self, service)
     service

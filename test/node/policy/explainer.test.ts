@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import { parseCases } from '../../../node/cli/policy-cases.ts'
 import { PolicyExplainer } from '../../../node/policy/explainer.ts'
 import { PolicyDecisions } from '../../../node/policy/policy-decisions.ts'
-import { policyFixture } from './fixture.ts'
+import { ADA, EVE, policyFixture } from './fixture.ts'
 
 const example = (name: string): string => readFileSync(join(import.meta.dirname, '../../../examples', name), 'utf8')
 const POLICY = example('policy.cedar')
@@ -58,4 +58,10 @@ test('an explanation gives the outcome of each rule for the action', async () =>
       { id: 'clinic', outcome: 'depends-on-node' },
     ],
   })
+})
+
+test('a node counts only its own user as its owner, whoever else the roster lists', () => {
+  const roster = { view: { nodes: new Map([['self', { owners: new Set([EVE, ADA]) }]]) } }
+  const decisions = new PolicyDecisions({ ...fixture, roster, network: { self: 'self', serve: () => {} } } as never)
+  expect(decisions.profileOf({ id: 'self', attributes: {} }).owners).toEqual([ADA])
 })

@@ -21,6 +21,7 @@ export function policyFixture(stored?: string) {
     { id: EVE, name: 'eve', role: 'member', groups: ['ml'] },
   ]
   const members = {
+    get: (id: string) => people.find((one) => one.id === id),
     list: () => people,
     resolve: (name: string) => resolveName(name, people, 'member'),
     profileOf: (member: Member) =>
@@ -36,12 +37,12 @@ export function policyFixture(stored?: string) {
   const ignore = (): void => {}
   const grid = new GridPolicy(
     {
-      vo: { members, roster, admin: { setPolicy }, requireAccess: ignore },
+      vo: { joins: {}, members, roster, admin: { setPolicy }, requireAccess: ignore },
       network: { mount: ignore, onAdmitted: ignore, runtime: { wallMs: 0 } },
       log: { info: ignore },
     } as never,
     undefined,
   )
   grid.declare(FILES_POLICY_SCHEMA)
-  return { grid, people, members, roster: roster as never }
+  return { grid, people, members, trust: { user: ADA }, roster: roster as never }
 }

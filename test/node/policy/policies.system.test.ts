@@ -21,10 +21,12 @@ describe.skipIf(NO_OWNERS)('policies in a grid with different owners', () => {
   let grid: OwnersGrid
   let alice: Owner
   let bob: Owner
+  let ticket: string
   beforeAll(async () => {
     grid = new OwnersGrid()
     alice = await grid.add('alice')
     bob = await grid.add('bob')
+    ticket = (await bob.json('invite')).ticket
     await alice.json('vo', 'group', 'add', 'students', 'bob')
     await alice.json('vo', 'policy', 'set', alice.write('policy.cedar', POLICY))
     await grid.untilAll('the policy has arrived', async (each) => (await each.ask('/vo/policy')).text === POLICY)
@@ -57,7 +59,9 @@ describe.skipIf(NO_OWNERS)('policies in a grid with different owners', () => {
       0o755,
     )
     const rules = alice.write('mine.cedar', '@id("mine") forbid (principal in Group::"students", action, resource);')
-    const { id } = await bob.json('run', '--detach', '--time', '10m', '--', 'true')
+    const submitted = await bob.run('submit', bob.write('job.yaml', 'run: exit 0\nlimits: { time: 10m }\n'))
+    expect(submitted.stderr).toContain('rule "lyon"')
+    const id = submitted.stdout.trim()
     const untilWhy = (text: string) =>
       until(`why says ${text}`, async () => (await bob.json('why', id)).headline.includes(text))
     await untilWhy('rule "lyon"')
@@ -69,6 +73,10 @@ describe.skipIf(NO_OWNERS)('policies in a grid with different owners', () => {
     await alice.json('node', 'policy', 'clear')
     expect((await bob.run('wait', id)).status).toBe(0)
     expect((await bob.ask(`/aem/jobs/${id}`)).units).toMatchObject([{ node: alice.id }])
+  })
+
+  test('a ticket from before the rule admits no one', async () => {
+    expect(await failure(await grid.user('carol'), `up --join ${ticket}`)).toContain('rule "admins"')
   })
 
   test('the publishing node refuses a forbidden connection', async () => {

@@ -31,7 +31,7 @@ async function scene(machineCount: number, text: string, { own, isLying }: Optio
     seed: 5,
     machineCount,
     cores: 1,
-    portsOf(network, { nodes: plain }) {
+    wrapPorts(network, { nodes: plain }) {
       const rack = racks.push(network.self) - 1
       if (isLying && rack === 0) return { capacity: { cores: 0, memoryBytes: 0 } }
       const nodes: NodesPort = {
