@@ -9,6 +9,7 @@ export const plugin: Plugin = {
   uses: ['files'],
   provides: [],
   settings: [
+    'accounts',
     'batch',
     'checkpoints',
     'copies',
@@ -19,6 +20,7 @@ export const plugin: Plugin = {
     'gpus',
     'hideGpus',
     'images',
+    'isolation',
     'keep',
     'lease',
     'mail',

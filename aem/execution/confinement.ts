@@ -1,7 +1,15 @@
 import { RoostError } from '../../overlay/index.ts'
 import type { UnitOrder } from '../protocol/index.ts'
 import type { Image } from './images/index.ts'
-import { NOBODY, type UnitUser } from './isolation/index.ts'
+import {
+  guardPrefix,
+  NOBODY,
+  type IsolatedView,
+  type Isolator,
+  type Relay,
+  type SharedMount,
+  type UnitUser,
+} from './isolation/index.ts'
 import type { HostCapabilities } from './host-capabilities.ts'
 import { PROCESS_CHECKPOINTERS } from './process-checkpointers.ts'
 import { noteInOutput, type Unit } from './unit.ts'
@@ -17,6 +25,37 @@ export interface Confinement {
   readonly user?: UnitUser
   /** The container image, if any. */
   readonly image?: Image
+  /** Set for another member's unit, which runs under the guard. With a `relay`, its network is private. */
+  readonly guard?: { readonly relay?: Relay }
+  readonly shares?: readonly SharedMount[]
+}
+
+/** The decisions of the machine's owner about other members' units. They can change while the daemon runs. */
+export interface OwnerRules {
+  /** Returns the reason why this node runs no units of a member, if there is one. */
+  refusalFor(member: string): string | undefined
+  /** Returns whether a member's units are isolated even if they do not ask for it. */
+  isolates(member: string): boolean
+  /** Returns the network of a unit whose member is isolated. */
+  networkOf(order: UnitOrder): Relay | 'host' | 'none'
+  /** Returns a member's fixed local account, if there is one. */
+  accountOf(member: string): UnitUser | undefined
+  mounts(): readonly SharedMount[]
+}
+
+/** Returns the prefix that runs a command with the given directories and a unit's confinement. */
+export function confinedPrefix(
+  isolator: Isolator,
+  { hasNetwork, user, image, guard, shares }: Confinement,
+  own: Omit<IsolatedView, 'hasNetwork' | 'user' | 'imageRoot'>,
+): string[] {
+  const view = { ...own, hasNetwork, user, shares, imageRoot: image?.root, isRelayed: guard?.relay !== undefined }
+  return [...(guard ? guardPrefix('unit', guard.relay) : []), ...isolator.wrap(view)]
+}
+
+/** Returns whether a unit has the host's network. If not, transfers on its behalf must not reach this machine either. */
+export function hasHostNetwork(confinement: Confinement | undefined): boolean {
+  return confinement === undefined || (confinement.hasNetwork && confinement.guard?.relay === undefined)
 }
 
 /** The units that have files on this node. */
@@ -33,8 +72,8 @@ export function legacyConfinement({ isolate }: UnitOrder): Confinement | undefin
 }
 
 /**
- * Decides whether and how to confine a unit. Units are confined if their job asks for it. A root daemon also confines
- * the units of all other members, so that they run neither as root nor as each other's user.
+ * Decides whether and how to confine a unit. Units are confined if their job asks for it, or if they belong to
+ * another member than the machine's owner. A root daemon also gives each member a separate user.
  */
 export class Confinements {
   readonly #capabilities: HostCapabilities
@@ -47,7 +86,9 @@ export class Confinements {
 
   /** Returns the reason why this node cannot run the unit, if there is one. */
   refusalFor(order: UnitOrder): string | undefined {
-    const { isolator, isolationProblem, images, containersProblem, users } = this.#capabilities
+    const { isolator, isolationProblem, images, containersProblem, users, rules } = this.#capabilities
+    const refusal = rules?.refusalFor(order.owner)
+    if (refusal !== undefined) return refusal
     const because = (missing: string | undefined): string => (missing === undefined ? '' : `: ${missing}`)
     if (order.container !== undefined) {
       if (images === undefined)
@@ -71,7 +112,20 @@ export class Confinements {
     if (refusal !== undefined) throw new RoostError('UNIT_FAILED', refusal)
     if (!this.#isConfined(order)) return undefined
     const user = this.#userFor(order)
-    return { hasNetwork: order.isolate?.network ?? true, ...(user && { user }) }
+    const { rules } = this.#capabilities
+    const shares = rules?.mounts() ?? []
+    const confinement = {
+      hasNetwork: order.isolate?.network ?? true,
+      ...(user && { user }),
+      ...(shares.length > 0 && { shares }),
+    }
+    if (!rules?.isolates(order.owner)) return confinement
+    const network = confinement.hasNetwork ? rules.networkOf(order) : 'none'
+    return {
+      ...confinement,
+      hasNetwork: network !== 'none',
+      guard: typeof network === 'object' ? { relay: network } : {},
+    }
   }
 
   /** Adds the unit's container image to its confinement, unpacking the image if needed. */
@@ -82,8 +136,8 @@ export class Confinements {
   }
 
   /**
-   * Adds the unit's image from a registry to its confinement. Another member's unit without network access cannot pull
-   * from this machine.
+   * Adds the unit's image from a registry to its confinement. Another member's unit without the host's network cannot
+   * pull from this machine.
    */
   async pull(
     confinement: Confinement,
@@ -92,7 +146,7 @@ export class Confinements {
   ): Promise<Confinement> {
     const options = {
       login: unit.secrets?.registry,
-      localAccess: confinement.hasNetwork || isOwnUser ? 'if-first' : 'deny',
+      localAccess: hasHostNetwork(confinement) || isOwnUser ? 'if-first' : 'deny',
       signal: unit.preparation.signal,
       report: (text: string) => (unit.activity = text),
       note: (text: string) => noteInOutput(unit, text),
@@ -107,13 +161,15 @@ export class Confinements {
   }
 
   #isForeign({ owner }: UnitOrder): boolean {
-    const { users } = this.#capabilities
-    return users !== undefined && users.self !== owner
+    const { users, rules } = this.#capabilities
+    return rules?.isolates(owner) === true || (users !== undefined && users.self !== owner)
   }
 
   #userFor({ owner }: UnitOrder): UnitUser | undefined {
-    const { users } = this.#capabilities
+    const { users, rules } = this.#capabilities
     if (users === undefined) return NOBODY
+    const account = rules?.accountOf(owner)
+    if (account) return account
     const assignments = [...this.#residents.units()].map(({ order, confinement }) => ({
       owner: order.owner,
       user: confinement?.user,

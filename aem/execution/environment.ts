@@ -36,7 +36,7 @@ export function unitEnvironment(
     TMPDIR: confinement ? '/tmp' : directory.tmp,
     LANG: 'C.UTF-8',
     SHELL: '/bin/sh',
-    USER: user ? '' : (process.env['USER'] ?? ''),
+    USER: user ? (user.name ?? '') : (process.env['USER'] ?? ''),
     ...image?.env,
     ...secrets?.variables,
     ...order.env,

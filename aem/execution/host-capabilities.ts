@@ -9,6 +9,7 @@ import {
   USER_IDS_ATTRIBUTE,
 } from '../protocol/index.ts'
 import { findCgroups, type CgroupDriver } from './cgroup/index.ts'
+import type { OwnerRules } from './confinement.ts'
 import { Images } from './images/index.ts'
 import { findIsolation, type Isolator } from './isolation/index.ts'
 import { findProcessCheckpointers } from './process-checkpointers.ts'
@@ -28,6 +29,10 @@ export interface HostCapabilities {
   readonly isolator?: Isolator | undefined
   /** Why isolation is unavailable. */
   readonly isolationProblem?: string | undefined
+  /** Why isolated units cannot get a private network. */
+  readonly relayProblem?: string | undefined
+  /** What the machine's owner allows other members' units. If absent, only `users` confines them. */
+  readonly rules?: OwnerRules
   /** The image store, if containers are supported. */
   readonly images?: Images | undefined
   /** Why containers are unavailable. */
@@ -45,12 +50,18 @@ interface HostPaths {
   readonly images: string
   /** The directory of images that the node offers. */
   readonly offeredImages: string | undefined
+  /** The real paths of directories that isolated units must not see. */
+  readonly privatePaths?: readonly string[]
 }
 
 /** Probes the host's capabilities and logs the result. */
 export async function probeHost({ root, ...places }: HostPaths, log: Log): Promise<HostCapabilities> {
   await mkdir(root, { recursive: true, mode: 0o700 })
-  const [cgroups, isolation, forkServer] = await Promise.all([findCgroups(), findIsolation(root), ForkServer.open()])
+  const [cgroups, isolation, forkServer] = await Promise.all([
+    findCgroups(),
+    findIsolation(root, undefined, places.privatePaths),
+    ForkServer.open(),
+  ])
   const { isolator, containersProblem } = isolation
   const images =
     isolator && containersProblem === undefined
@@ -73,6 +84,7 @@ export async function probeHost({ root, ...places }: HostPaths, log: Log): Promi
     forkServer,
     isolator,
     isolationProblem: isolation.missing,
+    relayProblem: isolation.relayProblem,
     images,
     containersProblem,
     checkpointers: findProcessCheckpointers(),
@@ -96,7 +108,7 @@ export function checkCapabilities(capabilities: HostCapabilities): readonly Plug
     warn(
       'members',
       `the daemon runs as root and rejects other members' units: ${isolationProblem}`,
-      'install bubblewrap, or run the daemon as an ordinary user',
+      'install bubblewrap',
     )
   else if (!isolator)
     warn(

@@ -1,4 +1,5 @@
 import { existsSync, mkdirSync } from 'node:fs'
+import type { Server } from 'node:net'
 import { availableParallelism, totalmem, uptime } from 'node:os'
 import type { PluginCheck } from '../../overlay/contract/index.ts'
 import { RoostError, type Attributes, type PeerId } from '../../overlay/index.ts'
@@ -25,6 +26,7 @@ import { unitEnvironment } from './environment.ts'
 import { BuildError } from './environments/index.ts'
 import type { RunningUnit } from './exec/index.ts'
 import { checkCapabilities, capabilityAttributes } from './host-capabilities.ts'
+import { servePortRegistry } from './isolation/index.ts'
 import { usedBy, type Reading } from './metering/index.ts'
 import { limitOutput } from './output-limit.ts'
 import { UPTIME_FILE, type StartedShim } from './shim/index.ts'
@@ -82,6 +84,7 @@ export class LocalLauncher implements BackEnd {
   readonly #remover = new Remover()
   readonly #unloaded = new UnloadedUnits()
   readonly #units = new Map<UnitId, Unit>()
+  readonly #portRegistry: Server | undefined
   #timer: NodeJS.Timeout | undefined
   #isClosed = false
 
@@ -94,6 +97,9 @@ export class LocalLauncher implements BackEnd {
     })
     this.#quotas = new DiskQuotas(options.diskBytesMax)
     mkdirSync(dependencies.root, { recursive: true, mode: 0o700 })
+    if (dependencies.capabilities?.rules && process.platform === 'linux')
+      this.#portRegistry = servePortRegistry(dependencies.self, (member) => this.#processesOf(member))
+    this.#portRegistry?.on('error', (cause) => dependencies.log.debug({ cause }, 'failed to serve the port registry'))
   }
 
   /**
@@ -140,6 +146,7 @@ export class LocalLauncher implements BackEnd {
 
   close(): void {
     this.#isClosed = true
+    this.#portRegistry?.close()
     clearInterval(this.#timer)
     for (const unit of this.#units.values()) unit.preparation.abort()
   }
@@ -306,6 +313,14 @@ export class LocalLauncher implements BackEnd {
     unit.directory.attach({ pid, begun })
     unit.state = 'running'
     this.#watch()
+  }
+
+  #processesOf(member: string): number[] {
+    return [...this.#units.values()]
+      .flatMap(({ order, state, directory }) =>
+        order.owner === member && state === 'running' && directory ? findProcesses(traceOf(directory)) : [],
+      )
+      .map(({ pid }) => pid)
   }
 
   #follow(unit: Unit, { ended }: StartedShim): void {

@@ -251,7 +251,7 @@ export class UnitDirectory {
 
   /** Stores the confinement and creates the mount point for isolation. */
   async writeConfinement(confinement: Confinement): Promise<void> {
-    await mkdir(this.view, PRIVATE_DIRECTORY)
+    await mkdir(this.view, { ...PRIVATE_DIRECTORY, recursive: true })
     await this.#replace('confinement', JSON.stringify(confinement))
   }
 

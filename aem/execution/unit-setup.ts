@@ -2,14 +2,14 @@ import { once } from 'node:events'
 import { appendFile, mkdir } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { RoostError, type PeerId } from '../../overlay/index.ts'
-import type { GridFiles, JobSocket, Log } from '../../overlay/contract/index.ts'
+import type { GridFiles, Host, JobSocket, Log } from '../../overlay/contract/index.ts'
 import { diskError, isSafeName, resolveWithin } from '../disk/index.ts'
-import { isRegistryImage, environmentToolOf, type PeerList, type UnitId, type UnitOrder } from '../protocol/index.ts'
-import { Confinements, type ResidentUnits } from './confinement.ts'
+import { isRegistryImage, environmentToolOf, type PeerList, type UnitOrder } from '../protocol/index.ts'
+import { confinedPrefix, Confinements, hasHostNetwork, type ResidentUnits } from './confinement.ts'
 import { UnitFolders, type FolderAccess } from './folders/index.ts'
 import { savedNumberOf, unitEnvironment, folderOf } from './environment.ts'
 import { gpuMountsOf } from './gpus/index.ts'
-import { claimTerminalPrefix, consolePrefix, consoleRefusal, createConsole } from './exec/index.ts'
+import { claimTerminalPrefix, connectInside, consolePrefix, consoleRefusal, createConsole } from './exec/index.ts'
 import {
   fetchInputs,
   fetchRemoteInputs,
@@ -68,10 +68,7 @@ export interface SetupDependencies {
   /** The result of `probeHost`. Default: no capabilities. */
   readonly capabilities?: HostCapabilities
   /** Serves the job API on a Unix socket at `path`. If absent, units get no socket. */
-  readonly serveJob?: (
-    path: string,
-    job: { readonly id: string; readonly unit: UnitId; readonly owner: string },
-  ) => Promise<JobSocket>
+  readonly serveJob?: Host['serveJob']
 }
 
 /** Prepares a unit's environment, starts it, and releases its system resources. */
@@ -150,8 +147,16 @@ export class UnitSetup {
     await fetchSaved(order, archive, preparation.signal)
     // Unpack as the unit's user, as when packing. Remaining files change owner when the unit starts.
     if (confinement?.user) await directory!.changeOwner(confinement.user)
-    await unpackSandbox(archive, directory!.work, confinement?.user)
+    await unpackSandbox(archive, directory!.work, confinement?.user, await this.#unpackPrefix(directory!, confinement))
     await directory!.removeArchives()
+  }
+
+  /** Isolates tar if it would otherwise unpack another member's archive with the rights of the daemon's user. */
+  async #unpackPrefix({ work, tmp, view }: UnitDirectory, confinement: Unit['confinement']): Promise<string[]> {
+    if (!confinement?.guard || confinement.user) return []
+    await mkdir(view, 0o700)
+    const own = { work, tmp, cwd: work, root: view, socketDirectory: undefined, peersDirectory: undefined }
+    return confinedPrefix(this.#dependencies.capabilities!.isolator!, { hasNetwork: false, guard: {} }, own)
   }
 
   async #fetchInputs(unit: Unit): Promise<void> {
@@ -172,7 +177,7 @@ export class UnitSetup {
       sourceOf,
       files,
       secrets: unit.secrets?.variables,
-      hasNetwork: unit.confinement?.hasNetwork ?? true,
+      isOutsideOnly: !hasHostNetwork(unit.confinement),
     }
     const warnings = await fetchRemoteInputs(order, staging, sources, unit.preparation.signal)
     if (warnings.length > 0)
@@ -229,7 +234,7 @@ export class UnitSetup {
       ...(unit.cgroup && { cgroup: unit.cgroup.shimLines }),
       ...(isolator && {
         wrapper: [
-          ...isolator.wrap({ ...viewOf(unit, cwd), prefix: claimTerminalPrefix(order) }),
+          ...confinedPrefix(isolator, confinement, { ...viewOf(unit, cwd), prefix: claimTerminalPrefix(order) }),
           ...(confinement.image ? [] : unpack),
         ],
       }),
@@ -316,8 +321,11 @@ export class UnitSetup {
     if (serveJob === undefined) return undefined
     try {
       const { confinement } = unit
+      // The daemon's own connection would lead to the owner's service on the port that the unit publishes.
+      const connect =
+        confinement?.guard && !hasHostNetwork(confinement) ? connectInside.bind(undefined, unit) : undefined
       const serve = (path: string): Promise<JobSocket> =>
-        serveJob(path, { id: jobId, unit: unitId, owner: unit.order.owner })
+        serveJob(path, { id: jobId, unit: unitId, owner: unit.order.owner }, connect)
       unit.socket = await UnitSocket.open(unit.directory!, serve, {
         isSeparate: confinement !== undefined,
         path: before,
@@ -369,9 +377,11 @@ function needsCgroup({ limits, cores }: UnitOrder): boolean {
   return limits.memoryBytes !== undefined || limits.processesCount !== undefined || cores > 1
 }
 
-function viewOf({ order, environment, directory, confinement, socket }: Unit, cwd: string): IsolatedView {
+function viewOf(
+  { order, environment, directory, confinement, socket }: Unit,
+  cwd: string,
+): Omit<IsolatedView, 'hasNetwork' | 'user' | 'imageRoot'> {
   const { work, tmp, view, peers } = directory!
-  const { hasNetwork, user, image } = confinement!
   return {
     work,
     tmp,
@@ -379,9 +389,6 @@ function viewOf({ order, environment, directory, confinement, socket }: Unit, cw
     root: view,
     peersDirectory: peers.directory,
     socketDirectory: socket && dirname(socket.path),
-    hasNetwork,
-    user,
-    imageRoot: image?.root,
     environmentDirectory: environment?.root,
     hostMounts: gpuMountsOf(order, confinement),
   }

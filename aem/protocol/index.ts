@@ -189,6 +189,7 @@ export {
   TASKS_MAX,
   tasksPerNode,
   timesText,
+  OWNER_ONLY_ATTRIBUTE,
   USER_IDS_ATTRIBUTE,
   FILE_URL,
   indexesText,

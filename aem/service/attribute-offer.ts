@@ -12,7 +12,11 @@ const CHECK_INTERVAL_MS = 2_000
  * only when a query reaches this node, and a query for a new image would skip the node because of its old descriptor.
  * Returns a function that withdraws the offer.
  */
-export function offerAttributes({ nodes, log }: Host, backEnd: BackEnd, read: () => Attributes): () => void {
+export function offerAttributes(
+  { nodes, log }: Host,
+  backEnd: Pick<BackEnd, 'attributes'>,
+  read: () => Attributes,
+): () => void {
   let withdraw = nodes.offer('aem', read)
   let announced: Attributes | undefined
   const timer = setInterval(() => {

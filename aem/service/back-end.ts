@@ -9,15 +9,13 @@ import {
   probeHost,
   LAUNCHER_OPTIONS,
   LocalLauncher,
-  parseUserIds,
   recogniseBatchSystem,
-  USER_IDS_DEFAULT,
   Environments,
   type BackEnd,
   type BatchDependencies,
   type BatchSystem,
-  type HostCapabilities,
 } from '../execution/index.ts'
+import type { NodeIsolation } from './isolation/index.ts'
 import type { ProcessLimits } from './lending/index.ts'
 
 type Dependencies = Pick<
@@ -39,6 +37,7 @@ type Dependencies = Pick<
 /** Opens the back end that runs this node's units: the configured batch system, or else local processes. */
 export async function openBackEnd(
   host: Host,
+  isolation: NodeIsolation,
   { processLimits, ...dependencies }: Dependencies & { readonly processLimits?: ProcessLimits },
 ): Promise<BackEnd> {
   const { self, log, dataDir, config } = host
@@ -47,17 +46,20 @@ export async function openBackEnd(
     const queue = new BatchQueue(batchSystem(system), target)
     const root = directory ?? join(dataDir, 'batch')
     const isolationProblem = `${queue.name} runs all units as the daemon's user, on hosts that the daemon cannot inspect`
-    const capabilities = { users: usersOf(host), isolationProblem }
+    const capabilities = isolation.applyTo({ isolationProblem })
     const launcher = new BatchLauncher({ self, log, queue, gpus: host.gpus, root, capabilities, ...dependencies })
     await launcher.ready()
     return launcher
   }
   const root = join(dataDir, 'units')
-  const probed = await probeHost({ root, images: join(dataDir, 'images'), offeredImages: imagesOf(host) }, log)
+  const probed = await probeHost(
+    { root, images: join(dataDir, 'images'), offeredImages: imagesOf(host), privatePaths: isolation.privatePaths },
+    log,
+  )
   const capabilities = (await processLimits?.confine(probed)) ?? probed
-  const serveJob: Host['serveJob'] = (path, job) => host.serveJob(path, job)
+  const serveJob: Host['serveJob'] = (path, job, connect) => host.serveJob(path, job, connect)
   const { user } = host.trust
-  const held = { ...capabilities, users: usersOf(host) }
+  const held = isolation.applyTo(capabilities)
   const bytesMax = environmentBytesOf(host)
   const cache = { root: join(dataDir, 'environments'), bytesMax }
   const environments =
@@ -80,17 +82,6 @@ function environmentBytesOf({ config: { environments } }: Host): number | undefi
   const bytes = environments === false ? 0 : parseBytes(environments)
   if (environments === undefined || bytes !== undefined) return bytes
   throw new RoostError('CONFIG_MALFORMED', 'plugins.aem.environments must be a size such as 50GiB, or false')
-}
-
-/** Reads `plugins.aem.users`, the user ids for other members' units. Applies only if the daemon runs as root. */
-export function usersOf({ config: { users }, trust }: Host): HostCapabilities['users'] {
-  const ids = users === undefined ? USER_IDS_DEFAULT : parseUserIds(users)
-  if (ids === undefined && users !== false)
-    throw new RoostError(
-      'CONFIG_MALFORMED',
-      'plugins.aem.users must be a range of unused user ids, such as 200000-201000, or false',
-    )
-  return ids && process.getuid?.() === 0 ? { self: trust.user, ids } : undefined
 }
 
 function imagesOf({ config: { images } }: Host): string | undefined {

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import type { GridFiles, Host, RunningPlugin } from '../../overlay/contract/index.ts'
-import type { CallEnv } from '../../overlay/index.ts'
+import type { Attributes, CallEnv } from '../../overlay/index.ts'
 import { hostIn, ModuleCatalog, StepService, readSecrets } from '../execution/index.ts'
 import { Notifier } from '../notices/index.ts'
 import {
@@ -53,13 +53,13 @@ import {
   type ApiDependencies,
 } from './api/index.ts'
 import { offerAttributes, offerOf } from './attribute-offer.ts'
-import { openBackEnd, usersOf } from './back-end.ts'
+import { openBackEnd } from './back-end.ts'
 import { FitCheck } from './fit-check.ts'
 import { FolderService } from './folders/index.ts'
 import { expiredJobs, forgetOldJobs } from './forget-old-jobs.ts'
 import { monitorGpus } from './gpus.ts'
 import { checkWith, LogNotifier, originOf, keptForm, ReadAccess } from './http/index.ts'
-import { checkJobRights } from './job-rights.ts'
+import { NodeIsolation } from './isolation/index.ts'
 import { JobLending, ProcessLimits } from './lending/index.ts'
 import { offerMetrics } from './metrics.ts'
 import { ControllerClient, DirectoryPublisher, RemoteJobs, stepSender } from './peers/index.ts'
@@ -88,6 +88,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   const resultSettings = resultSettingsOf(host)
   const files = host.service<GridFiles | undefined>('files')
   const isUpgraded = await isFromFirstRelease(dataDir)
+  const isolation = await NodeIsolation.open(host, { isUpgraded })
   const database = await openDatabase(join(dataDir, 'database'))
   const cipher = new DiskCipher(host.runtime.crypto)
   const inputs = new InputFiles(join(dataDir, 'inputs'), cipher)
@@ -124,7 +125,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   })
   const steps = new StepService(stepSender(controllers), log)
   const processLimits = new ProcessLimits(host)
-  const launcher = await openBackEnd(host, {
+  const launcher = await openBackEnd(host, isolation, {
     processLimits,
     folders,
     steps,
@@ -287,14 +288,19 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
 
   const stopSweeping = endJobsOfRemovedMembers(host, agent)
   const stopWatching = host.nodes.watch(({ id }) => launcher.nodeChanged(id))
-  const stopOffering = offerAttributes(host, launcher, (measured = {}) => ({
+  const access = (): Attributes => ({
+    ...isolation.attributes(),
+    ...folders.shared.attributes(isolation.confinesOthers ? (trust.user ?? '') : undefined),
+  })
+  const changing = { attributes: (): Attributes => ({ ...launcher.attributes(), ...access() }) }
+  const stopOffering = offerAttributes(host, changing, (measured = {}) => ({
     ...offerOf(agent, launcher, measured),
     ...((host.config['cores'] ?? lending?.limits?.cores) !== undefined && { JobCores: ports.capacity.cores }),
     ...((host.config['memoryBytes'] ?? lending?.limits?.memoryBytes) !== undefined && {
       JobMemory: ports.capacity.memoryBytes,
     }),
     [JOB_FORMAT_ATTRIBUTE]: JOB_FORMAT,
-    ...folders.shared.attributes(usersOf(host) && (trust.user ?? '')),
+    ...access(),
     ...(files && { [VOLUMES_ATTRIBUTE]: true }),
   }))
   offerMetrics(host, agent, growth)
@@ -340,6 +346,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
         localUnits,
         results,
         explainer,
+        isolation,
         accounts,
         watch,
         submitterFiles,
@@ -349,7 +356,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
         sandboxFiles,
       }),
     ),
-    checks: () => [...launcher.checks(), ...(gpus?.checks() ?? []), ...checkJobRights(host.config, process.getuid?.())],
+    checks: () => [...launcher.checks(), ...(gpus?.checks() ?? []), ...isolation.checks()],
     drain: () => agent.drain(),
     async stop() {
       stopSweeping()

@@ -30,6 +30,44 @@ export function addNodeCommands(
     .allowUnknownOption()
     .action(lazily(actions.labelNode))
   node
+    .command('isolation')
+    .description("show or change how other members' jobs are isolated on this machine")
+    .addHelpText('after', examples('node isolation', 'node isolation on', 'node isolation --network host'))
+    .argument('[state]', "on, or off to run them with all rights of the daemon's user")
+    .option(
+      '--network <kind>',
+      "private (other machines only; the default), host (this machine's services too) or none",
+    )
+    .option('--reset', 'forget what isolation, share and account commands have changed, and use the configuration file')
+    .action(lazily(actions.setIsolation))
+  node
+    .command('share')
+    .description('let isolated jobs read a path, or connect to a local port')
+    .addHelpText(
+      'after',
+      examples('node share /data/imagenet', 'node share /scratch --write', 'node share localhost:3128'),
+    )
+    .argument('[path]', 'a directory, a file or localhost:PORT (default: list what is shared)')
+    .option('--write', 'let them change it too')
+    .action(lazily(actions.sharePath))
+  node
+    .command('unshare')
+    .description('stop sharing a path or port with new jobs')
+    .addHelpText('after', examples('node unshare /scratch'))
+    .argument('<path>', 'a shared path, or localhost:PORT')
+    .action(lazily(actions.unsharePath))
+  node
+    .command('account')
+    .description("run a member's jobs under a fixed local account (needs a root daemon)")
+    .addHelpText(
+      'after',
+      examples('node account bob rsmith', 'node account group:physics physics', 'node account bob --pool'),
+    )
+    .argument('<member>', "a member's name or id, or group:NAME")
+    .argument('[account]', 'a user of this machine')
+    .option('--pool', 'go back to a user id from the pool')
+    .action(lazily(actions.mapAccount))
+  node
     .command('drain')
     .description('stop accepting new units on this node; running units continue')
     .addHelpText('after', examples("node drain --for 2h --reason 'new disks'"))

@@ -2,6 +2,7 @@ import type {
   Application,
   ApplicationDirectory,
   Caller,
+  ConnectInUnit,
   Log,
   NodeState,
   Publication,
@@ -57,6 +58,8 @@ export class DaemonApplications {
   readonly #directory: Applications
   readonly #store: PublicationStore
   readonly #publications = new Map<string, StoredPublication>()
+  /** The running units, each with the way into its network if it has one of its own. */
+  readonly #units = new Map<string, ConnectInUnit | undefined>()
   #known: { readonly atMs: number; readonly ids: readonly PeerId[] } = { atMs: -Infinity, ids: [] }
   /** Publications of units that were running at the last shutdown and have not been adopted yet. */
   #unadopted: StoredPublication[] = []
@@ -142,8 +145,17 @@ export class DaemonApplications {
     )
   }
 
-  /** Resumes the publications of a unit that survived a daemon restart. */
-  adopt(unit: string): void {
+  /** Returns how to reach a record's endpoints, or undefined if they are in the host's network. */
+  connectorOf(record: SignedApplicationRecord['record']): ConnectInUnit | undefined {
+    if (record.job === undefined) return undefined
+    const owner = this.#publications.get(keyOf(record))?.owner
+    if (owner?.type === 'unit' && this.#units.has(owner.unit)) return this.#units.get(owner.unit)
+    throw new RoostError('APPLICATION_NOT_FOUND', `the unit that published ${record.name} has ended`)
+  }
+
+  /** Registers a running unit, and resumes its publications if it survived a daemon restart. */
+  adopt(unit: string, connect?: ConnectInUnit): void {
+    this.#units.set(unit, connect)
     const isOfUnit = ({ owner }: StoredPublication): boolean => owner.type === 'unit' && owner.unit === unit
     for (const stored of this.#unadopted.filter(isOfUnit)) this.#resume(stored)
     this.#unadopted = this.#unadopted.filter((stored) => !isOfUnit(stored))
@@ -159,6 +171,7 @@ export class DaemonApplications {
 
   /** Withdraws all of an owner's publications. */
   async end(owner: Owner): Promise<void> {
+    if (owner.type === 'unit') this.#units.delete(owner.unit)
     const own = [...this.#publications.values()].filter((stored) => isSame(stored.owner, owner))
     await Promise.all(own.map((stored) => this.#withdraw(stored)))
   }

@@ -149,6 +149,7 @@ async function start(
     log,
     policy: policies.applications,
     published: () => applications.published(),
+    connectorOf: (record) => applications.connectorOf(record),
     resolve: (name, options) => applications.resolve(name, { ...options, mustAnswer: true }),
   })
   cleanups.push(() => tunnels.stop())
@@ -160,6 +161,7 @@ async function start(
     builtInPlugins: dependencies.builtInPlugins,
     hosting: {
       dataDir: data.path,
+      privateDirs: [data.path, options.userDir],
       network,
       nodes: discovery,
       gateway: client && (() => client.gateway()),
@@ -171,7 +173,7 @@ async function start(
       gpus: self.gpus,
       applications,
       groups,
-      serveJob: (path, job) => jobSockets.serve(path, job),
+      serveJob: (path, job, connect) => jobSockets.serve(path, job, connect),
       surface: served.promise,
       metrics,
       log,

@@ -1,4 +1,4 @@
-import type { JobCaller, JobSocket, Log } from '../../overlay/contract/index.ts'
+import type { ConnectInUnit, JobCaller, JobSocket, Log } from '../../overlay/contract/index.ts'
 import { closeServer, listenOnSocket, nodeListener, type Surface } from '../surface/index.ts'
 import type { DaemonApplications } from './applications.ts'
 
@@ -20,14 +20,14 @@ export class JobSockets {
     this.#log = log
   }
 
-  async serve(path: string, job: JobCaller): Promise<JobSocket & { close(): Promise<void> }> {
+  async serve(path: string, job: JobCaller, connect?: ConnectInUnit): Promise<JobSocket & { close(): Promise<void> }> {
     const surface: Surface = async (request, caller) => (await this.#surface)(request, caller)
     const server = await listenOnSocket(
       path,
       nodeListener(surface, () => ({ via: 'job', job }), this.#log),
     )
     server.maxConnections = CONNECTIONS_COUNT_MAX
-    this.#applications.adopt(job.unit)
+    this.#applications.adopt(job.unit, connect)
     return {
       close: () => closeServer(server),
       end: async () => {

@@ -5,6 +5,7 @@ import type {
   Directory,
   Host,
   JobCaller,
+  ConnectInUnit,
   JobSocket,
   Lending,
   Maintenance,
@@ -22,6 +23,7 @@ import type { DaemonApplications } from './applications.ts'
 
 export interface PluginHostingDependencies {
   readonly dataDir: string
+  readonly privateDirs?: readonly string[]
   readonly network: Network
   readonly nodes: Nodes
   /** Set on a client. */
@@ -35,7 +37,11 @@ export interface PluginHostingDependencies {
   readonly applications: DaemonApplications
   readonly groups: DaemonGroups
   /** Serves the API to a unit. `close` closes the socket but keeps the unit's publications. */
-  readonly serveJob: (path: string, job: JobCaller) => Promise<JobSocket & { close(): Promise<void> }>
+  readonly serveJob: (
+    path: string,
+    job: JobCaller,
+    connect?: ConnectInUnit,
+  ) => Promise<JobSocket & { close(): Promise<void> }>
   /** Resolves once all plugins have started. */
   readonly surface: Promise<Surface>
   readonly metrics: MetricsRegistry
@@ -70,6 +76,7 @@ export async function leaseHost(
   const host: Host = {
     self: network.self,
     dataDir,
+    privateDirs: dependencies.privateDirs ?? [dependencies.dataDir],
     config,
     log: dependencies.log.child({ plugin: plugin.name }),
     runtime: network.runtime,
@@ -106,8 +113,8 @@ export async function leaseHost(
       track(() => network.unmount(wire.id))
       return network.serve(wire, answering)
     },
-    async serveJob(path, job) {
-      const socket = await dependencies.serveJob(path, job)
+    async serveJob(path, job, connect) {
+      const socket = await dependencies.serveJob(path, job, connect)
       const close = track(() => void socket.close())
       return {
         async end() {

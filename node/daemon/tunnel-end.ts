@@ -1,5 +1,7 @@
 import { connect, type Socket } from 'node:net'
 import { networkInterfaces } from 'node:os'
+import { Duplex } from 'node:stream'
+import type { ConnectInUnit } from '../../overlay/contract/index.ts'
 import {
   RoostError,
   ownerOf,
@@ -11,6 +13,14 @@ import type { ApplicationPolicy } from '../policy/index.ts'
 
 /** The connect timeout. A local program accepts immediately if it is running. */
 const CONNECT_MS = 5_000
+
+export interface Endpoints {
+  readonly policy?: ApplicationPolicy
+  readonly published: readonly SignedApplicationRecord[]
+  readonly vo: string
+  /** Returns how to reach a record's endpoints, or undefined if they are in the host's network. */
+  readonly connectorOf?: (record: SignedApplicationRecord['record']) => ConnectInUnit | undefined
+}
 
 /** The authenticated peer that requests a tunnel, and the record it wants to reach. */
 export interface TunnelAccess {
@@ -34,16 +44,8 @@ function requireMayConnect({ record, vo }: TunnelAccess): void {
 export async function connectToEndpoint(
   peer: PeerId,
   asked: unknown,
-  {
-    published,
-    vo,
-    policy,
-  }: {
-    readonly policy?: ApplicationPolicy
-    readonly published: readonly SignedApplicationRecord[]
-    readonly vo: string
-  },
-): Promise<Socket> {
+  { published, vo, policy, connectorOf }: Endpoints,
+): Promise<Duplex> {
   const { name, instance, owner, endpoint } = parseTunnelRequest(asked)
   const signed = published.find(
     ({ record }) =>
@@ -60,7 +62,10 @@ export async function connectToEndpoint(
     throw new RoostError('DENIED', `${address} is not on the machine that publishes it`, {
       hint: "tunnels only reach the publisher's machine; connect to the address directly, or publish it from its own machine",
     })
-  return await connected(host, Number(port === '' ? DEFAULT_PORTS[new URL(address).protocol] : port), address)
+  const number = Number(port === '' ? DEFAULT_PORTS[new URL(address).protocol] : port)
+  const connectInUnit = connectorOf?.(signed.record)
+  if (!connectInUnit) return await connected(host, number, address)
+  return Duplex.fromWeb(await connectInUnit(host, number), { allowHalfOpen: true })
 }
 
 /** The default ports, which `new URL` omits. */

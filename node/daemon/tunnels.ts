@@ -17,7 +17,7 @@ import {
 import { joinStreams, type Network } from '../net/index.ts'
 import type { OpenTunnel, TunnelEvent } from '../surface/index.ts'
 import type { ApplicationPolicy } from '../policy/index.ts'
-import { connectToEndpoint } from './tunnel-end.ts'
+import { connectToEndpoint, type Endpoints } from './tunnel-end.ts'
 
 /** The maximum number of forwarded local ports. */
 const LISTENERS_COUNT_MAX = 64
@@ -30,7 +30,7 @@ const RESOLVED_MS = 1_000
 /** How long a failed endpoint is tried last. */
 const AVOIDED_MS = 10_000
 
-export interface TunnelParts {
+export interface TunnelParts extends Pick<Endpoints, 'connectorOf'> {
   readonly network: Network
   readonly vo: string
   readonly log: Log

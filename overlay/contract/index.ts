@@ -31,6 +31,7 @@ export type {
 export type { Log } from '../env/index.ts'
 export type { GpuLoad, GpuProcess, Gpus } from './gpus.ts'
 export type { DiskShares, Lending, LendingJobs, LendingStore, LentResource, OfferLimits, Pause } from './lending.ts'
+export type { IsolationChange, IsolationReport } from './isolation.ts'
 export type { Maintenance, MaintenanceWindow } from './maintenance.ts'
 export type {
   Candidate,
@@ -46,6 +47,7 @@ export type {
 } from './nodes.ts'
 export type {
   Host,
+  ConnectInUnit,
   JobSocket,
   Metrics,
   Plugin,

@@ -96,6 +96,8 @@ export interface Routes {
 export interface Host extends ProtocolHost {
   /** The plugin's private data directory, already created. */
   readonly dataDir: string
+  /** The directories with the keys and data of the daemon and its user, which jobs must not see. */
+  readonly privateDirs?: readonly string[]
   /** The settings under `plugins.<name>` or under the package's name. Default: `{}`. */
   readonly config: Readonly<Record<string, unknown>>
   readonly log: Log
@@ -123,9 +125,9 @@ export interface Host extends ProtocolHost {
   /**
    * Serves the routes that jobs may use on a Unix socket for one unit, replacing any file at `path`. The path must be
    * at most 103 bytes long and in a directory private to this user. Applications that the unit published before a
-   * daemon restart are published again.
+   * daemon restart are published again. If the unit has a network of its own, tunnels reach them through `connect`.
    */
-  serveJob(path: string, job: JobCaller): Promise<JobSocket>
+  serveJob(path: string, job: JobCaller, connect?: ConnectInUnit): Promise<JobSocket>
   /** Returns a service listed in `needs` or `uses`. An optional service without a provider is undefined. */
   service<T>(name: string): T
   /** Counters and gauges of this plugin on `/metrics`, under `roost_<plugin>_`. */
@@ -133,6 +135,12 @@ export interface Host extends ProtocolHost {
   /** @deprecated Use `runtime`. */
   readonly surroundings: Runtime
 }
+
+/** Opens a TCP connection inside a unit's network. Rejects if nothing listens there. */
+export type ConnectInUnit = (
+  host: string,
+  port: number,
+) => Promise<{ readonly readable: ReadableStream<Uint8Array>; readonly writable: WritableStream<Uint8Array> }>
 
 export interface JobSocket {
   /** Removes the socket and withdraws the unit's applications. Call it when the unit has ended. */

@@ -15,6 +15,7 @@ import {
   type UnitExit,
 } from '../../protocol/index.ts'
 import type { Cgroup } from '../cgroup/index.ts'
+import { confinedPrefix } from '../confinement.ts'
 import { bytesIn } from '../disk-quotas.ts'
 import type { HostCapabilities } from '../host-capabilities.ts'
 import { packEnvironment } from '../isolation/index.ts'
@@ -112,14 +113,14 @@ async function startTool(directory: UnitDirectory, build: Build): Promise<Starte
   })
   let [tool, wrapper] = [build.tool, [] as readonly string[]]
   if (confinement) {
-    const { hasNetwork, user, image } = confinement
+    const { user } = confinement
     // The tool may be in a directory that isolation hides. Both tools are single files.
     tool = join('/tmp', basename(build.tool))
     await copyFile(build.tool, join(tmp, basename(tool)), constants.COPYFILE_FICLONE)
     await mkdir(view)
     if (user) await directory.changeOwner(user)
     const own = { work, tmp, cwd: work, root: view, socketDirectory: undefined, peersDirectory: undefined }
-    wrapper = capabilities.isolator!.wrap({ ...own, hasNetwork, user, imageRoot: image?.root })
+    wrapper = confinedPrefix(capabilities.isolator!, confinement, own)
   }
   const cgroup = await makeCgroup(directory, build)
   const script = ['/bin/sh', '-c', SCRIPTS['build-environment.sh'], 'roost-build']

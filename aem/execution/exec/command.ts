@@ -3,7 +3,7 @@ import { RoostError } from '../../../overlay/index.ts'
 import type { UnitOrder } from '../../protocol/index.ts'
 import type { Cgroup } from '../cgroup/index.ts'
 import type { Confinement } from '../confinement.ts'
-import { enterView, hasCompleteView, packEnvironment } from '../isolation/index.ts'
+import { enterView, guardPrefix, hasCompleteView, packEnvironment } from '../isolation/index.ts'
 import { findProcesses } from '../unit-processes.ts'
 import type { UnitDirectory } from '../unit-directory.ts'
 import { SCRIPTS } from '../scripts/index.ts'
@@ -60,6 +60,7 @@ export function wrapForUnit(
     SCRIPTS['enter-cgroup.sh'],
     'roost-exec',
     groupFiles.join('\n'),
+    ...(confinement?.guard ? guardPrefix('session', confinement.guard.relay) : []),
     ...enter,
     ...command,
   ]

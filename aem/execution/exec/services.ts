@@ -1,6 +1,7 @@
 import { join } from 'node:path'
 import { RoostError } from '../../../overlay/index.ts'
 import { NETWORK_ID_SCRIPT, type Exec, type TerminalSize } from '../../protocol/index.ts'
+import { hasHostNetwork } from '../confinement.ts'
 import { folderOf } from '../environment.ts'
 import { CONTAINER_ROOT } from '../isolation/index.ts'
 import { SCRIPTS } from '../scripts/index.ts'
@@ -21,11 +22,7 @@ export function startSession(unit: RunningUnit, { service, address = [], command
     case 'console':
       return new ConsoleSession(unit, terminal ?? DEFAULT_SIZE)
     case 'network':
-      return new ExecSession(beside(unit), [
-        '/bin/sh',
-        '-c',
-        unit.confinement?.hasNetwork === false ? '' : NETWORK_ID_SCRIPT,
-      ])
+      return new ExecSession(beside(unit), ['/bin/sh', '-c', hasHostNetwork(unit.confinement) ? NETWORK_ID_SCRIPT : ''])
     case 'connect':
       return perlSession(unit, SCRIPTS['connect.pl'], address.length === 1 ? [`${root}${address[0]}`] : address)
     case 'sftp':
@@ -37,7 +34,7 @@ export function startSession(unit: RunningUnit, { service, address = [], command
 }
 
 /** Runs a script with the node's Perl, as the unit's user and in its namespaces. */
-function perlSession(unit: RunningUnit, script: string, args: readonly string[]): ExecSession {
+export function perlSession(unit: RunningUnit, script: string, args: readonly string[]): ExecSession {
   const perl = findProgram('perl')
   if (perl === undefined)
     throw new RoostError('UNIT_FAILED', 'this node cannot forward ports or serve SFTP: Perl is missing')

@@ -7,8 +7,11 @@ import { asCommand, asUser, systemEntries, type Tools } from './tools.ts'
 export class Bubblewrap implements Isolator {
   readonly name = 'bubblewrap'
   readonly #tools: Tools
+  readonly #hidden: readonly string[]
 
-  constructor(tools: Tools) {
+  /** `hidden` lists private directories inside the system's, which units see as empty. */
+  constructor(tools: Tools, hidden: readonly string[] = []) {
+    this.#hidden = hidden
     this.#tools = tools
   }
 
@@ -25,14 +28,16 @@ export class Bubblewrap implements Isolator {
       '--unshare-pid',
       '--unshare-uts',
       '--unshare-cgroup-try',
-      ...(view.hasNetwork ? [] : ['--unshare-net']),
+      ...(view.hasNetwork && !view.isRelayed ? [] : ['--unshare-net']),
       ...(user ? ['--cap-drop', 'ALL'] : ['--unshare-user']),
       ...features.flatMap((feature) => ['--cap-add', feature]),
       ...directories.flatMap((path) => [...above(path), '--ro-bind', path, path]),
       ...links.flatMap(({ path, target }) => ['--symlink', target, path]),
+      ...this.#hidden.flatMap((path) => ['--tmpfs', path]),
       ...(imageRoot === undefined ? [] : imageEntries(imageRoot, view)),
       ...ownEntries(view, root),
       ...hostEntries(view, root),
+      ...this.#hidden.flatMap((path) => ['--remount-ro', path]),
       ...['--remount-ro', `${root}/dev`, '--remount-ro', '/', '--chdir', '/', '--'],
       ...(view.prefix ?? []),
       ...(root
@@ -44,12 +49,18 @@ export class Bubblewrap implements Isolator {
 
 /** Returns the arguments that mount a unit's private paths below `root`. */
 function ownEntries(
-  { work, tmp, peersDirectory, socketDirectory, environmentDirectory }: IsolatedView,
+  { work, tmp, peersDirectory, socketDirectory, environmentDirectory, shares = [] }: IsolatedView,
   root: string,
 ): string[] {
   return [
     ...['--proc', `${root}/proc`, '--dev', `${root}/dev`, '--perms', '1777', '--tmpfs', `${root}/dev/shm`],
     ...['--bind', tmp, `${root}/tmp`, '--dir', `${root}/var`, '--symlink', '/tmp', `${root}/var/tmp`],
+    ...shares.flatMap(({ source, path, isWritable }) => [
+      ...above(`${root}${path}`),
+      isWritable ? '--bind' : '--ro-bind',
+      source,
+      `${root}${path}`,
+    ]),
     ...[...above(`${root}${work}`), '--bind', work, `${root}${work}`],
     ...[peersDirectory, socketDirectory, environmentDirectory]
       .filter((path) => path !== undefined)

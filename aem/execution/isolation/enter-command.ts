@@ -34,7 +34,7 @@ export function enterCommand(perl: string, { isContainer, cwd, user, namespaces 
     ...numbers,
     root,
     cwd,
-    String(user?.uid ?? ''),
+    user ? [user.uid, user.gid, ...(user.groups ?? [])].join(' ') : '',
     namespaces.join('\n'),
   ]
 }

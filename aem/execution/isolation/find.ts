@@ -3,6 +3,7 @@ import { chown, mkdir, mkdtemp, realpath, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { Bubblewrap } from './bubblewrap.ts'
+import { guardPrefix, guardProblem } from './guard.ts'
 import { isBelow, NOBODY, SYSTEM_PATHS, type Isolator } from './isolator.ts'
 import { findTools, type Tools } from './tools.ts'
 import { Unshare } from './unshare.ts'
@@ -18,6 +19,8 @@ interface FoundIsolation {
   readonly missing: string | undefined
   /** Why containers are unavailable. */
   readonly containersProblem: string | undefined
+  /** Why isolated units cannot get a private network. */
+  readonly relayProblem?: string | undefined
 }
 
 const TRIAL_MS = 10_000
@@ -25,29 +28,58 @@ const TRIAL_MS = 10_000
 const TRIAL =
   'touch here && ! touch /etc/roost-trial 2>/dev/null && [ ! -e "$1" ] && [ -e /tmp ] && set -- /proc/[0-9]* && [ $# -lt 9 ] && echo isolated'
 
+/** Binds a TCP socket, which fails unless the relay can inspect the call and configure the namespace. */
+const RELAY_TRIAL = 'socket my $socket, 2, 1, 0; exit !bind $socket, pack "S n C4 x8", 2, 0, 127, 0, 0, 1'
+
 /** The expected status in an empty container: it was entered, and the command was not found. */
 const NOT_FOUND_STATUS = 127
 
-/** Finds a working isolator. `root` is the directory that holds the sandboxes. */
-export async function findIsolation(root: string, only?: Isolator['name']): Promise<FoundIsolation> {
+/** Finds a working isolator. `root` is the directory that holds the sandboxes. Units never see `privatePaths`. */
+export async function findIsolation(
+  root: string,
+  only?: Isolator['name'],
+  privatePaths: readonly string[] = [],
+): Promise<FoundIsolation> {
   const none = (missing: string): FoundIsolation => ({ isolator: undefined, missing, containersProblem: missing })
   if (process.platform !== 'linux') return none('isolation is only supported on Linux')
   const location = await realpath(root)
   const system = SYSTEM_PATHS.find((path) => isBelow(location, path))
-  if (system !== undefined) return none(`the data directory is in ${system}, which isolated units can read`)
+  const hidden = pathsToHide(privatePaths)
+  if (system !== undefined && !hidden.some((path) => isBelow(location, path)))
+    return none(`the data directory is in ${system}, which isolated units can read`)
   const tools = findTools(process.env['PATH'] ?? '')
   const isolators = [
-    ...(tools?.bwrap && (!NOBODY || tools.setpriv) ? [new Bubblewrap(tools)] : []),
-    ...(tools?.unshare && tools.setpriv ? [new Unshare(tools)] : []),
+    ...(tools?.bwrap && (!NOBODY || tools.setpriv) ? [new Bubblewrap(tools, hidden)] : []),
+    ...(tools?.unshare && tools.setpriv ? [new Unshare(tools, hidden)] : []),
   ].filter(({ name }) => only === undefined || name === only)
   for (const isolator of isolators)
-    if (await isolates(isolator, location))
-      return { isolator, missing: undefined, containersProblem: await probeContainers(isolator, tools!, location) }
+    if (await isolates(isolator, location)) {
+      const [containersProblem, relayProblem] = await Promise.all(
+        [probeContainers, probeRelay].map((probe) => probe(isolator, tools!, location)),
+      )
+      return { isolator, missing: undefined, containersProblem, relayProblem }
+    }
   return none(
     isolators.length === 0
       ? "neither bubblewrap nor util-linux's unshare and setpriv are installed"
       : `${isolators.map(({ name }) => name).join(' and ')} cannot create namespaces on this machine`,
   )
+}
+
+/** Returns the outermost private directories that are inside system directories. */
+function pathsToHide(privatePaths: readonly string[]): string[] {
+  const visible = [...new Set(privatePaths)].filter((path) => SYSTEM_PATHS.some((system) => isBelow(path, system)))
+  return visible.filter((path) => !visible.some((other) => other !== path && isBelow(path, other)))
+}
+
+async function probeRelay(isolator: Isolator, { perl = '' }: Tools, location: string): Promise<string | undefined> {
+  const problem = guardProblem()
+  if (problem !== undefined) return problem
+  const prefix = guardPrefix('unit', { member: '', node: '', peers: [], ports: [] })
+  const { status } = await attempt(isolator, location, () => ({ prefix, command: [perl, '-e', RELAY_TRIAL] }))
+  return status === 0
+    ? undefined
+    : 'a private network needs Linux 5.8 or later, with seccomp notifications and ptrace allowed'
 }
 
 async function isolates(isolator: Isolator, location: string): Promise<boolean> {
@@ -65,17 +97,21 @@ async function probeContainers(isolator: Isolator, { perl }: Tools, location: st
 async function attempt(
   isolator: Isolator,
   location: string,
-  trialOf: (empty: string) => { readonly command: readonly string[]; readonly imageRoot?: string },
+  trialOf: (empty: string) => {
+    readonly command: readonly string[]
+    readonly imageRoot?: string
+    readonly prefix?: readonly string[]
+  },
 ): Promise<{ readonly status: unknown; readonly stdout: string }> {
   const directory = await mkdtemp(join(location, '.trial-'))
   try {
     const [work, tmp, root] = ['work', 'tmp', 'root'].map((name) => join(directory, name)) as [string, string, string]
     for (const path of [work, tmp, root]) await mkdir(path, { mode: 0o700 })
     if (NOBODY) for (const path of [work, tmp]) await chown(path, NOBODY.uid, NOBODY.gid)
-    const { command, imageRoot } = trialOf(root)
+    const { command, imageRoot, prefix = [] } = trialOf(root)
     const own = { work, tmp, root, cwd: work, socketDirectory: undefined, peersDirectory: undefined }
     const view = { ...own, user: NOBODY, imageRoot, hasNetwork: false }
-    const [program, ...words] = [...isolator.wrap(view), ...command]
+    const [program, ...words] = [...prefix, ...isolator.wrap(view), ...command]
     const { stdout } = await promisify(execFile)(program!, words, { timeout: TRIAL_MS, killSignal: 'SIGKILL' })
     return { status: 0, stdout }
   } catch (thrown) {

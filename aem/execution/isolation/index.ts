@@ -1,5 +1,16 @@
 export { packEnvironment } from './environment.ts'
 export { enterView, hasCompleteView } from './enter.ts'
 export { findIsolation } from './find.ts'
-export { NOBODY, type IsolatedView, type Isolator, type UnitUser, type HostMount } from './isolator.ts'
+export {
+  isBelow,
+  NOBODY,
+  SYSTEM_PATHS,
+  type SharedMount,
+  type IsolatedView,
+  type Isolator,
+  type UnitUser,
+  type HostMount,
+} from './isolator.ts'
 export { CONTAINER_ROOT } from './enter-command.ts'
+export { guardPrefix, guardProblem, type Relay } from './guard.ts'
+export { servePortRegistry } from './port-registry.ts'

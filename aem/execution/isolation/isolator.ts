@@ -23,6 +23,10 @@ export interface IsolatedView {
   /** A prefix of the node's own that runs in the view, before privileges are dropped. */
   readonly prefix?: readonly string[]
   readonly hasNetwork: boolean
+  /** Gives a unit with network access a namespace of its own, which a relay connects to other machines (guard.ts). */
+  readonly isRelayed?: boolean
+  /** The paths that the machine's owner shares, parents first. */
+  readonly shares?: readonly SharedMount[] | undefined
   /** The user that runs the unit and owns its sandbox. Default: the daemon's user. */
   readonly user: UnitUser | undefined
   /** The image directory to mount read-only as `/`. It is never modified. */
@@ -38,6 +42,12 @@ export interface HostMount {
   readonly isDevice?: boolean
 }
 
+export interface SharedMount {
+  readonly source: string
+  readonly path: string
+  readonly isWritable: boolean
+}
+
 export interface Isolator {
   readonly name: 'bubblewrap' | 'unshare'
   /** Returns a prefix that runs a command in the view, with default signal handling. */
@@ -47,6 +57,9 @@ export interface Isolator {
 export interface UnitUser {
   readonly uid: number
   readonly gid: number
+  /** The name and groups of a fixed local account. */
+  readonly name?: string
+  readonly groups?: readonly number[]
 }
 
 /**

@@ -1,6 +1,8 @@
-import { lstatSync, readlinkSync } from 'node:fs'
+import { existsSync, lstatSync, readlinkSync, realpathSync } from 'node:fs'
 import { findProgram } from '../system/index.ts'
 import { NETWORK_PATHS, SYSTEM_PATHS, isBelow, type IsolatedView, type UnitUser } from './isolator.ts'
+
+const RESOLVER_PATH = '/etc/resolv.conf'
 
 /** The absolute paths of the isolation tools, so that a job's PATH cannot substitute them. */
 export interface Tools {
@@ -39,12 +41,16 @@ export function systemEntries({ hasNetwork, hostMounts = [] }: Pick<IsolatedView
     if (stat?.isDirectory()) directories.push(path)
     else if (stat?.isSymbolicLink()) links.push({ path, target: readlinkSync(path) })
   }
+  // On WSL, for example, the link leads to /mnt.
+  const resolver = hasNetwork && existsSync(RESOLVER_PATH) ? realpathSync(RESOLVER_PATH) : RESOLVER_PATH
+  if (!directories.some((path) => isBelow(resolver, path))) directories.push(resolver)
   return { directories, links }
 }
 
 /** Returns a command prefix that permanently drops the daemon's user and privileges. */
-export function asUser(setpriv: string, { uid, gid }: UnitUser): string[] {
-  return [setpriv, `--reuid=${uid}`, `--regid=${gid}`, '--clear-groups', '--no-new-privs', '--inh-caps=-all']
+export function asUser(setpriv: string, { uid, gid, groups }: UnitUser): string[] {
+  const membership = groups?.length ? `--groups=${groups.join(',')}` : '--clear-groups'
+  return [setpriv, `--reuid=${uid}`, `--regid=${gid}`, membership, '--no-new-privs', '--inh-caps=-all']
 }
 
 /**

@@ -11,8 +11,11 @@ const IMAGE_PATH = '/image'
 export class Unshare implements Isolator {
   readonly name = 'unshare'
   readonly #tools: Tools
+  readonly #hidden: readonly string[]
 
-  constructor(tools: Tools) {
+  /** `hidden` lists private directories inside the system's, which units see as empty. */
+  constructor(tools: Tools, hidden: readonly string[] = []) {
+    this.#hidden = hidden
     this.#tools = tools
   }
 
@@ -23,14 +26,14 @@ export class Unshare implements Isolator {
     return [
       unshare!,
       ...['--mount', '--pid', '--ipc', '--uts', '--fork', '--kill-child'],
-      ...(view.hasNetwork ? [] : ['--net']),
+      ...(view.hasNetwork && !view.isRelayed ? [] : ['--net']),
       ...(user ? [] : ['--user', '--map-root-user']),
       ...['/bin/sh', '-c', SCRIPTS['isolate.sh'], 'roost-isolate'],
       ...[view.root, view.work, view.tmp, view.socketDirectory ?? '', view.peersDirectory ?? '', imageRoot ?? ''],
       view.environmentDirectory ?? '',
       directories.join('\n'),
       links.map(({ path, target }) => `${path} ${target}`).join('\n'),
-      ...hostSteps(view),
+      ...hostSteps(view, this.#hidden),
       ...(imageRoot === undefined
         ? ['--', ...prefix, ...withoutPrivileges(setpriv!, user), ...asCommand(env, view.cwd)]
         : [
@@ -43,11 +46,14 @@ export class Unshare implements Isolator {
   }
 }
 
-/** Returns the steps that mount host files in the view: first each `host` file or directory, then each `device`. */
-function hostSteps({ hostMounts = [] }: IsolatedView): string[] {
-  return hostMounts
-    .toSorted((one, other) => Number(one.isDevice ?? false) - Number(other.isDevice ?? false))
-    .flatMap(({ source, path, isDevice }) => [isDevice ? 'device' : 'host', source, path])
+/** Returns the steps that mount or hide host files in the view, in the order in which the script takes them. */
+function hostSteps({ hostMounts = [], shares = [] }: IsolatedView, hidden: readonly string[]): string[] {
+  return [
+    ...hostMounts.flatMap(({ source, path, isDevice }) => (isDevice ? [] : ['host', source, path])),
+    ...hidden.flatMap((path) => ['hide', '', path]),
+    ...hostMounts.flatMap(({ source, path, isDevice }) => (isDevice ? ['device', source, path] : [])),
+    ...shares.flatMap(({ source, path, isWritable }) => [isWritable ? 'write' : 'read', source, path]),
+  ]
 }
 
 /**
@@ -62,6 +68,7 @@ function containerSteps(imageRoot: string, view: IsolatedView): string[] {
     ...[...links, { path: '/var/tmp', target: '/tmp' }].map(({ path, target }) => ['link', target, path]),
     ...[...hostPaths, ...own].filter((path) => path !== undefined).map((path) => ['bind', path, path]),
     ...(view.hostMounts ?? []).filter(({ isDevice }) => !isDevice).map(({ path }) => ['bind', path, path]),
+    ...(view.shares ?? []).map(({ path }) => ['bind', path, path]),
   ].flatMap(([kind, source, path]) => [kind!, source!, `${CONTAINER_ROOT}${path}`])
 }
 

@@ -1,10 +1,10 @@
 # Enters an isolated unit, drops privileges and executes the command. Loads nothing after chroot. Only children enter a
 # PID namespace, so it forks and leaves terminal signals to the child.
 #
-# Arguments: the numbers of prctl(2) and setns(2), new root, working directory, user and group id, namespace files (one
-# per line, the user namespace first), command. Root, id and namespaces may be empty.
+# Arguments: the numbers of prctl(2) and setns(2), new root, working directory, user id followed by group ids, namespace
+# files (one per line, the user namespace first), command. Root, ids and namespaces may be empty.
 
-my ($prctl, $setns, $root, $cwd, $id, $spaces, @command) = @ARGV;
+my ($prctl, $setns, $root, $cwd, $ids, $spaces, @command) = @ARGV;
 sub check { $_[0] or die "roost: cannot enter the unit: $_[1]: $!\n" }
 # EINVAL: already in that namespace.
 sub enter { check(syscall($setns, $_[0] + 0, 0) == 0 || $! == 22, "setns") }
@@ -34,8 +34,8 @@ if ($own) {
 check(chroot $root, "chroot") if $root;
 # PR_CAPBSET_DROP, if permitted.
 syscall $prctl, 24, $_, 0, 0, 0 for 0 .. 63;
-if ($id) {
-  ($(, $)) = ($id, "$id $id");
+if (my ($id, @groups) = split " ", $ids) {
+  ($(, $)) = ($groups[0], "$groups[0] @groups");
   ($<, $>) = ($id, $id);
   check($> == $id, "setuid");
 }

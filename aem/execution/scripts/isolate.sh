@@ -14,12 +14,14 @@ shift 7
 directories=$1 links=$2
 shift 2
 umask 022
+# An ordinary user's PATH may lack pivot_root.
+PATH=$PATH:/usr/sbin:/sbin
 mount --make-rprivate /
 mount -t tmpfs -o mode=755,size=1m tmpfs "$root"
 bind() {
   if [ -d "$1" ]; then
     mkdir -p "$root$2"
-  else
+  elif [ ! -e "$root$2" ]; then
     mkdir -p "$root${2%/*}"
     true >"$root$2"
   fi
@@ -36,17 +38,26 @@ while [ "$1" = host ]; do
   shift 3
 done
 [ -z "$image" ] || bind "$image" /image
-while read -r _ _ _ _ point _; do
-  case $point in
-    *\\*)
-      format=$(printf '%s/' "$point" | sed 's/%/%%/g')
-      point=$(printf "$format")
-      ;;
-  esac
-  case $point in
-    "$root"/?*) mount -o remount,bind,ro,nosuid,nodev "$point" ;;
-  esac
-done </proc/self/mountinfo
+# Makes the mounts at and below a path of the view read-only.
+protect() {
+  while read -r _ _ _ _ point _; do
+    case $point in
+      *\\*)
+        format=$(printf '%s/' "$point" | sed 's/%/%%/g')
+        point=$(printf "$format")
+        ;;
+    esac
+    case ${point%/}/ in
+      "$root"/) ;;
+      "$root$1"/*) mount -o remount,bind,ro,nosuid,nodev "$point" ;;
+    esac
+  done </proc/self/mountinfo
+}
+protect ''
+while [ "$1" = hide ]; do
+  mount -t tmpfs -o mode=755,size=4k,nr_inodes=1k tmpfs "$root$3"
+  shift 3
+done
 while read -r link target; do
   [ -z "$link" ] || ln -s "$target" "$root$link"
 done <<END
@@ -68,6 +79,11 @@ mkdir "$root/dev/shm"
 mount -t tmpfs -o mode=1777,nosuid,nodev tmpfs "$root/dev/shm"
 bind "$tmp" /tmp
 ln -s /tmp "$root/var/tmp"
+while [ "$1" = read ] || [ "$1" = write ]; do
+  bind "$2" "$3"
+  [ "$1" = write ] || protect "$3"
+  shift 3
+done
 bind "$work" "$work"
 for directory in "$socket" "$peers" "$environment"; do
   [ -z "$directory" ] || {

@@ -39,7 +39,7 @@ export async function downloadUrl(
     silenceMs: options.silenceMs,
     localAccess: options.isOutsideOnly ? 'deny' : 'allow',
     denied: (host) =>
-      new RoostError('UNIT_FAILED', `${host} is this machine; a unit without network access cannot download from it`),
+      new RoostError('UNIT_FAILED', `${host} is this machine; an isolated unit cannot download from it`),
   })
   // Every member can read why a job failed, and a query string often holds a secret.
   const url = publicUrl(remote.url)

@@ -96,27 +96,33 @@ export async function fetchInputs(
 interface RemoteSources {
   readonly sourceOf: SandboxSource | undefined
   readonly files: GridFiles | undefined
-  readonly hasNetwork: boolean
+  /** Refuse servers on this machine. */
+  readonly isOutsideOnly: boolean
   readonly secrets?: SecretValues | undefined
 }
 
 /**
- * Fetches a unit's `stage.from` inputs, with no overall timeout. A unit without network access cannot download from
- * this machine. Returns a warning for each entry that was skipped.
+ * Fetches a unit's `stage.from` inputs, with no overall timeout. Returns a warning for each entry that was skipped.
  */
 export async function fetchRemoteInputs(
   order: UnitOrder,
   staging: Staging,
-  { sourceOf, files, hasNetwork, secrets = {} }: RemoteSources,
+  { sourceOf, files, isOutsideOnly, secrets = {} }: RemoteSources,
   signal: AbortSignal,
 ): Promise<string[]> {
   const warnings: string[] = []
-  const options = { ...DOWNLOAD_OPTIONS, isOutsideOnly: !hasNetwork }
+  const options = { ...DOWNLOAD_OPTIONS, isOutsideOnly }
   const preparePath = (name: string): Promise<string> => staging.preparePath(name)
   for (const remote of order.remoteInputs ?? []) {
     const { url } = remote
     if (SFTP_URL.test(url)) {
-      warnings.push(...(await fetchFromServer(files, secrets, { order, remote, preparePath, signal })))
+      warnings.push(
+        ...(await fetchFromServer(
+          files,
+          { ...accessTo(url, order, secrets), isOutsideOnly },
+          { order, remote, preparePath, signal },
+        )),
+      )
       continue
     }
     if (volumePathOf(remote.url)) {

@@ -44,12 +44,17 @@ export async function packSandbox(sandbox: string, file: string, user: UnitUser 
   return { bytes, sha256: hash.digest('hex') }
 }
 
-/** Restores a sandbox into an empty directory owned by `user`. */
-export async function unpackSandbox(file: string, sandbox: string, user: UnitUser | undefined): Promise<void> {
+/** Restores a sandbox into an empty directory owned by `user`. `prefix` wraps tar. */
+export async function unpackSandbox(
+  file: string,
+  sandbox: string,
+  user: UnitUser | undefined,
+  prefix: readonly string[] = [],
+): Promise<void> {
   const archive = await open(file)
   try {
     const options = ['--extract', '--file=-', '--preserve-permissions', '--no-same-owner']
-    await success(spawnTar(options, { sandbox, user, input: archive.fd }))
+    await success(spawnTar(options, { sandbox, user, prefix, input: archive.fd }))
   } finally {
     await archive.close()
   }
@@ -58,12 +63,14 @@ export async function unpackSandbox(file: string, sandbox: string, user: UnitUse
 interface TarOptions {
   readonly sandbox: string
   readonly user: UnitUser | undefined
+  readonly prefix?: readonly string[]
   readonly input: number | 'ignore'
 }
 
-function spawnTar(options: readonly string[], { sandbox, user, input }: TarOptions): ChildProcess {
+function spawnTar(options: readonly string[], { sandbox, user, input, prefix = [] }: TarOptions): ChildProcess {
   const env = { PATH: process.env['PATH'], LC_ALL: 'C' }
-  return spawnClean('tar', options, { cwd: sandbox, ...user, env, stdio: [input, 'pipe', 'pipe'] })
+  const [program = '', ...words] = [...prefix, 'tar', ...options]
+  return spawnClean(program, words, { cwd: sandbox, ...user, env, stdio: [input, 'pipe', 'pipe'] })
 }
 
 async function success(tar: ChildProcess): Promise<void> {

@@ -27,11 +27,11 @@ export async function connectTo(url: string, access: ServerAccess, files: GridFi
 /** Fetches a file or directory over SFTP. Returns a warning for each entry that was skipped. */
 export async function fetchFromServer(
   files: GridFiles | undefined,
-  secrets: SecretValues,
+  access: ServerAccess,
   wanted: Wanted,
 ): Promise<string[]> {
-  const { order, remote, signal } = wanted
-  const server = await connectTo(remote.url, accessTo(remote.url, order, secrets), files).catch((cause: unknown) => {
+  const { remote, signal } = wanted
+  const server = await connectTo(remote.url, access, files).catch((cause: unknown) => {
     throw new RoostError('UNIT_FAILED', `${remote.url} could not be fetched: ${asRoostError(cause).message}`, { cause })
   })
   const close = (): void => server.close()

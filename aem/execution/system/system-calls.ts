@@ -10,6 +10,23 @@ const NUMBERS = {
   signalfd4: { x64: 289, arm64: 74, riscv64: 74 },
   setsid: { x64: 112, arm64: 157, riscv64: 157 },
   setns: { x64: 308, arm64: 268, riscv64: 268 },
+  add_key: { x64: 248, arm64: 217, riscv64: 217 },
+  bind: { x64: 49, arm64: 200, riscv64: 200 },
+  connect: { x64: 42, arm64: 203, riscv64: 203 },
+  io_uring_setup: { x64: 425, arm64: 425, riscv64: 425 },
+  ioctl: { x64: 16, arm64: 29, riscv64: 29 },
+  keyctl: { x64: 250, arm64: 219, riscv64: 219 },
+  listen: { x64: 50, arm64: 201, riscv64: 201 },
+  pidfd_getfd: { x64: 438, arm64: 438, riscv64: 438 },
+  pidfd_open: { x64: 434, arm64: 434, riscv64: 434 },
+  ppoll: { x64: 271, arm64: 73, riscv64: 73 },
+  process_vm_readv: { x64: 310, arm64: 270, riscv64: 270 },
+  request_key: { x64: 249, arm64: 218, riscv64: 218 },
+  seccomp: { x64: 317, arm64: 277, riscv64: 277 },
+  sendmmsg: { x64: 307, arm64: 269, riscv64: 269 },
+  sendmsg: { x64: 46, arm64: 211, riscv64: 211 },
+  sendto: { x64: 44, arm64: 206, riscv64: 206 },
+  socket: { x64: 41, arm64: 198, riscv64: 198 },
 } as const satisfies Record<string, Partial<Record<NodeJS.Architecture, number>>>
 
 /** Returns a system call's number, or undefined on an unsupported platform. */

@@ -50,6 +50,7 @@ export {
   ISOLATION_ATTRIBUTE,
   needsOf,
   requirementOf,
+  OWNER_ONLY_ATTRIBUTE,
   USER_IDS_ATTRIBUTE,
   VOLUMES_ATTRIBUTE,
   type Need,

@@ -70,3 +70,5 @@ export const VOLUMES_ATTRIBUTE = 'Volumes'
 export const CHECKPOINTERS_ATTRIBUTE = 'Checkpointers'
 /** The node attribute that says that the daemon is root and gives each member's units a separate user id. */
 export const USER_IDS_ATTRIBUTE = 'UserIds'
+/** The attribute of a node that cannot isolate other members' jobs: its owner's id, or `nobody`. */
+export const OWNER_ONLY_ATTRIBUTE = 'OwnerOnly'

@@ -36,6 +36,8 @@ export const JOB_ACCESS: AccessTable = {
   'POST /why': { callers: LOCAL },
   'GET /offers': { callers: LOCAL },
   'GET /limits': OPEN,
+  'GET /isolation': { callers: ['owner'] },
+  'POST /isolation': { callers: ['owner'] },
   'GET /avoided': OPEN,
   'DELETE /avoided/{node}': { callers: ['owner', 'peer'] },
   'GET /room': OPEN,

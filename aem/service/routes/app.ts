@@ -5,6 +5,7 @@ import { diagnosticRoutes } from './diagnostics.ts'
 import { folderRoutes } from './folders.ts'
 import type { RouteHandlers } from './handlers.ts'
 import { inJobRoutes } from './in-job.ts'
+import { isolationRoutes } from './isolation.ts'
 import { submitAndInspectRoutes } from './jobs.ts'
 import { createRouter } from './openapi.ts'
 import { stepRoutes } from './steps.ts'
@@ -21,6 +22,7 @@ export function jobRoutes(handlers: RouteHandlers) {
     .route('/', actionRoutes(handlers))
     .route('/', diagnosticRoutes(handlers))
     .route('/', inJobRoutes(handlers))
+    .route('/', isolationRoutes(handlers))
     .route('/', stepRoutes(handlers))
     .route('/', submitterFileRoutes(handlers))
     .route('/', checkpointRoutes(handlers))

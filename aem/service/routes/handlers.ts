@@ -18,6 +18,7 @@ import type {
 import type { FolderService } from '../folders/index.ts'
 import { pushed, STATEMENT_HEADER } from '../http/index.ts'
 import type { Checkpoints, SandboxCopies, SandboxFiles, SubmitterFiles } from '../staging/index.ts'
+import type { NodeIsolation } from '../isolation/index.ts'
 import type { ResultService } from '../results/index.ts'
 
 /** The services that handle the job routes. */
@@ -31,6 +32,7 @@ export interface RouteHandlers {
   readonly units: UnitApi
   readonly localUnits: LocalUnitApi
   readonly results: ResultService
+  readonly isolation: NodeIsolation
   readonly explainer: JobExplainer
   readonly accounts: UsageAccounts
   readonly watch: TopSampler

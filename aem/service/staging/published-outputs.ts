@@ -2,7 +2,14 @@ import { appendFile } from 'node:fs/promises'
 import type { PublishedFile } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
 import { missingOutputs } from '../../disk/index.ts'
-import { openVolumeFor, listOutputs, openOutput, OUTPUT_FILES_MAX, type BackEnd } from '../../execution/index.ts'
+import {
+  hasHostNetwork,
+  openVolumeFor,
+  listOutputs,
+  openOutput,
+  OUTPUT_FILES_MAX,
+  type BackEnd,
+} from '../../execution/index.ts'
 import {
   parseUnitId,
   urlBelow,
@@ -41,7 +48,8 @@ export class PublishedOutputs implements Publisher {
       } else if (publishTo !== undefined)
         for (const { name } of await listChecked(directory.work, outputs, directory.stream('stderr')))
           all.push({ name, url: urlBelow(publishTo, name) })
-      await new Uploader(this.#dependencies, order, signal).sendAll(directory.work, all)
+      const isOutsideOnly = !hasHostNetwork(directory.readConfinement())
+      await new Uploader({ ...this.#dependencies, isOutsideOnly }, order, signal).sendAll(directory.work, all)
     } finally {
       this.#underWay.delete(unitId)
     }

@@ -12,6 +12,8 @@ export interface UploadDependencies {
   readonly files: GridFiles
   readonly submitterFiles: Pick<SubmitterFiles, 'send'>
   readonly secretsOf: (order: UnitOrder) => SecretValues
+  /** Refuse servers on this machine, even if the job has network access. */
+  readonly isOutsideOnly?: boolean
 }
 
 /** Copies one unit's files to servers, volumes and the submit node. The files also stay in the sandbox. */
@@ -66,7 +68,7 @@ export class Uploader {
   }
 
   async #write(url: string, file: SentFile): Promise<void> {
-    const { files, submitterFiles, secretsOf } = this.#dependencies
+    const { files, submitterFiles, secretsOf, isOutsideOnly } = this.#dependencies
     const order = this.#order
     if (FILE_URL.test(url)) return submitterFiles.send(order, url, file)
     const place = volumePathOf(url)
@@ -79,7 +81,8 @@ export class Uploader {
     if (this.#current?.account !== account) {
       this.#current?.server.close()
       const secrets = order.logins && order.secrets ? secretsOf(order) : {}
-      this.#current = { account, server: await connectTo(url, accessTo(url, order, secrets), files) }
+      const access = { ...accessTo(url, order, secrets), ...(isOutsideOnly && { isOutsideOnly }) }
+      this.#current = { account, server: await connectTo(url, access, files) }
     }
     const { server } = this.#current
     await server.write(server.pathOf(url), file)

@@ -1,8 +1,8 @@
 import { join } from 'node:path'
+import type { IsolationReport } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
 import { describeFailedPlugins, socketFetch, type StartedDaemon } from '../../client/index.ts'
 import { LOG_NAME, SOCKET_NAME } from '../../data/index.ts'
-import type { DoctorReply } from '../../surface/index.ts'
 import { printAddresses } from '../addresses.ts'
 import { get } from '../request.ts'
 import type { Session } from '../session.ts'
@@ -21,10 +21,14 @@ export async function reportStart(
   const { dataDir } = status
   const fetch = socketFetch(join(dataDir, SOCKET_NAME), { signal, unreachableHint: `see ${join(dataDir, LOG_NAME)}` })
   const lending = status.isClient ? undefined : await get<LendingReport>({ fetch }, '/node/offer')
+  const runsJobs = !status.isClient && status.plugins.some(({ name, state }) => name === 'aem' && state === 'running')
+  const isolation = runsJobs ? await get<IsolationReport>({ fetch }, '/aem/isolation') : undefined
+  // An owner who has opted out is reminded only on joining.
+  const isWarned = isolation?.hint && (hasJoined || isolation.state === 'legacy' || isolation.state === 'unavailable')
   const warnings = [
     ...(lending?.warnings ?? []),
     ...status.plugins.flatMap((plugin) => plugin.warnings ?? []),
-    ...(hasJoined ? await fetchJobRightsWarnings(fetch) : []),
+    ...(isWarned ? [`${isolation.detail}; ${isolation.hint}`] : []),
   ]
   output.document({
     id: status.id,
@@ -46,16 +50,12 @@ export async function reportStart(
     output.line(`lends    ${describeOffer(lending)}`)
     output.line('         change it with `roost node offer`; take the machine back with `roost node pause`')
   }
+  if (hasJoined && isolation && !isWarned)
+    output.progress("other members' jobs are isolated from your files and local services; see `roost node isolation`")
   for (const warning of warnings) output.progress(`warning: ${warning}`)
   const failures = describeFailedPlugins(status)
   if (failures.length > 0)
     throw new RoostError('PLUGIN_FAILED', failures.join('; '), {
       hint: 'the rest of the daemon is running; fix the cause, then run `roost down` and `roost up --detach`',
     })
-}
-
-/** Asks the daemon whether other members' jobs will run as its own user. The job plugin provides this check. */
-async function fetchJobRightsWarnings(fetch: Session['fetch']): Promise<string[]> {
-  const { checks } = await get<DoctorReply>({ fetch }, '/doctor')
-  return checks.filter(({ name }) => name === 'job rights').map(({ detail, hint }) => `${detail}; ${hint}`)
 }

@@ -55,7 +55,7 @@ async function fetched(
   const sandbox = temporaryDirectory()
   const loans = [{ volume: 'home', atMs: 0, nonce: new Uint8Array(16), signature: new Uint8Array(64) }]
   const order = orderFor('true', { remoteInputs: [{ name: 'in/data', ...remote }], loans })
-  const capabilities = { sourceOf: undefined, files, hasNetwork: true }
+  const capabilities = { sourceOf: undefined, files, isOutsideOnly: false }
   await fetchRemoteInputs(order, new Staging(sandbox), capabilities, new AbortController().signal)
   const found = readdirSync(sandbox, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile())
   const paths = found.map((entry) => join(entry.parentPath, entry.name)).toSorted()

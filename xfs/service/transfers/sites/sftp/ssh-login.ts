@@ -56,5 +56,5 @@ async function outsideAddressOf(host: string): Promise<string> {
     throw new RoostError('HOST_UNREACHABLE', `cannot resolve ${host}`, { cause })
   })
   if (!isLocalEndpoint({ remoteAddress: address })) return address
-  throw new RoostError('DENIED', `${host} is this machine; a unit without network access cannot use it`)
+  throw new RoostError('DENIED', `${host} is this machine; an isolated unit cannot use it`)
 }

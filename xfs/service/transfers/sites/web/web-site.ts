@@ -30,7 +30,7 @@ export class WebSite implements Site {
       localAccess: isOutsideOnly ? 'deny' : 'if-first',
       denied: (host) =>
         isOutsideOnly
-          ? new RoostError('DENIED', `${host} is this machine; a unit without network access cannot use it`)
+          ? new RoostError('DENIED', `${host} is this machine; an isolated unit cannot use it`)
           : new RoostError('DENIED', `refused a redirect to ${host}, which is the machine that runs the transfer`, {
               hint: 'if this is intended, copy from that URL directly',
             }),

@@ -1,0 +1,2 @@
+export { NodeIsolation } from './node-isolation.ts'
+export { isolationChangeSchema, isolationReportSchema } from './schemas.ts'

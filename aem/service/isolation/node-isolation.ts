@@ -1,0 +1,298 @@
+import { join, resolve } from 'node:path'
+import type { Host, IsolationChange, IsolationReport, PluginCheck } from '../../../overlay/contract/index.ts'
+import { Mutex, RoostError, type Attributes } from '../../../overlay/index.ts'
+import {
+  guardProblem,
+  type HostCapabilities,
+  type OwnerRules,
+  type Relay,
+  type SharedMount,
+  type UnitUser,
+  type UserIds,
+} from '../../execution/index.ts'
+import { OWNER_ONLY_ATTRIBUTE, type UnitOrder } from '../../protocol/index.ts'
+import { lookUpAccount } from './accounts.ts'
+import { ACCOUNTS_COUNT_MAX, SHARES_COUNT_MAX } from './schemas.ts'
+import {
+  configuredSettings,
+  loadSettings,
+  mergedEntries,
+  NO_SETTINGS,
+  saveSettings,
+  userPoolOf,
+  type IsolationSettings,
+} from './settings.ts'
+import { findPrivatePaths, mountsOf, resolveShares, type PrivatePaths, type SharedPath } from './shared-paths.ts'
+import { summarise, type IsolationFacts } from './summary.ts'
+
+type IsolationHost = Pick<Host, 'self' | 'dataDir' | 'privateDirs' | 'config' | 'log' | 'isClient'> & {
+  readonly trust: Pick<Host['trust'], 'user' | 'members'>
+}
+
+interface Options {
+  /** Whether the first release created the node. */
+  readonly isUpgraded: boolean
+  /** Default: whether this process runs as root. */
+  readonly isRoot?: boolean
+}
+
+const GROUP_PREFIX = 'group:'
+
+/**
+ * Holds the owner's rules for other members' jobs. Commands override the configuration file and are stored. A change
+ * applies to the units that start afterwards.
+ */
+export class NodeIsolation implements OwnerRules {
+  readonly #host: IsolationHost
+  readonly #options: Required<Options>
+  readonly #file: string
+  readonly #configured: IsolationSettings
+  readonly #pool: UserIds
+  readonly #private: PrivatePaths
+  readonly #changing = new Mutex()
+  /** Each mapped account, or the reason why it cannot be used. */
+  readonly #users = new Map<string, UnitUser | string>()
+  #changed = NO_SETTINGS
+  #found: HostCapabilities = {}
+  #hostProblem: string | undefined
+
+  private constructor(host: IsolationHost, options: Options) {
+    this.#host = host
+    this.#options = { isRoot: process.getuid?.() === 0, ...options }
+    this.#file = join(host.dataDir, 'isolation.json')
+    this.#configured = configuredSettings(host.config)
+    this.#pool = userPoolOf(host.config)
+    this.#private = findPrivatePaths(host.privateDirs ?? [host.dataDir])
+  }
+
+  static async open(host: IsolationHost, options: Options): Promise<NodeIsolation> {
+    const isolation = new NodeIsolation(host, options)
+    await isolation.#use(await loadSettings(isolation.#file))
+    return isolation
+  }
+
+  get privatePaths(): readonly string[] {
+    return [...this.#private.keys, ...this.#private.homes]
+  }
+
+  /** Whether other members' units are kept from the files of the daemon's user. */
+  get confinesOthers(): boolean {
+    return this.#mode === 'on' || (this.#mode === 'legacy' && this.#options.isRoot)
+  }
+
+  /** Records what the back end can do, and returns its capabilities under these rules. */
+  applyTo(found: HostCapabilities): HostCapabilities {
+    this.#found = found
+    this.#hostProblem = found.isolator ? guardProblem() : (found.isolationProblem ?? 'it has no isolator')
+    for (const { detail, hint } of this.checks())
+      if (hint && this.#mode !== 'off') this.#host.log.warn({ hint }, detail)
+    const users = (): HostCapabilities['users'] =>
+      this.#options.isRoot && this.confinesOthers ? { self: this.#host.trust.user, ids: this.#pool } : undefined
+    return {
+      ...found,
+      rules: this,
+      get users() {
+        return users()
+      },
+    }
+  }
+
+  attributes(): Attributes {
+    return this.#problem ? { [OWNER_ONLY_ATTRIBUTE]: this.#host.trust.user ?? 'nobody' } : {}
+  }
+
+  isolates(member: string): boolean {
+    return this.#mode === 'on' && member !== this.#host.trust.user
+  }
+
+  refusalFor(member: string): string | undefined {
+    if (member === this.#host.trust.user) return undefined
+    if (this.#problem) return this.#summary().detail
+    const user = this.#mappedUser(member)
+    return typeof user === 'string' ? `this node cannot use the member's local account: ${user}` : undefined
+  }
+
+  networkOf({ owner, peers }: UnitOrder): Relay | 'host' | 'none' {
+    const network = this.#network
+    return network === 'private' ? { member: owner, node: this.#host.self, peers, ports: this.#ports() } : network
+  }
+
+  accountOf(member: string): UnitUser | undefined {
+    const user = this.#mappedUser(member)
+    return typeof user === 'string' ? undefined : user
+  }
+
+  mounts(): readonly SharedMount[] {
+    return mountsOf(this.#shares())
+  }
+
+  report(): IsolationReport {
+    const accounts = this.#accounts().map(([member, account]) => {
+      const user = this.#userNamed(account)
+      const name = this.#host.trust.members?.get(member)?.name ?? member
+      return { member, name, account, ...(typeof user === 'string' && { problem: user }) }
+    })
+    const paths = this.#shares().map(({ source: _source, ...share }) => share)
+    return { ...this.#summary(), network: this.#network, paths, ports: this.#ports(), accounts }
+  }
+
+  /** Returns the checks for `roost doctor`. */
+  checks(): PluginCheck[] {
+    if (this.#host.isClient) return []
+    const { detail, hint, paths, accounts } = this.report()
+    const problems = [
+      ...paths.flatMap(({ path, problem }) => (problem ? `${path} is not shared: ${problem}` : [])),
+      ...accounts.flatMap(({ name, problem }) => (problem ? `the jobs of ${name} are refused: ${problem}` : [])),
+    ]
+    return [{ detail, hint }, ...problems.map((text) => ({ detail: text, hint: 'see `roost node isolation`' }))].map(
+      (check) => ({ name: 'job rights', state: check.hint === undefined ? 'ok' : 'warning', ...check }),
+    )
+  }
+
+  /** Stores a change. Throws `USAGE` and changes nothing if it could not take effect. */
+  change(change: IsolationChange): Promise<IsolationReport> {
+    return this.#changing.run(async () => {
+      const settings = {
+        ...(change.type === 'reset' ? NO_SETTINGS : this.#changed),
+        ...(await this.#fieldsFor(change)),
+      }
+      await saveSettings(this.#file, settings)
+      await this.#use(settings)
+      return this.report()
+    })
+  }
+
+  async #fieldsFor(change: IsolationChange): Promise<Partial<IsolationSettings>> {
+    switch (change.type) {
+      case 'reset':
+        return {}
+      case 'set':
+        if (change.network && !(change.enabled ?? this.#mode === 'on'))
+          throw new RoostError('USAGE', 'the network setting applies only while isolation is on', {
+            hint: `run \`roost node isolation on --network ${change.network}\``,
+          })
+        return { enabled: change.enabled ?? this.#changed.enabled, network: change.network ?? this.#changed.network }
+      case 'port':
+        return { ports: this.#withEntry('ports', String(change.port), change.isShared || null) }
+      case 'path':
+        return { paths: this.#withPath(resolve(change.path), change.access) }
+      case 'account':
+        return { accounts: await this.#withAccount(change.member, change.account) }
+    }
+  }
+
+  #withPath(path: string, access: 'read' | 'write' | 'none'): IsolationSettings['paths'] {
+    const paths = this.#withEntry('paths', path, access === 'none' ? null : access)
+    const known = new Set(this.#shares().flatMap((share) => (share.problem && share.path !== path ? share.path : [])))
+    const shares = this.#shares(paths).filter((share) => share.problem && !known.has(share.path))
+    const broken = shares.find((share) => share.path === path) ?? shares[0]
+    if (!broken) return paths
+    throw new RoostError('USAGE', `cannot share ${path}: ${broken.problem}`, {
+      hint: 'share a directory that holds only what jobs need; `roost node share` lists the shared ones',
+    })
+  }
+
+  async #withAccount(member: string, account: string | null): Promise<IsolationSettings['accounts']> {
+    const { members } = this.#host.trust
+    const isKnown =
+      this.#accounts().some(([key]) => key === member) ||
+      members?.list().some(({ groups }) => groups.some((group) => GROUP_PREFIX + group === member))
+    if (!isKnown && member.startsWith(GROUP_PREFIX))
+      throw new RoostError('USAGE', `${member} has no members`, { hint: 'see `roost vo members`' })
+    const key = isKnown ? member : (members?.resolve(member).id ?? member)
+    if (account !== null) {
+      this.#users.set(account, await lookUpAccount(account, this.#pool))
+      const user =
+        key === this.#host.trust.user ? "the owner's jobs run as the daemon's user" : this.#userNamed(account)
+      if (typeof user === 'string')
+        throw new RoostError('USAGE', `cannot run the jobs of ${member} as ${account}: ${user}`, {
+          hint: 'see docs/operations/isolation.md',
+        })
+    }
+    return this.#withEntry('accounts', key, account)
+  }
+
+  /** Returns a stored table with one entry set, or removed if the value is null. */
+  #withEntry<Name extends 'paths' | 'ports' | 'accounts'>(
+    name: Name,
+    key: string,
+    value: IsolationSettings[Name][string],
+  ): IsolationSettings[Name] {
+    const current = new Map(mergedEntries<unknown>(this.#configured[name], this.#changed[name]))
+    const what = name === 'accounts' ? 'account mappings' : `shared ${name}`
+    const hint = 'list them with `roost node isolation`'
+    if (value === null && !current.has(key))
+      throw new RoostError('USAGE', `${this.#host.trust.members?.get(key)?.name ?? key} is not among the ${what}`, {
+        hint,
+      })
+    const countMax = name === 'accounts' ? ACCOUNTS_COUNT_MAX : SHARES_COUNT_MAX
+    if (!current.has(key) && current.size >= countMax)
+      throw new RoostError('USAGE', `a node can have at most ${countMax} ${what}`, { hint })
+    const table = { ...this.#changed[name], [key]: value }
+    if (value === null && !Object.hasOwn(this.#configured[name], key)) delete table[key]
+    return table
+  }
+
+  async #use(settings: IsolationSettings): Promise<void> {
+    const names = new Set(mergedEntries(this.#configured.accounts, settings.accounts).map(([, name]) => name))
+    for (const name of names) if (!this.#users.has(name)) this.#users.set(name, await lookUpAccount(name, this.#pool))
+    for (const name of this.#users.keys()) if (!names.has(name)) this.#users.delete(name)
+    this.#changed = settings
+  }
+
+  /** Returns the account of the member, or else of the first mapped group that has the member. */
+  #mappedUser(member: string): UnitUser | string | undefined {
+    if (this.#users.size === 0) return undefined
+    const groups = this.#host.trust.members?.get(member)?.groups.map((group) => GROUP_PREFIX + group)
+    const accounts = this.#accounts()
+    const entry = accounts.find(([key]) => key === member) ?? accounts.find(([key]) => groups?.includes(key))
+    return entry && this.#userNamed(entry[1])
+  }
+
+  #userNamed(account: string): UnitUser | string | undefined {
+    return this.confinesOthers ? this.#users.get(account) : 'local accounts need isolation, which is off'
+  }
+
+  get #mode(): IsolationFacts['mode'] {
+    const enabled = this.#changed.enabled ?? this.#configured.enabled
+    if (enabled === undefined) return this.#options.isUpgraded ? 'legacy' : 'on'
+    return enabled ? 'on' : 'off'
+  }
+
+  get #network(): IsolationFacts['network'] {
+    return this.#mode === 'on' ? (this.#changed.network ?? this.#configured.network ?? 'private') : 'host'
+  }
+
+  get #problem(): IsolationFacts['problem'] {
+    const { isolator, relayProblem } = this.#found
+    if (!this.confinesOthers || (this.#mode === 'legacy' && isolator)) return undefined
+    if (this.#hostProblem !== undefined) return { text: this.#hostProblem, isNetwork: false }
+    return this.#network === 'private' && relayProblem !== undefined
+      ? { text: relayProblem, isNetwork: true }
+      : undefined
+  }
+
+  #summary(): ReturnType<typeof summarise> {
+    return summarise({
+      mode: this.#mode,
+      network: this.#network,
+      isRoot: this.#options.isRoot,
+      isBatch: this.#host.config['batch'] !== undefined,
+      hasOwner: this.#host.trust.user !== undefined,
+      isolator: this.#found.isolator?.name,
+      problem: this.#problem,
+    })
+  }
+
+  #shares(changed = this.#changed.paths): SharedPath[] {
+    return resolveShares(mergedEntries(this.#configured.paths, changed), this.#private)
+  }
+
+  #ports(): number[] {
+    return mergedEntries(this.#configured.ports, this.#changed.ports).map(([port]) => Number(port))
+  }
+
+  #accounts(): [member: string, account: string][] {
+    return mergedEntries(this.#configured.accounts, this.#changed.accounts)
+  }
+}

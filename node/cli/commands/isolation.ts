@@ -1,0 +1,72 @@
+import { resolve } from 'node:path'
+import type { IsolationChange, IsolationReport } from '../../../overlay/contract/index.ts'
+import { RoostError } from '../../../overlay/index.ts'
+import type { Flags } from '../action.ts'
+import { get, send } from '../request.ts'
+import type { Session } from '../session.ts'
+
+const ROUTE = '/aem/isolation'
+const NETWORKS = ['private', 'host', 'none'] as const
+
+/** `roost node isolation [on|off]`. */
+export async function setIsolation(session: Session, [state]: readonly string[], flags: Flags): Promise<void> {
+  if (state !== undefined && state !== 'on' && state !== 'off')
+    throw new RoostError('USAGE', `isolation can be on or off, not ${JSON.stringify(state)}`)
+  const network = NETWORKS.find((name) => name === flags['network'])
+  if (network !== flags['network']) throw new RoostError('USAGE', '--network must be private, host or none')
+  if (state === undefined && network === undefined)
+    return apply(session, flags['reset'] ? { type: 'reset' } : undefined)
+  if (flags['reset']) throw new RoostError('USAGE', '--reset cannot be combined with another change')
+  await apply(session, { type: 'set', network, ...(state && { enabled: state === 'on' }) })
+}
+
+/** `roost node share [PATH]`. */
+export async function sharePath(session: Session, [target]: readonly string[], flags: Flags): Promise<void> {
+  if (target === undefined && !flags['write']) return apply(session, undefined)
+  await apply(session, sharing(target, flags['write'] ? 'write' : 'read'))
+}
+
+/** `roost node unshare PATH`. */
+export async function unsharePath(session: Session, [target]: readonly string[]): Promise<void> {
+  await apply(session, sharing(target, 'none'))
+}
+
+/** `roost node account MEMBER ACCOUNT`. */
+export async function mapAccount(
+  session: Session,
+  [member = '', account]: readonly string[],
+  flags: Flags,
+): Promise<void> {
+  if ((account === undefined) !== (flags['pool'] === true))
+    throw new RoostError('USAGE', 'give either a local account or --pool')
+  await apply(session, { type: 'account', member, account: account ?? null })
+}
+
+function sharing(target: string | undefined, access: 'read' | 'write' | 'none'): IsolationChange {
+  if (!target) throw new RoostError('USAGE', "missing required argument 'path'")
+  const digits = /^(?:localhost|127\.0\.0\.1):(\d+)$/.exec(target)?.[1]
+  if (digits === undefined) return { type: 'path', path: resolve(target), access }
+  const port = Number(digits)
+  if (port < 1 || port > 65_535) throw new RoostError('USAGE', `${target}: a port is a number from 1 to 65535`)
+  if (access === 'write') throw new RoostError('USAGE', '--write applies only to paths')
+  return { type: 'port', port, isShared: access === 'read' }
+}
+
+/** Sends a change, if there is one, and prints the rules in force. */
+async function apply(session: Session, change: IsolationChange | undefined): Promise<void> {
+  const { output } = session
+  const report = await (change
+    ? send<IsolationReport>(session, 'POST', ROUTE, change)
+    : get<IsolationReport>(session, ROUTE))
+  const row = (label: string, text: string, problem?: string): void =>
+    output.line(`${label.padEnd(11)}${text}${problem === undefined ? '' : ` (unusable: ${problem})`}`)
+  output.document(report)
+  row('isolation', `${report.state}: ${report.detail}`)
+  for (const { path, isWritable, problem } of report.paths)
+    row('shared', `${path}, ${isWritable ? 'writable' : 'read-only'}`, problem)
+  for (const port of report.ports) row('shared', `localhost:${port}`)
+  if (report.paths.length + report.ports.length === 0 && report.state === 'on') row('shared', 'nothing')
+  for (const { name, account, problem } of report.accounts) row('account', `${name} runs as ${account}`, problem)
+  if (report.hint !== undefined) output.progress(report.hint)
+  if (change) output.progress('this applies to new jobs; running ones keep the access that they have')
+}

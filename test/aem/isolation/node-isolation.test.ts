@@ -1,0 +1,147 @@
+import { mkdirSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { describe, expect, test } from 'vitest'
+import { Confinements, hasHostNetwork } from '../../../aem/execution/confinement.ts'
+import type { HostCapabilities } from '../../../aem/execution/index.ts'
+import { NodeIsolation } from '../../../aem/service/isolation/index.ts'
+import type { Host } from '../../../overlay/contract/index.ts'
+import { NODE, orderFor, quiet, temporaryDirectory } from '../execution/fixture.ts'
+
+const ABLE: HostCapabilities = { isolator: { name: 'bubblewrap', wrap: () => [] } }
+const UNABLE: HostCapabilities = { isolationProblem: 'no namespaces' }
+
+async function open({
+  config = {},
+  isUpgraded = false,
+  isRoot = false,
+  found = ABLE,
+  trust = { user: 'owner' } as Pick<Host['trust'], 'user'>,
+  base = realpathSync(temporaryDirectory()),
+} = {}) {
+  for (const name of ['private/data/units', 'sets/inner']) mkdirSync(join(base, name), { recursive: true })
+  const host = { self: NODE, dataDir: join(base, 'private/data'), config, trust, log: quiet }
+  const isolation = await NodeIsolation.open(host, { isUpgraded, isRoot })
+  const confinements = new Confinements(isolation.applyTo(found), { units: () => [], unloaded: () => [] })
+  return {
+    base,
+    isolation,
+    confine: (owner: string, changes = {}) => confinements.confine(orderFor('true', { owner, ...changes })),
+    share: (path: string, access: 'read' | 'write' | 'none' = 'read') =>
+      isolation.change({ type: 'path', path: path.startsWith('/') ? path : join(base, path), access }),
+  }
+}
+
+test.each([false, true])("isolates all jobs but the owner's by default (root: %s)", async (isRoot) => {
+  const { isolation, confine } = await open({ isRoot })
+  expect(confine('owner')).toBeUndefined()
+  expect(confine('other')).toMatchObject({ hasNetwork: true, guard: { relay: { member: 'other' } } })
+  expect(hasHostNetwork(confine('other', { isolate: { network: true } }))).toBe(false)
+  expect(confine('other', { isolate: { network: false } })?.guard).toEqual({})
+  expect(isolation.checks()).toMatchObject([{ state: 'ok' }])
+})
+
+test.each([
+  [{ config: { users: false } }, "the rights of the daemon's user"],
+  [{ config: { isolation: false } }, 'isolation is turned off'],
+  [{ config: { users: false }, isRoot: true }, 'run as root'],
+  [{ isUpgraded: true }, 'an earlier release'],
+])('warns and does not isolate with %j, until a command turns it on for good', async (options, detail) => {
+  const { base, isolation, confine } = await open(options)
+  expect(confine('other')).toBeUndefined()
+  expect(isolation.checks()).toMatchObject([{ state: 'warning', detail: expect.stringContaining(detail) }])
+  await isolation.change({ type: 'set', enabled: true })
+  expect(confine('other')?.guard).toBeDefined()
+  expect((await open({ ...options, base })).confine('other')?.guard).toBeDefined()
+  await isolation.change({ type: 'reset' })
+  expect(confine('other')).toBeUndefined()
+})
+
+test("a root node of the first release keeps its user ids and the host's network", async () => {
+  const { isolation, confine } = await open({ isUpgraded: true, isRoot: true })
+  expect(confine('other')).toEqual({ hasNetwork: true, user: { uid: 1_900_000_000, gid: 1_900_000_000 } })
+  expect(isolation.report()).toMatchObject({ state: 'legacy', detail: expect.stringContaining('loopback') })
+})
+
+test("a node that cannot isolate runs only its owner's jobs, or none without an owner", async () => {
+  const { isolation, confine } = await open({ found: UNABLE })
+  expect(confine('owner')).toBeUndefined()
+  expect(() => confine('other')).toThrow(/only its owner's jobs.*no namespaces/)
+  expect(isolation.attributes()).toEqual({ OwnerOnly: 'owner' })
+  const ownerless = await open({ found: UNABLE, trust: { user: undefined } })
+  expect(() => ownerless.confine('owner')).toThrow('runs no jobs')
+})
+
+test.each(['host', 'none'] as const)('without a relay, the owner can choose the network %s', async (network) => {
+  const { isolation, confine } = await open({ found: { ...ABLE, relayProblem: 'old kernel' } })
+  expect(() => confine('other')).toThrow('old kernel')
+  await isolation.change({ type: 'set', network })
+  expect(confine('other')).toMatchObject({ hasNetwork: network === 'host', guard: {} })
+})
+
+test('refuses the jobs of a member whose account cannot be used', async () => {
+  const member = `12D3KooW${'a'.repeat(44)}`
+  const { isolation, confine } = await open({ config: { accounts: { [member]: 'no-such-roost-user' } } })
+  expect(() => confine(member)).toThrow("cannot use the member's local account")
+  expect(isolation.checks()).toMatchObject([{ state: 'ok' }, { state: 'warning' }])
+})
+
+test.each([
+  [{ isolation: { read: ['data'] } }, 'plugins.aem.isolation.read.0: must be an absolute path'],
+  [{ isolation: { netwrok: 'host' } }, 'netwrok'],
+  [{ accounts: { bob: 'bob' } }, 'any member can choose this name'],
+  [{ users: '0-5' }, 'plugins.aem.users'],
+])('rejects the setting %j', (config, message) => expect(open({ config })).rejects.toThrow(message))
+
+test('does not start with damaged settings', async () => {
+  const { base } = await open()
+  writeFileSync(join(base, 'private/data/isolation.json'), '{"enabled": tr')
+  await expect(open({ base })).rejects.toThrow(/cannot read .*isolation\.json/)
+})
+
+describe('sharing', () => {
+  test.each([
+    ['missing', 'does not exist'],
+    ['private', 'keys'],
+    ['private/data/units', 'keys'],
+    ['/', 'keys'],
+    ['/dev/null', '/dev'],
+    [tmpdir(), 'keys'],
+  ])('refuses %s', async (path, problem) => {
+    const { isolation, share } = await open()
+    await expect(share(path)).rejects.toThrow(problem)
+    expect(isolation.report().paths).toEqual([])
+  })
+
+  test('refuses a path inside a writable one, in either order', async () => {
+    const { share } = await open()
+    await share('sets', 'write')
+    await expect(share('sets/inner')).rejects.toThrow('which jobs can change')
+    await share('sets', 'read')
+    await share('sets/inner', 'write')
+    await expect(share('sets', 'write')).rejects.toThrow('which jobs can change')
+  })
+
+  test('follows a link only while its target may be shared', async () => {
+    const { base, isolation, share } = await open()
+    const [link, source] = [join(base, 'linked'), join(base, 'sets')]
+    symlinkSync(source, link)
+    await share(link)
+    expect(isolation.mounts()).toMatchObject([
+      { source, path: source },
+      { source, path: link },
+    ])
+    rmSync(link)
+    symlinkSync('private', link)
+    expect(isolation.mounts()).toEqual([])
+    expect(isolation.checks()[1]?.detail).toContain(`${link} is not shared`)
+  })
+
+  test('a command can remove a configured path', async () => {
+    const base = realpathSync(temporaryDirectory())
+    const { isolation, share } = await open({ base, config: { isolation: { write: [`${base}/sets/`] } } })
+    expect(isolation.mounts()).toMatchObject([{ isWritable: true }])
+    expect((await share('sets', 'none')).paths).toEqual([])
+    await expect(share('sets', 'none')).rejects.toThrow('is not among the shared paths')
+  })
+})
