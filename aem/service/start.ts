@@ -224,6 +224,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     isCluster: host.config['batch'] !== undefined,
     misfitOf,
     sponsorOf: (node) => trust.members?.sponsorOf(node) ?? node,
+    quotas: host.quotas,
     preempts: preemptsOf(host),
     ...keep,
     maintenance: () => host.maintenance.windows(),

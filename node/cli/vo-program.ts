@@ -1,6 +1,7 @@
 import { Argument, type Command } from 'commander'
 import type { Action } from './action.ts'
 import { loadVoActions, actions } from './commands/index.ts'
+import { addQuotaCommands } from './quota-program.ts'
 
 /** Declares the membership commands under `roost vo`. */
 export function addMembershipCommands(
@@ -66,6 +67,7 @@ export function addMembershipCommands(
     .argument('<group>')
     .argument('<members...>')
     .action(run('removeFromGroup'))
+  addQuotaCommands(vo, lazily, examples)
   vo.command('tickets')
     .description('list open tickets, or cancel one')
     .addHelpText('after', examples('vo tickets --all'))

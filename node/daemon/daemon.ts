@@ -9,6 +9,7 @@ import { measureDynamic } from '../measure/index.ts'
 import { Sensors } from '../sensors/index.ts'
 import type { Network } from '../net/index.ts'
 import { GridPolicy, startPolicies } from '../policy/index.ts'
+import { startQuotas } from '../quota/index.ts'
 import { DaemonGroups, GroupDatabase } from '../replica/index.ts'
 import { createSurface, MetricsRegistry, type Surface } from '../surface/index.ts'
 import { requireRole, type Vo } from '../vo/index.ts'
@@ -143,6 +144,8 @@ async function start(
     log,
   })
   cleanups.push(() => groups.stop())
+  const quota = await startQuotas({ vo, groups, nodes: discovery, runtime: network.runtime, log, isClient })
+  cleanups.push(quota.stop)
   const tunnels = new Tunnels({
     network,
     vo: vo.fingerprint,
@@ -171,6 +174,7 @@ async function start(
       maintenance,
       lending,
       gpus: self.gpus,
+      quotas: quota.quotas,
       applications,
       groups,
       serveJob: (path, job, connect) => jobSockets.serve(path, job, connect),
@@ -191,6 +195,7 @@ async function start(
   const guests = new SharedListener({ data, vo, runtime, nodeName: options.name, enrolment, intake, log })
   const sessions = new DaemonSessions({ vo, link, network, discovery, enrolment, guests })
   const core = new DaemonCore({
+    quotas: quota.admin,
     client,
     link,
     discovery,
@@ -210,6 +215,7 @@ async function start(
     lending: () => lending,
     vo: new DaemonMembership({ sessions, surface: served.promise, vo, link, discovery, userName: options.userName }),
     policies: policies.surface,
+    quotas: quota.admin,
     applications: {
       directoryFor: (caller) => policies.applications.guard(applications.for(caller), caller),
       openTunnel: (name, tunnelOptions) => tunnels.open(name, tunnelOptions),

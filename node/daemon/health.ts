@@ -3,6 +3,7 @@ import type { Discovery, PeerId } from '../../overlay/index.ts'
 import type { DoctorReply, Status } from '../surface/index.ts'
 import type { PluginHost } from '../host/index.ts'
 import { mismatchHint, nameOf, versionsText, type Network } from '../net/index.ts'
+import type { QuotaAdmin } from '../quota/index.ts'
 import type { Vo } from '../vo/index.ts'
 import { checkCertificate } from './certificate-check.ts'
 import { checkMembership } from './membership-check.ts'
@@ -20,6 +21,7 @@ export interface HealthDependencies extends NetCheckDependencies {
   readonly vo: Vo
   readonly link: Pick<RosterLink, 'outdated' | 'neighbours' | 'copies'>
   readonly plugins: PluginHost
+  readonly quotas: Pick<QuotaAdmin, 'checks'>
   readonly sensors: Pick<Sensors, 'states'>
   readonly about: { readonly dataDir: string }
 }
@@ -56,6 +58,7 @@ export async function checkHealth(parts: HealthDependencies): Promise<DoctorRepl
         parts.network.self,
         parts.link.outdated().map((id) => parts.discovery.get(id)?.name ?? id),
       ),
+      ...(await parts.quotas.checks()),
       ...checkPlugins(parts),
       ...checkSensors(parts),
     ],

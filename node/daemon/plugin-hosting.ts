@@ -15,6 +15,7 @@ import type {
   Trust,
   Gpus,
 } from '../../overlay/contract/index.ts'
+import type { Quotas } from '../../overlay/index.ts'
 import type { HostLease } from '../host/index.ts'
 import type { Network } from '../net/index.ts'
 import type { DaemonGroups } from '../replica/index.ts'
@@ -34,6 +35,7 @@ export interface PluginHostingDependencies {
   readonly maintenance: Maintenance
   readonly lending: Lending
   readonly gpus: Gpus
+  readonly quotas: Quotas
   readonly applications: DaemonApplications
   readonly groups: DaemonGroups
   /** Serves the API to a unit. `close` closes the socket but keeps the unit's publications. */
@@ -105,6 +107,7 @@ export async function leaseHost(
     maintenance: dependencies.maintenance,
     lending: dependencies.lending,
     gpus: dependencies.gpus,
+    quotas: dependencies.quotas,
     mount(wire, protocol, onEvent) {
       track(() => network.unmount(wire.id))
       return network.mount(wire, protocol, onEvent)

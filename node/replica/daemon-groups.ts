@@ -90,8 +90,16 @@ export class DaemonGroups {
     return this.#replicas.groups.flatMap((id) => {
       const status = this.#replicas.status(id)
       if (status === undefined) return []
-      const { role, leader, configuration, appliedIndex } = status
-      return [{ id, ...parseGroupId(id)!, role, leader, configuration, appliedIndex }]
+      const { role, leader, configuration, appliedIndex, term } = status
+      return [{ id, ...parseGroupId(id)!, role, leader, configuration, appliedIndex, term }]
+    })
+  }
+
+  /** Closes a replica and deletes its data. */
+  discard(group: string): void {
+    this.#close(group)
+    void this.#parts.database.forget(group).catch((error: unknown) => {
+      this.#parts.log.warn({ group, error }, 'failed to delete the data of a removed replica')
     })
   }
 
@@ -191,11 +199,7 @@ export class DaemonGroups {
         return this.#join(group, event.from)
       case 'removed':
         log.info({ group }, 'removed from a replica group')
-        this.#close(group)
-        void this.#parts.database.forget(group).catch((error: unknown) => {
-          log.warn({ group, error }, 'failed to delete the data of a removed replica')
-        })
-        return
+        return this.discard(group)
       case 'failed':
         log.error({ group, error: event.error }, 'replica storage failed; will reopen')
         this.#unpublish(group)

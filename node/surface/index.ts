@@ -75,3 +75,4 @@ export type {
   SharingReport,
   StatementDraft,
 } from './session-routes.ts'
+export type { QuotaChange, QuotaReport, QuotaSurface } from './quota-routes.ts'

@@ -14,6 +14,7 @@ import { voRoutes, type VoSurface } from './vo-routes.ts'
 import { gatewayRoutes } from './gateway-routes.ts'
 import { lendingRoutes, type LendingSurface } from './lending-routes.ts'
 import { handoverRoutes } from './handover-routes.ts'
+import { quotaRoutes, type QuotaSurface } from './quota-routes.ts'
 
 /** The size limit for a request body, except on a plugin's streaming routes (`Routes.isStream`). */
 export const REQUEST_BYTES_MAX = 8 * 1024 * 1024
@@ -28,6 +29,7 @@ export interface PluginRoutes {
 export interface SurfaceDependencies {
   readonly core: Core
   readonly vo: VoSurface
+  readonly quotas: QuotaSurface
   readonly lending: () => LendingSurface
   readonly policies: PolicySurface
   readonly applications: ApplicationSurface
@@ -48,6 +50,7 @@ export type Surface = (request: Request, caller: Caller, chunks?: AsyncIterable<
 export function createSurface({
   core,
   vo,
+  quotas,
   lending,
   policies,
   applications,
@@ -57,7 +60,7 @@ export function createSurface({
   log,
   requireRole,
 }: SurfaceDependencies): Surface {
-  const described = withOwnRoutes(ownRoutes(core, applications, vo, lending, policies))
+  const described = withOwnRoutes(ownRoutes(core, applications, vo, lending, policies, quotas))
   const app = new Hono<RouteBindings>()
   app.onError((error) => errorResponse(error, log))
   app.notFound((context) => errorResponse(unknownRoute(context.env.caller, context.req.method, context.req.path), log))
@@ -131,12 +134,14 @@ function ownRoutes(
   vo: VoSurface,
   lending: () => LendingSurface,
   policies: PolicySurface,
+  quotas: QuotaSurface,
 ) {
   return coreRoutes(core)
     .route('/', applicationRoutes(applications))
     .route('/', gatewayRoutes(core))
     .route('/', handoverRoutes(vo))
     .route('/', voRoutes(vo))
+    .route('/', quotaRoutes(quotas))
     .route('/', policyRoutes(policies))
     .route(
       '/',

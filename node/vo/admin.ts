@@ -144,6 +144,11 @@ export class VoAdmin {
     await this.#commit([{ type: 'policy', ...policy, replaces: currentIds(this.#view, { type: 'policy' }) }])
   }
 
+  /** Replaces a quota, or the quota ledger. */
+  async set(setting: Omit<ActOf<'quota'>, 'replaces'> | Omit<ActOf<'ledger'>, 'replaces'>): Promise<void> {
+    await this.#commit([{ ...setting, replaces: currentIds(this.#view, setting) }])
+  }
+
   /** Cancels a ticket. Members may cancel their own. */
   async cancelTicket({ ticket, issuer, requester }: RosterTicket): Promise<void> {
     const { rosterFile, wallMs } = this.#parts

@@ -59,6 +59,8 @@ export const KNOWN_ATTRIBUTES: readonly KnownAttribute[] = [
   ...known(false, 'set', undefined, 'Dynamic'),
   ...known(true, 'integer', undefined, 'FreeCores', 'RunningJobs', 'QueuedJobs', 'PreemptsAbove'),
   ...known(true, 'integer', 'bytes', 'FreeMemory', 'FreeDisk'),
+  // Once the grid has quotas: whether the node enforces them, and whether it has a replica of their ledger.
+  ...known(true, 'boolean', undefined, 'Quotas', 'QuotaLedger'),
   // The number of unused GPUs, and the most unallocated memory on any one GPU.
   ...known(true, 'integer', undefined, 'FreeGpus'),
   ...known(true, 'integer', 'bytes', 'FreeGpuMemory'),

@@ -55,3 +55,4 @@ export {
   type TypeName,
   type Value,
 } from './value.ts'
+export { utcMinuteText, utcMonthOf, utcMonthStartMs } from './utc.ts'

@@ -1,5 +1,6 @@
 import type { Hono } from 'hono'
 import type { Log, PeerId, ProtocolHost, Runtime } from '../env/index.ts'
+import type { Quotas } from '../quota/index.ts'
 import type { Groups } from '../replica/index.ts'
 import type { AccessTable, Policy } from '../vo/index.ts'
 import type { Directory } from './directory.ts'
@@ -111,6 +112,8 @@ export interface Host extends ProtocolHost {
   readonly events: Events
   readonly trust: Trust
   readonly policy: Policy
+  /** The quotas of members and groups. Absent on hosts that do not enforce them. */
+  readonly quotas?: Quotas
   /** The periods in which this machine accepts no work. */
   readonly maintenance: Maintenance
   /** What the machine's owner lends. Absent on hosts without an offer. */

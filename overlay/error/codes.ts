@@ -166,6 +166,16 @@ export const ERROR_CODES = {
     meaning: 'the user is not allowed to perform this operation',
     hint: 'ask the owner for access',
   },
+  QUOTA_EXCEEDED: {
+    exit: EXIT.unschedulable,
+    meaning: "the job needs more than its owner's quota allows",
+    hint: 'request less, or ask an admin to raise the limit that `roost vo quota` shows',
+  },
+  QUOTA_UNAVAILABLE: {
+    exit: EXIT.unreachable,
+    meaning: 'the ledger that counts the use of quotas cannot be reached',
+    hint: 'start the machines that are down; if they are lost for good, an admin can run `roost vo quota recover`',
+  },
   AUTHORITY_UNREACHABLE: {
     exit: EXIT.unreachable,
     meaning: "the grid's authority node did not respond",
@@ -454,7 +464,7 @@ export const ERROR_CODES = {
   },
   EDQUOT: {
     exit: EXIT.failed,
-    meaning: "the volume's quota is exceeded",
+    meaning: 'the quota of the volume or of its owner is exceeded',
     hint: 'check usage with `roost fs df`, and delete files to free space',
   },
   ENOSPC: {

@@ -71,4 +71,6 @@ export interface GroupState {
   readonly leader: PeerId | undefined
   readonly configuration: GroupConfiguration
   readonly appliedIndex: number
+  /** The replica's Raft term. */
+  readonly term?: number
 }

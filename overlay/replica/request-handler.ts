@@ -51,8 +51,14 @@ function command(
   if (machine.isAdmitting && log.termAt(machine.appliedIndex) !== replica.core.term) return 'busy'
   try {
     const content = { type: 'command', peer, session, sequence, settled, command: machine.checkCommand(given) } as const
-    machine.admit(content)
-    return propose(replica, content, reply)
+    const release = machine.admit(content)
+    if (release === 'busy') return release
+    const taken = propose(replica, content, (outcome) => {
+      release?.()
+      reply(outcome)
+    })
+    if (taken !== 'taken') release?.()
+    return taken
   } catch (thrown) {
     reply({ type: 'failed', error: recordOf(thrown) })
     return 'taken'

@@ -8,6 +8,7 @@ import {
   POLICY_CHARS_MAX,
   TICKET_DEPUTIES_MAX,
   toBase64url,
+  quotaLimitsShape,
 } from '../vo/index.ts'
 import { loginActs } from './logins.ts'
 
@@ -138,6 +139,20 @@ const actShape = shape.union({
     text: shape.text(POLICY_CHARS_MAX),
     /** Absent in a policy from the first release, which covers only that release's actions. */
     names: shape.optional(pinnedNamesShape),
+    replaces: ids,
+  }),
+  /** Sets the quota of a member or a group or, with neither, the default for members. Empty limits remove it. */
+  quota: shape.record({
+    member: shape.optional(shape.peerId),
+    group: shape.optional(matching(isVoName, 'a group name')),
+    limits: quotaLimitsShape,
+    replaces: ids,
+  }),
+  /** Names the replica group that is the quota ledger, and the node that creates it. */
+  ledger: shape.record({
+    name: matching((text) => /^[0-9a-f]{16}$/.test(text), 'a ledger name'),
+    node: shape.peerId,
+    createdAtMs: time,
     replaces: ids,
   }),
   dissolve: shape.record({}),

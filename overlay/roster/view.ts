@@ -40,7 +40,7 @@ export interface RosterTicket extends ActOf<'ticket'> {
 export type KeyStanding = 'active' | 'revoked' | 'void' | 'unknown'
 
 type Stated<Type extends Act['type']> = ActOf<Type> & { readonly id: string }
-type Setting = Stated<'handover' | 'rename' | 'role' | 'group' | 'policy'>
+type Setting = Stated<'handover' | 'rename' | 'role' | 'group' | 'policy' | 'quota' | 'ledger'>
 
 /** The membership that follows from a set of statements. It does not depend on any clock. */
 export class RosterView {
@@ -122,6 +122,16 @@ export class RosterView {
 
   get policy(): ActOf<'policy'> | undefined {
     return this.setting({ type: 'policy' }).find((act) => act.type === 'policy')
+  }
+
+  get quotas(): ActOf<'quota'>[] {
+    return [...this.#settings.values()].flatMap(([act]) =>
+      act?.type === 'quota' && Object.keys(act.limits).length > 0 ? [act] : [],
+    )
+  }
+
+  get ledger(): ActOf<'ledger'> | undefined {
+    return this.setting({ type: 'ledger' }).find((act) => act.type === 'ledger')
   }
 
   /** The groups that have active members. */

@@ -1,5 +1,6 @@
 import { shape, type CallWire, type PeerId, type Plain, type Runtime } from '../../overlay/env/index.ts'
 import type { AnyService, Groups, MemoryDisk, ReplicaEvent } from '../../overlay/replica/index.ts'
+import type { Quotas } from '../../overlay/quota/index.ts'
 import { STATEMENT_CONTEXT, statementToSign } from '../../overlay/vo/index.ts'
 import {
   Capabilities,
@@ -48,6 +49,8 @@ export interface FileMachineRuntime {
   readonly onRemove: (at: PeerId, name: ObjectName) => void
   /** Wraps each new replica's state machine, to observe its commands. */
   readonly observeService: (at: PeerId, service: AnyService) => AnyService
+  /** Starts a daemon's quota service. Default: no quotas. */
+  readonly startQuotas?: (parts: Pick<DataHost, 'runtime' | 'groups' | 'nodes' | 'sleep'>) => Quotas
 }
 
 /** The file components of one incarnation of a daemon. */
@@ -116,6 +119,7 @@ export class FileMachine {
         list: () => groups.list(),
       },
       log: SILENT,
+      quotas: this.#runtime.startQuotas?.({ runtime, groups, nodes, sleep: (delayMs) => env.sleep(delayMs) }),
       trust: { vo: VO },
       policy: { authorize: () => {} },
       sleep: (delayMs) => env.sleep(delayMs),

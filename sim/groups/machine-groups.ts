@@ -31,13 +31,13 @@ export interface MachineGroupsParts {
   readonly onEvent: (event: ReplicaEvent) => void
 }
 
-/** The `Groups` service that a simulated daemon gives to a plugin. It supports one kind of group. */
+/** The `Groups` service that a simulated daemon gives to a plugin. */
 export class MachineGroups implements Groups {
   readonly #parts: MachineGroupsParts
   readonly #replicas = new Replicas()
   readonly #env: GroupEnv
   readonly #services = new Map<string, AnyService>()
-  #make: (() => AnyService) | undefined
+  readonly #kinds = new Map<string, () => AnyService>()
 
   constructor(parts: MachineGroupsParts) {
     this.#parts = parts
@@ -45,9 +45,10 @@ export class MachineGroups implements Groups {
     this.#env = parts.node.serve(replicaCallWire, this.#replicas)
   }
 
-  async register(_kind: string, make: () => AnyService): Promise<void> {
-    this.#make = make
-    for (const [id, { stored }] of this.#parts.disks) if (stored) this.#replicas.open(id, this.#partsOf(id), stored)
+  async register(kind: string, make: () => AnyService): Promise<void> {
+    this.#kinds.set(kind, make)
+    for (const [id, { stored }] of this.#parts.disks)
+      if (stored && kindOf(id) === kind) this.#replicas.open(id, this.#partsOf(id), stored)
   }
 
   async create(
@@ -78,7 +79,7 @@ export class MachineGroups implements Groups {
   }
 
   async find(kind: string): Promise<readonly string[]> {
-    return [...this.#parts.directory.keys()].map((id) => id.slice(kind.length + 1))
+    return [...this.#parts.directory.keys()].filter((id) => kindOf(id) === kind).map((id) => id.slice(kind.length + 1))
   }
 
   list(): readonly GroupState[] {
@@ -86,9 +87,18 @@ export class MachineGroups implements Groups {
     for (const id of this.#replicas.groups) {
       const status = this.#replicas.status(id)
       if (status === undefined) continue
-      const { role, leader, configuration, appliedIndex } = status
+      const { role, leader, configuration, appliedIndex, term } = status
       const dot = id.indexOf('.')
-      states.push({ id, kind: id.slice(0, dot), name: id.slice(dot + 1), role, leader, configuration, appliedIndex })
+      states.push({
+        id,
+        kind: id.slice(0, dot),
+        name: id.slice(dot + 1),
+        role,
+        leader,
+        configuration,
+        appliedIndex,
+        term,
+      })
     }
     return states
   }
@@ -102,7 +112,7 @@ export class MachineGroups implements Groups {
     const { node, directory, disks, onEvent } = this.#parts
     const { group } = event
     onEvent(event)
-    if (event.type === 'invited' && this.#make !== undefined && !this.#replicas.groups.includes(group))
+    if (event.type === 'invited' && this.#kinds.has(kindOf(group)) && !this.#replicas.groups.includes(group))
       this.#replicas.open(group, this.#partsOf(group), diskOf(disks, group).stored)
     if (event.type === 'removed') {
       this.#replicas.close(group)
@@ -117,7 +127,7 @@ export class MachineGroups implements Groups {
 
   #partsOf(group: string): ReplicaParts {
     const { timers, disks, node } = this.#parts
-    const service = this.#make!()
+    const service = this.#kinds.get(kindOf(group))!()
     this.#services.set(group, service)
     return {
       service,
@@ -127,6 +137,10 @@ export class MachineGroups implements Groups {
       }),
     }
   }
+}
+
+function kindOf(group: string): string {
+  return group.slice(0, group.indexOf('.'))
 }
 
 function diskOf(disks: Map<string, MemoryDisk>, group: string): MemoryDisk {

@@ -88,7 +88,10 @@ export class JobAgent implements Service<JobRequest, JobReply> {
         }),
     })
     this.#dispatcher = new RequestDispatcher(context, this.#ports, this.#controllers, (jobId) => this.answersFor(jobId))
-    this.#intake = new SubmissionIntake(env, this.#controllers, this.#archived, this.#options)
+    this.#intake = new SubmissionIntake(env, this.#controllers, this.#archived, {
+      ...this.#options,
+      quotas: this.#ports.quotas,
+    })
     const host = (this.#host = new UnitHost(context, this.#ports))
     const own = this.#ports.jobs && this.#hold({ origin: env.self, epoch: 1 }, this.#ports.jobs)
     await own?.controller.jobs.recover()
@@ -316,6 +319,11 @@ export class JobAgent implements Service<JobRequest, JobReply> {
   /** Returns the job's current position in each node queue that it waits in. */
   async places(jobId: JobId): Promise<ReadonlyMap<PeerId, QueuePlace>> {
     return this.#controllerOf(jobId).queue.places(jobId)
+  }
+
+  /** Returns why a job is waiting for its owner's quota, if it is. */
+  quotaWait(jobId: JobId): string | undefined {
+    return this.#findController(jobId)?.queue.quotaWait(jobId)
   }
 
   /** The nodes that are blocklisted after repeated job failures. */

@@ -9,22 +9,26 @@ import {
 import type { JobOptions } from '../controller/index.ts'
 import { keyOf, type ArchivedJobs } from '../log/index.ts'
 import type { JobView, VerifiedSubmission } from '../model/index.ts'
+import type { JobPorts } from '../ports/index.ts'
+import { requireWithinQuota } from '../quota/index.ts'
 import type { ControllerSet } from './controller-set.ts'
+
+type IntakeOptions = JobOptions & Pick<JobPorts, 'quotas'>
 
 /** Deduplicates verified submissions and hands new ones to the controller for their origin. */
 export class SubmissionIntake {
-  readonly #runtime: Pick<Runtime, 'self' | 'crypto'>
+  readonly #runtime: Pick<Runtime, 'self' | 'crypto' | 'wallMs'>
   readonly #controllers: ControllerSet
   readonly #archived: ArchivedJobs
-  readonly #options: JobOptions
+  readonly #options: IntakeOptions
   /** Submissions that used their nonce but could not be written to the log. The client may send them again. */
   readonly #retryable = new Set<JobId>()
 
   constructor(
-    runtime: Pick<Runtime, 'self' | 'crypto'>,
+    runtime: Pick<Runtime, 'self' | 'crypto' | 'wallMs'>,
     controllers: ControllerSet,
     past: ArchivedJobs,
-    options: JobOptions,
+    options: IntakeOptions,
   ) {
     this.#runtime = runtime
     this.#controllers = controllers
@@ -41,6 +45,8 @@ export class SubmissionIntake {
     // These checks come before the nonce is used, because a submission that fails them may be sent again.
     const { controller, leadership } = this.#controllers.requireOrigin(submission.controller, this.#runtime.self)
     if (leadership.delegation) requireSizeLimit(statement, REPLICATED_STATEMENT_BYTES_MAX)
+    const { quotas } = this.#options
+    if (quotas) requireWithinQuota(quotas, verified.owner, submission.description, this.#runtime.wallMs)
     if (!this.#retryable.has(jobId)) verified.consumeNonce()
     this.#retryable.add(jobId)
     if (this.#retryable.size > RETRYABLE_COUNT_MAX) this.#retryable.delete(this.#retryable.keys().next().value!)

@@ -4,24 +4,24 @@ import { unitUsage, type UnitUsage } from './unit-usage.ts'
 
 /**
  * How a unit ended. Besides `exited` and `signalled`:
- * - `timeout`: it reached its time limit.
+ * - `timeout`: it reached its time limit or, with `reason`, the end of its owner's quota.
  * - `oom`: the kernel killed it for lack of memory.
  * - `over-quota`: its sandbox exceeded the disk quota.
  * - `unstartable`: no process ever ran.
  * - `vanished`: the process left no exit record, for example after a power loss.
- * - `unleased`: its lease expired.
+ * - `unleased`: its lease or, with `reason`, its quota grant expired.
  * - `unpublished`: it exited with 0, but its outputs could not be copied to their volume.
  */
 export type UnitExit =
   /** `publishedTo` is the volume directory that received the outputs. */
   | { readonly kind: 'exited'; readonly code: number; readonly publishedTo?: string }
   | { readonly kind: 'signalled'; readonly signal: string }
-  | { readonly kind: 'timeout' }
+  | { readonly kind: 'timeout'; readonly reason?: string }
   | { readonly kind: 'oom' }
   | { readonly kind: 'over-quota'; readonly quotaBytes: number }
   | { readonly kind: 'unstartable'; readonly reason: string }
   | { readonly kind: 'vanished'; readonly reason: string }
-  | { readonly kind: 'unleased' }
+  | { readonly kind: 'unleased'; readonly reason?: string }
   | { readonly kind: 'unpublished'; readonly reason: string }
 
 export const OUTPUT_STREAMS = ['stdout', 'stderr'] as const
@@ -35,6 +35,7 @@ const exitShape = (kind: string): Shape<object> => {
   if (kind === 'signalled') return shape.record({ signal: signalName })
   if (kind === 'over-quota') return shape.record({ quotaBytes: shape.integer() })
   if (kind === 'unstartable' || kind === 'vanished' || kind === 'unpublished') return shape.record({ reason })
+  if (kind === 'timeout' || kind === 'unleased') return shape.record({ reason: shape.optional(reason) })
   return shape.record({})
 }
 

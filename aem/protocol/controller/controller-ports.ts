@@ -12,7 +12,8 @@ export interface JobOptions {
   readonly statementBytesMax?: number
 }
 
-export interface ControllerPorts extends ReservedNodesPorts, Pick<JobPorts, 'check' | 'onJobEvent' | 'misfitOf'> {
+export interface ControllerPorts
+  extends ReservedNodesPorts, Pick<JobPorts, 'check' | 'onJobEvent' | 'misfitOf' | 'quotas'> {
   readonly jobs: JobStore
   readonly blocklist: NodeBlocklist
   readonly ends: EndWatcher

@@ -8,6 +8,7 @@ import {
   SEEK_GAP_MS,
   QUEUE_REFRESH_MS,
   type JobId,
+  shorten,
 } from '../base/index.ts'
 import type { ControlledJob } from '../log/index.ts'
 import {
@@ -19,8 +20,8 @@ import {
   type JobView,
   type QueuePlace,
 } from '../model/index.ts'
-import type { Placer } from '../placement/index.ts'
-import { inBackground, isStopping, type JobContext, type Leadership } from '../ports/index.ts'
+import { type Placer, rejected } from '../placement/index.ts'
+import { inBackground, isStopping, type JobContext, type Leadership, retryForever } from '../ports/index.ts'
 import type { JobTable } from './job-table.ts'
 import { kindOf, WaitingJobs } from './waiting-jobs.ts'
 
@@ -53,7 +54,33 @@ export class WaitQueue {
   }
 
   /** Makes one placement attempt. Returns the reason if the job must keep waiting. */
-  async tryPlacing(job: ControlledJob): Promise<string | undefined> {
+  tryPlacing(job: ControlledJob): Promise<string | undefined> {
+    const { quota } = this.#placer
+    if (!quota?.applies(job)) return this.#tryPlacing(job)
+    // The ledger is asked outside the semaphore, so that its outage cannot delay the jobs of members without a quota.
+    return quota
+      .pass(job, () => this.#tryPlacing(job))
+      .then(async (result) => {
+        if (quota.reasonOf(job) !== undefined) this.#placer.leaveQueues(job)
+        if (typeof result !== 'object') return result
+        if (job.view.reserved && result.isShortage)
+          await retryForever(this.#context, job.id, () => job.append((view) => rejected(view, shorten(result.reason))))
+        return result.reason
+      })
+  }
+
+  /** Returns why a job is waiting for quota, if it is. For an array, uses its next waiting element. */
+  quotaWait(jobId: JobId): string | undefined {
+    const job = this.#nextWaiting(jobId)
+    return job && needsNodes(job.view) ? this.#placer.quota?.reasonOf(job) : undefined
+  }
+
+  #nextWaiting(jobId: JobId): ControlledJob | undefined {
+    const elements = [...(this.#table.arrayRun(jobId)?.active ?? [])]
+    return elements.find(({ view }) => isUnplaced(view)) ?? this.#table.record(jobId)
+  }
+
+  async #tryPlacing(job: ControlledJob): Promise<string | undefined> {
     const isOffered = this.#placer.hasOffers(job)
     const kind = job.view.state === 'submitted' || isOffered ? undefined : kindOf(job)
     const reason = isOffered ? await this.#attempt(job) : await this.#semaphore.run(() => this.#attempt(job))
@@ -64,9 +91,11 @@ export class WaitQueue {
 
   /**
    * Marks a job as waiting, and adds it to node queues if possible. Returns how long it should sleep, or undefined if
-   * the polling loop will wake it.
+   * the polling loop or the quota gate will wake it.
    */
   async enqueue(job: ControlledJob, backoff: Backoff, untilMs: number): Promise<number | undefined> {
+    if (this.#placer.quota?.reasonOf(job) !== undefined)
+      return untilMs === Infinity ? undefined : untilMs - this.#context.runtime.nowMs
     const refreshMs = Math.max(
       isGang(job.view) ? GANG_QUEUE_REFRESH_MS : QUEUE_REFRESH_MS,
       this.#waiting.count * LOOK_GAP_MS,
@@ -104,8 +133,7 @@ export class WaitQueue {
 
   /** Returns a job's positions in node queues. For an array, uses its next waiting element. */
   async places(jobId: JobId): Promise<ReadonlyMap<PeerId, QueuePlace>> {
-    const elements = [...(this.#table.arrayRun(jobId)?.active ?? [])]
-    const job = elements.find(({ view }) => isUnplaced(view)) ?? this.#table.record(jobId)
+    const job = this.#nextWaiting(jobId)
     return job ? this.#placer.places(job) : new Map()
   }
 
@@ -155,6 +183,7 @@ export class WaitQueue {
    */
   wakeWaiting(): void {
     this.#pollBackoff.reset()
+    this.#placer.quota?.wake()
     let left = PLACING_COUNT_MAX
     for (const job of this.#waiting.jobs()) {
       if (this.#placer.isQueued(job)) continue
@@ -166,7 +195,7 @@ export class WaitQueue {
   async #attempt(job: ControlledJob): Promise<string | undefined> {
     if (!needsNodes(job.view)) return undefined
     try {
-      return await this.#placer.attempt(job)
+      return this.#placer.quota?.recall(job) ?? (await this.#placer.attempt(job))
     } catch (thrown) {
       if (isStopping(thrown)) throw thrown
       this.#context.onError(job.id, thrown)

@@ -1,5 +1,5 @@
 import type { ControlledJob } from '../log/index.ts'
-import { shortfallOf } from '../model/index.ts'
+import { shortfallOf, inTurn } from '../model/index.ts'
 import { whereOf } from '../placement/index.ts'
 
 /**
@@ -76,10 +76,4 @@ export function kindOf({ view }: ControlledJob): string {
 
 function firstIn(jobs: ReadonlySet<ControlledJob>): ControlledJob {
   return [...jobs].reduce((first, job) => (inTurn(job, first) < 0 ? job : first))
-}
-
-/** Compares jobs by priority, then by waiting time. */
-function inTurn({ view: one }: ControlledJob, { view: other }: ControlledJob): number {
-  const difference = (other.description.priority ?? 0) - (one.description.priority ?? 0)
-  return difference || shortfallOf(one).sinceMs - shortfallOf(other).sinceMs
 }

@@ -8,7 +8,7 @@ export function describeExit(exit: UnitExit): string {
     case 'signalled':
       return `ended by signal ${exit.signal}`
     case 'timeout':
-      return 'stopped at its time limit'
+      return exit.reason === undefined ? 'stopped at its time limit' : `stopped: ${exit.reason}`
     case 'oom':
       return 'killed by the kernel: out of memory'
     case 'over-quota':
@@ -18,7 +18,7 @@ export function describeExit(exit: UnitExit): string {
     case 'vanished':
       return `disappeared without an exit status: ${exit.reason}`
     case 'unleased':
-      return 'stopped by its node: the lease expired without contact with the controller'
+      return `stopped by its node: ${exit.reason ?? 'the lease expired without contact with the controller'}`
     case 'unpublished':
       return `exited with 0, but its outputs could not be copied to ${exit.reason}`
   }

@@ -55,7 +55,7 @@ export {
   type ReportedEvent,
 } from './messages.ts'
 export { EXIT_CODES, exitCodeOf, isLost, outcomeOf } from './outcome.ts'
-export { isGrowing, isUnplaced, needsNodes, shortfallOf, type Shortfall } from './shortfall.ts'
+export { isGrowing, isUnplaced, needsNodes, inTurn, shortfallOf, type Shortfall } from './shortfall.ts'
 export { absentUnits, ownUnits, peerListOf, readSize, runningUnits, savedUnits, type Size } from './size.ts'
 export { STATE_NAMES, type StateNames } from './state-names.ts'
 export {
@@ -66,7 +66,7 @@ export {
   type CheckedStatement,
   type CheckStatement,
 } from './submission.ts'
-export { type UnitGpu } from './unit-gpu.ts'
+export { fractionOf, type UnitGpu } from './unit-gpu.ts'
 export {
   applyUnitEvent,
   CONTROLLER_TIMEOUT_REASON,

@@ -197,12 +197,16 @@ const reply = shape.union({
   held: shape.record({}),
   /** `isNew` means that the job was not queued before. `place` is absent until it has been estimated. */
   waiting: shape.record({ isNew: shape.boolean, place: shape.optional(queuePlace) }),
-  /** `isLeased` means that the worker will enforce the requested lease. */
-  confirmed: shape.record({ isLeased: shape.optional(shape.boolean) }),
+  /** `isLeased` means that the worker will enforce the requested lease. The first release omits `enforcesQuotas`. */
+  confirmed: shape.record({ isLeased: shape.optional(shape.boolean), enforcesQuotas: shape.optional(shape.boolean) }),
   noted: shape.record({}),
   saving: shape.record({}),
   saved: shape.record({ bytes: shape.integer() }),
-  refused: shape.record({ reason }),
+  /** `quota` is the size of a unit that got no quota grant, with GPUs in thousandths. */
+  refused: shape.record({
+    reason,
+    quota: shape.optional(shape.record({ cores: need.cores, gpus: shape.integer(0, 2 ** 32) })),
+  }),
   /** The earliest start, with the reason if it is later than requested. Without `atMs` there is none. */
   'free-from': shape.record({ atMs: shape.optional(wallMs), reason: shape.optional(reason) }),
   'given-up': shape.record({ reason }),

@@ -48,3 +48,9 @@ export function needsNodes(view: JobView): boolean {
 export function isUnplaced(view: JobView): boolean {
   return !isFinal(view.state) && view.placement !== 'placed'
 }
+
+/** Compares jobs by priority, then by waiting time. */
+export function inTurn({ view: one }: { readonly view: JobView }, { view: other }: { readonly view: JobView }): number {
+  const difference = (other.description.priority ?? 0) - (one.description.priority ?? 0)
+  return difference || shortfallOf(one).sinceMs - shortfallOf(other).sinceMs
+}

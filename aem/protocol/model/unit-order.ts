@@ -145,6 +145,8 @@ export interface UnitOrder extends SupervisionOrder {
   readonly reservation?: JobId
   /** The length of the unit's lease (`worker/leases.ts`). Without one, the unit runs until it exits. */
   readonly leaseMs?: number
+  /** Whether the unit's quota grant is a lease, even without `leaseMs` (`worker/unit-grants.ts`). */
+  readonly hasQuotaLease?: boolean
   /** How to checkpoint the unit, if the job supports it. */
   readonly checkpoint?: CheckpointPlan
   /** The checkpoint to restore, which already contains the inputs. Without one, the sandbox starts empty. */
@@ -240,6 +242,7 @@ export const unitOrder: Shape<UnitOrder> = shape.record({
   reserved: shape.optional(spanShape),
   reservation: shape.optional(jobId),
   leaseMs: shape.optional(leaseMs),
+  hasQuotaLease: shape.optional(shape.boolean),
   checkpoint: shape.optional(checkpointPlan),
   saved: shape.optional(savedState),
   sampleMs: shape.optional(shape.integer(1)),

@@ -62,7 +62,9 @@ export function recordOf(
       milliGpus: Math.ceil(1_000 * gpuCountOf(order)) || undefined,
       startedAtMs: find('started')?.atMs ?? exited.atMs,
       endedAtMs: exited.atMs,
-      exit: exited.exit,
+      // The first release would drop the reason of these exits, and then reject the signature.
+      exit:
+        exited.exit.kind === 'timeout' || exited.exit.kind === 'unleased' ? { kind: exited.exit.kind } : exited.exit,
       usage: exited.usage ?? {},
     },
     'record',

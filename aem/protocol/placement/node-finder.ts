@@ -43,7 +43,7 @@ const SAME_NAME_COUNT_MAX = 16
 /** How long to avoid a node that denied a job against the forecast. Its copy of the policy may be a moment behind. */
 const POLICY_AVOID_MS = 3_000
 
-export interface PlacerPorts extends ReservedNodesPorts, Pick<JobPorts, 'misfitOf'> {
+export interface PlacerPorts extends ReservedNodesPorts, Pick<JobPorts, 'misfitOf' | 'quotas'> {
   readonly blocklist: Pick<NodeBlocklist, 'avoided'>
   readonly inputs?: JobInputs | undefined
 }

@@ -4,6 +4,7 @@ import { LEASE_MS, NODES_MAX, unitIdOf, type UnitId } from '../base/index.ts'
 import type { Decision, ControlledJob } from '../log/index.ts'
 import { isActive, isGrowing, shortfallOf, type QueuePlace } from '../model/index.ts'
 import { isStopping, retryForever, type JobContext, type Leadership } from '../ports/index.ts'
+import { QuotaGate } from '../quota/index.ts'
 import { NodeFinder, type PlacerPorts } from './node-finder.ts'
 import { asksForLive, takesAnyNode } from './node-query.ts'
 import { decided, joined, moved, rejected, type PlacementGroup } from './placement-events.ts'
@@ -31,6 +32,7 @@ export class Placer {
   readonly #finder: NodeFinder
   readonly #workers: WorkerClient
   readonly #queues: RemoteQueues
+  readonly quota: QuotaGate | undefined
   /**
    * For each single-unit job: the lowest unused attempt number, the current attempt, and the node that may have
    * confirmed it.
@@ -43,7 +45,8 @@ export class Placer {
     this.#leadership = leadership
     this.#queues = new RemoteQueues(context)
     this.#finder = new NodeFinder(context, ports, leadership, this.#queues)
-    this.#workers = new WorkerClient(context, leadership, this.#finder, leaseMs)
+    this.quota = ports.quotas && new QuotaGate(context, ports.quotas)
+    this.#workers = new WorkerClient(context, leadership, this.#finder, { leaseMs, quota: this.quota })
   }
 
   /** Makes one attempt to place or grow a job. Returns the reason if the job must wait. */
@@ -268,6 +271,8 @@ export class Placer {
    */
   async queue(job: ControlledJob, restMs: number): Promise<boolean> {
     const { description } = job.view
+    // A free node would make an offer at once, and then refuse again.
+    if (this.quota?.wasRefused(job)) return false
     if (this.#queues.isFresh(job)) return true
     const policy = this.#finder.policyOf(job)
     if (policy.denial !== undefined) return false

@@ -1,9 +1,10 @@
-import { asRoostError, isPolicyDenial, Semaphore, shuffle, type PeerId } from '../../../overlay/index.ts'
+import { asRoostError, isPolicyDenial, Semaphore, shuffle, type PeerId, RoostError } from '../../../overlay/index.ts'
 import { HOLD_MS, shorten, unitIdOf } from '../base/index.ts'
 import type { ControlledJob } from '../log/index.ts'
 import { absentUnits, shortfallOf, savedStateOf, type JobReply, type JobRequest } from '../model/index.ts'
 import { inBackground, isStopping, reasonOf, type JobContext, type Leadership } from '../ports/index.ts'
 import { unitSizeOf } from '../jobspec/index.ts'
+import type { QuotaGate } from '../quota/index.ts'
 import type { NodeFinder } from './node-finder.ts'
 import type { Confirmed, PlacementGroup } from './placement-events.ts'
 import { claimOf } from './remote-queues.ts'
@@ -21,8 +22,15 @@ export class WorkerClient {
   readonly #leadership: Leadership
   readonly #finder: Pick<NodeFinder, 'avoid'>
   readonly #leaseMs: number
+  readonly #quota: QuotaGate | undefined
 
-  constructor(context: JobContext, leadership: Leadership, finder: Pick<NodeFinder, 'avoid'>, leaseMs: number) {
+  constructor(
+    context: JobContext,
+    leadership: Leadership,
+    finder: Pick<NodeFinder, 'avoid'>,
+    { leaseMs, quota }: { readonly leaseMs: number; readonly quota: QuotaGate | undefined },
+  ) {
+    this.#quota = quota
     this.#context = context
     this.#leadership = leadership
     this.#finder = finder
@@ -98,6 +106,7 @@ export class WorkerClient {
         if (isLeased) leased.add(index)
         if (refusal === undefined) return void units.push(index)
         if (refusal.isPermanent) this.#finder.avoid(job, node, refusal)
+        if (refusal.quota) return void (reason ??= refusal.reason)
         if (refusal.isPermanent || tries === CONFIRM_TRIES)
           reason ??= `${this.#context.nameOf(node)} did not confirm: ${refusal.reason}`
       }
@@ -135,7 +144,10 @@ export class WorkerClient {
     let isLeased = false
     const refusal = await this.#ask(node, request, (reply) => {
       isLeased = reply.type === 'confirmed' && reply.isLeased === true
+      if (reply.type === 'confirmed' && !reply.enforcesQuotas && this.#quota?.applies(job))
+        throw new RoostError('DENIED', 'its version of roost cannot enforce quotas; upgrade it')
     })
+    if (refusal?.quota) this.#quota?.noteRefusal(job, refusal.quota)
     return { refusal, isLeased }
   }
 
@@ -172,7 +184,7 @@ export class WorkerClient {
     try {
       const reply: JobReply = await this.#context.ask(node, request)
       if (reply.type === 'refused' || reply.type === 'given-up')
-        return { reason: reply.reason, isPermanent: false, isAnswer: true, isOver: reply.type === 'given-up' }
+        return { ...reply, isPermanent: false, isAnswer: true, isOver: reply.type === 'given-up' }
       onDone?.(reply)
       return undefined
     } catch (thrown) {
@@ -205,6 +217,8 @@ interface Refusal {
   readonly isAnswer: boolean
   /** Whether the worker knows this unit id as already ended. */
   readonly isOver: boolean
+  /** The unit's size, if the worker got no quota grant for it. */
+  readonly quota?: Parameters<QuotaGate['noteRefusal']>[1]
 }
 
 type HoldRequest = NonNullable<(JobRequest & { type: 'confirm' })['room']>

@@ -5,10 +5,10 @@ import { requestOf, subjectOfOrder, type PolicySubject } from './subject.ts'
 
 /** What the grid policy and nodes' own policies say about one job or reservation. */
 export class JobPolicy {
-  readonly #ports: Pick<JobPorts, 'policy' | 'nodes'>
+  readonly #ports: Pick<JobPorts, 'policy' | 'nodes' | 'quotas'>
   readonly #subject: PolicySubject
 
-  constructor(ports: Pick<JobPorts, 'policy' | 'nodes'>, subject: PolicySubject) {
+  constructor(ports: Pick<JobPorts, 'policy' | 'nodes' | 'quotas'>, subject: PolicySubject) {
     this.#ports = ports
     this.#subject = subject
   }
@@ -22,12 +22,16 @@ export class JobPolicy {
   get classKey(): string {
     const { job, seesGpus } = this.#subject
     const key = this.#ports.policy?.classOf(requestOf(this.#subject))
+    if (this.#hasQuota) return `${key ?? ''} ${this.#subject.owner}`
     return key !== undefined && (job.exclusive || seesGpus) ? `${key} ${this.#subject.owner}` : (key ?? '')
   }
 
   denialOn({ id, attributes }: PolicyNode): PolicyDecision {
     const { policy, nodes } = this.#ports
     if (!policy) return undefined
+    // Only a node's live answer has `FreeCores`, and is sure to have its job format.
+    if (attributes && 'FreeCores' in attributes && !('JobFormat' in attributes) && this.#hasQuota)
+      return 'its version of roost cannot enforce quotas'
     const known = attributes ?? nodes.get(id)?.attributes
     // In a large grid, a node may be unknown here. It decides for itself when it is asked to confirm.
     return known ? policy.denialOn(requestOf(this.#subject, known), { id, attributes: known }) : this.denial
@@ -48,6 +52,10 @@ export class JobPolicy {
       first ??= decision
     }
     return first
+  }
+
+  get #hasQuota(): boolean {
+    return (this.#ports.quotas?.rules.computeAccounts(this.#subject.owner).length ?? 0) > 0
   }
 
   /** Throws `DENIED` if the job may not run on any node. */

@@ -1,4 +1,4 @@
-import type { Attributes, PeerId, PlacementPolicy, Plain, Runtime, GpuDevice } from '../../../overlay/index.ts'
+import type { Attributes, PeerId, PlacementPolicy, Plain, Runtime, GpuDevice, Quotas } from '../../../overlay/index.ts'
 import type { JobId } from '../base/index.ts'
 import type { JobDescription } from '../jobspec/index.ts'
 import type {
@@ -60,6 +60,8 @@ export interface JobPorts {
   readonly misfitOf?: (description: JobDescription) => Promise<string | undefined>
   /** Returns the member who answers for a node's requests. Default: each node answers for itself. */
   readonly sponsorOf?: ((node: PeerId) => string) | undefined
+  /** The quotas of members and groups. Default: none. */
+  readonly quotas?: Quotas | undefined
   /** Whether this node preempts units for jobs of higher priority. */
   readonly preempts?: boolean
   /** How long a finished unit's sandbox and output are kept. Default: `KEEP_MS`. */

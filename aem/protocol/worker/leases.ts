@@ -107,7 +107,8 @@ export class UnitLeases {
 
   #extend(unit: UnitRecord, askedMs: number): void {
     unit.leasedUntilMs = askedMs + unit.order.leaseMs!
-    inBackground(this.#context, unit.id, this.#launcher.lease(unit.id, unit.leasedUntilMs))
+    const { deadlineMs } = unit
+    if (deadlineMs !== undefined) inBackground(this.#context, unit.id, this.#launcher.lease(unit.id, deadlineMs))
   }
 
   /** Stops unwanted units. If that cannot be logged, their leases still expire. */

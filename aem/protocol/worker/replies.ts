@@ -1,10 +1,15 @@
 import { shorten } from '../base/index.ts'
 import type { JobReply, JobRequest, UnitOrder } from '../model/index.ts'
+import type { JobPorts } from '../ports/index.ts'
 
 export type RequestOf<Type extends JobRequest['type']> = Extract<JobRequest, { type: Type }>
 
-export function confirmed({ leaseMs }: UnitOrder): JobReply {
-  return { type: 'confirmed', ...(leaseMs !== undefined && { isLeased: true }) }
+export function confirmed({ leaseMs }: UnitOrder, { quotas }: Pick<JobPorts, 'quotas'>): JobReply {
+  return {
+    type: 'confirmed',
+    ...(leaseMs !== undefined && { isLeased: true }),
+    ...(quotas && { enforcesQuotas: true }),
+  }
 }
 
 export function refused(reason: string): JobReply {

@@ -95,6 +95,7 @@ export class UnitHost {
     const recovered = await this.#ports.launcher.recover((unitId) => this.#isUnloaded(unitId))
     const found = new Map(recovered.map((unit) => [unit.order.unitId, unit]))
     this.#kept.resume()
+    this.#runner.grants?.start()
     for (const unit of this.#units.values()) {
       if (!unit.hasEnded) this.resources.restore(unit.order)
       if (!unit.hasEnded) inBackground(this.#context, unit.id, this.#runner.resume(unit, found.get(unit.id)))
@@ -143,7 +144,7 @@ export class UnitHost {
     const known = this.#units.get(unitId)
     if (known) {
       this.#require(known, from)
-      return known.status.phase === 'released' ? refused('the unit was stopped') : confirmed(known.order)
+      return known.status.phase === 'released' ? refused('the unit was stopped') : confirmed(known.order, this.#ports)
     }
     if (this.#isUnloaded(unitId)) return refused('the unit has ended')
     this.#registry.require(assignment.controller, from)
@@ -158,7 +159,7 @@ export class UnitHost {
     const { uptimeMs } = this.#ports.launcher
     const allocated = this.resources.confirm(order)
     if (typeof allocated === 'string') return refused(allocated)
-    const confirming = this.#admit(allocated, uptimeMs)
+    const confirming = this.#admitWithinQuota(allocated, uptimeMs)
     this.#confirming.set(unitId, confirming)
     try {
       return await confirming
@@ -292,6 +293,17 @@ export class UnitHost {
     return { type: 'noted' }
   }
 
+  #admitWithinQuota(allocated: UnitOrder, askedMs: number): Promise<JobReply> {
+    const { grants } = this.#runner
+    const order = grants?.restrict(allocated) ?? allocated
+    if (!grants?.applies(order)) return this.#admit(order, askedMs)
+    return grants.acquire(order).then((result) => {
+      if ('unitId' in result) return this.#admit(result, askedMs)
+      this.resources.release(order.unitId)
+      return result
+    })
+  }
+
   async #admit(order: UnitOrder, askedMs: number): Promise<JobReply> {
     const { runtime, sleep } = this.#context
     const event = { type: 'confirmed', order, number: 1, atMs: Math.floor(runtime.wallMs) } as const
@@ -301,14 +313,16 @@ export class UnitHost {
       // The write may have succeeded and would claim the cores after a restart, so remove it before releasing them.
       await retryForever(this.#context, order.unitId, () => this.#ports.units.remove(order.unitId))
       this.resources.release(order.unitId)
+      this.#runner.grants?.abort(order.unitId)
       throw thrown
     }
     this.resources.countUse()
     const unit = new UnitRecord([event], this.#ports.units, runtime, sleep)
     unit.leasedUntilMs = askedMs + (order.leaseMs ?? 0)
     this.#units.set(order.unitId, unit)
+    this.#runner.grants?.track(unit)
     this.#runner.report(unit)
-    return confirmed(order)
+    return confirmed(order, this.#ports)
   }
 
   #require(unit: UnitRecord, from: PeerId): void {

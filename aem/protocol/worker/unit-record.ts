@@ -14,6 +14,9 @@ import {
 } from '../model/index.ts'
 import type { UnitStore } from '../ports/index.ts'
 
+/** An uptime of 30 years. A shim that was started with a deadline always needs one. */
+const NEVER_MS = 1e12
+
 /** One unit on a worker: its durable log, and the state of the tasks that work on it. */
 export class UnitRecord {
   readonly id: UnitId
@@ -32,6 +35,8 @@ export class UnitRecord {
   usageRecord: UsageRecord | undefined
   /** When the lease expires, by `Launcher.uptimeMs`. Unknown after a restart, until the next renewal. */
   leasedUntilMs: number | undefined
+  /** When the quota grant ends, by the same clock. Also unknown after a restart. */
+  grantedUntilMs: number | undefined = Infinity
   isKilling = false
   /** Whether the unit has lost its lease or its resources, so that it cannot have a long grace period. */
   isEvicted = false
@@ -73,6 +78,15 @@ export class UnitRecord {
 
   get order(): UnitOrder {
     return this.#status.order
+  }
+
+  /** The deadline for the unit's shim: the earlier of its lease and its grant. Undefined if it has none or is unknown. */
+  get deadlineMs(): number | undefined {
+    const { leaseMs, hasQuotaLease } = this.order
+    const unleasedMs = hasQuotaLease ? NEVER_MS : undefined
+    const leasedMs = leaseMs === undefined ? unleasedMs : this.leasedUntilMs
+    if (leasedMs === undefined || this.grantedUntilMs === undefined) return undefined
+    return Math.min(leasedMs, this.grantedUntilMs)
   }
 
   get hasEnded(): boolean {

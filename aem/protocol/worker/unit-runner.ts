@@ -16,6 +16,7 @@ import { evictionOf } from './eviction.ts'
 import { UnitLeases } from './leases.ts'
 import type { NodeResources } from './node-resources.ts'
 import { sampleUnit } from './sampler.ts'
+import { UnitGrants } from './unit-grants.ts'
 import { publishOutputs } from './unit-publisher.ts'
 import type { UnitRecord } from './unit-record.ts'
 import { UnitReporter } from './unit-reporter.ts'
@@ -42,6 +43,7 @@ export class UnitRunner {
   readonly reporter: UnitReporter
   readonly leases: UnitLeases
   readonly saver: UnitSaver
+  readonly grants: UnitGrants | undefined
 
   constructor({ context, ports, units, kept, registry, resources }: UnitRunnerDependencies) {
     this.#context = context
@@ -62,6 +64,7 @@ export class UnitRunner {
       leasedOf: (origin) =>
         this.#resources.allocated().filter((unit) => unit.order.controller === origin && isLeased(unit)),
     })
+    this.grants = ports.quotas && new UnitGrants({ context, ports, quotas: ports.quotas, units, end: giveUp })
     this.saver = new UnitSaver(context, {
       launcher: ports.launcher,
       saver: ports.saver,
@@ -88,11 +91,12 @@ export class UnitRunner {
   }
 
   async #startProcess(unit: UnitRecord): Promise<void> {
+    if (this.grants) await this.grants.ready(unit)
     await this.leases.ready(unit)
     const { stopping } = unit.status
     if (stopping !== undefined) throw new RoostError('UNIT_FAILED', `stopped before it started: ${stopping}`)
     this.leases.keep(unit)
-    await this.#ports.launcher.start(unit.order, unit.order.leaseMs === undefined ? undefined : unit.leasedUntilMs)
+    await this.#ports.launcher.start(unit.order, unit.deadlineMs)
   }
 
   async #noteStart(unit: UnitRecord): Promise<void> {
@@ -114,6 +118,8 @@ export class UnitRunner {
   async finish(unit: UnitRecord, exit: UnitExit): Promise<void> {
     if (unit.isEnding) return
     unit.isEnding = true
+    exit = this.grants?.explain(unit, exit) ?? exit
+    this.grants?.release(unit)
     if (unit.order.publishTo !== undefined || unit.order.uploads) this.leases.keep(unit)
     const outcome = await publishOutputs(this.#context, unit, exit, this.#ports)
     if (this.#ports.keepResults) await this.#ports.keepResults(unit.order)
@@ -168,6 +174,7 @@ export class UnitRunner {
   #cleanUp(unit: UnitRecord): void {
     this.#resources.countUse(unit)
     this.#resources.release(unit.id)
+    this.grants?.release(unit)
     this.report(unit)
     if (unit.order.reserved) this.#resources.reserved.stopOrphanedUnits()
   }

@@ -67,7 +67,16 @@ export interface WhyDependencies {
   readonly runtime: Host['runtime']
   readonly agent: Pick<
     JobAgent,
-    'answersFor' | 'view' | 'find' | 'refusals' | 'places' | 'capacityReport' | 'avoided' | 'forgive' | 'leaderships'
+    | 'answersFor'
+    | 'view'
+    | 'find'
+    | 'refusals'
+    | 'places'
+    | 'quotaWait'
+    | 'capacityReport'
+    | 'avoided'
+    | 'forgive'
+    | 'leaderships'
   >
   readonly logGroups: Pick<LogGroups, 'replicasOf' | 'ownLeader'>
   readonly controllers: Pick<ControllerClient, 'ask' | 'resolve'>
@@ -110,6 +119,9 @@ export class JobExplainer {
     const pause =
       view.reserved || view.description.attached ? undefined : describePause(view.units, (node) => nodes.get(node))
     const status = pause ?? describeStatus(view, (node) => nodes.get(node)?.name || node)
+    const quota = agent.quotaWait(id)
+    if (quota !== undefined)
+      return { job, ...settled(`${status ?? 'it is waiting for quota'}; ${quota}`, view.description) }
     if (status !== undefined && isGrowing(view)) {
       const shortfall = shortfallOf(view)
       const explained = await this.#explain(view.description, call, { jobId: id, shortfall, policy })

@@ -39,3 +39,4 @@ export {
   type ReplicatedService,
 } from './service.ts'
 export type { ChunkOutcome, ReplicaStorage, StagedSnapshot, StorageWrite, StoredReplica } from './storage.ts'
+export type { CommandHold } from './service.ts'

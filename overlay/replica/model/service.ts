@@ -34,6 +34,11 @@ export interface ReplicatedService<Command = DefinedValue, Reply = DefinedValue,
    */
   admit?(command: Command, peer: PeerId): void
   /**
+   * Runs on the leader after `admit`, to set something aside for a command until it is applied. It may throw like
+   * `admit`. `id` is the same for all retries of a command, including those that arrive while it is in the log.
+   */
+  hold?(command: Command, id: string): CommandHold
+  /**
    * Applies a command. A thrown `RoostError` is returned to the client. There is no rollback, so throw before changing
    * the state. A reply above `COMMAND_WEIGHT_MAX` becomes `MESSAGE_TOO_LARGE`.
    */
@@ -51,6 +56,12 @@ export interface ReplicatedService<Command = DefinedValue, Reply = DefinedValue,
    */
   restore(): (chunk: DefinedValue) => void
 }
+
+/**
+ * The result of `ReplicatedService.hold`. `busy` makes the client retry. A function is called once the command has been
+ * applied, has been kept out of the log, or has been abandoned with the leadership.
+ */
+export type CommandHold = 'busy' | (() => void) | undefined
 
 /** A service with erased types. `command` and `query` validate the inputs of `apply` and `read`. */
 export type AnyService = ReplicatedService<any, any, any>

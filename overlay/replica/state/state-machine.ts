@@ -9,6 +9,7 @@ import {
   type CommandContent,
   type DefinedValue,
   type Entry,
+  type CommandHold,
 } from '../model/index.ts'
 import { Sessions, type Outcome, type Result } from './sessions.ts'
 import { readSnapshotChunk, snapshotChunks, type SnapshotChunk } from './snapshot-chunks.ts'
@@ -43,12 +44,15 @@ export class StateMachine {
 
   /** Whether the service has an admission check. */
   get isAdmitting(): boolean {
-    return this.#service.admit !== undefined
+    return this.#service.admit !== undefined || this.#service.hold !== undefined
   }
 
   /** Runs the service's admission check, except for a retry of an applied command, which must get its cached result. */
-  admit(content: CommandContent): void {
-    if (!this.#sessions.hasRun(content)) this.#service.admit?.(content.command, content.peer)
+  admit(content: CommandContent): CommandHold {
+    if (this.#sessions.hasRun(content)) return undefined
+    const { command, peer, session, sequence } = content
+    this.#service.admit?.(command, peer)
+    return this.#service.hold?.(command, `${session}:${sequence}:${peer}`)
   }
 
   /** Applies the next entry. Returns undefined for entries that did not come from a client. */

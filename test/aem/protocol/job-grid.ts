@@ -92,6 +92,8 @@ export interface GridOptions {
   readonly wrapPorts?: (node: NodeHost, ports: JobPorts) => Partial<JobPorts>
   /** Number of sites, which are assigned to machines round-robin. */
   readonly sitesCount?: number
+  /** Starts a daemon's quota service. */
+  readonly startQuotas?: (node: NodeHost, env: CallEnv<JobRequest, JobReply>) => JobPorts['quotas']
   /** Returns further ports for a machine's daemon, each time it starts. */
   readonly portsOf?: (machine: Machine) => Partial<JobPorts>
   /** Returns the member who answers for a node. Default: each node answers for itself. */
@@ -378,6 +380,7 @@ export class JobGrid {
       ...(!this.#logs && { jobs }),
       nodes: this.#nodesFor(self, env),
       check: this.#check,
+      quotas: this.#options.startQuotas?.(node, env),
       sponsorOf: this.#options.sponsorOf,
       ...(this.#options.publish && { publisher: { publish: this.#options.publish, stop: () => {} } }),
       remoteEnd: (jobId) => this.#endOf(jobId, env),

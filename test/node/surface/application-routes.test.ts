@@ -56,6 +56,7 @@ function serve(played: Partial<ApplicationSurface>): void {
   applications = { ...applications, ...played }
   surface = createSurface({
     policies: {} as never,
+    quotas: {} as never,
     requireRole: () => {},
     vo: {} as never,
     lending: {} as never,

@@ -41,6 +41,7 @@ const REST: Pick<FindReply, 'rejected' | 'explanation'> = {
 function surfaceWith(find: Core['find']): (body: unknown, lines: boolean, signal?: AbortSignal) => Promise<Response> {
   const surface = createSurface({
     policies: {} as never,
+    quotas: {} as never,
     vo: {} as never,
     lending: {} as never,
     core: { find } as Partial<Core> as Core,

@@ -55,6 +55,7 @@ beforeEach(() => {
   failures = { sick: new RoostError('PLUGIN_FAILED', 'sick: no such device') }
   surface = createSurface({
     policies: {} as never,
+    quotas: {} as never,
     vo: {} as never,
     lending: {} as never,
     core,

@@ -1,4 +1,4 @@
-import { RoostError, VOLUME_GRANT_ACTION } from '../../../overlay/index.ts'
+import { RoostError, VOLUME_GRANT_ACTION, type CommandHold } from '../../../overlay/index.ts'
 import type { ApplyContext, DefinedValue, PeerId, ReplicatedService } from '../../../overlay/index.ts'
 import { volumeNameOf } from '../objects.ts'
 import type { FileMaps } from './file-maps.ts'
@@ -47,6 +47,14 @@ import {
   setHeir,
   type HeirChange,
 } from './handlers/index.ts'
+import { growthOf, writeGrowthOf, type Growth } from './growth.ts'
+
+/** Enforces the storage quota of a volume's owner on the catalog's leader. */
+export interface CatalogAllowances {
+  of(
+    catalog: Catalog,
+  ): { hold(command: CatalogCommand, id: string): CommandHold; requirePossible(growth: Growth): void } | undefined
+}
 
 /**
  * The metadata of a volume: its directory tree, its inodes, and the objects that make up each file. The catalog is a
@@ -63,8 +71,10 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   readonly maps: FileMaps
   readonly snapshots: Snapshots
   readonly #state: CatalogState
+  readonly #allowances: CatalogAllowances | undefined
 
-  constructor(host: CatalogHost) {
+  constructor(host: CatalogHost & { readonly allowances?: CatalogAllowances | undefined }) {
+    this.#allowances = host.allowances
     this.#state = new CatalogState(host)
     this.rows = this.#state.rows
     this.tree = this.#state.tree
@@ -80,6 +90,14 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     const requests =
       command.type === 'found' ? [creationRequest(command)] : policyRequestsOf(command, this.#state.policyResource())
     for (const request of requests) this.#state.host.policy.authorize(request)
+  }
+
+  hold(command: CatalogCommand, id: string): CommandHold {
+    return this.#allowances?.of(this)?.hold(command, id)
+  }
+
+  growthOf(command: CatalogCommand): Growth | undefined {
+    return growthOf(this.#state, command)
   }
 
   apply(command: CatalogCommand, { index, atMs, peer }: ApplyContext): CatalogReply {
@@ -182,6 +200,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
       case 'writable':
         this.#state.requireAllowed('fs.write', query.by, peer)
         requireReplaceable(this.#state, query, this.#state.peers.find(query.by) ?? -1)
+        this.#allowances?.of(this)?.requirePossible(writeGrowthOf(this.#state, query))
         return { type: 'done' }
       case 'held':
         return listStoredObjects(this.#state, query.from, peer)
@@ -214,6 +233,22 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   /** The volume's record, or undefined if the volume has not been created or was removed. */
   get volume(): Volume | undefined {
     return this.#state.volume
+  }
+
+  /** The member who owns the volume, which must exist. */
+  get owner(): PeerId {
+    return this.#state.policyResource().owner
+  }
+
+  /** The size that counts against the owner's quota: all files, and the versions that only snapshots keep. */
+  get chargedBytes(): number {
+    return (this.volume?.usedBytes ?? 0) + this.maps.keptBytes
+  }
+
+  /** The ids of the current volume and of the removed ones that had its name. */
+  get volumeIds(): string[] {
+    const removed = Array.from(this.rows.removed.entriesFrom(''), ([id]) => id)
+    return this.volume ? [...removed, this.volume.id] : removed
   }
 
   /** The volume's name, if the volume has been removed and not created again. */
@@ -251,7 +286,11 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
 
   restore(): (chunk: DefinedValue) => void {
     this.#state.peers.forget()
-    return this.rows.restore()
+    const load = this.rows.restore()
+    return (chunk) => {
+      this.maps.forget()
+      load(chunk)
+    }
   }
 
   #requireSession(

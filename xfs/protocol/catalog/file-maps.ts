@@ -28,9 +28,24 @@ export interface ExtentPosition {
  */
 export class FileMaps {
   readonly #rows: Rows
+  /** Counted on first use, and kept up to date from then on. */
+  #keptBytes: number | undefined
 
   constructor(rows: Rows) {
     this.#rows = rows
+  }
+
+  /** The total size of the maps that only snapshots use. */
+  get keptBytes(): number {
+    return (this.#keptBytes ??= [...this.#rows.kept.entriesFrom('')].reduce(
+      (sum, [, map]) => sum + this.#bytesOf(map),
+      0,
+    ))
+  }
+
+  /** Discards what was derived from the rows, because they have been replaced. */
+  forget(): void {
+    this.#keptBytes = undefined
   }
 
   block(map: number, block: number): readonly Extent[] {
@@ -158,6 +173,7 @@ export class FileMaps {
    */
   retire(map: number, atMs: number, from = ''): void {
     const snapshotId = findReferringSnapshot(this.#rows.snapshots, map, from)
+    if (snapshotId !== undefined && this.#keptBytes !== undefined) this.#keptBytes += this.#bytesOf(map)
     if (snapshotId !== undefined) this.#rows.kept.set(`${snapshotId}/${map}`, map)
     else this.#rows.retired.set(`${String(Math.floor(atMs)).padStart(16, '0')}/${map}`, map)
   }
@@ -191,6 +207,7 @@ export class FileMaps {
         return released.size === 0
       }
       kept.delete(next[0])
+      if (this.#keptBytes !== undefined) this.#keptBytes -= this.#bytesOf(next[1])
       this.retire(next[1], atMs, snapshotId)
     }
     return false
@@ -206,6 +223,12 @@ export class FileMaps {
       else this.#rows.retired.delete(key)
     }
     return false
+  }
+
+  #bytesOf(map: number): number {
+    return this.#blocksOf(map)
+      .flatMap(([, extents]) => extents)
+      .reduce((sum, { bytes }) => sum + bytes, 0)
   }
 
   /** Returns a map's blocks, starting at `from`. A sparse file may have gaps in the block numbers. */

@@ -30,3 +30,4 @@ export { BLOCK_BYTES, BLOCK_EXTENTS_COUNT, SECRET_BYTES, type Extent } from './r
 export { USE_ACTION, type SignedAuthorization } from './node-authorizations.ts'
 export { GROUP_MEMBERS_COUNT_MAX } from './member-groups.ts'
 export { FILES_POLICY_SCHEMA, creationRequest } from './vo-policy.ts'
+export type { Growth } from './growth.ts'

@@ -1,4 +1,4 @@
-import type { Groups, Log, Nodes, PeerId, Policy, Runtime } from '../../../overlay/index.ts'
+import type { Groups, Log, Nodes, PeerId, Policy, Runtime, Quotas } from '../../../overlay/index.ts'
 import type { Cipher } from './cipher.ts'
 import type { CatalogHost } from '../catalog/index.ts'
 
@@ -14,6 +14,7 @@ export interface DataHost {
   readonly policy: Pick<Policy, 'authorize'>
   /** Set on a client, which hosts no catalogs. `statement` is the member's encoded request. */
   readonly createCatalogElsewhere?: ((name: string, statement: string) => Promise<void>) | undefined
+  readonly quotas?: Quotas | undefined
   /** Resolves after the delay. Rejects with `CANCELLED` when the node stops. */
   sleep(delayMs: number): Promise<void>
   /** Returns the hexadecimal SHA-256 hash that names an object. */

@@ -24,6 +24,7 @@ import type { DataHost } from './data-host.ts'
 import { chooseCatalogReplicas, waitForVoters, CATALOG_REPLICAS_COUNT, hasOutdatedReplica } from './catalog-replicas.ts'
 import { VolumeKeys } from './cipher.ts'
 import type { Member } from './volume-session.ts'
+import { Allowances } from './allowances.ts'
 
 /** The kind of the replica groups that hold catalogs. */
 const VOLUMES_KIND = 'volume'
@@ -83,6 +84,7 @@ export class Volumes {
     const { groups, runtime, trust, policy } = this.#host
     const members = (volume: VolumeId): readonly PeerId[] =>
       this.of(volumeNameOf(volume)).group?.configuration.voters.map(({ peer }) => peer) ?? []
+    const allowances = this.#host.quotas && new Allowances(this.#host, this.#host.quotas, this)
     await groups.register(VOLUMES_KIND, () => {
       const catalog = new Catalog({
         runtime,
@@ -92,11 +94,17 @@ export class Volumes {
         requireSession: trust.requireSession,
         policy,
         members,
+        allowances,
         ...dependencies,
       })
       this.#catalogs.push(catalog)
       return catalog
     })
+  }
+
+  /** This node's catalog replicas, oldest first. Some may have been closed. */
+  get catalogs(): readonly Catalog[] {
+    return this.#catalogs
   }
 
   /** Returns the volumes whose catalogs this node leads, each with its local replica. */

@@ -67,6 +67,7 @@ export function removeVolume(state: CatalogState, { id, atMs }: CommandOf<'remov
     throw new RoostError('CONFLICT', `volume ${id} has been replaced by another volume with the same name`)
   state.rows.clear()
   state.peers.forget()
+  state.maps.forget()
   state.rows.removed.set(id, atMs)
   return { type: 'done' }
 }

@@ -1,0 +1,3 @@
+export { claimOfUnit, requireWithinQuota } from './claims.ts'
+export { GrantChannel, type GrantHolder } from './grant-channel.ts'
+export { QuotaGate } from './quota-gate.ts'

@@ -1,0 +1,2 @@
+export { startQuotas } from './start.ts'
+export type { QuotaAdmin } from './quota-admin.ts'

@@ -1,0 +1,243 @@
+import { afterEach, describe, expect, test, vi } from 'vitest'
+import { QuotaGate } from '../../../../aem/protocol/quota/index.ts'
+import { Quotas, quotaPeriodAt } from '../../../../overlay/index.ts'
+import { gpu } from '../../../support/gpus.ts'
+import { BOB, CAROL, QuotaGrid } from './quota-grid.ts'
+
+const ONE = { machineCount: 1 }
+afterEach(() => void vi.restoreAllMocks())
+
+describe('cores and GPUs', () => {
+  test('a job waits with the figures, and starts soon after a job from another node ends', async () => {
+    const lab = await QuotaGrid.start({ cores: 4 })
+    await lab.submit(30, { cores: 3 })
+    const waiting = await lab.submit(30, { cores: 2 }, { at: 1 })
+    expect(lab.why(waiting)).toBe('the quota of bob is 4 cores: 3 in use, 2 requested')
+    expect(lab.states(await lab.submit(5))).toEqual(['running'])
+    await lab.wait(29)
+    expect(lab.states(waiting)).toEqual(['running'])
+  })
+
+  test.each([{ cores: 2, nodes: 3 }, { gpus: 1 }, { cores: 2, limits: { time: '1h' } }])(
+    '%j is refused at submission',
+    async (fields) => {
+      const lab = await QuotaGrid.start({ cores: 4, gpus: 0, coreHours: 1 }, ONE)
+      expect(lab.states(await lab.submit(9, fields))).toEqual([undefined])
+      expect(lab.states(await lab.submit(9, fields, { user: CAROL }))).not.toEqual([undefined])
+    },
+  )
+
+  test("a job counts against the default and all of its owner's groups", async () => {
+    const lab = await QuotaGrid.start({ cores: 'unlimited' })
+    await lab.quotas.set({}, { cores: 2 })
+    await lab.quotas.set({ group: 'physics' }, { cores: 5 })
+    await lab.submit(99, { cores: 3 })
+    await lab.submit(99, { cores: 2 }, { user: CAROL })
+    expect(lab.why(await lab.submit(9, {}, { user: CAROL }))).toMatch(/^the quota of carol is 2 cores/)
+    const waiting = await lab.submit(99)
+    expect(lab.why(waiting)).toBe('the quota of group physics is 5 cores: 5 in use, 1 requested')
+    await lab.quotas.change({ groups: new Map([['physics', [BOB]]]) })
+    await lab.wait(1)
+    expect(lab.states(waiting)).toEqual(['running'])
+  })
+
+  test('workers enforce the quota against a controller that ignores it', async () => {
+    vi.spyOn(QuotaGate.prototype, 'applies').mockReturnValue(false)
+    const lab = await QuotaGrid.start({ cores: 2 })
+    await lab.submit(99, { array: '1-6' })
+    await lab.wait(5)
+    expect(lab.running(BOB)).toHaveLength(2)
+  })
+
+  test('gangs that compete for a whole quota all finish', async () => {
+    const lab = await QuotaGrid.start({ cores: 3 })
+    const ids = lab.grid.ids.map((at) => lab.grid.submit(at, { run: 'exit 0 in 5000', nodes: 3 }))
+    await lab.wait(30)
+    expect(lab.states(...ids)).toEqual(['done', 'done', 'done'])
+  })
+
+  test('a waiting array polls about once a second, and then keeps its quota busy', async () => {
+    const lab = await QuotaGrid.start({ cores: 2 })
+    await lab.submit(40, { cores: 2 })
+    const id = await lab.submit(2, { array: '1-40' })
+    const [reads, commands] = [vi.spyOn(Quotas.prototype, 'read'), vi.spyOn(Quotas.prototype, 'execute')]
+    await lab.wait(30)
+    expect(reads.mock.calls.length + commands.mock.calls.length).toBeLessThan(60)
+    expect(lab.why(id)).toMatch(/2 in use/)
+    await lab.wait(60)
+    expect(lab.states(id)).toEqual(['done'])
+  })
+
+  test('an exclusive job counts as the whole node, and a shared GPU as a fraction', async () => {
+    const lab = await QuotaGrid.start({ cores: 5, gpus: 0.5 }, { gpus: [gpu(0, 'A100', 40)] })
+    const id = await lab.submit(99, { array: '1-3', gpus: { count: 1, memory: '10GiB' } })
+    expect(lab.why(id)).toBe('the quota of bob is 0.5 GPUs: 0.5 in use, 0.25 requested')
+    expect(lab.why(await lab.submit(9, { exclusive: true }))).toBe('the quota of bob is 5 cores: 2 in use, 4 requested')
+  })
+
+  test('running and suspended jobs outlive a new quota, and count against it', async () => {
+    const lab = await QuotaGrid.start(undefined, ONE)
+    const first = await lab.submit(999, { cores: 3 })
+    lab.grid.sign('suspend', first, lab.grid.ids[0]!)
+    await lab.quotas.set({ member: BOB }, { cores: 1 })
+    const second = await lab.submit(99)
+    await lab.wait(300)
+    expect(lab.why(second)).toBe('the quota of bob is 1 core: 3 in use, 1 requested')
+    await lab.quotas.set({ member: BOB })
+    await lab.wait(1)
+    expect(lab.running(BOB)).toHaveLength(2)
+  })
+
+  test('a job with a quota does not run on a daemon that cannot enforce it', async () => {
+    const lab = await QuotaGrid.start({ cores: 8 }, { machineCount: 2, outdatedCount: 1 })
+    const id = await lab.submit(3, { array: '1-3', cores: 4 })
+    await lab.wait(30)
+    expect(lab.states(id)).toEqual(['done'])
+    expect(lab.grid.machines.get(lab.grid.ids[1]!)!.started).toEqual([])
+  })
+})
+
+describe('core-hours', () => {
+  test('a gang without a time limit is stopped when they run out, and the next period starts the waiting job', async () => {
+    const lab = await QuotaGrid.start({ coreHours: 0.05, period: 'day' })
+    const id = await lab.submit(9_999, { nodes: 2 })
+    await lab.wait(110)
+    expect(lab.grid.view(id)).toMatchObject({
+      state: 'timeout',
+      reason: expect.stringContaining(
+        'the quota of bob is 0.05 core-hours until 2030-01-02 00:00 UTC, and it is used up',
+      ),
+    })
+    expect(lab.coreSeconds(BOB)).toSatisfy((seconds: number) => seconds > 170 && seconds <= 180)
+    const waiting = await lab.submit(99)
+    expect(lab.why(waiting)).toMatch(/used or prepaid/)
+    for (const node of lab.grid.ids) lab.grid.sim.jumpWall(node, 86_400_000)
+    await lab.wait(2)
+    expect(lab.states(waiting)).toEqual(['running'])
+  })
+
+  test('a job that runs across midnight pays each day its part', async () => {
+    const lab = await QuotaGrid.start({ coreHours: 0.02, period: 'day' }, ONE)
+    const { sim, wallMs, ids } = lab.grid
+    sim.jumpWall(ids[0]!, quotaPeriodAt('day', wallMs).untilMs - wallMs - 60_000)
+    const id = await lab.submit(110)
+    await lab.wait(120)
+    expect(lab.states(id)).toEqual(['done'])
+    expect((await lab.quotas.use(BOB)).coreHours).toBeCloseTo(50_000, -3)
+  })
+
+  test('a time limit is prepaid, and the rest is refunded', async () => {
+    const lab = await QuotaGrid.start({ coreHours: 1 }, ONE)
+    const ids = [await lab.submit(20, { limits: { time: '40m' } }), await lab.submit(20, { limits: { time: '40m' } })]
+    expect(lab.states(...ids)).toEqual(['running', 'queued'])
+    await lab.wait(45)
+    expect(await lab.quotas.use(BOB)).toMatchObject({ coreHours: expect.closeTo(40_000, -3), prepaid: 0 })
+  })
+
+  test('a job continues after its quota is removed', async () => {
+    const lab = await QuotaGrid.start({ coreHours: 0.01 }, ONE)
+    const id = await lab.submit(300)
+    await lab.quotas.set({ member: BOB })
+    await lab.wait(300)
+    expect(lab.states(id)).toEqual(['done'])
+  })
+
+  test.each([false, true])('a job stops without a daemon, or without a shim: batch node %s', async (clusters) => {
+    const lab = await QuotaGrid.start({ coreHours: 0.02 }, { ...ONE, clusters })
+    await lab.submit(999)
+    if (!clusters) lab.grid.crash(lab.grid.ids[0]!)
+    await lab.wait(200)
+    expect(lab.coreSeconds(BOB)).toSatisfy((seconds: number) => seconds > 30 && seconds <= 72)
+  })
+})
+
+describe('reservations', () => {
+  test('count during their period only, and cover the jobs in them', async () => {
+    const lab = await QuotaGrid.start({ cores: 2 }, ONE)
+    const ids = []
+    for (const inMs of [120_000, 150_000, 600_000]) {
+      ids.push(lab.grid.reserve(lab.grid.ids[0]!, { inMs, cores: 2 }))
+      await lab.wait(1)
+    }
+    expect(ids.map((id) => lab.grid.view(id)!.placement)).toEqual(['placed', 'none', 'placed'])
+    expect(lab.grid.view(ids[1]!)).toMatchObject({
+      state: 'cancelled',
+      reason: expect.stringContaining('2 reserved or in use at'),
+    })
+    const jobs = [
+      await lab.submit(9, { limits: { time: '30s' } }),
+      await lab.submit(9),
+      await lab.submit(9, { cores: 2, reservation: ids[0] }),
+    ]
+    await lab.wait(140)
+    expect(lab.states(...jobs)).toEqual(['done', 'queued', 'done'])
+  })
+
+  test('stop a job that is late after a suspension', async () => {
+    const lab = await QuotaGrid.start({ cores: 2 }, ONE)
+    lab.grid.reserve(lab.grid.ids[0]!, { inMs: 400_000, cores: 2 })
+    await lab.wait(1)
+    const id = await lab.submit(20, { limits: { time: '30s' } })
+    lab.grid.sign('suspend', id, lab.grid.ids[0]!)
+    await lab.wait(350)
+    expect(lab.running(BOB)).toHaveLength(1)
+    await lab.wait(45)
+    expect(lab.grid.view(id)!.reason).toMatch(/a reservation needs it now/)
+  })
+})
+
+describe('failures', () => {
+  test('a restarted worker keeps the grants of running units, and frees the others', async () => {
+    const lab = await QuotaGrid.start({ cores: 4, coreHours: 9 }, ONE)
+    const ids = [await lab.submit(5), await lab.submit(400, { cores: 2 })]
+    lab.grid.crash(lab.grid.ids[0]!)
+    await lab.wait(10)
+    lab.grid.restart(lab.grid.ids[0]!)
+    await lab.wait(5)
+    expect((await lab.quotas.use(BOB)).cores).toBe(2)
+    await lab.wait(400)
+    expect(lab.states(...ids)).toEqual(['done', 'done'])
+  })
+
+  test('the ledger survives the loss of the first machine, frees its grants and replaces it', async () => {
+    const lab = await QuotaGrid.start({ cores: 4 }, { machineCount: 4 })
+    const first = lab.grid.ids[0]!
+    await lab.submit(999, { nodes: 4 }, { at: 1 })
+    lab.grid.powerLoss(first)
+    const waiting = await lab.submit(999, { cores: 4 }, { at: 1 })
+    await lab.wait(120)
+    expect(lab.why(waiting)).toBe(
+      `the quota of bob is 4 cores: 1 in use, 4 requested; this includes units on unreachable nodes (${first})`,
+    )
+    await lab.wait(95)
+    expect(lab.states(waiting)).toEqual(['running'])
+    expect(new Set(await lab.quotas.replicas())).toEqual(new Set(lab.grid.ids.slice(1)))
+  })
+
+  test('a batch node keeps its share until it is revoked, because its jobs go on without it', async () => {
+    const lab = await QuotaGrid.start({ cores: 2 }, { machineCount: 2, clusters: true })
+    await lab.submit(999, { nodes: 2 })
+    lab.grid.crash(lab.grid.ids[1]!)
+    await lab.wait(400)
+    expect((await lab.quotas.use(BOB)).cores).toBe(2)
+    lab.quotas.removed.add(lab.grid.ids[1]!)
+    await lab.wait(10)
+    expect((await lab.quotas.use(BOB)).cores).toBe(1)
+  })
+
+  test('a lost majority stops only members with a quota, and a new ledger counts their use again', async () => {
+    const lab = await QuotaGrid.start({ cores: 3, coreHours: 9 })
+    await lab.submit(30)
+    await lab.wait(35)
+    for (const node of lab.grid.ids.slice(1)) lab.grid.drain(node)
+    await lab.submit(999, { cores: 2 })
+    for (const node of lab.grid.ids.slice(1)) lab.grid.powerLoss(node)
+    const waiting = await lab.submit(999, { array: '1-40' })
+    expect(lab.states(await lab.submit(9, {}, { user: CAROL }))).toEqual(['running'])
+    await lab.wait(10)
+    expect(lab.why(waiting)).toMatch(/^the quota ledger is unavailable/)
+    await lab.quotas.createLedger(lab.grid.ids[0]!)
+    expect(lab.running(BOB).map(({ cores }) => cores)).toEqual([2, 1])
+    expect((await lab.quotas.use(BOB)).coreHours / 1_000).toBeCloseTo(lab.coreSeconds(BOB), -1)
+  })
+})

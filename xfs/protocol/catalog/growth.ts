@@ -1,0 +1,41 @@
+import { RoostError, type PeerId } from '../../../overlay/index.ts'
+import type { CatalogState } from './handlers/index.ts'
+import type { CatalogCommand, Place } from './messages.ts'
+import type { Inode } from './rows.ts'
+import { findReferringSnapshot } from './snapshots.ts'
+
+/** The effect of a command on the size of a file. */
+export interface Growth {
+  readonly path: string
+  /** The file's new size. Undefined for a copy whose source does not exist. */
+  readonly sizeBytes: number | undefined
+  /** The size of the contents that it replaces, unless a snapshot keeps them. */
+  readonly freedBytes: number
+}
+
+/** Returns what a command would do to the volume's size if it were applied now, or undefined if it cannot add to it. */
+export function growthOf(state: CatalogState, command: CatalogCommand): Growth | undefined {
+  const { by } = command
+  if (command.type === 'copy')
+    return writeGrowthOf(state, { by, place: command.to, sizeBytes: inodeAt(state, command.from, by)?.sizeBytes })
+  return 'sizeBytes' in command ? writeGrowthOf(state, command) : undefined
+}
+
+export function writeGrowthOf(
+  state: CatalogState,
+  { by, place, sizeBytes }: { readonly by: PeerId; readonly place: Place; readonly sizeBytes?: number | undefined },
+): Growth {
+  const { map, sizeBytes: oldBytes = 0 } = inodeAt(state, place, by) ?? {}
+  const isKept = map !== undefined && findReferringSnapshot(state.rows.snapshots, map, '') !== undefined
+  return { path: place.path, sizeBytes, freedBytes: isKept ? 0 : oldBytes }
+}
+
+function inodeAt(state: CatalogState, wanted: Place, by: PeerId): Inode | undefined {
+  try {
+    const { tree, place } = state.selectTree(wanted)
+    return tree.inode(tree.findExisting(place, state.peers.find(by) ?? -1).inode)
+  } catch (thrown) {
+    if (thrown instanceof RoostError) return undefined
+    throw thrown
+  }
+}
