@@ -30,7 +30,9 @@ const log = { debug() {}, info() {}, warn() {}, error() {} }
 const root = join(place, 'units')
 const host = { self: 'bench', dataDir: place, config: {}, log, trust: { user: orderOf(0, COMMAND).owner } }
 const isolation = await NodeIsolation.open(host, { isUpgraded: false })
-const capabilities = isolation.applyTo(await probeHost({ root, images: join(place, 'images'), offeredImages: images }, log))
+const capabilities = isolation.applyTo(
+  await probeHost({ root, images: join(place, 'images'), offeredImages: images }, log),
+)
 const ended = new Map<string, () => void>()
 const launcher = new LocalLauncher({
   self: 'bench',
@@ -89,7 +91,12 @@ async function measureOtherMember(plainMs: number): Promise<void> {
   const run = ['bash', '-c', `dd if=/dev/zero bs=1M count=${SENT_MIB} >/dev/tcp/127.0.0.1/${port}`]
   const direct = await timesOf(() => unit({ run }), SENDS_COUNT)
   row(`send ${SENT_MIB} MiB`, direct, 'ms')
-  row('the same through the relay', await timesOf(() => unit({ run, owner: 'other' }), SENDS_COUNT), 'ms', summary(direct).median)
+  row(
+    'the same through the relay',
+    await timesOf(() => unit({ run, owner: 'other' }), SENDS_COUNT),
+    'ms',
+    summary(direct).median,
+  )
 }
 
 // Units are detached, so they do not keep the event loop alive.

@@ -1,5 +1,5 @@
 import { RoostError } from '../../overlay/index.ts'
-import type { UnitOrder } from '../protocol/index.ts'
+import type { UnitGpu, UnitOrder } from '../protocol/index.ts'
 import type { Image } from './images/index.ts'
 import {
   guardPrefix,
@@ -28,6 +28,7 @@ export interface Confinement {
   /** Set for another member's unit, which runs under the guard. With a `relay`, its network is private. */
   readonly guard?: { readonly relay?: Relay }
   readonly shares?: readonly SharedMount[]
+  readonly unallocatedGpus?: readonly UnitGpu[]
 }
 
 /** The decisions of the machine's owner about other members' units. They can change while the daemon runs. */
@@ -40,6 +41,8 @@ export interface OwnerRules {
   networkOf(order: UnitOrder): Relay | 'host' | 'none'
   /** Returns a member's fixed local account, if there is one. */
   accountOf(member: string): UnitUser | undefined
+  /** Returns the GPUs for a unit that selects GPU nodes with `where` but requests no GPU. */
+  unallocatedGpusOf(order: UnitOrder): readonly UnitGpu[]
   mounts(): readonly SharedMount[]
 }
 
@@ -124,6 +127,7 @@ export class Confinements {
     return {
       ...confinement,
       hasNetwork: network !== 'none',
+      unallocatedGpus: rules.unallocatedGpusOf(order),
       guard: typeof network === 'object' ? { relay: network } : {},
     }
   }

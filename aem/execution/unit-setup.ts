@@ -390,6 +390,6 @@ function viewOf(
     peersDirectory: peers.directory,
     socketDirectory: socket && dirname(socket.path),
     environmentDirectory: environment?.root,
-    hostMounts: gpuMountsOf(order, confinement),
+    hostMounts: gpuMountsOf({ devices: order.devices ?? confinement?.unallocatedGpus ?? [] }, confinement),
   }
 }

@@ -272,4 +272,4 @@ export {
   describePause,
 } from './why/index.ts'
 export { isTransient } from './worker/index.ts'
-export { JobPolicy, subjectOf } from './policy/index.ts'
+export { JobPolicy, subjectOf, withOwnerOnlyNodes } from './policy/index.ts'

@@ -10,6 +10,7 @@ import {
   FILE_URL,
   JobAgent,
   JobPolicy,
+  withOwnerOnlyNodes,
   jobWire,
   subjectOf,
   LocalJobStore,
@@ -88,7 +89,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   const resultSettings = resultSettingsOf(host)
   const files = host.service<GridFiles | undefined>('files')
   const isUpgraded = await isFromFirstRelease(dataDir)
-  const isolation = await NodeIsolation.open(host, { isUpgraded })
+  const isolation: NodeIsolation = await NodeIsolation.open(host, { isUpgraded, gpus: () => ports.gpus?.list() ?? [] })
   const database = await openDatabase(join(dataDir, 'database'))
   const cipher = new DiskCipher(host.runtime.crypto)
   const inputs = new InputFiles(join(dataDir, 'inputs'), cipher)
@@ -190,7 +191,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   const misfitOf: JobPorts['misfitOf'] = (description) => fitCheck.misfitOf(description)
   const ports: JobPorts = {
     nodes: host.nodes,
-    policy: host.policy.placement,
+    policy: host.policy.placement && withOwnerOnlyNodes(host.policy.placement),
     launcher,
     saver: sandboxCopies,
     keepResults: (order) => results.keep(order),

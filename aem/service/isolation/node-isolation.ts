@@ -10,7 +10,7 @@ import {
   type UnitUser,
   type UserIds,
 } from '../../execution/index.ts'
-import { OWNER_ONLY_ATTRIBUTE, type UnitOrder } from '../../protocol/index.ts'
+import { OWNER_ONLY_ATTRIBUTE, type UnitGpu, type UnitOrder } from '../../protocol/index.ts'
 import { lookUpAccount } from './accounts.ts'
 import { ACCOUNTS_COUNT_MAX, SHARES_COUNT_MAX } from './schemas.ts'
 import {
@@ -34,6 +34,8 @@ interface Options {
   readonly isUpgraded: boolean
   /** Default: whether this process runs as root. */
   readonly isRoot?: boolean
+  /** Returns the GPUs that the node lends. */
+  readonly gpus?: () => readonly UnitGpu[]
 }
 
 const GROUP_PREFIX = 'group:'
@@ -58,7 +60,7 @@ export class NodeIsolation implements OwnerRules {
 
   private constructor(host: IsolationHost, options: Options) {
     this.#host = host
-    this.#options = { isRoot: process.getuid?.() === 0, ...options }
+    this.#options = { isRoot: process.getuid?.() === 0, gpus: () => [], ...options }
     this.#file = join(host.dataDir, 'isolation.json')
     this.#configured = configuredSettings(host.config)
     this.#pool = userPoolOf(host.config)
@@ -120,6 +122,11 @@ export class NodeIsolation implements OwnerRules {
   accountOf(member: string): UnitUser | undefined {
     const user = this.#mappedUser(member)
     return typeof user === 'string' ? undefined : user
+  }
+
+  unallocatedGpusOf({ seesGpus, devices, isolate, container }: UnitOrder): readonly UnitGpu[] {
+    // A root daemon, and isolation on request, have always hidden them.
+    return seesGpus && !(devices ?? isolate ?? container) && !this.#options.isRoot ? this.#options.gpus() : []
   }
 
   mounts(): readonly SharedMount[] {

@@ -9,6 +9,7 @@ import type { Host } from '../../../overlay/contract/index.ts'
 import { NODE, orderFor, quiet, temporaryDirectory } from '../execution/fixture.ts'
 
 const ABLE: HostCapabilities = { isolator: { name: 'bubblewrap', wrap: () => [] } }
+const GPU = { id: '0', vendor: 'nvidia', selector: '0', files: ['/dev/nvidia0'] } as const
 const UNABLE: HostCapabilities = { isolationProblem: 'no namespaces' }
 
 async function open({
@@ -21,7 +22,7 @@ async function open({
 } = {}) {
   for (const name of ['private/data/units', 'sets/inner']) mkdirSync(join(base, name), { recursive: true })
   const host = { self: NODE, dataDir: join(base, 'private/data'), config, trust, log: quiet }
-  const isolation = await NodeIsolation.open(host, { isUpgraded, isRoot })
+  const isolation = await NodeIsolation.open(host, { isUpgraded, isRoot, gpus: () => [GPU] })
   const confinements = new Confinements(isolation.applyTo(found), { units: () => [], unloaded: () => [] })
   return {
     base,
@@ -77,6 +78,13 @@ test.each(['host', 'none'] as const)('without a relay, the owner can choose the 
   expect(() => confine('other')).toThrow('old kernel')
   await isolation.change({ type: 'set', network })
   expect(confine('other')).toMatchObject({ hasNetwork: network === 'host', guard: {} })
+})
+
+test('a job that only selects a GPU node keeps the GPUs that the node lends', async () => {
+  const { confine } = await open()
+  expect(confine('other', { seesGpus: true })?.unallocatedGpus).toEqual([GPU])
+  expect(confine('other', { seesGpus: true, isolate: { network: true } })?.unallocatedGpus).toEqual([])
+  expect(confine('other')?.unallocatedGpus).toEqual([])
 })
 
 test('refuses the jobs of a member whose account cannot be used', async () => {

@@ -64,12 +64,12 @@ describe.skipIf(NO_OWNERS || whyNoNamespaces())("another member's job", { timeou
       chmodSync(at(name), 0o777)
     }
     makeMinimalRoot(at('images/little'))
-    const config = `plugins: { aem: { cores: 2, images: ${at('images')} } }`
+    const config = `plugins: { aem: { cores: 2, lease: 5m, images: ${at('images')} } }`
     const settings = { ROOST_LISTEN: addressOf(there), OWNERS_TOKEN: 'private' }
     // These two keep their user keys inside a system directory.
     const keysIn = (name: string): string => `user: /usr/src/${name}\n${config}`
     const src = `${at('src')} /usr/src`
-    alice = await grid.add('alice', { through: here.through, settings: { ROOST_LISTEN: addressOf(here) } })
+    alice = await grid.add('alice', { through: here.through, settings: { ROOST_LISTEN: addressOf(here) }, config })
     bob = await grid.add('bob', { through: throughWith(src), settings, config: keysIn('bob') })
     carol = await grid.add('carol', {
       through: throughWith(src, '/bin/false /usr/bin/bwrap'),
