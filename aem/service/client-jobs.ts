@@ -5,9 +5,10 @@ import { join } from 'node:path'
 import { Hono } from 'hono'
 import type { Host, RouteBindings, Routes } from '../../overlay/contract/index.ts'
 import { RoostError, shape, type Service } from '../../overlay/index.ts'
-import { FILE_URL, stagingUrlsOf, VerifiedSubmission } from '../protocol/index.ts'
+import { FILE_URL, stagingUrlsOf, SUBMIT_ACTION, VerifiedSubmission } from '../protocol/index.ts'
 import type { JobDescription, JobId, JobReply, JobRequest } from '../protocol/index.ts'
 import { JOB_RETENTION } from '../store/index.ts'
+import { auditedCheck } from './auditing.ts'
 import { readChunkMessage } from './folders/index.ts'
 import {
   boundedJson,
@@ -60,10 +61,12 @@ export class ClientJobs implements Service<JobRequest, JobReply> {
 
   async #submit(request: Request): Promise<Submitted> {
     const form = await readForm(request)
-    const { description, controller } = VerifiedSubmission.verify(form.statement, checkWith(this.#host)).submission
+    const check = auditedCheck(checkWith(this.#host), this.#host.audit)
+    const { description, controller } = VerifiedSubmission.verify(form.statement, check).submission
     requireIndependent(description)
     const response = await this.#send(controller, '/jobs', { body: formOf(form), signal: request.signal })
     const submitted = submittedSchema.parse(await boundedJson(response, JOB_BYTES_MAX))
+    this.#host.audit?.describe(SUBMIT_ACTION, { object: submitted.id })
     if (description.stage.here)
       await mkdir(this.#receipts, { recursive: true })
         .then(() => writeFile(this.#receiptOf(submitted.id, description.stage.directory), ''))

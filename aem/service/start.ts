@@ -54,6 +54,7 @@ import {
   type ApiDependencies,
 } from './api/index.ts'
 import { offerAttributes, offerOf } from './attribute-offer.ts'
+import { auditedCheck, auditedWorker } from './auditing.ts'
 import { openBackEnd } from './back-end.ts'
 import { FitCheck } from './fit-check.ts'
 import { FolderService } from './folders/index.ts'
@@ -110,7 +111,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   const controllers: ControllerClient = new ControllerClient(host, (jobId, search) =>
     agent.findController(jobId, search),
   )
-  const check = checkWith(host)
+  const check = auditedCheck(checkWith(host), host.audit)
   const heirOf = (member: string): string | undefined => trust.handovers?.().get(member)?.heir
   const client = host.isClient ? new ClientJobs(host, controllers) : undefined
   if (!localJobs.isClosed) await forgetOldJobs(localJobs, { wallMs: host.runtime.wallMs, log })
@@ -226,6 +227,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     misfitOf,
     sponsorOf: (node) => trust.members?.sponsorOf(node) ?? node,
     quotas: host.quotas,
+    observe: auditedWorker(check, host.audit),
     preempts: preemptsOf(host),
     ...keep,
     maintenance: () => host.maintenance.windows(),
@@ -339,7 +341,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     routes: asRoutes(
       jobRoutes({
         limits: { statementBytesMax },
-        submissions: new SubmitApi({ ...api, folders }),
+        submissions: new SubmitApi({ ...api, audit: host.audit, folders }),
         folders,
         jobs,
         events: new EventApi(api, resolver),

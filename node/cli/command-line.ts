@@ -24,7 +24,7 @@ export async function runCommandLine(args: readonly string[], host: CommandLineH
     const scan = scanGlobals(args)
     globals = scan.globals
     if (scan.word === 'sim') return await host.runSimulator(args.toSpliced(args.indexOf('sim'), 1))
-    session = createSession(host, globals, warnings)
+    session = createSession(host, globals, warnings, scan.rest)
     await run(args, scan, session)
   } catch (error) {
     if (session && !globals.json && error instanceof RoostError && !ABOUT_IDS.has(error.code))

@@ -15,6 +15,8 @@ export interface Scan {
   readonly word?: string
   /** The arguments before `--` that are not flags: command names, positional arguments and flag values. */
   readonly words: readonly string[]
+  /** All arguments except the global flags. */
+  readonly rest: readonly string[]
 }
 
 const WITH_VALUE = ['--data', '--config', '--context'] as const
@@ -28,9 +30,13 @@ export function scanGlobals(args: readonly string[]): Scan {
   let json = false
   let verbose = false
   const words: string[] = []
+  const rest: string[] = []
   for (let index = 0; index < args.length; index++) {
     const arg = args[index]!
-    if (arg === '--') break
+    if (arg === '--') {
+      for (const later of args.slice(index)) rest.push(later)
+      break
+    }
     const flag = WITH_VALUE.find((name) => arg === name || arg.startsWith(`${name}=`))
     if (flag) {
       const value = arg === flag ? args[++index] : arg.slice(flag.length + 1)
@@ -38,9 +44,12 @@ export function scanGlobals(args: readonly string[]): Scan {
       values[flag.slice(2) as keyof typeof values] = value
     } else if (arg === '--json') json = true
     else if (arg === '--verbose') verbose = true
-    else if (!arg.startsWith('-')) words.push(arg)
+    else {
+      rest.push(arg)
+      if (!arg.startsWith('-')) words.push(arg)
+    }
   }
   if (values.data && values.context) throw new RoostError('USAGE', 'give either --data or --context, not both')
   const word = words[0] === 'help' && words.length > 1 ? words[1] : words[0]
-  return { globals: { json, verbose, ...values }, words, ...(word !== undefined && { word }) }
+  return { globals: { json, verbose, ...values }, words, rest, ...(word !== undefined && { word }) }
 }

@@ -21,7 +21,7 @@ const GROUPS: Readonly<Record<string, readonly string[]>> = {
     'restart',
     'attach',
   ],
-  'Scheduling and accounting:': ['reserve', 'usage', 'forgive'],
+  'Scheduling and accounting:': ['reserve', 'usage', 'history', 'forgive'],
   'Services and events:': ['app', 'events', 'event'],
   'Tools:': ['dev', 'sim', 'expr', 'job', 'completion'],
 }

@@ -2,6 +2,7 @@ import { Command, Option } from 'commander'
 import { SETTING_KEYS, type SettingKey } from '../config/index.ts'
 import type { Action, Flags } from './action.ts'
 import { addAccountCommands } from './account-program.ts'
+import { addAuditCommands } from './audit-program.ts'
 import { actions } from './commands/index.ts'
 import { OTHER_COMMANDS } from './help-groups.ts'
 import { addNodeCommands } from './node-program.ts'
@@ -134,6 +135,7 @@ export function createProgram(session: Session): Command {
   addAccountCommands(vo, lazily, examples)
   addMembershipCommands(vo, lazily, examples)
   addGridPolicyCommands(vo, lazily, examples)
+  addAuditCommands({ program, vo }, lazily, examples)
   program
     .command('nodes')
     .description('list the nodes known to this one')

@@ -1,6 +1,7 @@
 import { homedir } from 'node:os'
 import { dirname, isAbsolute, join } from 'node:path'
 import type { CommandContext, Fetch, Keyring } from '../../overlay/contract/index.ts'
+import { COMMAND_HEADER } from '../../overlay/index.ts'
 import type { DaemonOptions } from '../daemon/index.ts'
 import {
   loadSettings,
@@ -14,6 +15,7 @@ import type { BuiltInPlugins } from '../host/index.ts'
 import { QuietExit } from './failure.ts'
 import type { Globals } from './globals.ts'
 import { interruptSignal } from './interrupt.ts'
+import { noteInvocation } from './invocation.ts'
 import { lastIds, type Last } from './last.ts'
 import { createOutput, type Streams } from './output.ts'
 import { locateDaemon, type DaemonLocation } from './daemon-location.ts'
@@ -45,7 +47,12 @@ export interface Session extends CommandContext {
 }
 
 /** Creates a session. Settings, the daemon's location and the Ctrl-C handler are all set up on first use. */
-export function createSession(host: CommandLineHost, globals: Globals, warnings?: Warnings): Session {
+export function createSession(
+  host: CommandLineHost,
+  globals: Globals,
+  warnings?: Warnings,
+  args: readonly string[] = [],
+): Session {
   const output = createOutput(host, globals, warnings)
   // Select once, so that `roost context use` does not affect a command that is running.
   let selected: Context | undefined
@@ -67,13 +74,16 @@ export function createSession(host: CommandLineHost, globals: Globals, warnings?
       output,
     }),
   )
+  let invocation: string | undefined
+  const headersFor = (method: string): Record<string, string> =>
+    method === 'GET' ? {} : { [COMMAND_HEADER]: (invocation ??= noteInvocation(session.stateDir, args)) }
   const daemonFetch = once(async (): Promise<Fetch> => {
     const { fetchFor } = await import('../client/index.ts')
     const { dataDir, userDir, dev } = await location()
     const unreachableHint = dev
       ? 'start one: `roost dev up -n 3`'
       : `start it: \`roost${globals.context ? ` --context ${globals.context}` : ''} up\``
-    return fetchFor(dataDir, { userDir, env: host.env, signal: interruptSignal(), unreachableHint })
+    return fetchFor(dataDir, { userDir, env: host.env, signal: interruptSignal(), unreachableHint, headersFor })
   })
   const keyring = once(async (): Promise<Keyring> => {
     const { keyringOf } = await import('../client/index.ts')
@@ -85,7 +95,7 @@ export function createSession(host: CommandLineHost, globals: Globals, warnings?
     return signerFor((await location()).userDir, await status())
   })
   let last: Last | undefined
-  return {
+  const session: Session & { readonly stateDir: string } = {
     host,
     globals,
     output,
@@ -122,6 +132,7 @@ export function createSession(host: CommandLineHost, globals: Globals, warnings?
       return interruptSignal()
     },
   }
+  return session
 }
 
 /** Returns whether the user specified a data directory or a context, which takes precedence over any dev grid. */

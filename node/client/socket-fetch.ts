@@ -15,6 +15,8 @@ export interface SocketFetchOptions {
   readonly signal: AbortSignal
   /** The hint to show if the daemon is not running. */
   readonly unreachableHint: string
+  /** Returns headers to add to a request. */
+  readonly headersFor?: (method: string) => Readonly<Record<string, string>>
 }
 
 /** The maximum number of characters of an error body that are parsed. A longer body is reported as `INTERNAL`. */
@@ -81,7 +83,7 @@ function send(
           : { createConnection: () => connectTo(socketPath) }),
         path: url.pathname + url.search,
         method,
-        headers,
+        headers: { ...options.headersFor?.(method), ...headers },
         signal: options.signal,
       },
       resolve,

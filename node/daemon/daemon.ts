@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Logger } from 'pino'
 import type { Discovery } from '../../overlay/index.ts'
+import { DaemonAudit } from '../audit/index.ts'
 import { openDataDirectory } from '../data/index.ts'
 import type { BuiltInPlugins, PluginHost } from '../host/index.ts'
 import { createRuntime, loadOrCreateKey } from '../keys/index.ts'
@@ -11,7 +12,7 @@ import type { Network } from '../net/index.ts'
 import { GridPolicy, startPolicies } from '../policy/index.ts'
 import { startQuotas } from '../quota/index.ts'
 import { DaemonGroups, GroupDatabase } from '../replica/index.ts'
-import { createSurface, MetricsRegistry, type Surface } from '../surface/index.ts'
+import { audited, createSurface, MetricsRegistry, type Surface } from '../surface/index.ts'
 import { requireRole, type Vo } from '../vo/index.ts'
 import { DaemonSessions, Enrolment, SharedListener } from './accounts/index.ts'
 import { DaemonApplications } from './applications.ts'
@@ -92,6 +93,8 @@ async function start(
   const runtime = createRuntime(nodeKey)
   // Names come from discovery, which starts after the network.
   let knownNodes: Discovery | undefined
+  let audit: DaemonAudit | undefined
+  const onRefused: DaemonAudit['refused'] = (action, peer, error) => audit?.refused(action, peer, error)
   const peerName = (peer: string): string => knownNodes?.get(peer)?.name ?? peer
   const { vo, network, link, addressBook, labels, contacts } = await enterGrid(options, {
     data,
@@ -99,6 +102,7 @@ async function start(
     runtime,
     log,
     peerName,
+    onRefused,
   })
   cleanups.push(() => link.stop())
   cleanups.push(() => network.stop())
@@ -124,6 +128,8 @@ async function start(
   knownNodes = discovery
   link.useDiscovery(discovery)
   cleanups.push(addressBook.follow(network.self, discovery))
+  audit = new DaemonAudit({ dataDir: data.path, isClient, network, nodes: discovery, vo, log })
+  cleanups.push(() => audit.stop())
   self.gpus.watch(() => discovery.update({ attributes: self.attributes() }))
   cleanups.push(() => stateStore.saveDiscovery(discovery.kept()))
   discovery.offer('node', () =>
@@ -169,6 +175,7 @@ async function start(
       nodes: discovery,
       gateway: client && (() => client.gateway()),
       trust: vo.trust,
+      audit,
       policy,
       placement: policies.placement,
       maintenance,
@@ -210,7 +217,8 @@ async function start(
     stop: dependencies.onStop,
     about: { version: dependencies.version, dataDir: data.path, startedAtMs, api: () => listeners?.api ?? '' },
   })
-  const surface = createSurface({
+  const routes = createSurface({
+    audit,
     core,
     lending: () => lending,
     vo: new DaemonMembership({ sessions, surface: served.promise, vo, link, discovery, userName: options.userName }),
@@ -226,6 +234,7 @@ async function start(
     log,
     requireRole: (caller, role) => requireRole(vo.roster.view, caller.member ?? vo.member, role),
   })
+  const surface = audited(routes, audit)
   served.resolve(surface)
   listeners = await openApiListeners(client ? clientSurface(surface, client, log) : surface, {
     data,

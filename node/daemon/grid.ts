@@ -29,7 +29,14 @@ export interface JoinedGrid {
  */
 export async function enterGrid(
   options: DaemonOptions,
-  parts: { data: DataDirectory; nodeKey: Key; runtime: Runtime; log: Log; peerName: (peer: PeerId) => string },
+  parts: {
+    data: DataDirectory
+    nodeKey: Key
+    runtime: Runtime
+    log: Log
+    peerName: (peer: PeerId) => string
+    onRefused: (action: 'vo.join' | 'node.connect', peer: PeerId, error: unknown) => void
+  },
 ): Promise<JoinedGrid> {
   const { data, nodeKey, runtime, log, peerName } = parts
   const linked = Promise.withResolvers<RosterLink>()
@@ -45,15 +52,21 @@ export async function enterGrid(
     if (vo === undefined) throw new RoostError('NOT_ADMITTED', 'this node has not joined a grid yet')
     return vo
   }
+  const refuse =
+    (action: 'vo.join' | 'node.connect', peer: PeerId) =>
+    (error: unknown): never => {
+      parts.onRefused(action, peer, error)
+      throw error
+    }
   const admission: Admission = {
     present: () => vo?.admission.present(),
     check: async (peer, presented, pull) => {
       entered()
-      return (await linked.promise).check(peer, presented, pull)
+      return (await linked.promise).check(peer, presented, pull).catch(refuse('node.connect', peer))
     },
     catchUp: (peer, pull) => entered().admission.catchUp(peer, pull),
     answerPull: (peer, request) => entered().admission.answerPull(peer, request),
-    join: (peer, request) => entered().admission.join(peer, request),
+    join: (peer, request) => entered().admission.join(peer, request).catch(refuse('vo.join', peer)),
   }
   const listenOn = (port: number): Promise<Network> =>
     createNetwork(

@@ -15,7 +15,7 @@ import type {
   Trust,
   Gpus,
 } from '../../overlay/contract/index.ts'
-import type { Quotas } from '../../overlay/index.ts'
+import type { Audit, Quotas } from '../../overlay/index.ts'
 import type { HostLease } from '../host/index.ts'
 import type { Network } from '../net/index.ts'
 import type { DaemonGroups } from '../replica/index.ts'
@@ -30,6 +30,7 @@ export interface PluginHostingDependencies {
   /** Set on a client. */
   readonly gateway?: Host['gateway']
   readonly trust: Trust
+  readonly audit: Audit
   readonly policy: Omit<Policy, 'demand'>
   readonly placement: NonNullable<Policy['placement']>
   readonly maintenance: Maintenance
@@ -98,6 +99,7 @@ export async function leaseHost(
       subscribe: (key, options, listener) => track(network.events.subscribe(key, options, listener)),
     },
     trust: dependencies.trust,
+    audit: dependencies.audit,
     policy: {
       placement: dependencies.placement,
       declare: (schema) => policy.declare(schema),

@@ -1,6 +1,13 @@
 import type { Hono } from 'hono'
 import type { Caller, RouteBindings } from '../../overlay/contract/index.ts'
-import { RoostError, type AccessTable, type CallerKind, type RouteAccess } from '../../overlay/index.ts'
+import {
+  RoostError,
+  type AccessTable,
+  type AuditTable,
+  type CallerKind,
+  type RouteAccess,
+} from '../../overlay/index.ts'
+import { currentRequest } from './audited-request.ts'
 import { routeNotFound } from './error-response.ts'
 
 /** Throws unless the member behind a local request has at least this role. */
@@ -10,6 +17,7 @@ export type RequireRole = (caller: Caller, role: 'member' | 'admin') => void
 export interface GuardedRoutes {
   readonly app: Pick<Hono<RouteBindings>, 'router' | 'getPath' | 'routes'>
   readonly access?: AccessTable | undefined
+  readonly audit?: AuditTable | undefined
 }
 
 const KINDS: Readonly<Record<Caller['via'], CallerKind>> = {
@@ -38,18 +46,21 @@ const UNDECLARED_PLUGIN: RouteAccess = { callers: ['owner', 'peer'] }
 export function requireAccess(
   request: Request,
   caller: Caller,
-  { routes: { app, access }, prefix, requireRole }: { routes: GuardedRoutes; prefix: string; requireRole: RequireRole },
+  {
+    routes: { app, access, audit },
+    prefix,
+    requireRole,
+  }: { routes: GuardedRoutes; prefix: string; requireRole: RequireRole },
 ): void {
   const { method } = request
   const path = app.getPath(request)
   const kind = KINDS[caller.via]
-  let rule: RouteAccess | undefined = UNDECLARED_PLUGIN
-  if (access) {
-    const [matches] = app.router.match(method === 'HEAD' ? 'GET' : method, path)
-    const key = matches.map(([[, route]]) => keyOf(route)).find((one) => isEndpoint(one, access))
-    if (key === undefined) throw unknownRoute(caller, method, prefix + path)
-    rule = access[key]
-  }
+  const [matches] = app.router.match(method === 'HEAD' ? 'GET' : method, path)
+  const found = matches.map(([[, route]]) => keyOf(route)).find((one) => isEndpoint(one, access ?? {}))
+  if (access && found === undefined) throw unknownRoute(caller, method, prefix + path)
+  const key = found ?? `${method} /`
+  const rule = access ? access[key] : UNDECLARED_PLUGIN
+  currentRequest()?.matched({ key, prefix, path, access: rule, audit: audit?.[key] })
   if (!rule)
     throw new RoostError('DENIED', `${method} ${prefix}${path} does not declare who may call it`, {
       hint: 'add the route to the `access` table of its plugin',

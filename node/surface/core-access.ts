@@ -36,6 +36,10 @@ export const CORE_ACCESS: AccessTable = {
   'GET /node/guests': { callers: LOCAL },
   'PUT /node/guests': { callers: ['owner'] },
 
+  // Audit log
+  'GET /vo/audit': { callers: LOCAL, signed: 'vo.audit' },
+  'GET /vo/audit/verification': { callers: LOCAL, signed: 'vo.audit' },
+
   // Applications
   'POST /applications': { callers: [...LOCAL, 'job'] },
   'POST /applications/find': { callers: [...LOCAL_OR_PEER, 'job'] },

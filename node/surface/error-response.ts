@@ -1,6 +1,7 @@
 import { HTTPException } from 'hono/http-exception'
 import type { Log } from '../../overlay/contract/index.ts'
 import { asRoostError, RoostError } from '../../overlay/index.ts'
+import { currentRequest } from './audited-request.ts'
 import { httpStatus } from './http-status.ts'
 
 /**
@@ -10,6 +11,8 @@ import { httpStatus } from './http-status.ts'
 export function errorResponse(thrown: unknown, log: Log): Response {
   const error = asRoostError(refusalOf(thrown) ?? thrown)
   if (error.code === 'INTERNAL') log.error({ error: thrown }, 'request failed')
+  const request = currentRequest()
+  if (request) request.errorCode = error.code
   return Response.json({ error: error.toJSON() }, { status: httpStatus(error.code) })
 }
 

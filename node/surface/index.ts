@@ -1,3 +1,5 @@
+export type { AuditReport, AuditSearch, AuditSurface, AuditVerification } from './audit-routes.ts'
+export { audited, currentRequest, fieldsText } from './audited-request.ts'
 export { type ApplicationSurface } from './application-routes.ts'
 export type {
   ApplicationReport,

@@ -6,6 +6,8 @@ import { RoostError } from '../../overlay/index.ts'
 import { listAccess, requireAccess, unknownRoute, withAccess, type GuardedRoutes, type RequireRole } from './access.ts'
 import { CORE_ACCESS } from './core-access.ts'
 import { applicationRoutes, type ApplicationSurface } from './application-routes.ts'
+import { auditRoutes, type AuditSurface } from './audit-routes.ts'
+import { CORE_AUDIT } from './core-audit.ts'
 import { coreRoutes, type Core } from './core-routes.ts'
 import { errorResponse, routeNotFound } from './error-response.ts'
 import { policyRoutes, type PolicySurface } from './policy-routes.ts'
@@ -30,6 +32,7 @@ export interface SurfaceDependencies {
   readonly core: Core
   readonly vo: VoSurface
   readonly quotas: QuotaSurface
+  readonly audit: AuditSurface
   readonly lending: () => LendingSurface
   readonly policies: PolicySurface
   readonly applications: ApplicationSurface
@@ -54,6 +57,7 @@ export function createSurface({
   lending,
   policies,
   applications,
+  audit,
   plugins,
   metrics,
   version,
@@ -61,10 +65,11 @@ export function createSurface({
   requireRole,
 }: SurfaceDependencies): Surface {
   const described = withOwnRoutes(ownRoutes(core, applications, vo, lending, policies, quotas))
+  described.route('/', auditRoutes(audit))
   const app = new Hono<RouteBindings>()
   app.onError((error) => errorResponse(error, log))
   app.notFound((context) => errorResponse(unknownRoute(context.env.caller, context.req.method, context.req.path), log))
-  const own: GuardedRoutes = { app, access: CORE_ACCESS }
+  const own: GuardedRoutes = { app, access: CORE_ACCESS, audit: CORE_AUDIT }
   app.use((context, next) => {
     if (context.req.matchedRoutes.some(({ method }) => method !== 'ALL'))
       requireAccess(context.req.raw, context.env.caller, { routes: own, prefix: '', requireRole })

@@ -1,4 +1,5 @@
 import type { Hono } from 'hono'
+import type { Audit, AuditTable } from '../audit/index.ts'
 import type { Log, PeerId, ProtocolHost, Runtime } from '../env/index.ts'
 import type { Quotas } from '../quota/index.ts'
 import type { Groups } from '../replica/index.ts'
@@ -76,6 +77,8 @@ export interface RouteBindings {
 /** HTTP routes, relative to the plugin's mount point, and their OpenAPI 3.1 description. */
 export interface Routes {
   readonly app: Hono<RouteBindings>
+  /** Exceptions to how requests are recorded in the audit log. */
+  readonly audit?: AuditTable
   /**
    * Who may call each route. A route that the table omits is denied. Without a table, all routes are open to the
    * daemon's user and to other nodes, and closed to guests and jobs.
@@ -111,6 +114,8 @@ export interface Host extends ProtocolHost {
   readonly groups: Groups
   readonly events: Events
   readonly trust: Trust
+  /** This node's audit log. Absent on hosts that keep none. */
+  readonly audit?: Audit
   readonly policy: Policy
   /** The quotas of members and groups. Absent on hosts that do not enforce them. */
   readonly quotas?: Quotas

@@ -39,6 +39,7 @@ import {
   type SignedApplicationRecord,
   type TunnelRequest,
 } from '../../overlay/index.ts'
+import { auditProtocols } from './audit-examples.ts'
 import { rosterProtocols } from './roster-examples.ts'
 import { dialBackWire, type DialBackReply, type DialBackRequest } from '../../node/net/dial-back.ts'
 import type { SignedStatement } from '../../overlay/contract/index.ts'
@@ -701,6 +702,7 @@ export const goldenProtocols: readonly GoldenProtocol[] = [
       },
     },
   },
+  ...auditProtocols,
   ...rosterProtocols,
   { name: 'live-1-request', parse: liveWire.parseRequest, examples: { request: liveRequest } },
   { name: 'live-1-reply', parse: liveWire.parseReply, examples: liveReply },

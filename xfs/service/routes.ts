@@ -28,6 +28,7 @@ import {
 } from './schemas.ts'
 import type { FileLocation, Parts } from './parts.ts'
 import { FILE_ACCESS } from './access.ts'
+import { FILE_AUDIT } from './audit.ts'
 
 const routes = {
   volumes: createRoute({
@@ -261,6 +262,7 @@ export function asRoutes(described: readonly OpenAPIHono<RouteBindings, any>[], 
   return {
     app: all,
     access: FILE_ACCESS,
+    audit: FILE_AUDIT,
     isStream: (_method, path) => path.startsWith('/files/'),
     describe: () => {
       const { paths, components } = app.getOpenAPI31Document({ openapi: '3.1.0', info: { title: 'xfs', version: '1' } })

@@ -135,9 +135,12 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
   }
 }
 
-function dataHost({ quotas, self, runtime, nodes, groups, log, trust, policy }: Host, signal: AbortSignal): DataHost {
+function dataHost(
+  { quotas, self, audit, runtime, nodes, groups, log, trust, policy }: Host,
+  signal: AbortSignal,
+): DataHost {
   return {
-    ...{ self, runtime, nodes, groups, log, trust, policy },
+    ...{ self, audit, runtime, nodes, groups, log, trust, policy },
     quotas,
     hash: objectHash,
     cipher: volumeCipher,

@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
+import { confirmCommand } from '../../../terminal/index.ts'
 import {
   isFinal,
   mergeFields,
@@ -24,6 +25,7 @@ import { withLogins } from './staging-options.ts'
 export interface RerunOptions extends JobOptions {
   readonly failed?: true
   readonly same?: true
+  readonly confirm?: true
   readonly detach?: true
   readonly label?: true
   /** `false` if `--no-deps` is given. */
@@ -38,7 +40,7 @@ const DROPPED_FIELDS: ReadonlySet<string> = new Set(['after', 'after-mode', 'beg
  * and inputs are read again, because a rerun usually follows a fix. Otherwise the grid's copies are used.
  */
 export async function rerun(context: CommandContext, name: string, options: RerunOptions): Promise<void> {
-  const { failed = false, same, detach, label: _label, deps = true, ...overrides } = options
+  const { failed = false, same, confirm, detach, label: _label, deps = true, ...overrides } = options
   const { output } = context
   const past = await fetchPastJob(context, name)
   if (detach && past.description.interactive) throw new RoostError('USAGE', 'an interactive job cannot be detached')
@@ -76,6 +78,7 @@ export async function rerun(context: CommandContext, name: string, options: Reru
   })
   const plan = { ...unlinked, raw: (await withEarlierResults(context, unlinked)).raw as JobFields }
   warnAboutDestination(context, past, { failed, plan })
+  if (confirm) await confirmCommand(JSON.stringify(plan.raw), context.signal)
   if (!detach) return runInForeground(context, plan, options)
   const submitted = await submitPlan(context, plan)
   output.document(submitted)

@@ -178,7 +178,11 @@ export class JobAgent implements Service<JobRequest, JobReply> {
   }
 
   #dispatch(from: PeerId, request: JobRequest): Promise<JobReply> {
-    return this.#isOpen ? this.#dispatcher!.dispatch(this.#host!, from, request) : Promise.reject(notReady())
+    const reply = this.#isOpen ? this.#dispatcher!.dispatch(this.#host!, from, request) : Promise.reject(notReady())
+    this.#ports.observe?.(from, request, reply, () =>
+      'unitId' in request ? this.#host?.get(request.unitId)?.order : undefined,
+    )
+    return reply
   }
 
   /** Handles an exit reported by the launcher. Exits from before `start` are picked up during recovery. */

@@ -72,6 +72,13 @@ export interface JobPorts {
   readonly lending?: LendingPort | undefined
   /** Called for each event once it is durable, in order within a job, as a hint for watchers. Must not throw. */
   readonly onJobEvent?: (event: JobEvent, view: JobView) => void
+  /** Is shown each request with its pending reply, and the local unit that it names. Must not throw. */
+  readonly observe?: (
+    from: PeerId,
+    request: JobRequest,
+    reply: Promise<JobReply>,
+    unit: () => UnitOrder | undefined,
+  ) => void
   /** Receives errors for the host to log, such as store failures and orphaned processes. Must not throw. */
   readonly onError?: (onError: BackgroundError) => void
 }

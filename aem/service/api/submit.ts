@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import { asRoostError, RoostError, type PeerId } from '../../../overlay/index.ts'
-import { VerifiedSubmission, type JobView, type JobDescription } from '../../protocol/index.ts'
+import { asRoostError, RoostError, type Audit, type PeerId } from '../../../overlay/index.ts'
+import { SUBMIT_ACTION, VerifiedSubmission, type JobView, type JobDescription } from '../../protocol/index.ts'
 import { boundedJson, formOf, JOB_BYTES_MAX, readForm, type Submitted } from '../http/index.ts'
 import type { ApiDependencies, ApiRequest } from './context.ts'
 import { copyInputs, submitJob, type SubmitDependencies } from './submission.ts'
@@ -21,7 +21,10 @@ const RETRYABLE_CODES: ReadonlySet<string> = new Set([
 
 const NO_MAIL = 'this node is not set up to send mail; see `plugins.aem.mail` in docs/reference/configuration.md'
 
-type Dependencies = SubmitDependencies & Pick<ApiDependencies, 'sendsMail' | 'nodes' | 'misfitOf'>
+type Dependencies = SubmitDependencies & { readonly audit?: Audit | undefined } & Pick<
+    ApiDependencies,
+    'sendsMail' | 'nodes' | 'misfitOf'
+  >
 
 /** Receives submissions, and forwards them if another node leads the job log. */
 export class SubmitApi {
@@ -41,6 +44,7 @@ export class SubmitApi {
       job: Pick<Submitted, 'id' | 'lacks'> & Partial<JobView>,
       origin = self,
     ): Promise<Submitted> => {
+      this.#dependencies.audit?.describe(SUBMIT_ACTION, { object: job.id })
       const lacks = job.description ? await this.#warningFor(job.description, verified.owner) : job.lacks
       return {
         id: job.id,

@@ -13,6 +13,7 @@ import { submitterFileRoutes } from './submitter-files.ts'
 import { unitRoutes } from './units.ts'
 import { resultRoutes } from './results.ts'
 import { JOB_ACCESS } from './access.ts'
+import { JOB_AUDIT } from './audit.ts'
 
 /** Returns all routes of the job plugin, relative to `/aem`. Handlers throw errors, and the daemon turns them into responses. */
 export function jobRoutes(handlers: RouteHandlers) {
@@ -38,6 +39,7 @@ export function asRoutes(app: JobApp): Routes {
   return {
     app: app as unknown as Routes['app'],
     access: JOB_ACCESS,
+    audit: JOB_AUDIT,
     isStream: (method, path) => method === 'PUT' && path.startsWith('/submitter-files/'),
     describe: () => {
       const { paths, components } = app.getOpenAPI31Document({ openapi: '3.1.0', info: { title: 'aem', version: '1' } })

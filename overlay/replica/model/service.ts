@@ -33,6 +33,8 @@ export interface ReplicatedService<Command = DefinedValue, Reply = DefinedValue,
    * inputs, such as a policy that is still propagating. Recently admitted commands may not have been applied yet.
    */
   admit?(command: Command, peer: PeerId): void
+  /** Is told on the leader that `admit` has rejected a command. It must not change the state. */
+  refused?(command: Command, peer: PeerId, error: unknown): void
   /**
    * Runs on the leader after `admit`, to set something aside for a command until it is applied. It may throw like
    * `admit`. `id` is the same for all retries of a command, including those that arrive while it is in the log.
@@ -73,6 +75,8 @@ export interface ApplyContext {
   readonly atMs: number
   /** The node that sent the command. */
   readonly peer: PeerId
+  /** Set if the command was in this replica's log at start-up. It differs between replicas, so no state may use it. */
+  readonly isReplay?: boolean | undefined
 }
 
 /** The maximum weight of a service's snapshot chunk. The rest of `CHUNK_WEIGHT_MAX` is for the envelope. */

@@ -84,7 +84,7 @@ export class Replica {
       {
         env,
         storage,
-        machine: new StateMachine(service),
+        machine: new StateMachine(service, stored.entries.at(-1)?.index),
         onFailed,
         onBuffered: () => env.wakeAfter(0, { type: 'send', group, generation }),
         onSaved: () => this.#onSaved(),

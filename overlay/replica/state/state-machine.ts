@@ -18,10 +18,13 @@ import { readSnapshotChunk, snapshotChunks, type SnapshotChunk } from './snapsho
 export class StateMachine {
   readonly #service: AnyService
   readonly #sessions = new Sessions()
+  readonly #storedIndex: number
   #appliedIndex = 0
   #atMs = 0
 
-  constructor(service: AnyService) {
+  /** `storedIndex` is the last index in the log that the replica has recovered. */
+  constructor(service: AnyService, storedIndex = 0) {
+    this.#storedIndex = storedIndex
     this.#service = service
   }
 
@@ -49,10 +52,15 @@ export class StateMachine {
 
   /** Runs the service's admission check, except for a retry of an applied command, which must get its cached result. */
   admit(content: CommandContent): CommandHold {
-    if (this.#sessions.hasRun(content)) return undefined
-    const { command, peer, session, sequence } = content
-    this.#service.admit?.(command, peer)
-    return this.#service.hold?.(command, `${session}:${sequence}:${peer}`)
+    try {
+      if (this.#sessions.hasRun(content)) return undefined
+      const { command, peer, session, sequence } = content
+      this.#service.admit?.(command, peer)
+      return this.#service.hold?.(command, `${session}:${sequence}:${peer}`)
+    } catch (error) {
+      this.#service.refused?.(content.command, content.peer, error)
+      throw error
+    }
   }
 
   /** Applies the next entry. Returns undefined for entries that did not come from a client. */
@@ -98,7 +106,12 @@ export class StateMachine {
 
   #applyCommand({ command, peer }: CommandContent, index: number): Result {
     return resultOf(() =>
-      this.#service.apply(this.#service.command(command, 'command'), { index, atMs: this.#atMs, peer }),
+      this.#service.apply(this.#service.command(command, 'command'), {
+        index,
+        atMs: this.#atMs,
+        peer,
+        ...(index <= this.#storedIndex && { isReplay: true }),
+      }),
     )
   }
 }

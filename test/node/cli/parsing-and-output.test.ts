@@ -147,6 +147,7 @@ describe('a failure', () => {
 describe('global flags', () => {
   test('are accepted in any position', () => {
     expect(scanGlobals(['nodes', '--json', '--data=/x'])).toEqual({
+      rest: ['nodes'],
       globals: { json: true, verbose: false, data: '/x' },
       word: 'nodes',
       words: ['nodes'],

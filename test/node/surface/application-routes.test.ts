@@ -57,6 +57,7 @@ function serve(played: Partial<ApplicationSurface>): void {
   surface = createSurface({
     policies: {} as never,
     quotas: {} as never,
+    audit: {} as never,
     requireRole: () => {},
     vo: {} as never,
     lending: {} as never,

@@ -42,6 +42,7 @@ function surfaceWith(find: Core['find']): (body: unknown, lines: boolean, signal
   const surface = createSurface({
     policies: {} as never,
     quotas: {} as never,
+    audit: {} as never,
     vo: {} as never,
     lending: {} as never,
     core: { find } as Partial<Core> as Core,

@@ -56,6 +56,7 @@ beforeEach(() => {
   surface = createSurface({
     policies: {} as never,
     quotas: {} as never,
+    audit: {} as never,
     vo: {} as never,
     lending: {} as never,
     core,

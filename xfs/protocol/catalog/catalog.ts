@@ -1,6 +1,7 @@
 import { RoostError, VOLUME_GRANT_ACTION, type CommandHold } from '../../../overlay/index.ts'
 import type { ApplyContext, DefinedValue, PeerId, ReplicatedService } from '../../../overlay/index.ts'
 import { volumeNameOf } from '../objects.ts'
+import { applyAudited, recordRefusal } from './audit.ts'
 import type { FileMaps } from './file-maps.ts'
 import { catalogCommand, catalogQuery, type CatalogCommand, type CatalogQuery, type CatalogReply } from './messages.ts'
 import type { Rows, Volume } from './rows.ts'
@@ -100,7 +101,15 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     return growthOf(this.#state, command)
   }
 
-  apply(command: CatalogCommand, { index, atMs, peer }: ApplyContext): CatalogReply {
+  refused(command: CatalogCommand, peer: PeerId, error: unknown): void {
+    recordRefusal(this.#state, command, peer, error)
+  }
+
+  apply(command: CatalogCommand, context: ApplyContext): CatalogReply {
+    return applyAudited(this.#state, command, context, () => this.#apply(command, context))
+  }
+
+  #apply(command: CatalogCommand, { index, atMs, peer, isReplay }: ApplyContext): CatalogReply {
     if (command.type === 'found') return createVolume(this.#state, command, { peer, atMs })
     this.#state.requireVolume()
     this.#state.atMs = atMs
@@ -139,7 +148,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
         return { type: 'done' }
       case 'batch':
         for (const change of command.changes)
-          this.apply({ ...change, by: command.by, atMs: command.atMs }, { index, atMs, peer })
+          this.apply({ ...change, by: command.by, atMs: command.atMs }, { index, atMs, peer, isReplay })
         return { type: 'done' }
       case 'make-directory':
         return createEntry(this.#state, command, by, { type: 'directory', mode: command.mode, linksCount: 2 })

@@ -56,10 +56,14 @@ export class NodeAuthorizations {
 
   /** Throws `SIGNATURE_REQUIRED` unless the member has authorised the node. */
   require(node: PeerId, member: PeerId, atMs: number): void {
-    if (atMs < (this.#rows.get(`${node}/${member}`)?.untilMs ?? 0)) return
+    if (this.has(node, member, atMs)) return
     throw new RoostError('SIGNATURE_REQUIRED', `member ${member} has not authorised node ${node} to use this volume`, {
       hint: 'run any `roost fs` command on the volume; it authorises the node for one day',
     })
+  }
+
+  has(node: PeerId, member: PeerId, atMs: number): boolean {
+    return atMs < (this.#rows.get(`${node}/${member}`)?.untilMs ?? 0)
   }
 
   take(

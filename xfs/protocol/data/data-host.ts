@@ -9,6 +9,7 @@ export interface DataHost {
   readonly nodes: Nodes
   readonly groups: Groups
   readonly log: Log
+  readonly audit?: CatalogHost['audit']
   /** `vo` is the fingerprint of the grid's authority. */
   readonly trust: Pick<CatalogHost, 'vo' | 'handovers' | 'requireSession'>
   readonly policy: Pick<Policy, 'authorize'>

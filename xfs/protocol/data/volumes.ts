@@ -89,6 +89,7 @@ export class Volumes {
       const catalog = new Catalog({
         runtime,
         vo: trust.vo,
+        audit: this.#host.audit,
         handovers: trust.handovers,
         hasOutdatedReplica: (id) => hasOutdatedReplica(this.#host, this.of(volumeNameOf(id)).group),
         requireSession: trust.requireSession,

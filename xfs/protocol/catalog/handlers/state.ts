@@ -1,4 +1,4 @@
-import { RoostError, type PeerId, type Policy, type Runtime } from '../../../../overlay/index.ts'
+import { RoostError, type Audit, type PeerId, type Policy, type Runtime } from '../../../../overlay/index.ts'
 import { volumeNameOf, type VolumeId } from '../../objects.ts'
 import { ChangedMaps } from '../changed-maps.ts'
 import { FileMaps } from '../file-maps.ts'
@@ -25,6 +25,7 @@ export interface CatalogHost {
   readonly runtime: Pick<Runtime, 'self' | 'wallMs' | 'crypto'>
   /** The fingerprint of the grid's authority. */
   readonly vo: string
+  readonly audit?: Pick<Audit, 'record'> | undefined
   readonly policy: Pick<Policy, 'authorize'>
   /** Throws unless a key may sign for a member. */
   readonly requireSession?:

@@ -1,0 +1,77 @@
+import { asRoostError, isRefusal, type Audit, type AuditEvent, type Plain } from '../../overlay/index.ts'
+import {
+  SUBMIT_ACTION,
+  type CheckStatement,
+  type JobPorts,
+  type JobRequest,
+  type UnitOrder,
+} from '../protocol/index.ts'
+
+/** The parts of signed bodies that are recorded. Commands, variables and file names are private to a job's owner. */
+const RECORDED_FIELDS = ['signal', 'service', 'count', 'change', 'nodes', 'cores', 'priority']
+
+/** Makes each verified signature name the member in the audit record of its HTTP request. */
+export function auditedCheck(check: CheckStatement, audit: Audit | undefined): CheckStatement {
+  return (statement, action, options) => {
+    const checked = check(statement, action, options)
+    const body = fieldsOf(checked.body)
+    const fields = action === SUBMIT_ACTION ? fieldsOf(body['description']) : body
+    const shown = RECORDED_FIELDS.filter((name) => ['string', 'number'].includes(typeof fields[name]))
+    audit?.describe(action, {
+      member: checked.owner,
+      detail: shown.map((name) => `${name}=${String(fields[name])}`).join(' '),
+      ...(action === SUBMIT_ACTION && fields['reserve'] ? { action: 'job.reserve' } : {}),
+    })
+    return checked
+  }
+}
+
+/** Records what this worker does and refuses, which a controller's own records may leave out. */
+export function auditedWorker(check: CheckStatement, audit: Audit | undefined): NonNullable<JobPorts['observe']> {
+  return async (from, request, answer, orderOf) => {
+    try {
+      const reply = await answer
+      const event = reply.type === 'noted' ? unitEventOf(request, orderOf()) : undefined
+      if (event) audit?.record({ ...event, from })
+    } catch (thrown) {
+      const { code: result } = asRoostError(thrown)
+      if (isRefusal(result)) audit?.record({ ...refusalOf(request, check), from, result })
+    }
+  }
+}
+
+function unitEventOf(request: JobRequest, order: UnitOrder | undefined): AuditEvent | undefined {
+  if (!order) return undefined
+  const about = { member: order.owner, object: order.unitId }
+  switch (request.type) {
+    case 'start':
+      return {
+        ...about,
+        id: order.unitId,
+        action: order.reserved ? 'job.unit.reserve' : 'job.unit.start',
+        detail: `cores=${order.cores}`,
+      }
+    case 'stop':
+      return request.isOnlyHeld ? undefined : { ...about, id: order.unitId, action: 'job.unit.stop' }
+    case 'signal':
+      return { ...about, id: request.wish, action: 'job.unit.signal', detail: `signal=${request.signal}` }
+    case 'suspend':
+      return { ...about, action: request.isOn ? 'job.unit.suspend' : 'job.unit.resume' }
+    default:
+      return undefined
+  }
+}
+
+function refusalOf(request: JobRequest, check: CheckStatement): AuditEvent {
+  if (request.type !== 'confirm') return { action: 'job.request', detail: `type=${request.type}` }
+  const event = { action: 'job.unit.start', object: request.jobId }
+  try {
+    return { ...event, member: check(request.statement, SUBMIT_ACTION, { fresh: false }).owner }
+  } catch {
+    return event
+  }
+}
+
+function fieldsOf(value: Plain): Readonly<Record<string, Plain>> {
+  return typeof value === 'object' && value !== null ? (value as Record<string, Plain>) : {}
+}

@@ -1,0 +1,1 @@
+export { DaemonAudit } from './daemon-audit.ts'

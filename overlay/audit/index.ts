@@ -1,0 +1,15 @@
+export { AuditLog, type UnansweredNode } from './audit-log.ts'
+export { CHAIN_NAME, partsOfChain } from './batch.ts'
+export { AUDIT_ACTION, auditWire } from './messages.ts'
+export type { AuditDisk, AuditLimits, AuditPorts, AuditReader, AuditSegment } from './ports.ts'
+export { AUDIT_COUNT_MAX, AUDIT_TEXT_CHARS_MAX, auditQueryShape, isRefusal } from './record.ts'
+export type { Audit, AuditEntry, AuditEvent, AuditQuery } from './record.ts'
+export { clipAuditText, type RequestEvent } from './recorder.ts'
+export {
+  asciiJson,
+  AUDIT_ARGS_CHARS_MAX,
+  COMMAND_HEADER,
+  redactTickets,
+  type AuditTable,
+  type RouteAudit,
+} from './routes.ts'

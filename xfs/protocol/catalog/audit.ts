@@ -1,0 +1,89 @@
+import { asRoostError, isRefusal, type ApplyContext, type AuditEvent, type PeerId } from '../../../overlay/index.ts'
+import { volumeNameOf } from '../objects.ts'
+import type { CatalogState } from './handlers/index.ts'
+import type { CatalogCommand, Place } from './messages.ts'
+
+/** The commands that are not recorded as `fs.` and their type. Null marks maintenance, locks and steps of a write. */
+const ACTIONS: Readonly<Partial<Record<CatalogCommand['type'], string | null>>> = {
+  found: 'fs.volume.create',
+  'remove-volume': 'fs.volume.remove',
+  'set-policy': 'fs.volume.configure',
+  revoke: 'fs.volume.revoke',
+  rebalance: 'fs.volume.rebalance',
+  amend: 'fs.write',
+  // Each change in a batch is applied, and recorded, by itself.
+  batch: null,
+  stage: null,
+  draft: null,
+  vouch: null,
+  borrow: null,
+  lock: null,
+  unlock: null,
+  'renew-locks': null,
+  'add-copy': null,
+  'drop-copy': null,
+  trimmed: null,
+  rebalanced: null,
+  tidy: null,
+}
+
+const DETAILS = ['name', 'owner', 'group', 'sizeBytes', 'copiesCount', 'quotaBytes', 'forMs']
+
+/** Applies a command and records it. Every replica does so, because the leader may be the member's own machine. */
+export function applyAudited<Reply>(
+  state: CatalogState,
+  command: CatalogCommand,
+  { index, peer, isReplay }: ApplyContext,
+  apply: () => Reply,
+): Reply {
+  const { audit } = state.host
+  if (!audit || isReplay || ACTIONS[command.type] === null) return apply()
+  const volume = volumeOf(state, command)
+  const same = { id: `${volume.slice(-32)}/${index}`, atMs: command.atMs }
+  try {
+    const reply = apply()
+    audit.record({ ...eventOf(command, volume), ...same, member: command.by, from: peer })
+    return reply
+  } catch (thrown) {
+    recordRefusal(state, command, peer, thrown, same)
+    throw thrown
+  }
+}
+
+/** Records a command that the policy, a quota or a file's permissions did not allow. Ignores other errors. */
+export function recordRefusal(
+  state: CatalogState,
+  command: CatalogCommand,
+  from: PeerId,
+  thrown: unknown,
+  same?: Pick<AuditEvent, 'id' | 'atMs'>,
+): void {
+  const { code: result } = asRoostError(thrown)
+  // A client answers `SIGNATURE_REQUIRED` by presenting its member's signature and trying again.
+  if (!isRefusal(result) || result === 'SIGNATURE_REQUIRED') return
+  const member = state.authorizations.has(from, command.by, state.atMs) ? command.by : undefined
+  state.host.audit?.record({ ...eventOf(command, volumeOf(state, command)), ...same, member, from, result })
+}
+
+function volumeOf(state: CatalogState, command: CatalogCommand): string {
+  return state.volume?.id ?? (command.type === 'found' ? command.id : '')
+}
+
+function eventOf(command: CatalogCommand, volume: string): AuditEvent {
+  const name = volumeNameOf(volume)
+  const fields: Readonly<Record<string, unknown>> = command
+  const places = ['place', 'from', 'to'].flatMap((key) =>
+    typeof fields[key] === 'object' ? [fields[key] as Place] : [],
+  )
+  const paths = places.map(({ at, path }) => `${name}:${at === undefined ? '' : `#${at}`}/${path.replace(/^\/+/, '')}`)
+  const details = DETAILS.flatMap((key) => (fields[key] === undefined ? [] : `${key}=${String(fields[key])}`))
+  if (command.type === 'set' && command.mode !== undefined) details.push(`mode=${command.mode.toString(8)}`)
+  if (command.type === 'set-access') details.push(JSON.stringify(command.changes))
+  if (command.type === 'set-group')
+    details.push(...command.given.map((id) => `+${id}`), ...command.gone.map((id) => `-${id}`))
+  return {
+    action: ACTIONS[command.type] ?? `fs.${command.type}`,
+    object: paths.join(' -> ') || name,
+    detail: details.join(' '),
+  }
+}
