@@ -247,6 +247,10 @@ export class Placer {
 
   /** Records a node's offer to preempt, and returns whether it should go ahead. */
   couldPreempt(job: ControlledJob, node: PeerId): boolean {
+    if (typeof this.#finder.policyOf(job).denialOn({ id: node }) === 'string') {
+      this.#queues.withdraw(job, [node])
+      job.placing.wake()
+    }
     return !this.#finder.isAvoided(job, node) && this.#queues.couldPreempt(job, node)
   }
 

@@ -5,8 +5,8 @@ import type { Attributes, PeerId, Plain, PolicyDecision } from '../../../../over
 import { BOB, EVE, policyFixture } from '../../../node/policy/fixture.ts'
 import { JobGrid } from '../job-grid.ts'
 
-const JOB = { run: 'exit 0 after 1000' }
-const LONG = { run: 'exit 0 after 60000' }
+const JOB = { run: 'exit 0 in 1000' }
+const LONG = { run: 'exit 0 in 60000' }
 const forStudents = (condition: string, action = 'job.submit'): string =>
   `@id("r") forbid (principal in Group::"students", action == Action::"${action}", resource) when { ${condition} };`
 const FEW_RACKS = '!context.node.labels.containsAny(["Rack=7", "Rack=8"])'
