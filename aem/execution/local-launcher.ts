@@ -305,8 +305,8 @@ export class LocalLauncher implements BackEnd {
 
   /** Attaches a running process. Repeats the checks made at submission, because the order may come from anywhere. */
   async #attach(unit: Unit, { pid, begun }: AttachedProcess): Promise<void> {
-    const { self, user, root } = this.#dependencies
-    if (unit.order.controller !== self || unit.order.owner !== user)
+    const { self, isOwner, root } = this.#dependencies
+    if (unit.order.controller !== self || !isOwner?.(unit.order.owner))
       throw new RoostError('UNIT_FAILED', "only this node's own user can attach its processes, and only from this node")
     if (this.attachable(pid).begun !== begun) throw new RoostError('UNIT_FAILED', `process ${pid} has ended`)
     unit.directory = UnitDirectory.create(root, unit.order)

@@ -45,8 +45,8 @@ export interface SetupDependencies {
   readonly cipher?: DiskCipher
   /** Required to run jobs with `env-from`. */
   readonly environments?: Environments | undefined
-  /** The key id of the daemon's user. If absent, no process can be attached. */
-  readonly user?: string | undefined
+  /** Returns whether a member is the daemon's user. If absent, no process can be attached. */
+  readonly isOwner?: (member: string) => boolean
   /** Required to run jobs that have a folder. */
   readonly folders?: FolderAccess
   /** The node's size limit for a sandbox. */
@@ -193,7 +193,7 @@ export class UnitSetup {
     const { order, confinement, directory, preparation } = unit
     if (confinement === undefined) return
     const contained = isRegistryImage(order.container)
-      ? this.#confinements.pull(confinement, unit, { isOwnUser: order.owner === this.#dependencies.user })
+      ? this.#confinements.pull(confinement, unit, { isOwnUser: this.#dependencies.isOwner?.(order.owner) === true })
       : this.#confinements.contain(confinement, order, directory!.work)
     await Promise.race([Promise.allSettled([contained]), once(preparation.signal, 'abort')])
     requireNotCancelled(unit)

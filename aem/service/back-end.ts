@@ -58,14 +58,15 @@ export async function openBackEnd(
   )
   const capabilities = (await processLimits?.confine(probed)) ?? probed
   const serveJob: Host['serveJob'] = (path, job, connect) => host.serveJob(path, job, connect)
-  const { user } = host.trust
+  // The daemon's user can log in and out while it runs.
+  const isOwner = (member: string): boolean => member === host.trust.user
   const held = isolation.applyTo(capabilities)
   const bytesMax = environmentBytesOf(host)
   const cache = { root: join(dataDir, 'environments'), bytesMax }
   const environments =
-    bytesMax === 0 ? undefined : await Environments.open({ ...cache, user, capabilities, log, env: process.env })
+    bytesMax === 0 ? undefined : await Environments.open({ ...cache, isOwner, capabilities, log, env: process.env })
   return new LocalLauncher(
-    { self, user, log, root, capabilities: held, environments, serveJob, ...dependencies },
+    { self, isOwner, log, root, capabilities: held, environments, serveJob, ...dependencies },
     { ...LAUNCHER_OPTIONS, diskBytesMax: diskOf(host) },
   )
 }

@@ -187,7 +187,8 @@ export function createProgram(session: Session): Command {
   app
     .command('rm')
     .description('unpublish an application from this machine')
-    .addHelpText('after', examples('app rm web'))
+    .addHelpText('after', examples('app rm web', 'app rm web --node lab-2'))
+    .option('--node <node>', 'unpublish your application from another machine instead')
     .argument('<name>')
     .action(lazily(actions.removeApplication))
   app

@@ -6,6 +6,7 @@ import type {
   Log,
   NodeState,
   Publication,
+  SignedStatement,
   Trust,
 } from '../../overlay/contract/index.ts'
 import {
@@ -13,16 +14,21 @@ import {
   Applications,
   INSTANCE_DEFAULT,
   PUBLISH_ACTION,
+  UNPUBLISH_ACTION,
   RoostError,
+  errorFromRecord,
+  shape,
   applicationsWire,
   asRoostError,
   checkPublication,
   ownerOf,
   type Discovery,
   type PeerId,
+  type Plain,
   type PublicationFields,
   type SignedApplicationRecord,
 } from '../../overlay/index.ts'
+import { encode } from '../codec/index.ts'
 import type { DataDirectory } from '../data/index.ts'
 import type { Network } from '../net/index.ts'
 import { PublicationStore, type StoredPublication, type Owner } from './publications.ts'
@@ -32,6 +38,10 @@ const PER_UNIT_COUNT_MAX = 16
 /** The timeout for resolving a name. Replicas normally answer within milliseconds. */
 const RESOLVE_MS = 5_000
 const KNOWN_MS = 250
+/** The timeout for a removal at another node. */
+const REMOVE_MS = 20_000
+
+const removalBody = shape.record({ node: shape.peerId, name: shape.text(256) })
 
 const NO_RECORDS = {
   answer(): never {
@@ -169,6 +179,24 @@ export class DaemonApplications {
       })
   }
 
+  /** Removes what the signer has published under a name at some node, forwarding a local caller's request there. */
+  async removeSigned(signed: SignedStatement, caller: Caller): Promise<void> {
+    const { trust, network } = this.#parts
+    const member = trust.check(signed, UNPUBLISH_ACTION, { fresh: true })
+    const { node, name } = removalBody(signed.statement.body, 'body')
+    if (node !== network.self) {
+      if (caller.via === 'peer') throw new RoostError('DENIED', 'the request was signed for another node')
+      const body = encode(signed as unknown as Plain) as Uint8Array<ArrayBuffer>
+      const response = await network.peerFetch(node)('http://roost/applications/removals', { method: 'POST', body, signal: AbortSignal.timeout(REMOVE_MS) })
+      const { error } = (await response.json()) as { readonly error?: unknown }
+      if (!response.ok) throw errorFromRecord(error)
+      return
+    }
+    const own = [...this.#publications.values()].filter(({ fields, statement }) => fields.name === name && statement?.signer === member.id)
+    if (own.length === 0) throw new RoostError('APPLICATION_NOT_FOUND', `${member.name} does not publish ${name} on that node`)
+    await Promise.all(own.map((stored) => this.#withdraw(stored)))
+  }
+
   /** Withdraws all of an owner's publications. */
   async end(owner: Owner): Promise<void> {
     if (owner.type === 'unit') this.#units.delete(owner.unit)
@@ -219,7 +247,7 @@ export class DaemonApplications {
     )
     if (named.length === 0)
       throw new RoostError('APPLICATION_NOT_FOUND', `this node does not publish ${name}`, {
-        hint: 'use `roost app find` to see which node publishes it, and remove it there',
+        hint: 'use `roost app find` to see which node publishes it, and name it with --node',
       })
     const own = named.filter((stored) => owner.type === 'node' || isSame(stored.owner, owner))
     if (own.length === 0) throw new RoostError('DENIED', `cannot remove ${name}: it belongs to another owner`)

@@ -226,6 +226,7 @@ async function start(
     quotas: quota.admin,
     applications: {
       directoryFor: (caller) => policies.applications.guard(applications.for(caller), caller),
+      removeSigned: (signed, caller) => applications.removeSigned(signed, caller),
       openTunnel: (name, tunnelOptions) => tunnels.open(name, tunnelOptions),
     },
     plugins,

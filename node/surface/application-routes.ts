@@ -31,6 +31,7 @@ const UNPRIVILEGED_PORT_MIN = 1_024
 export interface ApplicationSurface {
   /** Returns the directory with this caller's permissions. */
   directoryFor(caller: Caller): ApplicationDirectory
+  removeSigned(signed: SignedStatement, caller: Caller): Promise<void>
   readonly openTunnel: OpenTunnel
 }
 
@@ -69,6 +70,13 @@ const routes = {
     request: { params: nameParameter, query: z.object({ instance: z.string().min(1).max(64).optional() }) },
     responses: json(z.object({ removed: z.literal(true) }), 'Removed'),
   }),
+  removeSigned: createRoute({
+    method: 'post',
+    path: '/applications/removals',
+    summary: 'Remove your publications of a name from any node',
+    description: 'The body is a SignedStatement with the action `app.remove` and the body `{ node, name }`, as CBOR.',
+    responses: json(z.object({ removed: z.literal(true) }), 'Removed'),
+  }),
   tunnel: createRoute({
     method: 'post',
     path: '/applications/{name}/tunnel',
@@ -98,7 +106,7 @@ export function applicationRoutes(applications: ApplicationSurface) {
       const published = await applications.directoryFor(caller).publish({
         ...fields,
         ...(instance !== undefined && { instance }),
-        ...(statement !== undefined && { statement: statementOf(statement) }),
+        ...(statement !== undefined && { statement: statementOf(Buffer.from(statement, 'base64')) }),
       })
       return context.json(report(published), 200)
     })
@@ -129,6 +137,10 @@ export function applicationRoutes(applications: ApplicationSurface) {
       await applications.directoryFor(caller).remove(context.req.valid('param').name, options)
       return context.json({ removed: true as const }, 200)
     })
+    .openapi(routes.removeSigned, async (context) => {
+      await applications.removeSigned(statementOf(new Uint8Array(await context.req.arrayBuffer())), context.env.caller)
+      return context.json({ removed: true as const }, 200)
+    })
     .openapi(routes.tunnel, async (context) => {
       localOnly(context.env.caller)
       const { name } = context.req.valid('param')
@@ -142,8 +154,8 @@ export function applicationRoutes(applications: ApplicationSurface) {
     })
 }
 
-function statementOf(text: string): SignedStatement {
-  return parseSignedStatement(decode(Buffer.from(text, 'base64'), { bytesMax: STATEMENT_BYTES_MAX }))
+function statementOf(bytes: Uint8Array): SignedStatement {
+  return parseSignedStatement(decode(bytes, { bytesMax: STATEMENT_BYTES_MAX }))
 }
 
 /** Converts an application to the API schema's type, which has no read-only arrays. */

@@ -42,6 +42,7 @@ export const CORE_ACCESS: AccessTable = {
 
   // Applications
   'POST /applications': { callers: [...LOCAL, 'job'] },
+  'POST /applications/removals': { callers: LOCAL_OR_PEER, signed: 'app.remove' },
   'POST /applications/find': { callers: [...LOCAL_OR_PEER, 'job'] },
   'GET /applications/{name}': { callers: [...LOCAL_OR_PEER, 'job'] },
   'DELETE /applications/{name}': { callers: [...LOCAL, 'job'] },

@@ -20,6 +20,8 @@ import { CLOCK_TOLERANCE_MS, parseSignedStatement } from '../vo/index.ts'
 const APPLICATION_RECORD_CONTEXT = 'application-record'
 /** The action of a member's signed publish request. Its body is `publicationBody`. */
 export const PUBLISH_ACTION = 'app.publish'
+/** The action that a member signs, with the body `{ node, name }`, to remove their publication from any machine. */
+export const UNPUBLISH_ACTION = 'app.remove'
 
 export const APPLICATION_NAME_CHARS_MAX = 64
 export const INSTANCE_CHARS_MAX = 64

@@ -30,7 +30,7 @@ export {
   INSTANCE_CHARS_MAX,
   INSTANCE_DEFAULT,
   OWNER_CHARS_MAX,
-  PUBLISH_ACTION,
+  PUBLISH_ACTION, UNPUBLISH_ACTION,
   applicationName,
   checkApplicationRecord,
   checkPublication,

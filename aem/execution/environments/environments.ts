@@ -29,8 +29,8 @@ interface EnvironmentsDependencies {
   readonly root: string
   /** The size of the cache. Default: `CACHE_BYTES_DEFAULT`. */
   readonly bytesMax?: number | undefined
-  /** The key id of the daemon's user. */
-  readonly user: string | undefined
+  /** Returns whether a member is the daemon's user. */
+  readonly isOwner: (member: string) => boolean
   readonly capabilities: HostCapabilities
   /** The daemon's environment. */
   readonly env: NodeJS.ProcessEnv
@@ -146,13 +146,13 @@ export class Environments {
   }
 
   async #build(key: string, { unit, unitDirectory, envFrom }: EnvironmentRequest): Promise<BuiltEnvironment> {
-    const { capabilities, env, user } = this.#dependencies
+    const { capabilities, env, isOwner } = this.#dependencies
     const { order, secrets, confinement } = unit
     const name = environmentToolOf(envFrom)
     const tool = this.#tools.get(name)
     if (tool === undefined) throw new BuildError(envFrom, `this node has no ${name}`)
     const variables = {
-      ...nodeSettings(env, { isOwnUser: order.owner === user && confinement === undefined }),
+      ...nodeSettings(env, { isOwnUser: isOwner(order.owner) && confinement === undefined }),
       ...jobSettings({ ...secrets?.variables, ...order.env }, envFrom.variables),
     }
     const build = { unit, unitDirectory, envFrom, tool, variables, capabilities, bytesMax: this.#bytesMax }

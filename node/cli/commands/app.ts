@@ -4,6 +4,7 @@ import {
   APPLICATION_TTL_MS_DEFAULT,
   INSTANCE_DEFAULT,
   PUBLISH_ACTION,
+  UNPUBLISH_ACTION,
   RoostError,
   functionNames,
   publicationBody,
@@ -95,11 +96,21 @@ function nothingFound(where = 'true'): string {
 }
 
 /** Implements `roost app rm NAME`. */
-export async function removeApplication(session: Session, [name]: readonly string[]): Promise<void> {
+export async function removeApplication(session: Session, [name]: readonly string[], flags: Flags): Promise<void> {
+  if (typeof flags['node'] === 'string') return removeElsewhere(session, name!, flags['node'])
   const { fetch } = await connectToDaemon(session)
   const response = await fetch(`/applications/${encodeURIComponent(name!)}`, { method: 'DELETE' })
   session.output.document(await response.json())
   session.output.progress(`unpublished ${name} from this machine`)
+}
+
+async function removeElsewhere(session: Session, name: string, where: string): Promise<void> {
+  const { encode } = await import('../../codec/index.ts')
+  const node = (await (await session.fetch(`/nodes/${encodeURIComponent(where)}`)).json()) as Pick<Status, 'id' | 'name'>
+  const signed = await session.sign(UNPUBLISH_ACTION, { node: node.id, name })
+  const body = encode(signed as unknown as Plain) as Uint8Array<ArrayBuffer>
+  session.output.document(await (await session.fetch('/applications/removals', { method: 'POST', body })).json())
+  session.output.progress(`unpublished ${name} from ${node.name}`)
 }
 
 /** Returns the values of a repeatable flag. */

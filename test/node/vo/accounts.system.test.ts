@@ -24,6 +24,10 @@ describe.skipIf(NO_OWNERS)('one person on several machines, and several people o
     expect(status).not.toBe(0)
   }
 
+  function jobOnFirst(user: Owner, fields: object): string {
+    return user.write('job.yaml', JSON.stringify({ where: 'Name == "alice-pc"', retries: 0, ...fields }))
+  }
+
   /** Waits until every daemon knows of this many active sessions and credentials of a member. */
   function untilActive(member: string, count: number): Promise<void> {
     return grid.untilAll(`${member} has ${count} active keys`, async (owner) => {
@@ -63,7 +67,7 @@ describe.skipIf(NO_OWNERS)('one person on several machines, and several people o
     expect(await ok(laptop, 'vo', 'sessions')).toMatch(
       /alice-pc .* active, admin .*\nlaptop .* current .*ticket from alice-pc/,
     )
-    const { id } = await alice.json('run', '--detach', '--where', 'Name == "alice-pc"', '--', 'sleep', '600')
+    const { id } = await alice.json('submit', jobOnFirst(alice, { run: 'sleep 600' }))
     expect(await ok(laptop, 'ps')).toContain('sleep')
     await ok(laptop, 'cancel', id)
 
@@ -71,11 +75,8 @@ describe.skipIf(NO_OWNERS)('one person on several machines, and several people o
     await ok(laptop, 'fs', 'put', laptop.write('note', 'mine\n', 0o600), 'notes:/note')
     await until('the volume is published', async () => (await alice.ask('/xfs/volumes')).volumes.includes('notes'))
     await ok(alice, 'fs', 'chmod', '600', 'notes:/note')
-    const job = laptop.write(
-      'job.yaml',
-      JSON.stringify({ run: 'cat note', where: 'Name == "alice-pc"', stage: { from: { note: 'notes:/note' } } }),
-    )
-    expect(await ok(laptop, 'submit', '--wait', job)).toBe('mine\n')
+    const job = jobOnFirst(laptop, { run: 'grep mine note', stage: { from: { note: 'notes:/note' } } })
+    await ok(laptop, 'submit', '--wait', job)
   })
 
   test('another Unix user joins through a shared daemon, once they name its owner', async () => {
@@ -105,10 +106,12 @@ describe.skipIf(NO_OWNERS)('one person on several machines, and several people o
     await ok(carol, 'fs', 'mk', 'hers', '--copies', '1')
     const url = `file://${laptop.home}/note`
     await refused(carol, 'copies only between volumes', 'fs', 'cp', url, 'hers:/note')
-    const job = carol.write('job.yaml', JSON.stringify({ run: 'cat note', retries: 0, stage: { from: { note: url } } }))
+    const job = jobOnFirst(carol, { run: 'cat note', stage: { from: { note: url } } })
     await refused(carol, 'file: URLs work only', 'submit', '--wait', job)
     await ok(laptop, 'app', 'publish', 'web', '--port', '8080')
     await refused(carol, 'DENIED', 'app', 'rm', 'web')
+    await refused(carol, 'carol does not publish', 'app', 'rm', 'web', '--node', 'laptop')
+    await ok(alice, 'app', 'rm', 'web', '--node', 'laptop')
   })
 
   test('a guest logs in with an SSH key and out again, and the daemon stays shared after a restart', async () => {
@@ -127,7 +130,7 @@ describe.skipIf(NO_OWNERS)('one person on several machines, and several people o
   test('a logout from another machine ends the session but not its job, and a new login needs no restart', async () => {
     const [started, release] = [join(alice.home, 'started'), join(alice.home, 'release')]
     const script = `touch ${started}; until test -e ${release}; do sleep 0.1; done`
-    const { id } = await laptop.json('run', '--detach', '--where', 'Name == "alice-pc"', '--', 'sh', '-c', script)
+    const { id } = await laptop.json('submit', jobOnFirst(laptop, { run: script }))
     await until('the job runs', () => existsSync(started))
     await ok(alice, 'vo', 'logout', 'laptop')
     await untilActive('alice', 1)

@@ -85,9 +85,9 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
 
   admit(command: CatalogCommand): void {
     if (command.type === 'set-heir') return admitHeir(this.#state, command)
-    if ('word' in command) this.#requireSession(command.by, command.word.login)
+    if ('word' in command) this.#requireSession(command, command.word.login)
     if ('loan' in command)
-      this.#requireSession(command.by, command.loan.login, { action: VOLUME_GRANT_ACTION, atMs: command.loan.atMs })
+      this.#requireSession(command, command.loan.login, { action: VOLUME_GRANT_ACTION, atMs: command.loan.atMs })
     const requests =
       command.type === 'found' ? [creationRequest(command)] : policyRequestsOf(command, this.#state.policyResource())
     for (const request of requests) this.#state.host.policy.authorize(request)
@@ -303,11 +303,13 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   }
 
   #requireSession(
-    member: PeerId,
+    { by: member, id = this.volume?.id }: { readonly by: PeerId; readonly id?: string | undefined },
     key: PeerId = member,
     stored?: { readonly action: string; readonly atMs: number },
   ): void {
     const { requireSession } = this.#state.host
+    if (key !== member && id !== undefined && this.#state.host.hasOutdatedReplica?.(id))
+      throw new RoostError('CONFLICT', 'a catalog replica runs an older roost, which cannot verify a login', { hint: 'upgrade roost on the nodes that `roost doctor` lists' })
     if (requireSession) requireSession(member, key, stored)
     else if (key !== member) throw new RoostError('DENIED', 'this node cannot verify logins')
   }
