@@ -21,7 +21,7 @@ function orderAt(launcher: BackEnd, pid: number, changes: Partial<UnitOrder> = {
 }
 
 test('an attached process is metered, suspended and signalled with its children, and its exit is reported', async () => {
-  const started = startLauncher({ user: NODE })
+  const started = startLauncher({ isOwner: (member) => member === NODE })
   const { launcher } = started
   const { pid, childPid } = await program()
   const order = orderAt(launcher, pid)
@@ -41,12 +41,12 @@ test('an attached process is metered, suspended and signalled with its children,
 })
 
 test('an attached process is recovered after a restart, and its children may outlive it', async () => {
-  const first = startLauncher({ user: NODE })
+  const first = startLauncher({ isOwner: (member) => member === NODE })
   const { pid, childPid } = await program()
   const order = orderAt(first.launcher, pid)
   await first.launcher.start(order)
   first.launcher.close()
-  const second = startLauncher({ user: NODE, root: first.root })
+  const second = startLauncher({ isOwner: (member) => member === NODE, root: first.root })
   expect(await second.launcher.recover()).toMatchObject([{ order: { unitId: order.unitId }, state: 'running' }])
   process.kill(pid, 'SIGKILL')
   expect(await second.exitOf(order.unitId)).toMatchObject({ kind: 'vanished' })
@@ -54,7 +54,7 @@ test('an attached process is recovered after a restart, and its children may out
 })
 
 test('refuses to attach for another user or node, or to a reused id or an ancestor of the daemon', async () => {
-  const { launcher } = startLauncher({ user: NODE })
+  const { launcher } = startLauncher({ isOwner: (member) => member === NODE })
   const { pid } = await program()
   const fault = { code: 'UNIT_FAILED' }
   await expect(launcher.start(orderAt(launcher, pid, { owner: 'somebody' }))).rejects.toMatchObject(fault)

@@ -25,7 +25,11 @@ describe.skipIf(NO_OWNERS)('one person on several machines, and several people o
   }
 
   function jobOnFirst(user: Owner, fields: object): string {
-    return user.write('job.yaml', JSON.stringify({ where: 'Name == "alice-pc"', retries: 0, ...fields }))
+    return user.write('job.yaml', JSON.stringify({ where: 'Name == "alice-pc"', ...fields }))
+  }
+
+  function untilServed(owner: Owner, volume: string): Promise<void> {
+    return until(`${owner.name} reaches volume ${volume}`, async () => (await owner.ask(`/xfs/volumes/${volume}`).catch(() => ({}))).name === volume)
   }
 
   /** Waits until every daemon knows of this many active sessions and credentials of a member. */
@@ -68,12 +72,12 @@ describe.skipIf(NO_OWNERS)('one person on several machines, and several people o
       /alice-pc .* active, admin .*\nlaptop .* current .*ticket from alice-pc/,
     )
     const { id } = await alice.json('submit', jobOnFirst(alice, { run: 'sleep 600' }))
-    expect(await ok(laptop, 'ps')).toContain('sleep')
+    await until('the laptop lists the job', async () => (await laptop.run('ps')).stdout.includes('sleep'))
     await ok(laptop, 'cancel', id)
 
     await ok(laptop, 'fs', 'mk', 'notes', '--copies', '1')
     await ok(laptop, 'fs', 'put', laptop.write('note', 'mine\n', 0o600), 'notes:/note')
-    await until('the volume is published', async () => (await alice.ask('/xfs/volumes')).volumes.includes('notes'))
+    await untilServed(alice, 'notes')
     await ok(alice, 'fs', 'chmod', '600', 'notes:/note')
     const job = jobOnFirst(laptop, { run: 'grep mine note', stage: { from: { note: 'notes:/note' } } })
     await ok(laptop, 'submit', '--wait', job)
@@ -118,6 +122,7 @@ describe.skipIf(NO_OWNERS)('one person on several machines, and several people o
     kiosk.write('.ssh/id_ed25519', (await addSshKey(carol)).key, 0o600)
     await laptop.kill(laptop.daemon!)
     await grid.start(laptop)
+    for (const name of ['hers', 'notes']) await untilServed(laptop, name)
     expect(await ok(kiosk, 'vo', 'login', '--via', 'al', '--expires', '8h')).toContain('as carol')
     await untilActive('carol', 3)
     await ok(kiosk, 'fs', 'mkdir', 'hers:/from-kiosk')
