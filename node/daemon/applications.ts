@@ -187,13 +187,20 @@ export class DaemonApplications {
     if (node !== network.self) {
       if (caller.via === 'peer') throw new RoostError('DENIED', 'the request was signed for another node')
       const body = encode(signed as unknown as Plain) as Uint8Array<ArrayBuffer>
-      const response = await network.peerFetch(node)('http://roost/applications/removals', { method: 'POST', body, signal: AbortSignal.timeout(REMOVE_MS) })
+      const response = await network.peerFetch(node)('http://roost/applications/removals', {
+        method: 'POST',
+        body,
+        signal: AbortSignal.timeout(REMOVE_MS),
+      })
       const { error } = (await response.json()) as { readonly error?: unknown }
       if (!response.ok) throw errorFromRecord(error)
       return
     }
-    const own = [...this.#publications.values()].filter(({ fields, statement }) => fields.name === name && statement?.signer === member.id)
-    if (own.length === 0) throw new RoostError('APPLICATION_NOT_FOUND', `${member.name} does not publish ${name} on that node`)
+    const own = [...this.#publications.values()].filter(
+      ({ fields, statement }) => fields.name === name && statement?.signer === member.id,
+    )
+    if (own.length === 0)
+      throw new RoostError('APPLICATION_NOT_FOUND', `${member.name} does not publish ${name} on that node`)
     await Promise.all(own.map((stored) => this.#withdraw(stored)))
   }
 

@@ -1,5 +1,5 @@
-import type { Crypto, PeerId } from '../../overlay/index.ts'
-import { userIn, type Key, type User } from '../keys/index.ts'
+import { sessionState, type Crypto, type PeerId, type RosterView } from '../../overlay/index.ts'
+import { removeLogin, userIn, type Key, type User } from '../keys/index.ts'
 
 /** The identity of a daemon's user in its grid. It changes while the daemon runs, when the user logs in or out. */
 export class GridUser implements User {
@@ -37,4 +37,16 @@ export class GridUser implements User {
   get crypto(): Crypto {
     return this.#current.crypto
   }
+}
+
+/** Deletes a login that can no longer sign, which would otherwise hide the user's new membership. */
+export async function removeEndedLogin(
+  user: User,
+  view: RosterView,
+  { fingerprint, wallMs }: { readonly fingerprint: string; readonly wallMs: number },
+): Promise<void> {
+  const { id, member } = userIn(user, fingerprint)
+  const session = member === undefined ? undefined : view.sessionOf(member, id)
+  if (session && (view.revocations.has(session.member) || sessionState(session, wallMs) !== 'active'))
+    await removeLogin(user.directory, fingerprint)
 }

@@ -18,7 +18,7 @@ import type { Certified } from './check.ts'
 import { CredentialFiles } from './credential-files.ts'
 import { friendlyVoName, systemUserName } from './names.ts'
 import { foundRoster } from './founding.ts'
-import { GridUser } from './grid-user.ts'
+import { GridUser, removeEndedLogin } from './grid-user.ts'
 import { loginRequestFor, memberInReply } from './login-service.ts'
 import { PendingLogin } from './pending-login.ts'
 import { requestAdmission } from './redemption.ts'
@@ -152,6 +152,7 @@ export async function joinWithTicket(parts: VoDependencies, options: JoinOptions
     throw new RoostError('CREDENTIAL_INVALID', 'the reply has neither certificates nor a roster')
   options.onLabels?.(reply.labels ?? [])
   if (login) await login.complete(memberInReply(answer), wallMs)
+  if (member) await removeEndedLogin(member, roster.view, { fingerprint, wallMs })
   if (member)
     await storeMemberCertificate(
       member,

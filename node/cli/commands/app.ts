@@ -106,7 +106,10 @@ export async function removeApplication(session: Session, [name]: readonly strin
 
 async function removeElsewhere(session: Session, name: string, where: string): Promise<void> {
   const { encode } = await import('../../codec/index.ts')
-  const node = (await (await session.fetch(`/nodes/${encodeURIComponent(where)}`)).json()) as Pick<Status, 'id' | 'name'>
+  const node = (await (await session.fetch(`/nodes/${encodeURIComponent(where)}`)).json()) as Pick<
+    Status,
+    'id' | 'name'
+  >
   const signed = await session.sign(UNPUBLISH_ACTION, { node: node.id, name })
   const body = encode(signed as unknown as Plain) as Uint8Array<ArrayBuffer>
   session.output.document(await (await session.fetch('/applications/removals', { method: 'POST', body })).json())

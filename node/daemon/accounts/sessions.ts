@@ -7,6 +7,7 @@ import {
   RoostError,
   rosterStatementShape,
   sessionState,
+  ticketState,
   TICKET_MS_MAX,
 } from '../../../overlay/index.ts'
 import type { ActOf, Discovery, KeyHolder, PeerId } from '../../../overlay/index.ts'
@@ -234,8 +235,17 @@ export class DaemonSessions implements SessionSurface {
     const { view } = this.#parts.vo.roster
     const issuers = ending.filter(isSession).map(({ id }) => id)
     const invited = view.tickets.filter(({ issuer }) => issuers.includes(issuer)).flatMap(({ admitted }) => admitted)
+    const { wallMs } = this.#parts.network.runtime
+    const open = view.tickets.filter(
+      (one) =>
+        one.requester === ending[0]?.member && !issuers.includes(one.issuer) && ticketState(one, wallMs) === 'open',
+    )
     const machines = account.machinesOf(ending).filter((node) => !removed.includes(node))
     const cases: [string[], string][] = [
+      [
+        open.map(({ node }) => this.#nodeName(node)),
+        "check `roost vo tickets`: tickets in the member's name are still open at",
+      ],
       [invited.map(({ user, node }) => user?.name ?? this.#nodeName(node)), 'invited from there, and not removed:'],
       [
         machines.map((node) => this.#nodeName(node)),

@@ -57,7 +57,14 @@ async function startNode(options: NodeOptions = {}): Promise<Started & { data: s
     root: join(data, 'units'),
     capabilities,
     cipher: new DiskCipher({ sign: () => new Uint8Array(64) }),
-    environments: await Environments.open({ root, bytesMax, isOwner: (member) => member === NODE, capabilities, env, log: quiet }),
+    environments: await Environments.open({
+      root,
+      bytesMax,
+      isOwner: (member) => member === NODE,
+      capabilities,
+      env,
+      log: quiet,
+    }),
     fetchInput: async ({ inputs, secrets }, name) =>
       ReadableStream.from([uploaded.get((name === SECRETS_INPUT ? secrets : inputs[0])!.sha256)!]),
   })

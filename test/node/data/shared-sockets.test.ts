@@ -23,7 +23,12 @@ async function serve(signedUid = uid) {
   const server = createServer((_, response) => response.end(JSON.stringify(hello))).listen(path)
   onTestFinished(() => void server.close())
   await once(server, 'listening')
-  const choose = () => chooseSharedDaemon({ host: { env } } as unknown as Session, { ticket: undefined, via: String(uid), chosen: undefined })
+  const choose = () =>
+    chooseSharedDaemon({ host: { env } } as unknown as Session, {
+      ticket: undefined,
+      via: String(uid),
+      chosen: undefined,
+    })
   return { env, directory, path, hello, choose }
 }
 
@@ -42,7 +47,8 @@ test("a socket that repeats the greeting of another account's daemon is not chos
 
 test('a guest sends nothing to a socket that another account owns or could have replaced', async () => {
   const { env, directory, hello } = await serve()
-  const fetchOf = (owner: number) => anonymousFetch({ ...hello, uid: owner, account: 'alice' }, { env, signal: new AbortController().signal })
+  const fetchOf = (owner: number) =>
+    anonymousFetch({ ...hello, uid: owner, account: 'alice' }, { env, signal: new AbortController().signal })
   await expect(fetchOf(uid + 1)('/')).rejects.toMatchObject({ code: 'DAEMON_UNREACHABLE' })
   const fetch = fetchOf(uid)
   expect(await (await fetch('/')).json()).toEqual(hello)

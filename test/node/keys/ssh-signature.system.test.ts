@@ -16,30 +16,41 @@ function createKey(...args: string[]): { file: string; fingerprint: string; env:
 }
 
 describe.skipIf(spawnSync('ssh-keygen', ['-?']).error)('an SSH key', () => {
-  test.each(['ed25519 256', 'rsa 2048', 'ecdsa 256', 'ecdsa 384', 'ecdsa 521'])('of type %s signs exactly one value', async (kind) => {
-    const [type, bits] = kind.split(' ')
-    const { file, fingerprint, env } = createKey('-t', type!, '-b', bits!)
-    const signature = Buffer.from((await openSshKey(`${file}.pub`, env).sign('context', 1)).proof, 'base64url')
-    const { verify } = withSshKeys(createCrypto(generateKey()))
-    expect(verify(fingerprint, 'context', 1, signature)).toBe(true)
-    expect(verify(fingerprint, 'context', 2, signature)).toBe(false)
-    expect(verify('SHA256:other', 'context', 1, signature)).toBe(false)
-    for (const length of signature.keys()) expect(verify(fingerprint, 'context', 1, signature.subarray(0, length))).toBe(false)
-  })
+  test.each(['ed25519 256', 'rsa 2048', 'ecdsa 256', 'ecdsa 384', 'ecdsa 521'])(
+    'of type %s signs exactly one value',
+    async (kind) => {
+      const [type, bits] = kind.split(' ')
+      const { file, fingerprint, env } = createKey('-t', type!, '-b', bits!)
+      const signature = Buffer.from((await openSshKey(`${file}.pub`, env).sign('context', 1)).proof, 'base64url')
+      const { verify } = withSshKeys(createCrypto(generateKey()))
+      expect(verify(fingerprint, 'context', 1, signature)).toBe(true)
+      expect(verify(fingerprint, 'context', 2, signature)).toBe(false)
+      expect(verify('SHA256:other', 'context', 1, signature)).toBe(false)
+      for (const length of signature.keys())
+        expect(verify(fingerprint, 'context', 1, signature.subarray(0, length))).toBe(false)
+    },
+  )
 
   test('is refused if it is weak, or signed for another program', async () => {
     const weak = createKey('-t', 'rsa', '-b', '1024')
     await expect(openSshKey(weak.file, weak.env).sign('context', 1)).rejects.toMatchObject({ code: 'KEY_INVALID' })
     const { file, env } = createKey()
-    const armoured = execFileSync('ssh-keygen', ['-q', '-Y', 'sign', '-n', 'git', '-f', file], { env, input: 'x', encoding: 'utf8' })
-    expect(sshSignerOf(Buffer.from('x'), Buffer.from(armoured.replaceAll(/-----.*-----/g, ''), 'base64'))).toBeUndefined()
+    const armoured = execFileSync('ssh-keygen', ['-q', '-Y', 'sign', '-n', 'git', '-f', file], {
+      env,
+      input: 'x',
+      encoding: 'utf8',
+    })
+    expect(
+      sshSignerOf(Buffer.from('x'), Buffer.from(armoured.replaceAll(/-----.*-----/g, ''), 'base64')),
+    ).toBeUndefined()
   })
 
   test('can have a passphrase', async () => {
     const { file, fingerprint, env } = createKey('-N', 'correct horse', '-a', '1')
     const askpass = `${file}.askpass`
     writeFileSync(askpass, '#!/bin/sh\necho "$ANSWER"\n', { mode: 0o700 })
-    const sign = (ANSWER: string) => openSshKey(file, { ...env, ANSWER, SSH_ASKPASS: askpass, SSH_ASKPASS_REQUIRE: 'force' }).sign('context', 1)
+    const sign = (ANSWER: string) =>
+      openSshKey(file, { ...env, ANSWER, SSH_ASKPASS: askpass, SSH_ASKPASS_REQUIRE: 'force' }).sign('context', 1)
     expect((await sign('correct horse')).key).toBe(fingerprint)
     await expect(sign('wrong')).rejects.toThrow('incorrect passphrase')
   })
@@ -52,6 +63,7 @@ describe.skipIf(spawnSync('ssh-keygen', ['-?']).error)('an SSH key', () => {
     await once(agent.stdout, 'data')
     execFileSync('ssh-add', ['-q', file], { env })
     rmSync(file)
-    for (const given of [undefined, `${file}.pub`]) expect((await openSshKey(given, env).sign('context', 1)).key).toBe(fingerprint)
+    for (const given of [undefined, `${file}.pub`])
+      expect((await openSshKey(given, env).sign('context', 1)).key).toBe(fingerprint)
   })
 })

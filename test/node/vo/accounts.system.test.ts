@@ -29,7 +29,10 @@ describe.skipIf(NO_OWNERS)('one person on several machines, and several people o
   }
 
   function untilServed(owner: Owner, volume: string): Promise<void> {
-    return until(`${owner.name} reaches volume ${volume}`, async () => (await owner.ask(`/xfs/volumes/${volume}`).catch(() => ({}))).name === volume)
+    return until(
+      `${owner.name} reaches volume ${volume}`,
+      async () => (await owner.ask(`/xfs/volumes/${volume}`).catch(() => ({}))).name === volume,
+    )
   }
 
   /** Waits until every daemon knows of this many active sessions and credentials of a member. */

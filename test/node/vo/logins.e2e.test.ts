@@ -5,9 +5,16 @@ import { DaemonSessions } from '../../../node/daemon/accounts/index.ts'
 import type { SessionDependencies } from '../../../node/daemon/accounts/sessions.ts'
 import { createCrypto, signStatement } from '../../../node/keys/index.ts'
 import { guestSurface } from '../../../node/surface/index.ts'
-import { joinWithTicket, loadVo, loginTicketSigner, type Vo } from '../../../node/vo/index.ts'
+import { abandonVo, joinWithTicket, loadVo, loginTicketSigner, type Vo } from '../../../node/vo/index.ts'
 import type { Caller, SignedStatement } from '../../../overlay/contract/index.ts'
-import { CREDENTIAL_CONTEXT, credentialToSign, formatTicket, GUEST_ACTION, GUEST_HEADER, type Plain } from '../../../overlay/index.ts'
+import {
+  CREDENTIAL_CONTEXT,
+  credentialToSign,
+  formatTicket,
+  GUEST_ACTION,
+  GUEST_HEADER,
+  type Plain,
+} from '../../../overlay/index.ts'
 import { addressesOf, Clock, DAY_MS, grid, machine, MINUTE_MS, requestTo, type TestMachine } from './grid.ts'
 
 const code = (expected: string): unknown => expect.objectContaining({ code: expected })
@@ -18,7 +25,12 @@ const sync = (from: Vo, to: Vo): unknown => to.roster.merge(from.roster.entries.
 function sessionsAt(vo: Vo, { nodeKey, wallMs }: TestMachine, outdated: string[] = []): DaemonSessions {
   const runtime = { crypto: createCrypto(nodeKey), wallMs: wallMs() }
   const network = { self: nodeKey.id, runtime, addresses: () => [], connected: () => outdated }
-  return new DaemonSessions({ vo, network, link: { outdated: () => outdated }, discovery: new Map() } as unknown as SessionDependencies)
+  return new DaemonSessions({
+    vo,
+    network,
+    link: { outdated: () => outdated },
+    discovery: new Map(),
+  } as unknown as SessionDependencies)
 }
 
 /** Creates a grid whose founder, Ada, has also logged in on a laptop. */
@@ -27,14 +39,26 @@ async function withLaptop(clock = new Clock()) {
   const invite = async (outdated: string[] = []): Promise<string> => {
     const [secret, expiresAtMs] = [Uint8Array.from(randomBytes(16)), clock.wallMs + MINUTE_MS]
     const ticket = { witness: first.nodeKey.id, expiresAtMs }
-    const proven = await loginTicketSigner(secret)(CREDENTIAL_CONTEXT, credentialToSign(vo.fingerprint, { member: first.user.id, ticket }))
+    const proven = await loginTicketSigner(secret)(
+      CREDENTIAL_CONTEXT,
+      credentialToSign(vo.fingerprint, { member: first.user.id, ticket }),
+    )
     await sessionsAt(vo, first, outdated).addCredential(owner(vo), { name: 'ticket', ticket, ...proven })
-    return formatTicket({ name: 'lab', fingerprint: vo.fingerprint, secret, expiresAtMs, addresses: addressesOf(first), isLogin: true })
+    return formatTicket({
+      name: 'lab',
+      fingerprint: vo.fingerprint,
+      secret,
+      expiresAtMs,
+      addresses: addressesOf(first),
+      isLogin: true,
+    })
   }
-  const join = (at: TestMachine, ticket: string, request = requestTo(vo, at)): Promise<Vo> => joinWithTicket({ ...at, nodeName: 'laptop' }, { ticket, request })
+  const join = (at: TestMachine, ticket: string, request = requestTo(vo, at)): Promise<Vo> =>
+    joinWithTicket({ ...at, nodeName: 'laptop' }, { ticket, request })
   const [at, used] = [await machine(clock), await invite()]
   const laptop = await join(at, used)
-  const sign = (action: string, body: Plain = {}, wallMs = clock.wallMs): Promise<SignedStatement> => signStatement(laptop.user!, vo.fingerprint, { action, body }, { wallMs })
+  const sign = (action: string, body: Plain = {}, wallMs = clock.wallMs): Promise<SignedStatement> =>
+    signStatement(laptop.user!, vo.fingerprint, { action, body }, { wallMs })
   return { clock, vo, first, joined, at, laptop, used, invite, join, sign, sessions: sessionsAt(vo, first) }
 }
 
@@ -54,7 +78,8 @@ describe('a login ticket', () => {
   test('can be retried after a lost reply', async () => {
     const { clock, vo, invite, join } = await withLaptop()
     const [at, ticket] = [await machine(clock), await invite()]
-    const losing = (where: unknown, request: Plain) => requestTo(vo, at)(where, request).then(() => Promise.reject(new Error('lost')))
+    const losing = (where: unknown, request: Plain) =>
+      requestTo(vo, at)(where, request).then(() => Promise.reject(new Error('lost')))
     await expect(join(at, ticket, losing)).rejects.toThrow('lost')
     expect((await join(at, ticket)).member?.name).toBe('Ada')
   })
@@ -72,8 +97,14 @@ describe("a login's key", () => {
     await loadVo(await at.restarted())
     const signed = await sign('job.cancel')
     for (const signer of [bea, signed.login!])
-      expect(() => vo.trust.check({ ...signed, signer }, 'job.cancel', { fresh: true })).toThrow(code('CREDENTIAL_INVALID'))
-    expect(vo.trust.check(signed, 'job.cancel', { fresh: true })).toEqual({ id: first.user.id, name: 'Ada', login: signed.login })
+      expect(() => vo.trust.check({ ...signed, signer }, 'job.cancel', { fresh: true })).toThrow(
+        code('CREDENTIAL_INVALID'),
+      )
+    expect(vo.trust.check(signed, 'job.cancel', { fresh: true })).toEqual({
+      id: first.user.id,
+      name: 'Ada',
+      login: signed.login,
+    })
   })
 
   test('invites in the name of its member, until it is logged out', async () => {
@@ -92,7 +123,10 @@ describe("a login's key", () => {
     const { clock, vo, sign, sessions } = await withLaptop()
     const [job, read] = [await sign('job.submit'), await sign('job.read')]
     await sessions.logOut(owner(vo), { targets: ['laptop'] })
-    const check = (signed: SignedStatement, fresh = false) => () => vo.trust.check(signed, signed.statement.action, { fresh })
+    const check =
+      (signed: SignedStatement, fresh = false) =>
+      () =>
+        vo.trust.check(signed, signed.statement.action, { fresh })
     expect(check(job, true)).toThrow(code('CREDENTIAL_REVOKED'))
     expect(check(read)).toThrow(code('CREDENTIAL_REVOKED'))
     clock.wallMs += DAY_MS
@@ -100,10 +134,20 @@ describe("a login's key", () => {
     expect(check(await sign('job.submit'))).toThrow(code('CREDENTIAL_REVOKED'))
   })
 
+  test('gives way to a new membership once it has ended', async () => {
+    const { vo, first, at, join, sessions } = await withLaptop()
+    await sessions.logOut(owner(vo), { targets: ['laptop'] })
+    await abandonVo(at.data)
+    const { ticket } = await vo.issueTicket({ addresses: addressesOf(first) })
+    expect((await join(at, ticket)).member?.id).toBe(at.user.id)
+  })
+
   test('has admin rights from a grant until its logout, even if it rotates them', async () => {
     const { vo, first, at, laptop, sessions } = await withLaptop()
     await expect(laptop.admin.dissolve()).rejects.toThrow('your admin key is not on this machine')
-    await expect(sessionsAt(laptop, at).logOut(owner(laptop), { targets: [first.user.id] })).rejects.toEqual(code('DENIED'))
+    await expect(sessionsAt(laptop, at).logOut(owner(laptop), { targets: [first.user.id] })).rejects.toEqual(
+      code('DENIED'),
+    )
     await sessions.grantAdmin(owner(vo), 'laptop')
     sync(vo, laptop)
     await laptop.admin.rotate()
@@ -118,7 +162,12 @@ describe("a login's key", () => {
     await laptop.admin.recover(vo.admin.startBackup(), 'Ada')
     await sessionsAt(laptop, at).logOut(owner(laptop), { targets: [first.user.id], isStolen: true })
     sync(laptop, vo)
-    expect([vo.member, vo.admin.canSign, laptop.member?.name, laptop.admin.canSign]).toEqual([undefined, false, 'Ada', true])
+    expect([vo.member, vo.admin.canSign, laptop.member?.name, laptop.admin.canSign]).toEqual([
+      undefined,
+      false,
+      'Ada',
+      true,
+    ])
     const { view } = laptop.roster
     expect([first, at].map(({ nodeKey }) => view.standingOf('node', nodeKey.id))).toEqual(['revoked', 'active'])
     expect(view.trustsAuthority).toBe(false)
@@ -130,7 +179,9 @@ test('a logout is refused if it would end the last admin key or the last session
   await expect(sessions.logOut(owner(vo), { targets: [] })).rejects.toThrow('last admin')
   await joined()
   const [only] = sessions.list(owner(vo), 'Bea').sessions
-  await expect(sessions.logOut(owner(vo), { targets: [only!.id], member: 'Bea' })).rejects.toThrow('could never log in again')
+  await expect(sessions.logOut(owner(vo), { targets: [only!.id], member: 'Bea' })).rejects.toThrow(
+    'could never log in again',
+  )
 })
 
 test('the shared socket serves only a recent header that a logged-in member signed for this node', async () => {
@@ -146,7 +197,9 @@ test('the shared socket serves only a recent header that a logged-in member sign
   expect(await ask(good)).toMatchObject({ via: 'guest', member: { name: 'Ada' } })
   for (const bad of [undefined, await sign('fs.use', { node }), await sign(GUEST_ACTION, { node: at.nodeKey.id })])
     expect((await ask(bad)).error.code).toBe('DENIED')
-  expect((await ask(await sign(GUEST_ACTION, { node }, clock.wallMs - 6 * MINUTE_MS))).error.code).toBe('STATEMENT_STALE')
+  expect((await ask(await sign(GUEST_ACTION, { node }, clock.wallMs - 6 * MINUTE_MS))).error.code).toBe(
+    'STATEMENT_STALE',
+  )
   await sessions.logOut(owner(vo), { targets: ['laptop'] })
   expect((await ask(good)).error.code).toBe('CREDENTIAL_REVOKED')
 })

@@ -1,13 +1,39 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { CLAIM_CONTEXT, claimToSign, CREDENTIAL_CONTEXT, credentialToSign, FOUNDER, isSession, LOGIN_CONTEXT, logoutOf, permitToSign, possession, POSSESSION_CONTEXT, revocationOf, Roster, seededRng, sessionState, toBase64url } from '../../../overlay/index.ts'
+import {
+  CLAIM_CONTEXT,
+  claimToSign,
+  CREDENTIAL_CONTEXT,
+  credentialToSign,
+  FOUNDER,
+  isSession,
+  LOGIN_CONTEXT,
+  logoutOf,
+  permitToSign,
+  possession,
+  POSSESSION_CONTEXT,
+  revocationOf,
+  Roster,
+  seededRng,
+  sessionState,
+  toBase64url,
+} from '../../../overlay/index.ts'
 import type { ActOf, Plain, RosterSigner, RosterStatement } from '../../../overlay/index.ts'
 import { SimulatedCrypto } from '../../../sim/engine/crypto.ts'
 import { drawPeerId } from '../../../sim/engine/peer-ids.ts'
 
 const rng = seededRng(1)
 const key = (): string => drawPeerId(rng)
-const [authority, admin, member, laptop, phone, thief, witness, credential] = [key(), key(), key(), key(), key(), key(), key(), key()]
+const [authority, admin, member, laptop, phone, thief, witness, credential] = [
+  key(),
+  key(),
+  key(),
+  key(),
+  key(),
+  key(),
+  key(),
+  key(),
+]
 const fingerprint = 'f'.repeat(64)
 const as = (id: string, appointment?: string): RosterSigner => ({ id, appointment, crypto: new SimulatedCrypto(id, 1) })
 const sign = (id: string, context: string, value: Plain): string => toBase64url(as(id).crypto.sign(context, value))
@@ -15,12 +41,21 @@ const empty = (): Roster => new Roster({ authority, fingerprint, crypto: new Sim
 const all = ({ entries }: Roster): RosterStatement[] => entries.map(({ statement }) => statement)
 
 function active({ view }: Roster, of = member, wallMs = 1): string[] {
-  return view.keyHoldersOf(of).filter((one) => isSession(one) && sessionState(one, wallMs) === 'active').map(({ id }) => id)
+  return view
+    .keyHoldersOf(of)
+    .filter((one) => isSession(one) && sessionState(one, wallMs) === 'active')
+    .map(({ id }) => id)
 }
 
 function credentialOf(of: string): ActOf<'credential'> {
   const terms = { member: of, ticket: { witness, expiresAtMs: 1_000 } }
-  return { type: 'credential', key: credential, name: 'ticket', ...terms, proof: sign(credential, CREDENTIAL_CONTEXT, credentialToSign(fingerprint, terms)) }
+  return {
+    type: 'credential',
+    key: credential,
+    name: 'ticket',
+    ...terms,
+    proof: sign(credential, CREDENTIAL_CONTEXT, credentialToSign(fingerprint, terms)),
+  }
 }
 
 /** Each key is also the id of its machine. */
@@ -31,7 +66,12 @@ function loginOf(id: string, under: string, at = witness, expiry: { expiresAtMs?
   return { type: 'login', ...claim, keyProof, nodeProof: keyProof, under }
 }
 
-function logIn(roster: Roster, from: string, id: string, { of = member, ...expiry }: { of?: string; expiresAtMs?: number } = {}): Roster {
+function logIn(
+  roster: Roster,
+  from: string,
+  id: string,
+  { of = member, ...expiry }: { of?: string; expiresAtMs?: number } = {},
+): Roster {
   roster.append(loginOf(id, roster.append(credentialOf(of), as(from), 1), witness, expiry), as(witness), 1)
   return roster
 }
@@ -67,7 +107,8 @@ describe('a login', () => {
   test("is refused without each signature, or from another witness than the ticket's", () => {
     const roster = grid()
     const under = roster.append(credentialOf(member), as(member), 1)
-    const isForged = (act: ActOf<'login' | 'credential'>, by: string): boolean => roster.merge([roster.sign(act, as(by), 1)]).isForged
+    const isForged = (act: ActOf<'login' | 'credential'>, by: string): boolean =>
+      roster.merge([roster.sign(act, as(by), 1)]).isForged
     for (const field of ['proof', 'keyProof', 'nodeProof'] as const)
       expect(isForged({ ...loginOf(thief, under), [field]: loginOf(phone, under)[field] }, witness), field).toBe(true)
     expect(isForged(loginOf(thief, under, thief), thief)).toBe(true)
@@ -120,7 +161,10 @@ describe('a logout', () => {
   })
 
   const keys = [member, laptop, phone, thief, key()]
-  const steps = (signers: string[]) => fc.array(fc.record({ isLogin: fc.boolean(), by: fc.constantFrom(...signers), target: fc.constantFrom(...keys) }), { maxLength: 5 })
+  const steps = (signers: string[]) =>
+    fc.array(fc.record({ isLogin: fc.boolean(), by: fc.constantFrom(...signers), target: fc.constantFrom(...keys) }), {
+      maxLength: 5,
+    })
   function play(moves: readonly { isLogin: boolean; by: string; target: string }[]): RosterStatement[] {
     const roster = grid()
     for (const { isLogin, by, target } of moves) {
@@ -137,7 +181,10 @@ describe('a logout', () => {
       const statements = sides.flatMap(play)
       return fc.tuple(fc.constant(statements), fc.shuffledSubarray(statements, { minLength: statements.length }))
     })
-    fc.assert(fc.property(histories, ([one, other]) => void expect(outcome(merged(other))).toEqual(outcome(merged(one)))), { numRuns: 50 })
+    fc.assert(
+      fc.property(histories, ([one, other]) => void expect(outcome(merged(other))).toEqual(outcome(merged(one)))),
+      { numRuns: 50 },
+    )
   })
 
   test('by a senior voids all that the stolen key signs on the other side of a partition', () => {

@@ -309,7 +309,9 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   ): void {
     const { requireSession } = this.#state.host
     if (key !== member && id !== undefined && this.#state.host.hasOutdatedReplica?.(id))
-      throw new RoostError('CONFLICT', 'a catalog replica runs an older roost, which cannot verify a login', { hint: 'upgrade roost on the nodes that `roost doctor` lists' })
+      throw new RoostError('CONFLICT', 'a catalog replica runs an older roost, which cannot verify a login', {
+        hint: 'upgrade roost on the nodes that `roost doctor` lists',
+      })
     if (requireSession) requireSession(member, key, stored)
     else if (key !== member) throw new RoostError('DENIED', 'this node cannot verify logins')
   }
