@@ -61,7 +61,7 @@ export class Tunnels {
    * `APPLICATION_NOT_FOUND`, `PORT_TAKEN`, `BUSY`, or `ID_AMBIGUOUS` if no owner is given and several publish the name.
    */
   async open(name: string, options: Parameters<OpenTunnel>[1]): Promise<{ readonly port: number }> {
-    this.#parts.policy?.requireForward(name)
+    this.#parts.policy?.requireForward(name, options.guest)
     if (this.#listeners.size >= LISTENERS_COUNT_MAX)
       throw new RoostError('BUSY', `the limit of ${LISTENERS_COUNT_MAX} forwarded ports has been reached`)
     const listener = new Listener(this.#parts, name, options)
@@ -90,6 +90,7 @@ export class Tunnels {
 class Listener {
   readonly #parts: TunnelParts
   readonly #name: string
+  readonly #guest: string | undefined
   /**
    * The owner of the target application. It is fixed when the port opens, so that another owner who publishes the same
    * name later receives no connections.
@@ -103,9 +104,10 @@ class Listener {
   readonly #avoided = new Map<string, number>()
   #resolved: { readonly atMs: number; readonly records: Promise<readonly SignedApplicationRecord[]> } | undefined
 
-  constructor(parts: TunnelParts, name: string, { owner, onEvent }: Parameters<OpenTunnel>[1]) {
+  constructor(parts: TunnelParts, name: string, { owner, guest, onEvent }: Parameters<OpenTunnel>[1]) {
     this.#parts = parts
     this.#name = name
+    this.#guest = guest
     this.#owner = owner
     this.#onEvent = onEvent
     this.#server = createServer({ allowHalfOpen: true, pauseOnConnect: true, noDelay: true }, (socket) =>
@@ -180,6 +182,7 @@ class Listener {
 
   async #open({ publisher, request }: TunnelTarget, signal: AbortSignal): Promise<Duplex> {
     const { network, published } = this.#parts
+    if (this.#guest !== undefined) await this.#parts.policy?.requireGuestConnect(this.#guest, this.#name, publisher)
     if (publisher === network.self)
       return await connectToEndpoint(publisher, request, { ...this.#parts, published: published() })
     return await network.openTunnel(publisher, request as unknown as Plain, signal)

@@ -27,7 +27,7 @@ export class ApplicationPolicy {
     return {
       ...directory,
       publish: async (publication) => {
-        const member = caller.job?.owner ?? publication.statement?.signer ?? caller.member?.id
+        const member = caller.job?.owner ?? caller.member?.id ?? publication.statement?.signer
         await this.#require(
           member === undefined ? this.#usersOf(this.#self) : [member],
           'app.publish',
@@ -49,9 +49,9 @@ export class ApplicationPolicy {
     return this.#grid.denial(requestOf(member, 'app.publish', name), this.#decisions.profileOf({ id })) === undefined
   }
 
-  /** Throws `DENIED` if this node may not connect to an application, wherever it is published. */
-  requireForward(name: string): void {
-    for (const member of this.#usersOf(this.#self)) {
+  /** Throws `DENIED` if this node or its guest may not connect to an application, wherever it is published. */
+  requireForward(name: string, guest?: PeerId): void {
+    for (const member of this.#usersOf(this.#self).concat(guest ?? [])) {
       const denial = this.#grid.denial(requestOf(member, 'app.connect', name))
       if (denial !== undefined) throw policyDenied(denial)
     }
@@ -60,6 +60,15 @@ export class ApplicationPolicy {
   /** Rejects with `DENIED` unless a peer may connect to an application on this node. */
   requireConnect(peer: PeerId, name: string): Promise<void> {
     return this.#require(this.#usersOf(peer), 'app.connect', name)
+  }
+
+  /** Checks a connection by another Unix user of this machine. The publisher cannot, since it sees only the node. */
+  async requireGuestConnect(guest: PeerId, name: string, publisher: PeerId): Promise<void> {
+    const request = requestOf(guest, 'app.connect', name)
+    const node = this.#decisions.profileOf({ id: publisher })
+    const denial =
+      this.#grid.denial(request, node) ?? (await this.#decisions.askNode(request, { ...node, id: publisher }))
+    if (denial !== undefined) throw policyDenied(denial)
   }
 
   /** Returns the principals that a node acts as: its owners or, if it has none, itself. */

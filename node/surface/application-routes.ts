@@ -149,7 +149,9 @@ export function applicationRoutes(applications: ApplicationSurface) {
       if (context.env.caller.via === 'guest' && port > 0 && port < UNPRIVILEGED_PORT_MIN)
         throw new RoostError('DENIED', `a guest cannot listen on a port below ${UNPRIVILEGED_PORT_MIN}`)
       const ownerFilter = owner === undefined ? {} : { owner }
-      const lines = await tunnelLines(applications.openTunnel, name, { port, ...ownerFilter, signal })
+      const { via, member } = context.env.caller
+      const guest = via === 'guest' && member ? { guest: member.id } : {}
+      const lines = await tunnelLines(applications.openTunnel, name, { port, ...ownerFilter, ...guest, signal })
       return context.body(lines, 200, { 'content-type': JSON_LINES }) as never
     })
 }

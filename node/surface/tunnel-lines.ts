@@ -12,6 +12,8 @@ export type OpenTunnel = (
   options: {
     readonly port: number
     readonly owner?: string
+    /** The member who asks, if that is another Unix user than the daemon's. */
+    readonly guest?: string
     readonly signal: AbortSignal
     readonly onEvent: (event: TunnelEvent) => void
   },
@@ -27,7 +29,7 @@ const UNREAD_LINES_COUNT_MAX = 1_000
 export async function tunnelLines(
   open: OpenTunnel,
   name: string,
-  { port, owner, signal }: { readonly port: number; readonly owner?: string; readonly signal: AbortSignal },
+  { signal, ...options }: Omit<Parameters<OpenTunnel>[1], 'onEvent'>,
 ): Promise<ReadableStream<Uint8Array>> {
   const gone = new AbortController()
   const encoder = new TextEncoder()
@@ -37,7 +39,7 @@ export async function tunnelLines(
     sink.enqueue(encoder.encode(`${JSON.stringify(line)}\n`))
   }
   const end = AbortSignal.any([gone.signal, signal])
-  const opened = await open(name, { port, ...(owner !== undefined && { owner }), signal: end, onEvent: write })
+  const opened = await open(name, { ...options, signal: end, onEvent: write })
   return new ReadableStream<Uint8Array>({
     start(controller) {
       sink = controller
