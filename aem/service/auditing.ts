@@ -8,7 +8,7 @@ import {
 } from '../protocol/index.ts'
 
 /** The parts of signed bodies that are recorded. Commands, variables and file names are private to a job's owner. */
-const RECORDED_FIELDS = ['signal', 'service', 'count', 'change', 'nodes', 'cores', 'priority']
+const RECORDED_FIELDS = ['name', 'signal', 'service', 'count', 'change', 'nodes', 'cores', 'priority']
 
 /** Makes each verified signature name the member in the audit record of its HTTP request. */
 export function auditedCheck(check: CheckStatement, audit: Audit | undefined): CheckStatement {

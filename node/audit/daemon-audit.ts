@@ -82,8 +82,8 @@ export class DaemonAudit implements Audit, AuditSurface {
 
   readonly describe: Audit['describe'] = (signed, details) => currentRequest()?.describe(signed, details)
 
-  /** Records a peer's failed attempt to join or connect. */
-  refused(action: 'vo.join' | 'node.connect', peer: PeerId, thrown: unknown): void {
+  /** Records a refused attempt to join, log in or connect. */
+  refused(action: string, peer: PeerId, thrown: unknown): void {
     const { code } = asRoostError(thrown)
     if (action === 'node.connect') {
       if (code !== 'CREDENTIAL_REVOKED' || this.#turnedAway.has(peer) || !this.#parts.vo.roster.view.nodes.has(peer))
@@ -178,11 +178,16 @@ export class DaemonAudit implements Audit, AuditSurface {
   #resolveNode(text: string): PeerId {
     const { vo, nodes } = this.#parts
     const ids = new Set([...vo.roster.view.nodes.keys(), ...nodes.list().map(({ id }) => id)])
-    return resolveName(
-      text,
-      Array.from(ids, (id) => this.#named(id)),
-      'node',
-    ).id
+    try {
+      return resolveName(
+        text,
+        Array.from(ids, (id) => this.#named(id)),
+        'node',
+      ).id
+    } catch (thrown) {
+      const { code, message } = asRoostError(thrown)
+      throw code === 'MEMBER_NOT_FOUND' ? new RoostError('NODE_NOT_FOUND', message) : thrown
+    }
   }
 
   #named(id: PeerId): Member {

@@ -1,4 +1,4 @@
-import { closeSync, mkdirSync, openSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { closeSync, mkdirSync, openSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { appendFile, mkdir, open, readdir, readFile, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { CHAIN_NAME, type AuditDisk, type AuditSegment } from '../../overlay/index.ts'
@@ -46,7 +46,7 @@ export class AuditFiles implements AuditDisk {
   }
 }
 
-/** A file that exists, and stays open, only while records wait for their batch. */
+/** A file that stays open only while records wait for their batch. */
 class Journal {
   readonly #directory: string
   readonly #path: string
@@ -73,7 +73,7 @@ class Journal {
   replace(text: string): void {
     if (this.#descriptor !== undefined) closeSync(this.#descriptor)
     this.#descriptor = undefined
-    if (text === '') return rmSync(this.#path, { force: true })
+    if (text === '') return writeFileSync(this.#path, '', { mode: 0o600 })
     writeFileSync(`${this.#path}.new`, text, { mode: 0o600 })
     renameSync(`${this.#path}.new`, this.#path)
   }

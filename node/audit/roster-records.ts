@@ -7,6 +7,7 @@ const ACTIONS: ReadonlyMap<string, string> = new Map([
   ['ticket', 'vo.invite'],
   ['cancel', 'vo.ticket.cancel'],
   ['admit', 'vo.join'],
+  ['ledger', 'vo.quota.ledger'],
   ['appoint', 'vo.role'],
 ])
 

@@ -8,6 +8,8 @@ const FILE_BYTES_MAX = 1024 * 1024
 
 /** Commands whose arguments can be a ticket. They are not stored anywhere. */
 const SECRET = /^(join|up|vo login)( |$)/
+/** Matches a ticket, or a URL with a password, in any other command. */
+const CREDENTIAL = /roost\d-[\w-]{60}|:\/\/[^/\s:]*:[^/\s]*@/
 /** Commands that take no program, variable or credential. Only their arguments go into the grid's audit log. */
 const PUBLIC = new RegExp(
   `^(${[
@@ -41,7 +43,8 @@ export function noteInvocation(stateDir: string, args: readonly string[]): strin
   const id = Math.floor((1 + Math.random()) * 2 ** 32)
     .toString(16)
     .slice(1)
-  if (SECRET.test(args.join(' '))) return id
+  const line = args.join(' ')
+  if (SECRET.test(line) || CREDENTIAL.test(line)) return id
   const file = join(stateDir, FILE)
   try {
     const size = statSync(file, { throwIfNoEntry: false })?.size

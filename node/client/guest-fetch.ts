@@ -25,9 +25,9 @@ import {
   userIn,
   type User,
 } from '../keys/index.ts'
-import { socketFetch } from './socket-fetch.ts'
+import { socketFetch, type SocketFetchOptions } from './socket-fetch.ts'
 
-export interface GuestOptions {
+export interface GuestOptions extends Pick<SocketFetchOptions, 'headersFor'> {
   readonly userDir: string
   readonly env: Readonly<Record<string, string | undefined>>
   readonly signal: AbortSignal
@@ -50,7 +50,7 @@ export function guestFetch(daemon: ChosenDaemon, options: GuestOptions): Fetch {
 /** Returns a `fetch` for a shared daemon. Each request first checks that the socket still belongs to the chosen account. */
 export function anonymousFetch(
   { uid, account, node }: ChosenDaemon,
-  { env, signal }: Omit<GuestOptions, 'userDir'>,
+  { env, ...options }: Omit<GuestOptions, 'userDir'>,
 ): Fetch {
   const hint = `ask ${account} to run \`roost up\` and \`roost node guests on\`; to stop using that daemon, run \`roost leave\``
   let socket: SharedSocket | undefined
@@ -61,7 +61,7 @@ export function anonymousFetch(
       throw new RoostError('DAEMON_UNREACHABLE', `the daemon of ${account} is not running, or is no longer shared`, {
         hint,
       })
-    return socketFetch(socket.path, { signal, unreachableHint: hint })(input, init)
+    return socketFetch(socket.path, { ...options, unreachableHint: hint })(input, init)
   }
 }
 

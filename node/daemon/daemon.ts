@@ -199,7 +199,7 @@ async function start(
   const intake = new Intake()
   let listeners: ApiListeners | undefined
   const enrolment = new Enrolment({ vo, nodeKey, network, discovery })
-  const guests = new SharedListener({ data, vo, runtime, nodeName: options.name, enrolment, intake, log })
+  const guests = new SharedListener({ audit, data, vo, runtime, nodeName: options.name, enrolment, intake, log })
   const sessions = new DaemonSessions({ vo, link, network, discovery, enrolment, guests })
   const core = new DaemonCore({
     quotas: quota.admin,

@@ -5,7 +5,7 @@ import { parseLabel } from '../config/index.ts'
 import type { DataDirectory } from '../data/index.ts'
 import { openUser, rawPrivateKey, type Key } from '../keys/index.ts'
 import { createNetwork, type Admission, type Network } from '../net/index.ts'
-import { createVo, joinWithTicket, loadVo, type Vo, type VoDependencies } from '../vo/index.ts'
+import { createVo, isLoginRequest, joinWithTicket, loadVo, type Vo, type VoDependencies } from '../vo/index.ts'
 import type { DaemonOptions } from './options.ts'
 import { RosterLink } from './roster-link.ts'
 import { AddressBook } from './address-book.ts'
@@ -35,7 +35,7 @@ export async function enterGrid(
     runtime: Runtime
     log: Log
     peerName: (peer: PeerId) => string
-    onRefused: (action: 'vo.join' | 'node.connect', peer: PeerId, error: unknown) => void
+    onRefused: (action: string, peer: PeerId, error: unknown) => void
   },
 ): Promise<JoinedGrid> {
   const { data, nodeKey, runtime, log, peerName } = parts
@@ -53,7 +53,7 @@ export async function enterGrid(
     return vo
   }
   const refuse =
-    (action: 'vo.join' | 'node.connect', peer: PeerId) =>
+    (action: string, peer: PeerId) =>
     (error: unknown): never => {
       parts.onRefused(action, peer, error)
       throw error
@@ -66,7 +66,10 @@ export async function enterGrid(
     },
     catchUp: (peer, pull) => entered().admission.catchUp(peer, pull),
     answerPull: (peer, request) => entered().admission.answerPull(peer, request),
-    join: (peer, request) => entered().admission.join(peer, request).catch(refuse('vo.join', peer)),
+    join: (peer, request) =>
+      entered()
+        .admission.join(peer, request)
+        .catch(refuse(isLoginRequest(request) ? 'vo.login' : 'vo.join', peer)),
   }
   const listenOn = (port: number): Promise<Network> =>
     createNetwork(

@@ -107,7 +107,7 @@ export class AuditedRequest {
       object: object
         ? valueText(values[object])
         : OBJECT_PARAMETERS.flatMap((name) => parameters[name] ?? []).join(':/'),
-      detail: fieldsText(values, [...fields, 'job']),
+      detail: fieldsText(values, [...(fields === 'all' ? Object.keys(body ?? {}) : fields), 'job']),
       ...this.#details,
       ...source,
       result,

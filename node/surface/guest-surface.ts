@@ -27,6 +27,8 @@ export interface GuestDependencies {
   readonly hello: SharedDaemonHello
   /** Passes a guest's join or login on to the node that handles it. */
   readonly enrol: (request: unknown) => Promise<Plain>
+  /** Is told of each failure before a request reaches the API. */
+  readonly onRefused?: (error: unknown) => void
   readonly log: Log
 }
 
@@ -36,6 +38,10 @@ export interface GuestDependencies {
  */
 export function guestSurface(surface: Surface, dependencies: GuestDependencies): Surface {
   const { hello, enrol, log } = dependencies
+  const refuse = (error: unknown): Response => {
+    dependencies.onRefused?.(error)
+    return errorResponse(error, log)
+  }
   const tooLarge = new RoostError(
     'MESSAGE_TOO_LARGE',
     `the request body exceeds the limit of ${ANONYMOUS_BYTES_MAX} bytes`,
@@ -53,14 +59,14 @@ export function guestSurface(surface: Surface, dependencies: GuestDependencies):
         log,
       ),
     )
-    .onError((error) => errorResponse(error, log))
+    .onError(refuse)
   return async (request, _caller, chunks) => {
     const header = request.headers.get(GUEST_HEADER)
     if (header === null) return anonymous.fetch(request)
     try {
       return await surface(request, { via: 'guest', member: memberIn(header, dependencies) }, chunks)
     } catch (error) {
-      return errorResponse(error, log)
+      return refuse(error)
     }
   }
 }

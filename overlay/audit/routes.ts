@@ -10,8 +10,8 @@ export interface RouteAudit {
   readonly when?: 'always' | 'refused' | 'command'
   /** The path parameter or JSON field that names the object. Default: the parameters `volume`, `path`, `id` and so on. */
   readonly object?: string
-  /** The JSON fields to record. No other part of a body is. */
-  readonly fields?: readonly string[]
+  /** The JSON fields to record. No other part of a body is. Use `all` only if it can never hold a secret. */
+  readonly fields?: readonly string[] | 'all'
 }
 
 /**

@@ -6,6 +6,7 @@ const STEP: RouteAudit = { when: 'refused' }
 /** The job routes that do not appear in the audit log under their signed action. */
 export const JOB_AUDIT: AuditTable = {
   'DELETE /avoided/{node}': { action: 'node.forgive' },
+  'POST /isolation': { action: 'node.isolation', fields: 'all' },
   'POST /size': { action: 'job.resize' },
   'POST /why': STEP,
   'POST /folders/missing': STEP,

@@ -39,8 +39,8 @@ export async function history(session: Session, words: readonly string[], flags:
 export async function repeat(session: Session, [id = '']: readonly string[], flags: Flags): Promise<void> {
   const { output } = session
   const action = await findAction(session, id)
-  const needsConsent = action.directory === undefined && !flags['yes']
   const { args, directory } = repetitionOf(action)
+  const needsConsent = directory === undefined && !flags['yes']
   if (flags['dryRun']) {
     output.document({ args, directory })
     return output.line(commandText(args))
@@ -133,13 +133,12 @@ export function repetitionOf(past: PastAction): { args: readonly string[]; direc
   const isJob = /^\w[\w.[\]-]*$/.test(job)
   const isTyped = args !== undefined && directory !== undefined
   // The grid has the job even if its directory is gone, or it was read from standard input.
-  const needsGrid =
-    !isTyped || !existsSync(directory) || (args[0] === 'submit' && args.includes('-')) || args[0] === 'rerun'
+  const needsGrid = !isTyped || !existsSync(directory) || (args[0] === 'submit' && args.includes('-'))
   if (action === 'job.submit' && isJob && needsGrid)
     return { args: ['rerun', job, ...(args?.[0] === 'submit' ? ['--detach'] : [])] }
   if (args && (isTyped || isPublic(args))) {
     // `@last` may mean another job by now.
-    const namesJob = isJob && action !== 'job.submit'
+    const namesJob = isJob && (action !== 'job.submit' || args[0] === 'rerun')
     return { args: args.map((arg) => (arg === '@last' && namesJob ? job : arg)), directory }
   }
   throw new RoostError(

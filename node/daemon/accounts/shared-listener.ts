@@ -4,6 +4,7 @@ import type { Server } from 'node:http'
 import { join } from 'node:path'
 import type { Log } from '../../../overlay/contract/index.ts'
 import { HELLO_CONTEXT, Mutex, RoostError, toBase64url, type Runtime } from '../../../overlay/index.ts'
+import type { DaemonAudit } from '../../audit/index.ts'
 import { ownSharedDirectory, sharedSocketName, writeFileAtomic, type DataDirectory } from '../../data/index.ts'
 import {
   closeServer,
@@ -25,6 +26,7 @@ const CONNECTIONS_COUNT_MAX = 1_024
 interface Dependencies {
   readonly data: DataDirectory
   readonly vo: Vo
+  readonly audit: Pick<DaemonAudit, 'refused'>
   readonly runtime: Pick<Runtime, 'self' | 'crypto'>
   readonly nodeName: string
   readonly enrolment: Enrolment
@@ -87,6 +89,7 @@ export class SharedListener {
       self,
       trust: vo.trust,
       hello,
+      onRefused: (error) => this.#parts.audit.refused('vo.login.guest', self, error),
       enrol: (request) => enrolment.forGuest(request),
       log,
     })

@@ -25,6 +25,8 @@ const ACTIONS: Readonly<Partial<Record<CatalogCommand['type'], string | null>>> 
   trimmed: null,
   rebalanced: null,
   tidy: null,
+  // The roster records the handover.
+  'set-heir': null,
 }
 
 const DETAILS = ['name', 'owner', 'group', 'sizeBytes', 'copiesCount', 'quotaBytes', 'forMs']
