@@ -8,7 +8,7 @@ import { startClientDiscovery, type ClientDiscovery } from '../gateway/index.ts'
 import type { DaemonOptions } from './options.ts'
 
 interface DiscoveryParts {
-  readonly options: Pick<DaemonOptions, 'name' | 'isClient' | 'plugins'>
+  readonly options: Pick<DaemonOptions, 'name' | 'isClient' | 'plugins' | 'ticket'>
   readonly contacts: JoinedGrid['contacts']
   readonly self: SelfDescription
   readonly stateStore: NodeStateStore
@@ -27,7 +27,7 @@ export async function startDiscovery(
   const plugins = ['aem', 'xfs'].filter((name) => name in options.plugins)
   const started = startClientDiscovery(
     { network, vo, store: (kept) => void stateStore.saveDiscovery(kept) },
-    { name: options.name, seeds, plugins, kept: await stateStore.discovery() },
+    { name: options.name, seeds, plugins, kept: options.ticket === undefined ? await stateStore.discovery() : undefined },
   )
   return { ...started, client: started.discovery }
 }

@@ -12,6 +12,7 @@ import {
 } from '../../config/index.ts'
 import type { Flags } from '../action.ts'
 import type { Session } from '../session.ts'
+import { get } from '../request.ts'
 
 /** How many ports after the first context's are tried for a new one. */
 const PORTS_COUNT_MAX = 1_000
@@ -48,6 +49,7 @@ export async function inContextFor(
     })
   if (selected && (named || joined || !gridIn((await session.settings()).dataDir))) return enter(session)
 
+  await warnOfUnisolatedJobs(session)
   const context = await addContext(session, named, grid, flags)
   try {
     await enter(session.inContext(context.name))
@@ -63,6 +65,18 @@ async function contextInGrid(session: Session, { fingerprint }: Grid): Promise<s
   for (const { name } of fingerprint ? readContexts(session.host.env).contexts : [])
     if (gridIn((await session.inContext(name).settings()).dataDir)?.fingerprint === fingerprint) return name
   return undefined
+}
+
+/** Warns if a running daemon lets its grid's jobs read this user's files, which will include the new grid's keys. */
+async function warnOfUnisolatedJobs(session: Session): Promise<void> {
+  for (const { name } of readContexts(session.host.env).contexts) {
+    const report = await get<{ state: string }>(session.inContext(name), '/aem/isolation').catch(() => undefined)
+    if (report?.state === 'off' || report?.state === 'legacy')
+      session.output.progress(
+        `warning: jobs in context ${name} are not isolated, so they can read this grid's keys too; run \`roost --context ${name} node isolation on\``,
+        'warning',
+      )
+  }
 }
 
 async function addContext(session: Session, named: string | undefined, grid: Grid, flags: Flags): Promise<Context> {

@@ -20,7 +20,7 @@ export async function status(session: Session): Promise<void> {
   output.line(`reach    ${report.reach}${report.reach === 'cut-off' ? '; run `roost net check` for advice' : ''}`)
   if (report.isClient) output.line(`gateway  ${report.gateway ?? 'none: this client is offline'}`)
   else printAddresses(output, report.addresses, 9)
-  printMaintenance(session, report.maintenance, report.pause)
+  if (!report.isClient) printMaintenance(session, report.maintenance, report.pause)
   output.line(
     `daemon   ${report.version}, process ${report.pid}, up for ${formatDuration(Date.now() - report.startedAtMs)}`,
   )
