@@ -27,7 +27,12 @@ export async function startDiscovery(
   const plugins = ['aem', 'xfs'].filter((name) => name in options.plugins)
   const started = startClientDiscovery(
     { network, vo, store: (kept) => void stateStore.saveDiscovery(kept) },
-    { name: options.name, seeds, plugins, kept: options.ticket === undefined ? await stateStore.discovery() : undefined },
+    {
+      name: options.name,
+      seeds,
+      plugins,
+      kept: options.ticket === undefined ? await stateStore.discovery() : undefined,
+    },
   )
   return { ...started, client: started.discovery }
 }

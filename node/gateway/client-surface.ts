@@ -4,7 +4,8 @@ import { errorResponse, type Surface } from '../surface/index.ts'
 import type { ClientDiscovery } from './client-discovery.ts'
 
 /** Requests that configure what a machine lends or serves. */
-const NODE_ONLY = /^(?:\w+ \/(?:labels|maintenance|node\/(?!guests).*|aem\/isolation|aem\/processes\/.*)|POST \/applications)$/
+const NODE_ONLY =
+  /^(?:\w+ \/(?:labels|maintenance|node\/(?!guests).*|aem\/isolation|aem\/processes\/.*)|POST \/applications)$/
 /** Requests that would give a misleading answer, such as an empty list, while the grid is out of reach. */
 const NEEDS_GRID = /^\/(?:aem|xfs|nodes|find|applications|invites)(?:\/|$)/
 /** Requests that also work offline. */

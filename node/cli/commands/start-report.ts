@@ -26,6 +26,7 @@ export async function reportStart(
   // An owner who has opted out is reminded only on joining.
   const isWarned = isolation?.hint && (hasJoined || isolation.state === 'legacy' || isolation.state === 'unavailable')
   const warnings = [
+    ...(status.isClient && hasJoined ? await checkGateway(fetch) : []),
     ...(lending?.warnings ?? []),
     ...status.plugins.flatMap((plugin) => plugin.warnings ?? []),
     ...(isWarned ? [`${isolation.detail}; ${isolation.hint}`] : []),
@@ -58,4 +59,12 @@ export async function reportStart(
     throw new RoostError('PLUGIN_FAILED', failures.join('; '), {
       hint: 'the rest of the daemon is running; fix the cause, then run `roost down` and `roost up --detach`',
     })
+}
+
+/** Waits until a new client has found a gateway. Returns a warning if it finds none. */
+function checkGateway(fetch: Session['fetch']): Promise<string[]> {
+  return get({ fetch }, '/gateway').then(
+    () => [],
+    ({ message, hint }: RoostError) => [`${message}; ${hint}`],
+  )
 }

@@ -25,7 +25,11 @@ test.skipIf(NO_OWNERS)("an admin hands over the volumes and jobs of a member who
   await bob.json('reserve', 'create', '--for', '1h', '--name', 'course')
   const running = await submit({ run: 'sleep 600' })
   await reaches(running, 'running')
-  const queued = await submit({ run: 'cat draft.txt', hold: true, stage: { from: { 'draft.txt': 'thesis:/draft.txt' } } })
+  const queued = await submit({
+    run: 'cat draft.txt',
+    hold: true,
+    stage: { from: { 'draft.txt': 'thesis:/draft.txt' } },
+  })
   expect((await carol.run('logs', finished)).stderr).toContain('DENIED')
   expect((await carol.run('fs', 'cat', 'thesis:/draft.txt')).stderr).toContain('EACCES')
   expect((await carol.run('vo', 'handover', 'bob', 'carol')).stderr).toContain('only an admin')
@@ -35,7 +39,9 @@ test.skipIf(NO_OWNERS)("an admin hands over the volumes and jobs of a member who
   expect(stdout).toContain(`${running} running`)
   expect(stderr).toMatch(/encryption keys do not move.* vault/)
   for (const client of [bob, carol])
-    await until('the handover spreads', async () => (await client.ask('/vo/members')).members.some(({ heir }: any) => heir))
+    await until('the handover spreads', async () =>
+      (await client.ask('/vo/members')).members.some(({ heir }: any) => heir),
+    )
   expect((await bob.run('cancel', running)).stderr).toContain('have been handed to carol')
 
   await alice.json('vo', 'revoke', 'bob')
