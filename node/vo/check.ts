@@ -1,8 +1,9 @@
 import { X509Certificate } from 'node:crypto'
 import type { KeyObject } from 'node:crypto'
-import { CERTIFICATE_BYTES_MAX, CLOCK_TOLERANCE_MS, RoostError, isVoName, roleUri } from '../../overlay/index.ts'
+import { CERTIFICATE_BYTES_MAX, CERTIFICATE_MS, CLOCK_TOLERANCE_MS, RoostError, isVoName, roleUri } from '../../overlay/index.ts'
 import type { PeerId, Role } from '../../overlay/index.ts'
 import { BoundedCache, peerIdOf, rawPublicKey, sha256, spkiOf } from '../keys/index.ts'
+import { profileViolation } from './certificate-profile.ts'
 
 /** The verified contents of a certificate. */
 export interface Certified {
@@ -98,7 +99,10 @@ export class CertificateChecker {
     const id = peerIdOf(ed25519KeyOf(x509))
     const role = (['node', 'member'] as const).find((one) => x509.subjectAltName === `URI:${roleUri(one, id)}`)
     if (role === undefined) throw invalid("the certificate's subject alternative name does not match its key")
+    const violation = profileViolation(x509)
+    if (violation) throw invalid(`the certificate has ${violation}`)
     const { fromMs, untilMs } = validityOf(x509)
+    if (isSelfSigned && untilMs - fromMs > CERTIFICATE_MS) throw invalid('a self-signed certificate may last at most 30 days')
     return {
       id,
       role,

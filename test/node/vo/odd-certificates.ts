@@ -17,6 +17,7 @@ export interface Parts {
   readonly isAuthority: boolean
   readonly fromMs: number
   readonly untilMs: number
+  readonly extensions?: readonly x509.Extension[]
 }
 
 /**
@@ -52,6 +53,7 @@ export async function certificateOf(parts: Parts): Promise<Uint8Array> {
     signingKey: parts.signingKey.toCryptoKey('Ed25519', false, ['sign']),
     publicKey: importPublicKey(parts.publicKey).toCryptoKey('Ed25519', true, ['verify']),
     extensions: [
+      ...(parts.extensions ?? []),
       new x509.BasicConstraintsExtension(parts.isAuthority, undefined, true),
       ...(parts.uris.length === 0
         ? []
