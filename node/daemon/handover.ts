@@ -32,7 +32,7 @@ export async function handOver(request: HandoverRequest, vo: Vo, surface: Surfac
   if ((request.to === undefined) === !request.undo)
     throw new RoostError('USAGE', 'give either the member who takes over or --undo')
   const from = vo.members.resolve(request.from)
-  const to = request.to === undefined ? from : vo.members.resolve(request.to)
+  const to = request.to === undefined ? from : vo.members.resolveCurrent(request.to)
   const earlier = view.handovers.get(from.id)
   if (!request.undo) requireEligible(from, to, view)
   else if (!earlier)

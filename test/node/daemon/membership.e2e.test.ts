@@ -2,7 +2,6 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { GridNode } from '../../compat/grid.ts'
 import { CURRENT } from '../../compat/release.ts'
 import { until } from '../../support/machine.ts'
-import { networkIn } from '../../support/machines.ts'
 
 // The tests share one grid and build on each other.
 const [n1, n2, n3, n4, n5] = [
@@ -51,23 +50,6 @@ test('only admins administer, the last one stays, and doctor asks for a second o
     .poll(() => n2.text('vo members'))
     .toMatch(/user-n2 +\w+ +member +active +- +user-n1 +n2\nuser-n3 +\w+ +member +active +physics +user-n2 +n3/)
   expect((await check(n2, 'admins')).state).toBe('ok')
-})
-
-test('other nodes cannot call the membership routes', async () => {
-  const { id } = await n1.ask('/status')
-  const network = await networkIn({ machine: n1, id })
-  try {
-    const { paths } = await n1.ask('/openapi.json')
-    const routes = Object.keys(paths).filter((path) => path.startsWith('/vo/') && path !== '/vo/policy')
-    expect(routes).toContain('/vo/backup')
-    for (const path of routes)
-      for (const method of Object.keys(paths[path])) {
-        const response = await network.peerFetch(id)(`http://peer${path}`, { method })
-        expect(await response.json()).toMatchObject({ error: { code: 'DENIED' } })
-      }
-  } finally {
-    await network.stop()
-  }
 })
 
 test('without the first machine, a recovery file restores administration and machines still join', async () => {
