@@ -20,7 +20,7 @@ import {
   tunnelRequestSchema,
   type ApplicationReport,
 } from './application-schemas.ts'
-import { json, localOnly, refuseInvalid } from './core-routes.ts'
+import { json, refuseInvalid } from './core-routes.ts'
 import { JSON_LINES } from './find-lines.ts'
 import { tunnelLines, type OpenTunnel } from './tunnel-lines.ts'
 
@@ -101,7 +101,6 @@ export function applicationRoutes(applications: ApplicationSurface) {
   return new OpenAPIHono<RouteBindings>({ defaultHook: refuseInvalid })
     .openapi(routes.publish, async (context) => {
       const { caller } = context.env
-      localOnly(caller)
       const { statement, instance, ...fields } = context.req.valid('json')
       const published = await applications.directoryFor(caller).publish({
         ...fields,
@@ -131,7 +130,6 @@ export function applicationRoutes(applications: ApplicationSurface) {
     })
     .openapi(routes.remove, async (context) => {
       const { caller } = context.env
-      localOnly(caller)
       const { instance } = context.req.valid('query')
       const options = instance === undefined ? {} : { instance }
       await applications.directoryFor(caller).remove(context.req.valid('param').name, options)
@@ -142,7 +140,6 @@ export function applicationRoutes(applications: ApplicationSurface) {
       return context.json({ removed: true as const }, 200)
     })
     .openapi(routes.tunnel, async (context) => {
-      localOnly(context.env.caller)
       const { name } = context.req.valid('param')
       const { port, owner } = context.req.valid('json')
       const { signal } = context.req.raw

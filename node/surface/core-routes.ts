@@ -205,47 +205,31 @@ export function coreRoutes(core: Core) {
       context.json(await core.invite(new Uint8Array(await context.req.arrayBuffer()), context.env.caller), 200),
     )
     .openapi(routes.label, async (context) => {
-      localOnly(context.env.caller)
       return context.json(await core.label(context.req.valid('json')), 200)
     })
     .openapi(routes.drain, async (context) => {
-      localOnly(context.env.caller)
       return context.json(await core.drain(context.req.valid('json')), 200)
     })
     .openapi(routes.undrain, async (context) => {
-      localOnly(context.env.caller)
       return context.json(await core.undrain(), 200)
     })
     .openapi(routes.policy, (context) => context.json(core.policy(), 200))
     .openapi(routes.setPolicy, async (context) => {
-      localOnly(context.env.caller)
       return context.json(await core.setPolicy(context.req.valid('json').text), 200)
     })
     .openapi(routes.doctor, async (context) => {
-      localOnly(context.env.caller)
       return context.json(await core.doctor(), 200)
     })
     .openapi(routes.netCheck, async (context) => {
-      localOnly(context.env.caller)
       return context.json(await core.netCheck(), 200)
     })
     .openapi(routes.shutdown, (context) => {
-      localOnly(context.env.caller)
       core.shutdown()
       return context.json({ stopping: true as const }, 200)
     })
     .openapi(routes.leave, (context) => {
-      localOnly(context.env.caller)
       core.leave()
       return context.json({ leaving: true as const }, 200)
-    })
-}
-
-/** Throws `DENIED` if the caller is another node. Only local callers may change this machine. */
-export function localOnly(caller: Caller): void {
-  if (caller.via === 'peer')
-    throw new RoostError('DENIED', 'this operation is not available to other nodes', {
-      hint: 'run the command on that machine',
     })
 }
 

@@ -3,6 +3,7 @@ import { SandboxResults, Selector, type BackEnd, type UnitResults } from '../../
 import { TimeSlice } from '../../folders/index.ts'
 import {
   parseUnitId,
+  READ_ACTION,
   submittedIdOf,
   VerifiedSubmission,
   type CheckStatement,
@@ -39,6 +40,16 @@ export class HeldResults {
 
   constructor(dependencies: HeldResultsDependencies) {
     this.#dependencies = dependencies
+  }
+
+  /**
+   * Throws unless a member in good standing has signed a call, so that a refusal is the response's status rather than
+   * part of its stream. Ownership is checked for each unit, as is a `submission`.
+   */
+  requireSigned(call: ResultCall): void {
+    if (call.submission !== undefined) return
+    if (call.statement === undefined) throw new RoostError('DENIED', `only its owner may read the results of job ${call.jobId}`)
+    this.#dependencies.check(decodeStatement(Buffer.from(call.statement, 'base64')), READ_ACTION, { fresh: false })
   }
 
   async *list(request: ListRequest, call: ResultCall): AsyncGenerator<ListLine, void, void> {

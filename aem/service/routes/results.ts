@@ -90,11 +90,13 @@ export function resultRoutes({ results }: RouteHandlers) {
     .openapi(routes.list, (context) => {
       const { submission, ...request } = context.req.valid('json')
       const call = { ...requestOf(context), submission, jobId: fullId(context.req.valid('param')) }
+      results.held.requireSigned(call)
       return stream(context, NDJSON, ReadableStream.from(inChunks(results.router.list(request, call))))
     })
     .openapi(routes.files, async (context) => {
       const { submission, ...request } = context.req.valid('json')
       const call = { ...requestOf(context), submission, jobId: fullId(context.req.valid('param')) }
+      results.held.requireSigned(call)
       return stream(context, OCTETS, ReadableStream.from(await results.router.read(request, call)))
     })
     .openapi(routes.flush, async (context) =>
@@ -111,10 +113,9 @@ export function resultRoutes({ results }: RouteHandlers) {
     .openapi(routes.backupOutput, async (context) => {
       const unitId = requireUnitId(context.req.valid('param').unitId)
       const query = context.req.valid('query')
-      const backup = await results.held.backup(query.node, unitId, {
-        ...requestOf(context),
-        jobId: submittedIdOf(unitId),
-      })
+      const call = { ...requestOf(context), jobId: submittedIdOf(unitId) }
+      results.held.requireSigned(call)
+      const backup = await results.held.backup(query.node, unitId, call)
       return stream(context, OCTETS, ReadableStream.from(backup.log(query.stream, query.from)))
     })
 }
