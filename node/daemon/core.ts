@@ -1,12 +1,4 @@
-import {
-  checkAttributes,
-  errorFromRecord,
-  EXIT,
-  parseSignedStatement,
-  RoostError,
-  shape,
-  ticketLabelsShape,
-} from '../../overlay/index.ts'
+import { checkAttributes, parseSignedStatement, RoostError, shape, ticketLabelsShape } from '../../overlay/index.ts'
 import type { Caller, Candidate, Member, NodeInfo, Lending } from '../../overlay/contract/index.ts'
 import { steadyClock } from '../clock/index.ts'
 import { decode } from '../codec/index.ts'
@@ -31,13 +23,10 @@ import { checkHealth, type HealthDependencies } from './health.ts'
 import type { MaintenancePlan } from './maintenance.ts'
 import { describeReach } from './net-check.ts'
 import type { SelfDescription } from './self-description.ts'
-import { issueWithDeputies } from './invitations.ts'
+import { forwardInvite, issuesFor, issueWithDeputies } from './invitations.ts'
 
 /** The size limit for a signed invitation request. */
 const INVITE_BYTES_MAX = 65_536
-
-/** The timeout for requesting an invitation from the authority node. */
-const INVITE_MS_MAX = 10_000
 
 /** The timeout for fetching a node's dynamic attributes. */
 const LIVE_MS_MAX = 2_000
@@ -154,15 +143,12 @@ export class DaemonCore implements Core {
     checkAttributes(Object.fromEntries(labels.map(({ name, value }) => [name, value])))
     this.#parts.policy.authorizeInvitation(requester, terms)
     const { view } = vo.roster
-    const isLocal = requester === vo.trust.user || requester === caller?.member?.id
-    // A node signs only for local users. The first machine serves everyone, as daemons of the first release expect.
-    if (vo.isAuthority || (isLocal && view.mayInvite(vo.trust.user ?? '')))
-      return issueWithDeputies(this.#parts, { ...terms, requester })
+    if (issuesFor(vo, caller)) return issueWithDeputies(this.#parts, { ...terms, requester })
     if (!view.founding && ((terms.uses ?? 1) !== 1 || terms.role === 'node' || labels.length > 0))
       throw new RoostError('CONFLICT', 'this grid does not support --uses, --role and --label yet', {
         hint: 'upgrade roost on the machine that created the grid',
       })
-    return this.#forwardInvite(signed)
+    return forwardInvite(this.#parts, signed, caller)
   }
 
   async label({ set, remove }: LabelsRequest): Promise<NodeReport> {
@@ -224,29 +210,6 @@ export class DaemonCore implements Core {
     const { discovery, self, maintenance } = this.#parts
     discovery.update({ attributes: self.attributes() })
     return { windows: [...maintenance.windows()] }
-  }
-
-  async #forwardInvite(signed: Uint8Array): Promise<Invite> {
-    const { vo, network } = this.#parts
-    try {
-      const response = await network.peerFetch(vo.authorityPeer)('http://authority/invites', {
-        method: 'POST',
-        body: signed.slice(),
-        signal: AbortSignal.timeout(INVITE_MS_MAX),
-      })
-      const body = (await response.json()) as Invite | { error: unknown }
-      if ('error' in body) throw errorFromRecord(body.error)
-      return body
-    } catch (cause) {
-      if (cause instanceof RoostError && cause.exitCode !== EXIT.unreachable) throw cause
-      throw new RoostError(
-        'AUTHORITY_UNREACHABLE',
-        `cannot reach ${this.#parts.discovery.get(vo.authorityPeer)?.name ?? vo.authorityPeer}, which holds the grid's authority`,
-        {
-          cause,
-        },
-      )
-    }
   }
 
   /** Finds a node by name or id, or failing that by a prefix or suffix of its id. Throws unless exactly one matches. */

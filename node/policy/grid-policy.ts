@@ -165,7 +165,7 @@ export class GridPolicy implements Omit<Policy, 'demand'> {
       this.#edition = edition
       this.#rules = new ActiveRules({ text, names }, 'grid')
       log.info({ edition }, 'grid policy applied')
-    } else if (!/Group|Role/.test(text)) return
+    } else if (!/Group|Role/.test(text) && (vo.roster.view.policy || edition === 0)) return
     if (vo.isAuthority) this.#inBackground(() => this.#mirror())
   }
 

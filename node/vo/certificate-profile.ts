@@ -41,7 +41,7 @@ export function profileViolation({ raw, serialNumber }: X509Certificate): string
 /** Splits a constructed value that OpenSSL has already parsed. An ASN.1 library would slow down every daemon's start. */
 function childrenOf(parent: Pick<Element, 'content'> | undefined): Element[] {
   const children: Element[] = []
-  for (let rest = parent?.content; rest?.length; ) {
+  for (let rest = parent?.content; rest?.length;) {
     const first = rest.readUInt8(1)
     const [start, length] = first < 0x80 ? [2, first] : [2 + first - 0x80, rest.readUIntBE(2, first - 0x80)]
     children.push({ tag: rest.readUInt8(0), content: rest.subarray(start, start + length) })

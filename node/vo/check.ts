@@ -1,6 +1,13 @@
 import { X509Certificate } from 'node:crypto'
 import type { KeyObject } from 'node:crypto'
-import { CERTIFICATE_BYTES_MAX, CERTIFICATE_MS, CLOCK_TOLERANCE_MS, RoostError, isVoName, roleUri } from '../../overlay/index.ts'
+import {
+  CERTIFICATE_BYTES_MAX,
+  CERTIFICATE_MS,
+  CLOCK_TOLERANCE_MS,
+  RoostError,
+  isVoName,
+  roleUri,
+} from '../../overlay/index.ts'
 import type { PeerId, Role } from '../../overlay/index.ts'
 import { BoundedCache, peerIdOf, rawPublicKey, sha256, spkiOf } from '../keys/index.ts'
 import { profileViolation } from './certificate-profile.ts'
@@ -102,7 +109,8 @@ export class CertificateChecker {
     const violation = profileViolation(x509)
     if (violation) throw invalid(`the certificate has ${violation}`)
     const { fromMs, untilMs } = validityOf(x509)
-    if (isSelfSigned && untilMs - fromMs > CERTIFICATE_MS) throw invalid('a self-signed certificate may last at most 30 days')
+    if (isSelfSigned && untilMs - fromMs > CERTIFICATE_MS)
+      throw invalid('a self-signed certificate may last at most 30 days')
     return {
       id,
       role,

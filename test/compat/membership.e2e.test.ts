@@ -1,4 +1,5 @@
-import { afterAll, expect, test } from 'vitest'
+import { join } from 'node:path'
+import { afterAll, expect, onTestFinished, test } from 'vitest'
 import { createGrid, GridNode, POLICY } from './grid.ts'
 import { buildRelease, CURRENT } from './release.ts'
 
@@ -47,4 +48,34 @@ test('a released grid migrates in place, with its members, tickets and policy', 
   await expect.poll(() => policyOf(n4)).toBe('')
   expect((await n2.json('vo', 'revoke', 'user-n3')).warnings).toEqual([expect.stringContaining('upgrade it on n4')])
   expect([n1, n2, n3, n4].flatMap((node) => node.uncaught)).toEqual([])
+})
+
+test('a released grid that has lost its first machine migrates from the authority key', async () => {
+  const [first, second, third] = createGrid()
+  onTestFinished(async () => void (await Promise.all([first, second, third].map((node) => node.end()))))
+  await first.start(buildRelease())
+  await first.text('vo policy set -', POLICY)
+  for (const node of [second, third]) await node.start(CURRENT, '--join', await invite(first))
+  for (const node of [second, third]) {
+    await expect.poll(async () => (await node.ask('/status')).nodes.alive).toBe(3)
+    await expect.poll(() => policyOf(node)).toBe(POLICY)
+  }
+  const recover = `vo recover ${join(first.dataDir, 'vo/authority.key')}`
+  await expect(second.text(recover)).rejects.toThrow('is still running')
+
+  await first.stop()
+  await expect
+    .poll(async () => (await second.ask('/nodes')).nodes.find(({ name }: any) => name === 'n1')?.state)
+    .not.toBe('alive')
+  await expect(second.text('invite')).rejects.toThrow('roost vo recover authority.key')
+  await second.text(recover)
+  for (const node of [second, third])
+    await expect
+      .poll(() => node.text('vo members'))
+      .toMatch(/user-n2 +\w+ +admin +active .* n2\nuser-n3 +\w+ +member +active .* n3\n/)
+  await expect(third.text(recover)).rejects.toThrow('CONFLICT')
+  expect(await invite(third)).toMatch(/^roost1-/)
+  // A policy that only the authority has signed would end with this appointment.
+  await second.text('vo rotate')
+  expect(await policyOf(second)).toBe(POLICY)
 })

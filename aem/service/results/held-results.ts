@@ -48,7 +48,8 @@ export class HeldResults {
    */
   requireSigned(call: ResultCall): void {
     if (call.submission !== undefined) return
-    if (call.statement === undefined) throw new RoostError('DENIED', `only its owner may read the results of job ${call.jobId}`)
+    if (call.statement === undefined)
+      throw new RoostError('DENIED', `only its owner may read the results of job ${call.jobId}`)
     this.#dependencies.check(decodeStatement(Buffer.from(call.statement, 'base64')), READ_ACTION, { fresh: false })
   }
 

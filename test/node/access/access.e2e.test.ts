@@ -7,6 +7,7 @@ import { encode } from '../../../node/codec/index.ts'
 import { openUser } from '../../../node/keys/index.ts'
 import { PROTOCOL_ACCESS } from '../../../node/net/admission/index.ts'
 import type { AccessTable, CallerKind, Plain, RouteAccess } from '../../../overlay/index.ts'
+import { GUEST_ACTION, GUEST_HEADER } from '../../../overlay/index.ts'
 import { FILE_ACCESS } from '../../../xfs/service/access.ts'
 import { Connection as TransferConnection } from '../../../xfs/transport/connection.ts'
 import { parseInvitation, writeRequest, type Invitation } from '../../../xfs/transport/message.ts'
@@ -41,7 +42,8 @@ const UNADMITTED = [
 ] as const
 const WRONG_KIND = /^DENIED: .* is not available to /
 /** Matches any answer from the route itself. */
-const REACHED = /^(?!ROUTE_NOT_FOUND|INTERNAL|CREDENTIAL_|DENIED: .*(is not available to|does not declare|only an admin|may lend|bearer))/
+const REACHED =
+  /^(?!ROUTE_NOT_FOUND|INTERNAL|CREDENTIAL_|DENIED: .*(is not available to|does not declare|only an admin|may lend|bearer))/
 const STOPPING = ['POST /shutdown', 'POST /leave']
 
 const [admin, machine] = [new Machine({ ROOST_NAME: 'first' }), new Machine({ ROOST_NAME: 'tested' })]
@@ -51,19 +53,23 @@ let callers: Record<Who | 'member' | 'owner', TestCaller>
 let document: any
 let rules: AccessTable
 let jobId: string
+let guestSocket: string
 let asJob: Send
 let revokedTransfer: { invitation: Invitation; connection: TransferConnection }
 
 beforeAll(async () => {
   await admin.up()
+  machine.env['ROOST_SHARED_DIR'] = machine.home
   machine.configure('plugins:\n  aem: { users: false, copies: 1 }\n')
   await machine.up('--join', (await admin.json('invite')).ticket)
-  for (const each of [admin, machine]) await until('both are alive', async () => (await each.ask('/status')).nodes.alive === 2)
+  for (const each of [admin, machine])
+    await until('both are alive', async () => (await each.ask('/status')).nodes.alive === 2)
   target = await machine.ask('/status')
   document = await machine.ask('/openapi.json')
   rules = document['x-roost-access']
   await machine.json('fs', 'mk', 'home', '--copies', '1')
   await startJob()
+  guestSocket = (await machine.json('node', 'guests', 'on')).socket
   const { ticket } = await machine.json('invite', '--uses', '5')
   const joined = (name: string): Promise<TestCaller> => new TestCaller(target).join(ticket, name)
   callers = {
@@ -101,9 +107,12 @@ async function startJob(): Promise<void> {
 
 /** Sets a member's role or revokes them, and waits until the daemon under test knows. */
 async function change({ user: { id } }: TestCaller, to: 'admin' | 'node' | 'revoked'): Promise<void> {
-  const entryAt = async (at: Machine): Promise<any> => (await at.ask('/vo/members')).members.find((one: any) => one.id === id)
+  const entryAt = async (at: Machine): Promise<any> =>
+    (await at.ask('/vo/members')).members.find((one: any) => one.id === id)
   await until('the admin knows the member', async () => (await entryAt(admin))?.state === 'active')
-  await (to === 'revoked' ? admin.ask('/vo/revocations', { targets: [id] }) : admin.ask('/vo/roles', { member: id, role: to }))
+  await (to === 'revoked'
+    ? admin.ask('/vo/revocations', { targets: [id] })
+    : admin.ask('/vo/roles', { member: id, role: to }))
   await until(`the member is ${to}`, async () => (await entryAt(machine))[to === 'revoked' ? 'state' : 'role'] === to)
 }
 
@@ -116,9 +125,12 @@ function routesWhere(holds: (rule: RouteAccess, route: string) => unknown): stri
 function sampleOf(route: string): Sample {
   const place = { volume: 'home', path: '/x' }
   const forJobs = { id: jobId, unitId: `${jobId}.1.0`, index: 0, node: target.id, replica: target.id }
-  const forFiles = { ...place, name: 'home', hash: '0'.repeat(64), store: target.id }
+  const forFiles = { ...place, name: 'home', inode: 1, handle: 1, hash: '0'.repeat(64), store: target.id }
   const known = route.includes(' /aem/') ? forJobs : route.includes(' /xfs/') ? forFiles : { where: 'true' }
-  return sampleRequest(route, document, { ...known, ...(route === 'POST /xfs/transfers' && { from: place, to: place }) })
+  return sampleRequest(route, document, {
+    ...known,
+    ...(route === 'POST /xfs/transfers' && { from: place, to: place }),
+  })
 }
 
 /** Returns a route's request with a member's signature in the place where the route expects it. */
@@ -139,7 +151,12 @@ function signedSampleOf(route: string, signer: TestCaller): Sample {
 }
 
 /** Sends a request for each route, and reports all routes whose answer does not match. */
-async function expectAnswers(routes: readonly string[], send: Send, expected: RegExp, sample = sampleOf): Promise<void> {
+async function expectAnswers(
+  routes: readonly string[],
+  send: Send,
+  expected: RegExp,
+  sample = sampleOf,
+): Promise<void> {
   const unexpected: Record<string, string> = {}
   for (const route of routes) {
     const answer = await send(sample(route))
@@ -155,7 +172,12 @@ const asOwnerOrPeer: Send = async (sample) => {
 }
 
 function senderOf(kind: CallerKind): Send {
-  return { owner: asOwner, peer: callers['wrong-role'].send, job: asJob }[kind as 'job']
+  return { owner: asOwner, peer: callers['wrong-role'].send, job: asJob, guest: asGuest(callers.member) }[kind]
+}
+
+function asGuest(caller: TestCaller): Send {
+  const header = Buffer.from(caller.sign(GUEST_ACTION, { node: target.id })).toString('base64')
+  return sendTo({ socketPath: guestSocket }, () => ({ [GUEST_HEADER]: header }))
 }
 
 async function transferInvitation(caller: TestCaller): Promise<Invitation> {
@@ -177,8 +199,13 @@ describe('the tables', () => {
 describe('the peer port', () => {
   const gated = Object.keys(PROTOCOL_ACCESS).filter((protocol) => PROTOCOL_ACCESS[protocol] === 'admitted')
   const refusedCount = async (): Promise<number> =>
-    Number(/^roost_net_gate_refused_streams\w* (\d+)/m.exec((await askRaw(socketOf(machine.dataDir), '/metrics')).text)?.[1] ?? 0)
-  const httpOf = ({ method, path }: Sample): string => `${method} ${path} HTTP/1.1\r\nhost: peer\r\nconnection: close\r\n\r\n`
+    Number(
+      /^roost_net_gate_refused_streams\w* (\d+)/m.exec(
+        (await askRaw(socketOf(machine.dataDir), '/metrics')).text,
+      )?.[1] ?? 0,
+    )
+  const httpOf = ({ method, path }: Sample): string =>
+    `${method} ${path} HTTP/1.1\r\nhost: peer\r\nconnection: close\r\n\r\n`
   /** Returns how many bytes come back on a stream before it ends. */
   const replyBytes = async (connection: Connection, protocol: string, text: string): Promise<number> => {
     const stream = await connection.newStream(protocol).catch(() => undefined)
@@ -219,7 +246,9 @@ describe('the peer port', () => {
 
   test("does not admit a member's certificate in place of a node's", async () => {
     const caller = callers['wrong-role']
-    await expect(caller.ask('/roost/admission/1', { certificates: [caller.certificates.member] })).rejects.toThrow('expected a node certificate')
+    await expect(caller.ask('/roost/admission/1', { certificates: [caller.certificates.member] })).rejects.toThrow(
+      'expected a node certificate',
+    )
   })
 
   // A listed node may renew an expired certificate, and a revoked one may fetch the proof of its revocation.
@@ -231,7 +260,9 @@ describe('the peer port', () => {
     ['wrong-grid', 'CREDENTIAL_INVALID', true],
     ['outsider', 'CREDENTIAL_INVALID', false],
   ] as const)('checks the %s node in the protocols that are open to anyone', async (who, renewal, isListed) => {
-    const open = Object.keys(PROTOCOL_ACCESS).filter((protocol) => protocol.startsWith('/roost/') && !gated.includes(protocol))
+    const open = Object.keys(PROTOCOL_ACCESS).filter(
+      (protocol) => protocol.startsWith('/roost/') && !gated.includes(protocol),
+    )
     expect(open).toEqual(['/roost/admission/1', '/roost/join/1', '/roost/roster-pull/1'])
     const caller = callers[who]
     const certificate = caller.certificates.node
@@ -263,17 +294,37 @@ describe('the file transfer port', () => {
 })
 
 describe('a route is refused', () => {
-  test.each(['owner', 'peer', 'job'] as const)('to the %s unless it declares that caller', (kind) =>
-    expectAnswers(routesWhere((rule) => !rule.callers.includes(kind)), senderOf(kind), WRONG_KIND),
+  test.each(['owner', 'guest', 'peer', 'job'] as const)('to the %s unless it declares that caller', (kind) =>
+    expectAnswers(
+      routesWhere((rule) => !rule.callers.includes(kind)),
+      senderOf(kind),
+      WRONG_KIND,
+    ),
   )
 
   test("on loopback without this daemon's token", async () => {
     for (const headers of [{}, bearerOf(admin)])
-      await expectAnswers(Object.keys(rules), sendTo(loopbackOf(target.api), () => headers), /^DENIED: the bearer token/)
+      await expectAnswers(
+        Object.keys(rules),
+        sendTo(loopbackOf(target.api), () => headers),
+        /^DENIED: the bearer token/,
+      )
   })
 
+  test('to a Unix user who is not logged in', () =>
+    expectAnswers(Object.keys(rules), sendTo({ socketPath: guestSocket }), /^DENIED: you are not logged in/))
+
+  test.each(REFUSED)('to the %s guest', (who) =>
+    expectAnswers(Object.keys(rules), asGuest(callers[who]), REFUSALS[who]),
+  )
+
   test.each(REFUSED)('if the %s member signed the request', (who) =>
-    expectAnswers(routesWhere(({ signed }) => signed), asOwnerOrPeer, REFUSALS[who], (route) => signedSampleOf(route, callers[who])),
+    expectAnswers(
+      routesWhere(({ signed }) => signed),
+      asOwnerOrPeer,
+      REFUSALS[who],
+      (route) => signedSampleOf(route, callers[who]),
+    ),
   )
 
   test('to a node without the signature that it needs', () =>
@@ -283,22 +334,49 @@ describe('a route is refused', () => {
       /^(SIGNATURE_REQUIRED|DENIED|MESSAGE_MALFORMED)/,
     ))
 
+  test("to a member who signs for another member's job", () =>
+    expectAnswers(
+      routesWhere(
+        ({ signed }, route) => signed && /^(GET .*\{id\}|POST .*\/(cancel|hold|suspend|sessions)$)/.test(route),
+      ),
+      asOwner,
+      /^DENIED: .*(only its owner|belongs to another user)/,
+      (route) => signedSampleOf(route, callers.member),
+    ))
+
   test('to a member if it needs an admin', () =>
-    expectAnswers(routesWhere(({ role }) => role === 'admin'), asOwner, /^DENIED: only an admin/))
+    expectAnswers(
+      routesWhere((rule) => rule.role === 'admin' && rule.callers.includes('owner')),
+      asOwner,
+      /^DENIED: only an admin/,
+    ))
 })
 
 describe('as a control, the same request reaches the route', () => {
-  test.each(['job', 'peer'] as const)('from a %s that it declares', (kind) =>
-    expectAnswers(routesWhere((rule) => rule.callers.includes(kind)), senderOf(kind), REACHED),
+  test.each(['job', 'peer', 'guest'] as const)('from a %s that it declares', (kind) =>
+    expectAnswers(
+      routesWhere((rule) => rule.callers.includes(kind)),
+      senderOf(kind),
+      REACHED,
+    ),
   )
 
   test('if a member in good standing signed it', () =>
-    expectAnswers(routesWhere(({ signed }) => signed), asOwnerOrPeer, REACHED, (route) => signedSampleOf(route, callers.member)))
+    expectAnswers(
+      routesWhere(({ signed }) => signed),
+      asOwnerOrPeer,
+      REACHED,
+      (route) => signedSampleOf(route, callers.member),
+    ))
 
   test('from an owner who is an admin, with the loopback token', async () => {
     await change(callers.owner, 'admin')
     const routes = routesWhere((rule, route) => rule.callers.includes('owner') && !STOPPING.includes(route))
-    await expectAnswers(routes, sendTo(loopbackOf(target.api), () => bearerOf(machine)), REACHED)
+    await expectAnswers(
+      routes,
+      sendTo(loopbackOf(target.api), () => bearerOf(machine)),
+      REACHED,
+    )
   })
 })
 
@@ -308,7 +386,11 @@ describe("the machine's owner", () => {
     ['revoked', REFUSALS.revoked],
   ] as const)('loses every route that needs a role on becoming %s', async (standing, refusal) => {
     await change(callers.owner, standing)
-    await expectAnswers(routesWhere(({ role }) => role), asOwner, refusal)
+    await expectAnswers(
+      routesWhere(({ role }) => role),
+      asOwner,
+      refusal,
+    )
   })
 
   test('can still stop the daemon', async () => {

@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { request } from 'node:http'
 import { text } from 'node:stream/consumers'
 import { privateKeyFromRaw } from '@libp2p/crypto/keys'
+import type { Identify } from '@libp2p/identify'
 import type { Connection, Libp2p } from '@libp2p/interface'
 import { multiaddr } from '@multiformats/multiaddr'
 import { encode } from '../../../node/codec/index.ts'
@@ -43,24 +44,33 @@ export class TestCaller {
   /** Creates certificates: its own, its own that have expired, or those of another grid with the same name. */
   async certify(how: 'current' | 'expired' | 'wrong-grid' = 'current'): Promise<this> {
     const wallMs = Date.now() - (how === 'expired' ? 2 * CERTIFICATE_MS : 0)
-    const other = how === 'wrong-grid' && (await createAuthority(generateKey(), { name: this.#target.grid.name, wallMs }))
+    const other =
+      how === 'wrong-grid' && (await createAuthority(generateKey(), { name: this.#target.grid.name, wallMs }))
     const issue = (role: 'node' | 'member', key: Key): Promise<Uint8Array> =>
-      other ? other.issue({ role, publicKey: key.publicKey }, { wallMs }) : selfSign(key, { role, name: key.id, wallMs })
+      other
+        ? other.issue({ role, publicKey: key.publicKey }, { wallMs })
+        : selfSign(key, { role, name: key.id, wallMs })
     this.certificates = { node: await issue('node', this.node), member: await issue('member', this.user) }
     return this
   }
 
   async join(ticket: string, userName: string): Promise<this> {
     const user = { id: this.user.id, key: this.user, directory: '', crypto: createCrypto(this.user) }
-    await requestAdmission(parseTicket(ticket), { node: this.node.id, nodeName: undefined, user, userName }, (_, asked) =>
-      this.ask('/roost/join/1', asked),
+    await requestAdmission(
+      parseTicket(ticket),
+      { node: this.node.id, nodeName: undefined, user, userName },
+      (_, asked) => this.ask('/roost/join/1', asked),
     )
     return this
   }
 
   sign(action: string, body: Plain): Uint8Array<ArrayBuffer> {
     const statement = { action, body, atMs: Date.now(), nonce: Uint8Array.from(randomBytes(16)) }
-    const signer = { fingerprint: this.#target.grid.fingerprint, signer: this.user.id, certificate: this.certificates.member }
+    const signer = {
+      fingerprint: this.#target.grid.fingerprint,
+      signer: this.user.id,
+      certificate: this.certificates.member,
+    }
     return Uint8Array.from(encode(signStatement(statement, signer, createCrypto(this.user)) as unknown as Plain))
   }
 
@@ -82,10 +92,14 @@ export class TestCaller {
   /** Returns the protocols that the daemon says it serves. */
   async identify(): Promise<string[]> {
     const { connection } = await this.connect()
-    const listed = async (): Promise<string[]> =>
-      (await this.#libp2p?.peerStore.get(connection.remotePeer).catch(() => undefined))?.protocols ?? []
-    await until('the daemon has identified itself', async () => (await listed()).includes('/roost/tunnel/1'))
-    return listed()
+    const service = this.#libp2p?.services['identify'] as Identify
+    let protocols: string[] = []
+    // The request fails while the one that libp2p sends for a new connection is still open.
+    await until('the daemon has identified itself', async () => {
+      protocols = (await service.identify(connection).catch(() => undefined))?.protocols ?? []
+      return protocols.length > 0
+    })
+    return protocols
   }
 
   /** Sends an HTTP request as a node does. */
@@ -96,7 +110,10 @@ export class TestCaller {
       { privateKey: rawPrivateKey(this.node), listen: [] },
       {
         runtime: createRuntime(this.node),
-        admission: { present: () => ({ certificates: [this.certificates.node] }), check: () => ({ untilMs: Infinity }) },
+        admission: {
+          present: () => ({ certificates: [this.certificates.node] }),
+          check: () => ({ untilMs: Infinity }),
+        },
         vo: () => grid.fingerprint,
         log: { debug: nothing, info: nothing, warn: nothing, error: nothing },
       },
@@ -108,7 +125,9 @@ export class TestCaller {
   readonly send: Send = async (sample) => {
     const response = await this.fetch(sample)
     if (!response.ok) return errorIn(await response.text())
-    await (response.headers.get('content-type')?.startsWith('application/json') ? response.text() : response.body?.cancel())
+    await (response.headers.get('content-type')?.startsWith('application/json')
+      ? response.text()
+      : response.body?.cancel())
     return 'ok'
   }
 

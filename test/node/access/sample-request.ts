@@ -19,7 +19,9 @@ export function sampleRequest(route: string, document: any, known: Readonly<Reco
     if (choice) return valueOf(choice)
     if (schema.enum) return schema.enum[0]
     if (schema.type === 'object')
-      return Object.fromEntries((schema.required ?? []).map((key: string) => [key, valueOf(schema.properties[key], key)]))
+      return Object.fromEntries(
+        (schema.required ?? []).map((key: string) => [key, valueOf(schema.properties[key], key)]),
+      )
     if (schema.type === 'array') return Array.from({ length: schema.minItems ?? 0 }, () => valueOf(schema.items))
     if (schema.type === 'boolean') return false
     if (schema.format === 'uuid') return '00000000-0000-4000-8000-000000000000'
@@ -27,8 +29,11 @@ export function sampleRequest(route: string, document: any, known: Readonly<Reco
   }
   const textOf = (name: string): string =>
     encodeURIComponent(String(valueOf(parameters.find((one) => one.name === name)?.schema ?? {}, name)))
-  const query = parameters.filter((one) => one.in === 'query' && one.required).map(({ name }) => `${name}=${textOf(name)}`)
-  const path = template.replaceAll(/\{(\w+)\}/g, (_, name) => textOf(name)) + (query.length > 0 ? `?${query.join('&')}` : '')
+  const query = parameters
+    .filter((one) => one.in === 'query' && one.required)
+    .map(({ name }) => `${name}=${textOf(name)}`)
+  const path =
+    template.replaceAll(/\{(\w+)\}/g, (_, name) => textOf(name)) + (query.length > 0 ? `?${query.join('&')}` : '')
   const schema = operation?.requestBody?.content['application/json']?.schema
   if (!schema) return { method, path, headers: {} }
   return { method, path, headers: { 'content-type': 'application/json' }, body: JSON.stringify(valueOf(schema)) }

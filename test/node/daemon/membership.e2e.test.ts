@@ -56,6 +56,7 @@ test('without the first machine, a recovery file restores administration and mac
   await n1.stop('SIGKILL')
   await n2.text('vo recover -', `\uFEFF${n2.read('lab.recovery').replaceAll('\n', '\r\n')}`)
   await n2.text('vo revoke user-n1')
+  await expect.poll(async () => (await member(n3, 'user-n1')).state).toBe('revoked')
   const ticket = await n3.text('invite --uses 3 --role node --label Site=lyon')
   n4.write('ticket', ticket)
   n4.configure('plugins:\n  aem: { users: false }\n')
@@ -69,6 +70,9 @@ test('without the first machine, a recovery file restores administration and mac
   expect(tickets).toMatchObject([{ uses: 3, usedCount: 2, role: 'node', issuer: { name: 'user-n3' } }])
   await n2.text(`vo tickets cancel ${tickets[0].id}`)
   await expect.poll(async () => (await n3.json('vo', 'tickets')).tickets).toEqual([])
+  await until('a member has invited from a node-only machine', async () =>
+    (await n3.json('--data', n5.dataDir, 'invite')).ticket.startsWith('roost1-'),
+  )
 })
 
 test('a node-only member cannot submit until the role is restored', async () => {

@@ -19,7 +19,7 @@ describe.skipIf(NO_OWNERS)('a grid of different Unix users that loses its first 
   beforeAll(async () => {
     grid = new OwnersGrid()
     alice = await grid.add('alice')
-    bob = await grid.add('bob', { node: 'bob' })
+    bob = await grid.add('bob', { node: 'bob', settings: { ROOST_PORT: '0' } })
     carol = await grid.add('bob', { node: 'lab-7' })
   }, 300_000)
   afterAll(() => grid.end())
@@ -85,7 +85,9 @@ describe.skipIf(NO_OWNERS)('a grid of different Unix users that loses its first 
     await text(carol, `vo tickets cancel ${imageTicket}`)
     expect((await carol.json('vo', 'tickets')).tickets).toEqual([])
     expect(await text(carol, 'vo revoke alice bob')).toMatch(/still in the grid: carol .*, worker-pc /)
-    await untilListed('the revocation is known', (members) => members.some(({ name, state }) => name === 'bob' && state === 'revoked'))
+    await untilListed('the revocation is known', (members) =>
+      members.some(({ name, state }) => name === 'bob' && state === 'revoked'),
+    )
     await expect(text(bob, 'invite')).rejects.toThrow('CREDENTIAL_REVOKED')
     expect(await text(worker, 'vo members')).toMatch(/node +active .* alice +worker-pc/)
     expect(grid.owners.flatMap(({ uncaught }) => uncaught)).toEqual([])

@@ -1,4 +1,4 @@
-import { cpSync, existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { signStatement } from '../../../node/keys/index.ts'
 import { CatchUp, createVo, joinWithTicket, loadVo, type Vo } from '../../../node/vo/index.ts'
@@ -140,4 +140,38 @@ test('a restored authority key does not start a separate grid, and a damaged ros
   await expect(createVo(restored)).rejects.toThrow('belongs to an existing grid')
   writeFileSync(first.data.file('vo/roster'), readFileSync(first.data.file('vo/roster')).subarray(0, -1))
   await expect(loadVo(first)).rejects.toThrow('roster is damaged')
+})
+
+test('an invented key has no access, except while a migrated grid may have unlisted members', async () => {
+  const { clock, first, vo } = await grid()
+  const { id } = (await machine(clock)).user
+  expect(() => vo.requireAccess(id)).toThrow(coded('NOT_MEMBER'))
+  rmSync(first.data.file('vo/roster'))
+  const migrated = (await loadVo(await first.restarted()))!
+  migrated.requireAccess(id)
+  clock.wallMs += 30 * DAY_MS
+  expect(() => migrated.requireAccess(id)).toThrow(coded('NOT_MEMBER'))
+})
+
+test('a node-only deputy admits a member without learning the secret, and only until the ticket is used up', async () => {
+  const { clock, first, vo } = await grid()
+  const issuer = { at: first, vo }
+  const deputy = await invite(issuer, clock, 'node')
+  const deputies = [{ peer: deputy.at.nodeKey.id, addresses: addressesOf(deputy.at) }]
+  const { ticket } = await vo.issueTicket({ addresses: [], deputies })
+  await admit(deputy, issuer)
+  const join = async (at: TestMachine): Promise<Node> => {
+    const send: ReturnType<typeof requestTo> = (addresses, asked) => {
+      expect([addresses, asked]).toEqual([
+        addressesOf(deputy.at),
+        expect.not.objectContaining({ secret: expect.anything() }),
+      ])
+      return requestTo(deputy.vo, at)(addresses, asked)
+    }
+    return { at, vo: await joinWithTicket(at, { ticket, request: send }) }
+  }
+  const guest = await join(await machine(clock))
+  await admit(issuer, guest)
+  expect(await request(guest, issuer)).toBe(guest.at.user.id)
+  await expect(join(await machine(clock))).rejects.toThrow(coded('TICKET_USED'))
 })

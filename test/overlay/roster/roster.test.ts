@@ -14,6 +14,9 @@ import {
   Roster,
   rosterPage,
   seededRng,
+  TICKET_CLAIM_CONTEXT,
+  ticketClaim,
+  ticketEndorsement,
   toBase64url,
   AS_NODE,
 } from '../../../overlay/index.ts'
@@ -281,7 +284,7 @@ test('a full roster still takes a revocation, and undoing a flood frees its spac
   expect(roster.view.members.has(d)).toBe(true)
 })
 
-test('a ticket is not overused during a partition, and only its issuer or an admin cancels it', () => {
+test('a ticket without deputies is not overused during a partition, and only its issuer or an admin cancels it', () => {
   const roster = founded()
   const ticket = 'A'.repeat(43)
   roster.append({ type: 'ticket', ticket, node: b, role: 'node', uses: 2, expiresAtMs: 9, labels: [] }, as(b), 1)
@@ -318,4 +321,95 @@ test("a node's own log can neither remove another node nor hold an admin's acts"
   expect([a, b, c].map((node) => roster.view.standingOf('node', node))).toEqual(['active', 'void', 'active'])
   for (const act of [appoint(c), admit(d), handover(roster, a, c)])
     expect(() => roster.append(act, as(c, AS_NODE), 1)).toThrow('accepts no more statements')
+})
+
+describe('a ticket with deputies', () => {
+  const [ticket, ticketKey, near, far] = ['A'.repeat(43), key(), key(), key()]
+  const signed = (value: ReturnType<typeof ticketClaim>, by = ticketKey): string =>
+    toBase64url(as(by).crypto.sign(TICKET_CLAIM_CONTEXT, value))
+  const issued: ActOf<'ticket'> = {
+    type: 'ticket',
+    ticket,
+    node: b,
+    role: 'node',
+    uses: 2,
+    expiresAtMs: 9,
+    labels: [],
+    key: ticketKey,
+    endorsement: signed(ticketEndorsement(b)),
+    deputies: [
+      { node: near, owners: [c] },
+      { node: far, owners: [] },
+    ],
+  }
+  const claimAt = (self: string, node = key(), by = ticketKey) => ({
+    node,
+    ticket,
+    claim: signed(ticketClaim(self, { node }), by),
+  })
+  const redeem = (at: Roster, self: string, request = claimAt(self), wallMs = 2): string => {
+    redeemTicket(at, request, { self, crypto: new SimulatedCrypto(self, 1), signer: as(key()), wallMs })
+    return request.node
+  }
+  function start(): { roster: Roster; id: string } {
+    const roster = founded()
+    return { roster, id: roster.append(issued, as(b), 1) }
+  }
+
+  test('counts the uses of all deputies, and a repeated request once', () => {
+    const { roster } = start()
+    const apart = roster.copy()
+    redeem(apart, far, claimAt(far, redeem(roster, near)))
+    redeem(deliver(roster, all(apart)), far)
+    expect(() => redeem(roster, near)).toThrow('used 2 times')
+  })
+
+  test('is used up once on each side of a partition, and shows the total afterwards', () => {
+    const { roster } = start()
+    const apart = roster.copy()
+    const nodes = [redeem(roster, near), redeem(roster, near), redeem(apart, far), redeem(apart, far)]
+    expect(() => redeem(apart, far)).toThrow('used 2 times')
+    expect(deliver(roster, all(apart)).view.tickets[0]?.admitted.map(({ node }) => node)).toEqual(nodes)
+  })
+
+  test('needs its own claim, a deputy, and time left', () => {
+    const { roster } = start()
+    expect(() => redeem(roster, near, claimAt(near, key(), near))).toThrow('not issued')
+    expect(() => redeem(roster, near, claimAt(far))).toThrow('not issued')
+    expect(() => redeem(roster, d)).toThrow('not issued')
+    expect(() => redeem(roster, near, claimAt(near), 9)).toThrow('expired')
+  })
+
+  test('gives a deputy no other power, and cannot be listed by another member', () => {
+    const { roster, id } = start()
+    const acts: Act[] = [
+      appoint(d),
+      { type: 'cancel', ticket },
+      { type: 'admit', ticket, node: d },
+      { type: 'admit', ...claimAt(near), node: d },
+    ]
+    for (const act of acts) expect(roster.merge([roster.sign(act, as(near, id), 2)]).isForged).toBe(true)
+    expect(roster.merge([roster.sign(issued, as(c), 2)]).isForged).toBe(true)
+    for (let count = 0; count < 5; count++) roster.append({ type: 'admit', ...claimAt(near) }, as(near, id), 2)
+    expect(roster.view.tickets[0]?.admitted).toHaveLength(2)
+  })
+
+  test.each([
+    ['its issuer', b],
+    ['the deputy', near],
+    ["the deputy's owner", c],
+  ])('keeps only the admissions that the revocation of %s had seen, in any order of arrival', (_, target) => {
+    const { roster } = start()
+    const early = redeem(roster, near)
+    const apart = roster.copy()
+    const late = redeem(apart, near)
+    roster.append(revocationOf(roster.view, [target]), founder, 3)
+    const statements = all(deliver(roster, all(apart)))
+    fc.assert(
+      fc.property(fc.shuffledSubarray(statements, { minLength: statements.length }), (shuffled) => {
+        const { view } = deliver(empty(), shuffled)
+        expect([early, late].map((node) => view.standingOf('node', node))).toEqual(['active', 'void'])
+      }),
+    )
+  })
 })
