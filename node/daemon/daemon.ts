@@ -192,7 +192,7 @@ async function start(
   })
   cleanups.push(() => plugins.stop())
   cleanups.push(() => lending.stop())
-  await lending.start(() => discovery.update({ attributes: self.attributes() }))
+  if (!isClient) await lending.start(() => discovery.update({ attributes: self.attributes() }))
   void applications.withdrawOrphans()
   observe(metrics, { network, discovery, applications, groups })
 
@@ -220,7 +220,7 @@ async function start(
   const routes = createSurface({
     audit,
     core,
-    lending: () => lending,
+    lending: isClient ? undefined : lending,
     vo: new DaemonMembership({ sessions, surface: served.promise, vo, link, discovery, userName: options.userName }),
     policies: policies.surface,
     quotas: quota.admin,

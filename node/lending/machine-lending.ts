@@ -74,6 +74,9 @@ export class MachineLending implements Lending {
   async start(announce: () => void): Promise<void> {
     this.#announce = announce
     await this.check()
+    const { resources, offer } = this.report()
+    const lent = Object.fromEntries(Object.entries(resources).map(([name, resource]) => [name, resource.lent]))
+    this.#dependencies.log.info({ ...lent, when: offer.when ?? 'always' }, 'lending; change it with `roost node offer`')
   }
 
   stop(): void {

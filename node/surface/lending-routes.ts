@@ -1,5 +1,6 @@
 import { createRoute, OpenAPIHono, z } from '@hono/zod-openapi'
 import type { RouteBindings } from '../../overlay/contract/index.ts'
+import { RoostError } from '../../overlay/index.ts'
 import type { MachineLending } from '../lending/index.ts'
 import { json, refuseInvalid } from './core-routes.ts'
 import { pauseSchema, TIME_MS_MAX } from './core-schemas.ts'
@@ -66,8 +67,14 @@ const routes = {
   resume: createRoute({ method: 'delete', path: '/node/pause', summary: 'End the pause', responses }),
 }
 
-/** Creates the routes with which the owner sets what the machine lends. `lending` throws on a client. */
-export function lendingRoutes(lending: () => LendingSurface) {
+/** Creates the routes with which the owner sets what the machine lends. */
+export function lendingRoutes(surface: LendingSurface | undefined) {
+  const lending = (): LendingSurface => {
+    if (surface) return surface
+    throw new RoostError('CONFLICT', 'this machine is a client, which lends nothing', {
+      hint: 'to lend it, run `roost leave` and join again without --client',
+    })
+  }
   return new OpenAPIHono<RouteBindings>({ defaultHook: refuseInvalid })
     .openapi(routes.report, (context) => context.json(lending().report(), 200))
     .openapi(routes.setOffer, async (context) => context.json(await lending().setOffer(context.req.valid('json')), 200))

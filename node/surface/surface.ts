@@ -31,9 +31,10 @@ export interface PluginRoutes {
 export interface SurfaceDependencies {
   readonly core: Core
   readonly vo: VoSurface
+  /** Absent on a client. */
   readonly quotas: QuotaSurface
   readonly audit: AuditSurface
-  readonly lending: () => LendingSurface
+  readonly lending?: LendingSurface | undefined
   readonly policies: PolicySurface
   readonly applications: ApplicationSurface
   readonly plugins: PluginRoutes
@@ -137,7 +138,7 @@ function ownRoutes(
   core: Core,
   applications: ApplicationSurface,
   vo: VoSurface,
-  lending: () => LendingSurface,
+  lending: LendingSurface | undefined,
   policies: PolicySurface,
   quotas: QuotaSurface,
 ) {

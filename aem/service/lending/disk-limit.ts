@@ -4,6 +4,7 @@ import type { UnitId } from '../../protocol/index.ts'
 
 /** The share of the limit above which caches are emptied, so that they do not crowd out jobs and files. */
 const CACHES_SHARE = 0.9
+const SOFTWARE_CACHES = ['images', 'images-blobs', 'environments']
 
 export interface DiskLimitDependencies {
   /** The job plugin's data directory. */
@@ -19,6 +20,8 @@ export interface DiskUse {
   readonly units: ReadonlyMap<UnitId, number>
   /** What the limit leaves for all those directories. */
   readonly unitsBytesMax: number
+  /** The size of the images and environments, which can be removed once their units have left. */
+  readonly softwareBytes: number
 }
 
 /** Measures the job plugin's files. Near the limit, it first empties the caches. */
@@ -31,14 +34,14 @@ export async function measureDisk(dependencies: DiskLimitDependencies, limitByte
 
 /**
  * Deletes finished units until the files fit, and returns their new size. The largest go first, so that the fewest jobs
- * lose their results. It stops at one that is about to become deletable, rather than delete many small ones for it.
+ * lose their results. Space that is about to be freed anyway counts as free.
  */
 export async function discardFinished(
-  { discard }: DiskLimitDependencies,
-  { totalBytes, units }: DiskUse,
+  { discard }: Pick<DiskLimitDependencies, 'discard'>,
+  { totalBytes, units, unitsBytesMax, softwareBytes }: DiskUse,
   { limitBytes, staying }: { readonly limitBytes: number; readonly staying: ReadonlySet<UnitId> },
 ): Promise<number> {
-  let [bytes, pendingBytes] = [totalBytes, 0]
+  let [bytes, pendingBytes] = [totalBytes, unitsBytesMax < 0 ? softwareBytes : 0]
   for (const [unitId, unitBytes] of [...units].sort(([, one], [, other]) => other - one)) {
     if (bytes - pendingBytes < limitBytes) break
     if (staying.has(unitId)) continue
@@ -59,6 +62,7 @@ async function measure(dataDir: string, limitBytes: number): Promise<DiskUse> {
   return {
     totalBytes,
     units,
+    softwareBytes: SOFTWARE_CACHES.reduce((sum, name) => sum + (sizes.get(join(dataDir, name)) ?? 0), 0),
     unitsBytesMax: [...units.values()].reduce((sum, bytes) => sum + bytes, limitBytes - totalBytes),
   }
 }

@@ -1,3 +1,4 @@
+import { availableParallelism } from 'node:os'
 import type { Host, OfferLimits } from '../../../overlay/contract/index.ts'
 import { CgroupPool, CpuAffinity, type HostCapabilities } from '../../execution/index.ts'
 
@@ -51,7 +52,8 @@ export class ProcessLimits {
     const memoryBytes = usedBytes > (wantedBytes ?? Infinity) ? this.#applied.memoryBytes : wantedBytes
     if (!this.#hasFailed && cores === this.#applied.cores && memoryBytes === this.#applied.memoryBytes) return
     try {
-      await this.#pool?.limit({ cores, memoryBytes })
+      // cgroup v1 refuses a quota above that of the daemon's own group.
+      await this.#pool?.limit({ cores: cores && Math.min(cores, availableParallelism()), memoryBytes })
       this.#applied = { cores, memoryBytes }
       this.#hasFailed = false
     } catch (cause) {

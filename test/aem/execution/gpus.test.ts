@@ -78,3 +78,14 @@ test('the utilization that a finished unit leaves behind does not delay the next
   await monitor.refresh()
   expect(monitor.list().map(({ isBusy }) => isBusy)).toEqual([false, true])
 })
+
+test("a limit keeps the first devices for the owner, whose load is measured on all of them", async () => {
+  const loads = new Map(['0', '1'].map((id) => [id, { utilizationPercent: 30, processes: [] }]))
+  const monitor = monitorOf({ devices: [gpu(0), gpu(1)], sample: async () => loads })
+  const offeredWith = (count: number): string[] => {
+    monitor.limit(count)
+    return monitor.list().map(({ id }) => id)
+  }
+  expect([0, 3, 1].map(offeredWith)).toEqual([[], ['0', '1'], ['1']])
+  expect(await monitor.outsideLoad()).toBe(0.6)
+})

@@ -60,7 +60,6 @@ function serve(played: Partial<ApplicationSurface>): void {
     audit: {} as never,
     requireRole: () => {},
     vo: {} as never,
-    lending: {} as never,
     core: {} as Core,
     applications,
     plugins: { running: () => undefined, failure: () => undefined, all: () => [] },

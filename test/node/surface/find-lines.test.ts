@@ -44,7 +44,6 @@ function surfaceWith(find: Core['find']): (body: unknown, lines: boolean, signal
     quotas: {} as never,
     audit: {} as never,
     vo: {} as never,
-    lending: {} as never,
     core: { find } as Partial<Core> as Core,
     applications: {} as ApplicationSurface,
     plugins: { running: () => undefined, failure: () => undefined, all: () => [] },

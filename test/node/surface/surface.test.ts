@@ -58,7 +58,6 @@ beforeEach(() => {
     quotas: {} as never,
     audit: {} as never,
     vo: {} as never,
-    lending: {} as never,
     core,
     applications: {} as ApplicationSurface,
     plugins: {

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { reopen, type Cgroup, type CgroupDriver } from '../../../../aem/execution/cgroup/index.ts'
+import { reopen, type Cgroup, type CgroupDriver, CgroupPool } from '../../../../aem/execution/cgroup/index.ts'
 import { membersOf, readGroupFile } from '../../../../aem/execution/cgroup/group-file.ts'
 import { cgroupsV1, cgroupsV2 } from '../host-capabilities.ts'
 import { stateOf, until } from '../processes.ts'
@@ -38,6 +38,24 @@ describe.each(drivers.map((driver) => ({ version: driver.version, driver })))('c
     const pid = await startIn(group, 'sleep 300 & wait')
     await until(() => membersOf(directoriesOf(group)[0]!).length === 2)
     for (const directory of directoriesOf(group)) expect(membersOf(directory)).toContain(pid)
+  })
+
+  test('a pool holds its groups below one parent, which has the limits', async () => {
+    const name = `test-pool-${process.pid}`
+    const pool = new CgroupPool(driver, name)
+    onTestFinished(() => pool.close())
+    await pool.limit({ cores: 1, memoryBytes: 2 ** 30 })
+    await pool.limit({ cores: 1, memoryBytes: 2 ** 31 })
+    const group = await make(pool)
+    await startIn(group, 'exec sleep 300')
+    for (const directory of directoriesOf(group)) expect(directory).toContain(`/${name}/`)
+    const limits = ['cpu.cfs_quota_us', 'cpu.max', 'memory.limit_in_bytes', 'memory.max'].flatMap((file) =>
+      [...new Set(directoriesOf(group))].flatMap((path) => readGroupFile(`${path}/../${file}`)?.split(' ')[0] ?? []),
+    )
+    const expected = [driver.features.has('cpu') && '100000', driver.features.has('memory') && String(2 ** 31)]
+    expect(limits).toEqual(expected.filter(Boolean))
+    await pool.limit({})
+    expect(directoriesOf(await make(pool)).join()).not.toContain(name)
   })
 
   test('kills all members, even frozen ones', async () => {

@@ -38,3 +38,17 @@ test('derives its features from the enabled controllers', () => {
   writeFileSync(join(base, 'cgroup.subtree_control'), 'memory pids\n')
   expect([...new CgroupV2Driver(base).features].sort()).toEqual(['freeze', 'memory', 'processes'])
 })
+
+test('sets and lifts the limits of a parent group', async () => {
+  const base = temporaryDirectory()
+  writeFileSync(join(base, 'cgroup.subtree_control'), 'cpu memory')
+  mkdirSync(join(base, 'lent'))
+  const files = ['cpu.max', 'memory.max', 'memory.swap.max'].map((name) => join(base, 'lent', name))
+  const written = async (limits: object): Promise<string[]> => {
+    for (const file of files) writeFileSync(file, '')
+    await new CgroupV2Driver(base).parent('lent').limit(limits)
+    return files.map((file) => readFileSync(file, 'utf8'))
+  }
+  expect(await written({ cores: 2, memoryBytes: 4_096 })).toEqual(['200000 100000', '4096', '0'])
+  expect(await written({})).toEqual(['max 100000', 'max', 'max'])
+})

@@ -1,0 +1,48 @@
+import { expect, test } from 'vitest'
+import { ownerLoadBetween, type CpuSample } from '../../../aem/execution/lending/owner-cpu.ts'
+import type { ProcessRow } from '../../../aem/execution/metering/index.ts'
+import { discardFinished } from '../../../aem/service/lending/disk-limit.ts'
+import { findOveruse } from '../../../aem/service/lending/overuse.ts'
+
+function row(pid: number, parentId: number, ownMs: number, childrenMs = 0): ProcessRow {
+  const times = { own: { userMs: ownMs, systemMs: 0 }, ofChildren: { userMs: childrenMs, systemMs: 0 } }
+  return { pid, parentId, state: 'R', groupId: pid, sessionId: pid, begun: '1', ...times }
+}
+
+function sample(atMs: number, busyMs: number, rows: readonly ProcessRow[]): CpuSample {
+  return { atMs, busyMs, roost: new Map(rows.map((one) => [one.pid, one])) }
+}
+
+test.each([
+  ['keeps running', [row(2, 1, 0), row(3, 2, 0), row(4, 3, 10_000)]],
+  ['ends together with its parent', [row(2, 1, 0, 10_000)]],
+  ['runs short programs between two samples', [row(2, 1, 0), row(3, 2, 0), row(4, 3, 9_000, 900), row(5, 4, 100)]],
+])("the owner's load excludes a job that %s", (_, rows) => {
+  const before = sample(0, 0, [row(2, 1, 0), row(3, 2, 0), row(4, 3, 9_000)])
+  expect(ownerLoadBetween(before, sample(1_000, 1_250, rows))).toBe(0.25)
+})
+
+test.each([
+  [30, false, []],
+  [50, false, ['move']],
+  [150, false, ['kill']],
+  [150, true, ['move']],
+])('spares a unit within its request when another uses %i of 100 bytes', (bytes, predatesLimit, actions) => {
+  const honest = { unitId: 'honest', bytes: 70, requestedBytes: 70, predatesLimit }
+  const greedy = { unitId: 'greedy', bytes, requestedBytes: 0, predatesLimit }
+  expect(findOveruse([honest, greedy], 100)).toEqual(actions.map((action) => ({ unitId: 'greedy', action })))
+})
+
+test.each([
+  ['the largest finished unit', 80, 0, ['large']],
+  ['no small unit for one that has only just ended', 60, 0, ['large']],
+  ['all that it may', 45, 0, ['large', 'small']],
+  ['nothing for an image that does not fit', 200, 500, []],
+])('the disk limit deletes %s', async (_, limitBytes, softwareBytes, expected) => {
+  const units = new Map(Object.entries({ small: 10, recent: 20, large: 30, running: 40 }))
+  const deleted: string[] = []
+  const discard = async (unitId: string): Promise<boolean> => unitId !== 'recent' && deleted.push(unitId) > 0
+  const use = { totalBytes: 100 + softwareBytes, units, softwareBytes, unitsBytesMax: limitBytes - softwareBytes }
+  await discardFinished({ discard }, use, { limitBytes, staying: new Set(['running']) })
+  expect(deleted).toEqual(expected)
+})

@@ -1,0 +1,103 @@
+import { randomBytes } from 'node:crypto'
+import { availableParallelism } from 'node:os'
+import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { readProcesses, readProcessFile } from '../../../aem/execution/metering/index.ts'
+import { until } from '../../support/machine.ts'
+import { NO_OWNERS, OwnersGrid, type Owner } from '../../support/owners.ts'
+
+describe.skipIf(NO_OWNERS)("bob lends his machine to alice's jobs", () => {
+  let grid: OwnersGrid
+  let alice: Owner
+  let bob: Owner
+  let joined: string
+  let job: string
+
+  const text = async (owner: Owner, ...args: string[]): Promise<string> => (await owner.run(...args)).stdout
+  const offer = (...flags: string[]): Promise<any> => bob.json('node', 'offer', ...flags)
+  /** Returns the /proc status of the job's program on a machine, or an empty string. */
+  const programOn = ({ uid }: Owner): string =>
+    readProcesses()
+      .filter(({ pid }) => readProcessFile(pid, 'cmdline')?.replaceAll('\0', ' ') === 'sleep 9876 ')
+      .map(({ pid }) => readProcessFile(pid, 'status') ?? '')
+      .find((status) => status.includes(`Uid:\t${uid}\t`)) ?? ''
+  const untilAliceSees = (holds: (attributes: any) => boolean): Promise<void> =>
+    until("alice sees the state of bob's machine", async () =>
+      (await alice.ask('/nodes')).nodes.some((node: any) => node.name === 'bob-pc' && holds(node.attributes)),
+    )
+
+  beforeAll(async () => {
+    grid = new OwnersGrid()
+    alice = await grid.user('alice', { config: 'plugins: { aem: { copies: 1, lease: 10m }, xfs: { store: 0 } }\n' })
+    await grid.start(alice, '--cores', '0')
+    bob = await grid.user('bob')
+    const limits = ['--cores', '1', '--memory', '200MiB', '--gpus', '1', '--disk', '20MiB', '--when', 'Hour > 23']
+    joined = await text(bob, 'join', (await alice.json('invite')).ticket, ...limits)
+    await untilAliceSees(({ JobCores }) => JobCores === 1)
+  })
+  afterAll(() => grid.end())
+
+  test('join prints the offer, and nothing runs outside its hours', async () => {
+    expect(joined).toMatch(/lends +1 of \d+ cores, 200MiB of memory, .*20.0MiB of disk, when Hour > 23/)
+    const file = alice.write('job.yaml', 'run: cat state; echo saved >state; exec sleep 9876\ncheckpoint: true\n')
+    job = (await alice.json('submit', file)).id
+    expect(await text(alice, 'nodes')).toMatch(/bob-pc .* 1 core, 200MiB +paused outside its hours/)
+    await until('why names the pause', async () => (await text(alice, 'why', job)).includes('paused outside its hours'))
+    expect(programOn(bob)).toBe('')
+  })
+
+  test('a job runs on the lent processors, which change with the offer', async () => {
+    await offer('--when', 'Battery >= 0 && OwnerCpuLoad >= 0')
+    await until('the job runs', async () => programOn(bob) !== '' && (await alice.json('show', job)).state === 'running')
+    const hasOneProcessor = (): boolean => /Cpus_allowed_list:\t\d+\n/.test(programOn(bob))
+    expect(hasOneProcessor()).toBe(true)
+    await offer('--cores', 'all', '--when', 'always')
+    expect(hasOneProcessor() && availableParallelism() > 1).toBe(false)
+    expect((await offer('--cores', '1')).resources.cores).toMatchObject({ used: 1, enforcedBy: 'CPU affinity' })
+    expect(hasOneProcessor()).toBe(true)
+  })
+
+  test('a pause suspends the job until bob ends it, even across a restart', async () => {
+    expect(await text(bob, 'node', 'pause', '--move-after', '1h')).toContain('1 suspended')
+    expect(programOn(bob)).toContain('(stopped)')
+    await untilAliceSees(({ Maintenance }) => Maintenance === 'paused by its owner')
+    for (const command of ['resume', 'show', 'why'])
+      expect(await text(alice, command, job)).toContain('suspended because bob-pc is paused by its owner')
+    expect((await alice.run('exec', job, '--', 'true')).stderr).toContain('needs the machine')
+    await bob.json('down')
+    await grid.start(bob)
+    expect(await text(bob, 'status')).toContain('paused by its owner')
+    expect(programOn(bob)).toContain('(stopped)')
+    expect((await bob.json('node', 'resume')).offer.cores).toBe(1)
+    expect(programOn(bob)).toMatch(/\((sleeping|running)\)/)
+  })
+
+  test('a long pause moves the job with its checkpoint', async () => {
+    await alice.json('node', 'offer', '--reset')
+    await bob.json('node', 'pause', '--for', '2h')
+    await until('the job has moved', () => programOn(alice) !== '' && programOn(bob) === '')
+    await until('it has found its state', async () => (await text(alice, 'logs', job)).includes('saved'))
+    await alice.json('cancel', job)
+    await bob.json('node', 'resume')
+  })
+
+  test('the file store stays within the disk limit', async () => {
+    await until("alice finds bob's store", async () => (await alice.ask('/find', { where: 'FreeStore > 0' })).nodes.length > 0)
+    await alice.json('fs', 'mk', 'data', '--copies', '1')
+    await alice.json('fs', 'cp', alice.write('file', randomBytes(4 * 2 ** 20)), 'data:/file')
+    const store = async (): Promise<any> => (await bob.ask('/nodes/bob-pc')).attributes
+    expect((await store()).FreeStore).toBeLessThanOrEqual(12 * 2 ** 20)
+    expect((await offer('--disk', '2MiB')).warnings).toContainEqual(expect.stringContaining('over its limit'))
+    expect(await store()).toMatchObject({ FreeStore: 0, StoreLeaves: true })
+    await offer('--disk', '20MiB')
+  })
+
+  test.each([
+    ['memory', `perl -e '$x = "x"; $x x= 3e8; sleep 600'`],
+    ['disk', 'head -c 30000000 /dev/urandom >big; sleep 600'],
+  ])('a job that outgrows the lent %s is killed', async (resource, script) => {
+    const { status, stderr } = await alice.run('run', '--where', 'Name == "bob-pc"', '--', 'sh', '-c', script)
+    expect(stderr).toContain(`of ${resource} to lend`)
+    expect(status).toBe(137)
+    expect([...alice.uncaught, ...bob.uncaught]).toEqual([])
+  })
+})
