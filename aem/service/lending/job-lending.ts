@@ -52,6 +52,7 @@ export class JobLending implements LendingJobs, LendingPort, Capacity {
     measure,
     mutex: new Mutex(),
     dueMs: 0,
+    tookMs: 0,
   }))
   /** The units that must leave, with the reasons. */
   readonly #overuse = new WeakMap<UnitDirectory, string>()
@@ -178,7 +179,10 @@ export class JobLending implements LendingJobs, LendingPort, Capacity {
           const beganMs = performance.now()
           meter.dueMs = Infinity
           await meter.measure().catch((error: unknown) => log.warn({ error }, 'failed to meter jobs; will retry'))
-          meter.dueMs = beganMs + (performance.now() - beganMs) / METER_SHARE_MAX
+          // A single slow measurement means a busy machine, which must not go unmetered.
+          const tookMs = performance.now() - beganMs
+          meter.dueMs = beganMs + Math.min(tookMs, meter.tookMs) / METER_SHARE_MAX
+          meter.tookMs = tookMs
         }),
       ),
     )

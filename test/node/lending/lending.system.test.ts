@@ -83,7 +83,7 @@ describe.skipIf(NO_OWNERS)("bob lends his machine to alice's jobs", () => {
   test('the file store stays within the disk limit', async () => {
     await until("alice finds bob's store", async () => (await alice.ask('/find', { where: 'FreeStore > 0' })).nodes.length > 0)
     await alice.json('fs', 'mk', 'data', '--copies', '1')
-    await alice.json('fs', 'cp', alice.write('file', randomBytes(4 * 2 ** 20)), 'data:/file')
+    await alice.json('fs', 'put', alice.write('file', randomBytes(4 * 2 ** 20)), 'data:/file')
     const store = async (): Promise<any> => (await bob.ask('/nodes/bob-pc')).attributes
     expect((await store()).FreeStore).toBeLessThanOrEqual(12 * 2 ** 20)
     expect((await offer('--disk', '2MiB')).warnings).toContainEqual(expect.stringContaining('over its limit'))

@@ -192,6 +192,16 @@ describe('a lower offer', () => {
     expect(active()).toEqual([older, newer])
   })
 
+  test("may delete a finished unit's files, but not at once", async () => {
+    const { grid, lender, machine, start, run } = await lendingGrid()
+    await start({ run: 'exit 0 in 100' })
+    const discard = () => grid.services.get(lender)!.discard(machine.started[0]!.order.unitId)
+    expect(await discard()).toBe(false)
+    await run(60_000)
+    expect(await discard()).toBe(true)
+    expect(machine.processes.size).toBe(0)
+  })
+
   test('gives up only the reservations that no longer fit', async () => {
     const { grid, origin, lender, change, run } = await lendingGrid()
     for (const inMs of [300_000, 310_000, 900_000]) grid.reserve(origin, { inMs })
