@@ -32,13 +32,10 @@ export async function loadNodeNamer(context: CommandContext): Promise<NodeNamer>
 }
 
 /** Explains that a running job is suspended for the owner of one of its machines, if it is. */
-export async function fetchPause(
-  context: CommandContext,
-  { units, reserved, description }: Job,
-): Promise<string | undefined> {
-  if (reserved || description?.attached || !units.some(({ state }) => state === 'running')) return undefined
+export async function fetchPause(context: CommandContext, job: Job): Promise<string | undefined> {
+  if (!job.units.some(({ state }) => state === 'running')) return undefined
   const nodes = await fetchNodes(context).catch(() => [])
-  return describePause(units, (id) => nodes.find((node) => node.id === id))
+  return describePause(job, (id) => nodes.find((node) => node.id === id))
 }
 
 async function fetchNodes(context: CommandContext): Promise<readonly NamedNode[]> {

@@ -6,11 +6,18 @@ export function pauseOf(attributes: Attributes): string | undefined {
   return typeof reason === 'string' && /^paused (by|outside|until|because) its /.test(reason) ? reason : undefined
 }
 
+interface PlacedJob {
+  readonly units: readonly { readonly state: string; readonly node?: string | undefined }[]
+  readonly reserved?: unknown
+  readonly description?: { readonly attached?: unknown } | undefined
+}
+
 /** Explains that a job is suspended, if one of its units is on a paused node. */
 export function describePause(
-  units: readonly { readonly state: string; readonly node?: string | undefined }[],
+  { units, reserved, description }: PlacedJob,
   nodeOf: (id: string) => { readonly name: string; readonly attributes: Attributes } | undefined,
 ): string | undefined {
+  if (reserved || description?.attached) return undefined
   for (const { state, node: id } of units) {
     const node = state === 'running' && id !== undefined ? nodeOf(id) : undefined
     const pause = node && pauseOf(node.attributes)

@@ -10,6 +10,7 @@ import {
   type JobView,
   volumesOf,
   type JobPorts,
+  describePause,
 } from '../../protocol/index.ts'
 import {
   bodyOf,
@@ -36,7 +37,7 @@ const JOBS_LISTED_MAX = 1_000
 
 type Dependencies = Pick<
   ApiDependencies,
-  'agent' | 'inputs' | 'controllers' | 'logGroups' | 'archive' | 'readers' | 'remoteJobs'
+  'nodes' | 'agent' | 'inputs' | 'controllers' | 'logGroups' | 'archive' | 'readers' | 'remoteJobs'
 > &
   Pick<JobPorts, 'heirOf'>
 
@@ -57,7 +58,7 @@ export class JobApi {
     const own = agent
       .views()
       .filter(filterJobs(query, this.#dependencies.heirOf))
-      .map((view) => this.#withHeir(summaryOf(view)))
+      .map((view) => this.#withHeir(summaryOf(view, this.#dependencies.nodes)))
     const isAsked = caller.via === 'peer'
     const nodes = isAsked ? [] : await controllers.of(query.user)
     const { answers, unreached } = await controllers.list(query, nodes)
@@ -162,8 +163,9 @@ function unitsCountOf(view: JobView): number {
   return (view.description.tasks ? view.units : ownUnits(view)).length
 }
 
-function summaryOf(view: JobView): JobSummary {
-  const { id, owner, state, reason, controller, description, array, reserved } = view
+function summaryOf(view: JobView, nodes: ApiDependencies['nodes']): JobSummary {
+  const { id, owner, state, controller, description, array, reserved } = view
+  const reason = describePause(view, (node) => nodes.get(node)) ?? view.reason
   const { submittedAtMs, startedAtMs, endedAtMs, exitCode } = view
   const volumes = endedAtMs === undefined ? volumesOf(description) : []
   return {

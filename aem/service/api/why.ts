@@ -116,8 +116,7 @@ export class JobExplainer {
     const view = await agent.find(id)
     const policy = this.#dependencies.policyOf(view)
     const job = { id, state, reason }
-    const pause =
-      view.reserved || view.description.attached ? undefined : describePause(view.units, (node) => nodes.get(node))
+    const pause = describePause(view, (node) => nodes.get(node))
     const status = pause ?? describeStatus(view, (node) => nodes.get(node)?.name || node)
     const quota = agent.quotaWait(id)
     if (quota !== undefined)

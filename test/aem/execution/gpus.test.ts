@@ -79,7 +79,7 @@ test('the utilization that a finished unit leaves behind does not delay the next
   expect(monitor.list().map(({ isBusy }) => isBusy)).toEqual([false, true])
 })
 
-test("a limit keeps the first devices for the owner, whose load is measured on all of them", async () => {
+test('a limit keeps the first devices for the owner, whose load is measured on all of them', async () => {
   const loads = new Map(['0', '1'].map((id) => [id, { utilizationPercent: 30, processes: [] }]))
   const monitor = monitorOf({ devices: [gpu(0), gpu(1)], sample: async () => loads })
   const offeredWith = (count: number): string[] => {

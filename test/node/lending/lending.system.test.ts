@@ -47,7 +47,10 @@ describe.skipIf(NO_OWNERS)("bob lends his machine to alice's jobs", () => {
 
   test('a job runs on the lent processors, which change with the offer', async () => {
     await offer('--when', 'Battery >= 0 && OwnerCpuLoad >= 0')
-    await until('the job runs', async () => programOn(bob) !== '' && (await alice.json('show', job)).state === 'running')
+    await until(
+      'the job runs',
+      async () => programOn(bob) !== '' && (await alice.json('show', job)).state === 'running',
+    )
     const hasOneProcessor = (): boolean => /Cpus_allowed_list:\t\d+\n/.test(programOn(bob))
     expect(hasOneProcessor()).toBe(true)
     await offer('--cores', 'all', '--when', 'always')
@@ -60,8 +63,8 @@ describe.skipIf(NO_OWNERS)("bob lends his machine to alice's jobs", () => {
     expect(await text(bob, 'node', 'pause', '--move-after', '1h')).toContain('1 suspended')
     expect(programOn(bob)).toContain('(stopped)')
     await untilAliceSees(({ Maintenance }) => Maintenance === 'paused by its owner')
-    for (const command of ['resume', 'show', 'why'])
-      expect(await text(alice, command, job)).toContain('suspended because bob-pc is paused by its owner')
+    for (const command of [['resume', job], ['show', job], ['why', job], ['ps']])
+      expect(await text(alice, ...command)).toContain('suspended because bob-pc is paused by its owner')
     expect((await alice.run('exec', job, '--', 'true')).stderr).toContain('needs the machine')
     await bob.json('down')
     await grid.start(bob)
@@ -81,7 +84,10 @@ describe.skipIf(NO_OWNERS)("bob lends his machine to alice's jobs", () => {
   })
 
   test('the file store stays within the disk limit', async () => {
-    await until("alice finds bob's store", async () => (await alice.ask('/find', { where: 'FreeStore > 0' })).nodes.length > 0)
+    await until(
+      "alice finds bob's store",
+      async () => (await alice.ask('/find', { where: 'FreeStore > 0' })).nodes.length > 0,
+    )
     await alice.json('fs', 'mk', 'data', '--copies', '1')
     await alice.json('fs', 'put', alice.write('file', randomBytes(4 * 2 ** 20)), 'data:/file')
     const store = async (): Promise<any> => (await bob.ask('/nodes/bob-pc')).attributes
