@@ -255,7 +255,9 @@ describe('help and completion', () => {
     }
     expect(completed('fi')).toEqual(['find'])
     expect(completed('--json', 'no')).toEqual(['nodes', 'node'])
-    expect(completed('node', '')).toEqual(['show', 'label', 'drain', 'undrain'])
+    expect(completed('node', '')).toEqual(
+      'show policy label isolation share unshare account drain undrain guests offer pause resume'.split(' '),
+    )
     expect(completed('nodes', '')).toEqual([''])
     expect(completed('run', '--wh')).toEqual(['--where'])
     expect(completed('wait', '@')).toEqual(['@last'])
