@@ -14,6 +14,7 @@ export function addQuotaCommands(
     .command('quota')
     .description('show the quotas of members and groups with their use, or change them')
     .addHelpText('after', examples('vo quota', 'vo quota set bob --cores 16'))
+    .argument('[name]', 'a member or group (default: all)')
     .action(run('show'))
   const targeted = (name: string): Command =>
     quota

@@ -1,9 +1,11 @@
 import { randomBytes } from 'node:crypto'
 import { LEDGER_REPLICA_ATTRIBUTE, QUOTAS_ATTRIBUTE, RoostError } from '../../overlay/index.ts'
-import type { Candidate, NodeInfo, Nodes, Quotas, Runtime } from '../../overlay/index.ts'
+import type { Candidate, Nodes, Quotas, Runtime } from '../../overlay/index.ts'
 import type { Vo } from '../vo/index.ts'
 
-const SURVEY_MS = 3_000
+/** The default size and timeout of a survey. The one for the first ledger must reach most of a large grid. */
+const SURVEY = { count: 200, timeoutMs: 3_000 }
+const MAJORITY_MS = 20_000
 /** How long a new ledger may take to answer, and to reach its other replicas. */
 const READY_MS_MAX = 40_000
 const POLL_MS = 100
@@ -11,41 +13,38 @@ const POLL_MS = 100
 export interface QuotaAdminDependencies {
   readonly vo: Pick<Vo, 'roster' | 'admin' | 'members'>
   readonly quotas: Quotas
-  readonly nodes: Pick<Nodes, 'get' | 'list' | 'find'>
+  readonly nodes: Pick<Nodes, 'get' | 'find'>
   readonly runtime: Pick<Runtime, 'self' | 'nowMs' | 'wallMs'>
   readonly isClient: boolean
   sleep(delayMs: number): Promise<void>
 }
 
-/** Returns the known machines that have not shut down, and those of them that answer now. */
-export async function survey({
-  vo,
-  nodes,
-  runtime,
-  isClient,
-}: QuotaAdminDependencies): Promise<{ known: readonly NodeInfo[]; answered: readonly Candidate[] }> {
-  const known = nodes
-    .list()
-    .filter(({ id, state }) => state !== 'left' && vo.roster.view.standingOf('node', id) !== 'revoked')
-    .filter(({ id }) => !isClient || id !== runtime.self)
-  const among = new Set(known.map(({ id }) => id))
-  const { candidates } = await nodes.find(
-    { where: 'true', count: Math.max(1, among.size) },
-    { timeoutMs: SURVEY_MS, among },
-  )
-  return { known, answered: candidates }
+/** Returns the machines that answer now, or a sample of them in a large grid. */
+export async function survey(
+  { nodes }: QuotaAdminDependencies,
+  { count, timeoutMs }: typeof SURVEY = SURVEY,
+): Promise<readonly Candidate[]> {
+  return (await nodes.find({ where: 'true', count }, { timeoutMs })).candidates
 }
 
 /** Creates the grid's first ledger. It takes a majority of the machines, so only one side of a partition can do it. */
 export async function createFirstLedger(parts: QuotaAdminDependencies): Promise<void> {
-  const { known, answered } = await survey(parts)
+  const { view } = parts.vo.roster
+  const machines = new Set(
+    [...view.nodes.keys()].filter((id) => view.standingOf('node', id) === 'active' && !view.nodes.get(id)?.isClient),
+  )
+  const answered = await survey(parts, { count: machines.size + SURVEY.count, timeoutMs: MAJORITY_MS })
   if (parts.quotas.rules.ledger) return
-  if (answered.some(({ attributes }) => attributes[QUOTAS_ATTRIBUTE]))
+  if (answered.some(({ attributes }) => attributes[QUOTAS_ATTRIBUTE] === true))
     throw new RoostError('CONFLICT', 'another admin has just set a quota', { hint: 'try again in a moment' })
-  if (2 * answered.length <= known.length)
+  const votesCount = answered.filter(({ id }) => machines.has(id)).length
+  if (2 * votesCount <= machines.size)
     throw new RoostError(
       'QUOTA_UNAVAILABLE',
-      `the first quota needs a majority of the grid's machines, but only ${answered.length} of ${known.length} answered`,
+      `the first quota needs a majority of the grid's machines, but only ${votesCount} of ${machines.size} answered`,
+      {
+        hint: 'start or revoke the others; if you are sure that no admin has set a quota there, run `roost vo quota recover` first',
+      },
     )
   await createLedger(parts, answered)
 }

@@ -45,7 +45,7 @@ export class QuotaAdmin implements QuotaSurface {
         throw new RoostError('CONFLICT', 'the quota ledger is working', {
           hint: "to free a lost machine's share, run `roost vo revoke NODE`; to count everything again, add --force",
         })
-      await createLedger(this.#parts, (await survey(this.#parts)).answered)
+      await createLedger(this.#parts, await survey(this.#parts))
     })
     return this.#settledReport({})
   }

@@ -36,7 +36,7 @@ export async function reportQuotas(parts: QuotaAdminDependencies, filter: Filter
     const { message, hint } = asRoostError(thrown)
     warnings.push(`${message}; members with a quota cannot start jobs or add data`, hint)
   }
-  const outdated = (await survey(parts)).answered.filter(({ attributes }) => !attributes[QUOTAS_ATTRIBUTE])
+  const outdated = (await survey(parts)).filter(({ attributes }) => !attributes[QUOTAS_ATTRIBUTE])
   if (outdated.length > 0 && quotas.rules.ledger)
     warnings.push(
       `an older roost does not enforce quotas; upgrade it on ${outdated

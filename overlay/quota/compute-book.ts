@@ -3,7 +3,14 @@ import { RoostError } from '../error/index.ts'
 import { SortedTable, type ApplyContext } from '../replica/index.ts'
 import { AccountTable } from './account-table.ts'
 import { CoreTime, HISTORY_MS, quotaPeriodAt, type TimeSpan } from './core-time.ts'
-import { accountKeysShape, GRANT_MS, GRANT_STOP_MS, HOLDERS_COUNT_MAX, reservedShape } from './messages.ts'
+import {
+  accountKeysShape,
+  GRANT_MS,
+  GRANT_STOP_MS,
+  HOLDERS_COUNT_MAX,
+  LAST_SLICE_MS,
+  reservedShape,
+} from './messages.ts'
 import type {
   AccountUse,
   ComputeClaim,
@@ -15,8 +22,6 @@ import type {
 
 /** The least core time for which a unit is started. With less, it would be stopped almost at once. */
 const SLICE_MS_MIN = 3_000
-/** The core time that is no longer halved. A shorter slice would not outlast a slow renewal. */
-const LAST_SLICE_MS = 15_000
 
 const number = shape.integer()
 const allocation = shape.record({

@@ -1,6 +1,6 @@
 export { quotaPeriodAt } from './core-time.ts'
 export { LedgerHost, LEDGER_REPLICA_ATTRIBUTE, QUOTAS_ATTRIBUTE } from './ledger-host.ts'
-export { ACCOUNTS_COUNT_MAX, GRANT_MS, GRANT_STOP_MS, QUOTA_SCALES, STORAGE_WANTS_MAX } from './messages.ts'
+export { ACCOUNTS_COUNT_MAX, GRANT_MS, LAST_SLICE_MS, QUOTA_SCALES, STORAGE_WANTS_MAX } from './messages.ts'
 export type {
   AccountUse,
   ComputeClaim,

@@ -13,6 +13,8 @@ export const LEDGER_KIND = 'quota'
 export const GRANT_MS = 180_000
 /** How long a unit may take to stop after its grant has run out, including the drift between two clocks. */
 export const GRANT_STOP_MS = 20_000
+/** The remaining core time that is granted in one piece. A shorter slice would not outlast a slow renewal. */
+export const LAST_SLICE_MS = 15_000
 /** The most accounts in one message, which keeps it within the size limit of a command. */
 export const ACCOUNTS_COUNT_MAX = 100
 /** The most sizes that a volume asks for at once. */

@@ -5,7 +5,7 @@ import {
   type ComputeRelease,
   type Quotas,
 } from '../../../overlay/index.ts'
-import { Backoff, LEASE_BACKOFF, Waker } from '../base/index.ts'
+import { Backoff, LEASE_BACKOFF, SEEK_BACKOFF, Waker } from '../base/index.ts'
 import { inBackground, reasonOf, unlessStopping, type JobContext, type Launcher } from '../ports/index.ts'
 
 /** How often a worker without grants asks whether the ledger still counts any from before its restart. */
@@ -67,13 +67,15 @@ export class GrantChannel {
 
   /** Repeats all claims, because their accounts or the ledger have changed. */
   refresh(): void {
-    this.#mustRegister ||= this.#holders.size > 0
+    if (this.#holders.size === 0) return
+    this.#mustRegister = true
     this.wake()
   }
 
   async #run(): Promise<void> {
     const { rng } = this.#context.runtime
     const [retries, audits] = [new Backoff(rng, LEASE_BACKOFF), new Backoff(rng, AUDIT_BACKOFF)]
+    const auditRetries = new Backoff(rng, SEEK_BACKOFF)
     for (;;) {
       const isUnused = !this.#session && !this.#mustRegister && this.#holders.size + this.#releases.size === 0
       try {
@@ -87,7 +89,7 @@ export class GrantChannel {
           this.#mustRegister = true
           for (const holder of this.#holders.values()) holder.onFailure(reasonOf(thrown))
         }
-        await this.#waker.wait(retries.next())
+        await this.#waker.wait((isUnused ? auditRetries : retries).next())
       }
     }
   }

@@ -141,7 +141,7 @@ export class QuotaGate {
       queue.jobs.delete(job)
       queue.turn = { job, end: () => placing.wake() }
       job.placing.wake()
-      await placing.wait(TURN_MS_MAX)
+      if (this.applies(job)) await placing.wait(TURN_MS_MAX)
       queue.turn = undefined
     }
     this.#queues.delete(key)

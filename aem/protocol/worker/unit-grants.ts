@@ -4,6 +4,7 @@ import {
   type ComputeGrant,
   type QuotaShortage,
   type Quotas,
+  LAST_SLICE_MS,
 } from '../../../overlay/index.ts'
 import { LEASE_RENEWALS, shorten, Waker, type UnitExit, type UnitId } from '../base/index.ts'
 import type { JobReply, UnitOrder } from '../model/index.ts'
@@ -61,6 +62,7 @@ export class UnitGrants {
     // Only its shim knows how long such a unit may still run.
     for (const unit of units.values())
       if (this.applies(unit.order) || unit.order.hasQuotaLease) unit.grantedUntilMs = undefined
+    if (quotas.rules.ledger) this.#channel.wake()
     quotas.watch(() => {
       for (const unit of units.values()) this.track(unit)
       this.#channel.refresh()
@@ -176,6 +178,7 @@ export class UnitGrants {
     const { context } = this.#parts
     const { order } = unit
     const isLeased = this.#isLeased(order)
+    let isLast = false
     const grant: Grant = {
       waker: new Waker(context.sleep),
       dueMs: 0,
@@ -188,12 +191,15 @@ export class UnitGrants {
         const isHeld = !isLeased || startedMs !== undefined || (unit.grantedUntilMs ?? 0) > this.#uptimeMs
         return { ...this.#claimOf(order, isHeld), ...(startedMs !== undefined && { startedMs }) }
       },
-      onFailure: (reason) => (grant.obstacle = reason),
+      onFailure: (reason) => {
+        if (!isLast) grant.obstacle = reason
+      },
       onGrant: (given, askedMs) => {
         const runMs = given.type === 'granted' ? (given.runMs ?? Infinity) : 0
         grant.dueMs = askedMs + Math.max(CLAIM_GAP_MS, Math.min(runMs, GRANT_MS) / LEASE_RENEWALS)
         grant.untilMs = askedMs + runMs
         grant.obstacle = given.shortage
+        isLast = given.shortage !== undefined && runMs < LAST_SLICE_MS
         this.#lease(unit, grant.untilMs)
         grant.waker.wake()
       },

@@ -12,7 +12,8 @@ describe.skipIf(NO_OWNERS)('quotas in a grid of three Unix users', () => {
   const quotaAt = async (at: Owner, name: string): Promise<any> =>
     (await at.ask('/vo/quotas')).quotas.find((one: any) => one.name === name)
   const submit = async (by: Owner, cores: number): Promise<string> =>
-    (await by.json('submit', '--cores', String(cores), '--where', `Name == "${by.name}-pc"`, '--', 'sleep', '900')).id
+    (await by.json('submit', by.write('job.yaml', `run: sleep 900\ncores: ${cores}\nwhere: Name == "${by.name}-pc"\n`)))
+      .id
   const untilJob = (at: Owner, id: string, state: string): Promise<void> =>
     until(`the job is ${state}`, async () => (await at.ask(`/aem/jobs/${id}`)).state === state)
   const untilWhy = (at: Owner, id: string, text: string): Promise<void> =>
@@ -26,15 +27,30 @@ describe.skipIf(NO_OWNERS)('quotas in a grid of three Unix users', () => {
   })
   afterAll(() => grid.end())
 
+  test('the minority side of a partition cannot create a ledger', async () => {
+    for (const { daemon } of [bob, carol]) daemon!.kill('SIGSTOP')
+    const { stderr } = await alice.run('vo', 'quota', 'set', 'bob', '--cores', '1')
+    for (const { daemon } of [bob, carol]) daemon!.kill('SIGCONT')
+    expect(stderr).toContain('only 1 of 3 answered')
+    await grid.untilAll(
+      'all nodes answer again',
+      async (each) => (await each.ask('/find', { where: 'true', count: 3 })).nodes.length === 3,
+    )
+  })
+
   test('only an admin sets quotas, and every member sees them by name', async () => {
     expect((await bob.run('vo', 'quota', 'set', 'bob', '--cores', '99')).stderr).toContain('DENIED')
     await alice.json('vo', 'role', 'carol', 'admin')
     await alice.json('vo', 'group', 'add', 'physics', 'bob', 'carol')
-    await alice.json('vo', 'quota', 'set', 'alice', '--core-hours', '0.002', '--period', 'year')
+    await until(
+      'a majority answers',
+      async () =>
+        (await alice.run('vo', 'quota', 'set', 'alice', '--core-hours', '0.002', '--period', 'year')).status === 0,
+    )
     await alice.json('vo', 'quota', 'set', '--group', 'physics', '--cores', '3', '--storage', '100KiB')
     await grid.untilAll('the quotas are in force', async (each) => (await quotaAt(each, 'physics'))?.used !== undefined)
     expect((await bob.run('vo', 'quota')).stdout).toMatch(/physics +group +\S\/3 +- +- +\S+\/100KiB/)
-    expect((await bob.run('submit', '--cores', '4', '--', 'true')).stderr).toContain(
+    expect((await bob.run('run', '--cores', '4', '--', 'true')).stderr).toContain(
       'the quota of group physics is 3 cores: 4 requested (QUOTA_EXCEEDED)',
     )
   })
@@ -46,11 +62,11 @@ describe.skipIf(NO_OWNERS)('quotas in a grid of three Unix users', () => {
   })
 
   test("two members' volumes share the group's storage", async () => {
-    const put = (by: Owner) => by.run('fs', 'put', by.write('data', 'x'.repeat(60 * 1024)), `${by.name}:/data`)
+    const put = (by: Owner) => by.run('fs', 'put', by.write('input', 'x'.repeat(60 * 1024)), `${by.name}:/data`)
     for (const owner of [bob, carol]) await owner.json('fs', 'mk', owner.name)
     expect(await put(bob)).toMatchObject({ status: 0 })
     expect((await put(carol)).stderr).toMatch(/the quota of group physics is 100KiB of storage: .* 60KiB requested/)
-    await bob.json('fs', 'rm', 'bob:/data')
+    expect(await bob.run('fs', 'rm', 'bob:/data')).toMatchObject({ status: 0 })
     await until('the deletion is counted', async () => (await quotaAt(carol, 'physics')).used?.storageBytes === 0)
     expect(await put(carol)).toMatchObject({ status: 0 })
   })
@@ -62,7 +78,7 @@ describe.skipIf(NO_OWNERS)('quotas in a grid of three Unix users', () => {
     await alice.kill(alice.daemon!)
     const second = await submit(carol, 2)
     await untilWhy(carol, second, 'the quota of group physics is 3 cores: 2 in use, 2 requested')
-    await bob.json('cancel', first)
+    expect(await bob.run('cancel', first)).toMatchObject({ status: 0 })
     await untilJob(carol, second, 'running')
 
     await bob.kill(bob.daemon!)

@@ -17,6 +17,8 @@ const WAITING_MS = 5_000
 /** The interval between reports while a volume is being written to. */
 const REPORT_MS = 100
 const RETRY_MS = 1_000
+/** The retry interval for a volume without a quota, which only makes sure that it is no longer counted. */
+const UNLIMITED_RETRY_MS = 30_000
 
 /** The commands that can make a path lead to another file. */
 const RELINKING: ReadonlySet<CatalogCommand['type']> = new Set([
@@ -194,7 +196,9 @@ export class Allowance {
         await host.sleep(REPORT_MS)
       } catch (thrown) {
         this.#answer = asRoostError(thrown)
-        await host.sleep(RETRY_MS)
+        const untilMs = runtime.nowMs + UNLIMITED_RETRY_MS
+        do await host.sleep(RETRY_MS)
+        while (this.#accounts().length === 0 && runtime.nowMs < untilMs)
       }
     }
     this.#isReporting = false

@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import { QuotaGate } from '../../../../aem/protocol/quota/index.ts'
-import { Quotas, quotaPeriodAt } from '../../../../overlay/index.ts'
+import { Quotas, quotaPeriodAt, type Handover } from '../../../../overlay/index.ts'
 import { gpu } from '../../../support/gpus.ts'
 import { BOB, CAROL, QuotaGrid } from './quota-grid.ts'
 
@@ -86,6 +86,30 @@ describe('cores and GPUs', () => {
     await lab.quotas.set({ member: BOB })
     await lab.wait(1)
     expect(lab.running(BOB)).toHaveLength(2)
+  })
+
+  test('removing a quota starts all waiting jobs at once', async () => {
+    const lab = await QuotaGrid.start({ cores: 1 })
+    await lab.submit(99, { array: '1-12' })
+    await lab.quotas.set({ member: BOB })
+    await lab.wait(2)
+    expect(lab.running(BOB)).toHaveLength(12)
+  })
+
+  test('a growing job adds only the units that fit', async () => {
+    const lab = await QuotaGrid.start({ cores: 2 })
+    const id = await lab.submit(99)
+    lab.grid.sign('resize', id, lab.grid.ids[0]!, { count: 3 })
+    await lab.wait(5)
+    expect(lab.running(BOB)).toHaveLength(2)
+    expect(lab.why(id)).toBe('the quota of bob is 2 cores: 2 in use, 1 requested')
+  })
+
+  test('jobs that are handed over count against the heir', async () => {
+    const lab = await QuotaGrid.start({ cores: 4 }, ONE)
+    await lab.submit(99, { cores: 3 }, { user: CAROL })
+    await lab.quotas.change({ handovers: new Map([[CAROL, { heir: BOB } as Handover]]) })
+    expect((await lab.quotas.use(BOB)).cores).toBe(3)
   })
 
   test('a job with a quota does not run on a daemon that cannot enforce it', async () => {
