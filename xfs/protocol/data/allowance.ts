@@ -210,15 +210,18 @@ export class Allowance {
     const accounts = this.#accounts()
     const [rules, owner, heldBytes] = [this.#rules, this.#owner, this.#heldBytes]
     for (const [id, { seenMs }] of this.#waiting) if (askedMs > seenMs + WAITING_MS) this.#waiting.delete(id)
-    // Stop using space before returning it, because the command can take effect without a reply.
-    if (askedMs > this.#writtenMs + IDLE_MS && this.#waiting.size === 0) this.#grantedBytes = 0
-    this.#grantedBytes = Math.min(
-      this.#grantedBytes,
-      this.#waiting.size === 0 ? heldBytes + this.#spareBytes : Infinity,
-    )
-    const summary = this.#summary(heldBytes)
     const sizes = quotas.settlingMs > 0 ? [] : Array.from(this.#waiting.values(), ({ addedBytes }) => addedBytes)
     let totalBytes = heldBytes
+    const wantedBytes = sizes
+      .sort((one, other) => one - other)
+      .map((bytes) => (totalBytes += bytes))
+      .filter(Number.isSafeInteger)
+    // Keep only what a waiting write can use, or several volumes could each hold a remainder that is too small.
+    const usefulBytes = wantedBytes.findLast((bytes) => bytes <= this.#grantedBytes) ?? 0
+    const activeBytes = askedMs > this.#writtenMs + IDLE_MS ? 0 : heldBytes + this.#spareBytes
+    // Stop using space before returning it, because the command can take effect without a reply.
+    this.#grantedBytes = Math.min(this.#grantedBytes, Math.max(usefulBytes, activeBytes))
+    const summary = this.#summary(heldBytes)
     this.#reported = undefined
     const { grantedBytes, tightest } = await quotas.execute({
       type: 'storage',
@@ -230,10 +233,7 @@ export class Allowance {
       accounts,
       usedBytes: heldBytes,
       keptBytes: Math.max(heldBytes, this.#grantedBytes),
-      wantedBytes: sizes
-        .sort((one, other) => one - other)
-        .map((bytes) => (totalBytes += bytes))
-        .filter(Number.isSafeInteger),
+      wantedBytes,
     })
     if (rules !== this.#rules || owner !== this.#owner) return
     this.#answer = { askedMs, ...(tightest && { tightest }) }

@@ -134,8 +134,8 @@ test('volumes share a quota to the byte, and a refused write changes nothing', a
   expect([await lab.do(0, remove('/a')), await lab.put(2, '/c', 600)]).toEqual(['ok', 'ok'])
 })
 
-test('concurrent writes fill a quota exactly, and the rest are refused', async () => {
-  const lab = await new Lab().start(3, 1_000)
+test.each(seedsFrom(1, 2, 30))('concurrent writes fill a quota exactly: seed %i', async (seed) => {
+  const lab = await new Lab(seed).start(3, 1_000)
   const write = (at: number): Promise<string> =>
     lab.write(at % 3, `/${at}`, 25).then(
       () => 'ok',
