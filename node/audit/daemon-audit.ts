@@ -63,8 +63,12 @@ export class DaemonAudit implements Audit, AuditSurface {
       nodes: () =>
         nodes
           .list()
-          .filter(({ id }) => vo.roster.view.standingOf('node', id) !== 'revoked')
+          .filter(({ id }) => ['active', 'unknown'].includes(vo.roster.view.standingOf('node', id)))
           .map(({ id, state }) => ({ id, isUp: state === 'alive' || state === 'suspect' })),
+      enrolled: () =>
+        [...vo.roster.view.nodes.values()]
+          .filter((node) => !node.isClient && vo.roster.view.standingOf('node', node.id) === 'active')
+          .map(({ id }) => id),
       sponsorOf: (node) => vo.members.sponsorOf(node),
       withNames: (text) => this.#withNames(text),
       authenticate: (proof, from) => this.#authenticate(proof, from),

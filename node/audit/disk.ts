@@ -2,6 +2,7 @@ import { closeSync, mkdirSync, openSync, readFileSync, renameSync, writeFileSync
 import { appendFile, mkdir, open, readdir, readFile, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { CHAIN_NAME, type AuditDisk, type AuditSegment } from '../../overlay/index.ts'
+import { mapDiskError } from '../data/index.ts'
 
 const SEGMENT_FILE = /^(.+)\.(\d{15})\.jsonl$/
 
@@ -61,7 +62,8 @@ class Journal {
     try {
       return readFileSync(this.#path, 'utf8')
     } catch (error) {
-      return unlessMissing(error) ?? ''
+      if ((error as NodeJS.ErrnoException).code === 'ENOENT') return ''
+      throw mapDiskError(error, this.#path)
     }
   }
 

@@ -19,6 +19,8 @@ const RETRY_MS = 30_000
 /** The timeout of a search or check at one node, which may have to read all its records. */
 const ASK_MS_MAX = 30_000
 const ASKED_AT_ONCE = 16
+/** How many nodes beyond the known ones a search tries. Each needs a lookup, and many may be gone. */
+const UNKNOWN_ASKED_MAX = 16
 
 /** A node whose records may be missing from a result. */
 export interface UnansweredNode {
@@ -88,7 +90,7 @@ export class AuditLog {
   ): Promise<{ entries: AuditEntry[]; unanswered: UnansweredNode[] }> {
     const search = { ...this.#searchFor(query), proof, ask: this.#ask, signer: this.#store.signer }
     const newest = new NewestEntries(query.count)
-    const { unanswered } = await this.#onAllNodes((node) => searchNode(node, search, newest))
+    const { unanswered } = await this.#onAllNodes((node) => searchNode(node, search, newest), query.node)
     for (const entry of others.toReversed()) if (search.matches(entry)) newest.add(entry)
     return { entries: newest.list().reverse(), unanswered }
   }
@@ -106,10 +108,17 @@ export class AuditLog {
 
   async #onAllNodes(
     work: (node: PeerId) => Promise<void>,
+    wanted?: PeerId,
   ): Promise<{ answered: Set<PeerId>; unanswered: UnansweredNode[] }> {
     const nodes = this.#ports.nodes()
     const answered = new Set([this.#env.self, ...nodes.flatMap(({ id, isUp }) => (isUp ? [id] : []))])
     const down = nodes.filter(({ id }) => !answered.has(id)).map(({ id }) => ({ id, reason: 'it is down' }))
+    const known = new Set([this.#env.self, ...nodes.map(({ id }) => id)])
+    const unknown = this.#ports.enrolled().filter((id) => !known.has(id))
+    for (const [at, id] of unknown.entries()) {
+      if (at < UNKNOWN_ASKED_MAX || id === wanted) answered.add(id)
+      else down.push({ id, reason: 'it was not asked; select it with --node' })
+    }
     const failed = await onEach([...answered], work)
     for (const { id } of failed) answered.delete(id)
     return { answered, unanswered: [...failed, ...down] }

@@ -48,6 +48,8 @@ export interface AuditPorts {
   readonly isClient?: boolean | undefined
   /** Lists the known nodes, without clients. */
   nodes(): readonly { readonly id: PeerId; readonly isUp: boolean }[]
+  /** Lists the roster's active nodes, without clients. Discovery forgets lost nodes, and knows part of a large grid. */
+  enrolled(): readonly PeerId[]
   /** Returns the member who answers for a node, or undefined if the roster does not list the node. */
   sponsorOf(node: PeerId): string | undefined
   /** Replaces the ids of members and nodes in a text with their names. */

@@ -9,6 +9,9 @@ import type { Session } from '../session.ts'
 
 type Query = Readonly<Record<string, string | number | undefined>>
 
+/** How many nodes a warning names. `--json` lists them all. */
+const NAMED_COUNT_MAX = 20
+
 const FAULTS: Readonly<Record<AuditVerification['faults'][number]['kind'], string>> = {
   edited: 'edited',
   gap: 'missing',
@@ -103,7 +106,8 @@ export async function readAudit<Report extends Pick<AuditReport, 'unanswered'>>(
   for (const [name, value] of Object.entries(query)) if (value !== undefined) search.set(name, `${value}`)
   const report = (await (await session.fetch(`${path}?${search}`, { headers })).json()) as Report
   for (const [reason, nodes] of Map.groupBy(report.unanswered, (node) => node.reason)) {
-    const names = nodes.map(({ name }) => name).join(', ')
+    const shown = nodes.slice(0, NAMED_COUNT_MAX).map(({ name }) => name)
+    const names = shown.join(', ') + (nodes.length > shown.length ? ` and ${nodes.length - shown.length} more` : '')
     session.output.progress(
       oneLine(`no complete answer from ${names} (${reason}); used the copies on other nodes`),
       'warning',

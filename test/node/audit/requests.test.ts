@@ -1,10 +1,13 @@
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { Hono } from 'hono'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, onTestFinished, test } from 'vitest'
 import { JOB_ACCESS } from '../../../aem/service/routes/access.ts'
 import { JOB_AUDIT } from '../../../aem/service/routes/audit.ts'
 import { commandText } from '../../../node/cli/commands/audit.ts'
 import { repetitionOf } from '../../../node/cli/commands/history.ts'
-import { isPublic } from '../../../node/cli/invocation.ts'
+import { isPublic, noteInvocation, readInvocations } from '../../../node/cli/invocation.ts'
 import { CORE_ACCESS } from '../../../node/surface/core-access.ts'
 import { CORE_AUDIT } from '../../../node/surface/core-audit.ts'
 import { audited, createSurface } from '../../../node/surface/index.ts'
@@ -86,6 +89,10 @@ describe('command lines', () => {
       addresses,
     })
     expect(isPublic(['vo', 'tickets', 'cancel', ticket])).toBe(false)
+    const stateDir = mkdtempSync(join(tmpdir(), 'roost-state-'))
+    onTestFinished(() => rmSync(stateDir, { recursive: true }))
+    for (const arg of [ticket, 'sftp://bob:secret@host/file', 'plain']) noteInvocation(stateDir, ['cancel', arg])
+    expect([...readInvocations(stateDir).values()]).toMatchObject([{ args: ['cancel', 'plain'] }])
     expect(clipAuditText(`id=${ticket}`)).toMatch(/^id=.{0,8}\[redacted\]$/)
   })
 

@@ -46,6 +46,8 @@ export class MemoryDisk implements AuditDisk {
 export interface GridOptions {
   /** One letter for each node, which names its owner. */
   readonly owners: string
+  /** How many of the nodes discovery knows. Default: all. */
+  readonly knownCount?: number
   readonly seed?: number
   readonly lossShare?: number
   readonly limits?: AuditLimits
@@ -123,7 +125,8 @@ export class AuditGrid {
         grid: 'lab',
         disk: this.disks[at]!,
         ...(limits && { limits }),
-        nodes: () => this.ids.map((id) => ({ id, isUp: this.sim.isUp(id) })),
+        enrolled: () => this.ids,
+        nodes: () => this.ids.slice(0, this.#options.knownCount).map((id) => ({ id, isUp: this.sim.isUp(id) })),
         sponsorOf: (id) => owners[this.ids.indexOf(id)],
         withNames: (text) => text.replaceAll(BOB, 'bob'),
         authenticate: (member) => ({ member, isAdmin: member === ALICE }),
