@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { Logger } from 'pino'
 import type { Discovery } from '../../overlay/index.ts'
 import { DaemonAudit } from '../audit/index.ts'
-import { openDataDirectory, contextDataRoots } from '../data/index.ts'
+import { openDataDirectory, standardDirectories } from '../data/index.ts'
 import type { BuiltInPlugins, PluginHost } from '../host/index.ts'
 import { createRuntime, loadOrCreateKey } from '../keys/index.ts'
 import { MachineLending } from '../lending/index.ts'
@@ -170,7 +170,7 @@ async function start(
     builtInPlugins: dependencies.builtInPlugins,
     hosting: {
       dataDir: data.path,
-      privateDirs: [...new Set([data.path, options.userDir, ...contextDataRoots(process.env)])],
+      privateDirs: [data.path, options.userDir, ...standardDirectories()],
       network,
       nodes: discovery,
       gateway: client && (() => client.gateway()),

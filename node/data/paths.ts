@@ -32,6 +32,11 @@ export function configDirectoryPath(explicit?: string, from: PathEnvironment = o
   )
 }
 
+/** Returns the usual directories for this user's keys, tickets and data, in all grids. They need not exist. */
+export function standardDirectories(): string[] {
+  return [SYSTEM_CONFIG_DIRECTORY, configDirectoryPath(), ...contextDataRoots(process.env)]
+}
+
 /** Returns the default context's data directory, and the directory that holds those of the other contexts. */
 export function contextDataRoots(env: PathEnvironment['env']): readonly [string, string] {
   const first = dataDirectoryPath(undefined, { env: { ...env, ROOST_DATA: undefined }, uid: process.getuid?.() })

@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs'
 import { imageTreeOf } from './image-tree.ts'
 import type { IsolatedView, Isolator } from './isolator.ts'
 import { CONTAINER_ROOT, enterCommand } from './enter-command.ts'
@@ -20,6 +21,7 @@ export class Bubblewrap implements Isolator {
     const { user, imageRoot } = view
     const { directories, links } = systemEntries(view)
     const root = imageRoot === undefined ? '' : CONTAINER_ROOT
+    const hidden = this.#hidden.filter(existsSync)
     const features = [...(user ? ['CAP_SETUID', 'CAP_SETGID'] : []), ...(root ? ['CAP_SYS_CHROOT'] : [])]
     return [
       bwrap!,
@@ -33,11 +35,11 @@ export class Bubblewrap implements Isolator {
       ...features.flatMap((feature) => ['--cap-add', feature]),
       ...directories.flatMap((path) => [...above(path), '--ro-bind', path, path]),
       ...links.flatMap(({ path, target }) => ['--symlink', target, path]),
-      ...this.#hidden.flatMap((path) => ['--tmpfs', path]),
+      ...hidden.flatMap((path) => ['--tmpfs', path]),
       ...(imageRoot === undefined ? [] : imageEntries(imageRoot, view)),
       ...ownEntries(view, root),
       ...hostEntries(view, root),
-      ...this.#hidden.flatMap((path) => ['--remount-ro', path]),
+      ...hidden.flatMap((path) => ['--remount-ro', path]),
       ...['--remount-ro', `${root}/dev`, '--remount-ro', '/', '--chdir', '/', '--'],
       ...(view.prefix ?? []),
       ...(root

@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs'
 import { imageTreeOf } from './image-tree.ts'
 import type { IsolatedView, Isolator, UnitUser } from './isolator.ts'
 import { CONTAINER_ROOT, enterCommand } from './enter-command.ts'
@@ -33,7 +34,7 @@ export class Unshare implements Isolator {
       view.environmentDirectory ?? '',
       directories.join('\n'),
       links.map(({ path, target }) => `${path} ${target}`).join('\n'),
-      ...hostSteps(view, this.#hidden),
+      ...hostSteps(view, this.#hidden.filter(existsSync)),
       ...(imageRoot === undefined
         ? ['--', ...prefix, ...withoutPrivileges(setpriv!, user), ...asCommand(env, view.cwd)]
         : [

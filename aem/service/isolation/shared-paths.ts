@@ -1,5 +1,6 @@
 import { realpathSync } from 'node:fs'
 import { tmpdir, userInfo } from 'node:os'
+import { resolve } from 'node:path'
 import { isBelow, SYSTEM_PATHS, type SharedMount } from '../../execution/index.ts'
 
 /** The real paths of the directories that jobs never see. Parts of a home can be shared, but nothing next to keys. */
@@ -16,7 +17,7 @@ const RESERVED_TREES = ['/proc', '/sys', '/dev', '/run/user', '/var/tmp']
 
 export function findPrivatePaths(keyDirs: readonly string[]): PrivatePaths {
   const real = (paths: readonly (string | undefined)[]): string[] =>
-    paths.flatMap((path) => (path && realPathOf(path)) || [])
+    paths.flatMap((path) => path ? (realPathOf(path) ?? resolve(path)) : [])
   // System accounts have homes such as / and /usr/sbin.
   const system = real(['/', '/usr/bin', '/usr/sbin', ...SYSTEM_PATHS])
   return {
