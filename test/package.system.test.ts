@@ -188,8 +188,8 @@ describe('with a daemon', () => {
     expect(await roost('logs', '-f', id)).toBe('curved.csv\nleverage.csv\nlinear.csv\noutlier.csv\n')
   })
 
-  test("doctor warns that other members' jobs run as this user", async () => {
-    expect(await roost('doctor')).toContain("other members' jobs run with the rights of the daemon's user")
+  test("doctor reports that other members' jobs are isolated", async () => {
+    expect(await roost('doctor')).toContain("other members' jobs are isolated with")
   })
 })
 

@@ -4,7 +4,14 @@ export { CLIENT_MARKER, GUEST_FILE, LOG_NAME, SOCKET_NAME, TOKEN_NAME } from './
 export { mapDiskError } from './disk-error.ts'
 export { openLevel, SMALL_MEMORY } from './open-database.ts'
 export type { RecoveringLevel } from './open-database.ts'
-export { SYSTEM_CONFIG_DIRECTORY, configDirectoryPath, contextDataRoots, dataDirectoryPath, hasGrid, standardDirectories } from './paths.ts'
+export {
+  SYSTEM_CONFIG_DIRECTORY,
+  configDirectoryPath,
+  contextDataRoots,
+  dataDirectoryPath,
+  hasGrid,
+  standardDirectories,
+} from './paths.ts'
 export type { PathEnvironment } from './paths.ts'
 export { createFileAtomic, makePrivateDirectory, syncDirectory, writeFileAtomic } from './write-file.ts'
 export type { WriteFileOptions } from './write-file.ts'

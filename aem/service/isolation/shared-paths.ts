@@ -17,7 +17,7 @@ const RESERVED_TREES = ['/proc', '/sys', '/dev', '/run/user', '/var/tmp']
 
 export function findPrivatePaths(keyDirs: readonly string[]): PrivatePaths {
   const real = (paths: readonly (string | undefined)[]): string[] =>
-    paths.flatMap((path) => path ? (realPathOf(path) ?? resolve(path)) : [])
+    paths.flatMap((path) => (path ? (realPathOf(path) ?? resolve(path)) : []))
   // System accounts have homes such as / and /usr/sbin.
   const system = real(['/', '/usr/bin', '/usr/sbin', ...SYSTEM_PATHS])
   return {

@@ -8,7 +8,16 @@ import { describe, expect, onTestFinished, test } from 'vitest'
 import { Images } from '../../../aem/execution/images/index.ts'
 import { systemCall } from '../../../aem/execution/system/index.ts'
 import { NodeIsolation } from '../../../aem/service/isolation/index.ts'
-import { NODE, orderFor, quiet, run, startLauncher, temporaryDirectory, text, type Started } from '../execution/fixture.ts'
+import {
+  NODE,
+  orderFor,
+  quiet,
+  run,
+  startLauncher,
+  temporaryDirectory,
+  text,
+  type Started,
+} from '../execution/fixture.ts'
 import { isolators } from '../execution/isolators.ts'
 
 describe.each(isolators)("with $name, another member's unit", ({ isolator }) => {
@@ -25,7 +34,9 @@ describe.each(isolators)("with $name, another member's unit", ({ isolator }) => 
     const cards = mkdtempSync('/run/lock/roost-')
     onTestFinished(() => rmSync(cards, { recursive: true }))
     for (const name of ['card0', 'card1']) writeFileSync(join(cards, name), '')
-    const order = orderFor(`ls ${cards}`, { devices: [{ id: '1', vendor: 'amd', selector: '1', files: [join(cards, 'card1')] }] })
+    const order = orderFor(`ls ${cards}`, {
+      devices: [{ id: '1', vendor: 'amd', selector: '1', files: [join(cards, 'card1')] }],
+    })
     await run(started, order)
     expect(text(started, order.unitId)).toBe('card1\n')
   })
@@ -33,7 +44,9 @@ describe.each(isolators)("with $name, another member's unit", ({ isolator }) => 
   test.each([true, false])('has no kernel keyrings (network: %s)', async (network) => {
     const started = await start()
     // KEYCTL_GET_KEYRING_ID of the process's own keyring.
-    const order = orderFor(['perl', '-e', `syscall ${systemCall('keyctl')}, 0, -2, 1; exit $!`], { isolate: { network } })
+    const order = orderFor(['perl', '-e', `syscall ${systemCall('keyctl')}, 0, -2, 1; exit $!`], {
+      isolate: { network },
+    })
     expect(await run(started, order)).toEqual({ kind: 'exited', code: constants.errno.ENOSYS })
   })
 
