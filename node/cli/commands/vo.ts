@@ -1,6 +1,6 @@
 import { hash } from 'node:crypto'
 import { resolve } from 'node:path'
-import { CERTIFICATE_MS, memberNames, parseTicket, RoostError } from '../../../overlay/index.ts'
+import { CERTIFICATE_MS, loadMemberNames, memberNames, parseTicket, RoostError } from '../../../overlay/index.ts'
 import type { Member } from '../../../overlay/contract/index.ts'
 import { createFileAtomic } from '../../data/index.ts'
 import type { MembersReport, RevokeReport, TicketReport } from '../../surface/index.ts'
@@ -87,11 +87,12 @@ export async function tickets(session: Session, _args: readonly string[], flags:
   const shown = all.filter(({ state }) => flags['all'] || state === 'open')
   session.output.document({ tickets: shown })
   if (shown.length === 0) return session.output.progress('no open tickets; create one with `roost invite`')
+  const people = await loadMemberNames(session)
   const rows = shown.map((ticket) => ({
     ...ticket,
     used: `${ticket.usedCount}/${ticket.uses}`,
     expires: formatTime(ticket.expiresAtMs),
-    issuer: ticket.issuer.name,
+    issuer: people.short(ticket.issuer.id),
     node: ticket.node.name,
     labels: ticket.labels.join(' ') || '-',
   }))
