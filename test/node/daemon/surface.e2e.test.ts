@@ -2,19 +2,8 @@ import { readFileSync, statSync } from 'node:fs'
 import type { Socket } from 'node:net'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { applicationRoutes } from '../../../node/surface/application-routes.ts'
-import { coreRoutes } from '../../../node/surface/core-routes.ts'
 import { REQUEST_BYTES_MAX } from '../../../node/surface/index.ts'
 import { LOOPBACK_CONNECTIONS_COUNT_MAX } from '../../../node/surface/listen.ts'
-import { voRoutes } from '../../../node/surface/vo-routes.ts'
-import { jobRoutes } from '../../../aem/service/routes/app.ts'
-import { fileRoutes } from '../../../xfs/service/routes.ts'
-import { transferRoutes } from '../../../xfs/service/transfers/index.ts'
-import { lockRoutes } from '../../../xfs/service/lock-routes.ts'
-import { groupRoutes } from '../../../xfs/service/group-routes.ts'
-import { nameRoutes } from '../../../xfs/service/name-routes.ts'
-import { snapshotRoutes } from '../../../xfs/service/snapshot-routes.ts'
-import { maintenanceRoutes } from '../../../xfs/service/maintenance-routes.ts'
 import { Machine, until } from '../../support/machine.ts'
 import { askRaw, loopbackOf, openRaw, sendRaw, socketOf, type Place } from '../../support/raw-http.ts'
 import { encoded, signedBy, submissionForm } from '../../support/statements.ts'
@@ -287,25 +276,10 @@ describe('self-description', () => {
     const described = Object.entries<object>(document.paths).flatMap(([path, item]) =>
       Object.keys(item).map((method) => `${method} ${path}`),
     )
-    const routesOf = (app: { routes: { method: string; path: string }[] }, prefix: string): string[] =>
-      app.routes
-        .filter(({ method }) => method !== 'ALL')
-        .map(({ method, path }) => `${method.toLowerCase()} ${prefix}${path.replaceAll(/:(\w+)/g, '{$1}')}`)
-    const routes = [
-      ...routesOf(coreRoutes({} as never) as never, ''),
-      ...routesOf(applicationRoutes({} as never) as never, ''),
-      ...routesOf(voRoutes({} as never) as never, ''),
-      ...routesOf(jobRoutes({} as never) as never, '/aem'),
-      ...routesOf(fileRoutes({} as never) as never, '/xfs').map((route) => route.replace('/*', '/{path}')),
-      ...routesOf(maintenanceRoutes({} as never) as never, '/xfs'),
-      ...routesOf(snapshotRoutes({} as never) as never, '/xfs'),
-      ...routesOf(transferRoutes({} as never) as never, '/xfs'),
-      ...routesOf(lockRoutes({} as never) as never, '/xfs'),
-      ...routesOf(groupRoutes({} as never) as never, '/xfs'),
-      ...routesOf(nameRoutes({} as never) as never, '/xfs'),
-      'get /openapi.json',
-      'get /metrics',
-    ]
+    // The access table lists what the routers have mounted. Only the transfer of objects between nodes is internal.
+    const routes = Object.keys(document['x-roost-access'])
+      .filter((route) => !route.includes(' /xfs/objects/'))
+      .map((route) => route.replace(/^\w+/, (method) => method.toLowerCase()))
     expect(described.toSorted()).toEqual([...new Set(routes)].toSorted())
   })
 
