@@ -15,7 +15,7 @@ export type RequireRole = (caller: Caller, role: 'member' | 'admin') => void
 
 /** A router with its access rules. */
 export interface GuardedRoutes {
-  readonly app: Pick<Hono<RouteBindings>, 'router' | 'getPath' | 'routes'>
+  readonly app: Pick<Hono<RouteBindings>, 'router' | 'getPath'> & Partial<Pick<Hono<RouteBindings>, 'routes'>>
   readonly access?: AccessTable | undefined
   readonly audit?: AuditTable | undefined
 }
@@ -53,7 +53,8 @@ export function requireAccess(
   }: { routes: GuardedRoutes; prefix: string; requireRole: RequireRole },
 ): void {
   const { method } = request
-  const path = app.getPath(request)
+  // A plugin without a table may have a router that offers little more than `fetch`.
+  const path = access ? app.getPath(request) : new URL(request.url).pathname
   const kind = KINDS[caller.via]
   const [matches] = app.router.match(method === 'HEAD' ? 'GET' : method, path)
   const found = matches.map(([[, route]]) => keyOf(route)).find((one) => isEndpoint(one, access ?? {}))
@@ -82,7 +83,7 @@ export function unknownRoute({ via }: Caller, method: string, path: string): Roo
 
 /** Lists every route that a router has, documented or not, with its rule. A route without a rule has no callers. */
 export function listAccess({ app, access }: GuardedRoutes, prefix = ''): AccessTable {
-  const keys = app.routes.map(keyOf).filter((key) => isEndpoint(key, access ?? {}))
+  const keys = (app.routes ?? []).map(keyOf).filter((key) => isEndpoint(key, access ?? {}))
   return Object.fromEntries(
     keys.map((key) => [key.replace(' ', ` ${prefix}`), access ? (access[key] ?? { callers: [] }) : UNDECLARED_PLUGIN]),
   )
