@@ -15,7 +15,8 @@ export type RequireRole = (caller: Caller, role: 'member' | 'admin') => void
 
 /** A router with its access rules. */
 export interface GuardedRoutes {
-  readonly app: Pick<Hono<RouteBindings>, 'router' | 'getPath'> & Partial<Pick<Hono<RouteBindings>, 'routes'>>
+  /** A plugin without a table may have a router that offers none of these. */
+  readonly app: Partial<Pick<Hono<RouteBindings>, 'router' | 'getPath' | 'routes'>>
   readonly access?: AccessTable | undefined
   readonly audit?: AuditTable | undefined
 }
@@ -53,10 +54,9 @@ export function requireAccess(
   }: { routes: GuardedRoutes; prefix: string; requireRole: RequireRole },
 ): void {
   const { method } = request
-  // A plugin without a table may have a router that offers little more than `fetch`.
-  const path = access ? app.getPath(request) : new URL(request.url).pathname
+  const path = app.getPath?.(request) ?? new URL(request.url).pathname
   const kind = KINDS[caller.via]
-  const [matches] = app.router.match(method === 'HEAD' ? 'GET' : method, path)
+  const matches = app.router?.match(method === 'HEAD' ? 'GET' : method, path)[0] ?? []
   const found = matches.map(([[, route]]) => keyOf(route)).find((one) => isEndpoint(one, access ?? {}))
   if (access && found === undefined) throw unknownRoute(caller, method, prefix + path)
   const key = found ?? `${method} /`
