@@ -3,7 +3,7 @@
  * replies with one byte at the end of its input. Sends their addresses to the parent process.
  */
 import { createServer, type AddressInfo } from 'node:net'
-import { Tunnels } from '../../node/daemon/tunnels.ts'
+import { Tunnels } from '../../node/daemon/applications/tunnels.ts'
 import { startNetwork } from './network.ts'
 import { startBareSink } from './bare-nodes.ts'
 

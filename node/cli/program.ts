@@ -1,15 +1,17 @@
 import { Command, Option } from 'commander'
 import { SETTING_KEYS, type SettingKey } from '../config/index.ts'
 import type { Action, Flags } from './action.ts'
-import { addAccountCommands } from './account-program.ts'
-import { addAuditCommands } from './audit-program.ts'
+import {
+  addAccountCommands,
+  addAuditCommands,
+  addContextCommands,
+  addGridPolicyCommands,
+  addMembershipCommands,
+  addNodeCommands,
+} from './definitions/index.ts'
 import { actions } from './commands/index.ts'
 import { OTHER_COMMANDS } from './help-groups.ts'
-import { addNodeCommands } from './node-program.ts'
 import type { Session } from './session.ts'
-import { addMembershipCommands } from './vo-program.ts'
-import { addContextCommands } from './context-program.ts'
-import { addGridPolicyCommands } from './policy-program.ts'
 
 /** Returns whether a top-level command with this name is registered. */
 export function hasCommand(program: Command, word: string): boolean {

@@ -19,11 +19,10 @@ import type {
   PolicyReport,
   Status,
 } from '../surface/index.ts'
-import { checkHealth, type HealthDependencies } from './health.ts'
+import { checkHealth, describeReach, type HealthDependencies } from './health/index.ts'
 import type { MaintenancePlan } from './maintenance.ts'
-import { describeReach } from './net-check.ts'
 import type { SelfDescription } from './self-description.ts'
-import { forwardInvite, issuesFor, issueWithDeputies } from './invitations.ts'
+import { forwardInvite, issuesFor, issueWithDeputies } from './membership/index.ts'
 
 /** The size limit for a signed invitation request. */
 const INVITE_BYTES_MAX = 65_536

@@ -7,8 +7,7 @@ import { openUser, rawPrivateKey, type Key } from '../keys/index.ts'
 import { createNetwork, type Admission, type Network } from '../net/index.ts'
 import { createVo, isLoginRequest, joinWithTicket, loadVo, type Vo, type VoDependencies } from '../vo/index.ts'
 import type { DaemonOptions } from './options.ts'
-import { RosterLink } from './roster-link.ts'
-import { AddressBook } from './address-book.ts'
+import { AddressBook, RosterLink } from './membership/index.ts'
 
 /** The credentials and network of a node that is a grid member. */
 export interface JoinedGrid {

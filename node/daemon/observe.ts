@@ -2,7 +2,7 @@ import type { Discovery } from '../../overlay/index.ts'
 import type { Network } from '../net/index.ts'
 import type { DaemonGroups } from '../replica/index.ts'
 import type { MetricsRegistry } from '../surface/index.ts'
-import type { DaemonApplications } from './applications.ts'
+import type { DaemonApplications } from './applications/index.ts'
 
 /** Registers the network, directory, replica group and membership metrics for `/metrics`. */
 export function observe(

@@ -1,7 +1,7 @@
 import type { Discovery } from '../../overlay/index.ts'
 import type { Log } from '../../overlay/contract/index.ts'
 import type { Network } from '../net/index.ts'
-import type { RosterLink } from './roster-link.ts'
+import type { RosterLink } from './membership/index.ts'
 import type { SelfDescription } from './self-description.ts'
 
 /** How often to check whether the certificate needs renewal. Certificates last for weeks. */

@@ -1,32 +1,68 @@
-export type { AuditReport, AuditSearch, AuditSurface, AuditVerification } from './audit-routes.ts'
+export {
+  coreRoutes,
+  gatewayResultSchema,
+  gatewayViewSchema,
+  refuseInvalid,
+  type ApplicationReport,
+  type ApplicationSurface,
+  type AuditReport,
+  type AuditSearch,
+  type AuditSurface,
+  type AuditVerification,
+  type Core,
+  type CredentialRequest,
+  type DoctorReply,
+  type FindApplicationsReply,
+  type FindApplicationsRequest,
+  type FindLine,
+  type FindReply,
+  type FindRequest,
+  type FoundNode,
+  type GatewaySearch,
+  type GatewayView,
+  type GroupRequest,
+  type HandoverReport,
+  type HandoverRequest,
+  type Invite,
+  type LabelsRequest,
+  type LoginRequest,
+  type LogoutReport,
+  type LogoutRequest,
+  type MaintenanceRequest,
+  type MaintenanceWindows,
+  type MembersReport,
+  type NetCheck,
+  type NodePolicyChange,
+  type NodePolicyReport,
+  type NodeReport,
+  type OpenTunnel,
+  type PolicyCase,
+  type PolicyExplanation,
+  type PolicyQuery,
+  type PolicyReport,
+  type PolicySurface,
+  type PolicyTestReport,
+  type PublishRequest,
+  type QuotaChange,
+  type QuotaReport,
+  type QuotaSurface,
+  type RenameRequest,
+  type RevokeReport,
+  type RevokeRequest,
+  type RoleRequest,
+  type SessionReport,
+  type SessionsReport,
+  type SessionSurface,
+  type SharingReport,
+  type StatementDraft,
+  type Status,
+  type TicketReport,
+  type TunnelEvent,
+  type TunnelLine,
+  type VoSurface,
+} from './routes/index.ts'
 export { audited, currentRequest, fieldsText } from './audited-request.ts'
-export { type ApplicationSurface } from './application-routes.ts'
-export type {
-  ApplicationReport,
-  FindApplicationsReply,
-  FindApplicationsRequest,
-  PublishRequest,
-  TunnelLine,
-} from './application-schemas.ts'
-export { coreRoutes, refuseInvalid, type Core } from './core-routes.ts'
-export type {
-  DoctorReply,
-  FindLine,
-  FindReply,
-  FindRequest,
-  FoundNode,
-  Invite,
-  LabelsRequest,
-  MaintenanceRequest,
-  MaintenanceWindows,
-  NetCheck,
-  NodeReport,
-  PolicyReport,
-  Status,
-} from './core-schemas.ts'
 export { errorResponse } from './error-response.ts'
-export { gatewayResultSchema, gatewayViewSchema, type GatewaySearch, type GatewayView } from './gateway-routes.ts'
-export type { HandoverReport, HandoverRequest } from './handover-routes.ts'
 export { httpStatus } from './http-status.ts'
 export {
   bearerCaller,
@@ -45,36 +81,4 @@ export {
   type Surface,
   type SurfaceDependencies,
 } from './surface.ts'
-export type { OpenTunnel, TunnelEvent } from './tunnel-lines.ts'
-export type {
-  GroupRequest,
-  MembersReport,
-  RenameRequest,
-  RevokeReport,
-  RevokeRequest,
-  RoleRequest,
-  TicketReport,
-  VoSurface,
-} from './vo-routes.ts'
-export type {
-  NodePolicyChange,
-  NodePolicyReport,
-  PolicyCase,
-  PolicyExplanation,
-  PolicyQuery,
-  PolicySurface,
-  PolicyTestReport,
-} from './policy-routes.ts'
 export { guestSurface } from './guest-surface.ts'
-export type {
-  CredentialRequest,
-  LoginRequest,
-  LogoutReport,
-  LogoutRequest,
-  SessionReport,
-  SessionsReport,
-  SessionSurface,
-  SharingReport,
-  StatementDraft,
-} from './session-routes.ts'
-export type { QuotaChange, QuotaReport, QuotaSurface } from './quota-routes.ts'

@@ -5,18 +5,27 @@ import type { Caller, Log, RouteBindings, RunningPlugin } from '../../overlay/co
 import { RoostError } from '../../overlay/index.ts'
 import { listAccess, requireAccess, unknownRoute, withAccess, type GuardedRoutes, type RequireRole } from './access.ts'
 import { CORE_ACCESS } from './core-access.ts'
-import { applicationRoutes, type ApplicationSurface } from './application-routes.ts'
-import { auditRoutes, type AuditSurface } from './audit-routes.ts'
+import {
+  applicationRoutes,
+  auditRoutes,
+  coreRoutes,
+  gatewayRoutes,
+  handoverRoutes,
+  lendingRoutes,
+  policyRoutes,
+  quotaRoutes,
+  sessionRoutes,
+  voRoutes,
+  type ApplicationSurface,
+  type AuditSurface,
+  type Core,
+  type LendingSurface,
+  type PolicySurface,
+  type QuotaSurface,
+  type VoSurface,
+} from './routes/index.ts'
 import { CORE_AUDIT } from './core-audit.ts'
-import { coreRoutes, type Core } from './core-routes.ts'
 import { errorResponse, routeNotFound } from './error-response.ts'
-import { policyRoutes, type PolicySurface } from './policy-routes.ts'
-import { sessionRoutes } from './session-routes.ts'
-import { voRoutes, type VoSurface } from './vo-routes.ts'
-import { gatewayRoutes } from './gateway-routes.ts'
-import { lendingRoutes, type LendingSurface } from './lending-routes.ts'
-import { handoverRoutes } from './handover-routes.ts'
-import { quotaRoutes, type QuotaSurface } from './quota-routes.ts'
 
 /** The size limit for a request body, except on a plugin's streaming routes (`Routes.isStream`). */
 export const REQUEST_BYTES_MAX = 8 * 1024 * 1024

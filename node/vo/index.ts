@@ -4,12 +4,19 @@ export { abandonVo, createVo, joinWithTicket, loadVo } from './open.ts'
 export type { CreateVoOptions, JoinOptions } from './open.ts'
 export type { Admission, Invitation, TicketTerms, Vo, VoDependencies } from './vo.ts'
 export { CatchUp } from './catch-up.ts'
-export type { Holders } from './join-service.ts'
+export {
+  isGridAddress,
+  isLoginRequest,
+  loginTicketSigner,
+  memberInReply,
+  PendingLogin,
+  requestAdmission,
+  withNodeProof,
+  type CredentialSigner,
+  type Holders,
+} from './joining/index.ts'
 export { selfSign } from './authority.ts'
 export { GridUser } from './grid-user.ts'
-export { isGridAddress, isLoginRequest, memberInReply } from './login-service.ts'
-export { loginTicketSigner, PendingLogin, withNodeProof, type CredentialSigner } from './pending-login.ts'
 export { requireSession, requireStanding } from './standing.ts'
 export { MemberDirectory, resolveName } from './member-directory.ts'
 export { isNodeRemoved, requireRole } from './standing.ts'
-export { requestAdmission } from './redemption.ts'

@@ -24,7 +24,7 @@ import type {
   StatementDraft,
 } from '../../surface/index.ts'
 import type { Vo } from '../../vo/index.ts'
-import type { RosterLink } from '../roster-link.ts'
+import type { RosterLink } from '../membership/index.ts'
 import { Account, kindOf } from './account.ts'
 import type { Enrolment } from './enrolment.ts'
 

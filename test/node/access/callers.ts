@@ -10,7 +10,7 @@ import { createCrypto, createRuntime, generateKey, rawPrivateKey, type Key } fro
 import { Exchange } from '../../../node/net/framing/exchange.ts'
 import { createNetwork, type Network } from '../../../node/net/index.ts'
 import { createAuthority, selfSign } from '../../../node/vo/authority.ts'
-import { requestAdmission } from '../../../node/vo/redemption.ts'
+import { requestAdmission } from '../../../node/vo/joining/redemption.ts'
 import { CERTIFICATE_MS, parseTicket, signStatement, type Plain } from '../../../overlay/index.ts'
 import { until } from '../../support/machine.ts'
 import type { Place } from '../../support/raw-http.ts'

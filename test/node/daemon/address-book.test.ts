@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from 'vitest'
-import { AddressBook } from '../../../node/daemon/address-book.ts'
+import { AddressBook } from '../../../node/daemon/membership/address-book.ts'
 import { openDataDirectory } from '../../../node/data/index.ts'
 import type { NodeInfo } from '../../../overlay/contract/index.ts'
 import { seededRng } from '../../../overlay/index.ts'

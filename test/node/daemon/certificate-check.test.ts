@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { checkCertificate } from '../../../node/daemon/certificate-check.ts'
+import { checkCertificate } from '../../../node/daemon/health/certificate-check.ts'
 
 function checkOn(day: string, isAuthority = false): ReturnType<typeof checkCertificate> {
   const expiresAtMs = Date.parse('2027-01-30T12:00Z')

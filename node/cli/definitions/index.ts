@@ -1,0 +1,6 @@
+export { addAccountCommands } from './account.ts'
+export { addAuditCommands } from './audit.ts'
+export { addContextCommands } from './context.ts'
+export { addNodeCommands } from './node.ts'
+export { addGridPolicyCommands } from './policy.ts'
+export { addMembershipCommands } from './vo.ts'

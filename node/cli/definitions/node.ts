@@ -1,0 +1,88 @@
+import type { Command } from 'commander'
+import type { Action } from '../action.ts'
+import { addGuestCommands } from './account.ts'
+import { actions } from '../commands/index.ts'
+import { addOfferCommands } from './offer.ts'
+import { addNodePolicyCommands } from './policy.ts'
+
+/** Declares `roost node` and its subcommands, with which the owner of a machine controls it. */
+export function addNodeCommands(
+  program: Command,
+  lazily: (load: () => Promise<Action>) => (...given: unknown[]) => Promise<void>,
+  examples: (...commands: readonly string[]) => string,
+): void {
+  const node = program
+    .command('node')
+    .description('inspect a node, or control what this machine lends')
+    .addHelpText('after', examples('node show lab-2', 'node offer --cores 2', 'node pause --for 2h'))
+  node
+    .command('show')
+    .description("show a node's attributes and current measurements")
+    .addHelpText('after', examples('node show lab-2'))
+    .argument('<id>', 'node name, id or id prefix')
+    .action(lazily(actions.showNode))
+  addNodePolicyCommands(node, lazily, examples)
+  node
+    .command('label')
+    .description('set attributes of this node (name=value), or remove them (-name)')
+    .addHelpText('after', examples('node label Site=lyon rack=7', 'node label -rack'))
+    .argument('<labels...>', 'such as site=lyon gpu.driver=550 -old')
+    .allowUnknownOption()
+    .action(lazily(actions.labelNode))
+  node
+    .command('isolation')
+    .description("show or change how other members' jobs are isolated on this machine")
+    .addHelpText('after', examples('node isolation', 'node isolation on', 'node isolation --network host'))
+    .argument('[state]', "on, or off to run them with all rights of the daemon's user")
+    .option(
+      '--network <kind>',
+      "private (other machines only; the default), host (this machine's services too) or none",
+    )
+    .option('--reset', 'forget what isolation, share and account commands have changed, and use the configuration file')
+    .action(lazily(actions.setIsolation))
+  node
+    .command('share')
+    .description('let isolated jobs read a path, or connect to a local port')
+    .addHelpText(
+      'after',
+      examples('node share /data/imagenet', 'node share /scratch --write', 'node share localhost:3128'),
+    )
+    .argument('[path]', 'a directory, a file or localhost:PORT (default: list what is shared)')
+    .option('--write', 'let them change it too')
+    .action(lazily(actions.sharePath))
+  node
+    .command('unshare')
+    .description('stop sharing a path or port with new jobs')
+    .addHelpText('after', examples('node unshare /scratch'))
+    .argument('<path>', 'a shared path, or localhost:PORT')
+    .action(lazily(actions.unsharePath))
+  node
+    .command('account')
+    .description("run a member's jobs under a fixed local account (needs a root daemon)")
+    .addHelpText(
+      'after',
+      examples('node account bob rsmith', 'node account group:physics physics', 'node account bob --pool'),
+    )
+    .argument('<member>', "a member's name or id, or group:NAME")
+    .argument('[account]', 'a user of this machine')
+    .option('--pool', 'go back to a user id from the pool')
+    .action(lazily(actions.mapAccount))
+  node
+    .command('drain')
+    .description('stop accepting new units on this node; running units continue')
+    .addHelpText('after', examples("node drain --for 2h --reason 'new disks'"))
+    .argument('[node]', 'must be this node; other machines cannot be drained remotely')
+    .option('--at <time>', 'start time, for example 2h (from now) or 2026-11-22T08:00 (default: now)')
+    .option('--for <duration>', 'how long to drain, for example 90m or 7d (default: until `roost node undrain`)')
+    .option('--checkpoint', 'migrate jobs that support checkpoints')
+    .option('--reason <words>', 'a reason, visible to all members')
+    .action(lazily(actions.drainNode))
+  node
+    .command('undrain')
+    .description('accept units again or, if the node is not draining, cancel planned maintenance')
+    .addHelpText('after', examples('node undrain'))
+    .argument('[node]', 'must be this node')
+    .action(lazily(actions.undrainNode))
+  addGuestCommands(node, lazily, examples)
+  addOfferCommands(node, lazily, examples)
+}

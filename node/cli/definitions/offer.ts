@@ -1,0 +1,61 @@
+import type { Command } from 'commander'
+import type { Action } from '../action.ts'
+import { actions } from '../commands/index.ts'
+
+const CONDITION_HELP = `
+Limits apply to all jobs together, including yours. Flags that you omit keep their values.
+To stay within --disk, the machine deletes caches and then the sandboxes of finished jobs.
+
+Names in --when:
+  Hour, Minute   local time: 0 to 23, and 0 to 59
+  Weekday        Mon to Sun, or 1 to 7
+  Weekend        true on Saturday and Sunday
+  OnBattery      true while the machine is unplugged
+  Battery        charge from 0 to 100; 100 without a battery
+  OwnerCpuLoad   cores kept busy by programs outside roost, such as 0.5
+  OwnerGpuLoad   GPUs kept busy by programs outside roost`
+
+/** Declares `offer`, `pause` and `resume` under `roost node`, and adds the offer's flags to `up` and `join`. */
+export function addOfferCommands(
+  node: Command,
+  lazily: (load: () => Promise<Action>) => (...given: unknown[]) => Promise<void>,
+  examples: (...commands: readonly string[]) => string,
+): void {
+  node.parent?.commands.filter((command) => ['up', 'join'].includes(command.name())).forEach(withOfferFlags)
+  withOfferFlags(node.command('offer'))
+    .description('show or set what this machine lends, and when')
+    .option('--move-after <duration>', 'move jobs away once they have been suspended for this long (default: 2m)')
+    .option('--resume-after <duration>', 'resume jobs once your load has been low for this long (default: 30s)')
+    .option('--reset', 'remove all limits and the condition')
+    .addHelpText('after', CONDITION_HELP)
+    .addHelpText(
+      'after',
+      examples(
+        'node offer --cores 2 --memory 4GiB --gpus 1 --disk 50GiB',
+        "node offer --when 'Hour >= 18 || Hour < 8 || Weekend'",
+        "node offer --when '!OnBattery && OwnerCpuLoad < 0.5'",
+      ),
+    )
+    .action(lazily(actions.offerNode))
+  node
+    .command('pause')
+    .description('take this machine back: suspend its jobs now, and move them away if the pause lasts')
+    .addHelpText('after', examples('node pause', 'node pause --for 2h'))
+    .option('--for <duration>', 'how long to pause (default: until `roost node resume`)')
+    .option('--move-after <duration>', 'when to move jobs (default: as in the offer, or at once if --for is longer)')
+    .action(lazily(actions.pauseNode))
+  node
+    .command('resume')
+    .description('end a pause and lend this machine again')
+    .addHelpText('after', examples('node resume'))
+    .action(lazily(actions.resumeNode))
+}
+
+function withOfferFlags(command: Command): Command {
+  return command
+    .option('--cores <number>', 'lend at most this many cores, or `all`')
+    .option('--memory <size>', 'lend at most this much memory, such as 4GiB, or `all`')
+    .option('--gpus <number>', 'lend at most this many GPUs, or `all`')
+    .option('--disk <size>', 'lend at most this much disk for sandboxes, caches and files, or `all`')
+    .option('--when <expression>', "run jobs only while this is true, such as 'Hour >= 18', or `always`")
+}

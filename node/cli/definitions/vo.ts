@@ -1,0 +1,103 @@
+import { Argument, type Command } from 'commander'
+import type { Action } from '../action.ts'
+import { loadVoActions, actions } from '../commands/index.ts'
+import { addQuotaCommands } from './quota.ts'
+
+/** Declares the membership commands under `roost vo`. */
+export function addMembershipCommands(
+  vo: Command,
+  lazily: (load: () => Promise<Action>) => (...given: unknown[]) => Promise<void>,
+  examples: (...commands: readonly string[]) => string,
+): void {
+  const run = (name: keyof Awaited<ReturnType<typeof loadVoActions>>) =>
+    lazily(async () => (await loadVoActions())[name])
+  vo.command('members')
+    .description('list members with their roles, groups and machines')
+    .addHelpText('after', examples('vo members'))
+    .action(run('members'))
+  vo.command('revoke')
+    .description('remove members, with their machines and jobs, or single nodes; this is permanent')
+    .addHelpText('after', examples('vo revoke bob', 'vo revoke bob --drain 2h', 'vo revoke lab-7'))
+    .argument('<names...>', 'names or ids of members and nodes')
+    .option('--drain <duration>', "let the members' running jobs continue for this long")
+    .option('--undo', 'also undo all their invitations and admin actions')
+    .action(run('revoke'))
+  vo.command('handover')
+    .description("give a member's volumes and jobs to another; the first can then no longer use the grid")
+    .addHelpText('after', examples('vo handover bob carol', 'vo handover --undo bob'))
+    .argument('<from>', 'a name or id')
+    .argument('[to]', 'the member who takes over')
+    .option('--undo', 'reverse an earlier handover')
+    .action(lazily(actions.handover))
+  vo.command('role')
+    .description("set a member's role")
+    .addHelpText('after', examples('vo role bob admin'))
+    .argument('<member>', 'a name or id')
+    .addArgument(
+      new Argument('<role>', 'a member with the role `node` (or `node-only`) only lends machines').choices([
+        'admin',
+        'member',
+        'node',
+        'node-only',
+      ]),
+    )
+    .action(run('role'))
+  vo.command('rename')
+    .description("change a member's name, for example if two people have the same one")
+    .addHelpText('after', examples('vo rename ubuntu@lab-7 bob'))
+    .argument('<member>', 'a name, NAME@MACHINE or id')
+    .argument('<name>', 'the new name')
+    .action(run('rename'))
+  const group = vo
+    .command('group')
+    .description('list groups, or change their members')
+    .addHelpText('after', examples('vo group', 'vo group add physics alice bob'))
+    .action(run('groups'))
+  group
+    .command('add')
+    .description('add members to a group, creating it if necessary')
+    .addHelpText('after', examples('vo group add physics alice bob'))
+    .argument('<group>')
+    .argument('<members...>')
+    .action(run('addToGroup'))
+  group
+    .command('rm')
+    .description('remove members from a group')
+    .addHelpText('after', examples('vo group rm physics bob'))
+    .argument('<group>')
+    .argument('<members...>')
+    .action(run('removeFromGroup'))
+  addQuotaCommands(vo, lazily, examples)
+  vo.command('tickets')
+    .description('list open tickets, or cancel one')
+    .addHelpText('after', examples('vo tickets --all'))
+    .option('--all', 'include used, expired and cancelled tickets')
+    .action(run('tickets'))
+    .command('cancel')
+    .description('cancel a ticket; machines that have used it stay in the grid')
+    .addHelpText('after', examples('vo tickets cancel 3f9a1c0b7d2e4a65'))
+    .argument('<id>', 'the id shown by `roost vo tickets`, or the ticket itself')
+    .action(run('cancelTicket'))
+  vo.command('backup')
+    .description('write a recovery file, whose holder can become an admin')
+    .addHelpText('after', examples('vo backup lab.recovery'))
+    .argument('<file>', 'the file to create')
+    .action(run('backup'))
+  vo.command('recover')
+    .description('become an admin with a recovery file')
+    .addHelpText('after', examples('vo recover lab.recovery'))
+    .argument(
+      '<file>',
+      'the recovery file, or authority.key for a grid of the first release (`-` reads standard input)',
+    )
+    .action(run('recover'))
+  vo.command('rotate')
+    .description('replace your admin key; you keep your jobs and volumes')
+    .addHelpText('after', examples('vo rotate'))
+    .action(run('rotate'))
+  vo.command('dissolve')
+    .description('end the grid permanently: all jobs stop and volumes become unreadable')
+    .addHelpText('after', examples('vo dissolve lab'))
+    .argument('<grid>', "the grid's name, as confirmation")
+    .action(run('dissolve'))
+}

@@ -1,0 +1,341 @@
+import type {
+  Application,
+  ApplicationDirectory,
+  Caller,
+  ConnectInUnit,
+  Log,
+  NodeState,
+  Publication,
+  SignedStatement,
+  Trust,
+} from '../../../overlay/contract/index.ts'
+import {
+  APPLICATION_TTL_MS_DEFAULT,
+  Applications,
+  INSTANCE_DEFAULT,
+  PUBLISH_ACTION,
+  UNPUBLISH_ACTION,
+  RoostError,
+  errorFromRecord,
+  shape,
+  applicationsWire,
+  asRoostError,
+  checkPublication,
+  ownerOf,
+  type Discovery,
+  type PeerId,
+  type Plain,
+  type PublicationFields,
+  type SignedApplicationRecord,
+} from '../../../overlay/index.ts'
+import { encode } from '../../codec/index.ts'
+import type { DataDirectory } from '../../data/index.ts'
+import type { Network } from '../../net/index.ts'
+import { PublicationStore, type StoredPublication, type Owner } from './publications.ts'
+
+/** The maximum number of publications per unit or guest. Each unit of an array has its own allowance. */
+const PER_UNIT_COUNT_MAX = 16
+/** The timeout for resolving a name. Replicas normally answer within milliseconds. */
+const RESOLVE_MS = 5_000
+const KNOWN_MS = 250
+/** The timeout for a removal at another node. */
+const REMOVE_MS = 20_000
+
+const removalBody = shape.record({ node: shape.peerId, name: shape.text(256) })
+
+const NO_RECORDS = {
+  answer(): never {
+    throw new RoostError('DENIED', 'this machine is a client, which stores no records')
+  },
+}
+
+export interface ApplicationParts {
+  readonly isClient?: boolean
+  readonly data: DataDirectory
+  readonly network: Network
+  readonly discovery: Discovery
+  readonly trust: Trust
+  readonly log: Log
+}
+
+/**
+ * The daemon's view of the application directory. A publication belongs to the caller that made it, and is written to
+ * disk before it is acknowledged, so that it survives a restart. After a restart, a unit's publications resume when its
+ * socket reopens. Those of units that ended in the meantime are withdrawn.
+ */
+export class DaemonApplications {
+  readonly #parts: ApplicationParts
+  readonly #directory: Applications
+  readonly #store: PublicationStore
+  readonly #publications = new Map<string, StoredPublication>()
+  /** The running units, each with the way into its network if it has one of its own. */
+  readonly #units = new Map<string, ConnectInUnit | undefined>()
+  #known: { readonly atMs: number; readonly ids: readonly PeerId[] } = { atMs: -Infinity, ids: [] }
+  /** Publications of units that were running at the last shutdown and have not been adopted yet. */
+  #unadopted: StoredPublication[] = []
+
+  private constructor(parts: ApplicationParts) {
+    this.#parts = parts
+    const { network, discovery, trust, data, log } = parts
+    this.#store = new PublicationStore(data, log)
+    this.#directory = new Applications(
+      {
+        vo: trust.vo,
+        closest: (key, count) =>
+          network.closest(key, {
+            count,
+            known: this.#liveNodes(),
+            except: (peer) => isGone(discovery.get(peer)?.state),
+          }),
+        isGone: (peer) => isGone(discovery.get(peer)?.state),
+        checkMember: (statement) => trust.check(statement, PUBLISH_ACTION, { fresh: false }),
+        onRefused: (peer, reason) => network.penalize(peer, { protocol: 'applications', reason }),
+      },
+      network.runtime,
+    )
+    this.#directory.start(network.serve(applicationsWire, parts.isClient ? NO_RECORDS : this.#directory))
+  }
+
+  /** Starts serving the directory and resumes the publications of the previous run. */
+  static async start(parts: ApplicationParts): Promise<DaemonApplications> {
+    const applications = new DaemonApplications(parts)
+    for (const stored of await applications.#store.list())
+      if (stored.owner.type !== 'unit') applications.#resume(stored)
+      else applications.#unadopted.push(stored)
+    return applications
+  }
+
+  stop(): void {
+    this.#directory.stop()
+  }
+
+  metrics(): Readonly<Record<string, number>> {
+    return {
+      application_records_count: this.#directory.heldCount,
+      publications_count: this.#directory.published().length,
+    }
+  }
+
+  /** Returns the records that this node currently publishes. */
+  published(): readonly SignedApplicationRecord[] {
+    return this.#directory.published()
+  }
+
+  /** Returns the records of live publishers of `name`, optionally for one owner only. */
+  resolve(
+    name: string,
+    { timeoutMs = RESOLVE_MS, ...options }: Parameters<ApplicationDirectory['resolve']>[1] = {},
+  ): Promise<readonly SignedApplicationRecord[]> {
+    return this.#directory.resolve(name, { timeoutMs, ...options })
+  }
+
+  /**
+   * Returns the directory as seen by `owner`, who can read all records but change only its own. The node's user can
+   * change all of them.
+   */
+  of(owner: Owner): ApplicationDirectory {
+    return {
+      publish: (publication) => this.#publish(publication, owner),
+      remove: (name, options) => this.#remove(name, options?.instance, owner),
+      resolve: async (name, options) => (await this.resolve(name, options)).map(applicationOf),
+      find: async (where, options) => {
+        const { records, isComplete } = await this.#directory.find(where, options)
+        return { applications: records.map(applicationOf), isComplete }
+      },
+    }
+  }
+
+  /**
+   * Returns the directory as seen by an API caller. Units and guests act for themselves, and any other caller for the node's user.
+   */
+  for(caller: Caller): ApplicationDirectory {
+    if (caller.via === 'guest') return this.of({ type: 'guest', member: caller.member?.id ?? '' })
+    return this.of(
+      caller.job === undefined ? { type: 'node' } : { type: 'unit', unit: caller.job.unit, job: caller.job.id },
+    )
+  }
+
+  /** Returns how to reach a record's endpoints, or undefined if they are in the host's network. */
+  connectorOf(record: SignedApplicationRecord['record']): ConnectInUnit | undefined {
+    if (record.job === undefined) return undefined
+    const owner = this.#publications.get(keyOf(record))?.owner
+    if (owner?.type === 'unit' && this.#units.has(owner.unit)) return this.#units.get(owner.unit)
+    throw new RoostError('APPLICATION_NOT_FOUND', `the unit that published ${record.name} has ended`)
+  }
+
+  /** Registers a running unit, and resumes its publications if it survived a daemon restart. */
+  adopt(unit: string, connect?: ConnectInUnit): void {
+    this.#units.set(unit, connect)
+    const isOfUnit = ({ owner }: StoredPublication): boolean => owner.type === 'unit' && owner.unit === unit
+    for (const stored of this.#unadopted.filter(isOfUnit)) this.#resume(stored)
+    this.#unadopted = this.#unadopted.filter((stored) => !isOfUnit(stored))
+  }
+
+  /** Withdraws the publications of units that were not adopted. Call it after all surviving units have been adopted. */
+  async withdrawOrphans(): Promise<void> {
+    for (const stored of this.#unadopted.splice(0))
+      await this.#withdraw(stored).catch((error: unknown) => {
+        this.#parts.log.warn({ application: stored.fields.name, error }, 'failed to withdraw a stale publication')
+      })
+  }
+
+  /** Removes what the signer has published under a name at some node, forwarding a local caller's request there. */
+  async removeSigned(signed: SignedStatement, caller: Caller): Promise<void> {
+    const { trust, network } = this.#parts
+    const member = trust.check(signed, UNPUBLISH_ACTION, { fresh: true })
+    const { node, name } = removalBody(signed.statement.body, 'body')
+    if (node !== network.self) {
+      if (caller.via === 'peer') throw new RoostError('DENIED', 'the request was signed for another node')
+      const body = encode(signed as unknown as Plain) as Uint8Array<ArrayBuffer>
+      const response = await network.peerFetch(node)('http://roost/applications/removals', {
+        method: 'POST',
+        body,
+        signal: AbortSignal.timeout(REMOVE_MS),
+      })
+      const { error } = (await response.json()) as { readonly error?: unknown }
+      if (!response.ok) throw errorFromRecord(error)
+      return
+    }
+    const own = [...this.#publications.values()].filter(
+      ({ fields, statement }) => fields.name === name && statement?.signer === member.id,
+    )
+    if (own.length === 0)
+      throw new RoostError('APPLICATION_NOT_FOUND', `${member.name} does not publish ${name} on that node`)
+    await Promise.all(own.map((stored) => this.#withdraw(stored)))
+  }
+
+  /** Withdraws all of an owner's publications. */
+  async end(owner: Owner): Promise<void> {
+    if (owner.type === 'unit') this.#units.delete(owner.unit)
+    const own = [...this.#publications.values()].filter((stored) => isSame(stored.owner, owner))
+    await Promise.all(own.map((stored) => this.#withdraw(stored)))
+  }
+
+  /**
+   * Returns the nodes that have not died or left. The list is cached briefly, because 16 shards may request it every
+   * second.
+   */
+  #liveNodes(): readonly PeerId[] {
+    const { discovery, network } = this.#parts
+    const { nowMs } = network.runtime
+    if (nowMs - this.#known.atMs >= KNOWN_MS)
+      this.#known = { atMs: nowMs, ids: discovery.list().flatMap(({ id, state }) => (isGone(state) ? [] : [id])) }
+    return this.#known.ids
+  }
+
+  async #publish(publication: Publication, owner: Owner): Promise<Application> {
+    const { statement } = publication
+    if (owner.type === 'guest' && statement?.signer !== owner.member)
+      throw new RoostError('SIGNATURE_REQUIRED', 'a guest must sign what they publish')
+    const fields = checkPublication({
+      name: publication.name,
+      instance: publication.instance ?? instanceOf(owner),
+      endpoints: publication.endpoints,
+      attributes: publication.attributes ?? {},
+      ttlMs: publication.ttlMs ?? APPLICATION_TTL_MS_DEFAULT,
+    })
+    this.#requireOwn(fields, owner)
+    const stored: StoredPublication = { fields, owner, ...(statement !== undefined && { statement }) }
+    const replaced = this.#publications.get(keyOf(fields))
+    try {
+      return applicationOf(await this.#announce(stored))
+    } catch (thrown) {
+      // A record that no replica has accepted yet is retried. Any other error restores the previous publication.
+      if (asRoostError(thrown).code !== 'RECORD_REFUSED') this.#rollBack(stored, replaced)
+      throw thrown
+    } finally {
+      await this.#persist(stored)
+    }
+  }
+
+  async #remove(name: string, instance: string | undefined, owner: Owner): Promise<void> {
+    const named = [...this.#publications.values()].filter(
+      ({ fields }) => fields.name === name && (instance === undefined || fields.instance === instance),
+    )
+    if (named.length === 0)
+      throw new RoostError('APPLICATION_NOT_FOUND', `this node does not publish ${name}`, {
+        hint: 'use `roost app find` to see which node publishes it, and name it with --node',
+      })
+    const own = named.filter((stored) => owner.type === 'node' || isSame(stored.owner, owner))
+    if (own.length === 0) throw new RoostError('DENIED', `cannot remove ${name}: it belongs to another owner`)
+    await Promise.all(own.map((stored) => this.#withdraw(stored)))
+  }
+
+  #requireOwn(fields: PublicationFields, owner: Owner): void {
+    const known = this.#publications.get(keyOf(fields))
+    if (known !== undefined && owner.type !== 'node' && !isSame(known.owner, owner))
+      throw new RoostError('CONFLICT', `another owner already publishes ${fields.name} on this node`, {
+        hint: 'choose a different name or instance',
+      })
+    if (known !== undefined || owner.type === 'node' || owner.type === 'plugin') return
+    const ofUnit = [...this.#publications.values()].filter((stored) => isSame(stored.owner, owner))
+    if (ofUnit.length >= PER_UNIT_COUNT_MAX)
+      throw new RoostError('BUSY', `a ${owner.type} can publish at most ${PER_UNIT_COUNT_MAX} applications`)
+  }
+
+  async #announce(stored: StoredPublication): Promise<SignedApplicationRecord> {
+    const { fields, owner, statement } = stored
+    this.#publications.set(keyOf(fields), stored)
+    return await this.#directory.publish(fields, {
+      ...(owner.type === 'unit' && { job: owner.job }),
+      ...(statement !== undefined && { statement }),
+    })
+  }
+
+  #resume(stored: StoredPublication): void {
+    const { fields, owner, statement } = stored
+    this.#announce(stored).catch((error: unknown) => {
+      this.#parts.log.warn({ application: fields.name, error }, 'failed to resume a publication on the first attempt')
+      // The directory keeps retrying a record that no replica has accepted.
+      if (asRoostError(error).code === 'RECORD_REFUSED') return
+      this.#publications.delete(keyOf(fields))
+      // The member's certificate may have expired, so publish under the node's identity alone.
+      if (statement !== undefined && owner.type !== 'guest') this.#resume({ fields, owner })
+    })
+  }
+
+  /** Persists a publication that is still active. Plugins are skipped, because they publish again when they start. */
+  async #persist(stored: StoredPublication): Promise<void> {
+    const isPublished = this.#publications.get(keyOf(stored.fields)) === stored
+    if (isPublished && stored.owner.type !== 'plugin') await this.#store.put(stored)
+  }
+
+  #rollBack({ fields }: StoredPublication, replaced: StoredPublication | undefined): void {
+    if (replaced === undefined) this.#publications.delete(keyOf(fields))
+    else this.#publications.set(keyOf(fields), replaced)
+  }
+
+  async #withdraw({ fields, owner, statement }: StoredPublication): Promise<void> {
+    this.#publications.delete(keyOf(fields))
+    await this.#store.delete(fields)
+    await this.#directory.withdraw({
+      ...fields,
+      ...(owner.type === 'unit' && { job: owner.job }),
+      ...(statement !== undefined && { member: statement.signer }),
+    })
+  }
+}
+
+function isGone(state: NodeState | undefined): boolean {
+  return state === 'dead' || state === 'left'
+}
+
+export function applicationOf({ record }: SignedApplicationRecord): Application {
+  const { vo: _, sequence: __, ...application } = record
+  return { ...application, owner: ownerOf(record) }
+}
+
+function instanceOf(owner: Owner): string {
+  return owner.type === 'unit' ? owner.unit : INSTANCE_DEFAULT
+}
+
+function isSame(left: Owner, right: Owner): boolean {
+  if (left.type === 'unit') return right.type === 'unit' && left.unit === right.unit
+  if (left.type === 'guest') return right.type === 'guest' && left.member === right.member
+  if (left.type === 'plugin') return right.type === 'plugin' && left.plugin === right.plugin
+  return right.type === 'node'
+}
+
+function keyOf({ name, instance }: Pick<PublicationFields, 'name' | 'instance'>): string {
+  return `${name} ${instance}`
+}

@@ -1,0 +1,3 @@
+export { DaemonApplications } from './applications.ts'
+export { JobSockets } from './job-sockets.ts'
+export { Tunnels } from './tunnels.ts'

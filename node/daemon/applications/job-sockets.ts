@@ -1,0 +1,38 @@
+import type { ConnectInUnit, JobCaller, JobSocket, Log } from '../../../overlay/contract/index.ts'
+import { closeServer, listenOnSocket, nodeListener, type Surface } from '../../surface/index.ts'
+import type { DaemonApplications } from './applications.ts'
+
+/** The maximum number of concurrent connections to a unit's socket. Further ones are closed immediately. */
+const CONNECTIONS_COUNT_MAX = 64
+
+/**
+ * Serves the API to each unit on its own Unix socket, which identifies the unit. The API decides what a job may call.
+ */
+export class JobSockets {
+  readonly #applications: DaemonApplications
+  readonly #log: Log
+  readonly #surface: Promise<Surface>
+
+  /** Units may be running before the API is ready. Their requests wait until it is. */
+  constructor(applications: DaemonApplications, surface: Promise<Surface>, log: Log) {
+    this.#surface = surface
+    this.#applications = applications
+    this.#log = log
+  }
+
+  async serve(path: string, job: JobCaller, connect?: ConnectInUnit): Promise<JobSocket & { close(): Promise<void> }> {
+    const surface: Surface = async (request, caller) => (await this.#surface)(request, caller)
+    const server = await listenOnSocket(
+      path,
+      nodeListener(surface, () => ({ via: 'job', job }), this.#log),
+    )
+    server.maxConnections = CONNECTIONS_COUNT_MAX
+    this.#applications.adopt(job.unit, connect)
+    return {
+      close: () => closeServer(server),
+      end: async () => {
+        await Promise.all([closeServer(server), this.#applications.end({ type: 'unit', unit: job.unit, job: job.id })])
+      },
+    }
+  }
+}

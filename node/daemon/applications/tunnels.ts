@@ -1,0 +1,236 @@
+import { createServer, type AddressInfo, type Server, type Socket } from 'node:net'
+import type { Duplex } from 'node:stream'
+import type { Log } from '../../../overlay/contract/index.ts'
+import {
+  ANY_OWNER,
+  RoostError,
+  asRoostError,
+  isPolicyDenial,
+  ownerOf,
+  ambiguousOwnerError,
+  shuffle,
+  tunnelTargets,
+  type Plain,
+  type SignedApplicationRecord,
+  type TunnelTarget,
+} from '../../../overlay/index.ts'
+import { joinStreams, type Network } from '../../net/index.ts'
+import type { OpenTunnel, TunnelEvent } from '../../surface/index.ts'
+import type { ApplicationPolicy } from '../../policy/index.ts'
+import { connectToEndpoint, type Endpoints } from './tunnel-end.ts'
+
+/** The maximum number of forwarded local ports. */
+const LISTENERS_COUNT_MAX = 64
+/** The maximum number of connections per local port. Further ones are closed immediately. */
+const CONNECTIONS_COUNT_MAX = 256
+/** How long a new connection may search for a working endpoint. */
+const CONNECT_MS_MAX = 15_000
+/** How long a resolved name is cached, so that a burst of connections needs one lookup. */
+const RESOLVED_MS = 1_000
+/** How long a failed endpoint is tried last. */
+const AVOIDED_MS = 10_000
+
+export interface TunnelParts extends Pick<Endpoints, 'connectorOf'> {
+  readonly network: Network
+  readonly vo: string
+  readonly log: Log
+  readonly policy?: ApplicationPolicy
+  /** Returns this node's publications, which are the only valid targets of inbound tunnels. */
+  published(): readonly SignedApplicationRecord[]
+  /** Returns the records of live publishers of `name` in random order, optionally for one owner only. */
+  resolve(name: string, options: { readonly owner?: string }): Promise<readonly SignedApplicationRecord[]>
+}
+
+/**
+ * Manages both ends of tunnels. It forwards local ports to applications, choosing a working endpoint for each
+ * connection, and connects peers' tunnels to the endpoints that this node publishes.
+ */
+export class Tunnels {
+  readonly #parts: TunnelParts
+  readonly #listeners = new Set<Listener>()
+
+  constructor(parts: TunnelParts) {
+    this.#parts = parts
+    parts.network.serveTunnels((peer, request) =>
+      connectToEndpoint(peer, request, { ...parts, published: parts.published() }),
+    )
+  }
+
+  /**
+   * Forwards a loopback port (0 picks a free one) to the application `name` until `signal` aborts. Rejects with
+   * `APPLICATION_NOT_FOUND`, `PORT_TAKEN`, `BUSY`, or `ID_AMBIGUOUS` if no owner is given and several publish the name.
+   */
+  async open(name: string, options: Parameters<OpenTunnel>[1]): Promise<{ readonly port: number }> {
+    this.#parts.policy?.requireForward(name, options.guest)
+    if (this.#listeners.size >= LISTENERS_COUNT_MAX)
+      throw new RoostError('BUSY', `the limit of ${LISTENERS_COUNT_MAX} forwarded ports has been reached`)
+    const listener = new Listener(this.#parts, name, options)
+    this.#listeners.add(listener)
+    const close = (): void => {
+      this.#listeners.delete(listener)
+      listener.close()
+    }
+    try {
+      const port = await listener.open(options.port)
+      if (options.signal.aborted) close()
+      else options.signal.addEventListener('abort', close, { once: true })
+      return { port }
+    } catch (thrown) {
+      close()
+      throw thrown
+    }
+  }
+
+  stop(): void {
+    for (const listener of this.#listeners) listener.close()
+    this.#listeners.clear()
+  }
+}
+
+class Listener {
+  readonly #parts: TunnelParts
+  readonly #name: string
+  readonly #guest: string | undefined
+  /**
+   * The owner of the target application. It is fixed when the port opens, so that another owner who publishes the same
+   * name later receives no connections.
+   */
+  #owner: string | undefined
+  readonly #onEvent: (event: TunnelEvent) => void
+  readonly #server: Server
+  readonly #sockets = new Set<Socket>()
+  readonly #ending = new AbortController()
+  /** The time until which each failed endpoint is tried last, keyed by publisher, instance and endpoint index. */
+  readonly #avoided = new Map<string, number>()
+  #resolved: { readonly atMs: number; readonly records: Promise<readonly SignedApplicationRecord[]> } | undefined
+
+  constructor(parts: TunnelParts, name: string, { owner, guest, onEvent }: Parameters<OpenTunnel>[1]) {
+    this.#parts = parts
+    this.#name = name
+    this.#guest = guest
+    this.#owner = owner
+    this.#onEvent = onEvent
+    this.#server = createServer({ allowHalfOpen: true, pauseOnConnect: true, noDelay: true }, (socket) =>
+      this.#accept(socket),
+    )
+    this.#server.maxConnections = CONNECTIONS_COUNT_MAX
+  }
+
+  async open(port: number): Promise<number> {
+    // Report a mistyped name now rather than on the first connection.
+    this.#owner ??= onlyOwner(this.#name, await this.#records())
+    if ((await this.#records()).length === 0) throw notPublished(this.#name)
+    await new Promise<void>((resolve, reject) => {
+      this.#server.once('error', (cause: NodeJS.ErrnoException) => reject(listenError(cause, port)))
+      this.#server.listen({ host: '127.0.0.1', port }, resolve)
+    })
+    return (this.#server.address() as AddressInfo).port
+  }
+
+  close(): void {
+    this.#ending.abort()
+    this.#server.close()
+    for (const socket of this.#sockets) socket.destroy()
+  }
+
+  #accept(socket: Socket): void {
+    this.#sockets.add(socket)
+    socket.on('error', () => {})
+    socket.once('close', () => this.#sockets.delete(socket))
+    this.#connect(socket).catch((thrown: unknown) => {
+      const { code, message } = asRoostError(thrown)
+      this.#parts.log.info({ application: this.#name, code }, 'no endpoint available for a tunnel connection')
+      this.#onEvent({ type: 'failed', code, message })
+      socket.resetAndDestroy()
+    })
+  }
+
+  async #connect(socket: Socket): Promise<void> {
+    const closed = new AbortController()
+    socket.once('close', () => closed.abort())
+    const signal = AbortSignal.any([closed.signal, this.#ending.signal, AbortSignal.timeout(CONNECT_MS_MAX)])
+    const { target, stream } = await this.#reach(signal)
+    if (socket.destroyed) return void stream.destroy()
+    this.#onEvent({ type: 'connected', node: target.publisher, instance: target.request.instance })
+    joinStreams(socket, stream)
+  }
+
+  /** Connects to the first endpoint that accepts. */
+  async #reach(signal: AbortSignal): Promise<{ readonly target: TunnelTarget; readonly stream: Duplex }> {
+    const targets = this.#inOrder(tunnelTargets(await this.#records()))
+    let failure: unknown = notPublished(this.#name)
+    for (const target of targets) {
+      if (signal.aborted) break
+      try {
+        return { target, stream: await this.#open(target, signal) }
+      } catch (thrown) {
+        failure = thrown
+        this.#avoided.set(keyOf(target), performance.now() + AVOIDED_MS)
+        // The publication may have changed.
+        this.#resolved = undefined
+      }
+    }
+    if (targets.length === 0 || isPolicyDenial(failure)) throw failure
+    throw new RoostError(
+      'ENDPOINT_UNREACHABLE',
+      `cannot connect to any of the ${targets.length} endpoints of ${this.#name}`,
+      {
+        cause: failure,
+      },
+    )
+  }
+
+  async #open({ publisher, request }: TunnelTarget, signal: AbortSignal): Promise<Duplex> {
+    const { network, published } = this.#parts
+    if (this.#guest !== undefined) await this.#parts.policy?.requireGuestConnect(this.#guest, this.#name, publisher)
+    if (publisher === network.self)
+      return await connectToEndpoint(publisher, request, { ...this.#parts, published: published() })
+    return await network.openTunnel(publisher, request as unknown as Plain, signal)
+  }
+
+  /** Shuffles the targets to spread the load, with recently failed ones last. */
+  #inOrder(targets: TunnelTarget[]): TunnelTarget[] {
+    const nowMs = performance.now()
+    for (const [key, untilMs] of this.#avoided) if (untilMs <= nowMs) this.#avoided.delete(key)
+    const isAvoided = (target: TunnelTarget): boolean => this.#avoided.has(keyOf(target))
+    const shuffled = shuffle(targets, this.#parts.network.runtime.rng)
+    return [...shuffled.filter((target) => !isAvoided(target)), ...shuffled.filter(isAvoided)]
+  }
+
+  #records(): Promise<readonly SignedApplicationRecord[]> {
+    const nowMs = performance.now()
+    if (this.#resolved === undefined || nowMs - this.#resolved.atMs > RESOLVED_MS)
+      this.#resolved = { atMs: nowMs, records: this.#resolve() }
+    return this.#resolved.records
+  }
+
+  async #resolve(): Promise<readonly SignedApplicationRecord[]> {
+    const isAny = this.#owner === undefined || this.#owner === ANY_OWNER
+    const records = await this.#parts.resolve(this.#name, isAny ? {} : { owner: this.#owner! })
+    return records.filter(({ record }) => this.#parts.policy?.isVisible(record) ?? true)
+  }
+}
+
+function keyOf({ publisher, request: { instance, endpoint } }: TunnelTarget): string {
+  return `${publisher} ${instance} ${endpoint}`
+}
+
+function onlyOwner(name: string, records: readonly SignedApplicationRecord[]): string {
+  const owners = [...new Set(records.map(({ record }) => ownerOf(record)))]
+  if (owners.length > 1) throw ambiguousOwnerError(name, owners)
+  if (owners[0] === undefined) throw notPublished(name)
+  return owners[0]
+}
+
+function notPublished(name: string): RoostError {
+  return new RoostError('APPLICATION_NOT_FOUND', `no live node publishes ${name}`)
+}
+
+function listenError(cause: NodeJS.ErrnoException, port: number): RoostError {
+  if (cause.code === 'EADDRINUSE')
+    return new RoostError('PORT_TAKEN', `local port ${port} is already in use`, {
+      cause,
+      hint: 'choose another port, or omit it to pick a free one',
+    })
+  return new RoostError('ADDRESS_UNAVAILABLE', `cannot listen on port ${port}: ${cause.message}`, { cause })
+}

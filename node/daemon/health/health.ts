@@ -1,0 +1,198 @@
+import { statfs } from 'node:fs/promises'
+import type { Discovery, PeerId } from '../../../overlay/index.ts'
+import type { DoctorReply, Status } from '../../surface/index.ts'
+import type { PluginHost } from '../../host/index.ts'
+import { mismatchHint, nameOf, versionsText, type Network } from '../../net/index.ts'
+import type { QuotaAdmin } from '../../quota/index.ts'
+import type { Vo } from '../../vo/index.ts'
+import { checkCertificate } from './certificate-check.ts'
+import { checkMembership } from './membership-check.ts'
+import type { RosterLink } from '../membership/index.ts'
+import { checkReach, type NetCheckDependencies } from './net-check.ts'
+import type { Sensors } from '../../sensors/index.ts'
+import { checkRefusals } from './refusals.ts'
+
+type Check = DoctorReply['checks'][number]
+
+/** The daemon components that the health checks inspect. */
+export interface HealthDependencies extends NetCheckDependencies {
+  readonly discovery: Discovery
+  readonly network: Network
+  readonly vo: Vo
+  readonly link: Pick<RosterLink, 'outdated' | 'neighbours' | 'copies'>
+  readonly plugins: PluginHost
+  readonly quotas: Pick<QuotaAdmin, 'checks'>
+  readonly sensors: Pick<Sensors, 'states'>
+  readonly about: { readonly dataDir: string }
+}
+
+/** The number of peers to compare clocks with. The median of a few shows whether the local clock is the wrong one. */
+const CLOCK_PEERS_COUNT = 5
+const CLOCK_MS_MAX = 2_000
+
+/** The clock skew at which the health check warns. Less is harmless: certificates and tickets tolerate 2 minutes. */
+const CLOCK_OFF_MS_WARN = 30_000
+const CLOCK_OFF_MS_FAIL = 120_000
+
+const FREE_BYTES_WARN = 1024 ** 3
+/** The free space below which the disk check fails, because the database cannot write and jobs cannot store output. */
+const FREE_BYTES_FAIL = 16 * 1024 ** 2
+
+/** Runs the daemon's read-only health checks for `roost doctor`. */
+export async function checkHealth(parts: HealthDependencies): Promise<DoctorReply> {
+  return {
+    checks: [
+      ...(parts.client ? [] : [checkListening(parts), checkPeers(parts)]),
+      checkReach(parts),
+      ...checkBans(parts),
+      checkRefusals(parts),
+      ...checkVersions(parts),
+      await checkClock(parts),
+      await checkDisk(parts),
+      checkCertificate(parts.vo, {
+        authorityName: parts.discovery.get(parts.vo.authorityPeer)?.name,
+        wallMs: Date.now(),
+      }),
+      ...checkMembership(
+        parts.vo.roster.view,
+        parts.network.self,
+        parts.link.outdated().map((id) => parts.discovery.get(id)?.name ?? id),
+      ),
+      ...(await parts.quotas.checks()),
+      ...checkPlugins(parts),
+      ...checkSensors(parts),
+    ],
+  }
+}
+
+function checkListening({ network }: HealthDependencies): Check {
+  const addresses = network.addresses()
+  if (addresses.length > 0) return { name: 'listening', state: 'ok', detail: addresses.join(' ') }
+  return {
+    name: 'listening',
+    state: 'failed',
+    detail: 'no address that other nodes can dial',
+    hint: 'set `listen` to an address of this machine',
+  }
+}
+
+function checkPeers({ discovery, network }: HealthDependencies): Check {
+  const others = discovery.list().filter(({ id }) => id !== network.self)
+  const alive = others.filter(({ state }) => state === 'alive').length
+  const detail = `${alive} of ${others.length} other nodes alive, ${network.connected().length} connected`
+  if (others.length === 0)
+    return {
+      name: 'peers',
+      state: 'ok',
+      detail: 'this is the only node in the grid',
+      hint: 'run `roost invite` to add another machine',
+    }
+  if (alive > 0) return { name: 'peers', state: 'ok', detail }
+  return {
+    name: 'peers',
+    state: 'failed',
+    detail,
+    hint: "check this machine's network, and that the other nodes' ports are open",
+  }
+}
+
+/** Returns a warning, with the reason, for each temporarily banned peer. */
+function checkBans({ discovery, network }: HealthDependencies): Check[] {
+  return network.cutOffs().map(({ peer, reason, untilMs }) => {
+    const seconds = Math.max(1, Math.ceil((untilMs - network.runtime.nowMs) / 1_000))
+    return {
+      name: `peer ${discovery.get(peer)?.name ?? peer}`,
+      state: 'warning',
+      detail: `banned for ${seconds} more seconds: ${reason} (${peer})`,
+      hint: "the ban expires automatically; if it recurs, check that machine's roost version, its disk and who has its key",
+    }
+  })
+}
+
+/**
+ * Returns a warning for each protocol that has no version in common with a peer. Features that use it do not work with
+ * that peer.
+ */
+function checkVersions({ discovery, network }: HealthDependencies): Check[] {
+  return network.mismatches().map(({ peer, ours, theirs }) => ({
+    name: `versions ${discovery.get(peer)?.name ?? peer}`,
+    state: 'warning',
+    detail: `${nameOf(ours[0]!)}: the peer supports ${versionsText(theirs)}, this node supports ${versionsText(ours)} (${peer})`,
+    hint: mismatchHint(ours, theirs),
+  }))
+}
+
+async function checkClock({ discovery, network }: HealthDependencies): Promise<Check> {
+  const peers = discovery
+    .list()
+    .filter(({ id, state }) => id !== network.self && state === 'alive')
+    .slice(0, CLOCK_PEERS_COUNT)
+  const offsets = (await Promise.all(peers.map(({ id }) => clockOffsetMs(network, id)))).filter(
+    (offset) => offset !== undefined,
+  )
+  if (offsets.length === 0) return { name: 'clock', state: 'ok', detail: 'no peers to compare with' }
+  const median = offsets.toSorted((a, b) => a - b)[Math.floor(offsets.length / 2)]!
+  const detail = `${median >= 0 ? 'behind' : 'ahead of'} the median of ${offsets.length} peers by ${(Math.abs(median) / 1000).toFixed(1)} s`
+  const off = Math.abs(median)
+  if (off < CLOCK_OFF_MS_WARN) return { name: 'clock', state: 'ok', detail }
+  return {
+    name: 'clock',
+    state: off < CLOCK_OFF_MS_FAIL ? 'warning' : 'failed',
+    detail,
+    hint: 'synchronise the clock, for example with NTP; certificates and signed requests depend on it',
+  }
+}
+
+/**
+ * Returns how far a peer's clock is ahead of ours, corrected by half the round trip, or undefined if it does not
+ * answer.
+ */
+async function clockOffsetMs(network: Network, peer: PeerId): Promise<number | undefined> {
+  try {
+    const sentMs = Date.now()
+    const response = await network.peerFetch(peer)('http://peer/status', { signal: AbortSignal.timeout(CLOCK_MS_MAX) })
+    const { wallMs } = (await response.json()) as Status
+    return Number.isFinite(wallMs) ? wallMs - (sentMs + Date.now()) / 2 : undefined
+  } catch {
+    return undefined
+  }
+}
+
+async function checkDisk({ about }: HealthDependencies): Promise<Check> {
+  const { bavail, bsize } = await statfs(about.dataDir)
+  const detail = `${((bavail * bsize) / 1024 ** 3).toFixed(1)} GiB free in ${about.dataDir}`
+  if (bavail * bsize >= FREE_BYTES_WARN) return { name: 'disk', state: 'ok', detail }
+  const state = bavail * bsize < FREE_BYTES_FAIL ? 'failed' : 'warning'
+  return { name: 'disk', state, detail, hint: 'free some space; the node accepts no new work when its disk is full' }
+}
+
+/** Reports each plugin's state, its unknown settings and its own health checks. */
+function checkPlugins({ plugins }: HealthDependencies): Check[] {
+  const states = plugins
+    .states()
+    .map(({ name, state, error }): Check =>
+      error
+        ? { name: `plugin ${name}`, state: 'failed', detail: error.message, hint: error.hint }
+        : { name: `plugin ${name}`, state: 'ok', detail: state },
+    )
+  const hint = 'correct or remove the key in the configuration file, then restart the daemon'
+  const settings = plugins
+    .states()
+    .flatMap(({ name, warnings = [] }) =>
+      warnings.map((detail): Check => ({ name: `settings ${name}`, state: 'warning', detail, hint })),
+    )
+  return [...states, ...settings, ...plugins.all().flatMap(({ running }) => running.checks?.() ?? [])]
+}
+
+function checkSensors({ sensors }: HealthDependencies): Check[] {
+  return sensors.states.map(({ name, reading, error }) => ({
+    name: `sensor ${name}`,
+    state: error === undefined ? 'ok' : 'warning',
+    detail:
+      error ??
+      Object.entries(reading)
+        .map(([attribute, value]) => `${attribute}=${String(value)}`)
+        .join(' '),
+    ...(error !== undefined && { hint: "run the sensor's command manually as the daemon's user" }),
+  }))
+}

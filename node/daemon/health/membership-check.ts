@@ -1,0 +1,50 @@
+import { asRoostError, type PeerId, type RosterView } from '../../../overlay/index.ts'
+import type { DoctorReply } from '../../surface/index.ts'
+import { requireStanding } from '../../vo/index.ts'
+
+type Check = DoctorReply['checks'][number]
+
+/** Reports whether this node is still in the grid, and whether administration would survive the loss of a machine. */
+export function checkMembership(view: RosterView, self: PeerId, outdatedNames: readonly string[]): Check[] {
+  try {
+    requireStanding(view, 'node', { id: self })
+  } catch (thrown) {
+    const { message, hint } = asRoostError(thrown)
+    return [{ name: 'membership', state: 'failed', detail: message, hint }]
+  }
+  const warning = (name: string, detail: string, hint: string): Check => ({ name, state: 'warning', detail, hint })
+  if (!view.founding)
+    return [
+      warning(
+        'admins',
+        'joins and renewals still depend on the first machine',
+        'upgrade roost on the machine that created the grid; if it is lost, run `roost vo recover authority.key` with its backup',
+      ),
+    ]
+  const admins = [...new Set(view.admins.map(({ member = '' }) => view.members.get(member)))].map(
+    (admin) => admin?.name,
+  )
+  const detail = `${admins.join(', ') || 'none'}; ${view.hasBackup ? 'a' : 'no'} recovery file`
+  const advice =
+    'so that administration survives a lost machine, an admin should run `roost vo backup FILE` or `roost vo role MEMBER admin`'
+  const checks: Check[] = [
+    admins.length > 1 || view.hasBackup ? { name: 'admins', state: 'ok', detail } : warning('admins', detail, advice),
+  ]
+  if (view.forked.length > 0)
+    checks.push(
+      warning(
+        'admin keys',
+        `conflicting statements were signed with ${view.forked.join(', ')}`,
+        'the key was copied or restored from an old backup; compare `roost vo members` on several machines, and settle it with `roost vo recover`',
+      ),
+    )
+  if (outdatedNames.length > 0)
+    checks.push(
+      warning(
+        'older daemons',
+        `revocations and roles are not enforced on ${outdatedNames.join(', ')}`,
+        'upgrade roost there',
+      ),
+    )
+  return checks
+}

@@ -1,0 +1,5 @@
+export { AddressBook } from './address-book.ts'
+export { forwardInvite, issuesFor, issueWithDeputies } from './invitations.ts'
+export { DaemonMembership } from './membership.ts'
+export { declareDeparture, declareMode } from './own-entry.ts'
+export { RosterLink } from './roster-link.ts'

@@ -1,0 +1,141 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import {
+  errorFromRecord,
+  EXIT,
+  RoostError,
+  TICKET_DEPUTIES_MAX,
+  type Discovery,
+  type TicketContact,
+} from '../../../overlay/index.ts'
+import type { Network } from '../../net/index.ts'
+import type { Invitation, TicketTerms, Vo } from '../../vo/index.ts'
+import type { RosterLink } from './roster-link.ts'
+import type { Caller } from '../../../overlay/contract/index.ts'
+
+/** Each deputy adds about 110 characters, so a ticket that a person pastes has fewer than one for an image. */
+const SINGLE_USE_DEPUTIES_COUNT = 2
+/** How long to wait for connections if too few possible deputies are connected. */
+const CONNECT_MS = 3_000
+/** How long another node may take to issue a ticket, and how many besides the first machine are asked. */
+const FORWARD_MS = 15_000
+const ISSUERS_COUNT_MAX = 3
+/** The number of tickets for other members at which a node stops serving peers, so that they cannot fill its user's log. */
+const TICKETS_FOR_OTHERS_MAX = 1_000
+
+export interface InvitationDependencies {
+  readonly vo: Vo
+  readonly network: Pick<Network, 'self' | 'addresses' | 'connect' | 'peerFetch'>
+  readonly discovery: Pick<Discovery, 'get' | 'list'>
+  readonly link: Pick<RosterLink, 'neighbours' | 'copies'>
+}
+
+/** Returns whether this node issues a caller's ticket. The first machine always does, as the first release expects. */
+export function issuesFor(
+  { isAuthority, roster: { view }, trust: { user = '' } }: Vo,
+  caller: Caller | undefined,
+): boolean {
+  if (isAuthority) return true
+  if (!view.mayInvite(user)) return false
+  if (caller?.via !== 'peer') return true
+  const forOthers = view.tickets.filter(
+    ({ issuer, requester = user }) => view.memberOf(issuer) === user && requester !== user,
+  )
+  return forOthers.length < TICKETS_FOR_OTHERS_MAX
+}
+
+/**
+ * Issues a ticket that other nodes redeem while this one is unreachable, and waits until they have stored it. Throws
+ * `ADDRESS_UNAVAILABLE` if no node could redeem it, and the errors of `Vo.issueTicket`.
+ */
+export async function issueWithDeputies(
+  parts: InvitationDependencies,
+  terms: Omit<TicketTerms, 'addresses' | 'deputies'>,
+): Promise<Invitation> {
+  const { vo, network, link } = parts
+  const deputies = await chooseDeputies(parts, (terms.uses ?? 1) > 1 ? TICKET_DEPUTIES_MAX : SINGLE_USE_DEPUTIES_COUNT)
+  const addresses = network.addresses()
+  if (addresses.length + deputies.length > 0) {
+    const { statementId, ...invitation } = await vo.issueTicket({ ...terms, addresses, deputies })
+    const storedCount = await link.copies.confirm(
+      deputies.map(({ peer }) => peer),
+      statementId,
+    )
+    if (addresses.length + storedCount > 0) return invitation
+  }
+  throw new RoostError(
+    'ADDRESS_UNAVAILABLE',
+    'cannot create a ticket: this node has no address, and reaches no node that has',
+    {
+      hint: 'see `roost nodes`; or set `listen` or `announce`, then run `roost net check`',
+    },
+  )
+}
+
+/**
+ * Passes a signed `vo.invite` request from a machine that cannot issue tickets to a member's machine or, failing that,
+ * to the first one. A request from a peer goes only to the first machine, so that it cannot circulate.
+ */
+export async function forwardInvite(
+  { vo, network, discovery }: InvitationDependencies,
+  signed: Uint8Array,
+  caller: Caller | undefined,
+): Promise<Invitation> {
+  const { view } = vo.roster
+  const issuers = [...(caller?.via === 'peer' ? [] : view.nodes.values())]
+    .filter(
+      ({ id, owners }) =>
+        discovery.get(id)?.state === 'alive' && [...owners].some((owner) => owner && view.mayInvite(owner)),
+    )
+    .flatMap(({ id }) => (id === network.self ? [] : [id]))
+  let cause: unknown
+  for (const peer of new Set([...issuers.slice(0, ISSUERS_COUNT_MAX), vo.authorityPeer])) {
+    try {
+      const init = { method: 'POST', body: signed.slice(), signal: AbortSignal.timeout(FORWARD_MS) }
+      const body = (await (await network.peerFetch(peer)('http://peer/invites', init)).json()) as
+        | Invitation
+        | { error: unknown }
+      if ('error' in body) throw errorFromRecord(body.error)
+      return body
+    } catch (thrown) {
+      if (thrown instanceof RoostError && thrown.exitCode !== EXIT.unreachable && thrown.exitCode !== EXIT.timeout)
+        throw thrown
+      cause = thrown
+    }
+  }
+  const first = discovery.get(vo.authorityPeer)?.name ?? vo.authorityPeer
+  throw new RoostError('AUTHORITY_UNREACHABLE', `cannot reach ${first}, which holds the grid's authority`, {
+    cause,
+    hint: view.founding
+      ? "run `roost invite` on a member's own machine"
+      : 'start that machine; if it is lost, run `roost vo recover authority.key` with the backup of its key',
+  })
+}
+
+/** Prefers nodes that need no relay, and then those that have been in the grid longest. */
+async function chooseDeputies(
+  { vo, network, discovery, link }: InvitationDependencies,
+  count: number,
+): Promise<TicketContact[]> {
+  const { view } = vo.roster
+  const alive = new Map(
+    discovery.list().flatMap(({ id, state, addresses }) => (state === 'alive' ? [[id, addresses]] : [])),
+  )
+  const isRelayed = ({ addresses }: TicketContact): number => Number(addresses[0]?.includes('/p2p-circuit'))
+  const candidates = [...view.nodes.keys()]
+    .map((peer) => ({ peer, addresses: alive.get(peer) ?? [] }))
+    .filter(
+      ({ peer, addresses }) =>
+        peer !== network.self && addresses.length > 0 && view.standingOf('node', peer) === 'active',
+    )
+    .sort((one, other) => isRelayed(one) - isRelayed(other))
+  // Only a connection shows whether a peer keeps a roster.
+  const connected = (): TicketContact[] => {
+    const neighbours = new Set(link.neighbours())
+    return candidates.filter(({ peer }) => neighbours.has(peer)).slice(0, count)
+  }
+  if (connected().length < Math.min(count, candidates.length)) {
+    const dials = candidates.slice(0, 2 * count).map(({ peer }) => network.connect(peer))
+    await Promise.race([Promise.allSettled(dials), sleep(CONNECT_MS, null, { ref: false })])
+  }
+  return connected()
+}

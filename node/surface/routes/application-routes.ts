@@ -1,0 +1,167 @@
+import { createRoute, OpenAPIHono, z } from '@hono/zod-openapi'
+import type {
+  Application,
+  ApplicationDirectory,
+  Caller,
+  RouteBindings,
+  SignedStatement,
+} from '../../../overlay/contract/index.ts'
+import { ANY_OWNER, parseSignedStatement, RoostError } from '../../../overlay/index.ts'
+import { decode } from '../../codec/index.ts'
+import {
+  applicationNameSchema,
+  applicationSchema,
+  ownerSchema,
+  findApplicationsReplySchema,
+  findApplicationsRequestSchema,
+  publishRequestSchema,
+  resolveReplySchema,
+  tunnelLineSchema,
+  tunnelRequestSchema,
+  type ApplicationReport,
+} from './application-schemas.ts'
+import { json, refuseInvalid } from './core-routes.ts'
+import { JSON_LINES } from './find-lines.ts'
+import { tunnelLines, type OpenTunnel } from './tunnel-lines.ts'
+
+const STATEMENT_BYTES_MAX = 65_536
+const UNPRIVILEGED_PORT_MIN = 1_024
+
+/** The daemon operations behind the application routes. They throw `RoostError`s. */
+export interface ApplicationSurface {
+  /** Returns the directory with this caller's permissions. */
+  directoryFor(caller: Caller): ApplicationDirectory
+  removeSigned(signed: SignedStatement, caller: Caller): Promise<void>
+  readonly openTunnel: OpenTunnel
+}
+
+const nameParameter = z.object({ name: applicationNameSchema })
+
+const routes = {
+  publish: createRoute({
+    method: 'post',
+    path: '/applications',
+    summary: 'Publish or replace an application on this node',
+    description:
+      "It stays published while this node is alive, until it is removed. A job's publication ends with its unit.",
+    request: { body: { required: true, content: { 'application/json': { schema: publishRequestSchema } } } },
+    responses: json(applicationSchema, 'Published'),
+  }),
+  resolve: createRoute({
+    method: 'get',
+    path: '/applications/{name}',
+    summary: 'List the live publications of a name, in random order',
+    description: `Names are not exclusive. \`owner\` selects one owner, and \`${ANY_OWNER}\` selects all. By default, a job sees its own publications and other callers see all.`,
+    request: { params: nameParameter, query: z.object({ owner: ownerSchema.optional() }) },
+    responses: json(resolveReplySchema, 'One or more publications'),
+  }),
+  find: createRoute({
+    method: 'post',
+    path: '/applications/find',
+    summary: 'Find applications that match an expression',
+    description: 'The ClassAd expression can use their attributes and `Name`, `Owner`, `Node`, `Job` and `Member`.',
+    request: { body: { required: true, content: { 'application/json': { schema: findApplicationsRequestSchema } } } },
+    responses: json(findApplicationsReplySchema, 'The matches, in random order'),
+  }),
+  remove: createRoute({
+    method: 'delete',
+    path: '/applications/{name}',
+    summary: "Remove this node's publications of a name",
+    request: { params: nameParameter, query: z.object({ instance: z.string().min(1).max(64).optional() }) },
+    responses: json(z.object({ removed: z.literal(true) }), 'Removed'),
+  }),
+  removeSigned: createRoute({
+    method: 'post',
+    path: '/applications/removals',
+    summary: 'Remove your publications of a name from any node',
+    description: 'The body is a SignedStatement with the action `app.remove` and the body `{ node, name }`, as CBOR.',
+    responses: json(z.object({ removed: z.literal(true) }), 'Removed'),
+  }),
+  tunnel: createRoute({
+    method: 'post',
+    path: '/applications/{name}/tunnel',
+    summary: 'Forward a local port to an application',
+    description:
+      'Streams JSON lines: the port, then one line per connection. The port closes when the client disconnects.',
+    request: {
+      params: nameParameter,
+      body: { required: true, content: { 'application/json': { schema: tunnelRequestSchema } } },
+    },
+    responses: {
+      200: {
+        description: 'The port, followed by connection events',
+        content: { [JSON_LINES]: { schema: tunnelLineSchema } },
+      },
+    },
+  }),
+}
+
+/** Creates the routes for publishing, finding and connecting to applications. */
+export function applicationRoutes(applications: ApplicationSurface) {
+  return new OpenAPIHono<RouteBindings>({ defaultHook: refuseInvalid })
+    .openapi(routes.publish, async (context) => {
+      const { caller } = context.env
+      const { statement, instance, ...fields } = context.req.valid('json')
+      const published = await applications.directoryFor(caller).publish({
+        ...fields,
+        ...(instance !== undefined && { instance }),
+        ...(statement !== undefined && { statement: statementOf(Buffer.from(statement, 'base64')) }),
+      })
+      return context.json(report(published), 200)
+    })
+    .openapi(routes.find, async (context) => {
+      const { where, count, timeoutMs } = context.req.valid('json')
+      const { signal } = context.req.raw
+      const directory = applications.directoryFor(context.env.caller)
+      const found = await directory.find(where, { count, timeoutMs, signal })
+      return context.json({ applications: found.applications.map(report), isComplete: found.isComplete }, 200)
+    })
+    .openapi(routes.resolve, async (context) => {
+      const { name } = context.req.valid('param')
+      const { caller } = context.env
+      const { owner = caller.job?.id ?? ANY_OWNER } = context.req.valid('query')
+      const options = { mustAnswer: true, ...(owner !== ANY_OWNER && { owner }) }
+      const found = await applications.directoryFor(caller).resolve(name, options)
+      if (found.length === 0)
+        throw new RoostError('APPLICATION_NOT_FOUND', `no live node publishes ${name}`, {
+          ...(owner !== ANY_OWNER && { data: { owner } }),
+        })
+      return context.json({ applications: found.map(report) }, 200)
+    })
+    .openapi(routes.remove, async (context) => {
+      const { caller } = context.env
+      const { instance } = context.req.valid('query')
+      const options = instance === undefined ? {} : { instance }
+      await applications.directoryFor(caller).remove(context.req.valid('param').name, options)
+      return context.json({ removed: true as const }, 200)
+    })
+    .openapi(routes.removeSigned, async (context) => {
+      await applications.removeSigned(statementOf(new Uint8Array(await context.req.arrayBuffer())), context.env.caller)
+      return context.json({ removed: true as const }, 200)
+    })
+    .openapi(routes.tunnel, async (context) => {
+      const { name } = context.req.valid('param')
+      const { port, owner } = context.req.valid('json')
+      const { signal } = context.req.raw
+      if (context.env.caller.via === 'guest' && port > 0 && port < UNPRIVILEGED_PORT_MIN)
+        throw new RoostError('DENIED', `a guest cannot listen on a port below ${UNPRIVILEGED_PORT_MIN}`)
+      const ownerFilter = owner === undefined ? {} : { owner }
+      const { via, member } = context.env.caller
+      const guest = via === 'guest' && member ? { guest: member.id } : {}
+      const lines = await tunnelLines(applications.openTunnel, name, { port, ...ownerFilter, ...guest, signal })
+      return context.body(lines, 200, { 'content-type': JSON_LINES }) as never
+    })
+}
+
+function statementOf(bytes: Uint8Array): SignedStatement {
+  return parseSignedStatement(decode(bytes, { bytesMax: STATEMENT_BYTES_MAX }))
+}
+
+/** Converts an application to the API schema's type, which has no read-only arrays. */
+function report(application: Application): ApplicationReport {
+  return {
+    ...application,
+    endpoints: [...application.endpoints],
+    attributes: { ...application.attributes },
+  } as ApplicationReport
+}

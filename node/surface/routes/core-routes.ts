@@ -1,0 +1,244 @@
+import { createRoute, OpenAPIHono, z } from '@hono/zod-openapi'
+import type { Caller, RouteBindings, Nodes } from '../../../overlay/contract/index.ts'
+import { RoostError } from '../../../overlay/index.ts'
+import {
+  doctorReplySchema,
+  errorSchema,
+  findLineSchema,
+  findReplySchema,
+  findRequestSchema,
+  inviteReplySchema,
+  labelsRequestSchema,
+  maintenanceRequestSchema,
+  maintenanceSchema,
+  netCheckSchema,
+  nodeSchema,
+  policyRequestSchema,
+  policySchema,
+  statusSchema,
+  type DoctorReply,
+  type FindReply,
+  type FindRequest,
+  type FoundNode,
+  type Invite,
+  type LabelsRequest,
+  type MaintenanceRequest,
+  type MaintenanceWindows,
+  type NetCheck,
+  type NodeReport,
+  type PolicyReport,
+  type Status,
+} from './core-schemas.ts'
+import { findLines, JSON_LINES } from './find-lines.ts'
+
+/** The daemon operations behind the core routes. They throw `RoostError`s. */
+export interface Core {
+  status(): Status
+  nodes(): readonly NodeReport[]
+  /** Returns the node that accepts this machine's jobs. */
+  gateway(): Promise<string>
+  readonly search: Nodes['find']
+  members(): { readonly id: string; readonly name: string }[]
+  /** Returns a node by name, id or unique id prefix, with its dynamic attributes if it responds. */
+  node(id: string): Promise<NodeReport>
+  /** Finds nodes. `onNode` receives each as soon as it responds or, for a ranked query, at the end in rank order. */
+  find(request: FindRequest, signal: AbortSignal, onNode?: (node: FoundNode) => void): Promise<FindReply>
+  /** Issues a ticket for a member's encoded `vo.invite` request, forwarding it to the authority node if necessary. */
+  invite(signed: Uint8Array, caller?: Caller): Promise<Invite>
+  label(request: LabelsRequest): Promise<NodeReport>
+  /** Schedules a maintenance window, during which this node accepts no work. */
+  drain(request: MaintenanceRequest): Promise<MaintenanceWindows>
+  /** Ends the active maintenance window or, if there is none, cancels the scheduled ones. */
+  undrain(): Promise<MaintenanceWindows>
+  /** Returns this node's copy of the grid policy. */
+  policy(): PolicyReport
+  /** Sets the grid policy. The daemon's user must be an admin. */
+  setPolicy(text: string): Promise<PolicyReport>
+  doctor(): Promise<DoctorReply>
+  /** Asks peers whether they can reach this node. */
+  netCheck(): Promise<NetCheck>
+  /** Stops the daemon after the response has been sent. */
+  shutdown(): void
+  /** Stops the daemon and removes its grid membership, after the response has been sent. */
+  leave(): void
+}
+
+/**
+ * Declares a JSON response and the standard error response. The type omits the error, because the typed client's
+ * `fetch` throws it.
+ */
+export const json = <Schema extends z.ZodType>(schema: Schema, description: string) => {
+  const responses = {
+    200: { description, content: { 'application/json': { schema } } },
+    default: { description: 'Error', content: { 'application/json': { schema: errorSchema } } },
+  } as const
+  return responses as Pick<typeof responses, 200>
+}
+
+const findReply = json(findReplySchema, 'The matching nodes, best rank first')
+/**
+ * The responses of the node search route. The type shows only the JSON document. Clients read the streaming form with
+ * their own `find` function.
+ */
+const findResponses = {
+  ...findReply,
+  200: { ...findReply[200], content: { ...findReply[200].content, [JSON_LINES]: { schema: findLineSchema } } },
+} as typeof findReply
+
+const routes = {
+  status: createRoute({
+    method: 'get',
+    path: '/status',
+    summary: 'Get the status of this node and its grid',
+    responses: json(statusSchema, 'Status'),
+  }),
+  nodes: createRoute({
+    method: 'get',
+    path: '/nodes',
+    summary: 'List the nodes that this node knows',
+    responses: json(z.object({ nodes: z.array(nodeSchema) }), 'Nodes'),
+  }),
+  members: createRoute({
+    method: 'get',
+    path: '/members',
+    summary: 'List the names of the members',
+    responses: json(z.object({ members: z.array(z.object({ id: z.string(), name: z.string() })) }), 'Members'),
+  }),
+  node: createRoute({
+    method: 'get',
+    path: '/nodes/{id}',
+    summary: 'Get a node and its current attributes',
+    request: { params: z.object({ id: z.string().min(1).max(256) }) },
+    responses: json(nodeSchema, 'The node'),
+  }),
+  find: createRoute({
+    method: 'post',
+    path: '/find',
+    summary: 'Find live nodes that match an expression',
+    description:
+      'With `Accept: application/x-ndjson`, each node is streamed as soon as it responds, followed by a summary line. Disconnecting cancels the search.',
+    request: { body: { required: true, content: { 'application/json': { schema: findRequestSchema } } } },
+    responses: findResponses,
+  }),
+  invite: createRoute({
+    method: 'post',
+    path: '/invites',
+    summary: 'Create a join ticket',
+    description:
+      'The body is a SignedStatement with the action `vo.invite` and the body `{ ttlMs, uses, role, labels }`, as CBOR.',
+    responses: json(inviteReplySchema, 'The ticket'),
+  }),
+  label: createRoute({
+    method: 'put',
+    path: '/labels',
+    summary: "Set or remove this node's labels",
+    request: { body: { required: true, content: { 'application/json': { schema: labelsRequestSchema } } } },
+    responses: json(nodeSchema, 'The updated node'),
+  }),
+  drain: createRoute({
+    method: 'post',
+    path: '/maintenance',
+    summary: 'Schedule a period in which this node accepts no new work; running jobs continue',
+    request: { body: { required: true, content: { 'application/json': { schema: maintenanceRequestSchema } } } },
+    responses: json(maintenanceSchema, 'All active and scheduled windows, as saved'),
+  }),
+  undrain: createRoute({
+    method: 'delete',
+    path: '/maintenance',
+    summary: 'End the active maintenance window or, if there is none, cancel the scheduled ones',
+    responses: json(maintenanceSchema, 'The remaining windows, as saved'),
+  }),
+  policy: createRoute({
+    method: 'get',
+    path: '/vo/policy',
+    summary: "Get this node's copy of the grid policy",
+    responses: json(policySchema, 'The policy'),
+  }),
+  setPolicy: createRoute({
+    method: 'put',
+    path: '/vo/policy',
+    summary: 'Set the grid policy (admins only)',
+    request: { body: { required: true, content: { 'application/json': { schema: policyRequestSchema } } } },
+    responses: json(policySchema, 'The policy, saved here and being distributed to all nodes'),
+  }),
+  doctor: createRoute({
+    method: 'get',
+    path: '/doctor',
+    summary: 'Run health checks',
+    responses: json(doctorReplySchema, 'Checks'),
+  }),
+  netCheck: createRoute({
+    method: 'post',
+    path: '/net/check',
+    summary: 'Ask peers to test whether this node is reachable',
+    responses: json(netCheckSchema, 'Reach'),
+  }),
+  shutdown: createRoute({
+    method: 'post',
+    path: '/shutdown',
+    summary: 'Stop this daemon',
+    responses: json(z.object({ stopping: z.literal(true) }), 'The daemon is stopping'),
+  }),
+  leave: createRoute({
+    method: 'post',
+    path: '/leave',
+    summary: 'Leave the grid and stop this daemon',
+    responses: json(z.object({ leaving: z.literal(true) }), 'The daemon is leaving'),
+  }),
+}
+
+/** Creates the routes that every node serves, regardless of plugins. */
+export function coreRoutes(core: Core) {
+  return new OpenAPIHono<RouteBindings>({ defaultHook: refuseInvalid })
+    .openapi(routes.status, (context) => context.json(core.status(), 200))
+    .openapi(routes.nodes, (context) => context.json({ nodes: [...core.nodes()] }, 200))
+    .openapi(routes.members, (context) => context.json({ members: core.members() }, 200))
+    .openapi(routes.node, async (context) => context.json(await core.node(context.req.valid('param').id), 200))
+    .openapi(routes.find, async (context) => {
+      const request = context.req.valid('json')
+      const { signal } = context.req.raw
+      if (!context.req.header('accept')?.includes(JSON_LINES))
+        return context.json(await core.find(request, signal), 200)
+      return context.body(await findLines(core, request, signal), 200, { 'content-type': JSON_LINES }) as never
+    })
+    .openapi(routes.invite, async (context) =>
+      context.json(await core.invite(new Uint8Array(await context.req.arrayBuffer()), context.env.caller), 200),
+    )
+    .openapi(routes.label, async (context) => {
+      return context.json(await core.label(context.req.valid('json')), 200)
+    })
+    .openapi(routes.drain, async (context) => {
+      return context.json(await core.drain(context.req.valid('json')), 200)
+    })
+    .openapi(routes.undrain, async (context) => {
+      return context.json(await core.undrain(), 200)
+    })
+    .openapi(routes.policy, (context) => context.json(core.policy(), 200))
+    .openapi(routes.setPolicy, async (context) => {
+      return context.json(await core.setPolicy(context.req.valid('json').text), 200)
+    })
+    .openapi(routes.doctor, async (context) => {
+      return context.json(await core.doctor(), 200)
+    })
+    .openapi(routes.netCheck, async (context) => {
+      return context.json(await core.netCheck(), 200)
+    })
+    .openapi(routes.shutdown, (context) => {
+      core.shutdown()
+      return context.json({ stopping: true as const }, 200)
+    })
+    .openapi(routes.leave, (context) => {
+      core.leave()
+      return context.json({ leaving: true as const }, 200)
+    })
+}
+
+/** Throws `USAGE`, naming the field, if a body, path or query fails validation. */
+export function refuseInvalid(result: { success: true } | { success: false; error: z.ZodError; target: string }): void {
+  if (result.success) return
+  const [issue] = result.error.issues
+  const where = [result.target, ...(issue?.path ?? []).map(String)].join('.')
+  throw new RoostError('USAGE', `${where}: ${issue?.message ?? 'not valid'}`, {
+    hint: 'see GET /openapi.json for the parameters of each route',
+  })
+}

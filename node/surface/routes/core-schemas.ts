@@ -1,0 +1,254 @@
+import { z } from '@hono/zod-openapi'
+import { POLICY_CHARS_MAX } from '../../../overlay/index.ts'
+
+/**
+ * Request and response schemas of the core routes. Attribute names and units follow `KNOWN_ATTRIBUTES`, and times end
+ * in `Ms`.
+ */
+
+const attributeValueSchema = z.union([z.number(), z.string(), z.boolean(), z.array(z.string())])
+export const attributesSchema = z.record(z.string(), attributeValueSchema).openapi('Attributes')
+
+export const errorSchema = z
+  .object({
+    error: z.object({
+      code: z.string(),
+      message: z.string(),
+      hint: z.string(),
+      certain: z.boolean(),
+      data: z.record(z.string(), z.unknown()).optional(),
+      line: z.number().optional(),
+      column: z.number().optional(),
+      file: z.string().optional(),
+    }),
+  })
+  .openapi('Error')
+
+const reachStateSchema = z.enum(['reachable', 'relayed', 'cut-off', 'unknown', 'client']).openapi({
+  description:
+    '`reachable`: peers can dial this node. `relayed`: they connect through a relay. `cut-off`: they cannot connect. `unknown`: no peer has tested it yet. `client`: a connected client, which only dials out.',
+})
+
+const maintenanceWindowSchema = z
+  .object({
+    fromMs: z.number(),
+    untilMs: z.number().optional().openapi({ description: 'If absent, the window lasts until it is ended.' }),
+    reason: z.string(),
+    movesOut: z
+      .boolean()
+      .optional()
+      .openapi({ description: 'Whether jobs that support checkpoints migrate to other nodes.' }),
+  })
+  .openapi('MaintenanceWindow')
+
+export const maintenanceSchema = z.object({ windows: z.array(maintenanceWindowSchema) }).openapi('Maintenance')
+
+export const policyRequestSchema = z
+  .object({
+    text: z.string().max(POLICY_CHARS_MAX).openapi({ description: 'Cedar rules. An empty string removes the policy.' }),
+  })
+  .openapi('PolicyRequest')
+
+export const policySchema = z
+  .object({
+    edition: z
+      .int()
+      .openapi({ description: 'The policy version, which increases with each change. 0 if no policy was ever set.' }),
+    text: z.string(),
+    schema: z.string().openapi({ description: 'The Cedar schema of the entities and actions that rules can use.' }),
+    warnings: z.array(z.string()).optional().openapi({ description: 'Likely mistakes in a policy that was just set.' }),
+  })
+  .openapi('Policy')
+
+/**
+ * The upper limit for a time or duration in a request. It ensures that a start time plus a duration is still a valid
+ * date.
+ */
+export const TIME_MS_MAX = 4e15
+
+export const maintenanceRequestSchema = z
+  .object({
+    atMs: z.int().min(0).max(TIME_MS_MAX).optional().openapi({ description: 'The start as Unix time. Default: now.' }),
+    forMs: z
+      .int()
+      .min(1)
+      .max(TIME_MS_MAX)
+      .optional()
+      .openapi({ description: 'The duration. Default: until it is ended.' }),
+    reason: z
+      .string()
+      .regex(/^[^\n\r]{1,200}$/, 'expected one line of at most 200 characters')
+      .default('maintenance'),
+    movesOut: z
+      .boolean()
+      .optional()
+      .openapi({ description: 'Whether jobs that support checkpoints migrate to other nodes.' }),
+  })
+  .openapi('MaintenanceRequest')
+
+export const pauseSchema = z
+  .object({
+    reason: z.string(),
+    moveAtMs: z.number().optional().openapi({ description: 'When suspended jobs are moved to other nodes.' }),
+  })
+  .openapi('Pause', { description: "Why the machine's offer allows no jobs at present." })
+
+export const statusSchema = z
+  .object({
+    id: z.string(),
+    name: z.string(),
+    version: z.string(),
+    pid: z.number(),
+    startedAtMs: z.number(),
+    wallMs: z.number().openapi({ description: "Unix time by this machine's clock, in milliseconds." }),
+    dataDir: z.string(),
+    addresses: z.array(z.string()),
+    reach: reachStateSchema,
+    isClient: z.boolean().optional().openapi({ description: 'True if this machine joined with `--client`.' }),
+    gateway: z.string().optional().openapi({ description: "The name of a connected client's gateway." }),
+    api: z.string().openapi({ description: 'The loopback URL. Its bearer token is in the data directory.' }),
+    grid: z.object({
+      name: z.string(),
+      fingerprint: z.string(),
+      isAuthority: z.boolean(),
+      certificateNotAfterMs: z.number(),
+      isRevoked: z
+        .boolean()
+        .optional()
+        .openapi({ description: 'True if this node was revoked or the grid dissolved.' }),
+    }),
+    nodes: z.object({ alive: z.number(), suspect: z.number(), dead: z.number(), left: z.number() }),
+    pause: pauseSchema.optional(),
+    maintenance: z
+      .array(maintenanceWindowSchema)
+      .openapi({ description: 'The periods in which the node accepts no work.' }),
+    plugins: z.array(
+      z.object({
+        name: z.string(),
+        version: z.string(),
+        state: z.enum(['running', 'failed', 'stopped']),
+        error: z.string().optional(),
+        warnings: z.array(z.string()).optional(),
+      }),
+    ),
+  })
+  .openapi('Status')
+
+export const nodeSchema = z
+  .object({
+    id: z.string(),
+    name: z.string(),
+    state: z.enum(['alive', 'suspect', 'dead', 'left']),
+    sinceMs: z.number().openapi({ description: 'Milliseconds since the node was first seen in this state.' }),
+    sequence: z.number(),
+    addresses: z.array(z.string()),
+    attributes: attributesSchema,
+  })
+  .openapi('Node')
+
+export const findRequestSchema = z
+  .object({
+    where: z.string().max(16_384),
+    rank: z.string().max(16_384).optional(),
+    count: z.int().min(1).max(100_000).default(20),
+    timeoutMs: z.int().min(1).max(600_000).default(5_000),
+  })
+  .openapi('FindRequest')
+
+const foundNodeSchema = z
+  .object({ id: z.string(), name: z.string(), rank: z.number(), attributes: attributesSchema })
+  .openapi('FoundNode')
+
+const explanationSchema = z
+  .object({
+    boxes: z.array(z.string()).openapi({
+      description: 'The ranges of static attributes that the query allows. Every match lies in one of them.',
+    }),
+    grouping: z
+      .array(z.string())
+      .openapi({ description: 'The attributes that nodes are grouped by. Empty if they are grouped by id only.' }),
+    cellCount: z.number(),
+    contactCount: z.number().openapi({ description: 'Nodes that were asked for descriptors.' }),
+    roundTripCount: z.number(),
+    heldCount: z.number().openapi({ description: 'Descriptors examined that the searching node already had.' }),
+    failedCount: z.number().openapi({ description: 'Regions of the grid for which no node responded.' }),
+    estimatedCells: z.number().optional(),
+    consideredCount: z.number().openapi({ description: 'Nodes examined, whether ruled out or candidates.' }),
+    ruledOutCount: z.number(),
+    askedCount: z.number(),
+    confirmedCount: z.number(),
+    unfitCount: z.number(),
+    silentCount: z.number(),
+    elapsedMs: z.number(),
+    complete: z.boolean().openapi({ description: 'Whether every possible match was examined and queried.' }),
+    reason: z.enum(['enough', 'nobody-left', 'deadline', 'cancelled']),
+  })
+  .openapi('Explanation')
+
+const findEnd = {
+  rejected: z.object({ static: z.number(), dynamic: z.number(), silent: z.number() }),
+  explanation: explanationSchema,
+}
+
+export const findReplySchema = z.object({ nodes: z.array(foundNodeSchema), ...findEnd }).openapi('FindReply')
+
+/** One line of a streamed search: a node, the final summary, or an error that ends the stream. */
+export const findLineSchema = z
+  .discriminatedUnion('type', [
+    foundNodeSchema.extend({ type: z.literal('node') }),
+    z.object({ type: z.literal('end'), ...findEnd }),
+    errorSchema.extend({ type: z.literal('error') }),
+  ])
+  .openapi('FindLine')
+
+export const inviteReplySchema = z.object({ ticket: z.string(), expiresAtMs: z.number() }).openapi('Invite')
+
+export const labelsRequestSchema = z
+  .object({ set: attributesSchema.default({}), remove: z.array(z.string()).max(256).default([]) })
+  .openapi('LabelsRequest')
+
+export const doctorReplySchema = z
+  .object({
+    checks: z.array(
+      z.object({
+        name: z.string(),
+        state: z.enum(['ok', 'warning', 'failed']),
+        detail: z.string(),
+        hint: z.string().optional(),
+      }),
+    ),
+  })
+  .openapi('Doctor')
+
+export const netCheckSchema = z
+  .object({
+    state: reachStateSchema,
+    detail: z.string(),
+    hint: z.string().optional(),
+    addresses: z.array(z.string()).openapi({ description: 'The multiaddrs that this node advertises.' }),
+    relays: z.array(z.object({ id: z.string(), name: z.string() })),
+    relayedPeersCount: z.number().openapi({ description: 'The number of nodes that use this one as a relay.' }),
+    witnesses: z.array(
+      z.object({
+        id: z.string(),
+        name: z.string(),
+        answer: z.enum(['reached', 'not-reached', 'silent']),
+        host: z.string().optional().openapi({ description: "This node's IP address as seen by the peer." }),
+      }),
+    ),
+  })
+  .openapi('NetCheck')
+
+export type NetCheck = z.infer<typeof netCheckSchema>
+export type Status = z.infer<typeof statusSchema>
+export type MaintenanceRequest = z.infer<typeof maintenanceRequestSchema>
+export type MaintenanceWindows = z.infer<typeof maintenanceSchema>
+export type PolicyReport = z.infer<typeof policySchema>
+export type NodeReport = z.infer<typeof nodeSchema>
+export type FindRequest = z.infer<typeof findRequestSchema>
+export type FindReply = z.infer<typeof findReplySchema>
+export type FoundNode = z.infer<typeof foundNodeSchema>
+export type FindLine = z.infer<typeof findLineSchema>
+export type Invite = z.infer<typeof inviteReplySchema>
+export type LabelsRequest = z.infer<typeof labelsRequestSchema>
+export type DoctorReply = z.infer<typeof doctorReplySchema>

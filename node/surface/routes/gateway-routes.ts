@@ -1,0 +1,61 @@
+import { createRoute, OpenAPIHono, z } from '@hono/zod-openapi'
+import type { RouteBindings } from '../../../overlay/contract/index.ts'
+import { json, refuseInvalid, type Core } from './core-routes.ts'
+import { findReplySchema, findRequestSchema, nodeSchema } from './core-schemas.ts'
+
+const ids = z.array(z.string().max(64)).max(10_000).optional()
+
+export const gatewayViewSchema = z.object({ nodes: z.array(nodeSchema).max(100_000), plugins: z.array(z.string()) })
+const gatewaySearchSchema = findRequestSchema.extend({
+  timeoutMs: z.number().min(0).max(600_000),
+  among: ids,
+  except: ids,
+})
+export const gatewayResultSchema = z.object({
+  candidates: findReplySchema.shape.nodes,
+  rejections: z.array(z.object({ id: z.string(), reason: z.enum(['static', 'dynamic', 'silent']) })),
+  explanation: findReplySchema.shape.explanation,
+})
+
+export type GatewayView = z.infer<typeof gatewayViewSchema>
+export type GatewaySearch = z.infer<typeof gatewaySearchSchema>
+
+const routes = {
+  gateway: createRoute({
+    method: 'get',
+    path: '/gateway',
+    summary: 'Get the node for which to sign a submission',
+    responses: json(z.object({ id: z.string() }), "This node or, on a client, the client's gateway"),
+  }),
+  nodes: createRoute({
+    method: 'get',
+    path: '/gateway/nodes',
+    summary: 'List the known nodes for a client',
+    responses: json(gatewayViewSchema, 'The nodes, and the plugins that run on this one'),
+  }),
+  search: createRoute({
+    method: 'post',
+    path: '/gateway/search',
+    summary: 'Search for nodes on behalf of a client',
+    request: { body: { required: true, content: { 'application/json': { schema: gatewaySearchSchema } } } },
+    responses: json(gatewayResultSchema, 'The matching and the rejected nodes'),
+  }),
+}
+
+/** Creates the routes through which a client sees the grid. */
+export function gatewayRoutes(core: Core) {
+  return new OpenAPIHono<RouteBindings>({ defaultHook: refuseInvalid })
+    .openapi(routes.gateway, async (context) => context.json({ id: await core.gateway() }, 200))
+    .openapi(routes.nodes, (context) => {
+      const plugins = core.status().plugins.flatMap(({ name, state }) => (state === 'running' ? name : []))
+      return context.json({ nodes: [...core.nodes()], plugins }, 200)
+    })
+    .openapi(routes.search, async (context) => {
+      const { where, rank, count, timeoutMs, among, except } = context.req.valid('json')
+      const result = await core.search(
+        { where, count, ...(rank !== undefined && { rank }) },
+        { timeoutMs, signal: context.req.raw.signal, except: new Set(except), ...(among && { among: new Set(among) }) },
+      )
+      return context.json(result as z.infer<typeof gatewayResultSchema>, 200)
+    })
+}

@@ -1,0 +1,41 @@
+import { createRoute, OpenAPIHono, z } from '@hono/zod-openapi'
+import type { RouteBindings } from '../../../overlay/contract/index.ts'
+import { json, refuseInvalid } from './core-routes.ts'
+
+const name = z.string().min(1).max(256)
+const named = z.object({ id: z.string(), name: z.string() })
+
+const requestSchema = z.object({
+  from: name,
+  to: name.optional(),
+  undo: z.boolean().optional().openapi({ description: 'Instead of `to`: give everything back to `from`.' }),
+})
+const reportSchema = z
+  .object({
+    from: named,
+    to: named,
+    volumes: z.array(z.object({ name: z.string(), isEncrypted: z.boolean(), isPending: z.boolean() })),
+    jobs: z
+      .array(z.object({ id: z.string(), name: z.string(), state: z.string(), hasEnded: z.boolean() }))
+      .openapi({ description: 'The unfinished jobs and the newest finished ones. Older ones are handed over too.' }),
+    warnings: z.array(z.string()),
+  })
+  .openapi('Handover')
+
+export type HandoverRequest = z.infer<typeof requestSchema>
+export type HandoverReport = z.infer<typeof reportSchema>
+export type HandOver = (request: HandoverRequest) => Promise<HandoverReport>
+
+const route = createRoute({
+  method: 'post',
+  path: '/vo/handover',
+  summary: "Hand a member's volumes and jobs to another member",
+  request: { body: { required: true, content: { 'application/json': { schema: requestSchema } } } },
+  responses: json(reportSchema, 'What has moved'),
+})
+
+export function handoverRoutes(vo: { readonly handOver: HandOver }) {
+  return new OpenAPIHono<RouteBindings>({ defaultHook: refuseInvalid }).openapi(route, async (context) =>
+    context.json(await vo.handOver(context.req.valid('json')), 200),
+  )
+}

@@ -1,0 +1,75 @@
+export { applicationRoutes, type ApplicationSurface } from './application-routes.ts'
+export type {
+  ApplicationReport,
+  FindApplicationsReply,
+  FindApplicationsRequest,
+  PublishRequest,
+  TunnelLine,
+} from './application-schemas.ts'
+export {
+  auditRoutes,
+  type AuditReport,
+  type AuditSearch,
+  type AuditSurface,
+  type AuditVerification,
+} from './audit-routes.ts'
+export { coreRoutes, refuseInvalid, type Core } from './core-routes.ts'
+export type {
+  DoctorReply,
+  FindLine,
+  FindReply,
+  FindRequest,
+  FoundNode,
+  Invite,
+  LabelsRequest,
+  MaintenanceRequest,
+  MaintenanceWindows,
+  NetCheck,
+  NodeReport,
+  PolicyReport,
+  Status,
+} from './core-schemas.ts'
+export {
+  gatewayResultSchema,
+  gatewayRoutes,
+  gatewayViewSchema,
+  type GatewaySearch,
+  type GatewayView,
+} from './gateway-routes.ts'
+export { handoverRoutes, type HandoverReport, type HandoverRequest } from './handover-routes.ts'
+export { lendingRoutes, type LendingSurface } from './lending-routes.ts'
+export {
+  policyRoutes,
+  type NodePolicyChange,
+  type NodePolicyReport,
+  type PolicyCase,
+  type PolicyExplanation,
+  type PolicyQuery,
+  type PolicySurface,
+  type PolicyTestReport,
+} from './policy-routes.ts'
+export { quotaRoutes, type QuotaChange, type QuotaReport, type QuotaSurface } from './quota-routes.ts'
+export {
+  sessionRoutes,
+  type CredentialRequest,
+  type LoginRequest,
+  type LogoutReport,
+  type LogoutRequest,
+  type SessionReport,
+  type SessionsReport,
+  type SessionSurface,
+  type SharingReport,
+  type StatementDraft,
+} from './session-routes.ts'
+export type { OpenTunnel, TunnelEvent } from './tunnel-lines.ts'
+export {
+  voRoutes,
+  type GroupRequest,
+  type MembersReport,
+  type RenameRequest,
+  type RevokeReport,
+  type RevokeRequest,
+  type RoleRequest,
+  type TicketReport,
+  type VoSurface,
+} from './vo-routes.ts'

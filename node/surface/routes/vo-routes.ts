@@ -1,0 +1,204 @@
+import { createRoute, OpenAPIHono, z } from '@hono/zod-openapi'
+import type { Caller, Member, RouteBindings } from '../../../overlay/contract/index.ts'
+import { CERTIFICATE_MS } from '../../../overlay/index.ts'
+import { json, refuseInvalid } from './core-routes.ts'
+import type { HandOver } from './handover-routes.ts'
+import type { SessionSurface } from './session-routes.ts'
+
+const strings = z.array(z.string())
+const named = z.object({ id: z.string(), name: z.string() })
+const name = z.string().min(1).max(256)
+const names = z.array(name).min(1).max(256)
+const role = z.enum(['admin', 'member', 'node'])
+const state = z.enum(['active', 'revoked', 'void', 'unlisted']).openapi({
+  description:
+    '`void`: its invitation was invalidated. `unlisted`: it joined before the grid had a roster and is not recorded yet.',
+})
+const recoveryFile = z.object({ text: z.string().max(16_384) })
+
+const membersSchema = z
+  .object({
+    members: z.array(named.extend({ role, state, groups: strings, invitedBy: strings, heir: z.string().optional() })),
+    nodes: z.array(named.extend({ state, owners: strings, invitedBy: strings, isClient: z.boolean().optional() })),
+    admins: strings.openapi({ description: 'Member ids, most senior first.' }),
+    hasBackup: z.boolean(),
+    isDissolved: z.boolean(),
+  })
+  .openapi('VoMembers')
+const revokeRequestSchema = z.object({
+  targets: names.openapi({ description: 'Names or ids of members and nodes.' }),
+  drainMs: z.int().min(0).max(CERTIFICATE_MS, 'expected at most 30 days').optional(),
+  undo: z.boolean().optional().openapi({ description: 'Whether to invalidate everything that they ever signed.' }),
+})
+const revokeSchema = z.object({
+  revoked: z.array(named),
+  invited: z.array(named).openapi({ description: 'Those whom they invited or appointed, and who remain in the grid.' }),
+  warnings: strings,
+})
+const renameRequestSchema = z.object({ member: name, name })
+const roleRequestSchema = z.object({ member: name, role })
+const groupRequestSchema = z.object({ group: name, members: names, isIn: z.boolean() })
+const ticketSchema = z
+  .object({
+    id: z.string(),
+    state: z.enum(['open', 'used', 'expired', 'cancelled']),
+    role,
+    uses: z.number(),
+    usedCount: z.number(),
+    labels: strings,
+    expiresAtMs: z.number(),
+    issuer: named,
+    node: named,
+  })
+  .openapi('VoTicket')
+
+export type MembersReport = z.infer<typeof membersSchema>
+export type RevokeRequest = z.infer<typeof revokeRequestSchema>
+export type RevokeReport = z.infer<typeof revokeSchema>
+export type RenameRequest = z.infer<typeof renameRequestSchema>
+export type RoleRequest = z.infer<typeof roleRequestSchema>
+export type GroupRequest = z.infer<typeof groupRequestSchema>
+export type TicketReport = z.infer<typeof ticketSchema>
+
+/** The operations behind the membership routes. They act as the daemon's user. */
+export interface VoSurface {
+  readonly sessions: SessionSurface
+  members(): MembersReport
+  member(nameOrId: string): Member
+  rename(request: RenameRequest): Promise<Member>
+  revoke(request: RevokeRequest): Promise<RevokeReport>
+  setRole(request: RoleRequest): Promise<Member & { warnings: string[] }>
+  setGroup(request: GroupRequest): Promise<void>
+  readonly handOver: HandOver
+  tickets(): TicketReport[]
+  /** Returns warnings. */
+  cancelTicket(id: string, caller?: Caller): Promise<string[]>
+  startBackup(): string
+  confirmBackup(text: string): Promise<boolean>
+  recover(text: string): Promise<Member>
+  /** Returns the file of the new key. */
+  rotate(): Promise<string>
+  /** Returns warnings. */
+  dissolve(grid: string): Promise<string[]>
+}
+
+export const body = <Schema extends z.ZodType>(schema: Schema) =>
+  ({ body: { required: true, content: { 'application/json': { schema } } } }) as const
+
+const routes = {
+  members: createRoute({
+    method: 'get',
+    path: '/vo/members',
+    summary: "List the grid's members and nodes",
+    responses: json(membersSchema, 'The roster'),
+  }),
+  member: createRoute({
+    method: 'get',
+    path: '/vo/members/{name}',
+    summary: 'Find a member by name, `NAME@MACHINE`, id or part of an id',
+    request: { params: z.object({ name }) },
+    responses: json(named, 'The member'),
+  }),
+  rename: createRoute({
+    method: 'post',
+    path: '/vo/names',
+    summary: 'Rename a member',
+    request: body(renameRequestSchema),
+    responses: json(named, 'The member'),
+  }),
+  revoke: createRoute({
+    method: 'post',
+    path: '/vo/revocations',
+    summary: 'Revoke members or nodes',
+    request: body(revokeRequestSchema),
+    responses: json(revokeSchema, 'The outcome'),
+  }),
+  role: createRoute({
+    method: 'post',
+    path: '/vo/roles',
+    summary: "Set a member's role",
+    request: body(roleRequestSchema),
+    responses: json(named.extend({ warnings: strings }), 'The member'),
+  }),
+  group: createRoute({
+    method: 'post',
+    path: '/vo/groups',
+    summary: 'Add members to a group, or remove them',
+    request: body(groupRequestSchema),
+    responses: json(membersSchema, 'The new roster'),
+  }),
+  tickets: createRoute({
+    method: 'get',
+    path: '/vo/tickets',
+    summary: 'List tickets, without their secrets',
+    responses: json(z.object({ tickets: z.array(ticketSchema) }), 'Tickets'),
+  }),
+  cancel: createRoute({
+    method: 'delete',
+    path: '/vo/tickets/{id}',
+    summary: 'Cancel a ticket',
+    request: { params: z.object({ id: name }) },
+    responses: json(z.object({ id: z.string(), warnings: strings }), 'The ticket is cancelled'),
+  }),
+  startBackup: createRoute({
+    method: 'post',
+    path: '/vo/backup',
+    summary: 'Get the text of a recovery file; save it, then confirm with PUT',
+    responses: json(recoveryFile, 'The secret text'),
+  }),
+  confirmBackup: createRoute({
+    method: 'put',
+    path: '/vo/backup',
+    summary: 'Confirm that a recovery file has been saved',
+    request: body(recoveryFile),
+    responses: json(z.object({ outranksAll: z.boolean() }), 'The file is valid'),
+  }),
+  recover: createRoute({
+    method: 'post',
+    path: '/vo/recover',
+    summary: "Make the daemon's user an admin with a recovery file",
+    request: body(recoveryFile),
+    responses: json(named, 'The new admin'),
+  }),
+  rotate: createRoute({
+    method: 'post',
+    path: '/vo/rotate',
+    summary: "Replace the admin key of the daemon's user",
+    responses: json(z.object({ file: z.string() }), 'The path of the new key'),
+  }),
+  dissolve: createRoute({
+    method: 'post',
+    path: '/vo/dissolve',
+    summary: 'End the grid permanently',
+    request: body(z.object({ grid: name })),
+    responses: json(z.object({ warnings: strings }), 'The grid is dissolved'),
+  }),
+}
+
+/** Creates the membership routes. */
+export function voRoutes(vo: VoSurface) {
+  return new OpenAPIHono<RouteBindings>({ defaultHook: refuseInvalid })
+    .openapi(routes.members, (context) => context.json(vo.members(), 200))
+    .openapi(routes.member, (context) => context.json(vo.member(context.req.valid('param').name), 200))
+    .openapi(routes.rename, async (context) => context.json(await vo.rename(context.req.valid('json')), 200))
+    .openapi(routes.revoke, async (context) => context.json(await vo.revoke(context.req.valid('json')), 200))
+    .openapi(routes.role, async (context) => context.json(await vo.setRole(context.req.valid('json')), 200))
+    .openapi(routes.group, async (context) => {
+      await vo.setGroup(context.req.valid('json'))
+      return context.json(vo.members(), 200)
+    })
+    .openapi(routes.tickets, (context) => context.json({ tickets: vo.tickets() }, 200))
+    .openapi(routes.cancel, async (context) => {
+      const { id } = context.req.valid('param')
+      return context.json({ id, warnings: await vo.cancelTicket(id, context.env.caller) }, 200)
+    })
+    .openapi(routes.startBackup, (context) => context.json({ text: vo.startBackup() }, 200))
+    .openapi(routes.confirmBackup, async (context) =>
+      context.json({ outranksAll: await vo.confirmBackup(context.req.valid('json').text) }, 200),
+    )
+    .openapi(routes.recover, async (context) => context.json(await vo.recover(context.req.valid('json').text), 200))
+    .openapi(routes.rotate, async (context) => context.json({ file: await vo.rotate() }, 200))
+    .openapi(routes.dissolve, async (context) =>
+      context.json({ warnings: await vo.dissolve(context.req.valid('json').grid) }, 200),
+    )
+}
