@@ -65,7 +65,7 @@ export class CatchUp {
     )
   }
 
-  /** Returns the nodes that can tell whether a peer has been revoked. */
+  /** Returns the nodes that can report whether a peer has been revoked. */
   #sourcesFor(peer: PeerId): Set<PeerId> {
     const {
       self,

@@ -218,7 +218,7 @@ async function loadAuthority(files: CredentialFiles, checker: CertificateChecker
 }
 
 /**
- * Loads the user's membership. On the authority node it is issued on demand, since the daemon's user holds the
+ * Loads the user's membership. On the first machine it is issued on demand, since the daemon's user holds the
  * authority's key anyway.
  */
 async function loadMember(

@@ -113,7 +113,7 @@ export const ERROR_CODES = {
   },
   FINGERPRINT_MISMATCH: {
     exit: EXIT.denied,
-    meaning: 'the node that responded is not the authority named in the ticket',
+    meaning: 'the node that responded does not belong to the grid named in the ticket',
     hint: 'do not join; confirm the ticket with the person who invited you',
   },
   CREDENTIAL_INVALID: {
@@ -178,8 +178,8 @@ export const ERROR_CODES = {
   },
   AUTHORITY_UNREACHABLE: {
     exit: EXIT.unreachable,
-    meaning: "the grid's authority node did not respond",
-    hint: 'start the authority node, or try again when it is up',
+    meaning: "the request needs the grid's first machine, which did not respond",
+    hint: 'start that machine, or try again when it is up',
   },
   // network
   PEER_UNREACHABLE: {

@@ -7,7 +7,7 @@ export const GUEST_HEADER = 'roost-guest'
 /** The context in which a node signs the uid and the path of its shared socket, so that a proxy cannot pose as it. */
 export const HELLO_CONTEXT = 'roost/shared-daemon/1'
 
-/** What a shared daemon tells any local user about itself. */
+/** The identity that a shared daemon reports to any local user. */
 export const sharedDaemonHelloShape = shape.record({
   node: shape.peerId,
   nodeName: shape.text(256),

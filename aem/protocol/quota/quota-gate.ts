@@ -29,7 +29,7 @@ interface Queue {
 }
 
 /**
- * Keeps a controller's jobs away from workers while their owner's quota has no room for all their units. It only
+ * Keeps a controller's jobs away from workers while their owner's quota cannot cover all their units. It only
  * avoids futile placements: the workers take the grants. A waiting job holds nothing, so gangs cannot deadlock, and
  * one poll serves all jobs of the same size.
  */
@@ -53,7 +53,7 @@ export class QuotaGate {
     return view.description.reservation === undefined && this.#quotas.rules.computeAccounts(view.owner).length > 0
   }
 
-  /** Runs a placement if the quota has room. Otherwise returns the obstacle, and wakes the job when that is gone. */
+  /** Runs a placement if the quota allows it. Otherwise returns the obstacle, and wakes the job when that is gone. */
   async pass(
     job: ControlledJob,
     place: () => Promise<string | undefined>,
@@ -106,7 +106,7 @@ export class QuotaGate {
     }
   }
 
-  /** Queues a job if similar ones are waiting, or if the ledger has no room for it. */
+  /** Queues a job if similar ones are waiting, or if too little quota is left. */
   async #block(job: ControlledJob): Promise<QuotaObstacle | undefined> {
     const key = this.#keyOf(job)
     this.#queueOf.get(job)?.jobs.delete(job)

@@ -57,7 +57,7 @@ async function measure(dataDir: string, limitBytes: number): Promise<DiskUse> {
     ['units', 'batch'].map((name) => UnitDirectory.list(join(dataDir, name)).catch(() => [])),
   )
   const units = new Map(listed.flat().map(({ unitId, directory }) => [unitId, sizes.get(directory.path) ?? 0]))
-  // The database holds job logs, which a node cannot give up.
+  // The database holds job logs, which a node cannot delete.
   const totalBytes = (sizes.get(dataDir) ?? 0) - (sizes.get(join(dataDir, 'database')) ?? 0)
   return {
     totalBytes,

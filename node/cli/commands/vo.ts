@@ -104,7 +104,7 @@ export async function cancelTicket(session: Session, [text = '']: readonly strin
   finish(session, await send(session, 'DELETE', `/vo/tickets/${encodeURIComponent(id)}`), `cancelled ticket ${id}`)
 }
 
-/** `roost vo backup FILE`: the daemon gives up its copy of the key only once the file is durable. */
+/** `roost vo backup FILE`: the daemon deletes its copy of the key only once the file is durable. */
 export async function backup(session: Session, [path = '']: readonly string[]): Promise<void> {
   const file = resolve(path)
   const { text } = await send<{ text: string }>(session, 'POST', '/vo/backup')

@@ -43,7 +43,7 @@ export interface Core {
   node(id: string): Promise<NodeReport>
   /** Finds nodes. `onNode` receives each as soon as it responds or, for a ranked query, at the end in rank order. */
   find(request: FindRequest, signal: AbortSignal, onNode?: (node: FoundNode) => void): Promise<FindReply>
-  /** Issues a ticket for a member's encoded `vo.invite` request, forwarding it to the authority node if necessary. */
+  /** Issues a ticket for a member's encoded `vo.invite` request, forwarding it to another node if necessary. */
   invite(signed: Uint8Array, caller?: Caller): Promise<Invite>
   label(request: LabelsRequest): Promise<NodeReport>
   /** Schedules a maintenance window, during which this node accepts no work. */

@@ -8,7 +8,7 @@ import type { Volume } from './volumes.ts'
 const IDLE_MS = 500
 /** How long a write waits for a deletion in another volume to be counted, before it is refused. */
 const SHORTAGE_MS = 250
-/** How long it waits instead if other volumes could make room by returning unused allowance. */
+/** How long it waits instead if other volumes could free quota by returning unused allowance. */
 const RECLAIM_MS = 3_000
 /** How long a write waits for an unavailable ledger. It is below the client's timeout, so that it gets the reason. */
 const OUTAGE_MS = 8_000
