@@ -20,9 +20,9 @@ import {
   tunnelRequestSchema,
   type ApplicationReport,
 } from './application-schemas.ts'
-import { json, refuseInvalid } from './core-routes.ts'
 import { JSON_LINES } from './find-lines.ts'
 import { tunnelLines, type OpenTunnel } from './tunnel-lines.ts'
+import { body, json, refuseInvalid } from './openapi.ts'
 
 const STATEMENT_BYTES_MAX = 65_536
 const UNPRIVILEGED_PORT_MIN = 1_024
@@ -44,7 +44,7 @@ const routes = {
     summary: 'Publish or replace an application on this node',
     description:
       "It stays published while this node is alive, until it is removed. A job's publication ends with its unit.",
-    request: { body: { required: true, content: { 'application/json': { schema: publishRequestSchema } } } },
+    request: body(publishRequestSchema),
     responses: json(applicationSchema, 'Published'),
   }),
   resolve: createRoute({
@@ -60,7 +60,7 @@ const routes = {
     path: '/applications/find',
     summary: 'Find applications that match an expression',
     description: 'The ClassAd expression can use their attributes and `Name`, `Owner`, `Node`, `Job` and `Member`.',
-    request: { body: { required: true, content: { 'application/json': { schema: findApplicationsRequestSchema } } } },
+    request: body(findApplicationsRequestSchema),
     responses: json(findApplicationsReplySchema, 'The matches, in random order'),
   }),
   remove: createRoute({

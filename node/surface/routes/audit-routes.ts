@@ -1,7 +1,7 @@
 import { createRoute, OpenAPIHono, z } from '@hono/zod-openapi'
 import type { RouteBindings } from '../../../overlay/contract/index.ts'
 import { AUDIT_COUNT_MAX, AUDIT_TEXT_CHARS_MAX, RoostError } from '../../../overlay/index.ts'
-import { json, refuseInvalid } from './core-routes.ts'
+import { json, refuseInvalid } from './openapi.ts'
 
 const named = z.object({ id: z.string(), name: z.string() })
 const text = z.string().min(1).max(AUDIT_TEXT_CHARS_MAX).optional()

@@ -1,9 +1,7 @@
 import { createRoute, OpenAPIHono, z } from '@hono/zod-openapi'
 import type { Caller, RouteBindings, Nodes } from '../../../overlay/contract/index.ts'
-import { RoostError } from '../../../overlay/index.ts'
 import {
   doctorReplySchema,
-  errorSchema,
   findLineSchema,
   findReplySchema,
   findRequestSchema,
@@ -30,6 +28,7 @@ import {
   type Status,
 } from './core-schemas.ts'
 import { findLines, JSON_LINES } from './find-lines.ts'
+import { body, json, refuseInvalid } from './openapi.ts'
 
 /** The daemon operations behind the core routes. They throw `RoostError`s. */
 export interface Core {
@@ -61,18 +60,6 @@ export interface Core {
   shutdown(): void
   /** Stops the daemon and removes its grid membership, after the response has been sent. */
   leave(): void
-}
-
-/**
- * Declares a JSON response and the standard error response. The type omits the error, because the typed client's
- * `fetch` throws it.
- */
-export const json = <Schema extends z.ZodType>(schema: Schema, description: string) => {
-  const responses = {
-    200: { description, content: { 'application/json': { schema } } },
-    default: { description: 'Error', content: { 'application/json': { schema: errorSchema } } },
-  } as const
-  return responses as Pick<typeof responses, 200>
 }
 
 const findReply = json(findReplySchema, 'The matching nodes, best rank first')
@@ -117,7 +104,7 @@ const routes = {
     summary: 'Find live nodes that match an expression',
     description:
       'With `Accept: application/x-ndjson`, each node is streamed as soon as it responds, followed by a summary line. Disconnecting cancels the search.',
-    request: { body: { required: true, content: { 'application/json': { schema: findRequestSchema } } } },
+    request: body(findRequestSchema),
     responses: findResponses,
   }),
   invite: createRoute({
@@ -132,14 +119,14 @@ const routes = {
     method: 'put',
     path: '/labels',
     summary: "Set or remove this node's labels",
-    request: { body: { required: true, content: { 'application/json': { schema: labelsRequestSchema } } } },
+    request: body(labelsRequestSchema),
     responses: json(nodeSchema, 'The updated node'),
   }),
   drain: createRoute({
     method: 'post',
     path: '/maintenance',
     summary: 'Schedule a period in which this node accepts no new work; running jobs continue',
-    request: { body: { required: true, content: { 'application/json': { schema: maintenanceRequestSchema } } } },
+    request: body(maintenanceRequestSchema),
     responses: json(maintenanceSchema, 'All active and scheduled windows, as saved'),
   }),
   undrain: createRoute({
@@ -158,7 +145,7 @@ const routes = {
     method: 'put',
     path: '/vo/policy',
     summary: 'Set the grid policy (admins only)',
-    request: { body: { required: true, content: { 'application/json': { schema: policyRequestSchema } } } },
+    request: body(policyRequestSchema),
     responses: json(policySchema, 'The policy, saved here and being distributed to all nodes'),
   }),
   doctor: createRoute({
@@ -231,14 +218,4 @@ export function coreRoutes(core: Core) {
       core.leave()
       return context.json({ leaving: true as const }, 200)
     })
-}
-
-/** Throws `USAGE`, naming the field, if a body, path or query fails validation. */
-export function refuseInvalid(result: { success: true } | { success: false; error: z.ZodError; target: string }): void {
-  if (result.success) return
-  const [issue] = result.error.issues
-  const where = [result.target, ...(issue?.path ?? []).map(String)].join('.')
-  throw new RoostError('USAGE', `${where}: ${issue?.message ?? 'not valid'}`, {
-    hint: 'see GET /openapi.json for the parameters of each route',
-  })
 }

@@ -1,7 +1,8 @@
 import { createRoute, OpenAPIHono, z } from '@hono/zod-openapi'
 import type { RouteBindings } from '../../../overlay/contract/index.ts'
-import { json, refuseInvalid, type Core } from './core-routes.ts'
+import type { Core } from './core-routes.ts'
 import { findReplySchema, findRequestSchema, nodeSchema } from './core-schemas.ts'
+import { body, json, refuseInvalid } from './openapi.ts'
 
 const ids = z.array(z.string().max(64)).max(10_000).optional()
 
@@ -37,7 +38,7 @@ const routes = {
     method: 'post',
     path: '/gateway/search',
     summary: 'Search for nodes on behalf of a client',
-    request: { body: { required: true, content: { 'application/json': { schema: gatewaySearchSchema } } } },
+    request: body(gatewaySearchSchema),
     responses: json(gatewayResultSchema, 'The matching and the rejected nodes'),
   }),
 }

@@ -1,6 +1,6 @@
 import { createRoute, OpenAPIHono, z } from '@hono/zod-openapi'
 import type { RouteBindings } from '../../../overlay/contract/index.ts'
-import { json, refuseInvalid } from './core-routes.ts'
+import { body, json, refuseInvalid } from './openapi.ts'
 
 const name = z.string().min(1).max(256)
 const named = z.object({ id: z.string(), name: z.string() })
@@ -30,7 +30,7 @@ const route = createRoute({
   method: 'post',
   path: '/vo/handover',
   summary: "Hand a member's volumes and jobs to another member",
-  request: { body: { required: true, content: { 'application/json': { schema: requestSchema } } } },
+  request: body(requestSchema),
   responses: json(reportSchema, 'What has moved'),
 })
 

@@ -13,7 +13,8 @@ export {
   type AuditSurface,
   type AuditVerification,
 } from './audit-routes.ts'
-export { coreRoutes, refuseInvalid, type Core } from './core-routes.ts'
+export { coreRoutes, type Core } from './core-routes.ts'
+export { refuseInvalid } from './openapi.ts'
 export type {
   DoctorReply,
   FindLine,

@@ -2,8 +2,8 @@ import { createRoute, OpenAPIHono, z } from '@hono/zod-openapi'
 import type { RouteBindings } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
 import type { MachineLending } from '../../lending/index.ts'
-import { json, refuseInvalid } from './core-routes.ts'
 import { pauseSchema, TIME_MS_MAX } from './core-schemas.ts'
+import { body, json, refuseInvalid } from './openapi.ts'
 
 export type LendingSurface = Pick<MachineLending, 'report' | 'setOffer' | 'startPause' | 'endPause'>
 
@@ -54,14 +54,14 @@ const routes = {
     method: 'put',
     path: '/node/offer',
     summary: 'Change what this machine lends; omitted values stay, and null removes one',
-    request: { body: { required: true, content: { 'application/json': { schema: changeSchema } } } },
+    request: body(changeSchema),
     responses,
   }),
   pause: createRoute({
     method: 'post',
     path: '/node/pause',
     summary: "Suspend this machine's jobs, and move them away if the pause lasts",
-    request: { body: { required: true, content: { 'application/json': { schema: pauseRequestSchema } } } },
+    request: body(pauseRequestSchema),
     responses,
   }),
   resume: createRoute({ method: 'delete', path: '/node/pause', summary: 'End the pause', responses }),

@@ -1,8 +1,7 @@
 import { createRoute, OpenAPIHono, z } from '@hono/zod-openapi'
 import type { RouteBindings } from '../../../overlay/contract/index.ts'
 import { POLICY_CHARS_MAX } from '../../../overlay/index.ts'
-import { json, refuseInvalid } from './core-routes.ts'
-import { body } from './vo-routes.ts'
+import { body, json, refuseInvalid } from './openapi.ts'
 
 /** The most cases in one test. Each blocks the daemon for about 0.5 ms. */
 const CASES_COUNT_MAX = 1_000

@@ -1,8 +1,7 @@
 import { createRoute, OpenAPIHono, z } from '@hono/zod-openapi'
 import type { RouteBindings } from '../../../overlay/contract/index.ts'
 import { QUOTA_LIMITS_MAX, QUOTA_PERIODS } from '../../../overlay/index.ts'
-import { json, refuseInvalid } from './core-routes.ts'
-import { body } from './vo-routes.ts'
+import { body, json, refuseInvalid } from './openapi.ts'
 
 const name = z.string().min(1).max(256)
 const period = z.enum(QUOTA_PERIODS).optional()

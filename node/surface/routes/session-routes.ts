@@ -1,7 +1,6 @@
 import { createRoute, OpenAPIHono, z } from '@hono/zod-openapi'
 import type { Caller, Member, RouteBindings } from '../../../overlay/contract/index.ts'
-import { json, refuseInvalid } from './core-routes.ts'
-import { body } from './vo-routes.ts'
+import { body, json, refuseInvalid } from './openapi.ts'
 
 const name = z.string().min(1).max(256)
 const strings = z.array(z.string())

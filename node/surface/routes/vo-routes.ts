@@ -1,9 +1,9 @@
 import { createRoute, OpenAPIHono, z } from '@hono/zod-openapi'
 import type { Caller, Member, RouteBindings } from '../../../overlay/contract/index.ts'
 import { CERTIFICATE_MS } from '../../../overlay/index.ts'
-import { json, refuseInvalid } from './core-routes.ts'
 import type { HandOver } from './handover-routes.ts'
 import type { SessionSurface } from './session-routes.ts'
+import { body, json, refuseInvalid } from './openapi.ts'
 
 const strings = z.array(z.string())
 const named = z.object({ id: z.string(), name: z.string() })
@@ -81,9 +81,6 @@ export interface VoSurface {
   /** Returns warnings. */
   dissolve(grid: string): Promise<string[]>
 }
-
-export const body = <Schema extends z.ZodType>(schema: Schema) =>
-  ({ body: { required: true, content: { 'application/json': { schema } } } }) as const
 
 const routes = {
   members: createRoute({
