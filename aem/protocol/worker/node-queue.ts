@@ -31,9 +31,9 @@ import {
   type Demand,
   type Resources,
 } from '../scheduling/index.ts'
-import { PRIORITY_MAX } from '../jobspec/index.ts'
 import type { BackfillWindow } from '../why/index.ts'
 import type { Blocker, IdleClaims } from './idle-claims.ts'
+import { hasSameTerms, idOf, lowestClaim, type Entry, type SponsoredRequest } from './queue-entry.ts'
 
 /**
  * A worker's queue of waiting jobs. A job waits at several nodes, and its controller takes whichever is free first.
@@ -386,21 +386,6 @@ export class NodeQueue {
   }
 }
 
-type SponsoredRequest = UnitRequest & { readonly sponsor: string }
-
-type Terms = Demand & Partial<Pick<Claim, 'owner' | 'priority' | 'limitMs'>>
-
-/** Returns whether a later request has the owner, priority and time limit of an earlier one, and is no larger. */
-export function hasSameTerms(earlier: Terms, later: Terms): boolean {
-  return (
-    earlier.owner === later.owner &&
-    earlier.priority === later.priority &&
-    earlier.limitMs === later.limitMs &&
-    earlier.cores >= later.cores &&
-    earlier.memoryBytes >= later.memoryBytes
-  )
-}
-
 interface Wanted extends Demand {
   readonly jobId: JobId
 }
@@ -418,35 +403,6 @@ const SETTLED_AT_ONCE_MAX = 100
 const SETTLE_MS = 50
 const ESTIMATE_REUSED_MS_MAX = 1_000
 const SENT_AWAY_AT_ONCE = 32
-
-/** Returns the lowest-ranking claim, for a request that came without one. */
-function lowestClaim(controller: PeerId): Claim {
-  return { owner: controller, priority: -PRIORITY_MAX, waitedMs: 0 }
-}
-
-interface Entry {
-  readonly id: string
-  readonly request: SponsoredRequest
-  readonly jobId: JobId
-  readonly controller: PeerId
-  /** Wakes the loop that sends this entry's offers. */
-  readonly waker: Waker
-  readonly enteredMs: number
-  /** The sponsors whose gangs have passed this one after it had waited for `AGE_MS`. */
-  passedBy?: Set<string>
-  /** When the entry expires unless its controller refreshes it. */
-  untilMs: number
-  isOffering: boolean
-  /** When resources were first set aside for this entry's offer. */
-  keptSinceMs?: number
-}
-
-/**
- * Returns an entry's key. A job has one unit per node, and the controller's id stops other nodes from using its entry.
- */
-function idOf(controller: PeerId, jobId: JobId): string {
-  return `${jobId} ${controller}`
-}
 
 export interface PlannedPreemption extends Preemption {
   /** Must be called when units are about to be stopped for this job. */

@@ -18,12 +18,13 @@ import { Allocations } from './allocations.ts'
 import { IdleClaims } from './idle-claims.ts'
 import { Maintenance } from './maintenance.ts'
 import { NodeInventory } from './node-inventory.ts'
-import { hasSameTerms, NodeQueue } from './node-queue.ts'
+import { NodeQueue } from './node-queue.ts'
 import { Preemptor } from './preemptor.ts'
 import { RecentUsage, type PastUse } from './recent-usage.ts'
 import { refused, type RequestOf } from './replies.ts'
 import { reservedBy, ReservedUnits, type ReservedUnitsNode } from './reserved-units.ts'
 import { startOf, steadyMs, type UnitRecord } from './unit-record.ts'
+import { hasSameTerms } from './queue-entry.ts'
 
 /** The operations on units that resource management needs. */
 interface UnitControl extends Pick<ReservedUnitsNode, 'ask' | 'end' | 'exited'> {
