@@ -122,9 +122,10 @@ function times(factor: number): (value: AttributeValue) => AttributeValue {
 }
 
 /** The built-in attributes that the first release lacks, in lower case. */
-const LATER_KEYS: ReadonlySet<string> = new Set(
-  'gpudevices jobcores jobmemory modulenames modulefilter jobformat nodepolicy freegpus freegpumemory'.split(' '),
-)
+const LATER_KEYS: ReadonlySet<string> = new Set([
+  ...'gpudevices jobcores jobmemory modulenames modulefilter jobformat freegpus freegpumemory'.split(' '),
+  ...'catalogformat nodepolicy owneronly quotas quotaledger'.split(' '),
+])
 
 /**
  * Returns the type that an attribute must have, if any. A name that became built in after the first release may still

@@ -2,6 +2,8 @@ import type { PlacementPolicy } from '../../../overlay/index.ts'
 import { OWNER_ONLY_ATTRIBUTE } from '../jobspec/index.ts'
 
 const DENIAL = "the node runs only its owner's jobs, because it cannot isolate others; `roost doctor` there says why"
+/** The values that roost sets. Any other is a label from before the attribute was built in. */
+const OWNER = /^(12D3Koo\w+|nobody)$/
 
 /** Extends a policy to keep jobs and reservations away from the nodes that could not isolate them. */
 export function withOwnerOnlyNodes(policy: PlacementPolicy): PlacementPolicy {
@@ -11,8 +13,9 @@ export function withOwnerOnlyNodes(policy: PlacementPolicy): PlacementPolicy {
     denial: (request) => policy.denial(request),
     denialOn(request, node) {
       const owner = node.attributes?.[OWNER_ONLY_ATTRIBUTE]
-      hasSeenOne ||= owner !== undefined
-      return owner === undefined || owner === request.member ? policy.denialOn(request, node) : DENIAL
+      const isOwnerOnly = typeof owner === 'string' && OWNER.test(owner)
+      hasSeenOne ||= isOwnerOnly
+      return !isOwnerOnly || owner === request.member ? policy.denialOn(request, node) : DENIAL
     },
     classOf: (request) => policy.classOf(request) + (hasSeenOne ? request.member : ''),
     watch: (listener) => policy.watch(listener),
