@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { isVoName, RoostError, shape, type ShapeOf } from '../../overlay/index.ts'
 import { contextDataRoots, chosenDaemonIn, hasGrid, makePrivateDirectory, writeFileAtomic } from '../data/index.ts'
@@ -30,11 +30,12 @@ export type ContextList = ShapeOf<typeof listShape>
 /** Reads the user's contexts. Throws `CONFIG_MALFORMED`. */
 export function readContexts(env: Environment): ContextList {
   const file = fileOf(env)
+  // As with config.yaml, a home that cannot be searched has no file. A service may inherit another user's HOME.
+  if (!existsSync(file)) return { current: FIRST.name, contexts: [FIRST] }
   try {
     return listShape(JSON.parse(readFileSync(file, 'utf8').trim()), 'contexts')
   } catch (cause) {
-    const { code, message } = cause as NodeJS.ErrnoException
-    if (code === 'ENOENT' || code === 'ENOTDIR') return { current: FIRST.name, contexts: [FIRST] }
+    const { message } = cause as Error
     throw new RoostError('CONFIG_MALFORMED', `cannot read ${file}: ${message}`, {
       cause,
       file,

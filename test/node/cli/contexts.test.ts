@@ -1,4 +1,4 @@
-import { mkdirSync, writeFileSync } from 'node:fs'
+import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { PassThrough } from 'node:stream'
 import { expect, test } from 'vitest'
@@ -106,4 +106,10 @@ test('does not fall back to another grid if the list is damaged', () => {
   expect(() => selectContext({}, home({ '.config/roost/contexts.json': LIST.replace('c1', '../c1') }))).toThrow(
     RoostError,
   )
+})
+
+test('uses the first context if the home directory cannot be searched', () => {
+  const HOME = join(temporaryDirectory(), 'loop')
+  symlinkSync(HOME, HOME)
+  expect(selectContext({}, { HOME })).toEqual({ name: 'default' })
 })
