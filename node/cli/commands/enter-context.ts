@@ -26,8 +26,8 @@ interface Grid {
 }
 
 /**
- * Runs `enter`, which joins or creates a grid, in the right context. That is a new one if the user names one that does
- * not exist, or if a ticket is for another grid than the current context's.
+ * Runs `enter`, which joins or creates a grid, in the right context. That is a new one only if the user names one that
+ * does not exist: scripts rely on `ALREADY_JOINED`, and on later commands still reaching the same grid.
  */
 export async function inContextFor(
   session: Session,
@@ -47,7 +47,7 @@ export async function inContextFor(
     throw new RoostError('ALREADY_JOINED', `this machine is already in the grid ${grid.name}, as context ${joined}`, {
       hint: `switch to it with \`roost context use ${joined}\``,
     })
-  if (selected && (named || joined || !gridIn((await session.settings()).dataDir))) return enter(session)
+  if (selected || named === undefined) return enter(session)
 
   await warnOfUnisolatedJobs(session)
   const context = await addContext(session, named, grid, flags)
@@ -56,7 +56,6 @@ export async function inContextFor(
   } finally {
     if (!gridIn(contextDataDir(context, env)))
       await changeContexts(env, ({ contexts }) => ({ contexts: contexts.filter(({ id }) => id !== context.id) }))
-    else if (named === undefined) await switchTo(session, context)
     else session.output.progress(`added context ${named}; switch to it with \`roost context use ${named}\``)
   }
 }
@@ -79,12 +78,9 @@ async function warnOfUnisolatedJobs(session: Session): Promise<void> {
   }
 }
 
-async function addContext(session: Session, named: string | undefined, grid: Grid, flags: Flags): Promise<Context> {
+async function addContext(session: Session, name: string, grid: Grid, flags: Flags): Promise<Context> {
   const { env } = session.host
   const { contexts, current } = readContexts(env)
-  let name = named ?? grid.name
-  for (let number = 2; named === undefined && findContext(name, env); number++)
-    name = `${grid.name.slice(0, 36)}-${number}`
   // A retry gets the same directory, and so the node key for which the ticket may already have been redeemed.
   let id = grid.fingerprint?.slice(0, ID_CHARS)
   while (id === undefined || contexts.some((other) => other.id === id)) id = randomBytes(ID_CHARS / 2).toString('hex')
@@ -96,15 +92,6 @@ async function addContext(session: Session, named: string | undefined, grid: Gri
     return { contexts: [...stored.contexts, context] }
   })
   return context
-}
-
-async function switchTo({ host, output }: Session, { name }: Context): Promise<void> {
-  const { current } = readContexts(host.env)
-  await changeContexts(host.env, () => ({ current: name }))
-  output.progress(
-    `added context ${name} and switched to it; switch back with \`roost context use ${current}\``,
-    'warning',
-  )
 }
 
 /** Returns a port that no context uses. It stays the same, so that tickets and firewall rules survive a restart. */

@@ -21,7 +21,7 @@ export async function up(session: Session, _args: readonly string[], typed: Flag
   delete process.env['ROOST_TICKET']
   const { join: ticket, grid: name } = flags
   const grid = typeof ticket === 'string' ? parseTicket(ticket) : typeof name === 'string' ? { name } : undefined
-  // Unlike `join`, this command adds a context only if the user names it.
+  // Unlike `join`, this command adds a context only for `--context`, not for `ROOST_CONTEXT`.
   if (!grid || session.globals.context === undefined) return start(session, flags)
   await inContextFor(session, { grid, flags }, (chosen) => start(chosen, flags))
 }

@@ -98,7 +98,10 @@ describe.skipIf(NO_OWNERS)('a laptop in a grid with one other machine', () => {
     await dave.up('--grid', 'club')
     const first = bob.dataDir
     delete bob.env['ROOST_DATA']
-    const { dataDir } = await bob.json('join', (await dave.json('invite')).ticket, '--port', '0')
+    const { ticket } = await dave.json('invite')
+    expect(await bob.run('join', ticket)).toMatchObject({ status: 7, stderr: expect.stringContaining('--context') })
+    const { dataDir } = await bob.json('join', ticket, '--context', 'club', '--port', '0')
+    await bob.json('context', 'use', 'club')
     expect((await bob.json('context', 'list')).contexts).toMatchObject([
       { name: 'default', grid: { name: 'lab' }, isClient: true, isRunning: true, isCurrent: false, dataDir: first },
       { name: 'club', grid: { name: 'club' }, isClient: false, isRunning: true, isCurrent: true, dataDir },
