@@ -86,8 +86,8 @@ async function renewCertificate(user: User, fingerprint: string): Promise<void> 
 /** Returns when to renew a certificate, which for a damaged one is at once. */
 function dueMsOf(certificate: Uint8Array): number {
   try {
-    const { validFromDate, validToDate } = new X509Certificate(certificate)
-    return renewAtMs({ fromMs: validFromDate.getTime(), untilMs: validToDate.getTime() })
+    const { validFrom, validTo } = new X509Certificate(certificate)
+    return renewAtMs({ fromMs: Date.parse(validFrom), untilMs: Date.parse(validTo) })
   } catch {
     return 0
   }
