@@ -1,10 +1,11 @@
 import type { Command, CommanderError } from 'commander'
+import type { Plugin } from '../../overlay/contract/index.ts'
 import { ERROR_CODES, EXIT, nearest, RoostError } from '../../overlay/index.ts'
 import { fromCommander, QuietExit, reportFailure } from './failure.ts'
 import { scanGlobals, type Globals, type Scan } from './globals.ts'
 import { groupByTask } from './help-groups.ts'
 import { withNames } from './named-keys.ts'
-import { addPluginCommands, addPluginSummaries } from './plugin-commands.ts'
+import { addPluginCommands, addPluginSummaries, LATER_COMMANDS, packageProviding, registerPlugin } from './plugin-commands.ts'
 import { createProgram, hasCommand } from './program.ts'
 import { createSession, type CommandLineHost, type Session } from './session.ts'
 import { Warnings } from './warnings.ts'
@@ -21,11 +22,12 @@ export async function runCommandLine(args: readonly string[], host: CommandLineH
   let status: number = EXIT.ok
   let session: Session | undefined
   try {
-    const scan = scanGlobals(args)
+    const plugin = await findOverridingPackage(args, host)
+    const scan = scanGlobals(args, { isPackageCommand: plugin !== undefined })
     globals = scan.globals
     if (scan.word === 'sim') return await host.runSimulator(args.toSpliced(args.indexOf('sim'), 1))
     session = createSession(host, globals, warnings, scan.rest)
-    await run(args, scan, session)
+    await run(args, scan, session, plugin)
   } catch (error) {
     if (session && !globals.json && error instanceof RoostError && !ABOUT_IDS.has(error.code))
       error.message = await withNames(error.message, session)
@@ -37,10 +39,18 @@ export async function runCommandLine(args: readonly string[], host: CommandLineH
   return status
 }
 
-async function run(args: readonly string[], { word, words }: Scan, session: Session): Promise<void> {
+/** Returns the plugin package that provides the command, if its name or its `--context` flag is also built in. */
+async function findOverridingPackage(args: readonly string[], host: CommandLineHost): Promise<Plugin | undefined> {
+  const { word = '', rest, globals } = scanGlobals(args, { isPackageCommand: true })
+  const mayClash = LATER_COMMANDS.has(word) || rest.some((arg) => /^--context(=|$)/.test(arg))
+  return mayClash ? packageProviding(word, createSession(host, globals)) : undefined
+}
+
+async function run(args: readonly string[], { word, words, rest }: Scan, session: Session, plugin?: Plugin): Promise<void> {
   const program = createProgram(session)
   const isRootHelp = word === undefined || word === 'help'
   if (isRootHelp) await addPluginSummaries(program, session)
+  else if (plugin) await registerPlugin(program, session, plugin, word)
   else if (!hasCommand(program, word)) await addPluginCommands(program, session, word)
   if (isRootHelp) groupByTask(program)
   if (word === undefined && !args.some((arg) => arg.startsWith('-'))) {
@@ -51,12 +61,19 @@ async function run(args: readonly string[], { word, words }: Scan, session: Sess
     explain(program, words.slice(1))
     return
   }
+  if (plugin) presetGlobals(program, session.globals)
   try {
-    await program.parseAsync(args as string[], { from: 'user' })
+    await program.parseAsync(plugin ? rest : args, { from: 'user' })
   } catch (error) {
     const path = commandPath(program, words)
     throw isCommanderError(error) ? fromCommander(error, path) : withHelpOf(path, error)
   }
+}
+
+/** Sets the global flags directly, and makes Commander leave `--context` to the command. */
+function presetGlobals(program: Command, globals: Globals): void {
+  Object.assign(program, { options: program.options.filter(({ long }) => long !== '--context') })
+  for (const [name, value] of Object.entries(globals)) if (value) program.setOptionValue(name, value)
 }
 
 /** Implements `roost help COMMAND...`. */

@@ -6,6 +6,9 @@ import type { Session } from './session.ts'
 /** A loaded plugin or its load error. One broken plugin must not disable the others' commands. */
 type Loaded = { readonly name: string; readonly plugin: Plugin } | { readonly name: string; readonly error: RoostError }
 
+/** The built-in commands that the first release lacks. A plugin package that uses one of these names keeps it. */
+export const LATER_COMMANDS: ReadonlySet<string> = new Set(['context', 'history', 'rerun', 'ssh'])
+
 /** Adds every plugin's command names for `roost help`, without loading the command modules. */
 export async function addPluginSummaries(program: Command, session: Session): Promise<void> {
   for (const loaded of await loadPlugins(session))
@@ -16,7 +19,7 @@ export async function addPluginSummaries(program: Command, session: Session): Pr
 /** Loads and registers every plugin's commands, including their flags. */
 export async function addAllPluginCommands(program: Command, session: Session): Promise<void> {
   for (const loaded of await loadPlugins(session))
-    if ('plugin' in loaded) (await loaded.plugin.commands?.load())?.register(program, session)
+    if ('plugin' in loaded) await registerPlugin(program, session, loaded.plugin)
     else session.output.progress(`plugin ${loaded.name}: ${loaded.error.message}`, 'warning')
 }
 
@@ -26,12 +29,8 @@ export async function addAllPluginCommands(program: Command, session: Session): 
  */
 export async function addPluginCommands(program: Command, session: Session, word: string): Promise<void> {
   const all = await loadPlugins(session)
-  const owner = all.find((loaded) => 'plugin' in loaded && Object.hasOwn(loaded.plugin.commands?.words ?? {}, word))
-  if (owner && 'plugin' in owner) {
-    const module = await owner.plugin.commands!.load()
-    module.register(program, session, word)
-    return
-  }
+  const owner = all.find((loaded) => provides(loaded, word))
+  if (owner && 'plugin' in owner) return registerPlugin(program, session, owner.plugin, word)
   const broken = all.find((loaded) => 'error' in loaded)
   if (broken && 'error' in broken)
     throw new RoostError(
@@ -45,12 +44,36 @@ export async function addPluginCommands(program: Command, session: Session, word
   await addPluginSummaries(program, session)
 }
 
+/** Returns the plugin package that provides a command, if any. Errors in the settings are left to the command. */
+export async function packageProviding(word: string, session: Session): Promise<Plugin | undefined> {
+  const isPackage = (name: string): boolean => !Object.hasOwn(session.host.builtInPlugins, name)
+  const owner = (await loadPlugins(session, isPackage).catch(() => [])).find((loaded) => provides(loaded, word))
+  return owner && 'plugin' in owner ? owner.plugin : undefined
+}
+
+/** Registers a plugin's commands. With `word`, the plugin may leave out the others. */
+export async function registerPlugin(program: Command, session: Session, plugin: Plugin, word?: string): Promise<void> {
+  removeReplaced(program, plugin)
+  const module = await plugin.commands?.load()
+  module?.register(program, session, word)
+}
+
+function provides(loaded: Loaded, word: string): boolean {
+  return 'plugin' in loaded && Object.hasOwn(loaded.plugin.commands?.words ?? {}, word)
+}
+
+/** Removes the built-in commands that a plugin replaces, because Commander rejects duplicates. */
+function removeReplaced(program: Command, { commands }: Plugin): void {
+  const isReplaced = (word: string): boolean => LATER_COMMANDS.has(word) && Object.hasOwn(commands?.words ?? {}, word)
+  Object.assign(program, { commands: program.commands.filter((command) => !isReplaced(command.name())) })
+}
+
 /** Imports the configured plugins, built-in ones first. The plugin contract requires this to be cheap. */
-async function loadPlugins({ host, settings }: Session): Promise<Loaded[]> {
+async function loadPlugins({ host, settings }: Session, isWanted: (name: string) => boolean = () => true): Promise<Loaded[]> {
   const { loadPlugin } = await import('../host/index.ts')
   const { plugins, dataDir } = await settings()
   return Promise.all(
-    Object.keys(plugins).map(async (name): Promise<Loaded> => {
+    Object.keys(plugins).filter(isWanted).map(async (name): Promise<Loaded> => {
       try {
         return {
           name,
@@ -64,6 +87,7 @@ async function loadPlugins({ host, settings }: Session): Promise<Loaded[]> {
 }
 
 function addSummaries(program: Command, plugin: Plugin): void {
+  removeReplaced(program, plugin)
   for (const [word, description] of Object.entries(plugin.commands?.words ?? {}))
     program.command(word).description(description)
 }
