@@ -5,7 +5,13 @@ import { fromCommander, QuietExit, reportFailure } from './failure.ts'
 import { scanGlobals, type Globals, type Scan } from './globals.ts'
 import { groupByTask } from './help-groups.ts'
 import { withNames } from './named-keys.ts'
-import { addPluginCommands, addPluginSummaries, LATER_COMMANDS, packageProviding, registerPlugin } from './plugin-commands.ts'
+import {
+  addPluginCommands,
+  addPluginSummaries,
+  LATER_COMMANDS,
+  packageProviding,
+  registerPlugin,
+} from './plugin-commands.ts'
 import { createProgram, hasCommand } from './program.ts'
 import { createSession, type CommandLineHost, type Session } from './session.ts'
 import { Warnings } from './warnings.ts'
@@ -46,7 +52,12 @@ async function findOverridingPackage(args: readonly string[], host: CommandLineH
   return mayClash ? packageProviding(word, createSession(host, globals)) : undefined
 }
 
-async function run(args: readonly string[], { word, words, rest }: Scan, session: Session, plugin?: Plugin): Promise<void> {
+async function run(
+  args: readonly string[],
+  { word, words, rest }: Scan,
+  session: Session,
+  plugin?: Plugin,
+): Promise<void> {
   const program = createProgram(session)
   const isRootHelp = word === undefined || word === 'help'
   if (isRootHelp) await addPluginSummaries(program, session)

@@ -69,20 +69,25 @@ function removeReplaced(program: Command, { commands }: Plugin): void {
 }
 
 /** Imports the configured plugins, built-in ones first. The plugin contract requires this to be cheap. */
-async function loadPlugins({ host, settings }: Session, isWanted: (name: string) => boolean = () => true): Promise<Loaded[]> {
+async function loadPlugins(
+  { host, settings }: Session,
+  isWanted: (name: string) => boolean = () => true,
+): Promise<Loaded[]> {
   const { loadPlugin } = await import('../host/index.ts')
   const { plugins, dataDir } = await settings()
   return Promise.all(
-    Object.keys(plugins).filter(isWanted).map(async (name): Promise<Loaded> => {
-      try {
-        return {
-          name,
-          plugin: await loadPlugin(name, { builtIn: host.builtInPlugins, searchDirs: [dataDir, process.cwd()] }),
+    Object.keys(plugins)
+      .filter(isWanted)
+      .map(async (name): Promise<Loaded> => {
+        try {
+          return {
+            name,
+            plugin: await loadPlugin(name, { builtIn: host.builtInPlugins, searchDirs: [dataDir, process.cwd()] }),
+          }
+        } catch (error) {
+          return { name, error: asRoostError(error) }
         }
-      } catch (error) {
-        return { name, error: asRoostError(error) }
-      }
-    }),
+      }),
   )
 }
 
