@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { Logger } from 'pino'
 import type { Discovery } from '../../overlay/index.ts'
 import { DaemonAudit } from '../audit/index.ts'
-import { openDataDirectory, standardDirectories } from '../data/index.ts'
+import { markGridState, openDataDirectory, standardDirectories, switchGridState } from '../data/index.ts'
 import type { BuiltInPlugins, PluginHost } from '../host/index.ts'
 import { createRuntime, loadOrCreateKey } from '../keys/index.ts'
 import { MachineLending } from '../lending/index.ts'
@@ -103,6 +103,7 @@ async function start(
   })
   cleanups.push(() => link.stop())
   cleanups.push(() => network.stop())
+  await switchGridState(data, vo.fingerprint)
   await saveClientMode(data.path, isClient)
   declareMode({ vo, network, log }, isClient)
 
@@ -286,6 +287,9 @@ function runningDaemon(parts: RunningParts): Daemon {
         await drain(parts)
         if (how === 'leave') {
           await declareDeparture(parts)
+          // A full disk must not keep a machine in the grid.
+          await markGridState(options.dataDir, vo.fingerprint).catch((error: unknown) =>
+            log.error({ error }, 'failed to record the departure; use a new data directory for another grid'))
           await vo.leave()
         }
         await runCleanups(cleanups, log)
