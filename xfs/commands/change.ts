@@ -26,6 +26,7 @@ export async function makeDirectories(
         if (one === wanted.at(-1) && (await grid.find({ volume, path: one }))?.type !== 'directory') throw thrown
       }
   }
+  context.output.document({ paths: paths.map(gridPath).map(textOf) })
 }
 
 /** Implements `roost fs rm`. */
@@ -63,13 +64,16 @@ export async function remove(
     } catch (thrown) {
       if (!force || asRoostError(thrown).code !== 'ENOENT') throw thrown
     }
+  context.output.document({ removedCount })
 }
 
 /** Implements `roost fs rmdir`. */
 export async function removeDirectories(context: CommandContext, paths: readonly string[]): Promise<void> {
   const grid = new GridFiles(context)
-  for (const { volume, path } of await expand(grid, paths))
+  const locations = await expand(grid, paths)
+  for (const { volume, path } of locations)
     await grid.change(volume, { type: 'remove', path, isDirectory: true })
+  context.output.document({ removedCount: locations.length })
 }
 
 /** Implements `roost fs ln`. The target of a symbolic link is not checked. */
@@ -83,20 +87,23 @@ export async function link(
   const to = gridPath(name)
   if (symbolic) {
     await grid.change(to.volume, { type: 'make-link', path: to.path, target })
-    return
-  }
+  } else {
   const from = gridPath(target)
   requireSameVolume(from, to)
   await grid.change(to.volume, { type: 'link', from: from.path, to: to.path })
+}
+  context.output.document({ path: textOf(to), target })
 }
 
 /** Implements `roost fs touch`: creates empty files or updates modification times. */
 export async function touch(context: CommandContext, paths: readonly string[]): Promise<void> {
   const grid = new GridFiles(context)
-  for (const location of await expand(grid, paths, { keepsUnmatched: true }))
+  const locations = await expand(grid, paths, { keepsUnmatched: true })
+  for (const location of locations)
     if (await grid.find(location))
       await grid.change(location.volume, { type: 'set', path: location.path, modifiedMs: Date.now() })
     else await grid.write(location, new Uint8Array(0), { headers: { 'if-none-match': '*' } })
+  context.output.document({ paths: locations.map(textOf) })
 }
 
 function requireSameVolume(one: GridPath, other: GridPath): void {

@@ -1,7 +1,7 @@
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { asRoostError, RoostError } from '../../overlay/index.ts'
 import { expand } from './expand.ts'
-import { countText } from './format.ts'
+import { countText, nameText } from './format.ts'
 import { GridFiles } from './grid-files.ts'
 import { parseGridPath, textOf, within, type GridPath } from './grid-path.ts'
 import { ProgressLine } from '../../terminal/index.ts'
@@ -28,7 +28,7 @@ export async function find(context: CommandContext, paths: readonly string[], wh
       else line.end()
       for (const { path: below, ...entry } of page.found) {
         const found = textOf(within(directory, below))
-        output.line(found)
+        output.line(nameText(found))
         output.record({ path: found, ...entry })
       }
     }

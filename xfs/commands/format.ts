@@ -17,6 +17,11 @@ export function shortId(id: string): string {
   return id.slice(0, 14)
 }
 
+/** Replaces the newlines in a file name, so that it cannot pass for several entries of a listing. */
+export function nameText(name: string): string {
+  return name.replaceAll('\n', '\ufffd')
+}
+
 /** Formats a mode like `ls -l`: `drwxr-xr-x`. */
 export function modeText({ type, mode }: Pick<FileEntry, 'type' | 'mode'>): string {
   const bits = Array.from('rwxrwxrwx', (letter, at) => ((mode >> (8 - at)) & 1 ? letter : '-'))

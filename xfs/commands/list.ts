@@ -3,7 +3,7 @@ import type { CommandContext } from '../../overlay/contract/index.ts'
 import { asRoostError, loadMemberNames, type MemberNames } from '../../overlay/index.ts'
 import type { FileEntry, StoreList, VolumeReport } from '../service/index.ts'
 import { expand, expandOne } from './expand.ts'
-import { countText, durationText, modeText, sizeText, timeText } from './format.ts'
+import { countText, durationText, modeText, nameText, sizeText, timeText } from './format.ts'
 import { GridFiles } from './grid-files.ts'
 import { gridPath, nameOf, physicalTextOf, textOf, within, type GridPath } from './grid-path.ts'
 import { loadNodeNames } from './node-names.ts'
@@ -46,11 +46,11 @@ export async function list(
       entries.push({ name: one.path.slice(1), ...(await grid.lookup(one, { isLink: true })) })
   else if (found.type !== 'directory') entries.push({ name: nameOf(location), ...found })
   else if (long || output.json) for await (const entry of grid.list(location)) entries.push(entry)
-  else for await (const names of grid.names(location)) output.line(names.join('\n'))
+  else for await (const names of grid.names(location)) output.line(names.map(nameText).join('\n'))
   output.document({ entries })
   if (entries.length === 0) return
   const directory = found.type === 'directory' ? location : { ...location, path: posix.dirname(location.path) }
-  if (!long) return output.line(entries.map(({ name }) => name).join('\n'))
+  if (!long) return output.line(entries.map(({ name }) => nameText(name)).join('\n'))
   const members = await loadMemberNames(context)
   output.table(await Promise.all(entries.map((entry) => row(grid, directory, entry, members))), COLUMNS)
 }
@@ -72,7 +72,7 @@ async function row(
     group: entry.group ?? '-',
     size: entry.sizeBytes,
     modified: timeText(entry.modifiedMs),
-    name: linkTarget === undefined ? entry.name : `${entry.name} -> ${linkTarget}`,
+    name: nameText(linkTarget === undefined ? entry.name : `${entry.name} -> ${linkTarget}`),
   }
 }
 

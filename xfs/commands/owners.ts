@@ -61,6 +61,7 @@ export async function group(
     const given = await idsOf(words.filter((word) => !word.startsWith('-')))
     const gone = await idsOf(words.filter((word) => word.startsWith('-')).map((word) => word.slice(1)))
     await grid.send(volume, 'PATCH', route, { given, gone })
+    context.output.document({ group: name, added: given, removed: gone })
     return
   }
   const found = await grid.get<{ groups: string[] } | { members: string[] }>(route)
@@ -93,4 +94,5 @@ async function changePermissions(
       }
   }
   await runConcurrently(changes())
+  context.output.document({ changedCount })
 }

@@ -17,8 +17,9 @@ export async function key(
   { take, forget }: KeyOptions,
   input: AsyncIterable<Uint8Array> = process.stdin,
 ): Promise<void> {
-  if (forget) return context.keys.remove(volume)
-  if (take) return takeKey(context, volume, keyOfText((await text(input)).trim()))
+  if (forget) await context.keys.remove(volume)
+  else if (take) await takeKey(context, volume, keyOfText((await text(input)).trim()))
+  if (forget || take) return context.output.document({ volume, hasKey: !forget })
   const known = await context.keys.get(volume)
   if (!known) throw new RoostError('KEY_REQUIRED', `you have no key for volume ${volume} on this machine`)
   context.output.document({ volume, key: textOfKey(known) })

@@ -132,6 +132,15 @@ function runInShell(args: string): { readonly status: number | null; readonly st
   return spawnSync('sh', ['-c', `"$0" fs ${args}`, launcher], { cwd: machine.home, env: machine.env, encoding: 'utf8' })
 }
 
+test('listings print a name on one line, and changes report it exactly with --json', async () => {
+  expect(await machine.json('fs', 'mkdir', 'v:/lines')).toEqual({ paths: ['v:/lines'] })
+  expect(await machine.json('fs', 'touch', 'v:/lines/a\nb')).toEqual({ paths: ['v:/lines/a\nb'] })
+  expect(await fs('ls', 'v:/lines')).toBe('a\uFFFDb\n')
+  expect(await fs('find', 'v:/lines', 'true')).toBe('v:/lines/a\uFFFDb\n')
+  expect(await machine.json('fs', 'chmod', '700', 'v:/lines')).toEqual({ changedCount: 1 })
+  expect(await machine.json('fs', 'rm', '-r', 'v:/lines')).toEqual({ removedCount: 2 })
+})
+
 test('a failed put leaves the old file unchanged', async () => {
   await client.write('v:/old\nfile', Buffer.from('old'))
   const broken = async function* (): AsyncGenerator<Uint8Array> {
