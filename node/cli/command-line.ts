@@ -76,7 +76,10 @@ async function run(
   try {
     await program.parseAsync(plugin ? rest : args, { from: 'user' })
   } catch (error) {
-    const path = commandPath(program, words)
+    const { command, path } = invokedCommand(program, words)
+    // A command with both an action and subcommands takes a mistyped subcommand for an argument.
+    if (isCommanderError(error) && error.code === 'commander.excessArguments' && command.commands.length > 0)
+      throw unknownCommand(command, command.args[0] ?? '', `see \`roost help ${path}\``)
     throw isCommanderError(error) ? fromCommander(error, path) : withHelpOf(path, error)
   }
 }
@@ -92,31 +95,35 @@ function explain(program: Command, words: readonly string[]): void {
   let command = program
   for (const word of words) {
     const next = childOf(command, word)
-    if (!next) {
-      const names = command.commands.map((child) => child.name())
-      const guess = nearest(word, names)
-      throw new RoostError('USAGE', `unknown command '${word}'`, {
-        hint: guess === undefined ? 'see `roost help`' : `did you mean ${guess}?`,
-      })
-    }
+    if (!next) throw unknownCommand(command, word, 'see `roost help`')
     command = next
   }
   command.outputHelp()
 }
 
-/** Returns the full name of the invoked command, such as `node label`. */
-function commandPath(program: Command, words: readonly string[]): string {
+function unknownCommand(parent: Command, word: string, fallbackHint: string): RoostError {
+  const guess = nearest(
+    word,
+    parent.commands.map((child) => child.name()),
+  )
+  return new RoostError('USAGE', `unknown command '${word}'`, {
+    hint: guess === undefined ? fallbackHint : `did you mean ${guess}?`,
+  })
+}
+
+/** Returns the invoked command and its full name, such as `node label`. */
+function invokedCommand(program: Command, words: readonly string[]): { command: Command; path: string } {
   const path: string[] = []
   for (let command = program; ;) {
     const next = childOf(command, words[path.length] ?? '')
-    if (!next) return path.join(' ')
+    if (!next) return { command, path: path.join(' ') }
     path.push(next.name())
     command = next
   }
 }
 
 function childOf(command: Command, word: string): Command | undefined {
-  return command.commands.find((child) => child.name() === word)
+  return command.commands.find((child) => child.name() === word || child.aliases().includes(word))
 }
 
 /** Replaces the generic hint of a usage error with a pointer to the command's own help. */

@@ -289,7 +289,8 @@ function runningDaemon(parts: RunningParts): Daemon {
           await declareDeparture(parts)
           // A full disk must not keep a machine in the grid.
           await markGridState(options.dataDir, vo.fingerprint).catch((error: unknown) =>
-            log.error({ error }, 'failed to record the departure; use a new data directory for another grid'))
+            log.error({ error }, 'failed to record the departure; use a new data directory for another grid'),
+          )
           await vo.leave()
         }
         await runCleanups(cleanups, log)

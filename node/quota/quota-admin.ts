@@ -112,11 +112,12 @@ export class QuotaAdmin implements QuotaSurface {
     })
   }
 
-  /** Resolves the name of a member or, if no member has it, of a group. */
+  /** Resolves `group:NAME`, or the name of a member or, if no member has it, of a group. */
   #resolve(name: string): Target {
+    if (name.startsWith('group:')) return this.#targetOf({ group: name.slice('group:'.length) })
     const { members } = this.#parts.vo
     const isGroup = this.#groups.includes(name) && !members.list().some((member) => member.name === name)
-    return isGroup ? { group: name } : { member: members.resolve(name).id }
+    return isGroup ? { group: name } : { member: members.resolveCurrent(name).id }
   }
 
   get #groups(): string[] {

@@ -82,7 +82,7 @@ export class VoAdmin {
           'CONFLICT',
           "cannot undo these statements: your role, this machine or another admin's decision rests on them",
           {
-            hint: 'revoke without --undo, or outrank that admin with `roost vo recover`',
+            hint: 'revoke without --cascade, or outrank that admin with `roost vo recover`',
           },
         )
     }

@@ -129,7 +129,7 @@ export const ERROR_CODES = {
   CREDENTIAL_REVOKED: {
     exit: EXIT.denied,
     meaning: 'the member or node was revoked, or the grid was dissolved',
-    hint: 'ask an admin; to join again you need a new ticket, a new data directory and, if you were revoked, a new user.key',
+    hint: 'ask an admin; to join again, run `roost leave` and `roost --context NEW-NAME join TICKET`; a revoked member also needs a new user.key',
   },
   SIGNATURE_INVALID: {
     exit: EXIT.denied,
@@ -159,7 +159,7 @@ export const ERROR_CODES = {
   NOT_MEMBER: {
     exit: EXIT.denied,
     meaning: 'this user is not a member of the grid',
-    hint: 'run the command as the user who created or joined the grid on this machine, or join from your own machine',
+    hint: 'log in with `roost vo login`, or run the command as the user who created or joined the grid on this machine',
   },
   DENIED: {
     exit: EXIT.denied,

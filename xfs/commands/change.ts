@@ -71,8 +71,7 @@ export async function remove(
 export async function removeDirectories(context: CommandContext, paths: readonly string[]): Promise<void> {
   const grid = new GridFiles(context)
   const locations = await expand(grid, paths)
-  for (const { volume, path } of locations)
-    await grid.change(volume, { type: 'remove', path, isDirectory: true })
+  for (const { volume, path } of locations) await grid.change(volume, { type: 'remove', path, isDirectory: true })
   context.output.document({ removedCount: locations.length })
 }
 
@@ -88,10 +87,10 @@ export async function link(
   if (symbolic) {
     await grid.change(to.volume, { type: 'make-link', path: to.path, target })
   } else {
-  const from = gridPath(target)
-  requireSameVolume(from, to)
-  await grid.change(to.volume, { type: 'link', from: from.path, to: to.path })
-}
+    const from = gridPath(target)
+    requireSameVolume(from, to)
+    await grid.change(to.volume, { type: 'link', from: from.path, to: to.path })
+  }
   context.output.document({ path: textOf(to), target })
 }
 

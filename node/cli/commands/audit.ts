@@ -1,4 +1,12 @@
-import { AUDIT_ACTION, AUDIT_COUNT_MAX, ERROR_CODES, EXIT, RoostError, type Plain } from '../../../overlay/index.ts'
+import {
+  AUDIT_ACTION,
+  AUDIT_COUNT_MAX,
+  ERROR_CODES,
+  EXIT,
+  loadMemberNames,
+  RoostError,
+  type Plain,
+} from '../../../overlay/index.ts'
 import { oneLine } from '../../../terminal/index.ts'
 import { encode } from '../../codec/index.ts'
 import { durationMs } from '../../config/index.ts'
@@ -8,7 +16,10 @@ import { formatTime, parseCount, parseTimeMs } from '../quantity.ts'
 import type { Session } from '../session.ts'
 
 type Query = Readonly<Record<string, string | number | undefined>>
+type AuditRecord = AuditReport['records'][number]
 
+/** The longest interval between two nodes' records of one request. */
+const FORWARD_MS_MAX = 10_000
 /** How many nodes a warning names. `--json` lists them all. */
 const NAMED_COUNT_MAX = 20
 
@@ -28,19 +39,43 @@ export async function audit(session: Session, words: readonly string[], flags: F
   const query = queryOf(words, flags, 100)
   const report = await readAudit<AuditReport>(session, '/vo/audit', query)
   output.document(report)
-  const rows = report.records.map(({ atMs, member, action, object, result, from, node, detail, args }) => ({
-    time: formatTime(atMs),
-    member: member?.name,
-    action,
-    object,
-    result,
-    from: from?.name,
-    node: node?.name,
-    detail: detail ?? (args && commandText(args)),
-  }))
+  const people = await loadMemberNames(session)
+  const rows = mergeForwarded(report.records).map(
+    ({ atMs, member, action, object, result, from, nodes, detail, args }) => ({
+      time: formatTime(atMs),
+      member: member && people.nameOf(member.id) ? people.short(member.id) : member?.name,
+      action,
+      object,
+      result,
+      from: from?.name,
+      node: nodes.join(','),
+      detail: detail ?? (args && commandText(args)),
+    }),
+  )
   printRows(session, rows, 'no records match')
-  if (rows.length === query.count) output.progress(`showing the newest ${rows.length}; use -n or --until for more`)
+  if (words.join() === 'verify')
+    output.progress('this was a search; to check the log, run `roost vo audit --verify`', 'warning')
+  if (report.records.length === query.count)
+    output.progress(`showing the newest ${rows.length}; use -n or --until for more`)
   if (report.scope === 'own') output.progress('showing only your own records, because you are not an admin')
+}
+
+/** Combines a daemon's record of a request with the matching record of the node to which it forwarded the request. */
+function mergeForwarded(records: readonly AuditRecord[]): (AuditRecord & { nodes: string[] })[] {
+  const rows = new Set(records.map((record) => ({ ...record, nodes: record.node ? [record.node.name] : [] })))
+  const alike = Map.groupBy(rows, ({ member, action, object, result, from, detail }) =>
+    JSON.stringify([member?.id, action, object, result, from?.id, detail]),
+  )
+  for (const group of alike.values()) {
+    const received = group.filter(({ node, from }) => node && node.id !== from?.id)
+    for (const sent of group.filter(({ node, from }) => node && node.id === from?.id)) {
+      const match = received.find((row) => rows.has(row) && Math.abs(row.atMs - sent.atMs) <= FORWARD_MS_MAX)
+      if (!match) continue
+      sent.nodes.push(...match.nodes)
+      rows.delete(match)
+    }
+  }
+  return [...rows]
 }
 
 async function verify(session: Session): Promise<void> {

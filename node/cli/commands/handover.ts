@@ -1,3 +1,4 @@
+import { EXIT, loadMemberNames } from '../../../overlay/index.ts'
 import type { HandoverReport } from '../../surface/index.ts'
 import type { Flags } from '../action.ts'
 import { send } from '../request.ts'
@@ -7,7 +8,8 @@ import type { Session } from '../session.ts'
 export async function handover(session: Session, [from, to]: readonly string[], { undo }: Flags): Promise<void> {
   const { output } = session
   const report = await send<HandoverReport>(session, 'POST', '/vo/handover', { from, to, undo })
-  const [former, heir] = [report.from.name, report.to.name]
+  const people = await loadMemberNames(session)
+  const [former, heir] = [people.short(report.from.id), people.short(report.to.id)]
   const unfinished = report.jobs.filter(({ hasEnded }) => !hasEnded)
   output.document(report)
   output.line(
@@ -20,12 +22,14 @@ export async function handover(session: Session, [from, to]: readonly string[], 
   for (const { id, name, state } of unfinished) output.line(`job       ${id} ${state} ${name}`.trimEnd())
   output.line(`finished  all jobs (${report.jobs.length - unfinished.length} recent), with their logs and results`)
   for (const warning of report.warnings) output.progress(`warning: ${warning}`)
-  if (undo) return
-  if (unfinished.length > 0)
+  if (!undo && unfinished.length > 0)
     output.progress(
       `unfinished jobs keep their secrets; ${heir} cannot read those, or use \`exec\` and \`ssh\` on these jobs`,
     )
-  output.progress(
-    `${former} can no longer run jobs or use volumes; a lost key also needs \`roost vo revoke ${former}\``,
-  )
+  // The name could select a namesake, such as the same person with a new key.
+  if (!undo)
+    output.progress(
+      `${former} can no longer run jobs or use volumes; a lost key also needs \`roost vo revoke ${report.from.id}\``,
+    )
+  if (!report.isComplete) session.exit(EXIT.unreachable)
 }

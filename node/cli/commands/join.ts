@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs'
 import { parseTicket, RoostError } from '../../../overlay/index.ts'
 import type { Flags } from '../action.ts'
 import { readSecretFile } from '../secret-file.ts'
@@ -33,6 +34,8 @@ async function enter(session: Session, text: string, flags: Flags, isJoin: boole
 async function redeem(session: Session, ticket: string, flags: Flags): Promise<void> {
   const settings = await ownSettings(session, flags)
   const running = await ownDaemonStatus(settings.dataDir, session.signal)
+  if (running?.grid.isRevoked)
+    throw new RoostError('CREDENTIAL_REVOKED', `this machine was removed from the grid ${running.grid.name}`)
   if (running)
     throw new RoostError('ALREADY_JOINED', `this machine is already in the grid ${running.grid.name}`, {
       data: { grid: running.grid.name, fingerprint: running.grid.fingerprint },
@@ -46,6 +49,10 @@ async function redeem(session: Session, ticket: string, flags: Flags): Promise<v
 async function readTicket({ host }: Session, argument: string | undefined, file: Flags[string]): Promise<string> {
   if (argument !== undefined && file !== undefined)
     throw new RoostError('USAGE', 'give either a ticket or --ticket-file, not both')
+  if (argument !== undefined && (argument === '-' || existsSync(argument)))
+    throw new RoostError('TICKET_MALFORMED', `${argument} is a file, not a ticket`, {
+      hint: `write \`--ticket-file ${argument}\``,
+    })
   const ticket =
     typeof file === 'string' ? await readSecretFile(file) : (argument ?? (host.env['ROOST_TICKET'] || undefined))
   if (ticket !== undefined) return ticket

@@ -1,4 +1,6 @@
 import { stopDaemon } from '../../client/index.ts'
+import type { QuotaReport } from '../../surface/index.ts'
+import { get } from '../request.ts'
 import type { Session } from '../session.ts'
 import { leaveAccount } from './accounts/index.ts'
 import { refuseUnnamedDev } from './own-daemon.ts'
@@ -7,12 +9,19 @@ import { refuseUnnamedDev } from './own-daemon.ts'
 export async function leave(session: Session): Promise<void> {
   await refuseUnnamedDev(session)
   if (await leaveAccount(session)) return
+  const quotas = await get<QuotaReport>(session, '/vo/quotas').catch(() => undefined)
   const status = await stopDaemon(session.fetch, '/leave')
   session.output.document({ id: status.id, name: status.name, grid: status.grid.name })
   session.output.line(`${status.name} has left the grid ${status.grid.name}`)
   if (status.reach === 'cut-off' && !status.grid.isRevoked)
     session.output.progress(
       `no node was connected, so the roster may still list this machine; an admin can run \`roost vo revoke ${status.name}\``,
+      'warning',
+    )
+  const replicas = quotas?.ledger?.replicas ?? []
+  if (replicas.length < 3 && replicas.some(({ id }) => id === status.id) && !status.grid.isRevoked)
+    session.output.progress(
+      'the quota ledger needs this machine; members with a quota cannot start jobs or add data until it joins again or an admin runs `roost vo quota recover`',
       'warning',
     )
   const { context } = await session.settings()

@@ -1,4 +1,5 @@
 import {
+  loadMemberNames,
   parseBytes,
   QUOTA_LIMITS_MAX,
   QUOTA_PERIODS,
@@ -28,7 +29,7 @@ export async function show(session: Session, [name]: readonly (string | undefine
     session.output.progress(
       `${name ? `${name} has no quota` : 'no quotas'}; an admin can set one with \`roost vo quota set\``,
     )
-  print(session, report)
+  await print(session, report)
 }
 
 export async function set(session: Session, [name]: readonly string[], flags: Flags): Promise<void> {
@@ -41,7 +42,7 @@ export async function set(session: Session, [name]: readonly string[], flags: Fl
     period,
     ...Object.fromEntries(QUOTA_RESOURCES.map((resource) => [resource, parseLimit(resource, flags)])),
   }
-  print(
+  await print(
     session,
     await send(session, 'PUT', '/vo/quotas', { name, group: flags['group'], isDefault: flags['default'], limits }),
   )
@@ -54,13 +55,13 @@ export async function remove(
 ): Promise<void> {
   const report = await send<QuotaReport>(session, 'PUT', '/vo/quotas', { name, group, isDefault, limits: null })
   session.output.line(isDefault ? 'removed the default quota' : `removed the quota of ${name ?? String(group)}`)
-  print(session, report)
+  await print(session, report)
 }
 
 export async function recover(session: Session, _args: readonly string[], { force }: Flags): Promise<void> {
   const report = await send<QuotaReport>(session, 'POST', '/vo/quotas/recover', { force })
   session.output.line('started a new quota ledger')
-  print(session, report)
+  await print(session, report)
   session.output.progress(
     'jobs and volumes are counted again as their machines report; past core-hours are kept only if a replica survived',
     'warning',
@@ -86,8 +87,11 @@ function parseLimit(resource: QuotaResource, flags: Flags): number | string | un
 }
 
 /** Prints each limit as `used/limit`. */
-function print({ output }: Session, report: QuotaReport): void {
-  const { quotas, defaults, ledger, warnings } = report
+async function print(session: Session, report: QuotaReport): Promise<void> {
+  const { output } = session
+  const { defaults, ledger, warnings } = report
+  const people = await loadMemberNames(session)
+  const quotas = report.quotas.map((row) => (people.nameOf(row.id) ? { ...row, name: people.short(row.id) } : row))
   const cells = (
     limits: NonNullable<typeof defaults>,
     useOf: (resource: QuotaResource) => string,

@@ -41,8 +41,9 @@ export async function members(session: Session): Promise<void> {
   })
   session.output.document(report)
   session.output.table(rows, ['name', 'id', 'role', 'state', 'groups', 'inviter', 'nodes'])
-  for (const { name, heir } of report.members)
-    if (heir) session.output.progress(`${name}'s volumes and jobs have been handed to ${people.short(heir)}`)
+  for (const { id, heir } of report.members)
+    if (heir)
+      session.output.progress(`${people.short(id)}'s volumes and jobs have been handed to ${people.short(heir)}`)
   const current = report.members.filter(({ state }) => state !== 'revoked')
   for (const [name, namesakes] of Map.groupBy(current, (member) => member.name))
     if (namesakes.length > 1)
@@ -57,7 +58,11 @@ export async function members(session: Session): Promise<void> {
 export async function revoke(session: Session, targets: readonly string[], flags: Flags): Promise<void> {
   const drainMs = typeof flags['drain'] === 'string' ? parseDurationMs(flags['drain'], '--drain') : undefined
   if ((drainMs ?? 0) > CERTIFICATE_MS) throw new RoostError('USAGE', '--drain: the limit is 30d')
-  const report = await send<RevokeReport>(session, 'POST', '/vo/revocations', { targets, drainMs, undo: flags['undo'] })
+  const report = await send<RevokeReport>(session, 'POST', '/vo/revocations', {
+    targets,
+    drainMs,
+    undo: flags['cascade'],
+  })
   const list = (named: readonly Member[]): string =>
     named.map(({ id, name }) => (name === id ? id : `${name} (${id.slice(0, ID_CHARS)})`)).join(', ')
   finish(session, report, `revoked ${list(report.revoked)}`)

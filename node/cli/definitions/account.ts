@@ -1,6 +1,7 @@
 import { Argument, type Command } from 'commander'
 import type { Action } from '../action.ts'
 import { actions, loadAccountActions } from '../commands/index.ts'
+import { withListing } from './listing.ts'
 
 type Lazily = (load: () => Promise<Action>) => (...given: unknown[]) => Promise<void>
 type Examples = (...commands: readonly string[]) => string
@@ -37,22 +38,19 @@ export function addAccountCommands(vo: Command, lazily: Lazily, examples: Exampl
     .option('--member <name>', "end another member's session (admins only)")
     .option('--force', 'log out even if you could never log in again')
     .action(run('logout'))
-  vo.command('sessions')
+  withListing(vo.command('sessions'), run('sessions'), examples)
     .description('list the machines on which you are logged in')
     .addHelpText('after', examples('vo sessions', 'vo sessions --all --member bob'))
     .option('--all', 'include sessions that have ended or expired')
     .option('--member <name>', "list another member's sessions")
-    .action(run('sessions'))
     .command('grant')
     .description('give your admin rights to another of your sessions too')
     .addHelpText('after', examples('vo sessions grant laptop'))
     .argument('<session>', 'a name or id')
     .action(run('grant'))
-  const keys = vo
-    .command('ssh-key')
+  const keys = withListing(vo.command('ssh-key'), run('sshKeys'), examples)
     .description('list, add or remove the SSH keys that can log in as you')
     .addHelpText('after', examples('vo ssh-key', 'vo ssh-key add'))
-    .action(run('sshKeys'))
   keys
     .command('add')
     .description('register an SSH key; it signs once, to prove that it is yours')
@@ -62,6 +60,7 @@ export function addAccountCommands(vo: Command, lazily: Lazily, examples: Exampl
     .action(run('addSshKey'))
   keys
     .command('rm')
+    .alias('remove')
     .description('remove an SSH key; the sessions that it opened stay')
     .addHelpText('after', examples('vo ssh-key rm id_ed25519'))
     .argument('<key>', 'a name, id or fingerprint')

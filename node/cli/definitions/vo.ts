@@ -1,6 +1,7 @@
 import { Argument, type Command } from 'commander'
 import type { Action } from '../action.ts'
 import { loadVoActions, actions } from '../commands/index.ts'
+import { withListing } from './listing.ts'
 import { addQuotaCommands } from './quota.ts'
 
 /** Declares the membership commands under `roost vo`. */
@@ -11,16 +12,15 @@ export function addMembershipCommands(
 ): void {
   const run = (name: keyof Awaited<ReturnType<typeof loadVoActions>>) =>
     lazily(async () => (await loadVoActions())[name])
-  vo.command('members')
+  withListing(vo.command('members'), run('members'), examples)
     .description('list members with their roles, groups and machines')
     .addHelpText('after', examples('vo members'))
-    .action(run('members'))
   vo.command('revoke')
     .description('remove members, with their machines and jobs, or single nodes; this is permanent')
     .addHelpText('after', examples('vo revoke bob', 'vo revoke bob --drain 2h', 'vo revoke lab-7'))
     .argument('<names...>', 'names or ids of members and nodes')
     .option('--drain <duration>', "let the members' running jobs continue for this long")
-    .option('--undo', 'also undo all their invitations and admin actions')
+    .option('--cascade', 'also remove everyone whom they invited, and undo their admin actions')
     .action(run('revoke'))
   vo.command('handover')
     .description("give a member's volumes and jobs to another; the first can then no longer use the grid")
@@ -48,11 +48,9 @@ export function addMembershipCommands(
     .argument('<member>', 'a name, NAME@MACHINE or id')
     .argument('<name>', 'the new name')
     .action(run('rename'))
-  const group = vo
-    .command('group')
+  const group = withListing(vo.command('group'), run('groups'), examples)
     .description('list groups, or change their members')
     .addHelpText('after', examples('vo group', 'vo group add physics alice bob'))
-    .action(run('groups'))
   group
     .command('add')
     .description('add members to a group, creating it if necessary')
@@ -62,17 +60,17 @@ export function addMembershipCommands(
     .action(run('addToGroup'))
   group
     .command('rm')
+    .alias('remove')
     .description('remove members from a group')
     .addHelpText('after', examples('vo group rm physics bob'))
     .argument('<group>')
     .argument('<members...>')
     .action(run('removeFromGroup'))
   addQuotaCommands(vo, lazily, examples)
-  vo.command('tickets')
+  withListing(vo.command('tickets'), run('tickets'), examples)
     .description('list open tickets, or cancel one')
     .addHelpText('after', examples('vo tickets --all'))
     .option('--all', 'include used, expired and cancelled tickets')
-    .action(run('tickets'))
     .command('cancel')
     .description('cancel a ticket; machines that have used it stay in the grid')
     .addHelpText('after', examples('vo tickets cancel 3f9a1c0b7d2e4a65'))

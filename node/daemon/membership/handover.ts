@@ -87,6 +87,7 @@ export async function handOver(request: HandoverRequest, vo: Vo, surface: Surfac
     to: { id: to.id, name: to.name },
     volumes,
     jobs: jobs.map(({ id, name, state, endedAtMs }) => ({ id, name, state, hasEnded: endedAtMs !== undefined })),
+    isComplete: unreachable.length + active.unreached.length === 0 && !volumes.some(({ isPending }) => isPending),
     warnings: warnings.flatMap(([names, text]) => (names.length > 0 ? `${text} ${names.join(', ')}` : [])),
   }
 }

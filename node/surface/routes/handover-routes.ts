@@ -18,6 +18,9 @@ const reportSchema = z
     jobs: z
       .array(z.object({ id: z.string(), name: z.string(), state: z.string(), hasEnded: z.boolean() }))
       .openapi({ description: 'The unfinished jobs and the newest finished ones. Older ones are handed over too.' }),
+    isComplete: z
+      .boolean()
+      .openapi({ description: 'False if a volume is pending, or a volume or node did not answer.' }),
     warnings: z.array(z.string()),
   })
   .openapi('Handover')

@@ -64,6 +64,17 @@ test('distinguishes optional from required arguments', async () => {
   expect(text).toContain('  find <words...> ')
 })
 
+test.each([
+  ['vo quota sett bob', 'did you mean set?'],
+  ['vo group create ml', "unknown command 'create'"],
+  ['vo tickets ls extra', 'see `roost help vo tickets list`'],
+  ['vo revoke bob --undo', "unknown option '--undo'"],
+  ['join /dev/null', '--ticket-file /dev/null'],
+])('explains the mistake in `roost %s`', async (line, advice) => {
+  expect(await runCommandLine([...line.split(' '), '--config', '/dev/null'], host)).toBe(2)
+  expect(stdout.read()).toContain(advice)
+})
+
 // The simulator has its own parser and help.
 const paths = subcommands(await loadProgram()).flatMap(([path]) => (path === 'sim' ? [] : [path]))
 

@@ -182,6 +182,19 @@ describe('a grid', () => {
     const again = await second!.machine.run('status')
     expect(again.status).toBe(5)
   })
+
+  test('a node that leaves warns about the quota ledger, and takes no volumes into its next grid', async () => {
+    const only = machine()
+    await only.up()
+    await only.json('fs', 'mk', 'old')
+    await only.json('vo', 'quota', 'set', '--default', '--cores', '1')
+    await until('the ledger answers', async () => (await only.ask('/vo/quotas')).ledger.isAvailable)
+    expect((await only.run('vo', 'quota', 'group:ml')).stderr).toContain('there is no group ml')
+    expect((await only.run('leave')).stderr).toContain('roost vo quota recover')
+    await only.up()
+    expect((await only.ask('/xfs/volumes')).volumes).toEqual([])
+    expect((await only.run('run', '--', 'true')).status).toBe(0)
+  })
 })
 
 describe('tickets', () => {
