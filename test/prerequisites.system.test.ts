@@ -23,3 +23,7 @@ test.runIf(process.env['ROOST_TEST_STRICT'])('the machine has Open MPI, a C comp
   expect(whyUnavailable(['mpirun', 'mpicc', 'gcc', 'ssh'])).toBeUndefined()
   expect(existsSync('/usr/share/lmod/lmod/libexec/lmod')).toBe(true)
 })
+
+test.runIf(process.env['ROOST_TEST_STRICT'])('the machine has the tools for tests with several Unix users', () => {
+  expect(whyUnavailable(['curl', 'setpriv', 'ss', 'ssh-agent', 'ssh-keygen', 'taskset'])).toBeUndefined()
+})

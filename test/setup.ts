@@ -5,6 +5,9 @@ import { SEED } from './support/seed.ts'
 
 fc.configureGlobal({ seed: SEED })
 
+// Other Unix users must be able to read the files that tests create for them.
+process.umask(0o022)
+
 // Tests of pure code share processes, so each file must leave the globals as it found them.
 afterAll(() => {
   vi.restoreAllMocks()

@@ -1,7 +1,6 @@
 import { execFileSync, spawnSync, type ChildProcess } from 'node:child_process'
 import {
   readdirSync,
-  statSync,
   existsSync,
   mkdirSync,
   mkdtempSync,
@@ -125,7 +124,8 @@ export class OwnersGrid {
 
   async end(): Promise<void> {
     for (const owner of this.owners) {
-      killProcessesOf(owner.uid)
+      // A process can fork between the scan and the signal.
+      await until(`${owner.name} has no processes`, () => killProcessesOf(owner.uid) === 0)
       await owner.end()
     }
     rmSync(this.installed, { recursive: true, force: true })
@@ -147,13 +147,22 @@ function installPackage(): string {
   return dir
 }
 
-/** Kills the jobs and detached daemons that a test user left. Only its grid has started processes under that uid. */
-function killProcessesOf(uid: number): void {
+/**
+ * Kills the jobs and detached daemons that a test user left, and returns their number. Only its grid has started
+ * processes under that uid.
+ */
+function killProcessesOf(uid: number): number {
+  let count = 0
   for (const pid of readdirSync('/proc').map(Number).filter(Number.isInteger)) {
     try {
-      if (statSync(`/proc/${pid}`).uid === uid) process.kill(pid, 'SIGKILL')
+      const status = readFileSync(`/proc/${pid}/status`, 'utf8')
+      if (!status.includes(`\nUid:\t${uid}\t`)) continue
+      process.kill(pid, 'SIGKILL')
+      // A container's first process may never reap zombies.
+      if (!status.includes('\nState:\tZ')) count++
     } catch {
       // The process has already exited.
     }
   }
+  return count
 }
