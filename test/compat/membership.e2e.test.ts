@@ -29,8 +29,10 @@ test('a released grid migrates in place, with its members, tickets and policy', 
   await expect(n3.text(`join ${used} --listen 127.0.0.1 --port 0 --api-port 0`)).rejects.toThrow('TICKET_USED')
   await n3.start(CURRENT, '--join', open)
 
+  // n2 fetches certificates that the release accepts only if it knows that the first machine is back.
+  await n2.untilAlive(3)
   await n4.start(release, '--join', await invite(n2))
-  await expect.poll(async () => (await n4.ask('/status')).nodes.alive).toBe(4)
+  for (const node of [n1, n2, n4]) await node.untilAlive(4)
   expect(await invite(n4)).toMatch(/^roost1-/)
   await expect.poll(() => policyOf(n4)).toBe(POLICY)
 
@@ -46,6 +48,8 @@ test('a released grid migrates in place, with its members, tickets and policy', 
   await expect.poll(() => policyOf(n4)).toContain('Member::"12D3')
   await n2.text('vo policy clear')
   await expect.poll(() => policyOf(n4)).toBe('')
+  // The warning names only connected peers, and a search connects to them.
+  await expect.poll(async () => (await n2.ask('/find', { where: 'true', count: 4 })).nodes.length).toBe(4)
   expect((await n2.json('vo', 'revoke', 'user-n3')).warnings).toEqual([expect.stringContaining('upgrade it on n4')])
   expect([n1, n2, n3, n4].flatMap((node) => node.uncaught)).toEqual([])
 })

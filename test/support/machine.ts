@@ -117,6 +117,14 @@ export class Machine {
     return (await fetch(path, init)).json()
   }
 
+  /** Waits until the daemon counts exactly this many live nodes, and suspects none. */
+  untilAlive(count: number): Promise<void> {
+    return until(`exactly ${count} nodes are alive`, async () => {
+      const { alive, suspect } = (await this.ask('/status')).nodes
+      return alive === count && suspect === 0
+    })
+  }
+
   /** Starts the daemon as a child process and waits until it is ready. */
   async up(...args: string[]): Promise<ChildProcess> {
     const [program, ...before] = this.#command

@@ -1,4 +1,15 @@
-import { closeSync, cpSync, mkdirSync, openSync, readdirSync, readFileSync, writeFileSync, writeSync } from 'node:fs'
+import {
+  closeSync,
+  cpSync,
+  globSync,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  statSync,
+  writeFileSync,
+  writeSync,
+} from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { Level } from 'level'
@@ -61,6 +72,10 @@ describe('a full disk', () => {
     }
     await submit()
     await until('the first is done', async () => (await daemon.job(acknowledged[0]!)).state === 'done')
+    // Emptying the audit journal later would free a block.
+    await until('the audit journal is empty', () =>
+      globSync(join(machine.dataDir, 'audit/*/journal')).every((journal) => statSync(journal).size === 0),
+    )
     disk.fill()
     // A few submissions may still fit into an already allocated block.
     await until('jobs are refused', async () => !(await submit()))

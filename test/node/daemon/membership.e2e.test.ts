@@ -88,9 +88,11 @@ test("a revocation drains and then ends the member's jobs, and reaches a node th
     n3.write('job.yaml', JSON.stringify(job))
     return (await n3.json('--data', n2.dataDir, 'submit', 'job.yaml')).id
   }
+  // A job log with replicas on both n1 and n3 would lose its majority with the revocation.
+  await n2.untilAlive(4)
   const running = await submit({ run: n2.loopUntil('never'), where: 'Name == "n4"' })
   const waiting = await submit({ run: 'true', where: 'Name == "none"' })
-  await n2.waitForJob(running, 'running')
+  await n2.waitForJob(running, ({ state, copies }) => state === 'running' && copies === 3)
   expect(await n2.text('vo revoke user-n3 --drain 1h')).toMatch(
     /revoked user-n3 .*, n3 .*\n.*still in the grid: n4 .*, n5 /,
   )
@@ -109,6 +111,8 @@ test("a revocation drains and then ends the member's jobs, and reaches a node th
 })
 
 test('dissolving needs the name, and reaches the other nodes', async () => {
+  // n5 has just restarted. It merges the roster before it admits n2, and only admitted peers get new statements.
+  await expect.poll(async () => (await n2.ask('/find', { where: 'Name == "n5"' })).nodes.length).toBe(1)
   await expect(n2.text('vo dissolve other')).rejects.toThrow('named lab')
   await n2.text('vo dissolve lab')
   await expect.poll(async () => (await check(n5, 'membership'))?.detail).toContain('dissolved')

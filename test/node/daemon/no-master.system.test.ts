@@ -67,6 +67,8 @@ describe.skipIf(NO_OWNERS)('a grid of different Unix users that loses its first 
   })
 
   test('shows and accepts names in job and file commands', async () => {
+    // Otherwise the lost machine could still be chosen as a replica.
+    for (const owner of grid.running()) await owner.untilAlive(3)
     bob.write('job.yaml', JSON.stringify({ name: 'waits', run: 'true', where: 'Name == "none"' }))
     await until('bob has submitted a job', async () => (await text(bob, 'submit --key one job.yaml')) !== '')
     await until('carol sees the job', async () => /waits .* bob /.test(await text(carol, 'ps --user bob')))

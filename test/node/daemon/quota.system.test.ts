@@ -32,6 +32,7 @@ describe.skipIf(NO_OWNERS)('quotas in a grid of three Unix users', () => {
     const { stderr } = await alice.run('vo', 'quota', 'set', 'bob', '--cores', '1')
     for (const { daemon } of [bob, carol]) daemon!.kill('SIGCONT')
     expect(stderr).toContain('only 1 of 3 answered')
+    for (const owner of grid.owners) await owner.untilAlive(3)
     await grid.untilAll(
       'all nodes answer again',
       async (each) => (await each.ask('/find', { where: 'true', count: 3 })).nodes.length === 3,

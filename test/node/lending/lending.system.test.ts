@@ -32,7 +32,7 @@ describe.skipIf(NO_OWNERS)("bob lends his machine to alice's jobs", () => {
     bob = await grid.user('bob')
     const limits = ['--cores', '1', '--memory', '200MiB', '--gpus', '1', '--disk', '20MiB', '--when', 'Hour > 23']
     joined = await text(bob, 'join', (await alice.json('invite')).ticket, ...limits)
-    await untilAliceSees(({ JobCores }) => JobCores === 1)
+    await untilAliceSees(({ JobCores, Maintenance }) => JobCores === 1 && /outside its hours/.test(Maintenance))
   })
   afterAll(() => grid.end())
 
@@ -61,7 +61,8 @@ describe.skipIf(NO_OWNERS)("bob lends his machine to alice's jobs", () => {
 
   test('a pause suspends the job until bob ends it, even across a restart', async () => {
     expect(await text(bob, 'node', 'pause', '--move-after', '1h')).toContain('1 suspended')
-    expect(programOn(bob)).toContain('(stopped)')
+    // A process stops only when the kernel next schedules it.
+    await expect.poll(() => programOn(bob)).toContain('(stopped)')
     await untilAliceSees(({ Maintenance }) => Maintenance === 'paused by its owner')
     for (const command of [['resume', job], ['show', job], ['why', job], ['ps']])
       expect(await text(alice, ...command)).toContain('suspended because bob-pc is paused by its owner')
