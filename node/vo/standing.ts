@@ -139,3 +139,8 @@ export function isNodeRemoved(view: RosterView, node: PeerId): boolean {
   const standing = view.standingOf('node', node)
   return standing !== 'active' && !(standing === 'unknown' && view.trustsAuthority)
 }
+
+/** Returns whether a removed member's running jobs may still continue. */
+export function isDraining(view: RosterView, member: PeerId, wallMs: number): boolean {
+  return wallMs < (view.removed.get(member) ?? 0)
+}

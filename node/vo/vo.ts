@@ -1,7 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import {
   CLOCK_TOLERANCE_MS,
-  NonceCache,
   TICKET_USES_MAX,
   pullRoster,
   rosterPage,
@@ -10,18 +9,15 @@ import {
   ticketState,
   type TicketContact,
   RoostError,
-  STATEMENT_CONTEXT,
   TICKET_MS_DEFAULT,
   TICKET_MS_MAX,
   TICKET_SECRET_BYTES,
   formatTicket,
   parsePresented,
-  parseSignedStatement,
   signPolicy,
-  statementToSign,
 } from '../../overlay/index.ts'
-import type { SignedPolicy, Crypto, JoinReply, PeerId, Plain, Roster, RosterSigner } from '../../overlay/index.ts'
-import type { Member, SignedStatement, Trust } from '../../overlay/contract/index.ts'
+import type { SignedPolicy, JoinReply, PeerId, Plain, Roster, RosterSigner } from '../../overlay/index.ts'
+import type { Member, Trust } from '../../overlay/contract/index.ts'
 import type { DataDirectory } from '../data/index.ts'
 import { createCrypto, memberIdOf, removeMemberCertificate } from '../keys/index.ts'
 import type { Key, User } from '../keys/index.ts'
@@ -35,8 +31,16 @@ import { foundRoster, RELEASED_TICKETS } from './founding.ts'
 import { isLoginRequest, JoinService, LoginService, ticketKeysOf, type Holders } from './joining/index.ts'
 import { MemberDirectory } from './member-directory.ts'
 import { OwnCertificates } from './own-certificates.ts'
+import { RequestVerifier } from './request-verifier.ts'
 import type { RosterFile } from './roster-file.ts'
-import { isNodeRemoved, requireNotRemoved, requireSession, requireStanding, continuingHandover } from './standing.ts'
+import {
+  isDraining,
+  isNodeRemoved,
+  requireNotRemoved,
+  requireSession,
+  requireStanding,
+  continuingHandover,
+} from './standing.ts'
 
 /** The daemon's resources that a `Vo` uses. */
 export interface VoDependencies {
@@ -106,24 +110,19 @@ export class Vo {
 
   readonly #parts: VoDependencies & { readonly wallMs: () => number }
   readonly #files: CredentialFiles
-  readonly #crypto: Crypto
   readonly #signer: RosterSigner
   readonly #checker: CertificateChecker
-  readonly #nonces: NonceCache
   #authority: Authority | undefined
-  /** Signed requests that have been verified. They are immutable and may be checked more than once. */
-  readonly #verified = new WeakSet<SignedStatement>()
 
   /** Use `createVo`, `loadVo` or `joinWithTicket` instead. */
   constructor(parts: VoDependencies, { credentials, checker, authority, member, rosterFile }: VoState) {
     const { nodeKey, user, askAuthority, wallMs = Date.now, nowMs = () => performance.now() } = parts
     const files = (this.#files = new CredentialFiles(parts.data))
-    const crypto = (this.#crypto = createCrypto(nodeKey))
+    const crypto = createCrypto(nodeKey)
     const signer = (this.#signer = signerOf(parts))
     const roster = (this.roster = rosterFile.roster)
     this.#parts = { ...parts, wallMs }
     this.#checker = checker
-    this.#nonces = new NonceCache(wallMs())
     this.#authority = authority
     this.rosterFile = rosterFile
     this.contact = { peer: credentials.authorityPeer, addresses: credentials.authorityAddresses }
@@ -165,6 +164,7 @@ export class Vo {
       join: (peer, request) => (isLoginRequest(request) ? logins : this.joins).answer(peer, request),
     }
     this.members = new MemberDirectory(roster, () => this.knownMembers())
+    const requests = new RequestVerifier({ roster, checker, crypto, wallMs })
     this.trust = {
       members: this.members,
       vo: this.fingerprint,
@@ -173,7 +173,7 @@ export class Vo {
         return user && (!session || sessionState(session, wallMs()) === 'active') ? memberIdOf(user) : undefined
       },
       requireSession: (member, key, stored) => requireSession(roster.view, { member, key, wallMs: wallMs() }, stored),
-      check: (signed, action, { fresh, job }) => this.#checkStatement(signed, action, fresh, job),
+      check: (signed, action, { fresh, job }) => requests.check(signed, action, fresh, job),
       removed: () => roster.view.removed,
       handovers: () => roster.view.handovers,
       isNodeRemoved: (node) => isNodeRemoved(roster.view, node),
@@ -238,7 +238,7 @@ export class Vo {
     const wallMs = this.#parts.wallMs()
     const handover = resource?.type === 'Volume' && continuingHandover(view, member, wallMs)
     if (handover && handover.volumes.has(resource.id) && wallMs < handover.untilMs) return
-    if (!this.#isDraining(member)) requireNotRemoved(view, member)
+    if (!isDraining(view, member, wallMs)) requireNotRemoved(view, member)
     if (!view.members.has(member) && !this.#mayBeUnlisted(member))
       throw new RoostError('NOT_MEMBER', `${member} is not a member of the grid`)
   }
@@ -358,39 +358,6 @@ export class Vo {
     if (!trustsAuthority || (member === this.trust.user && !this.member)) return false
     const isMigrating = !founding || this.#parts.wallMs() < (founding.unlistedUntilMs ?? 0)
     return isMigrating || this.#checker.members().some(({ id }) => id === member)
-  }
-
-  #isDraining(member: PeerId): boolean {
-    return this.#parts.wallMs() < (this.roster.view.removed.get(member) ?? 0)
-  }
-
-  #checkStatement(value: SignedStatement, action: string, isFresh: boolean, job?: string): Member {
-    const signed = parseSignedStatement(value)
-    const { statement, signer, login, certificate, signature } = signed
-    const key = login ?? signer
-    const wallMs = this.#parts.wallMs()
-    const { view } = this.roster
-    const certified = this.#checker.check(certificate, { role: 'member', id: key, wallMs })
-    requireSession(view, { member: signer, key, wallMs }, isFresh ? undefined : statement)
-    const { id, name } = view.members.get(signer) ?? certified
-    const isInherited = job !== undefined && continuingHandover(view, signer, wallMs)?.jobs.has(job)
-    // A draining or inherited job still shows the submission that its owner signed, for example to stage its output.
-    if (isFresh || action !== 'job.submit' || !(isInherited || this.#isDraining(signer))) {
-      requireStanding(view, 'member', key === signer ? certified : { id: signer, isSelfSigned: true })
-      requireNotRemoved(view, signer)
-    }
-    if (!this.#verified.has(value)) {
-      if (!this.#crypto.verify(key, STATEMENT_CONTEXT, statementToSign(this.fingerprint, statement), signature))
-        throw new RoostError('SIGNATURE_INVALID', `the request was not signed by ${name} for this grid`)
-      this.#verified.add(value)
-    }
-    if (statement.action !== action)
-      throw new RoostError(
-        'DENIED',
-        `the request was signed for ${JSON.stringify(statement.action)}, not for ${JSON.stringify(action)}`,
-      )
-    if (isFresh) this.#nonces.take(signer, statement, wallMs)
-    return key === signer ? { id, name } : { id, name, login: key }
   }
 }
 

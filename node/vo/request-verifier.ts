@@ -1,0 +1,62 @@
+import {
+  NonceCache,
+  RoostError,
+  STATEMENT_CONTEXT,
+  parseSignedStatement,
+  statementToSign,
+} from '../../overlay/index.ts'
+import type { Crypto, Roster } from '../../overlay/index.ts'
+import type { Member, SignedStatement } from '../../overlay/contract/index.ts'
+import type { CertificateChecker } from './check.ts'
+import { isDraining, requireNotRemoved, requireSession, requireStanding, continuingHandover } from './standing.ts'
+
+export interface RequestVerifierDependencies {
+  readonly roster: Roster
+  readonly checker: CertificateChecker
+  readonly crypto: Crypto
+  readonly wallMs: () => number
+}
+
+/** Checks members' signed requests: the certificate, session, standing, signature and action. */
+export class RequestVerifier {
+  readonly #parts: RequestVerifierDependencies
+  readonly #nonces: NonceCache
+  /** Signed requests that have been verified. They are immutable and may be checked more than once. */
+  readonly #verified = new WeakSet<SignedStatement>()
+
+  constructor(parts: RequestVerifierDependencies) {
+    this.#parts = parts
+    this.#nonces = new NonceCache(parts.wallMs())
+  }
+
+  /** Returns the signer, or throws. With `isFresh`, the request must be recent and is accepted only once. */
+  check(value: SignedStatement, action: string, isFresh: boolean, job?: string): Member {
+    const signed = parseSignedStatement(value)
+    const { statement, signer, login, certificate, signature } = signed
+    const key = login ?? signer
+    const { roster, checker, crypto } = this.#parts
+    const wallMs = this.#parts.wallMs()
+    const { view } = roster
+    const certified = checker.check(certificate, { role: 'member', id: key, wallMs })
+    requireSession(view, { member: signer, key, wallMs }, isFresh ? undefined : statement)
+    const { id, name } = view.members.get(signer) ?? certified
+    const isInherited = job !== undefined && continuingHandover(view, signer, wallMs)?.jobs.has(job)
+    // A draining or inherited job still shows the submission that its owner signed, for example to stage its output.
+    if (isFresh || action !== 'job.submit' || !(isInherited || isDraining(view, signer, wallMs))) {
+      requireStanding(view, 'member', key === signer ? certified : { id: signer, isSelfSigned: true })
+      requireNotRemoved(view, signer)
+    }
+    if (!this.#verified.has(value)) {
+      if (!crypto.verify(key, STATEMENT_CONTEXT, statementToSign(checker.authority.fingerprint, statement), signature))
+        throw new RoostError('SIGNATURE_INVALID', `the request was not signed by ${name} for this grid`)
+      this.#verified.add(value)
+    }
+    if (statement.action !== action)
+      throw new RoostError(
+        'DENIED',
+        `the request was signed for ${JSON.stringify(statement.action)}, not for ${JSON.stringify(action)}`,
+      )
+    if (isFresh) this.#nonces.take(signer, statement, wallMs)
+    return key === signer ? { id, name } : { id, name, login: key }
+  }
+}
