@@ -1,14 +1,12 @@
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { Logger } from 'pino'
 import type { Discovery } from '../../overlay/index.ts'
 import { DaemonAudit } from '../audit/index.ts'
 import { markGridState, openDataDirectory, standardDirectories, switchGridState } from '../data/index.ts'
-import type { BuiltInPlugins, PluginHost } from '../host/index.ts'
+import type { BuiltInPlugins } from '../host/index.ts'
 import { createRuntime, loadOrCreateKey } from '../keys/index.ts'
 import { MachineLending } from '../lending/index.ts'
 import { measureDynamic } from '../measure/index.ts'
 import { Sensors } from '../sensors/index.ts'
-import type { Network } from '../net/index.ts'
 import { GridPolicy, startPolicies } from '../policy/index.ts'
 import { startQuotas } from '../quota/index.ts'
 import { DaemonGroups, GroupDatabase } from '../replica/index.ts'
@@ -31,11 +29,7 @@ import { startIdleGc } from './idle-gc.ts'
 import { startPeriodicTasks } from './periodic-tasks.ts'
 import { openApiListeners, type ApiListeners } from './api-listeners.ts'
 import { clientSurface, readClientMode, saveClientMode } from '../gateway/index.ts'
-
-/** How long leave messages have to reach peers before connections close. */
-const GOODBYE_MS = 300
-/** How long in-flight requests may continue during shutdown. Nearly all requests take less than 1 s. */
-const DRAIN_MS_MAX = 8_000
+import { drain, runCleanups, type DrainedParts } from './shutdown.ts'
 
 /** The owner of replica groups' publications. It is not a valid plugin name, so it cannot collide with one. */
 const GROUPS_OWNER = 'roost:groups'
@@ -260,15 +254,9 @@ async function start(
   })
 }
 
-interface RunningParts {
+interface RunningParts extends DrainedParts {
   options: DaemonOptions
-  discovery: Discovery
-  network: Network
   vo: Vo
-  plugins: PluginHost
-  groups: DaemonGroups
-  intake: Intake
-  log: Logger
   ends: (() => void | Promise<void>)[]
   api: string
 }
@@ -297,37 +285,5 @@ function runningDaemon(parts: RunningParts): Daemon {
       })()
       return stopping
     },
-  }
-}
-
-/**
- * Rejects new work, announces the departure, transfers leadership and waits for in-flight requests. The listeners close
- * only afterwards, so accepted requests get their responses.
- */
-async function drain({
-  discovery,
-  network,
-  plugins,
-  groups,
-  intake,
-  log,
-}: Pick<RunningParts, 'discovery' | 'network' | 'plugins' | 'groups' | 'intake' | 'log'>): Promise<void> {
-  intake.close()
-  plugins.drain()
-  discovery.leave()
-  const goodbye = network.connected().length > 0 ? sleep(GOODBYE_MS) : undefined
-  await Promise.all([goodbye, groups.resign(), intake.idle(DRAIN_MS_MAX)])
-  const { inFlightCount } = intake
-  if (inFlightCount > 0) log.warn({ underWayCount: inFlightCount }, 'drain timed out; aborting in-flight requests')
-}
-
-/** Runs cleanups in reverse order. A failure is logged and does not stop the rest. */
-async function runCleanups(cleanups: (() => void | Promise<void>)[], log: Logger): Promise<void> {
-  for (const end of cleanups.splice(0).reverse()) {
-    try {
-      await end()
-    } catch (error) {
-      log.error({ error }, 'failed to stop a daemon component')
-    }
   }
 }
