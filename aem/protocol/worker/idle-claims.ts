@@ -109,6 +109,12 @@ export class IdleClaims {
     this.#claim(unitId, sponsor).heldUntilMs = untilMs
   }
 
+  /** Returns whether a unit has an unconfirmed hold from another sponsor than that of `node`. */
+  isHeldByOther(unitId: string, node: PeerId): boolean {
+    const { sponsor, heldUntilMs = -Infinity } = this.#open.get(unitId) ?? {}
+    return this.#clock.nowMs < heldUntilMs && sponsor !== this.sponsorOf(node)
+  }
+
   confirmed(unitId: string): void {
     const claim = this.#open.get(unitId)
     if (claim) claim.heldUntilMs = undefined

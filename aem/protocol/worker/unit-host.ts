@@ -114,6 +114,7 @@ export class UnitHost {
   }
 
   hold(from: PeerId, asked: RequestOf<'hold'>): JobReply {
+    if (this.resources.claims.isHeldByOther(asked.unitId, from)) return refused('another node holds the unit')
     const reason = this.#isOver(asked.unitId) ? 'the unit has ended' : this.resources.claims.holdBlocker(from)
     return reason === undefined ? this.#hold(from, asked) : refused(reason)
   }
@@ -126,7 +127,8 @@ export class UnitHost {
 
   async confirm(from: PeerId, { room, ...assignment }: RequestOf<'confirm'>): Promise<JobReply> {
     const unitId = unitIdOf(assignment.jobId, assignment.attempt, assignment.index)
-    if (!room) return this.#confirm(from, unitId, assignment)
+    // A new controller may confirm its predecessor's hold, but a failed confirmation must not change or release it.
+    if (!room || this.resources.claims.isHeldByOther(unitId, from)) return this.#confirm(from, unitId, assignment)
     if (this.#isOver(unitId)) return { type: 'given-up', reason: 'the unit has ended' }
     const held = this.#hold(from, { type: 'hold', unitId, ...room })
     if (held.type !== 'held') return held
@@ -185,7 +187,7 @@ export class UnitHost {
     while (this.#confirming.has(unitId)) await this.#confirming.get(unitId)!.catch(() => undefined)
     const unit = this.#units.get(unitId)
     if (!unit) {
-      this.resources.release(unitId)
+      if (!this.resources.claims.isHeldByOther(unitId, from)) this.resources.release(unitId)
       return { type: 'noted' }
     }
     this.#require(unit, from)

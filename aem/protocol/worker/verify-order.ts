@@ -22,6 +22,9 @@ export function verifyOrder(
     throw new RoostError('DENIED', `this job was signed for submission at node ${submission.controller}`)
   if (absent === undefined && submission.description.nodes !== peers.length)
     throw new RoostError('DENIED', `the signed job requests ${submission.description.nodes} units, not ${peers.length}`)
+  // A checkpoint replaces the signed input files.
+  if (assignment.saved && !submission.description.checkpoint)
+    throw new RoostError('DENIED', 'the signed job does not use checkpoints')
   const { leaseMs, modified, ...unleased } = assignment
   const isLeased = leaseMs !== undefined && ports.launcher.holdsLeases
   const order = orderOf(submission, owner, isLeased ? assignment : unleased)

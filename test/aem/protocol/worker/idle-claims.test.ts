@@ -188,3 +188,23 @@ test('a false priority preempts only a few times', async () => {
   await scene.grid.sim.run(HOUR_MS)
   expect(scene.grid.machines.get(scene.worker)!.started).toHaveLength(4)
 })
+
+test.each(['stop', 'hold', 'confirm'] as const)("another member's %s does not release a hold", async (type) => {
+  const scene = await start()
+  const service = scene.grid.services.get(scene.worker)!
+  const room = { ...WHOLE_NODE, claim: FALSE_CLAIM, holdMs: 1 }
+  const confirm = { ...scene.confirm(), jobId: scene.id(0), room } as JobRequest
+  expect(await scene.send(scene.hold(0))).toEqual({ type: 'held' })
+  const request = { stop: scene.stop(0), hold: scene.hold(0, room), confirm }[type]
+  await Promise.allSettled([service.answer(scene.worker, request)])
+  await scene.grid.sim.run(100)
+  expect(await scene.send(scene.hold(1))).toMatchObject({ type: 'refused' })
+  await scene.send(scene.stop(0))
+  expect(await scene.send(scene.hold(1))).toEqual({ type: 'held' })
+})
+
+test('a controller cannot give a checkpoint to a job that was signed without them', async () => {
+  const scene = await start()
+  const saved = { checkpoint: 1, keepers: [scene.worker] }
+  await expect(scene.send({ ...scene.confirm(), saved } as JobRequest)).rejects.toThrow('does not use checkpoints')
+})
