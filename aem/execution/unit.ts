@@ -48,7 +48,7 @@ export interface Unit {
 /** Creates the error for a unit that never ran here or whose directory is gone. */
 export function unitNotFound(unitId: UnitId): RoostError {
   return new RoostError('UNIT_NOT_FOUND', `unit ${unitId} has no files on this node`, {
-    hint: 'its sandbox may have been removed; use `roost show JOB` to see where it ran',
+    hint: 'its sandbox may have expired, or been removed to meet the disk limit of the node; use `roost show JOB` to see where it ran',
   })
 }
 

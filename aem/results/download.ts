@@ -106,7 +106,7 @@ class Downloader implements Download {
     if (entry.isOmitted)
       throw new RoostError(
         'RESULTS_UNAVAILABLE',
-        `its node is unavailable, and the file (${entry.bytes} bytes) was too large for the backup`,
+        `its node is unavailable or has deleted it, and the file (${entry.bytes} bytes) was too large for the backup`,
       )
     const target = this.#targetOf(listed, name, entry.sha256 ?? unit.unitId)
     if (!target) return

@@ -186,6 +186,10 @@ export class MachineLending implements Lending {
       .map(([name]) => `--${name} is more than this machine has to lend`)
     if (this.disk.isStoreOver && this.store?.usedBytes)
       warnings.push('the file store is over its limit; it keeps its data until other nodes have taken it')
+    if (this.jobs?.lostResultsCount)
+      warnings.push(
+        `--disk deleted results that may have no backup (units: ${this.jobs.lostResultsCount}); the daemon's log lists them`,
+      )
     if (!this.pause && this.refusal !== undefined) warnings.push(`this machine accepts no jobs: ${this.refusal}`)
     return [...warnings, ...(this.#watch?.condition.warnings ?? [])]
   }

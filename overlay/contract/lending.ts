@@ -26,6 +26,8 @@ export interface LentResource {
 
 /** The plugin that runs jobs on the machine. */
 export interface LendingJobs {
+  /** How many units without a known complete backup the disk limit has deleted since the daemon started. */
+  readonly lostResultsCount?: number
   /** Applies the current limits and pause. Resolves once jobs are suspended or resumed. */
   apply(): Promise<void>
   resources(): Readonly<Record<'cores' | 'memory' | 'gpus', LentResource>>

@@ -9,6 +9,8 @@ const SOFTWARE_CACHES = ['images', 'images-blobs', 'environments']
 export interface DiskLimitDependencies {
   /** The job plugin's data directory. */
   readonly dataDir: string
+  /** Returns whether all of a finished unit's logs and results are known to be on another node. */
+  isBackedUp(unitId: UnitId): boolean
   clearCaches(): Promise<void>
   /** Deletes a finished unit's files. Returns false if they may not be deleted yet. */
   discard(unitId: UnitId): Promise<boolean>
@@ -33,20 +35,31 @@ export async function measureDisk(dependencies: DiskLimitDependencies, limitByte
 }
 
 /**
- * Deletes finished units until the files fit, and returns their new size. The largest go first, so that the fewest jobs
- * lose their results. Space that is about to be freed anyway counts as free.
+ * Deletes finished units until the files fit, and returns their new size. Units with a complete backup go first, and
+ * then the largest, so that the fewest jobs lose their results. Space that is about to be freed anyway counts as
+ * free. `onLoss` receives the deleted units that have no known backup.
  */
 export async function discardFinished(
-  { discard }: Pick<DiskLimitDependencies, 'discard'>,
+  {
+    discard,
+    isBackedUp,
+    onLoss,
+  }: Pick<DiskLimitDependencies, 'discard' | 'isBackedUp'> & { readonly onLoss: (unitId: UnitId) => void },
   { totalBytes, units, unitsBytesMax, softwareBytes }: DiskUse,
   { limitBytes, staying }: { readonly limitBytes: number; readonly staying: ReadonlySet<UnitId> },
 ): Promise<number> {
   let [bytes, pendingBytes] = [totalBytes, unitsBytesMax < 0 ? softwareBytes : 0]
-  for (const [unitId, unitBytes] of [...units].sort(([, one], [, other]) => other - one)) {
+  const inOrder = [...units].sort(
+    ([one, oneBytes], [other, otherBytes]) =>
+      Number(isBackedUp(other)) - Number(isBackedUp(one)) || otherBytes - oneBytes,
+  )
+  for (const [unitId, unitBytes] of inOrder) {
     if (bytes - pendingBytes < limitBytes) break
     if (staying.has(unitId)) continue
-    if (await discard(unitId)) bytes -= unitBytes
-    else pendingBytes += unitBytes
+    if (await discard(unitId)) {
+      bytes -= unitBytes
+      if (!isBackedUp(unitId)) onLoss(unitId)
+    } else pendingBytes += unitBytes
   }
   return bytes
 }

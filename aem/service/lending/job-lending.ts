@@ -64,6 +64,7 @@ export class JobLending implements LendingJobs, LendingPort, Capacity {
   #timer: NodeJS.Timeout | undefined
   readonly marks = pauseMarks((unitId) => this.#directoryOf(unitId))
   diskBytes = 0
+  lostResultsCount = 0
 
   constructor(dependencies: JobLendingDependencies) {
     this.#dependencies = dependencies
@@ -215,7 +216,11 @@ export class JobLending implements LendingJobs, LendingPort, Capacity {
     if (limits !== lending.limits || lending.jobs !== this) return
     await this.#shed('disk', use.unitsBytesMax, ({ order }) => use.units.get(order.unitId))
     const staying = new Set(this.#staying().map(({ order }) => order.unitId))
-    this.diskBytes = await discardFinished(this.#dependencies, use, { limitBytes, staying })
+    const onLoss = (unit: UnitId): void => {
+      this.lostResultsCount++
+      this.#dependencies.log.warn({ unit }, 'the disk limit deleted results that may have no complete backup')
+    }
+    this.diskBytes = await discardFinished({ ...this.#dependencies, onLoss }, use, { limitBytes, staying })
   }
 
   /** Moves or kills units until the others fit within a limit. */

@@ -46,6 +46,8 @@ export interface PackedBackup {
   readonly bytes: number
   /** Whether the unit wrote neither output nor files. */
   readonly isEmpty: boolean
+  /** Whether all files and both logs fit. */
+  readonly isComplete: boolean
   chunks(): AsyncIterable<Uint8Array>
 }
 
@@ -58,9 +60,13 @@ export async function packBackup(order: UnitOrder, directory: UnitDirectory, byt
   const entries = await fitFiles(results, bytesMax - shareOf('stdout') - shareOf('stderr'))
   const files = storedFiles(entries)
   let left = files.reduce((rest, { bytes }) => rest - bytes, bytesMax - shareOf('stdout') - shareOf('stderr'))
+  let isComplete = !entries.some(
+    (entry) => (entry.type === 'file' && entry.isOmitted) || (entry.type === 'skipped' && entry.isError),
+  )
   for (const stream of OUTPUT_STREAMS) {
     const log = logs[stream]
     left += shareOf(stream)
+    isComplete &&= log.to - log.from <= left
     log.from = Math.max(log.from, log.to - left)
     left -= log.to - log.from
   }
@@ -77,6 +83,7 @@ export async function packBackup(order: UnitOrder, directory: UnitDirectory, byt
   return {
     bytes: head.length + bytesMax - left,
     isEmpty: entries.length === 0 && left === bytesMax,
+    isComplete,
     async *chunks() {
       yield head
       for (const stream of OUTPUT_STREAMS.filter((name) => logs[name].to > 0)) {
@@ -179,7 +186,7 @@ export class BackupFile implements UnitResults {
   log(stream: OutputStream, offset: number): AsyncIterable<Uint8Array> {
     const { from, to } = this.#index[stream]
     if (offset >= from) return readExactly(this.#path, this.#logOffsets[stream] + offset - from, to - offset)
-    const message = `the unit's node is unavailable, and ${stream} was too large for the backup`
+    const message = `the unit's node is unavailable or has deleted its files, and ${stream} was too large for the backup`
     throw new RoostError('RESULTS_UNAVAILABLE', `${message}: its first ${from} bytes are missing`, { data: { from } })
   }
 }

@@ -1,7 +1,7 @@
 import { encode } from 'cborg'
 import type { Host } from '../../../overlay/contract/index.ts'
 import { RoostError, Semaphore, type PeerId } from '../../../overlay/index.ts'
-import { submittedIdOf, type JobId, type UnitOrder } from '../../protocol/index.ts'
+import { submittedIdOf, type JobId, type UnitId, type UnitOrder } from '../../protocol/index.ts'
 import type { ControllerClient } from '../peers/index.ts'
 import type { PackedBackup } from './backup-file.ts'
 import { BATCH_BYTES_MAX, BATCH_PARTS_MAX, type BackupBatch } from './backup-store.ts'
@@ -23,6 +23,8 @@ const RETRY_MS = 30_000
 const TRIES_COUNT_MAX = 20
 /** The most backups that wait to be sent. Further units get none. */
 const PENDING_COUNT_MAX = 10_000
+/** How many complete backups are remembered. Older units count as having none. */
+const STORED_COUNT_MAX = 20_000
 const UPLOADS_COUNT_MAX = 4
 const REPLICAS_TRIED_MAX = 3
 
@@ -49,6 +51,7 @@ interface Pending {
 export class BackupSender {
   readonly #dependencies: BackupSenderDependencies
   readonly #pending = new Set<Pending>()
+  readonly #stored = new Set<UnitId>()
   readonly #uploads = new Semaphore(UPLOADS_COUNT_MAX)
   readonly #stopped = new AbortController()
   #timer: NodeJS.Timeout | undefined
@@ -78,6 +81,11 @@ export class BackupSender {
     const ofJob = (): Pending[] => [...this.#pending].filter(({ order }) => order.jobId.startsWith(jobId))
     await waitAtMost(this.#start(ofJob()), limitMs)
     return ofJob().filter(({ backup }) => !backup.isEmpty).length
+  }
+
+  /** Returns whether another node has accepted all of a unit's logs and results since this daemon started. */
+  isBackedUp(unitId: UnitId): boolean {
+    return this.#stored.has(unitId)
   }
 
   async stop(): Promise<void> {
@@ -135,12 +143,21 @@ export class BackupSender {
     let failure: unknown = new RoostError('PEER_UNREACHABLE', 'no other node is up')
     for (const replica of replicas.slice(0, REPLICAS_TRIED_MAX))
       try {
-        return await this.#upload(replica, group)
+        await this.#upload(replica, group)
+        return this.#noteStored(group)
       } catch (thrown) {
         failure = thrown
       }
     // Nodes of the first release store no backups, so there is nothing to wait for.
     if (!(failure instanceof RoostError && failure.code === 'ROUTE_NOT_FOUND')) throw failure
+  }
+
+  #noteStored(group: readonly Pending[]): void {
+    for (const one of group) if (one.backup.isComplete && this.#pending.has(one)) this.#stored.add(one.order.unitId)
+    for (const oldest of this.#stored) {
+      if (this.#stored.size <= STORED_COUNT_MAX) break
+      this.#stored.delete(oldest)
+    }
   }
 
   async #upload(replica: PeerId, group: readonly Pending[]): Promise<void> {

@@ -4,7 +4,7 @@ import { decode } from 'cborg'
 import type { Caller, Host } from '../../../overlay/contract/index.ts'
 import { RoostError, type PeerId } from '../../../overlay/index.ts'
 import { discardBaseline, sealResults, type UnitDirectory } from '../../execution/index.ts'
-import { KEEP_MS, submittedIdOf, type JobId, type UnitOrder } from '../../protocol/index.ts'
+import { KEEP_MS, submittedIdOf, type JobId, type UnitId, type UnitOrder } from '../../protocol/index.ts'
 import type { ApiDependencies, ApiRequest } from '../api/index.ts'
 import { backupStatusSchema, boundedJson } from '../http/index.ts'
 import { packBackup } from './backup-file.ts'
@@ -74,6 +74,10 @@ export class ResultService {
     this.#sweeper = setInterval(() => {
       store.sweep().catch((error: unknown) => host.log.warn({ error }, 'failed to remove expired backups'))
     }, SWEEP_MS).unref()
+  }
+
+  isBackedUp(unitId: UnitId): boolean {
+    return this.#sender.isBackedUp(unitId)
   }
 
   /** Applies a lowered disk limit to the stored backups. */

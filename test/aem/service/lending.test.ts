@@ -43,6 +43,25 @@ test.each([
   const deleted: string[] = []
   const discard = async (unitId: string): Promise<boolean> => unitId !== 'recent' && deleted.push(unitId) > 0
   const use = { totalBytes: 100 + softwareBytes, units, softwareBytes, unitsBytesMax: limitBytes - softwareBytes }
-  await discardFinished({ discard }, use, { limitBytes, staying: new Set(['running']) })
+  await discardFinished({ discard, isBackedUp: () => false, onLoss() {} }, use, {
+    limitBytes,
+    staying: new Set(['running']),
+  })
   expect(deleted).toEqual(expected)
+})
+
+test.each([
+  ['spares the only copy of results if it can', 35, ['copied'], []],
+  ['reports deleting the only copy of results', 25, ['copied', 'sole'], ['sole']],
+])('the disk limit %s', async (_, limitBytes, expected, reported) => {
+  const [deleted, warnings]: [string[], string[]] = [[], []]
+  const dependencies = {
+    discard: async (unitId: string) => deleted.push(unitId) > 0,
+    isBackedUp: (unitId: string) => unitId === 'copied',
+    onLoss: (unitId: string) => void warnings.push(unitId),
+  }
+  const units = new Map(Object.entries({ sole: 30, copied: 10 }))
+  const use = { totalBytes: 40, units, softwareBytes: 0, unitsBytesMax: limitBytes }
+  await discardFinished(dependencies, use, { limitBytes, staying: new Set() })
+  expect([deleted, warnings]).toEqual([expected, reported])
 })
