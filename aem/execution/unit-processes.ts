@@ -1,3 +1,4 @@
+import { readdirSync } from 'node:fs'
 import { readProcesses, readProcessFile } from './metering/index.ts'
 import type { ProcessMark } from './system/index.ts'
 
@@ -10,8 +11,8 @@ export interface UnitTrace {
   /** The unit's first process, if it is known. */
   readonly group: ProcessMark | undefined
   readonly shim: ProcessMark | undefined
-  /** The value of `ROOST_SANDBOX`. */
-  readonly sandbox: string
+  /** The value of `ROOST_SANDBOX`, or undefined to ignore environments. */
+  readonly sandbox: string | undefined
 }
 
 interface FoundProcess {
@@ -30,7 +31,8 @@ export function findProcesses(trace: UnitTrace): FoundProcess[] {
   const leader = processes.find(({ pid, begun }) => pid === trace.group?.pid && begun === trace.group.begun)
   for (const { pid, groupId, sessionId } of processes) {
     const isOfGroup = leader !== undefined && [pid, groupId, sessionId].includes(leader.pid)
-    if (isOfGroup || hasInEnvironment(pid, `ROOST_SANDBOX=${trace.sandbox}`)) found.add(pid)
+    if (isOfGroup || (trace.sandbox !== undefined && hasInEnvironment(pid, `ROOST_SANDBOX=${trace.sandbox}`)))
+      found.add(pid)
   }
   // Repeat until stable: after ids wrap around, a child can precede its parent.
   for (let countBefore = -1; countBefore !== found.size;) {
@@ -38,8 +40,20 @@ export function findProcesses(trace: UnitTrace): FoundProcess[] {
     for (const { pid, parentId } of processes) if (found.has(parentId)) found.add(pid)
   }
   return processes
-    .filter(({ pid, state }) => found.has(pid) && state !== 'Z' && state !== 'X')
+    .filter(({ pid }) => found.has(pid))
+    .map(({ pid, state }) => ({ pid, state: state === 'Z' ? stateOfThreads(pid) : state }))
+    .filter(({ state }) => state !== 'Z' && state !== 'X')
     .map(({ pid, state }) => ({ pid, isStopped: state === 'T' || state === 't', isUninterruptible: state === 'D' }))
+}
+
+/** Returns the state of a process whose main thread has exited. It looks like a zombie while its other threads run. */
+function stateOfThreads(pid: number): string {
+  try {
+    const stats = readdirSync(`/proc/${pid}/task`).map((thread) => readProcessFile(pid, `task/${thread}/stat`))
+    return stats.map((stat) => stat?.[stat.lastIndexOf(')') + 2] ?? 'Z').find((state) => state !== 'Z') ?? 'Z'
+  } catch {
+    return 'Z'
+  }
 }
 
 /**

@@ -26,6 +26,7 @@ import type { HostCapabilities } from './host-capabilities.ts'
 import { startShellShim, type StartedShim, type ShimOptions } from './shim/index.ts'
 import type { CoresOf, HostOf } from './peers.ts'
 import { savableCommand } from './process-checkpointers.ts'
+import { helperPath } from './system/index.ts'
 import { supervise, type ModuleCatalog, type StepService } from './tasks/index.ts'
 import { requireNotCancelled, type Unit } from './unit.ts'
 import { UnitDirectory } from './unit-directory.ts'
@@ -218,7 +219,7 @@ export class UnitSetup {
       secrets: unit.secrets,
       environment: unit.environment,
     })
-    const outerPath = process.env['PATH'] ?? '/usr/bin:/bin'
+    const outerPath = helperPath()
     const { packed, unpack = [] } = isolator ? packEnvironment(env) : {}
     const isMemoryLimited = unit.cgroup !== undefined && capabilities.cgroups?.features.has('memory')
     const shim: ShimOptions = {

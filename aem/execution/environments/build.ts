@@ -22,6 +22,7 @@ import { packEnvironment } from '../isolation/index.ts'
 import { SCRIPTS } from '../scripts/index.ts'
 import { startShellShim, type StartedShim } from '../shim/index.ts'
 import { openFile } from '../staging/index.ts'
+import { helperPath } from '../system/index.ts'
 import type { UnitDirectory } from '../unit-directory.ts'
 import { requireNotCancelled, type Unit } from '../unit.ts'
 import { parseActivation } from './activation.ts'
@@ -100,7 +101,7 @@ async function startTool(directory: UnitDirectory, build: Build): Promise<Starte
   const { unit, envFrom, variables, capabilities } = build
   const { confinement, order } = unit
   const { work, tmp, view } = directory
-  const path = process.env['PATH'] ?? '/usr/bin:/bin'
+  const path = helperPath()
   const home = confinement ? '/tmp' : tmp
   const { packed, unpack } = packEnvironment({
     PATH: path,

@@ -4,6 +4,7 @@ import type { UnitOrder } from '../../protocol/index.ts'
 import type { Cgroup } from '../cgroup/index.ts'
 import type { Confinement } from '../confinement.ts'
 import { enterView, guardPrefix, hasCompleteView, packEnvironment } from '../isolation/index.ts'
+import { helperPath } from '../system/index.ts'
 import { findProcesses } from '../unit-processes.ts'
 import type { UnitDirectory } from '../unit-directory.ts'
 import { SCRIPTS } from '../scripts/index.ts'
@@ -64,8 +65,7 @@ export function wrapForUnit(
     ...enter,
     ...command,
   ]
-  const outerPath = process.env['PATH'] ?? '/usr/bin:/bin'
-  return { argv, env: { ...remote?.env, ...packed, PATH: outerPath, ROOST_SANDBOX: directory.work } }
+  return { argv, env: { ...remote?.env, ...packed, PATH: helperPath(), ROOST_SANDBOX: directory.work } }
 }
 
 /**
@@ -73,7 +73,8 @@ export function wrapForUnit(
  * isolation is complete.
  */
 function processWithin(directory: UnitDirectory): number {
-  const trace = { group: directory.group, shim: directory.shim, sandbox: directory.work }
+  // Only ancestry counts: another unit could put this sandbox in its environment, and receive the session's secrets.
+  const trace = { group: directory.group, shim: directory.shim, sandbox: undefined }
   const within = findProcesses(trace).find(({ pid }) => {
     try {
       // NSpid lists a process's ids from our namespace inwards (proc(5)).

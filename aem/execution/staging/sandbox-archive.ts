@@ -8,7 +8,7 @@ import { pipeline } from 'node:stream/promises'
 import { RoostError } from '../../../overlay/index.ts'
 import { diskError } from '../../disk/index.ts'
 import type { UnitUser } from '../isolation/index.ts'
-import { spawnClean } from '../system/index.ts'
+import { helperPath, spawnClean } from '../system/index.ts'
 
 /** The largest sandbox that can be checkpointed, equal to the download limit. */
 const SANDBOX_BYTES_MAX = 64 * 1024 ** 3
@@ -68,7 +68,7 @@ interface TarOptions {
 }
 
 function spawnTar(options: readonly string[], { sandbox, user, input, prefix = [] }: TarOptions): ChildProcess {
-  const env = { PATH: process.env['PATH'], LC_ALL: 'C' }
+  const env = { PATH: helperPath(), LC_ALL: 'C' }
   const [program = '', ...words] = [...prefix, 'tar', ...options]
   return spawnClean(program, words, { cwd: sandbox, ...user, env, stdio: [input, 'pipe', 'pipe'] })
 }

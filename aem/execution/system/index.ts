@@ -1,5 +1,5 @@
 export { isRunning, readMark, signalGroup, type ProcessMark } from './process.ts'
-export { findProgram, isExecutable, quoted } from './programs.ts'
+export { findProgram, helperPath, isExecutable, quoted } from './programs.ts'
 export { Remover } from './remover.ts'
 export { spawnClean } from './spawn-clean.ts'
 export { systemCall } from './system-calls.ts'

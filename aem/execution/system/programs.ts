@@ -11,6 +11,15 @@ export function findProgram(name: string, path = process.env['PATH'] ?? ''): str
     .find(isExecutable)
 }
 
+/**
+ * Returns the daemon's PATH for helpers that start in a sandbox but outside its isolation. An empty or relative entry
+ * would make them run the job's files.
+ */
+export function helperPath(): string {
+  const directories = (process.env['PATH'] ?? '').split(':')
+  return directories.filter((directory) => directory.startsWith('/')).join(':') || '/usr/bin:/bin'
+}
+
 /** Quotes `word` as one literal shell word. */
 export function quoted(word: string): string {
   return `'${word.replaceAll("'", `'\\''`)}'`
