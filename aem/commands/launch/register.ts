@@ -1,4 +1,4 @@
-import { Option, type Command } from 'commander'
+import type { Command } from 'commander'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { collect, examples, JOB } from '../arguments.ts'
 import { addJobOptions } from '../job-options.ts'
@@ -107,7 +107,7 @@ function registerRerun(program: Command, context: CommandContext): void {
     .argument('<job>', JOB)
     .option('--failed', 'repeat only the array elements that failed, were lost or were cancelled')
     .option('--same', 'use the job file, folder and inputs as they were first submitted')
-    .addOption(new Option('--confirm', 'show the job and ask first; used by `roost history repeat`').hideHelp())
+    .option('--confirm', 'show the job and ask before submitting it')
     .option('--no-deps', 'do not wait for the jobs that it depends on')
     .option('-d, --detach', "print the new job's id instead of waiting for it")
     .option('--label', 'prefix each output line with its unit, even if output is redirected')
