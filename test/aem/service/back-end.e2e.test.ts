@@ -1,5 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { openBackEnd } from '../../../aem/service/back-end.ts'
+import type { NodeIsolation } from '../../../aem/service/isolation/index.ts'
 import type { Host } from '../../../overlay/contract/index.ts'
 import { quiet, temporaryDirectory } from '../execution/fixture.ts'
 import { Grid } from './grid.ts'
@@ -16,7 +17,8 @@ test.each([
   onTestFinished(() => void (process.env['PATH'] = PATH))
   const host = { log: quiet, dataDir: temporaryDirectory(), config: { batch } } as unknown as Host
   const dependencies = { fetchInput: () => Promise.reject(new Error('none')), onExit: () => undefined }
-  await expect(openBackEnd(host, dependencies)).rejects.toMatchObject({
+  // The configuration is rejected before isolation is consulted.
+  await expect(openBackEnd(host, {} as NodeIsolation, dependencies)).rejects.toMatchObject({
     code: 'CONFIG_MALFORMED',
     message: expect.stringContaining(message),
   })
