@@ -55,7 +55,7 @@ export async function repeat(session: Session, [id = '']: readonly string[], fla
   output.progress(
     commandText(args) + (directory === undefined || directory === process.cwd() ? '' : `  (in ${directory})`),
   )
-  session.exit(await runRoost(session, needsConsent && isRerun ? [...args, '--confirm'] : args, directory))
+  session.exit(await runRoost(session, isRerun ? [...args, needsConsent ? '--confirm' : '--yes'] : args, directory))
 }
 
 function rowOf({

@@ -48,6 +48,14 @@ test('rerun --failed uses a corrected line, and reads secrets again', async () =
   expect(await project.sh('KEY=b roost rerun @last --failed')).toMatchObject({ status: 0, stdout: 'ok2 b\n' })
 })
 
+test('rerun asks before it signs a job that this machine has no record of', async () => {
+  const project = new Project(owner)
+  const { id } = JSON.parse((await project.sh('roost run --json -- echo again')).stdout)
+  const rerun = `XDG_STATE_HOME="$PWD/state" roost rerun ${id}`
+  expect((await project.sh(rerun)).stderr).toMatch(/comes from another machine: .*again[^]*--yes/)
+  expect(await project.sh(`${rerun} --yes`)).toMatchObject({ status: 0, stdout: 'again\n' })
+})
+
 test('a pipeline is repaired by rerunning its steps from the corrected file', async () => {
   const text = (run: string): string =>
     `name: a\nrun: ${run}\n---\nname: b\nrun: cat x\nafter: a\nstage: { from: { x: "job:a/x" } }`
