@@ -136,13 +136,13 @@ export class DaemonCore implements Core {
   async invite(signed: Uint8Array, caller?: Caller): Promise<Invite> {
     const { vo } = this.#parts
     const request = parseSignedStatement(decode(signed, { bytesMax: INVITE_BYTES_MAX }))
-    const { id: requester } = vo.trust.check(request, 'vo.invite', { fresh: true })
+    const { id: requester, login: session = requester } = vo.trust.check(request, 'vo.invite', { fresh: true })
     const terms = inviteBody(request.statement.body ?? {}, 'body')
     const labels = (terms.labels ?? []).map((label) => parseLabel(label))
     checkAttributes(Object.fromEntries(labels.map(({ name, value }) => [name, value])))
     this.#parts.policy.authorizeInvitation(requester, terms)
     const { view } = vo.roster
-    if (issuesFor(vo, caller)) return issueWithDeputies(this.#parts, { ...terms, requester })
+    if (issuesFor(vo, caller)) return issueWithDeputies(this.#parts, { ...terms, requester, session })
     if (!view.founding && ((terms.uses ?? 1) !== 1 || terms.role === 'node' || labels.length > 0))
       throw new RoostError('CONFLICT', 'this grid does not support --uses, --role and --label yet', {
         hint: 'upgrade roost on the machine that created the grid',

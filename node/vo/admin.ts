@@ -3,6 +3,7 @@ import {
   administer,
   currentIds,
   FOUNDER,
+  handoverOf,
   isSession,
   isMemberName,
   isVoName,
@@ -157,9 +158,8 @@ export class VoAdmin {
     await rosterFile.save()
   }
 
-  async handOver(handover: Omit<ActOf<'handover'>, 'type' | 'replaces'>): Promise<void> {
-    const setting = { type: 'handover', ...handover } as const
-    await this.#commit([{ ...setting, replaces: currentIds(this.#view, setting) }])
+  async handOver(handover: Omit<ActOf<'handover'>, 'type' | 'keep' | 'replaces'>): Promise<void> {
+    await this.#commit([handoverOf(this.#view, handover)])
   }
 
   async dissolve(): Promise<void> {

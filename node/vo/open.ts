@@ -132,7 +132,13 @@ export async function joinWithTicket(parts: VoDependencies, options: JoinOptions
   await requireNotJoined(files, parts, ticket)
   const name = checkedUserName(options.userName)
   const login = ticket.isLogin && parts.user && (await PendingLogin.open(parts.user.directory, ticket.fingerprint))
-  const applicant = { node: parts.nodeKey.id, nodeName: parts.nodeName, user: parts.user, userName: name }
+  const applicant = {
+    node: parts.nodeKey.id,
+    nodeKey: parts.nodeKey,
+    nodeName: parts.nodeName,
+    user: parts.user,
+    userName: name,
+  }
   const { contact, reply: answer } = login
     ? {
         contact: { peer: ticketPeer(ticket), addresses: ticket.addresses },

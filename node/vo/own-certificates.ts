@@ -1,6 +1,13 @@
-import { Mutex, POSSESSION_CONTEXT, possession, renewAtMs, rosterJoinReplyShape } from '../../overlay/index.ts'
+import {
+  Mutex,
+  POSSESSION_CONTEXT,
+  possession,
+  renewAtMs,
+  rosterJoinReplyShape,
+  signConsent,
+} from '../../overlay/index.ts'
 import type { JoinRequest, PeerId, Roster, RosterJoinReply, UserRequest } from '../../overlay/index.ts'
-import { loadMemberCertificate, storeMemberCertificate, type Key, type User } from '../keys/index.ts'
+import { createCrypto, loadMemberCertificate, storeMemberCertificate, type Key, type User } from '../keys/index.ts'
 import { selfSign } from './authority.ts'
 import type { CertificateChecker, Certified } from './check.ts'
 import type { CredentialFiles } from './credential-files.ts'
@@ -112,9 +119,13 @@ export class OwnCertificates {
       ...(nodeName && { nodeName }),
     }
     const certificate = user && loadMemberCertificate(user, fingerprint)
-    if (!user || !certificate || !this.member || user.member !== undefined) return request
+    const consentTo = (id: PeerId | undefined): string =>
+      signConsent({ fingerprint, nodeName, user: id }, createCrypto(nodeKey))
+    if (!user || !certificate || !this.member || user.member !== undefined)
+      return this.isUnlisted ? { ...request, consent: consentTo(undefined) } : request
     return {
       ...request,
+      ...(this.isUnlisted && { consent: consentTo(user.id) }),
       user: { ...provenUser(user, { fingerprint, node: nodeKey.id, name: this.member.name }), certificate },
     }
   }

@@ -104,7 +104,7 @@ export function requireSession(
   const name = view.members.get(member)?.name ?? member
   const hint = 'log in with `roost vo login`'
   if (!session) throw new RoostError('CREDENTIAL_INVALID', `this key is not logged in as ${name}`, { hint })
-  const endMs = Math.min(session.expiresAtMs, session.logout?.statement.atMs ?? Infinity)
+  const endMs = view.endMsOf(session)
   if (
     stored &&
     stored.atMs <= endMs + (LASTING_ACTIONS.get(stored.action) ?? -Infinity) &&

@@ -89,6 +89,8 @@ export interface TicketTerms {
   readonly labels?: readonly string[]
   /** The member who asked for the ticket. Default: this node's user. */
   readonly requester?: PeerId
+  /** The key with which the requester asked. Its logout cancels the ticket. */
+  readonly session?: PeerId
 }
 
 /** The most open tickets per node. Issuing more fails with `BUSY`. */
@@ -269,7 +271,15 @@ export class Vo {
       throw new RoostError('BUSY', `the limit of ${TICKET_COUNT_MAX} open tickets has been reached`, {
         hint: 'cancel some with `roost vo tickets cancel`; one ticket can admit many machines with --uses',
       })
-    const terms = { node, role, uses, expiresAtMs, labels, ...(requester !== this.#signer.id && { requester }) }
+    const terms = {
+      node,
+      role,
+      uses,
+      expiresAtMs,
+      labels,
+      ...(requester !== this.#signer.id && { requester }),
+      ...(of.session && of.session !== this.#signer.id && { session: of.session }),
+    }
     const keys = ticketKeysOf(secret, this.#signer.id, deputies, view)
     const statementId = this.roster.append({ type: 'ticket', ...keys, ...terms }, this.#signer, wallMs)
     await this.rosterFile.save()

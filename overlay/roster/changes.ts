@@ -18,6 +18,15 @@ export function roleChangeOf(view: RosterView, member: PeerId, role: 'member' | 
   return { type: 'role', member, role, ends, keep: validHeads(view, [member]), replaces }
 }
 
+/** Builds a handover that keeps what the member has validly signed so far. */
+export function handoverOf(
+  view: RosterView,
+  terms: Omit<ActOf<'handover'>, 'type' | 'keep' | 'replaces'>,
+): ActOf<'handover'> {
+  const setting = { type: 'handover', ...terms } as const
+  return { ...setting, keep: validHeads(view, [terms.member]), replaces: currentIds(view, setting) }
+}
+
 /** Returns the statements that a change to a setting replaces. */
 export function currentIds(view: RosterView, setting: SettingName): string[] {
   return view.setting(setting).map(({ id }) => id)

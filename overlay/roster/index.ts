@@ -1,7 +1,8 @@
 export type { Appointment } from './admins.ts'
 export { rosterAckWire } from './acknowledge.ts'
 export { TICKET_CLAIM_CONTEXT, ticketClaim, ticketEndorsement } from './deputies.ts'
-export { administer, currentIds, revocationOf, roleChangeOf } from './changes.ts'
+export { isProvenConsent, signConsent } from './consent.ts'
+export { administer, currentIds, handoverOf, revocationOf, roleChangeOf } from './changes.ts'
 export { ROSTER_ROUND_MS, RosterGossip, rosterWire } from './gossip.ts'
 export {
   CLAIM_CONTEXT,

@@ -2,6 +2,7 @@ import type { Crypto, PeerId } from '../env/index.ts'
 import { RoostError } from '../error/index.ts'
 import { fromBase64url, possession, POSSESSION_CONTEXT } from '../vo/index.ts'
 import { isProvenCredential, isProvenLogin } from './logins.ts'
+import { isProvenConsent } from './consent.ts'
 import { deputyLogsOf, hasTicketProofs } from './deputies.ts'
 import { headsOf, Logs } from './logs.ts'
 import {
@@ -208,7 +209,9 @@ export class Roster {
       const credential = this.#logs.get(act.under)?.act
       return credential?.type === 'credential' && isProvenLogin(act, credential, statement.signer, this.#options)
     }
-    if (act?.type !== 'admit' || !act.user) return true
+    if (act?.type !== 'admit') return true
+    if (act.consent !== undefined && !isProvenConsent(act, this.#options)) return false
+    if (!act.user) return true
     // Without the user's own signature, an inviter could rename a member or attribute machines to them.
     const ticket = act.ticket === undefined ? undefined : fromBase64url(act.ticket)
     const stated = possession({ fingerprint, node: act.node, name: act.user.name, ...(ticket && { ticket }) })

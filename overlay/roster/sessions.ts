@@ -8,6 +8,14 @@ import { LIST_COUNT_MAX, type ActOf, type RosterEntry } from './statement.ts'
  * and a junior's holds unless the senior ends that junior too. An admin's logout outranks all others.
  */
 
+/**
+ * Each logout of a senior costs every node a walk of the member's logs. This many are applied one at a time, and any
+ * others together, so that a member cannot stall the grid by signing thousands.
+ */
+const SINGLE_CHALLENGES_MAX = 32
+/** The walk after which remaining logouts of seniors are ignored. An admin's logout needs no further walk. */
+const WALKS_COUNT_MAX = 40
+
 interface Branch {
   /** The name of its log: a session's key, or a credential's statement id. */
   readonly id: string
@@ -82,24 +90,31 @@ interface Removals {
 
 /** Returns a member's sessions and credentials by id, most senior first. */
 export function resolveSessions(logs: Logs, member: PeerId, removals: Removals): Map<string, KeyHolder> {
-  const upheld: Logout[] = []
-  for (;;) {
-    const { holders, challenge } = walk(logs, member, removals, upheld)
-    if (!challenge) return holders
-    upheld.push(challenge)
+  const upheld = new Map<string, Logout>()
+  for (let count = 1; ; count++) {
+    const { holders, challenges } = walk(logs, member, removals, upheld)
+    if (challenges.length === 0 || count === WALKS_COUNT_MAX) return holders
+    for (const logout of count > SINGLE_CHALLENGES_MAX ? challenges.reverse() : challenges.slice(-1))
+      addCuts(upheld, logout)
   }
 }
 
-/** Reads the logs in order of seniority. `challenge` is the most junior logout of a senior that is not yet applied. */
+/** Records a logout under each of its targets that has none yet. */
+function addCuts(cuts: Map<string, Logout>, logout: Logout): void {
+  for (const id of logout.act.ends) if (!cuts.has(id)) cuts.set(id, logout)
+}
+
+/** Reads the logs in order of seniority. `challenges` are the logouts of seniors not yet applied, most junior last. */
 function walk(
   logs: Logs,
   member: PeerId,
   { byAdmins, adminKeys, keep }: Removals,
-  upheld: readonly Logout[],
-): { holders: Map<string, KeyHolder>; challenge: Logout | undefined } {
+  upheld: ReadonlyMap<string, Logout>,
+): { holders: Map<string, KeyHolder>; challenges: Logout[] } {
   const holders = new Map<string, KeyHolder>()
-  const bySeniors = [...byAdmins]
-  let challenge: Logout | undefined
+  const bySeniors = new Map<string, Logout>()
+  for (const logout of byAdmins) if (logout.act.member === member) addCuts(bySeniors, logout)
+  const challenges: Logout[] = []
   const stack: Branch[] = [
     { id: member, member, parent: undefined, sinceMs: undefined, expiresAtMs: Infinity, act: undefined },
   ]
@@ -107,25 +122,25 @@ function walk(
     const { id } = branch
     if (holders.has(id)) continue
     const endsIt = ({ act }: Logout): boolean => act.member === member && act.ends.includes(id)
-    const cut = adminKeys.includes(id) ? byAdmins.find(endsIt) : (bySeniors.find(endsIt) ?? upheld.find(endsIt))
+    const cut = adminKeys.includes(id) ? byAdmins.find(endsIt) : (bySeniors.get(id) ?? upheld.get(id))
     let entries = within(inLogOrder(logs.read(id, keep)), cut && logs.read(id, cut.act.keep))
     const own = entries.filter(isLogout).find(endsIt)
     entries = within(entries, own && logs.read(id, [own.id]))
     for (const logout of entries.filter(isLogout)) {
       if (logout.act.member !== member) continue
-      bySeniors.push(logout)
+      addCuts(bySeniors, logout)
       if (
         logout.act.ends.some(
           (senior) => holders.has(senior) && !adminKeys.includes(senior) && !holders.get(senior)?.logout,
         )
       )
-        challenge = logout
+        challenges.push(logout)
     }
     const holder = { ...branch, entries, byDeputies: [], logout: own ?? cut }
     holders.set(id, holder)
     for (const entry of entries.toReversed()) stack.push(...branchOf(entry, holder))
   }
-  return { holders, challenge }
+  return { holders, challenges }
 }
 
 function within(entries: RosterEntry[], kept: readonly RosterEntry[] | undefined): RosterEntry[] {

@@ -82,6 +82,8 @@ const actShape = shape.union({
     labels: ticketLabelsShape,
     /** The member who asked for the ticket, if that is not the signer. */
     requester: shape.optional(shape.peerId),
+    /** The requester's session, if that is not the signer. Its logout cancels the ticket. */
+    session: shape.optional(shape.peerId),
     /** The key that the secret derives, and its signature over `ticketEndorsement` in base64url. */
     key: shape.optional(shape.peerId),
     endorsement: shape.optional(shape.text(86)),
@@ -101,7 +103,9 @@ const actShape = shape.union({
     ticket: shape.optional(ticket),
     /** The signature of the ticket's key over `ticketClaim`, in base64url. Required from a deputy. */
     claim: shape.optional(shape.text(86)),
-    /** The user whom the claim names, if the ticket admits only the machine. */
+    /** The node's signature from `signConsent`. Absent for a guest, and for a daemon of the first release. */
+    consent: shape.optional(shape.text(86)),
+    /** The user whom the claim and the consent name, if the ticket admits only the machine. */
     claimant: shape.optional(shape.peerId),
     /** Whether the user only shares the node's daemon. The statement then says nothing about the node. */
     isGuest: shape.optional(shape.boolean),
@@ -163,6 +167,8 @@ const actShape = shape.union({
     jobs: shape.list(shape.text(32), LIST_COUNT_MAX),
     volumes: shape.list(shape.text(64), LIST_COUNT_MAX),
     untilMs: time,
+    /** The heads of the member's logs, as in `revoke`. */
+    keep: ids,
     replaces: ids,
   }),
   mode: shape.record({ isClient: shape.boolean }),

@@ -57,8 +57,8 @@ export function redeemTicket(
       `this ticket expired ${Math.ceil((wallMs - ticket.expiresAtMs) / 1000)} seconds ago by the inviter's clock`,
     )
   if (!isRetry) redeemer.authorize?.(ticket)
-  // Other nodes verify a deputy's admission against the claim, which names the user even if the ticket admits none.
-  const owner = user ? { user } : signer.appointment && applicant ? { claimant: applicant.id } : {}
+  // Other nodes verify the claim and the consent, which name the user even if the ticket admits none.
+  const owner = user ? { user } : applicant ? { claimant: applicant.id } : {}
   if (!isRetry) roster.append({ type: 'admit', ...admission, ...owner }, signer, wallMs)
   return ticket
 }

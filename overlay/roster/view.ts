@@ -1,6 +1,7 @@
 import type { PeerId } from '../env/index.ts'
 import { resolveAdmins, type Appointment } from './admins.ts'
 import { isLogout, isSession, resolveSessions, type KeyHolder, type Logout } from './sessions.ts'
+import { bindingAdmissions, type NodeAdmission } from './consent.ts'
 import { deputyLogsOf } from './deputies.ts'
 import { inLogOrder, type Logs } from './logs.ts'
 import { logOf, type Act, type ActOf, type RosterEntry } from './statement.ts'
@@ -63,6 +64,8 @@ export class RosterView {
   readonly isDissolved: boolean = false
   readonly #authority: PeerId
   readonly #keyHolders = new Map<PeerId, ReadonlyMap<string, KeyHolder>>()
+  readonly #admissions = new Map<PeerId, NodeAdmission[]>()
+  readonly #loggedOutAtMs = new Map<KeyHolder, number>()
   readonly #memberOfLogin = new Map<PeerId, PeerId>()
   readonly #tickets = new Map<string, RosterTicket>()
   readonly #settings = new Map<string, readonly Setting[]>()
@@ -87,16 +90,17 @@ export class RosterView {
     this.#addMember(founding.member, founding.name, [])
     this.#addNode(founding, founding.member, [])
     this.#applyAdminActs(entries)
+    this.handovers = resolveHandovers(
+      [...this.#settings.values()].flatMap(([act]) => (act?.type === 'handover' ? act : [])),
+    )
     const logouts = entries.filter(isLogout)
     this.#applyMember(logs, authority, logouts)
     // The iteration also visits the members that it adds.
     for (const member of this.members.keys()) if (member !== authority) this.#applyMember(logs, member, logouts)
+    this.#applyAdmissions()
     this.#applyLogouts()
     this.#applyRenames()
     this.#applyCancellations()
-    this.handovers = resolveHandovers(
-      [...this.#settings.values()].flatMap(([act]) => (act?.type === 'handover' ? act : [])),
-    )
     for (const member of this.handovers.keys()) this.removed.set(member, 0)
     this.#findRemoved(logs)
     applyNodeLogs(logs, this.nodes.values(), this.valid)
@@ -160,6 +164,11 @@ export class RosterView {
   sessionOf(member: PeerId, key: PeerId): KeyHolder | undefined {
     const holder = this.#keyHolders.get(member)?.get(key)
     return holder && isSession(holder) ? holder : undefined
+  }
+
+  /** Returns the Unix time at which a session ends. The earliest logout counts, because a thief can postdate one. */
+  endMsOf(session: KeyHolder): number {
+    return Math.min(session.expiresAtMs, this.#loggedOutAtMs.get(session) ?? session.logout?.statement.atMs ?? Infinity)
   }
 
   /** Returns every registration of a credential's key. */
@@ -257,10 +266,15 @@ export class RosterView {
 
   /** Cancels the tickets of ended sessions, and removes the machines that their owners report as stolen. */
   #applyLogouts(): void {
-    for (const ticket of this.#tickets.values()) if (this.hasEnded(ticket.issuer)) ticket.isCancelled = true
+    for (const ticket of this.#tickets.values()) {
+      const { issuer, requester = issuer, session = issuer } = ticket
+      if (this.hasEnded(issuer) || this.sessionOf(requester, session)?.logout) ticket.isCancelled = true
+    }
     for (const { id, act, statement } of [...this.valid].filter(isLogout)) {
       const isAdmin = statement.appointment !== undefined
       if (!isAdmin && !this.sessionOf(act.member, statement.signer)?.entries.some((entry) => entry.id === id)) continue
+      for (const session of act.ends.flatMap((key) => this.sessionOf(act.member, key) ?? []))
+        if (session.logout) this.#loggedOutAtMs.set(session, Math.min(this.endMsOf(session), statement.atMs))
       for (const node of act.nodes)
         if (this.isOwnMachine(act.member, node) && (isAdmin || this.#endsSessionAt(node, act)))
           this.loggedOutNodes.set(node, id)
@@ -289,7 +303,9 @@ export class RosterView {
   }
 
   #removalOf(key: PeerId): { readonly keep: readonly string[] } | undefined {
-    return this.revocations.get(key) ?? (this.roleOf(key) === 'node' ? this.#roleAct(key) : undefined)
+    const removal = this.revocations.get(key) ?? (this.roleOf(key) === 'node' ? this.#roleAct(key) : undefined)
+    if (removal || !this.handovers.has(key)) return removal
+    return this.setting({ type: 'handover', member: key }).find((act) => act.type === 'handover')
   }
 
   /** Applies the admissions that every removal of a log's keys has kept, up to the ticket's uses for each deputy. */
@@ -315,7 +331,7 @@ export class RosterView {
     const ticket = act.ticket === undefined ? undefined : this.ticket(signer, act.ticket)
     // A node whose reply was lost may have been admitted again by a deputy.
     const isRepeat =
-      this.nodes.has(act.node) &&
+      this.#admissions.has(act.node) &&
       ticket?.admitted.some(({ node, user }) => node === act.node && user?.id === act.user?.id)
     if (!isRepeat) ticket?.admitted.push(act)
     const inviters = signer === this.#authority ? [] : [ticket?.requester ?? member, member]
@@ -364,15 +380,20 @@ export class RosterView {
     this.members.set(id, member)
   }
 
-  #addNode(
-    { node: id, nodeName: name }: ActOf<'found' | 'admit' | 'login'>,
-    owner: PeerId | undefined,
-    inviters: readonly PeerId[],
-  ): void {
-    const node = this.nodes.get(id) ?? { id, name, owners: new Set(), invitedBy: new Set() }
-    node.owners.add(owner)
-    for (const inviter of inviters) node.invitedBy.add(inviter)
-    this.nodes.set(id, node)
+  #addNode(act: NodeAdmission['act'], owner: PeerId | undefined, inviters: readonly PeerId[]): void {
+    const admissions = this.#admissions.get(act.node) ?? []
+    admissions.push({ act, owner, inviters })
+    this.#admissions.set(act.node, admissions)
+  }
+
+  #applyAdmissions(): void {
+    for (const [id, admissions] of this.#admissions)
+      for (const { act, owner, inviters } of bindingAdmissions(admissions)) {
+        const node = this.nodes.get(id) ?? { id, name: act.nodeName, owners: new Set(), invitedBy: new Set() }
+        node.owners.add(owner)
+        for (const inviter of inviters) node.invitedBy.add(inviter)
+        this.nodes.set(id, node)
+      }
   }
 }
 

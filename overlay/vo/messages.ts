@@ -59,6 +59,9 @@ const presented = shape.record({
 /** Whether the sender keeps a roster, and so can do without certificates from the authority. */
 const hasRoster = shape.optional(shape.boolean)
 
+/** The node's signature from `signConsent`. Absent for a guest, and in the first release. */
+const consent = shape.optional(shape.text(86))
+
 const userRequest = shape.record({
   id: shape.peerId,
   name: shape.text(NAME_CHARS_MAX),
@@ -72,6 +75,7 @@ const joinRequest = shape.union({
     fingerprint,
     hasRoster,
     nodeName: nodeNameShape,
+    consent,
     secret: exactBytes(TICKET_SECRET_BYTES),
     user: shape.optional(userRequest),
   }),
@@ -82,6 +86,7 @@ const joinRequest = shape.union({
     fingerprint,
     hasRoster,
     nodeName: nodeNameShape,
+    consent,
     ticket: exactBytes(32),
     claim: exactBytes(64),
     user: shape.optional(userRequest),
@@ -90,6 +95,7 @@ const joinRequest = shape.union({
     fingerprint,
     hasRoster,
     nodeName: nodeNameShape,
+    consent,
     certificate,
     user: shape.optional(userRequest),
   }),

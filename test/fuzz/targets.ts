@@ -12,6 +12,7 @@ import {
   rosterAckWire,
   rosterWire,
   liveWire,
+  loginClaimShape,
   membershipWire,
   parseTicket,
   questionWire,
@@ -48,6 +49,7 @@ import { readAuthority } from '../../node/vo/check.ts'
 import { drawPeerId } from '../../sim/engine/peer-ids.ts'
 import { SimulatedCrypto } from '../../sim/engine/crypto.ts'
 import { goldenProtocols } from '../golden/examples.ts'
+import { loginOf } from '../overlay/roster/signers.ts'
 
 /** A parser of untrusted bytes. */
 
@@ -98,7 +100,7 @@ export const WIRES: readonly (Wire<any> | CallWire<any, any>)[] = [
 export const PROTOCOLS_WITHOUT_WIRE: Readonly<Record<string, string>> = {
   '/roost/grid/1': 'frames, envelope, error',
   '/roost/admission/1': 'admission-1',
-  '/roost/join/1': 'join-1-request, join-1-reply',
+  '/roost/join/1': 'join-1-request, join-1-reply, login-claim',
   '/roost/roster-pull/1': 'the pull and page of roster-1, with the certificates of admission-1',
   '/roost/tunnel/1': 'tunnel-1; the rest of the stream is opaque',
   '/roost/http/1': 'parsed by node:http; test/node/daemon/wire.e2e.test.ts sends it malformed input',
@@ -124,6 +126,10 @@ export const TARGETS: readonly Target[] = [
   ofGolden('tunnel-1', TUNNEL_HEAD_BYTES_MAX),
   ofGolden('join-1-request', JOIN_BYTES_MAX),
   ofGolden('join-1-reply', JOIN_BYTES_MAX),
+  {
+    ...ofParse('login-claim', JOIN_BYTES_MAX, (value) => loginClaimShape(value, 'claim')),
+    seeds: [encode(loginOf(peer, ''))],
+  },
   ofGolden('statement-1', BODY_BYTES_MAX),
   ofGolden('job-events-1', BODY_BYTES_MAX),
   ofGolden('replica-entries-1', BODY_BYTES_MAX),

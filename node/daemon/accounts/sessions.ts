@@ -10,7 +10,7 @@ import {
   ticketState,
   TICKET_MS_MAX,
 } from '../../../overlay/index.ts'
-import type { ActOf, Discovery, KeyHolder, PeerId } from '../../../overlay/index.ts'
+import type { ActOf, Discovery, KeyHolder, PeerId, RosterTicket } from '../../../overlay/index.ts'
 import { memberIdOf, withSshKeys } from '../../keys/index.ts'
 import type { Network } from '../../net/index.ts'
 import type {
@@ -234,11 +234,12 @@ export class DaemonSessions implements SessionSurface {
   #theftWarnings(account: Account, ending: readonly KeyHolder[], removed: readonly PeerId[]): string[] {
     const { view } = this.#parts.vo.roster
     const issuers = ending.filter(isSession).map(({ id }) => id)
-    const invited = view.tickets.filter(({ issuer }) => issuers.includes(issuer)).flatMap(({ admitted }) => admitted)
+    const isTheirs = ({ issuer, session = issuer }: RosterTicket): boolean =>
+      issuers.includes(issuer) || issuers.includes(session)
+    const invited = view.tickets.filter(isTheirs).flatMap(({ admitted }) => admitted)
     const { wallMs } = this.#parts.network.runtime
     const open = view.tickets.filter(
-      (one) =>
-        one.requester === ending[0]?.member && !issuers.includes(one.issuer) && ticketState(one, wallMs) === 'open',
+      (one) => one.requester === ending[0]?.member && !isTheirs(one) && ticketState(one, wallMs) === 'open',
     )
     const machines = account.machinesOf(ending).filter((node) => !removed.includes(node))
     const cases: [string[], string][] = [

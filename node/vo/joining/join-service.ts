@@ -2,6 +2,7 @@ import {
   POSSESSION_CONTEXT,
   RoostError,
   isMemberName,
+  isProvenConsent,
   parseJoinRequest,
   possession,
   redeemTicket,
@@ -121,7 +122,7 @@ export class JoinService {
       signer,
       rosterFile: { roster },
     } = this.#parts
-    const { user, hasRoster, nodeName } = request
+    const { user, hasRoster } = request
     const hash = request.type === 'claim' ? request.ticket : sha256(request.secret)
     const claim =
       request.type === 'claim' ? { claim: toBase64url(request.claim), ...(request.isGuest && { isGuest: true }) } : {}
@@ -143,14 +144,15 @@ export class JoinService {
       })
     const { role, labels } = redeemTicket(
       roster,
-      { node: peer, ticket, ...claim, ...(nodeName && { nodeName }), ...ownerOf(user) },
+      { ...this.#admissionOf(peer, request, ticket), ticket, ...claim },
       { self, signer, authorize: this.authorizeTicket, crypto: this.#parts.crypto, wallMs: this.#parts.wallMs() },
     )
     return { member: role === 'member' ? user?.id : undefined, labels }
   }
 
   /** Checks the current certificates, and records holders that joined before the grid had a roster. */
-  #renew(peer: PeerId, { certificate, user, nodeName }: Extract<JoinRequest, { type: 'renew' }>): PeerId | undefined {
+  #renew(peer: PeerId, request: Extract<JoinRequest, { type: 'renew' }>): PeerId | undefined {
+    const { certificate, user } = request
     const {
       authority,
       signer,
@@ -168,11 +170,19 @@ export class JoinService {
     if (view.nodes.has(peer) && (user === undefined || view.members.has(user.id))) return user?.id
     if (!authority() && !view.mayInvite(signer.id)) throw new RoostError('DENIED', 'this node cannot admit others')
     roster.append(
-      { type: 'admit', node: peer, ...(nodeName && { nodeName }), ...ownerOf(user) },
+      { type: 'admit', ...this.#admissionOf(peer, request) },
       authority()?.signer ?? signer,
       this.#parts.wallMs(),
     )
     return user?.id
+  }
+
+  /** Builds the admission that a node asks for. An invalid consent counts as none, which harms only that node. */
+  #admissionOf(node: PeerId, { nodeName, user, consent }: JoinRequest, ticket?: string): Omit<ActOf<'admit'>, 'type'> {
+    const { checker, crypto } = this.#parts
+    const admission = { node, ...(ticket && { ticket }), ...(nodeName && { nodeName }), ...ownerOf(user) }
+    const verifier = { fingerprint: checker.authority.fingerprint, crypto }
+    return consent && isProvenConsent({ ...admission, consent }, verifier) ? { ...admission, consent } : admission
   }
 
   /** Returns the name in a certificate. It may have expired if the roster lists its holder. */

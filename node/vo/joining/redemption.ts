@@ -1,6 +1,7 @@
 import {
   asRoostError,
   RoostError,
+  signConsent,
   TICKET_CLAIM_CONTEXT,
   ticketClaim,
   ticketEndorsement,
@@ -34,6 +35,8 @@ const NODE_FAILURES: ReadonlySet<ErrorCode> = new Set([
 
 export interface Applicant {
   readonly node: PeerId
+  /** Absent for a guest, who cannot speak for the node. */
+  readonly nodeKey?: Key
   readonly nodeName: string | undefined
   readonly user: User | undefined
   readonly userName: string
@@ -107,11 +110,13 @@ export function claimOf(ticket: Ticket, applicant: Applicant, redeemer: PeerId):
 
 function applicationOf(
   { fingerprint, secret }: Ticket,
-  { node, nodeName, user, userName: name }: Applicant,
+  { node, nodeKey, nodeName, user, userName: name }: Applicant,
 ): Omit<Extract<JoinRequest, { type: 'redeem' }>, 'type' | 'secret'> {
+  const terms = { fingerprint, nodeName, user: user?.id, ticket: toBase64url(sha256(secret)) }
   return {
     fingerprint,
     hasRoster: true,
+    ...(nodeKey && { consent: signConsent(terms, createCrypto(nodeKey)) }),
     ...(nodeName && { nodeName }),
     ...(user && { user: provenUser(user, { fingerprint, node, name, ticket: sha256(secret) }) }),
   }

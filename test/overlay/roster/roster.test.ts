@@ -4,6 +4,9 @@ import {
   administer,
   currentIds,
   FOUNDER,
+  handoverOf,
+  logoutOf,
+  signConsent,
   possession,
   POSSESSION_CONTEXT,
   pullRoster,
@@ -24,13 +27,12 @@ import type { Act, ActOf, RosterLimits, RosterSigner, RosterStatement } from '..
 import { contentOf, ROSTER_CONTEXT } from '../../../overlay/roster/statement.ts'
 import { SimulatedCrypto } from '../../../sim/engine/crypto.ts'
 import { drawPeerId } from '../../../sim/engine/peer-ids.ts'
+import { as, credentialOf, fingerprint, loginOf, sign, witness } from './signers.ts'
 
 const rng = seededRng(1)
 const key = (): string => drawPeerId(rng)
 const [authority, recovery, a, b, c, d, e] = [key(), key(), key(), key(), key(), key(), key()]
 const people = [a, b, c, d, e]
-const fingerprint = 'f'.repeat(64)
-const as = (id: string, appointment?: string): RosterSigner => ({ id, appointment, crypto: new SimulatedCrypto(id, 1) })
 const founder = as(a, FOUNDER)
 const all = ({ entries }: Roster): RosterStatement[] => entries.map(({ statement }) => statement)
 const admins = ({ view }: Roster): unknown[] => view.admins.map(({ member }) => member)
@@ -38,14 +40,37 @@ const appoint = (member: string): Act => ({ type: 'appoint', member, name: 'user
 const empty = (limits?: RosterLimits): Roster =>
   new Roster({ authority, fingerprint, crypto: new SimulatedCrypto(a, 1), ...(limits && { limits }) })
 
-function admit(id: string): ActOf<'admit'> {
-  const proof = toBase64url(as(id).crypto.sign(POSSESSION_CONTEXT, possession({ fingerprint, node: id, name: 'user' })))
-  return { type: 'admit', node: id, user: { id, name: 'user', proof } }
+function admit(id: string, node = id): ActOf<'admit'> {
+  const proof = toBase64url(as(id).crypto.sign(POSSESSION_CONTEXT, possession({ fingerprint, node, name: 'user' })))
+  return { type: 'admit', node, user: { id, name: 'user', proof } }
 }
 
 function handover({ view }: Roster, member: string, heir: string): Act {
-  const setting = { type: 'handover', member } as const
-  return { ...setting, heir, jobs: [], volumes: [], untilMs: 0, replaces: currentIds(view, setting) }
+  return handoverOf(view, { member, heir, jobs: [], volumes: [], untilMs: 0 })
+}
+
+function agreed(act: ActOf<'admit'>): ActOf<'admit'> {
+  return { ...act, consent: signConsent({ fingerprint, nodeName: undefined, user: act.user?.id }, as(act.node).crypto) }
+}
+
+/** Issues a ticket as `by`, and has a deputy admit `node` with it. */
+function admitByDeputy(roster: Roster, by: RosterSigner, node: string, atMs: number): void {
+  const ticket = String(atMs).padEnd(43, 'A')
+  const endorsement = sign(recovery, TICKET_CLAIM_CONTEXT, ticketEndorsement(by.id))
+  const terms = { ticket, node: by.id, role: 'node', uses: 1, expiresAtMs: 9, labels: [] } as const
+  const id = offer(
+    roster,
+    { type: 'ticket', ...terms, key: recovery, endorsement, deputies: [{ node: c, owners: [c] }] },
+    by,
+    atMs,
+  )
+  const claim = sign(recovery, TICKET_CLAIM_CONTEXT, ticketClaim(c, { node }))
+  if (id) offer(roster, { type: 'admit', node, ticket, claim }, as(c, id), atMs)
+}
+
+/** Signs and merges a statement. Returns its id if the roster stores it. */
+function offer(roster: Roster, act: Act, by: RosterSigner, atMs: number): string | undefined {
+  return roster.merge([roster.sign(act, by, atMs)]).added.length > 0 ? roster.entries.at(-1)?.id : undefined
 }
 
 /** Returns a roster in which `a` is the founder, and `b` and `c` are members. */
@@ -73,6 +98,10 @@ function outcome({ view }: Roster): unknown {
     policy,
     isDissolved,
     handovers: view.handovers,
+    quotas: view.quotas,
+    tickets: view.tickets,
+    loggedOutNodes: view.loggedOutNodes,
+    sessions: people.flatMap((id) => view.keyHoldersOf(id).map((one) => [one.id, one.logout?.id, view.endMsOf(one)])),
     roles: people.map((id) => view.roleOf(id)),
   }
 }
@@ -89,6 +118,17 @@ const KINDS = [
   'group',
   'policy',
   'handover',
+  'consent',
+  'login',
+  'login',
+  'logout',
+  'logout',
+  'deputy',
+  'mode',
+  'leave',
+  'rename',
+  'quota',
+  'sync',
   'sync',
 ] as const
 const step = fc.record({
@@ -112,9 +152,32 @@ function play(start: Roster, script: readonly Step[], first: readonly RosterSign
       roster.merge(all(copies[by % 3]!))
       continue
     }
+    const signer = signers[by % signers.length]!
+    if (kind === 'deputy') {
+      admitByDeputy(roster, signer, target, atMs)
+      continue
+    }
+    const member = view.memberOf(signer.id)
+    const holders = view.keyHoldersOf(member)
+    const setting = <Type extends 'rename' | 'quota'>(type: Type) => ({
+      type,
+      member: target,
+      replaces: currentIds(view, { type, member: target }),
+    })
     const group = { type: 'group', group: 'g', member: target } as const
     const acts: Record<typeof kind, Act> = {
       admit: admit(target),
+      consent: agreed(admit(member, target)),
+      login: credentialOf(member),
+      logout: logoutOf(
+        member,
+        holders.filter((_, index) => index === atMs % holders.length),
+        [target],
+      ),
+      mode: { type: 'mode', isClient: atMs % 2 === 0 },
+      leave: { type: 'leave', admissions: roster.entries.map(({ id }) => id) },
+      rename: { ...setting('rename'), name: `n${atMs}` },
+      quota: { ...setting('quota'), limits: { cores: atMs } },
       appoint: appoint(target),
       handover: handover(roster, target, people[atMs % people.length]!),
       revoke: revocationOf(view, [target]),
@@ -125,8 +188,14 @@ function play(start: Roster, script: readonly Step[], first: readonly RosterSign
       group: { ...group, isIn: atMs % 2 === 0, replaces: currentIds(view, group) },
       policy: { type: 'policy', edition: 1, text: String(atMs), replaces: currentIds(view, { type: 'policy' }) },
     }
-    const { added } = roster.merge([roster.sign(acts[kind], signers[by % signers.length]!, atMs)])
-    if (added.length > 0 && 'key' in acts[kind]) signers.push(as(target, roster.entries.at(-1)!.id))
+    const asNode = kind === 'mode' || kind === 'leave' ? signers.find((one) => one.appointment === AS_NODE) : undefined
+    const id = offer(roster, acts[kind], asNode ?? signer, atMs)
+    if (id && (kind === 'appoint' || kind === 'rotate')) signers.push(as(target, id))
+    if (id && kind === 'login') {
+      const session = atMs % 2 === 0 ? d : e
+      offer(roster, loginOf(session, id), as(witness), atMs)
+      signers.push(as(session))
+    }
   }
   return copies.flatMap(all)
 }
@@ -139,7 +208,16 @@ describe('for any history', () => {
       fc.property(steps, fc.nat(), (script, seed) => {
         const start = founded()
         const juniors = [b, c].map((id) => as(id, start.append(appoint(id), founder, 1)))
-        const statements = play(start, script, [founder, ...juniors, as(recovery, RECOVERY), as(b), as(d)])
+        const statements = play(start, script, [
+          founder,
+          ...juniors,
+          as(recovery, RECOVERY),
+          as(a),
+          as(b),
+          as(c),
+          as(d),
+          as(c, AS_NODE),
+        ])
         const order = seededRng(seed)
         const shuffled = statements
           .map((one) => ({ one, rank: order.next() }))
@@ -300,7 +378,30 @@ test('a ticket without deputies is not overused during a partition, and only its
   expect(() => redeem(far, b)).toThrow('cancelled')
 })
 
+test.each([
+  ["a member's machine", agreed(admit(d, e))],
+  ['a node-only machine', agreed({ type: 'admit', node: e })],
+])('another member cannot change the name or owners of %s', (_, admission) => {
+  const roster = founded()
+  roster.append(admission, as(c), 1)
+  const { user, ...ownerless } = admission
+  roster.append({ ...admit(b, e), nodeName: 'mine' }, as(b), 2)
+  roster.append({ type: 'admit', node: e }, as(b), 2)
+  roster.append({ ...ownerless, ...(user && { claimant: user.id }) }, as(b), 2)
+  expect(roster.merge([roster.sign({ ...admission, ...admit(b, e) }, as(b), 2)]).isForged).toBe(true)
+  const node = roster.view.nodes.get(e)!
+  expect([node.name, [...node.owners]]).toEqual([undefined, [user?.id]])
+})
+
 describe('a handover', () => {
+  test('keeps whom the member had admitted, and lets the old key admit no one else', () => {
+    const roster = founded()
+    roster.append(admit(d), as(b), 1)
+    roster.append(handover(roster, b, c), founder, 2)
+    roster.append(admit(e), as(b), 1)
+    expect([d, e].map((id) => roster.view.standingOf('member', id))).toEqual(['active', 'void'])
+  })
+
   test('needs an admin, follows a chain, and has no effect in a cycle', () => {
     const roster = founded()
     const heirs = (): unknown[] => [b, c].map((member) => roster.view.handovers.get(member)?.heir)

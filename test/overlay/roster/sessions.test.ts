@@ -1,42 +1,26 @@
 import fc from 'fast-check'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import {
-  CLAIM_CONTEXT,
-  claimToSign,
-  CREDENTIAL_CONTEXT,
-  credentialToSign,
   FOUNDER,
   isSession,
-  LOGIN_CONTEXT,
   logoutOf,
-  permitToSign,
   possession,
   POSSESSION_CONTEXT,
   revocationOf,
   Roster,
   seededRng,
   sessionState,
-  toBase64url,
 } from '../../../overlay/index.ts'
-import type { ActOf, Plain, RosterSigner, RosterStatement } from '../../../overlay/index.ts'
+import type { ActOf, RosterSigner, RosterStatement } from '../../../overlay/index.ts'
+import { Logs } from '../../../overlay/roster/logs.ts'
+import { resolveSessions } from '../../../overlay/roster/sessions.ts'
 import { SimulatedCrypto } from '../../../sim/engine/crypto.ts'
 import { drawPeerId } from '../../../sim/engine/peer-ids.ts'
+import { as, credentialOf, fingerprint, loginOf, sign, witness } from './signers.ts'
 
 const rng = seededRng(1)
 const key = (): string => drawPeerId(rng)
-const [authority, admin, member, laptop, phone, thief, witness, credential] = [
-  key(),
-  key(),
-  key(),
-  key(),
-  key(),
-  key(),
-  key(),
-  key(),
-]
-const fingerprint = 'f'.repeat(64)
-const as = (id: string, appointment?: string): RosterSigner => ({ id, appointment, crypto: new SimulatedCrypto(id, 1) })
-const sign = (id: string, context: string, value: Plain): string => toBase64url(as(id).crypto.sign(context, value))
+const [authority, admin, member, laptop, phone, thief] = [key(), key(), key(), key(), key(), key()]
 const empty = (): Roster => new Roster({ authority, fingerprint, crypto: new SimulatedCrypto(admin, 1) })
 const all = ({ entries }: Roster): RosterStatement[] => entries.map(({ statement }) => statement)
 
@@ -45,25 +29,6 @@ function active({ view }: Roster, of = member, wallMs = 1): string[] {
     .keyHoldersOf(of)
     .filter((one) => isSession(one) && sessionState(one, wallMs) === 'active')
     .map(({ id }) => id)
-}
-
-function credentialOf(of: string): ActOf<'credential'> {
-  const terms = { member: of, ticket: { witness, expiresAtMs: 1_000 } }
-  return {
-    type: 'credential',
-    key: credential,
-    name: 'ticket',
-    ...terms,
-    proof: sign(credential, CREDENTIAL_CONTEXT, credentialToSign(fingerprint, terms)),
-  }
-}
-
-/** Each key is also the id of its machine. */
-function loginOf(id: string, under: string, at = witness, expiry: { expiresAtMs?: number } = {}): ActOf<'login'> {
-  const proof = sign(credential, LOGIN_CONTEXT, permitToSign(fingerprint, at, { key: id, ...expiry }))
-  const claim = { credential, key: id, ...expiry, proof, node: id, nodeName: 'pc', account: 'user' }
-  const keyProof = sign(id, CLAIM_CONTEXT, claimToSign(fingerprint, claim))
-  return { type: 'login', ...claim, keyProof, nodeProof: keyProof, under }
 }
 
 function logIn(
@@ -140,6 +105,37 @@ describe('a login', () => {
 })
 
 describe('a logout', () => {
+  test('of each of many seniors takes effect within a fixed number of walks', () => {
+    const roster = grid()
+    const seniors = Array.from({ length: 100 }, key)
+    const junior = key()
+    for (const id of [...seniors, junior]) logIn(roster, member, id)
+    roster.merge(
+      seniors.map((id) => roster.sign(logoutOf(member, [roster.view.sessionOf(member, id)!]), as(junior), 1)),
+    )
+    expect(active(roster)).toEqual([member, laptop, phone, junior])
+    const logs = new Logs()
+    for (const entry of roster.entries) logs.add(entry)
+    const read = vi.spyOn(logs, 'read')
+    resolveSessions(logs, member, { byAdmins: [], adminKeys: [], keep: undefined })
+    expect(read.mock.calls.filter(([log]) => log === member).length).toBeLessThanOrEqual(40)
+  })
+
+  test('ends a session at its own date, although the thief has postdated an earlier one', () => {
+    const roster = grid()
+    roster.append(logoutOf(member, [roster.view.sessionOf(member, phone)!]), as(phone), 8e15)
+    const { view } = logOut(roster, as(laptop), phone)
+    expect(view.endMsOf(view.sessionOf(member, phone)!)).toBe(1)
+  })
+
+  test("cancels the tickets that another member's daemon issued for that session", () => {
+    const roster = grid()
+    const terms = { node: admin, role: 'member', uses: 1, expiresAtMs: 9, labels: [], requester: member } as const
+    for (const session of [laptop, phone])
+      roster.append({ type: 'ticket', ticket: session.slice(-43), ...terms, session }, as(admin), 1)
+    expect(logOut(roster, as(laptop), phone).view.tickets.map(({ isCancelled }) => isCancelled)).toEqual([false, true])
+  })
+
   test('can end the first key, and keeps the member and their other sessions', () => {
     const roster = logIn(logOut(grid(), as(phone), member), member, thief)
     expect(active(roster)).toEqual([laptop, phone])
