@@ -26,7 +26,6 @@ export interface RerunOptions extends JobOptions {
   readonly failed?: true
   readonly same?: true
   readonly confirm?: true
-  readonly yes?: true
   readonly detach?: true
   readonly label?: true
   /** `false` if `--no-deps` is given. */
@@ -41,7 +40,7 @@ const DROPPED_FIELDS: ReadonlySet<string> = new Set(['after', 'after-mode', 'beg
  * and inputs are read again, because a rerun usually follows a fix. Otherwise the grid's copies are used.
  */
 export async function rerun(context: CommandContext, name: string, options: RerunOptions): Promise<void> {
-  const { failed = false, same, confirm, yes, detach, label: _label, deps = true, ...overrides } = options
+  const { failed = false, same, confirm, detach, label: _label, deps = true, ...overrides } = options
   const { output } = context
   const past = await fetchPastJob(context, name)
   if (detach && past.description.interactive) throw new RoostError('USAGE', 'an interactive job cannot be detached')
@@ -80,7 +79,8 @@ export async function rerun(context: CommandContext, name: string, options: Reru
   const plan = { ...unlinked, raw: (await withEarlierResults(context, unlinked)).raw as JobFields }
   warnAboutDestination(context, past, { failed, plan })
   // Without a local record, only the job's controller vouches for what the user is about to sign.
-  if (confirm || (!yes && !base.recipe && !recipe)) await confirmCommand(JSON.stringify(plan.raw), context.signal)
+  if (confirm || (!options.yes && !base.recipe && !recipe))
+    await confirmCommand(JSON.stringify(plan.raw), context.signal)
   if (!detach) return runInForeground(context, plan, options)
   const submitted = await submitPlan(context, plan)
   output.document(submitted)

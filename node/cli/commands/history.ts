@@ -55,7 +55,8 @@ export async function repeat(session: Session, [id = '']: readonly string[], fla
   output.progress(
     commandText(args) + (directory === undefined || directory === process.cwd() ? '' : `  (in ${directory})`),
   )
-  session.exit(await runRoost(session, isRerun ? [...args, needsConsent ? '--confirm' : '--yes'] : args, directory))
+  const consent = needsConsent ? ['--confirm'] : flags['yes'] ? ['--yes'] : []
+  session.exit(await runRoost(session, isRerun ? [...args, ...consent] : args, directory))
 }
 
 function rowOf({
