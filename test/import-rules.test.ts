@@ -109,7 +109,7 @@ describe('the layers of aem/protocol', () => {
   test('no folder may import even a type from a folder above it', () => {
     const layers = [
       ...['base', 'scheduling', 'jobspec', 'model', 'actions', 'ports', 'accounting', 'log', 'reservations', 'watch'],
-      ...['why', 'worker', 'placement', 'controller', 'agent'],
+      ...['policy', 'quota', 'why', 'worker', 'placement', 'controller', 'agent'],
     ]
     const folders = readdirSync(join(root, 'aem/protocol')).filter((name) => !name.includes('.'))
     expect(folders.toSorted()).toEqual(layers.toSorted())
