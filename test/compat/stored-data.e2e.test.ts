@@ -60,7 +60,10 @@ async function readState(): Promise<Record<string, unknown>> {
     state[line] = await n1.json(...line.split(' '))
   for (const node of grid) {
     const status = await node.ask('/status')
-    state[node.name] = [status.id, status.grid.fingerprint, await node.json('vo', 'policy', 'show')]
+    const { schema, ...policy } = await node.json('vo', 'policy', 'show')
+    // The schema is not stored data and may grow. Each of its declarations must remain, though it may gain parents.
+    const declarations = schema.split(/(?: in \[[^\]]*\])?;/).map((text: string) => [text.trim(), true])
+    state[node.name] = [status.id, status.grid.fingerprint, policy, Object.fromEntries(declarations)]
   }
   return state
 }

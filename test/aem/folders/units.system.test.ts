@@ -59,7 +59,8 @@ test('refuses a job whose folder is not stored, and peers that have no part in a
   const stage = { snapshot: { sha256, files: 1, bytes: 1 } }
   await expect(runIn(node, '.', { run: 'true', stage })).rejects.toMatchObject({ code: 'RECORD_NOT_FOUND' })
   const { id } = await runIn(node, folderWith({ a: 'private' }), { run: 'true' })
-  const statement = encode(await terminalAt(node).context.sign(SEND_FOLDER_ACTION, { controller: node.id, sha256 }))
+  // A peer may send a folder that is signed for this node, as a client laptop does. This one is signed for another.
+  const statement = encode(await terminalAt(node).context.sign(SEND_FOLDER_ACTION, { controller: peerIdOf(2), sha256 }))
   const signed = { method: 'POST', body: encode({ statement, chunks: [] }) as Uint8Array<ArrayBuffer> }
   const requests: Record<string, RequestInit> = {
     [`jobs/${id}/folder`]: {

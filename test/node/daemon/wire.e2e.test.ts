@@ -68,6 +68,7 @@ const PROTOCOLS = [
   '/libp2p/circuit/relay/0.2.0/stop',
   '/roost/admission/1',
   '/roost/join/1',
+  '/roost/roster-pull/1',
   '/ipfs/id/1.0.0',
   '/ipfs/id/push/1.0.0',
   '/ipfs/ping/1.0.0',
