@@ -120,7 +120,7 @@ export class DaemonSessions implements SessionSurface {
         'CONFLICT',
         `${member.name} could never log in again: no other permanent session or SSH key would remain`,
         {
-          hint: 'first run `roost vo ssh-key add`, or log in elsewhere with `roost invite --self`; `roost vo logout --force` gives up the membership',
+          hint: 'first run `roost vo ssh-key add`, or log in elsewhere with `roost invite --self`; `roost vo logout --force` logs out anyway, and you lose access as this member',
         },
       )
     const act = logoutOf(member.id, ending, nodes)

@@ -44,7 +44,7 @@ export async function inviteSelf(session: Session, ttlMs: number): Promise<void>
   session.output.document({ ticket, expiresAtMs })
   session.output.line(ticket)
   session.output.progress(
-    `whoever has this ticket can log in as ${member.name}, once, within ${formatDuration(ttlMs)}; on your other machine, run \`roost join TICKET\``,
+    `anyone with this ticket can log in as ${member.name}, once, within ${formatDuration(ttlMs)}; on your other machine, run \`roost join TICKET\``,
   )
 }
 
