@@ -329,7 +329,7 @@ const jobReply: Examples<JobReply> = {
   holders: { type: 'holders', holders: [peer, other] },
   renewed: { type: 'renewed', unwanted: [unitId] },
 }
-const jobEvent: Examples<JobEvent> = {
+const jobEvent: Examples<Exclude<JobEvent, { type: 'eligible' }>> = {
   submitted: { ...base, type: 'submitted', jobId, owner: other, controller: peer, body: { run: 'true' }, statement },
   queued: { ...base, type: 'queued', reason: 'no nodes' },
   matched: { ...base, type: 'matched', attempt: 1, nodes: [peer] },
@@ -498,7 +498,7 @@ const word = { volume: 'home', node: other, atMs: 1_795_000_000_000, nonce: new 
 const object = { volume: 'home-0123456789ab', hash: 'ab'.repeat(32) }
 const copy = { ...object, store: other, bytesCount: 7, signature }
 const located = { stores: [peer, other], extents: [{ hash: object.hash, bytes: 7, stores: [1, 0] }] }
-const catalogCommands: Examples<CatalogCommand> = {
+const catalogCommands: Examples<Exclude<CatalogCommand, { type: 'set-heir' }>> = {
   found: {
     type: 'found',
     ...said,
@@ -720,8 +720,14 @@ export const goldenProtocols: readonly GoldenProtocol[] = [
   { name: 'aem-1-request', parse: jobWire.parseRequest, examples: jobRequest },
   { name: 'aem-1-reply', parse: jobWire.parseReply, examples: jobReply },
   { name: 'job-events-1', parse: parseJobEvent, examples: jobEvent },
+  { name: 'job-events-2', parse: parseJobEvent, examples: { eligible: { ...base, type: 'eligible' } } },
   { name: 'unit-events-1', parse: parseUnitEvent, examples: unitEvent },
   { name: 'catalog-1-command', parse: (value) => catalogCommand(value, 'command'), examples: catalogCommands },
+  {
+    name: 'catalog-2-command',
+    parse: (value) => catalogCommand(value, 'command'),
+    examples: { 'set-heir': { type: 'set-heir', ...said, member: peer, heir: other } },
+  },
   { name: 'catalog-1-query', parse: (value) => catalogQuery(value, 'query'), examples: catalogQueries },
   { name: 'catalog-1-reply', parse: (value) => catalogReply(value, 'reply'), examples: catalogReplies },
 ]

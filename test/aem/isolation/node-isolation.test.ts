@@ -9,7 +9,7 @@ import type { Host } from '../../../overlay/contract/index.ts'
 import { NODE, orderFor, quiet, temporaryDirectory } from '../execution/fixture.ts'
 
 const ABLE: HostCapabilities = { isolator: { name: 'bubblewrap', wrap: () => [] } }
-const GPU = { id: '0', vendor: 'nvidia', selector: '0', files: ['/dev/nvidia0'] } as const
+const GPU = { id: '0', index: 0, vendor: 'nvidia', selector: '0', files: ['/dev/nvidia0'] } as const
 const UNABLE: HostCapabilities = { isolationProblem: 'no namespaces' }
 
 async function open({

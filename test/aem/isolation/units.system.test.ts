@@ -42,7 +42,7 @@ describe.each(isolators)("with $name, another member's unit", ({ isolator }) => 
     onTestFinished(() => rmSync(cards, { recursive: true }))
     for (const name of ['card0', 'card1']) writeFileSync(join(cards, name), '')
     const order = orderFor(`ls ${cards}`, {
-      devices: [{ id: '1', vendor: 'amd', selector: '1', files: [join(cards, 'card1')] }],
+      devices: [{ id: '1', index: 1, vendor: 'amd', selector: '1', files: [join(cards, 'card1')] }],
     })
     await run(started, order)
     expect(text(started, order.unitId)).toBe('card1\n')

@@ -101,7 +101,7 @@ describe.skipIf(NO_OWNERS)('policies in a grid with different owners', () => {
       const lines = createInterface(response)
         .on('error', () => {})
         [Symbol.asyncIterator]()
-      const next = async () => JSON.parse((await lines.next()).value)
+      const next = async () => JSON.parse((await lines.next()).value!)
       connect((await next()).port, '127.0.0.1')
         .on('error', () => {})
         .resume()

@@ -23,7 +23,6 @@ export class SimulatedQuotas {
     groups: new Map(),
     members: new Map(),
     handovers: new Map(),
-    removed: new Map(),
   }
   readonly #sim: () => Simulation
 
