@@ -41,6 +41,11 @@ import { notAdminError, requireNotRevoked, requireSession, requireNotHandedOver 
 /** The folder in the user's directory for admin keys that have replaced `user.key`. Each file is named after its key. */
 const ADMIN_KEYS = 'admin-keys'
 
+interface RevokeOptions {
+  readonly drainMs?: number | undefined
+  readonly undo?: boolean | undefined
+}
+
 export interface VoAdminDependencies {
   readonly self: PeerId
   readonly user: User | undefined
@@ -58,10 +63,18 @@ export class VoAdmin {
   }
 
   /** Revokes members and nodes. `undo` also invalidates everything that they ever signed. */
-  async revoke(
-    targets: readonly PeerId[],
-    { drainMs, undo }: { drainMs?: number | undefined; undo?: boolean | undefined } = {},
-  ): Promise<void> {
+  async revoke(targets: readonly PeerId[], options: RevokeOptions = {}): Promise<void> {
+    await this.#commit(this.#revocationActs(targets, options))
+  }
+
+  /** Returns the roster as it would be after `revoke`, and throws if that would be refused. */
+  previewRevocation(targets: readonly PeerId[], options: RevokeOptions): RosterView {
+    const trial = this.#parts.rosterFile.roster.copy()
+    administer(trial, this.#revocationActs(targets, options), this.#signer(), this.#parts.wallMs())
+    return trial.view
+  }
+
+  #revocationActs(targets: readonly PeerId[], { drainMs, undo }: RevokeOptions): Act[] {
     const {
       rosterFile: { roster },
       wallMs,
@@ -87,7 +100,7 @@ export class VoAdmin {
           },
         )
     }
-    await this.#commit([...this.#retireAuthority(targets), act])
+    return [...this.#retireAuthority(targets), act]
   }
 
   async setRole({ id, name }: Member, role: MemberRole): Promise<void> {

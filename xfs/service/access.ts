@@ -17,6 +17,7 @@ export const FILE_ACCESS: AccessTable = {
   'GET /volumes': OPEN,
   'POST /volumes': AS_MEMBER,
   'POST /volumes/{volume}/catalog': { callers: ['peer'], signed: USE_ACTION },
+  'GET /volumes/{volume}/catalog': OPEN,
   'GET /volumes/{volume}': OPEN,
   'GET /volumes/{volume}/health': OPEN,
   'GET /stores': OPEN,

@@ -37,7 +37,7 @@ import { transferRoutes, Transfers } from './transfers/index.ts'
 import { TemporaryUrls } from './temporary-urls.ts'
 import { VolumeMaintenance } from './maintenance.ts'
 import { maintenanceRoutes } from './maintenance-routes.ts'
-import { catalogCreatorOf, clientCatalogRoutes } from './client-catalogs.ts'
+import { catalogCreatorOf, catalogRoutes } from './catalog-routes.ts'
 import { followHandovers } from './handovers.ts'
 
 /** The default store capacity, as a fraction of the total size of its disk. */
@@ -117,7 +117,7 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
         snapshotRoutes({ host, volumes, members }),
         transferRoutes({ transfers, members }),
         nameRoutes({ files, temporaryUrls, members }),
-        clientCatalogRoutes(volumes, members),
+        catalogRoutes(volumes, members),
         groupRoutes({ host, volumes, members }),
       ],
       transport.routes,

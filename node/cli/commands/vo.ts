@@ -62,6 +62,7 @@ export async function revoke(session: Session, targets: readonly string[], flags
     targets,
     drainMs,
     undo: flags['cascade'],
+    force: flags['force'],
   })
   const list = (named: readonly Member[]): string =>
     named.map(({ id, name }) => (name === id ? id : `${name} (${id.slice(0, ID_CHARS)})`)).join(', ')

@@ -1,8 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { errorFromRecord, RoostError, type PeerId, type RosterView } from '../../../overlay/index.ts'
+import { asRoostError, RoostError, type PeerId, type RosterView } from '../../../overlay/index.ts'
 import type { Member, MemberProfile } from '../../../overlay/contract/index.ts'
 import type { HandoverReport, HandoverRequest, Surface } from '../../surface/index.ts'
 import type { Vo } from '../../vo/index.ts'
+import { getLocal, type VolumeList } from './local-request.ts'
 
 /** How long unfinished jobs may use their volumes. A job's volume grant lasts no longer. */
 const VOLUME_USE_MS = 30 * 24 * 3_600_000
@@ -15,10 +16,6 @@ interface JobList {
   readonly jobs: readonly { id: string; name: string; state: string; endedAtMs?: number; volumes?: string[] }[]
   readonly unreached: readonly { node: string; name?: string }[]
   readonly isWhole: boolean
-}
-interface VolumeList {
-  readonly volumes: readonly string[]
-  readonly unreachable?: readonly { name: string }[]
 }
 interface Volume {
   readonly name: string
@@ -126,12 +123,12 @@ async function settle(
 }
 
 async function get<Body>(surface: Surface, path: string): Promise<Body> {
-  const response = await surface(new Request(`http://roost${path}`), { via: 'process' })
-  const body: unknown = await response.json()
-  if (response.ok) return body as Body
-  const error = errorFromRecord((body as { error: unknown }).error)
-  if (error.code !== 'ROUTE_NOT_FOUND') throw error
-  throw new RoostError('CONFLICT', 'a handover needs the job and file plugins', {
-    hint: 'run it on a machine that has both',
-  })
+  try {
+    return await getLocal<Body>(surface, path)
+  } catch (thrown) {
+    if (asRoostError(thrown).code !== 'ROUTE_NOT_FOUND') throw thrown
+    throw new RoostError('CONFLICT', 'a handover needs the job and file plugins', {
+      hint: 'run it on a machine that has both',
+    })
+  }
 }

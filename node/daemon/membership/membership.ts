@@ -21,6 +21,7 @@ import type {
 } from '../../surface/index.ts'
 import type { Vo } from '../../vo/index.ts'
 import type { RosterLink } from './roster-link.ts'
+import { requireVolumesSurvive } from './volume-guard.ts'
 import { keyFromPem } from '../../keys/index.ts'
 
 /** How many neighbours a change waits for, so that it survives the loss of this machine. */
@@ -91,12 +92,16 @@ export class DaemonMembership implements VoSurface {
     return { id, name }
   }
 
-  async revoke({ targets, ...options }: RevokeRequest): Promise<RevokeReport> {
+  async revoke({ targets, force, ...options }: RevokeRequest): Promise<RevokeReport> {
     const { vo } = this.#parts
     const everyone = [...this.#people(), ...this.#nodes()]
     const keys = targets.map((target) => vo.members.resolveWithNodes(target, this.#nodes()).id)
     const before = this.#view
     const warnings = this.#removalWarnings(keys)
+    if (!force) {
+      const after = vo.admin.previewRevocation(keys, options)
+      warnings.push(...(await requireVolumesSurvive(await this.#parts.surface, before, after)))
+    }
     await vo.admin.revoke(keys, options)
     await this.#spread()
     const view = this.#view

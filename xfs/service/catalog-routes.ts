@@ -10,7 +10,7 @@ import { volumeParamsSchema } from './schemas.ts'
 const CREATE_MS = 60_000
 const ANSWER_BYTES_MAX = 65_536
 
-const route = createRoute({
+const hostRoute = createRoute({
   method: 'post',
   path: '/volumes/{volume}/catalog',
   summary: 'Host an empty catalog for a volume that a client is about to create',
@@ -19,14 +19,26 @@ const route = createRoute({
   responses: json(z.object({}), 'The catalog is ready'),
 })
 
-/** Creates the route with which a gateway hosts the catalog of a client's new volume. */
-export function clientCatalogRoutes(volumes: Volumes, members: Members): OpenAPIHono<RouteBindings> {
+const replicasRoute = createRoute({
+  method: 'get',
+  path: '/volumes/{volume}/catalog',
+  summary: "List the nodes that hold a volume's catalog",
+  request: { params: volumeParamsSchema },
+  responses: json(z.object({ replicas: z.array(z.string()) }), 'The node ids of the voting replicas'),
+})
+
+/** Creates the routes that list a catalog's replicas, and that host the catalog of a client's new volume. */
+export function catalogRoutes(volumes: Volumes, members: Members): OpenAPIHono<RouteBindings> {
   const app = new OpenAPIHono<RouteBindings>({ defaultHook: refuseInvalid })
-  app.openapi(route, async (context) => {
+  app.openapi(hostRoute, async (context) => {
     const { volume } = context.req.valid('param')
     members.requireSignedForPeer(volume, context)
     await volumes.createCatalog(volume)
     return context.json({}, 200)
+  })
+  app.openapi(replicasRoute, async (context) => {
+    const { signers } = await volumes.of(context.req.valid('param').volume).query('signers', { type: 'signers' })
+    return context.json({ replicas: [...signers] }, 200)
   })
   return app
 }
