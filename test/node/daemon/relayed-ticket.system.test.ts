@@ -33,7 +33,9 @@ describe.skipIf(whyNot !== undefined)('an authority node behind NAT', () => {
     for (const machine of [home, relay.machine, joiner])
       await until('all nodes know each other', async () => (await machine.ask('/status')).nodes.alive === 3)
     expect(await relay.client.metric('roost_net_relay_strangers')).toBe(1)
-    const { nodes } = await joiner.json('find', 'true', '-n', '3')
-    expect(nodes.map(({ name }: any) => name).sort()).toEqual(['n1', 'n2', 'n3'])
+    // Gossip can report n1 as alive before the joiner reaches it, and a search omits nodes that answer late.
+    await expect
+      .poll(async () => (await joiner.json('find', 'true', '-n', '3')).nodes.map(({ name }: any) => name).sort())
+      .toEqual(['n1', 'n2', 'n3'])
   })
 })
