@@ -1,6 +1,6 @@
 import { LOCAL, LOCAL_OR_PEER, type AccessTable } from '../../overlay/index.ts'
 
-/** Who may call each route that does not belong to a plugin. A route that is missing here is denied. */
+/** Access rules for the core routes. A route that is missing here is denied. */
 export const CORE_ACCESS: AccessTable = {
   'GET /openapi.json': { callers: LOCAL_OR_PEER },
   'GET /metrics': { callers: ['owner', 'peer'] },

@@ -80,7 +80,7 @@ export interface Routes {
   /** Exceptions to how requests are recorded in the audit log. */
   readonly audit?: AuditTable
   /**
-   * Who may call each route. A route that the table omits is denied. Without a table, all routes are open to the
+   * Access rules by route. A route that the table omits is denied. Without a table, all routes are open to the
    * daemon's user and to other nodes, and closed to guests and jobs.
    */
   readonly access?: AccessTable

@@ -8,7 +8,7 @@
  */
 export type CallerKind = 'owner' | 'guest' | 'peer' | 'job'
 
-/** Who may call a route. The daemon checks `callers` and `role` before the route sees the request. */
+/** The access rule of a route. The daemon checks `callers` and `role` before the route sees the request. */
 export interface RouteAccess {
   readonly callers: readonly CallerKind[]
   /** The lowest role that an owner or a guest must have. Peers and jobs have no role, and are not affected. */

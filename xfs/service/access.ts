@@ -6,7 +6,7 @@ const OPEN: RouteAccess = { callers: LOCAL_OR_PEER }
 /** For what is done as a member. Only the daemon's user may omit the signature. */
 const AS_MEMBER: RouteAccess = { callers: LOCAL_OR_PEER, signed: USE_ACTION }
 
-/** Who may call each route of the file plugin. A route that is missing here is denied. */
+/** Access rules for the file routes. A route that is missing here is denied. */
 export const FILE_ACCESS: AccessTable = {
   'GET /files/{volume}/{path}': AS_MEMBER,
   'PUT /files/{volume}/{path}': AS_MEMBER,

@@ -7,7 +7,7 @@ const OPEN: RouteAccess = { callers: LOCAL_OR_PEER }
 const NODES: RouteAccess = { callers: ['peer'] }
 const signed = (action: string): RouteAccess => ({ callers: LOCAL_OR_PEER, signed: action })
 
-/** Who may call each route of the job plugin. A route that is missing here is denied. */
+/** Access rules for the job routes. A route that is missing here is denied. */
 export const JOB_ACCESS: AccessTable = {
   'POST /jobs': signed('job.submit'),
   'POST /copies': { ...NODES, signed: 'job.submit' },

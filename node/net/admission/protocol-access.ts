@@ -1,10 +1,10 @@
 import type { Libp2p } from '@libp2p/interface'
 
-/** Who may open a stream: any peer, or only a node that has passed the gate. */
+/** The access level of a protocol: open to any peer, or to admitted nodes only. */
 export type ProtocolAccess = 'anyone' | 'admitted'
 
 /**
- * Who may use each libp2p protocol. A protocol that is missing here is not served. Message and RPC protocols, including
+ * Access rules by libp2p protocol. A protocol that is missing here is not served. Message and RPC protocols, including
  * those of plugins, need no entry, because they travel inside `/roost/grid/1`.
  */
 export const PROTOCOL_ACCESS: Readonly<Record<string, ProtocolAccess>> = {
