@@ -5,6 +5,10 @@ import { SEED } from './support/seed.ts'
 
 fc.configureGlobal({ seed: SEED })
 
+const delayMs = process.env['ROOST_TEST_DELAY_MS']
+if (delayMs)
+  process.env['NODE_OPTIONS'] = `--import file://${import.meta.dirname}/support/slow-network.js?ms=${delayMs}`
+
 // Other Unix users must be able to read the files that tests create for them.
 process.umask(0o022)
 

@@ -20,12 +20,6 @@ export interface Outcome {
 
 const LAUNCHER = join(import.meta.dirname, '../../roost')
 
-const { ROOST_TEST_DELAY_MS } = process.env
-const SLOW_NETWORK = ROOST_TEST_DELAY_MS && {
-  ROOST_TEST_DELAY_MS,
-  NODE_OPTIONS: `--import ${new URL('slow-network.js', import.meta.url)}`,
-}
-
 /**
  * A test machine: a temporary home with its own data, user and configuration directories, in which the real CLI and
  * daemon run on loopback.
@@ -51,7 +45,7 @@ export class Machine {
       ROOST_LISTEN: '127.0.0.1',
       ROOST_PORT: '0',
       ROOST_API_PORT: '0',
-      ...SLOW_NETWORK,
+      ...(process.env['ROOST_TEST_DELAY_MS'] && { NODE_OPTIONS: process.env['NODE_OPTIONS'] }),
       ...settings,
     }
   }

@@ -2,7 +2,7 @@
 // that does not wait for a change to spread fails often instead of rarely. The API's Unix socket stays fast.
 import { Socket } from 'node:net'
 
-const delayMsMax = Number(process.env['ROOST_TEST_DELAY_MS'])
+const delayMsMax = Number(new URL(import.meta.url).searchParams.get('ms'))
 const { push } = Socket.prototype
 /** Each connection has its own latency, so that messages overtake each other on different paths. */
 const delays = new WeakMap()
