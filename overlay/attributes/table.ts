@@ -61,6 +61,8 @@ export const KNOWN_ATTRIBUTES: readonly KnownAttribute[] = [
   ...known(true, 'integer', 'bytes', 'FreeMemory', 'FreeDisk'),
   // Once the grid has quotas: whether the node enforces them, and whether it has a replica of their ledger.
   ...known(true, 'boolean', undefined, 'Quotas', 'QuotaLedger'),
+  // The volumes whose catalog replicas on this node have no leader. As a label, it would be found only after gossip.
+  ...known(true, 'text', undefined, 'LeaderlessVolumes'),
   // The number of unused GPUs, and the most unallocated memory on any one GPU.
   ...known(true, 'integer', undefined, 'FreeGpus'),
   ...known(true, 'integer', 'bytes', 'FreeGpuMemory'),
@@ -124,7 +126,7 @@ function times(factor: number): (value: AttributeValue) => AttributeValue {
 /** The built-in attributes that the first release lacks, in lower case. */
 const LATER_KEYS: ReadonlySet<string> = new Set([
   ...'gpudevices jobcores jobmemory modulenames modulefilter jobformat freegpus freegpumemory'.split(' '),
-  ...'catalogformat nodepolicy owneronly quotas quotaledger'.split(' '),
+  ...'catalogformat nodepolicy owneronly quotas quotaledger leaderlessvolumes'.split(' '),
 ])
 
 /**

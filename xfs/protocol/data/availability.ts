@@ -14,9 +14,14 @@ const SEARCH_MS = 2_000
 
 type NodesHost = Pick<DataHost, 'nodes'>
 
-/** Returns the node attribute that advertises the given catalog replicas that have no live leader. */
+/** Returns the node attribute that advertises the given catalog replicas that have no live leader or no quorum. */
 export function advertiseLeaderless({ nodes }: NodesHost, groups: readonly GroupState[]): Record<string, string> {
-  const names = groups.filter(({ leader }) => leader === undefined || isDown(nodes.get(leader))).map(({ name }) => name)
+  const isLeaderless = ({ leader, configuration: { voters } }: GroupState): boolean =>
+    leader === undefined ||
+    isDown(nodes.get(leader)) ||
+    // A leader takes an election timeout to notice that it has lost its quorum.
+    2 * voters.filter(({ peer }) => isDown(nodes.get(peer))).length >= voters.length
+  const names = groups.filter(isLeaderless).map(({ name }) => name)
   return names.length === 0 ? {} : { [LEADERLESS_ATTRIBUTE]: names.slice(0, ADVERTISED_COUNT_MAX).join(' ') }
 }
 
