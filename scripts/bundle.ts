@@ -39,6 +39,7 @@ const COMMAND_ENTRIES = [
   'node/keys/index.ts',
   'aem/index.ts',
   'xfs/index.ts',
+  'monitor/index.ts',
   'aem/commands/index.ts',
   'aem/commands/launch/run.ts',
   'aem/commands/client/statement.ts',

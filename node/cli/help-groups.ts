@@ -8,6 +8,7 @@ const GROUPS: Readonly<Record<string, readonly string[]>> = {
   'Jobs:': ['run', 'submit', 'ps', 'logs', 'show', 'why', 'wait', 'get', 'cancel', 'rerun', 'exec', 'ssh'],
   'Files:': ['fs'],
   'Machines:': ['nodes', 'find', 'top', 'node'],
+  'Monitoring:': ['ui', 'metrics', 'sql', 'alerts'],
   'Setup and administration:': ['up', 'down', 'status', 'doctor', 'invite', 'join', 'leave', 'context', 'net', 'vo'],
   'Job control:': [
     'hold',

@@ -7,7 +7,16 @@ import type { Session } from './session.ts'
 type Loaded = { readonly name: string; readonly plugin: Plugin } | { readonly name: string; readonly error: RoostError }
 
 /** The built-in commands that the first release lacks. A plugin package that uses one of these names keeps it. */
-export const LATER_COMMANDS: ReadonlySet<string> = new Set(['context', 'history', 'rerun', 'ssh'])
+export const LATER_COMMANDS: ReadonlySet<string> = new Set([
+  'alerts',
+  'context',
+  'history',
+  'metrics',
+  'rerun',
+  'sql',
+  'ssh',
+  'ui',
+])
 
 /** Adds every plugin's command names for `roost help`, without loading the command modules. */
 export async function addPluginSummaries(program: Command, session: Session): Promise<void> {

@@ -32,6 +32,7 @@ test('up --detach fails if a plugin does not start, and leaves the other plugins
   expect((await first.ask('/status')).plugins).toMatchObject([
     { name: 'xfs', state: 'running' },
     { name: 'aem', state: 'failed' },
+    { name: 'monitor', state: 'running' },
   ])
 })
 

@@ -1,0 +1,10 @@
+import type { CommandModule } from '../../overlay/contract/index.ts'
+
+const COMMANDS: readonly CommandModule['register'][] = []
+
+/** Declares the monitoring commands. Each implementation is loaded on first use. */
+export const commands: CommandModule = {
+  register(program, context) {
+    for (const register of COMMANDS) register(program, context)
+  },
+}
