@@ -5,6 +5,7 @@ import {
   verifyPolicy,
   Mutex,
   policyDenied,
+  RoostError,
   TICKET_MS_DEFAULT,
   type PeerId,
   type SignedPolicy,
@@ -128,10 +129,15 @@ export class GridPolicy implements Omit<Policy, 'demand'> {
   }
 
   /**
-   * Signs, saves and gossips a new policy, and returns warnings. No rule can forbid this. Throws `POLICY_INVALID`, or
-   * `DENIED` if this node's user is not an admin.
+   * Signs, saves and gossips a new policy, and returns warnings. No rule can forbid this. Throws `POLICY_INVALID`,
+   * `DENIED` if this node's user is not an admin, or `CONFLICT` if `ifEdition` is not this node's current version.
    */
-  async set(text: string): Promise<string[]> {
+  async set(text: string, ifEdition: number = this.#edition): Promise<string[]> {
+    if (ifEdition !== this.#edition)
+      throw new RoostError('CONFLICT', 'the policy has changed since you read it', {
+        hint: 'merge your changes into the current policy, and try again',
+        data: { edition: this.#edition },
+      })
     const { names = [], warnings = [] } = text === '' ? {} : this.review(text)
     await this.#dependencies.vo.admin.setPolicy({ edition: this.#nextEdition(), text, names })
     return warnings

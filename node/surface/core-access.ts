@@ -64,6 +64,8 @@ export const CORE_ACCESS: AccessTable = {
   'GET /vo/tickets': { callers: LOCAL },
   'DELETE /vo/tickets/{id}': { callers: LOCAL, role: 'member' },
   'POST /vo/revocations': { callers: ['owner'], role: 'admin' },
+  'POST /vo/revocations/preview': { callers: ['owner'], role: 'admin' },
+  'GET /vo/permissions': { callers: LOCAL },
   'POST /vo/handover': { callers: ['owner'], role: 'admin' },
   'POST /vo/roles': { callers: ['owner'], role: 'admin' },
   'GET /vo/quotas': { callers: LOCAL, role: 'member' },

@@ -34,6 +34,7 @@ export const CORE_AUDIT: AuditTable = {
   'POST /vo/quotas/recover': { action: 'vo.quota.recover' },
   'DELETE /vo/tickets/{id}': { action: 'vo.ticket.cancel' },
   'POST /vo/revocations': { action: 'vo.revoke', object: 'targets' },
+  'POST /vo/revocations/preview': READ,
   'POST /vo/roles': { action: 'vo.role', object: 'member', fields: ['role'] },
   'POST /vo/groups': { action: 'vo.group', object: 'members', fields: ['group', 'isIn'] },
   'POST /vo/backup': { action: 'vo.backup.export' },

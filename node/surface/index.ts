@@ -31,6 +31,7 @@ export {
   type MaintenanceRequest,
   type MaintenanceWindows,
   type MembersReport,
+  type PermissionsReport,
   type NetCheck,
   type NodePolicyChange,
   type NodePolicyReport,

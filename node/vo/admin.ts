@@ -230,6 +230,11 @@ export class VoAdmin {
     return this.#parts.user !== undefined && !this.#view.isDissolved && this.#signers().length > 0
   }
 
+  /** Throws the reason why the user cannot sign as an admin on this machine, if there is one. */
+  requireCanSign(): void {
+    this.#signer()
+  }
+
   /** Whether the founder is still an admin, and the first machine may therefore set the policy by itself. */
   get isFounderInCharge(): boolean {
     const { founding, admins, trustsAuthority } = this.#view

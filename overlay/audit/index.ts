@@ -1,5 +1,6 @@
 export { AuditLog, type UnansweredNode } from './audit-log.ts'
 export { CHAIN_NAME, partsOfChain } from './batch.ts'
+export { auditCommandText, mergeForwarded } from './display.ts'
 export { AUDIT_ACTION, auditWire } from './messages.ts'
 export type { AuditDisk, AuditLimits, AuditPorts, AuditReader, AuditSegment } from './ports.ts'
 export { AUDIT_COUNT_MAX, AUDIT_TEXT_CHARS_MAX, auditQueryShape, isRefusal } from './record.ts'

@@ -1,9 +1,11 @@
 import {
   AUDIT_ACTION,
   AUDIT_COUNT_MAX,
+  auditCommandText,
   ERROR_CODES,
   EXIT,
   loadMemberNames,
+  mergeForwarded,
   RoostError,
   type Plain,
 } from '../../../overlay/index.ts'
@@ -16,10 +18,7 @@ import { formatTime, parseCount, parseTimeMs } from '../quantity.ts'
 import type { Session } from '../session.ts'
 
 type Query = Readonly<Record<string, string | number | undefined>>
-type AuditRecord = AuditReport['records'][number]
 
-/** The longest interval between two nodes' records of one request. */
-const FORWARD_MS_MAX = 10_000
 /** How many nodes a warning names. `--json` lists them all. */
 const NAMED_COUNT_MAX = 20
 
@@ -58,24 +57,6 @@ export async function audit(session: Session, words: readonly string[], flags: F
   if (report.records.length === query.count)
     output.progress(`showing the newest ${rows.length}; use -n or --until for more`)
   if (report.scope === 'own') output.progress('showing only your own records, because you are not an admin')
-}
-
-/** Combines a daemon's record of a request with the matching record of the node to which it forwarded the request. */
-function mergeForwarded(records: readonly AuditRecord[]): (AuditRecord & { nodes: string[] })[] {
-  const rows = new Set(records.map((record) => ({ ...record, nodes: record.node ? [record.node.name] : [] })))
-  const alike = Map.groupBy(rows, ({ member, action, object, result, from, detail }) =>
-    JSON.stringify([member?.id, action, object, result, from?.id, detail]),
-  )
-  for (const group of alike.values()) {
-    const received = group.filter(({ node, from }) => node && node.id !== from?.id)
-    for (const sent of group.filter(({ node, from }) => node && node.id === from?.id)) {
-      const match = received.find((row) => rows.has(row) && Math.abs(row.atMs - sent.atMs) <= FORWARD_MS_MAX)
-      if (!match) continue
-      sent.nodes.push(...match.nodes)
-      rows.delete(match)
-    }
-  }
-  return [...rows]
 }
 
 async function verify(session: Session): Promise<void> {
@@ -165,6 +146,5 @@ export function printRows(
 
 /** Formats a command line with shell quoting. */
 export function commandText(args: readonly string[]): string {
-  const quoted = args.map((arg) => (/^[\w@%+=:,./-]+$/.test(arg) ? arg : `'${arg.replaceAll("'", `'\\''`)}'`))
-  return oneLine(['roost', ...quoted].join(' '))
+  return oneLine(auditCommandText(args))
 }

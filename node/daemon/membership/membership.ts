@@ -10,6 +10,7 @@ import type { Caller, Member } from '../../../overlay/contract/index.ts'
 import type {
   GroupRequest,
   MembersReport,
+  PermissionsReport,
   RenameRequest,
   RevokeReport,
   RevokeRequest,
@@ -20,6 +21,7 @@ import type {
   Surface,
 } from '../../surface/index.ts'
 import type { Vo } from '../../vo/index.ts'
+import { permissionsOf } from './permissions.ts'
 import type { RosterLink } from './roster-link.ts'
 import { requireVolumesSurvive } from './volume-guard.ts'
 import { keyFromPem } from '../../keys/index.ts'
@@ -92,19 +94,31 @@ export class DaemonMembership implements VoSurface {
     return { id, name }
   }
 
-  async revoke({ targets, force, ...options }: RevokeRequest): Promise<RevokeReport> {
+  revoke(request: RevokeRequest): Promise<RevokeReport> {
+    return this.#revoke(request, { isPreview: false })
+  }
+
+  previewRevocation(request: RevokeRequest): Promise<RevokeReport> {
+    return this.#revoke(request, { isPreview: true })
+  }
+
+  permissions(caller: Caller): PermissionsReport {
+    return permissionsOf(this.#parts.vo, caller)
+  }
+
+  async #revoke({ targets, force, ...options }: RevokeRequest, { isPreview }: { isPreview: boolean }): Promise<RevokeReport> {
     const { vo } = this.#parts
     const everyone = [...this.#people(), ...this.#nodes()]
     const keys = targets.map((target) => vo.members.resolveWithNodes(target, this.#nodes()).id)
     const before = this.#view
+    const preview = (): RosterView => vo.admin.previewRevocation(keys, options)
     const warnings = this.#removalWarnings(keys)
-    if (!force) {
-      const after = vo.admin.previewRevocation(keys, options)
-      warnings.push(...(await requireVolumesSurvive(await this.#parts.surface, before, after)))
+    if (!force) warnings.push(...(await requireVolumesSurvive(await this.#parts.surface, before, preview())))
+    if (!isPreview) {
+      await vo.admin.revoke(keys, options)
+      await this.#spread()
     }
-    await vo.admin.revoke(keys, options)
-    await this.#spread()
-    const view = this.#view
+    const view = isPreview ? preview() : this.#view
     const isGone = (kind: 'node' | 'member', id: PeerId): boolean =>
       before.standingOf(kind, id) === 'active' && view.standingOf(kind, id) !== 'active'
     const isTheirs = (key: PeerId | undefined): boolean => key !== undefined && keys.includes(key)

@@ -30,7 +30,7 @@ export async function requireVolumesSurvive(surface: Surface, before: Standings,
       hint: 'first run `roost node drain` on the machines or copy the files out; add --force to revoke anyway',
     })
   return [
-    ...(lost.length > 0 ? [`these volumes of theirs left the grid with their machines: ${names(lost)}`] : []),
+    ...(lost.length > 0 ? [`these volumes of theirs leave the grid with their machines: ${names(lost)}`] : []),
     ...(isComplete ? [] : ['could not check whether every volume survives this; see `roost fs health`']),
   ]
 }

@@ -52,7 +52,7 @@ export interface Core {
   /** Returns this node's copy of the grid policy. */
   policy(): PolicyReport
   /** Sets the grid policy. The daemon's user must be an admin. */
-  setPolicy(text: string): Promise<PolicyReport>
+  setPolicy(text: string, ifEdition?: number): Promise<PolicyReport>
   doctor(): Promise<DoctorReply>
   /** Asks peers whether they can reach this node. */
   netCheck(): Promise<NetCheck>
@@ -202,7 +202,8 @@ export function coreRoutes(core: Core) {
     })
     .openapi(routes.policy, (context) => context.json(core.policy(), 200))
     .openapi(routes.setPolicy, async (context) => {
-      return context.json(await core.setPolicy(context.req.valid('json').text), 200)
+      const { text, ifEdition } = context.req.valid('json')
+ return context.json(await core.setPolicy(text, ifEdition), 200)
     })
     .openapi(routes.doctor, async (context) => {
       return context.json(await core.doctor(), 200)

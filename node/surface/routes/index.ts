@@ -67,6 +67,7 @@ export {
   voRoutes,
   type GroupRequest,
   type MembersReport,
+  type PermissionsReport,
   type RenameRequest,
   type RevokeReport,
   type RevokeRequest,

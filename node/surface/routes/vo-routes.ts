@@ -52,7 +52,10 @@ const ticketSchema = z
     node: named,
   })
   .openapi('VoTicket')
+const refusal = z.object({ code: z.string(), message: z.string(), hint: z.string() }).optional()
+const permissionsSchema = z.object({ member: refusal, admin: refusal })
 
+export type PermissionsReport = z.infer<typeof permissionsSchema>
 export type MembersReport = z.infer<typeof membersSchema>
 export type RevokeRequest = z.infer<typeof revokeRequestSchema>
 export type RevokeReport = z.infer<typeof revokeSchema>
@@ -68,6 +71,9 @@ export interface VoSurface {
   member(nameOrId: string): Member
   rename(request: RenameRequest): Promise<Member>
   revoke(request: RevokeRequest): Promise<RevokeReport>
+  /** Returns what `revoke` would, or throws its error, without changing anything. */
+  previewRevocation(request: RevokeRequest): Promise<RevokeReport>
+  permissions(caller: Caller): PermissionsReport
   setRole(request: RoleRequest): Promise<Member & { warnings: string[] }>
   setGroup(request: GroupRequest): Promise<void>
   readonly handOver: HandOver
@@ -110,6 +116,19 @@ const routes = {
     summary: 'Revoke members or nodes',
     request: body(revokeRequestSchema),
     responses: json(revokeSchema, 'The outcome'),
+  }),
+  previewRevocation: createRoute({
+    method: 'post',
+    path: '/vo/revocations/preview',
+    summary: 'Check a revocation without making it',
+    request: body(revokeRequestSchema),
+    responses: json(revokeSchema, 'The outcome that the revocation would have'),
+  }),
+  permissions: createRoute({
+    method: 'get',
+    path: '/vo/permissions',
+    summary: 'Check whether the caller can act as a member and as an admin through this daemon',
+    responses: json(permissionsSchema, 'The reason for each role that the caller cannot use'),
   }),
   role: createRoute({
     method: 'post',
@@ -180,6 +199,8 @@ export function voRoutes(vo: VoSurface) {
     .openapi(routes.member, (context) => context.json(vo.member(context.req.valid('param').name), 200))
     .openapi(routes.rename, async (context) => context.json(await vo.rename(context.req.valid('json')), 200))
     .openapi(routes.revoke, async (context) => context.json(await vo.revoke(context.req.valid('json')), 200))
+    .openapi(routes.previewRevocation, async (context) => context.json(await vo.previewRevocation(context.req.valid('json')), 200))
+    .openapi(routes.permissions, (context) => context.json(vo.permissions(context.env.caller), 200))
     .openapi(routes.role, async (context) => context.json(await vo.setRole(context.req.valid('json')), 200))
     .openapi(routes.group, async (context) => {
       await vo.setGroup(context.req.valid('json'))

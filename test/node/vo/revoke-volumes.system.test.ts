@@ -4,7 +4,7 @@ import { NO_OWNERS, OwnersGrid } from '../../support/owners.ts'
 
 test.skipIf(NO_OWNERS).each([
   ['--force overrides that', ['bob-pc', '--force'], /^revoked bob-pc /],
-  ["the volume's owner can be revoked", ['bob'], /left the grid with their machines: notes\n/],
+  ["the volume's owner can be revoked", ['bob'], /leave the grid with their machines: notes\n/],
 ])('refuses to revoke the node with the only catalog replica of a volume, but %s', async (_, args, output) => {
   const grid = new OwnersGrid()
   onTestFinished(() => grid.end())
