@@ -26,6 +26,7 @@ export const FILE_ACCESS: AccessTable = {
   'GET /volumes/{volume}/names': AS_MEMBER,
   'GET /volumes/{volume}/found': AS_MEMBER,
   'GET /volumes/{volume}/where': AS_MEMBER,
+  'GET /volumes/{volume}/writable': AS_MEMBER,
   'POST /volumes/{volume}/deliveries': AS_MEMBER,
   'POST /volumes/{volume}/batches': AS_MEMBER,
   'POST /volumes/{volume}/changes': AS_MEMBER,

@@ -28,10 +28,14 @@ import type {
   VolumeHealth,
   VolumeList,
   VolumeReport,
+  Writable,
+  WritableQuery,
 } from './schemas.ts'
 
 /** The default number of replicas, if there are enough stores. */
 const COPIES_COUNT = 3
+/** Matches the error codes of POSIX, of the policy and of a missing encryption key. */
+const WRITE_REFUSAL = /^(E[A-Z]+|DENIED|KEY_REQUIRED)$/
 
 export interface FilesDependencies {
   readonly host: Pick<Host, 'runtime'>
@@ -177,6 +181,18 @@ export class Files {
     { member, signal }: { readonly member: Member; readonly signal: AbortSignal },
   ): Promise<Uint8Array> {
     return this.#dependencies.reader.get(this.#use(name, member), { hash, stores: [store] }, signal)
+  }
+
+  /** Returns why a write would be refused. A refusal is an answer here, so the audit log does not record it. */
+  async writable(name: string, file: WritableQuery, member: Member): Promise<Writable> {
+    try {
+      await this.#dependencies.writer.check(this.#use(name, member), file)
+      return {}
+    } catch (thrown) {
+      const { code, message, hint } = asRoostError(thrown)
+      if (!WRITE_REFUSAL.test(code)) throw thrown
+      return { refusal: { code, message, hint } }
+    }
   }
 
   async write(

@@ -12,6 +12,7 @@ export type {
   VolumeHealth,
   VolumeList,
   VolumeReport,
+  Writable,
 } from './schemas.ts'
 export type { SnapshotList } from './snapshot-routes.ts'
 export { startFiles } from './start.ts'

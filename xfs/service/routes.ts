@@ -25,6 +25,8 @@ import {
   volumeSchema,
   volumesSchema,
   whereSchema,
+  writableQuerySchema,
+  writableSchema,
 } from './schemas.ts'
 import type { FileLocation, Parts } from './parts.ts'
 import { FILE_ACCESS } from './access.ts'
@@ -104,6 +106,14 @@ const routes = {
     description: SIGNED,
     request: { params: volumeParamsSchema, query: lookQuerySchema.pick({ path: true }) },
     responses: json(whereSchema, 'The stores of each chunk, in the field `pieces`'),
+  }),
+  writable: createRoute({
+    method: 'get',
+    path: '/volumes/{volume}/writable',
+    summary: 'Check whether a file could be written, before sending it',
+    description: SIGNED,
+    request: { params: volumeParamsSchema, query: writableQuerySchema },
+    responses: json(writableSchema, 'The reason, if the write would be refused'),
   }),
   deliver: createRoute({
     method: 'post',
@@ -230,6 +240,13 @@ export function fileRoutes({ files, parts, members }: FileRouteDependencies) {
       const { volume } = context.req.valid('param')
       return context.json(
         await files.where(volume, context.req.valid('query').path, members.memberOf(volume, context)),
+        200,
+      )
+    })
+    .openapi(routes.writable, async (context) => {
+      const { volume } = context.req.valid('param')
+      return context.json(
+        await files.writable(volume, context.req.valid('query'), members.memberOf(volume, context)),
         200,
       )
     })

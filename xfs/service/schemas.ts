@@ -143,6 +143,18 @@ export const entriesSchema = z.object({
 })
 export const namesSchema = z.object({ names: z.array(text), isWhole: entriesSchema.shape.isWhole })
 
+export const writableQuerySchema = z.object({
+  path,
+  sizeBytes: z.coerce.number().int().min(0).default(0),
+  ifVersion: z.coerce
+    .number()
+    .int()
+    .min(0)
+    .optional()
+    .openapi({ description: 'The version to replace, or 0 for a new file.' }),
+})
+export const writableSchema = z.object({ refusal: z.object({ code: text, message: text, hint: text }).optional() })
+
 export const findQuerySchema = z.object({
   path,
   where: text
@@ -258,6 +270,8 @@ export type VolumeReport = z.infer<typeof volumeSchema>
 export type NewVolume = z.infer<typeof newVolumeSchema>
 export type FileEntry = z.infer<typeof entrySchema>
 export type FileEntries = z.infer<typeof entriesSchema>
+export type WritableQuery = z.infer<typeof writableQuerySchema>
+export type Writable = z.infer<typeof writableSchema>
 export type FileNames = z.infer<typeof namesSchema>
 export type FoundFiles = z.infer<typeof foundSchema>
 export type FileChange = z.infer<typeof changeSchema>

@@ -106,7 +106,10 @@ export class DaemonMembership implements VoSurface {
     return permissionsOf(this.#parts.vo, caller)
   }
 
-  async #revoke({ targets, force, ...options }: RevokeRequest, { isPreview }: { isPreview: boolean }): Promise<RevokeReport> {
+  async #revoke(
+    { targets, force, ...options }: RevokeRequest,
+    { isPreview }: { isPreview: boolean },
+  ): Promise<RevokeReport> {
     const { vo } = this.#parts
     const everyone = [...this.#people(), ...this.#nodes()]
     const keys = targets.map((target) => vo.members.resolveWithNodes(target, this.#nodes()).id)

@@ -203,7 +203,7 @@ export function coreRoutes(core: Core) {
     .openapi(routes.policy, (context) => context.json(core.policy(), 200))
     .openapi(routes.setPolicy, async (context) => {
       const { text, ifEdition } = context.req.valid('json')
- return context.json(await core.setPolicy(text, ifEdition), 200)
+      return context.json(await core.setPolicy(text, ifEdition), 200)
     })
     .openapi(routes.doctor, async (context) => {
       return context.json(await core.doctor(), 200)

@@ -46,7 +46,11 @@ export const maintenanceSchema = z.object({ windows: z.array(maintenanceWindowSc
 export const policyRequestSchema = z
   .object({
     text: z.string().max(POLICY_CHARS_MAX).openapi({ description: 'Cedar rules. An empty string removes the policy.' }),
- ifEdition: z.int().min(0).optional().openapi({ description: "Fail with `CONFLICT` unless this is the `edition` of this node's copy." }),
+    ifEdition: z
+      .int()
+      .min(0)
+      .optional()
+      .openapi({ description: "Fail with `CONFLICT` unless this is the `edition` of this node's copy." }),
   })
   .openapi('PolicyRequest')
 

@@ -199,7 +199,9 @@ export function voRoutes(vo: VoSurface) {
     .openapi(routes.member, (context) => context.json(vo.member(context.req.valid('param').name), 200))
     .openapi(routes.rename, async (context) => context.json(await vo.rename(context.req.valid('json')), 200))
     .openapi(routes.revoke, async (context) => context.json(await vo.revoke(context.req.valid('json')), 200))
-    .openapi(routes.previewRevocation, async (context) => context.json(await vo.previewRevocation(context.req.valid('json')), 200))
+    .openapi(routes.previewRevocation, async (context) =>
+      context.json(await vo.previewRevocation(context.req.valid('json')), 200),
+    )
     .openapi(routes.permissions, (context) => context.json(vo.permissions(context.env.caller), 200))
     .openapi(routes.role, async (context) => context.json(await vo.setRole(context.req.valid('json')), 200))
     .openapi(routes.group, async (context) => {

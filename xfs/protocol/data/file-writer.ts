@@ -59,6 +59,12 @@ export interface UploadOptions {
   readonly signal: AbortSignalLike
 }
 
+interface PlannedWrite {
+  readonly path: string
+  readonly sizeBytes: number
+  readonly ifVersion?: number | undefined
+}
+
 /** An object, with the signature of each store that has written it to disk. */
 export interface StoredObject {
   readonly hash: string
@@ -88,6 +94,12 @@ export class FileWriter {
 
   constructor(dependencies: FileWriterDependencies) {
     this.#dependencies = dependencies
+  }
+
+  /** Throws if the member lacks the key, or if the catalog would refuse this file. Sends no data. */
+  async check(volume: VolumeSession, file: PlannedWrite): Promise<void> {
+    await volume.cipher()
+    await requireWritable(volume, file)
   }
 
   async write(
@@ -252,14 +264,7 @@ export class FileWriter {
 }
 
 /** Throws the error that committing a file of this size would cause, if any. */
-async function requireWritable(
-  volume: VolumeSession,
-  {
-    path,
-    sizeBytes,
-    ifVersion,
-  }: { readonly path: string; readonly sizeBytes: number; readonly ifVersion: number | undefined },
-): Promise<void> {
+async function requireWritable(volume: VolumeSession, { path, sizeBytes, ifVersion }: PlannedWrite): Promise<void> {
   const query = { type: 'writable', place: { path }, sizeBytes, ...(ifVersion !== undefined && { ifVersion }) } as const
   try {
     await volume.query('done', query)
