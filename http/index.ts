@@ -3,3 +3,13 @@ export { download, RETRY_OPTIONS, type DownloadEvent, type Get, type RetryOption
 export { DownloadError, type HttpResponse } from './response.ts'
 export { isLocalEndpoint } from './local-address.ts'
 export { bodyOf, boundedJson, boundedLines, boundedText } from './bounded-body.ts'
+export {
+  closeNow,
+  isLoopback,
+  listenAt,
+  originOf,
+  portOf,
+  readTlsIdentity,
+  requireEncrypted,
+  type Endpoint,
+} from './listener.ts'

@@ -8,6 +8,7 @@ import {
   addGridPolicyCommands,
   addMembershipCommands,
   addNodeCommands,
+  addUiCommand,
 } from './definitions/index.ts'
 import { actions } from './commands/index.ts'
 import { OTHER_COMMANDS } from './help-groups.ts'
@@ -129,6 +130,7 @@ export function createProgram(session: Session): Command {
     .description('leave the grid, stop the daemon and delete its credentials')
     .addHelpText('after', examples('leave'))
     .action(lazily(actions.leave))
+  addUiCommand(program, lazily, examples)
   addContextCommands(program, lazily, examples)
   const vo = program
     .command('vo')

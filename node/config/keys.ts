@@ -19,6 +19,7 @@ export const SETTING_KEYS = {
     flag: '--api-port',
     about: 'loopback port for the HTTP API; 0 picks a free port',
   },
+  ui: { env: undefined, flag: undefined, about: 'defaults for the flags of `roost ui`' },
   plugins: {
     env: undefined,
     flag: undefined,

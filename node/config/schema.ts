@@ -6,6 +6,7 @@ import { durationMs } from './duration.ts'
 
 const port = z.int('expected a whole number').min(0, 'must be at least 0').max(65_535, 'must be at most 65535')
 const path = z.string().startsWith('/', 'expected an absolute path')
+const ipAddress = z.string().refine((address) => isIP(address) !== 0, 'expected an IP address')
 const labelName = z.string().refine(isAttributeName, 'a name may contain only letters, digits, `_` and `.`')
 
 const duration = (min: string): z.ZodType<number, string> =>
@@ -51,20 +52,16 @@ export const layerSchema = z.strictObject({
   user: path.optional(),
   'user-name': z.string().min(1).max(64).optional(),
   name: z.string().min(1).max(64).optional(),
-  listen: z
-    .preprocess(
-      asList,
-      z
-        .array(z.string().refine((address) => isIP(address) !== 0, 'expected an IP address'))
-        .min(1)
-        .max(16),
-    )
-    .optional(),
+  listen: z.preprocess(asList, z.array(ipAddress).min(1).max(16)).optional(),
   port: port.optional(),
   announce: z
     .preprocess(asList, z.array(announceAddress).max(ANNOUNCE_COUNT_MAX, `at most ${ANNOUNCE_COUNT_MAX} addresses`))
     .optional(),
   'api-port': port.optional(),
+  ui: z
+    .strictObject({ listen: ipAddress, port, url: z.string(), 'tls-cert': path, 'tls-key': path })
+    .partial()
+    .optional(),
   plugins: z.record(z.string(), z.union([z.record(z.string(), z.unknown()), z.literal(false), z.null()])).optional(),
   labels: z
     .record(labelName, z.union([z.number(), z.string().max(1024), z.boolean(), z.array(z.string()).max(1024)]))

@@ -14,6 +14,7 @@ import { contextDataDir, type Context } from './contexts.ts'
 export type Settings = Omit<DaemonOptions, 'ticket' | 'gridName' | 'logFormat'> & {
   /** The name of the context, unless it is the first one. */
   readonly context?: string
+  readonly ui?: Layer['ui']
 }
 
 export interface SettingsSources {
@@ -60,6 +61,7 @@ export async function loadSettings(sources: SettingsSources): Promise<Settings> 
     port: first('port') ?? DEFAULT_PORT,
     announce: first('announce') ?? [],
     apiPort: first('api-port') ?? 0,
+    ...(first('ui') && { ui: first('ui') }),
     plugins: pluginsOf(layers, sources.pluginNames),
     labels: mergeByName(layers.map((layer) => layer.labels)),
     sensors: sensorsOf(layers),
@@ -76,7 +78,7 @@ async function contextLayers(
 ): Promise<Layer[]> {
   const data = contextDataDir(context, env)
   const own = await readFiles([resolve(data, 'config.yaml')].filter(existsSync), true, warn)
-  const inherited = shared.map(({ plugins = {}, ...layer }) => ({
+  const inherited = shared.map(({ plugins = {}, ui: _ui, ...layer }) => ({
     ...layer,
     plugins: plugins['xfs'] ? { ...plugins, xfs: { ...plugins['xfs'], port: 0 } } : plugins,
   }))

@@ -25,6 +25,7 @@ import { observe } from './observe.ts'
 import type { DaemonOptions } from './options.ts'
 import { startPlugins } from './plugins.ts'
 import { SelfDescription } from './self-description.ts'
+import { DaemonConsole } from './web-console.ts'
 import { startIdleGc } from './idle-gc.ts'
 import { startPeriodicTasks } from './periodic-tasks.ts'
 import { openApiListeners, type ApiListeners } from './api-listeners.ts'
@@ -209,6 +210,7 @@ async function start(
     stop: dependencies.onStop,
     about: { version: dependencies.version, dataDir: data.path, startedAtMs, api: () => listeners?.api ?? '' },
   })
+  const webConsole = new DaemonConsole({ ...dependencies, options, self: network.self, vo })
   const routes = createSurface({
     audit,
     core,
@@ -221,6 +223,7 @@ async function start(
       removeSigned: (signed, caller) => applications.removeSigned(signed, caller),
       openTunnel: (name, tunnelOptions) => tunnels.open(name, tunnelOptions),
     },
+    webConsole,
     plugins,
     metrics,
     version: dependencies.version,
@@ -239,6 +242,7 @@ async function start(
     vo,
   })
   cleanups.push(() => listeners.close())
+  cleanups.push(async () => void (await webConsole.stop()))
   cleanups.push(startIdleGc(log))
   return runningDaemon({
     options,

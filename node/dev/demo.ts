@@ -32,9 +32,9 @@ const DISCOVERY_MS_MAX = 20_000
 
 /**
  * Starts five daemons, finds machines, kills one daemon, runs the example project on its inputs, and cleans up. Uses
- * ordinary CLI commands, and rejects at the first unexpected result.
+ * ordinary CLI commands, and rejects at the first unexpected result. Returns the console's link if the grid is kept.
  */
-export async function runDemo(tools: DevTools, options: DemoOptions): Promise<void> {
+export async function runDemo(tools: DevTools, options: DemoOptions): Promise<{ readonly url?: string }> {
   const dir = options.keep ? devDir(tools.env) : await mkdtemp(join(tmpdir(), 'roost-demo-'))
   const scratch = await mkdtemp(join(tmpdir(), 'roost-demo-'))
   const shell = new DemoShell({ dir, cwd: join(scratch, 'regression') }, tools, options.line)
@@ -62,8 +62,10 @@ export async function runDemo(tools: DevTools, options: DemoOptions): Promise<vo
     if (!isKept) await stopGrid(dir, { signal: AbortSignal.timeout(DEATH_MS_MAX) }).catch(() => 0)
     await rm(scratch, { recursive: true, force: true })
   }
-  if (options.keep) printNextSteps(shell, dir, tools)
-  else await showEnd(shell, dir)
+  if (!options.keep) return showEnd(shell, dir).then(() => ({}))
+  const { url } = await shell.roostJson<{ url: string }>('ui', '--print')
+  printNextSteps(shell, { dir, url }, tools)
+  return { url }
 }
 
 async function showNodes(shell: DemoShell): Promise<void> {
@@ -120,7 +122,7 @@ async function showEnd(shell: DemoShell, dir: string): Promise<void> {
   shell.step('demo passed; the grid is stopped')
 }
 
-function printNextSteps(shell: DemoShell, dir: string, { env }: DevTools): void {
+function printNextSteps(shell: DemoShell, { dir, url }: { dir: string; url: string }, { env }: DevTools): void {
   shell.step('demo passed; the grid is still running')
   const isUsual = !env['ROOST_DEV_DIR']
   shell.line(isUsual ? `use it:      export ROOST_DEV_DIR=${dir}` : `use it (ROOST_DEV_DIR is ${dir}):`)
@@ -128,5 +130,7 @@ function printNextSteps(shell: DemoShell, dir: string, { env }: DevTools): void 
   shell.line(`             roost run -- hostname`)
   shell.line('             roost dev example')
   shell.line(`             roost dev restart ${VICTIM}`)
+  shell.line(`see it:      ${url}`)
+  shell.line('             (the link works once, within 5 minutes; `roost ui` opens a new one)')
   shell.line('stop it:     roost dev down')
 }

@@ -1,6 +1,7 @@
 import type { Hono } from 'hono'
 import type { Caller, RouteBindings } from '../../overlay/contract/index.ts'
 import {
+  CONSOLE_HEADER,
   RoostError,
   type AccessTable,
   type AuditTable,
@@ -69,6 +70,10 @@ export function requireAccess(
   if (!rule.callers.includes(kind))
     throw new RoostError('DENIED', `${method} ${prefix}${path} is not available to ${DESCRIPTIONS[kind]}`, {
       hint: `only ${rule.callers.map((one) => DESCRIPTIONS[one]).join(' and ')} can call it`,
+    })
+  if (rule.console === false && request.headers.has(CONSOLE_HEADER))
+    throw new RoostError('DENIED', `${method} ${prefix}${path} is not available in the web console`, {
+      hint: 'use the command line',
     })
   if (rule.role && (kind === 'owner' || kind === 'guest')) requireRole(caller, rule.role)
 }

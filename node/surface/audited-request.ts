@@ -1,6 +1,6 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import type { Caller } from '../../overlay/contract/index.ts'
-import { asciiJson, AUDIT_ARGS_CHARS_MAX, COMMAND_HEADER, isRefusal } from '../../overlay/index.ts'
+import { asciiJson, AUDIT_ARGS_CHARS_MAX, COMMAND_HEADER, CONSOLE_HEADER, isRefusal } from '../../overlay/index.ts'
 import type { AuditEvent, RequestEvent, RouteAccess, RouteAudit } from '../../overlay/index.ts'
 import { BoundedCache } from '../keys/index.ts'
 
@@ -93,7 +93,8 @@ export class AuditedRequest {
 
   async events(result: string): Promise<RequestEvent[]> {
     const { via, peer, member, job } = this.#caller
-    const source = via === 'peer' ? { from: peer } : { via, ...commandOf(this.#request) }
+    const isConsole = via !== 'job' && this.#request.headers.has(CONSOLE_HEADER)
+    const source = via === 'peer' ? { from: peer } : { via: isConsole ? 'console' : via, ...commandOf(this.#request) }
     const effects = this.#effects.map((effect) => ({ ...source, ...effect }))
     if (result === 'ok' && effects.length > 0) return effects
     const route = this.#route

@@ -23,18 +23,24 @@ export const CORE_ACCESS: AccessTable = {
   'DELETE /maintenance': { callers: ['owner'] },
   'GET /doctor': { callers: ['owner'] },
   'POST /net/check': { callers: ['owner'] },
-  'POST /shutdown': { callers: ['owner'] },
-  'POST /leave': { callers: ['owner'] },
+  'POST /shutdown': { callers: ['owner'], console: false },
+  'POST /leave': { callers: ['owner'], console: false },
 
   // Sessions. A guest signs each change with their own key.
   'GET /vo/sessions': { callers: LOCAL },
-  'POST /vo/credentials': { callers: LOCAL, role: 'member' },
+  'POST /vo/credentials': { callers: LOCAL, role: 'member', console: false },
   'POST /vo/logouts': { callers: LOCAL, role: 'member' },
-  'POST /vo/sessions/admins': { callers: ['owner'], role: 'admin' },
+  'POST /vo/sessions/admins': { callers: ['owner'], role: 'admin', console: false },
   // A ticket or an SSH key is the credential.
-  'POST /vo/sessions': { callers: ['owner'] },
+  'POST /vo/sessions': { callers: ['owner'], console: false },
   'GET /node/guests': { callers: LOCAL },
   'PUT /node/guests': { callers: ['owner'] },
+
+  // Web console. A guest's console is a process of their own.
+  'GET /console/identity': { callers: LOCAL },
+  'POST /console/logins': { callers: LOCAL },
+  'POST /console/links': { callers: ['owner'], console: false },
+  'DELETE /console': { callers: ['owner'], console: false },
 
   // Audit log
   'GET /vo/audit': { callers: LOCAL, signed: 'vo.audit' },
@@ -53,7 +59,7 @@ export const CORE_ACCESS: AccessTable = {
   'POST /vo/policy/explain': { callers: LOCAL },
   'POST /vo/policy/test': { callers: LOCAL },
   'GET /node/policy': { callers: ['owner'] },
-  'PUT /node/policy': { callers: ['owner'] },
+  'PUT /node/policy': { callers: ['owner'], console: false },
   'PUT /vo/policy': { callers: ['owner'], role: 'admin' },
 
   // Membership. The daemon signs changes with its own user's key, so they are closed to guests.
@@ -72,10 +78,10 @@ export const CORE_ACCESS: AccessTable = {
   'PUT /vo/quotas': { callers: ['owner'], role: 'admin' },
   'POST /vo/quotas/recover': { callers: ['owner'], role: 'admin' },
   'POST /vo/groups': { callers: ['owner'], role: 'admin' },
-  'POST /vo/backup': { callers: ['owner'], role: 'admin' },
-  'PUT /vo/backup': { callers: ['owner'], role: 'admin' },
-  'POST /vo/rotate': { callers: ['owner'], role: 'admin' },
-  'POST /vo/dissolve': { callers: ['owner'], role: 'admin' },
+  'POST /vo/backup': { callers: ['owner'], role: 'admin', console: false },
+  'PUT /vo/backup': { callers: ['owner'], role: 'admin', console: false },
+  'POST /vo/rotate': { callers: ['owner'], role: 'admin', console: false },
+  'POST /vo/dissolve': { callers: ['owner'], role: 'admin', console: false },
   // The recovery file is the credential.
-  'POST /vo/recover': { callers: ['owner'] },
+  'POST /vo/recover': { callers: ['owner'], console: false },
 }

@@ -21,6 +21,10 @@ export const CORE_AUDIT: AuditTable = {
   'POST /vo/logouts': { action: 'vo.logout' },
   'PUT /node/guests': { action: 'node.guests', fields: 'all' },
 
+  'POST /console/links': { action: 'console.link', fields: ['listener'] },
+  'POST /console/logins': { action: 'console.login' },
+  'DELETE /console': { action: 'console.stop' },
+
   'POST /applications': { action: 'app.publish', object: 'name' },
   'POST /applications/find': READ,
   'DELETE /applications/{name}': { action: 'app.remove' },

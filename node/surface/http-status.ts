@@ -11,6 +11,7 @@ const BY_CODE: Partial<Record<ErrorCode, number>> = {
   EAGAIN: 423,
   MESSAGE_MALFORMED: 400,
   SIGNATURE_REQUIRED: 401,
+  LOGIN_REQUIRED: 401,
 }
 
 const BY_EXIT: Record<number, number> = {

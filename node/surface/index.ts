@@ -1,4 +1,5 @@
 export {
+  consoleControlRoutes,
   coreRoutes,
   gatewayResultSchema,
   gatewayViewSchema,
@@ -9,6 +10,11 @@ export {
   type AuditSearch,
   type AuditSurface,
   type AuditVerification,
+  type ConsoleIdentity,
+  type ConsoleLink,
+  type ConsoleLinkRequest,
+  type ConsoleListener,
+  type ConsoleSurface,
   type Core,
   type CredentialRequest,
   type DoctorReply,

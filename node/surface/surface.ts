@@ -8,6 +8,7 @@ import { CORE_ACCESS } from './core-access.ts'
 import {
   applicationRoutes,
   auditRoutes,
+  consoleRoutes,
   coreRoutes,
   gatewayRoutes,
   handoverRoutes,
@@ -18,6 +19,7 @@ import {
   voRoutes,
   type ApplicationSurface,
   type AuditSurface,
+  type ConsoleSurface,
   type Core,
   type LendingSurface,
   type PolicySurface,
@@ -46,6 +48,7 @@ export interface SurfaceDependencies {
   readonly lending?: LendingSurface | undefined
   readonly policies: PolicySurface
   readonly applications: ApplicationSurface
+  readonly webConsole?: ConsoleSurface
   readonly plugins: PluginRoutes
   readonly metrics: { render(): Promise<{ contentType: string; text: string }> }
   readonly version: string
@@ -68,6 +71,7 @@ export function createSurface({
   policies,
   applications,
   audit,
+  webConsole,
   plugins,
   metrics,
   version,
@@ -76,6 +80,7 @@ export function createSurface({
 }: SurfaceDependencies): Surface {
   const described = withOwnRoutes(ownRoutes(core, applications, vo, lending, policies, quotas))
   described.route('/', auditRoutes(audit))
+  if (webConsole) described.route('/', consoleRoutes(webConsole))
   const app = new Hono<RouteBindings>()
   app.onError((error) => errorResponse(error, log))
   app.notFound((context) => errorResponse(unknownRoute(context.env.caller, context.req.method, context.req.path), log))

@@ -10,6 +10,7 @@ export {
   asciiJson,
   AUDIT_ARGS_CHARS_MAX,
   COMMAND_HEADER,
+  CONSOLE_HEADER,
   redactTickets,
   type AuditTable,
   type RouteAudit,

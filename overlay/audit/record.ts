@@ -43,7 +43,7 @@ export const auditRecordShape = shape.record({
   object: shape.optional(text),
   detail: shape.optional(text),
   from: shape.optional(shape.peerId),
-  /** The listener of a local request; see `Caller.via`. */
+  /** The listener of a local request (see `Caller.via`), or `console`. */
   via: shape.optional(text),
   /** The id that all requests of one CLI command share. */
   command: shape.optional(text),

@@ -35,3 +35,6 @@ export function asciiJson(value: unknown): string {
 export function redactTickets(text: string): string {
   return text.replace(/[\w-]{120,}/g, '[redacted]')
 }
+
+/** The header that marks the web console's requests. It only ever takes rights away. */
+export const CONSOLE_HEADER = 'roost-console'

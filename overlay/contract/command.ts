@@ -9,6 +9,12 @@ export interface CommandModule {
   register(program: Command, context: CommandContext, word?: string): void
 }
 
+/**
+ * Does for the web console what takes a command's client code, such as signing a submission. It may run inside the
+ * daemon, so it must not prompt, or read local files or variables for the page. Its result is sent as JSON.
+ */
+export type ConsoleAction = (context: CommandContext, request: Request) => Promise<object>
+
 /** The facilities available to a CLI command. None of them loads daemon code. */
 export interface CommandContext {
   /**

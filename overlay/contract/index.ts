@@ -1,4 +1,4 @@
-export type { CommandContext, CommandModule, Keyring, Output } from './command.ts'
+export type { CommandContext, CommandModule, ConsoleAction, Keyring, Output } from './command.ts'
 export type { Application, ApplicationDirectory, Directory, JobDirectory, JobRecord, Publication } from './directory.ts'
 export type { AccessTable, CallerKind, RouteAccess } from '../vo/index.ts'
 export type { Events } from './events.ts'

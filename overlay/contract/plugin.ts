@@ -12,7 +12,7 @@ import type { Lending } from './lending.ts'
 import type { Maintenance } from './maintenance.ts'
 import type { Nodes } from './nodes.ts'
 import type { Caller, JobCaller, Trust } from './trust.ts'
-import type { CommandModule } from './command.ts'
+import type { CommandModule, ConsoleAction } from './command.ts'
 
 /**
  * A plugin, exported by its package as `plugin`. Keep the import cheap: load the implementation and the commands on
@@ -31,6 +31,8 @@ export interface Plugin {
   /** The keys that the plugin reads from `host.config`. If they are declared, the daemon warns about any other key. */
   readonly settings?: readonly string[]
   readonly commands?: PluginCommands
+  /** Loads a built-in plugin's actions, which the page calls as `POST /api/console/actions/<plugin>/<name>`. */
+  consoleActions?(): Promise<Readonly<Record<string, ConsoleAction>>>
   /** Starts the plugin. If this rejects, its protocols are unmounted and the daemon continues without it. */
   start(host: Host): Promise<RunningPlugin>
 }

@@ -151,6 +151,11 @@ export const ERROR_CODES = {
     meaning: 'the request must be signed by a user',
     hint: 'use the CLI or the client library, which sign requests for you',
   },
+  LOGIN_REQUIRED: {
+    exit: EXIT.denied,
+    meaning: 'the browser is not logged in to the web console',
+    hint: 'run `roost ui` for a new link',
+  },
   NOT_ADMITTED: {
     exit: EXIT.denied,
     meaning: 'a peer without valid credentials made a request other than joining',

@@ -15,6 +15,8 @@ export interface RouteAccess {
   readonly role?: 'member' | 'admin'
   /** The action that a member must have signed. The route itself verifies that, with `Trust.check`. */
   readonly signed?: string
+  /** `false` closes the route to the web console, for example because it hands out keys or reads local files. */
+  readonly console?: false
 }
 
 /** Access rules by method and OpenAPI path, such as `GET /jobs/{id}`. A trailing wildcard is written `{path}`. */

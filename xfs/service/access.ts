@@ -62,7 +62,7 @@ export const FILE_ACCESS: AccessTable = {
   'POST /stores/{store}/scrub': OPEN,
 
   // Transfers. A guest sees only their own, and can copy only between volumes.
-  'POST /transfers': { callers: LOCAL, signed: USE_ACTION },
+  'POST /transfers': { callers: LOCAL, signed: USE_ACTION, console: false },
   'GET /transfers': { callers: LOCAL },
   'GET /transfers/{transfer}': { callers: LOCAL },
   'DELETE /transfers/{transfer}': { callers: LOCAL },

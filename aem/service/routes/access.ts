@@ -37,7 +37,7 @@ export const JOB_ACCESS: AccessTable = {
   'GET /offers': { callers: LOCAL },
   'GET /limits': OPEN,
   'GET /isolation': { callers: ['owner'] },
-  'POST /isolation': { callers: ['owner'] },
+  'POST /isolation': { callers: ['owner'], console: false },
   'GET /avoided': OPEN,
   'DELETE /avoided/{node}': { callers: ['owner', 'peer'] },
   'GET /room': OPEN,

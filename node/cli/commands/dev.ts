@@ -53,8 +53,8 @@ export async function devDown(session: Session): Promise<void> {
 /** Implements `roost dev demo [--keep]`. */
 export async function devDemo(session: Session, _args: readonly string[], flags: Flags): Promise<void> {
   const keep = flags['keep'] === true
-  await runDemo(tools(session), { keep, line: session.output.line })
-  session.output.document({ ok: true, kept: keep })
+  const { url } = await runDemo(tools(session), { keep, line: session.output.line })
+  session.output.document({ ok: true, kept: keep, url })
 }
 
 /** Implements `roost dev example [DIRECTORY]`. */

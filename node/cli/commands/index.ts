@@ -6,6 +6,7 @@ export const actions = {
   down: async () => (await import('./down.ts')).down,
   status: async () => (await import('./status.ts')).status,
   doctor: async () => (await import('./doctor.ts')).doctor,
+  ui: async () => (await import('./ui/index.ts')).ui,
   join: async () => (await import('./join.ts')).join,
   login: async () => (await import('./join.ts')).login,
   invite: async () => (await import('./invite.ts')).invite,

@@ -13,6 +13,15 @@ export {
   type AuditSurface,
   type AuditVerification,
 } from './audit-routes.ts'
+export {
+  consoleControlRoutes,
+  consoleRoutes,
+  type ConsoleIdentity,
+  type ConsoleLink,
+  type ConsoleLinkRequest,
+  type ConsoleListener,
+  type ConsoleSurface,
+} from './console-routes.ts'
 export { coreRoutes, type Core } from './core-routes.ts'
 export { refuseInvalid } from './openapi.ts'
 export type {

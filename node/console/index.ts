@@ -1,0 +1,3 @@
+export { serveForGuest } from './guest-process.ts'
+export { ConsoleServer } from './server.ts'
+export type { ConsoleSession } from './sessions.ts'

@@ -1,0 +1,104 @@
+import type { CommandContext } from '../../overlay/contract/index.ts'
+import { asRoostError, AUDIT_ACTION, type Plain } from '../../overlay/index.ts'
+import { encode } from '../codec/index.ts'
+
+export type JsonObject = { readonly [name: string]: Plain }
+
+/** How the console signs a route's requests. The page neither chooses the action nor sees the signature. */
+interface SigningRule {
+  /** Matches `METHOD /path`. Its groups are passed to `sign`. */
+  readonly route: RegExp
+  /** Whether the signed request replaces the page's JSON body, or goes into the `roost-statement` header. */
+  readonly in: 'body' | 'header'
+  /** Whether a header depends on the page's JSON body. */
+  readonly readsJson?: boolean
+  sign(
+    groups: readonly string[],
+    request: { readonly json: JsonObject; readonly node: string },
+  ): { readonly action: string; readonly body: Plain; readonly volume?: string }
+}
+
+const useVolume = (volume: string, node: string): ReturnType<SigningRule['sign']> => ({
+  action: 'fs.use',
+  body: { volume, node },
+  volume,
+})
+
+/** The first matching rule applies. */
+const RULES: readonly SigningRule[] = [
+  {
+    route:
+      /^POST \/aem\/jobs\/(\w+)\/(cancel|hold|release|suspend|resume|signal|resize|checkpoint|migrate|restart|event|modify)$/,
+    in: 'body',
+    sign: ([jobId, action], { json }) => ({ action: `job.${action}`, body: { ...json, jobId } }),
+  },
+  {
+    route: /^POST \/aem\/jobs\/(\w+)\/units\/(\d+)\/sessions$/,
+    in: 'body',
+    sign: ([jobId, unit], { json, node }) => ({
+      action: 'job.exec',
+      body: { ...json, jobId, unit: Number(unit), via: node },
+    }),
+  },
+  {
+    // An array's signature covers its elements. Terminal input needs none.
+    route: /^(?:GET|POST) \/aem\/jobs\/([\da-z]{26})(?:_\d+)?(?!\/units\/\d+\/sessions\/)(?:\/|$)/,
+    in: 'header',
+    sign: ([jobId], { node }) => ({ action: 'job.read', body: { jobId, via: node } }),
+  },
+  {
+    route: /^\w+ \/xfs\/(?:files|volumes)\/([^/]+)/,
+    in: 'header',
+    sign: ([volume = ''], { node }) => useVolume(volume, node),
+  },
+  {
+    route: /^POST \/xfs\/volumes$/,
+    in: 'header',
+    readsJson: true,
+    sign: (_, { json: { name }, node }) => useVolume(typeof name === 'string' ? name : '', node),
+  },
+  {
+    route: /^GET \/vo\/audit(?:\/|$)/,
+    in: 'header',
+    sign: (_, { node }) => ({ action: AUDIT_ACTION, body: { node } }),
+  },
+  { route: /^POST \/invites$/, in: 'body', sign: (_, { json }) => ({ action: 'vo.invite', body: json }) },
+  {
+    route: /^POST \/machines\/[^/]+\/control$/,
+    in: 'body',
+    sign: (_, { json }) => ({ action: 'node.control', body: json }),
+  },
+  {
+    route: /^POST \/monitor\/alerts\/changes$/,
+    in: 'body',
+    sign: (_, { json }) => ({ action: 'alerts.change', body: json }),
+  },
+]
+
+/** Returns the headers to add to a request of the page and, if its body was read, the body to send instead. */
+export async function signRequest(
+  context: Pick<CommandContext, 'sign' | 'node' | 'keys'>,
+  route: string,
+  readJson: () => Promise<JsonObject>,
+): Promise<{ readonly headers: Readonly<Record<string, string>>; readonly body?: Buffer<ArrayBuffer> }> {
+  const rule = RULES.find((one) => one.route.test(route))
+  if (!rule) return { headers: {} }
+  const json = rule.in === 'body' || rule.readsJson ? await readJson() : {}
+  const [, ...groups] = rule.route.exec(route) ?? []
+  const { action, body, volume = '' } = rule.sign(groups, { json, node: await context.node() })
+  const signing = context.sign(action, body).then((signed) => Buffer.from(encode(signed as unknown as Plain)))
+  if (rule.in === 'body') return { headers: { 'content-type': 'application/cbor' }, body: await signing }
+  // The user of a node-only machine cannot sign, but may call those of the routes that are open to all.
+  const statement = await signing.catch((thrown: unknown) => {
+    if (asRoostError(thrown).code !== 'NOT_MEMBER') throw thrown
+  })
+  // The name becomes part of a path in the keyring.
+  const key = /^\w[\w.-]{0,127}$/.test(volume) ? await context.keys.get(volume) : undefined
+  return {
+    headers: {
+      ...(statement && { 'roost-statement': statement.toString('base64') }),
+      ...(key && { 'roost-volume-key': Buffer.from(key).toString('base64url') }),
+    },
+    ...(rule.readsJson && { body: Buffer.from(JSON.stringify(json)) }),
+  }
+}
