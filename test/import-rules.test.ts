@@ -63,6 +63,10 @@ describe('the linter reports an error when', () => {
     'node imports sim': ['node/daemon/a.ts', use('x', '../../sim/index.ts')],
     'node imports libp2p outside node/net': ['node/daemon/a.ts', use('x', 'libp2p')],
     'node/main.ts imports a test': ['node/main.ts', use('x', '../test/a.ts')],
+    'web imports daemon code': ['web/lib/a.ts', use('x', '../../aem/service/index.ts')],
+    'web imports a Node.js module': ['web/lib/a.ts', use('readFileSync', 'node:fs')],
+    'web assigns markup': ['web/lib/a.ts', 'document.body.innerHTML = location.hash\n'],
+    'web renders markup': ['web/ui/a.tsx', 'export const a = <p dangerouslySetInnerHTML={{ __html: name }} />\n'],
     'sim imports node': ['sim/a.ts', use('x', '../node/codec/index.ts')],
     'sim imports a driver from aem': ['sim/a.ts', use('x', '../aem/service/index.ts')],
     'sim imports libp2p': ['sim/a.ts', use('x', '@libp2p/interface')],
@@ -87,6 +91,8 @@ test('the linter accepts permitted imports', () => {
     'aem/protocol/a/a.ts': use('x', '../ids.ts'),
     'node/net/a.ts': use('createLibp2p', 'libp2p'),
     'node/main.ts': use('plugin', '../aem/index.ts'),
+    'web/lib/a.ts': use('x', '../../aem/protocol/index.ts'),
+    'web/lib/b.ts': "import type { T } from '../../node/console/index.ts'\nexport type U = T\n",
     'sim/a.ts': use('x', '../aem/protocol/index.ts'),
   })
   expect(found).not.toMatch(/\.ts:/)

@@ -5,6 +5,7 @@ import { cgroupsV1, cgroupsV2 } from './aem/execution/host-capabilities.ts'
 import { findEnvironmentTools } from '../aem/execution/environments/tools.ts'
 import { hasRegistry } from './support/registry.ts'
 import { whyUnavailable } from './support/test-cluster.ts'
+import { hasChromium } from './web/browser.ts'
 
 // Some suites are generated from what the machine offers, so a missing tool leaves no skipped test for CI to notice.
 test.runIf(process.env['ROOST_TEST_STRICT'])('the machine has cgroups, and both isolators can run containers', () => {
@@ -26,4 +27,8 @@ test.runIf(process.env['ROOST_TEST_STRICT'])('the machine has Open MPI, a C comp
 
 test.runIf(process.env['ROOST_TEST_STRICT'])('the machine has the tools for tests with several Unix users', () => {
   expect(whyUnavailable(['curl', 'setpriv', 'ss', 'ssh-agent', 'ssh-keygen', 'taskset'])).toBeUndefined()
+})
+
+test.runIf(process.env['ROOST_TEST_STRICT'])('the machine has Chromium', () => {
+  expect(hasChromium).toBe(true)
 })

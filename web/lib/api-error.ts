@@ -1,0 +1,75 @@
+interface Details {
+  readonly code?: string | undefined
+  readonly hint?: string | undefined
+  readonly status?: number | undefined
+  readonly line?: number | undefined
+  readonly column?: number | undefined
+  readonly data?: Readonly<Record<string, unknown>> | undefined
+}
+
+/** A failed request, with the daemon's error code and hint. `status` is 0 if there was no HTTP error response. */
+export class ApiError extends Error {
+  readonly code: string | undefined
+  readonly hint: string | undefined
+  readonly status: number
+  /** The position of a syntax error, counted from 1. */
+  readonly line: number | undefined
+  readonly column: number | undefined
+  readonly data: Details['data']
+
+  constructor(message: string, { code, hint, status = 0, line, column, data }: Details = {}) {
+    super(message)
+    this.code = code
+    this.hint = hint
+    this.status = status
+    this.line = line
+    this.column = column
+    this.data = data
+  }
+
+  get isOffline(): boolean {
+    return this.code === 'OFFLINE'
+  }
+
+  /** Whether the same request may succeed later. */
+  get isTemporary(): boolean {
+    return this.status === 0 || this.status === 429 || this.status >= 500
+  }
+}
+
+export function offlineError(): ApiError {
+  return new ApiError('The daemon did not answer', {
+    code: 'OFFLINE',
+    hint: 'Check that it is running with `roost status`.',
+  })
+}
+
+/** Converts anything that was thrown, or an error object from the daemon, keeping its code and hint. */
+export function asApiError(thrown: unknown, status: number = 0): ApiError {
+  if (thrown instanceof ApiError) return thrown
+  const field = (name: string): string | undefined => {
+    const value: unknown = Reflect.get(Object(thrown), name)
+    return typeof value === 'string' ? value : undefined
+  }
+  const { line, column, data } = Object(thrown) as Details
+  return new ApiError(field('message') ?? String(thrown), {
+    code: field('code'),
+    hint: field('hint'),
+    status,
+    line,
+    column,
+    data,
+  })
+}
+
+/** Parses an error response, which may come from a reverse proxy instead of the daemon. */
+export function parseError(status: number, body: string): ApiError {
+  try {
+    const { error } = JSON.parse(body) as { error?: { message?: unknown } }
+    if (typeof error?.message === 'string') return asApiError(error, status)
+  } catch {
+    // The body is not JSON, so the status is all there is to report.
+  }
+  if (status >= 502 && status <= 504) return offlineError()
+  return new ApiError(`The request failed with HTTP status ${status}`, { status })
+}
