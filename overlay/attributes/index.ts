@@ -25,3 +25,4 @@ export {
 } from './table.ts'
 export { attributeFromText } from './text.ts'
 export { parseDurationMs } from './duration.ts'
+export { unknownNames, type UnknownName } from './unknown-names.ts'

@@ -21,3 +21,4 @@ export type {
 } from './nodes.ts'
 export { SEARCH_DEFAULTS, type SearchOptions } from './search.ts'
 export type { CandidateSource, CandidateStream, SeekOptions, SourceStats } from './source.ts'
+export { explainSearch } from './explanation-text.ts'

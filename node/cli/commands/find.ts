@@ -1,4 +1,4 @@
-import { functionNames, type Expression } from '../../../overlay/index.ts'
+import { functionNames, type Expression, unknownNames, explainSearch } from '../../../overlay/index.ts'
 import type { FindLine, FindReply, FindRequest, FoundNode, NodeReport } from '../../surface/index.ts'
 import type { Flags } from '../action.ts'
 import { checkExpression } from '../expression.ts'
@@ -7,8 +7,6 @@ import { get, send } from '../request.ts'
 import type { Session } from '../session.ts'
 import { shortIds } from '../short-id.ts'
 import { TableStream } from '../table-stream.ts'
-import { unknownNames } from '../unknown-names.ts'
-import { explain } from './find-explanation.ts'
 import { machineCells } from './nodes.ts'
 
 const COUNT_MAX = 100_000
@@ -35,7 +33,7 @@ export async function find(session: Session, [where]: readonly string[], flags: 
     return output.document(await send<FindReply>(session, 'POST', '/find', request))
   const { end, count } = await showNodes(session, request)
   output.progress(summaryOf(end, count))
-  if (flags['explain'] === true) for (const line of explain(end.explanation)) output.line(line)
+  if (flags['explain'] === true) for (const line of explainSearch(end.explanation)) output.line(line)
   if (count === 0 && !output.json) await warnUnknownAttributes(session, query)
 }
 

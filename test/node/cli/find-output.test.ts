@@ -1,6 +1,6 @@
 import { describe, expect, test, vi } from 'vitest'
+import { explainSearch } from '../../../overlay/index.ts'
 import { summaryOf } from '../../../node/cli/commands/find.ts'
-import { explain } from '../../../node/cli/commands/find-explanation.ts'
 import { TableStream } from '../../../node/cli/table-stream.ts'
 import type { Output } from '../../../overlay/contract/index.ts'
 
@@ -69,7 +69,7 @@ describe('an explanation', () => {
   }
 
   test('shows the plan, the nodes queried and why the search ended', () => {
-    expect(explain(found)).toEqual([
+    expect(explainSearch(found)).toEqual([
       'plan      Cores >= 8\n       or Memory >= 17179869184',
       'grouping  by Cores, Memory',
       'cells     3 of about 5 that the query touches',
@@ -81,15 +81,15 @@ describe('an explanation', () => {
   })
 
   test('covers local answers and unresponsive parts of the grid', () => {
-    const alone = explain({ ...found, grouping: [], cellCount: 1, contactCount: 0, estimatedCells: 1, boxes: [''] })
+    const alone = explainSearch({ ...found, grouping: [], cellCount: 1, contactCount: 0, estimatedCells: 1, boxes: [''] })
     expect(alone.slice(0, 4)).toEqual([
       'plan      any node may match, depending on its current state',
       'grouping  none: nodes are partitioned by id',
       'cells     1',
       'contacts  0: answered from local descriptors',
     ])
-    expect(explain({ ...found, failedCount: 2 })[3]).toContain('no response from 2 parts of the grid')
-    expect(explain({ ...found, boxes: [] })[0]).toBe('plan      no node can match')
+    expect(explainSearch({ ...found, failedCount: 2 })[3]).toContain('no response from 2 parts of the grid')
+    expect(explainSearch({ ...found, boxes: [] })[0]).toBe('plan      no node can match')
   })
 })
 

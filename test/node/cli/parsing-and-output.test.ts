@@ -8,8 +8,7 @@ import { formatBytes, formatDuration, parseCount, parseDurationMs, parseTimeMs }
 import { scanGlobals } from '../../../node/cli/globals.ts'
 import { shortIds } from '../../../node/cli/short-id.ts'
 import { formatTable } from '../../../node/cli/table.ts'
-import { unknownNames } from '../../../node/cli/unknown-names.ts'
-import { parseExpression, RoostError, type Attributes } from '../../../overlay/index.ts'
+import { parseExpression, RoostError, type Attributes, unknownNames } from '../../../overlay/index.ts'
 
 /** Creates a stream that captures its output. */
 function memory(): { readonly stream: Writable; text(): string } {

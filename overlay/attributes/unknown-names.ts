@@ -1,13 +1,8 @@
-import {
-  KNOWN_ATTRIBUTES,
-  knownAttribute,
-  nearest,
-  referencedNames,
-  resolvedName,
-  scopeOf,
-  type Attributes,
-  type Expression,
-} from '../../overlay/index.ts'
+import { referencedNames, type Expression } from '../classad/index.ts'
+import { nearest } from '../error/index.ts'
+import type { Attributes } from './attributes.ts'
+import { scopeOf } from './scope.ts'
+import { KNOWN_ATTRIBUTES, knownAttribute, resolvedName } from './table.ts'
 
 export interface UnknownName {
   readonly name: string

@@ -1,11 +1,12 @@
-import type { FindReply } from '../../surface/index.ts'
+import type { Explanation as Statistics } from './nodes.ts'
 
-type Explanation = FindReply['explanation']
+/** Also accepts statistics that were parsed from JSON. */
+type Explanation = Omit<Statistics, 'estimatedCells'> & { readonly estimatedCells?: number | undefined }
 
 const NAME_CHARS = 10
 
 /** Formats a search's statistics for `roost find --explain`. */
-export function explain(explanation: Explanation): string[] {
+export function explainSearch(explanation: Explanation): string[] {
   const facts: [string, string][] = [
     ['plan', planText(explanation)],
     ['grouping', groupingText(explanation)],
