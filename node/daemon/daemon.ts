@@ -19,6 +19,7 @@ import { startDiscovery } from './discovery.ts'
 import { enterGrid } from './grid.ts'
 import { Intake } from './intake.ts'
 import { NodeStateStore } from './state-store.ts'
+import { lazyMachines } from './machines.ts'
 import { MaintenancePlan } from './maintenance.ts'
 import { DaemonMembership, declareDeparture, declareMode } from './membership/index.ts'
 import { observe } from './observe.ts'
@@ -214,6 +215,7 @@ async function start(
   const routes = createSurface({
     audit,
     core,
+    machines: lazyMachines({ vo, network, nodes: discovery, audit, core, lending, maintenance, self, isClient }),
     lending: isClient ? undefined : lending,
     vo: new DaemonMembership({ sessions, surface: served.promise, vo, link, discovery, userName: options.userName }),
     policies: policies.surface,

@@ -47,6 +47,11 @@ export class SelfDescription {
     return withLabels(described(this.#measured, this.#options.labels, this.#changes), this.#maintenance.attributes())
   }
 
+  /** Returns the attributes that the owner has set, in the configuration or at run time. */
+  labels(): Attributes {
+    return described({}, this.#options.labels, this.#changes)
+  }
+
   /** Returns the attributes that would result from `changes`, without applying them. */
   preview(changes: LabelChanges): Attributes {
     return described(this.#measured, this.#options.labels, merged(this.#changes, changes))

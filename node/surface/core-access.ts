@@ -13,8 +13,16 @@ export const CORE_ACCESS: AccessTable = {
   'GET /gateway/nodes': { callers: ['peer'] },
   'POST /gateway/search': { callers: ['peer'] },
 
+  // All machines. A machine accepts a signed request only from its owner.
+  'GET /machines': { callers: LOCAL },
+  'GET /machines/{id}': { callers: LOCAL },
+  'GET /machine-attributes': { callers: LOCAL },
+  'POST /machines/{id}/inspect': { callers: LOCAL_OR_PEER, signed: 'node.inspect' },
+  'POST /machines/{id}/control': { callers: LOCAL_OR_PEER, signed: 'node.control' },
+
   // This machine. Its owner needs no role, and keeps control of it after a revocation.
   'PUT /labels': { callers: ['owner'] },
+  'GET /node/settings': { callers: ['owner'] },
   'GET /node/offer': { callers: ['owner'] },
   'PUT /node/offer': { callers: ['owner'] },
   'POST /node/pause': { callers: ['owner'] },

@@ -6,6 +6,7 @@ const READ: RouteAudit = { when: 'refused' }
 export const CORE_AUDIT: AuditTable = {
   'POST /find': READ,
   'POST /net/check': READ,
+  'POST /machines/{id}/inspect': READ,
   'PUT /labels': { action: 'node.label', fields: ['set', 'remove'] },
   'POST /maintenance': { action: 'node.drain', fields: ['reason', 'atMs', 'forMs'] },
   'DELETE /maintenance': { action: 'node.undrain' },

@@ -13,6 +13,7 @@ import {
   gatewayRoutes,
   handoverRoutes,
   lendingRoutes,
+  machineRoutes,
   policyRoutes,
   quotaRoutes,
   sessionRoutes,
@@ -22,6 +23,7 @@ import {
   type ConsoleSurface,
   type Core,
   type LendingSurface,
+  type MachineSurface,
   type PolicySurface,
   type QuotaSurface,
   type VoSurface,
@@ -46,6 +48,7 @@ export interface SurfaceDependencies {
   readonly quotas: QuotaSurface
   readonly audit: AuditSurface
   readonly lending?: LendingSurface | undefined
+  readonly machines: () => Promise<MachineSurface>
   readonly policies: PolicySurface
   readonly applications: ApplicationSurface
   readonly webConsole?: ConsoleSurface
@@ -68,6 +71,7 @@ export function createSurface({
   vo,
   quotas,
   lending,
+  machines,
   policies,
   applications,
   audit,
@@ -79,6 +83,7 @@ export function createSurface({
   requireRole,
 }: SurfaceDependencies): Surface {
   const described = withOwnRoutes(ownRoutes(core, applications, vo, lending, policies, quotas))
+  described.route('/', machineRoutes(machines))
   described.route('/', auditRoutes(audit))
   if (webConsole) described.route('/', consoleRoutes(webConsole))
   const app = new Hono<RouteBindings>()

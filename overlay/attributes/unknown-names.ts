@@ -17,11 +17,12 @@ export interface UnknownName {
 export function unknownNames(expression: Expression, machines: readonly Attributes[]): UnknownName[] {
   const isLabel = (name: string): boolean =>
     machines.some((attributes) => scopeOf(attributes).lookup(name) !== undefined)
-  const names = [...KNOWN_ATTRIBUTES.map(({ name }) => name), ...machines.flatMap((machine) => Object.keys(machine))]
+  const names = new Set(KNOWN_ATTRIBUTES.map(({ name }) => name))
+  for (const machine of machines) for (const name of Object.keys(machine)) names.add(name)
   return [...referencedNames(expression)]
     .filter((name) => knownAttribute(resolvedName(name)) === undefined && !isLabel(name))
     .map((name) => {
-      const guess = nearest(name, names)
+      const guess = nearest(name, [...names])
       return { name, ...(guess !== undefined && { guess }) }
     })
 }

@@ -37,9 +37,15 @@ export class TopSampler {
     this.#dependencies = dependencies
   }
 
-  /** Returns a sample of all responding nodes. For a request from a peer, returns only this node. */
-  look({ caller }: Pick<ApiRequest, 'caller'>): Promise<Top> {
-    if (caller.via === 'peer') return this.#own().then((node) => ({ nodes: [node], unreached: [] }))
+  /** Returns a sample of all responding nodes, or of `only` one. A peer gets only this node. */
+  look({ caller }: Pick<ApiRequest, 'caller'>, only?: PeerId): Promise<Top> {
+    if (caller.via === 'peer' || only === this.#dependencies.self)
+      return this.#own().then((node) => ({ nodes: [node], unreached: [] }))
+    if (only !== undefined)
+      return this.#askNode(only, AbortSignal.timeout(ASK_TIMEOUT_MS)).then(
+        (nodes) => ({ nodes, unreached: [] }),
+        (error: unknown) => ({ nodes: [], unreached: [unreachedNode(only, error)] }),
+      )
     const nowMs = performance.now()
     if (this.#last === undefined || nowMs - this.#last.atMs > SHARED_MS) this.#last = { atMs: nowMs, top: this.#ask() }
     return this.#last.top
@@ -58,12 +64,7 @@ export class TopSampler {
     const others = await controllers.of(undefined)
     const asked = others.slice(0, CONTROLLERS_ASKED_MAX)
     const signal = AbortSignal.timeout(ASK_TIMEOUT_MS)
-    const call = asked.map(async (node) => {
-      const response = await controllers.ask(node, '/top', { signal })
-      const { nodes } = topSchema.parse(await boundedJson(response, TOP_BYTES_MAX))
-      // A node may report only on itself.
-      return nodes.filter(({ id }) => id === node)
-    })
+    const call = asked.map((node) => this.#askNode(node, signal))
     const [own, answers] = await Promise.all([this.#own(), Promise.allSettled(call)])
     const nodes = answers.flatMap((answer) => (answer.status === 'fulfilled' ? answer.value : []))
     const unreached = answers.flatMap((answer, index) =>
@@ -74,6 +75,13 @@ export class TopSampler {
       nodes: this.#dependencies.isClient ? nodes : [own, ...nodes],
       ...controllers.nodeCoverage([...unreached, ...notAsked]),
     }
+  }
+
+  async #askNode(node: PeerId, signal: AbortSignal): Promise<TopNode[]> {
+    const response = await this.#dependencies.controllers.ask(node, '/top', { signal })
+    const { nodes } = topSchema.parse(await boundedJson(response, TOP_BYTES_MAX))
+    // A node may report only on itself.
+    return nodes.filter(({ id }) => id === node)
   }
 
   async #gpus(): Promise<NonNullable<TopNode['gpus']>> {
@@ -111,6 +119,7 @@ export class TopSampler {
           name,
           owner,
           cores,
+          memoryBytes: order.memoryBytes,
           ...(devices.length > 0 && { gpus: devices.map(({ id, sharedBytes }) => ({ id, sharedBytes })) }),
           ...(startedAtMs !== undefined && { startedAtMs }),
           ...(reading && { reading: { ...reading } }),

@@ -42,6 +42,7 @@ export const JOB_ACCESS: AccessTable = {
   'DELETE /avoided/{node}': { callers: ['owner', 'peer'] },
   'GET /room': OPEN,
   'GET /top': OPEN,
+  'GET /top/nodes/{node}': { callers: LOCAL },
   'GET /top/stream': OPEN,
   'GET /usage': OPEN,
   'GET /usage/records': OPEN,

@@ -74,6 +74,13 @@ const routes = {
     summary: 'Show the current load of all machines and their units',
     responses: json(topSchema, 'The load of each node'),
   }),
+  nodeTop: createRoute({
+    method: 'get',
+    path: '/top/nodes/{node}',
+    summary: 'Show the current load of one machine and its units',
+    request: { params: z.object({ node: z.string().max(64) }) },
+    responses: json(topSchema, 'The load of the node with this id'),
+  }),
   topStream: createRoute({
     method: 'get',
     path: '/top/stream',
@@ -117,6 +124,9 @@ export function diagnosticRoutes({ explainer, accounts, watch, limits }: RouteHa
     )
     .openapi(routes.room, (context) => context.json(explainer.capacityReport(), 200))
     .openapi(routes.top, async (context) => context.json(await watch.look(requestOf(context)), 200))
+    .openapi(routes.nodeTop, async (context) =>
+      context.json(await watch.look(requestOf(context), context.req.valid('param').node), 200),
+    )
     .openapi(routes.topStream, (context) => {
       const { everyMs } = context.req.valid('query')
       const { signal, ...asked } = requestOf(context)

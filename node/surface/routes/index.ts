@@ -23,7 +23,7 @@ export {
   type ConsoleSurface,
 } from './console-routes.ts'
 export { coreRoutes, type Core } from './core-routes.ts'
-export { refuseInvalid } from './openapi.ts'
+export { invalidRequest, refuseInvalid } from './openapi.ts'
 export type {
   DoctorReply,
   FindLine,
@@ -48,6 +48,18 @@ export {
 } from './gateway-routes.ts'
 export { handoverRoutes, type HandoverReport, type HandoverRequest } from './handover-routes.ts'
 export { lendingRoutes, type LendingSurface } from './lending-routes.ts'
+export { machineRoutes, type MachineSurface } from './machine-routes.ts'
+export {
+  machineChangeSchema,
+  machineSettingsSchema,
+  type MachineChange,
+  type MachineDetail,
+  type MachineListing,
+  type MachineRow,
+  type MachineSettings,
+  type QueryExplanation,
+  type QueryVocabulary,
+} from './machine-schemas.ts'
 export {
   policyRoutes,
   type NodePolicyChange,

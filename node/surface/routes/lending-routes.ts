@@ -10,7 +10,7 @@ export type LendingSurface = Pick<MachineLending, 'report' | 'setOffer' | 'start
 const amount = z.int().min(0)
 const duration = amount.max(TIME_MS_MAX)
 
-const changeSchema = z
+export const offerChangeSchema = z
   .strictObject({
     cores: amount.nullish(),
     memoryBytes: amount.nullish(),
@@ -26,7 +26,7 @@ const changeSchema = z
   })
   .openapi('OfferChange')
 
-const pauseRequestSchema = z
+export const pauseRequestSchema = z
   .strictObject({ forMs: duration.min(1).optional(), moveAfterMs: duration.optional() })
   .openapi('PauseRequest')
 
@@ -34,9 +34,9 @@ const resource = z
   .object({ lent: z.number(), total: z.number(), used: z.number().optional(), enforcedBy: z.string().optional() })
   .openapi('LentResource')
 
-const reportSchema = z
+export const lendingReportSchema = z
   .object({
-    offer: changeSchema.omit({ reset: true }),
+    offer: offerChangeSchema.omit({ reset: true }),
     resources: z.object({ cores: resource, memory: resource, gpus: resource, disk: resource }).partial(),
     storeBytes: z.number().openapi({ description: 'The most that the file store may hold.' }),
     pause: pauseSchema.optional(),
@@ -46,7 +46,7 @@ const reportSchema = z
   })
   .openapi('Lending')
 
-const responses = json(reportSchema, 'What this machine lends now')
+const responses = json(lendingReportSchema, 'What this machine lends now')
 
 const routes = {
   report: createRoute({ method: 'get', path: '/node/offer', summary: 'Get what this machine lends', responses }),
@@ -54,7 +54,7 @@ const routes = {
     method: 'put',
     path: '/node/offer',
     summary: 'Change what this machine lends; omitted values stay, and null removes one',
-    request: body(changeSchema),
+    request: body(offerChangeSchema),
     responses,
   }),
   pause: createRoute({

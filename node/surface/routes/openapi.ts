@@ -20,10 +20,13 @@ export const body = <Schema extends z.ZodType>(schema: Schema) =>
 
 /** Throws `USAGE`, naming the field, if a body, path or query fails validation. */
 export function refuseInvalid(result: { success: true } | { success: false; error: z.ZodError; target: string }): void {
-  if (result.success) return
-  const [issue] = result.error.issues
-  const where = [result.target, ...(issue?.path ?? []).map(String)].join('.')
-  throw new RoostError('USAGE', `${where}: ${issue?.message ?? 'not valid'}`, {
+  if (!result.success) throw invalidRequest(result.error, result.target)
+}
+
+/** Returns the `USAGE` error for the first invalid field of `target`. */
+export function invalidRequest({ issues: [issue] }: z.ZodError, target: string): RoostError {
+  const where = [target, ...(issue?.path ?? []).map(String)].join('.')
+  return new RoostError('USAGE', `${where}: ${issue?.message ?? 'not valid'}`, {
     hint: 'see GET /openapi.json for the parameters of each route',
   })
 }

@@ -81,7 +81,14 @@ describe('an explanation', () => {
   })
 
   test('covers local answers and unresponsive parts of the grid', () => {
-    const alone = explainSearch({ ...found, grouping: [], cellCount: 1, contactCount: 0, estimatedCells: 1, boxes: [''] })
+    const alone = explainSearch({
+      ...found,
+      grouping: [],
+      cellCount: 1,
+      contactCount: 0,
+      estimatedCells: 1,
+      boxes: [''],
+    })
     expect(alone.slice(0, 4)).toEqual([
       'plan      any node may match, depending on its current state',
       'grouping  none: nodes are partitioned by id',

@@ -55,6 +55,7 @@ beforeEach(() => {
 function serve(played: Partial<ApplicationSurface>): void {
   applications = { ...applications, ...played }
   surface = createSurface({
+    machines: undefined as never,
     policies: {} as never,
     quotas: {} as never,
     audit: {} as never,

@@ -40,6 +40,7 @@ const REST: Pick<FindReply, 'rejected' | 'explanation'> = {
 /** Creates the API with a search that the test controls. */
 function surfaceWith(find: Core['find']): (body: unknown, lines: boolean, signal?: AbortSignal) => Promise<Response> {
   const surface = createSurface({
+    machines: undefined as never,
     policies: {} as never,
     quotas: {} as never,
     audit: {} as never,

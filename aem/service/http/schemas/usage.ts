@@ -72,6 +72,7 @@ export const topSchema = z
             name: z.string(),
             owner: peer,
             cores: z.int(),
+            memoryBytes: z.number().optional().openapi({ description: 'The allocated memory.' }),
             gpus: z
               .array(z.object({ id: z.string(), sharedBytes: z.number().optional() }))
               .optional()

@@ -1,0 +1,19 @@
+import type { ControlDependencies, SurveyDependencies } from '../machines/index.ts'
+import type { Network } from '../net/index.ts'
+import type { MachineSurface } from '../surface/index.ts'
+import type { Vo } from '../vo/index.ts'
+
+type Dependencies = Omit<ControlDependencies & SurveyDependencies, 'roster' | 'trust' | 'runtime'> & {
+  readonly vo: Vo
+  readonly network: Network
+}
+
+/** Returns a function that loads the machine routes' implementation when it is first needed. */
+export function lazyMachines({ vo: { roster, trust }, ...parts }: Dependencies): () => Promise<MachineSurface> {
+  let loading: Promise<MachineSurface> | undefined
+  return () =>
+    (loading ??= import('../machines/index.ts').then(({ MachineControl, MachineList }) => ({
+      list: new MachineList({ nodes: parts.nodes, runtime: parts.network.runtime, roster }),
+      control: new MachineControl({ ...parts, roster, trust }),
+    })))
+}

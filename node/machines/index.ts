@@ -1,0 +1,3 @@
+export { MachineControl, type ControlDependencies } from './control.ts'
+export { MachineList } from './machine-list.ts'
+export type { SurveyDependencies } from './survey.ts'

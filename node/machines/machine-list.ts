@@ -1,0 +1,90 @@
+import type { Caller } from '../../overlay/contract/index.ts'
+import { attributeOf, isOwner, knownAttribute, RoostError } from '../../overlay/index.ts'
+import type { MachineDetail, MachineListing, MachineRow, QueryVocabulary } from '../surface/index.ts'
+import { selectMachines } from './query.ts'
+import { Survey, type SurveyDependencies, type SurveyedMachine } from './survey.ts'
+import { vocabularyOf } from './vocabulary.ts'
+
+/** Keeps a row small. A single machine is returned with all its attributes. */
+const ROW_LABELS_COUNT_MAX = 8
+
+/** Lists the grid's machines. Queries run on a shared survey, so typing one sends nothing to other nodes. */
+export class MachineList {
+  readonly #parts: SurveyDependencies
+  readonly #survey: Survey
+
+  constructor(parts: SurveyDependencies) {
+    this.#parts = parts
+    this.#survey = new Survey(parts)
+  }
+
+  async search(text: string): Promise<MachineListing> {
+    const { machines: all, isComplete } = await this.#survey.read()
+    const { machines, explanation } = await selectMachines(text, all, this.#parts.runtime)
+    return {
+      machines: machines.map((machine) => this.#rowOf(machine)),
+      totalCount: all.length,
+      isComplete,
+      explanation,
+    }
+  }
+
+  async get(nameOrId: string, caller: Caller): Promise<MachineDetail> {
+    const { machines } = await this.#survey.read()
+    // Ids come first, because a machine could take another's id as its name.
+    const byId = machines.find(({ id }) => id === nameOrId)
+    const [found, other] = byId ? [byId] : machines.filter(({ name }) => name === nameOrId)
+    const hint = 'choose one from the list of machines'
+    if (!found) throw new RoostError('NODE_NOT_FOUND', `no machine has the name or id "${nameOrId}"`, { hint })
+    if (other) throw new RoostError('ID_AMBIGUOUS', `several machines are called "${nameOrId}"`, { hint })
+    const machine = await this.#survey.refresh(found)
+    const row = this.#rowOf(machine)
+    return {
+      ...row,
+      attributes: machine.attributes as MachineDetail['attributes'],
+      refusal: this.#refusal(row, caller),
+    }
+  }
+
+  async vocabulary(): Promise<QueryVocabulary> {
+    return vocabularyOf((await this.#survey.read()).machines.map(({ attributes }) => attributes))
+  }
+
+  /** Predicts why a change would fail. The machine itself decides. */
+  #refusal({ id, state, owner }: MachineRow, caller: Caller): string | undefined {
+    const { runtime, roster } = this.#parts
+    if (id === runtime.self && isOwner(caller)) return undefined
+    if (owner === undefined) return 'No member owns this machine, so it can be changed only on the machine itself.'
+    if (!caller.member || !roster.view.isOwnMachine(caller.member.id, id))
+      return `Only its owner, ${owner}, can change this machine.`
+    return state === 'dead' || state === 'left' ? 'To change this machine, first run `roost up` on it.' : undefined
+  }
+
+  #rowOf({ attributes, ...machine }: SurveyedMachine): MachineRow {
+    const { view } = this.#parts.roster
+    const number = (name: string): number | undefined => {
+      const value = attributeOf(attributes, name)
+      return typeof value === 'number' ? value : undefined
+    }
+    const owner = [...(view.nodes.get(machine.id)?.owners ?? [])].find((id) => id && view.isOwnMachine(id, machine.id))
+    const dynamic = [attributes['Dynamic']].flat().map((name) => String(name).toLowerCase())
+    const labels = Object.entries(attributes).filter(
+      ([name]) => !knownAttribute(name) && !dynamic.includes(name.toLowerCase()),
+    )
+    return {
+      ...machine,
+      owner: owner && view.members.get(owner)?.name,
+      site: attributeOf(attributes, 'Site')?.toString(),
+      maintenance: attributeOf(attributes, 'Maintenance')?.toString(),
+      cores: number('JobCores') ?? number('Cores') ?? 0,
+      memoryBytes: number('JobMemory') ?? number('Memory') ?? 0,
+      gpus: number('Gpus') ?? 0,
+      freeCores: number('FreeCores'),
+      freeMemoryBytes: number('FreeMemory'),
+      freeGpus: number('FreeGpus'),
+      load: number('Load'),
+      unitsCount: number('RunningJobs'),
+      labels: Object.fromEntries(labels.slice(0, ROW_LABELS_COUNT_MAX)) as MachineRow['labels'],
+    }
+  }
+}

@@ -1,0 +1,93 @@
+import type { Candidate, Nodes, NodeState } from '../../overlay/contract/index.ts'
+import type { Attributes, PeerId, RosterView, Runtime } from '../../overlay/index.ts'
+
+const MACHINES_COUNT_MAX = 20_000
+/** How long a survey is reused. A large grid is asked less often, at about 100 machines per second on average. */
+const REUSE_MS_MIN = 2_000
+const REUSE_MS_PER_MACHINE = 10
+const SURVEY_MS_MAX = 30_000
+/** How long after a survey's start requests wait for it. Later ones use the answers so far. */
+const WAIT_MS = 1_000
+
+export interface SurveyDependencies {
+  readonly nodes: Pick<Nodes, 'list' | 'find'>
+  readonly runtime: Pick<Runtime, 'self' | 'nowMs' | 'wallMs' | 'rng'>
+  readonly roster: { readonly view: Pick<RosterView, 'nodes' | 'members' | 'standingOf' | 'isOwnMachine'> }
+}
+
+export interface SurveyedMachine {
+  readonly id: PeerId
+  readonly name: string
+  readonly state: NodeState
+  readonly sinceMs?: number
+  readonly attributes: Attributes
+}
+
+/**
+ * Collects all machines from three sources. A search gives current attributes, and reaches beyond the home cell. The
+ * failure detector gives states. The roster adds the machines that went down before this daemon started. Nothing is
+ * asked unless somebody is looking.
+ */
+export class Survey {
+  readonly #parts: SurveyDependencies
+  #answers = new Map<PeerId, Candidate>()
+  #dueAtMs = -Infinity
+  #ready: Promise<void> | undefined
+  #hasCoveredGrid = false
+
+  constructor(parts: SurveyDependencies) {
+    this.#parts = parts
+  }
+
+  async read(): Promise<{ machines: SurveyedMachine[]; isComplete: boolean }> {
+    const { nodes, runtime, roster } = this.#parts
+    if (runtime.nowMs >= this.#dueAtMs) this.#ready = this.#start()
+    await this.#ready
+    const { view } = roster
+    const all = new Map<PeerId, SurveyedMachine>()
+    for (const { id, name, attributes } of this.#answers.values()) all.set(id, { id, name, state: 'alive', attributes })
+    for (const { id, name, state, sinceMs, attributes } of nodes.list()) {
+      const current = (state === 'alive' && this.#answers.get(id)?.attributes) || attributes
+      all.set(id, { id, name, state, sinceMs: Math.round(runtime.nowMs - sinceMs), attributes: current })
+    }
+    const isListed = (id: PeerId): boolean =>
+      !view.nodes.has(id) || (view.standingOf('node', id) === 'active' && !view.nodes.get(id)?.isClient)
+    const missing = [...view.nodes.values()].filter(({ id }) => !all.has(id) && isListed(id))
+    if (this.#hasCoveredGrid)
+      for (const { id, name = id } of missing) all.set(id, { id, name, state: 'dead', attributes: { Name: name } })
+    return {
+      machines: [...all.values()].filter(({ id }) => isListed(id)),
+      isComplete: this.#hasCoveredGrid || missing.length === 0,
+    }
+  }
+
+  /** Asks one machine again, so that a change to it shows at once. */
+  async refresh(machine: SurveyedMachine): Promise<SurveyedMachine> {
+    if (machine.state !== 'alive') return machine
+    const options = { timeoutMs: WAIT_MS, among: new Set([machine.id]) }
+    const [answer] = (await this.#parts.nodes.find({ where: 'true', count: 1 }, options)).candidates
+    if (answer) this.#answers.set(answer.id, answer)
+    return { ...machine, attributes: (answer ?? machine).attributes }
+  }
+
+  #start(): Promise<void> {
+    const { promise: waited, resolve } = Promise.withResolvers<void>()
+    const timer = setTimeout(resolve, WAIT_MS)
+    return Promise.race([waited, this.#askAll()]).finally(() => clearTimeout(timer))
+  }
+
+  async #askAll(): Promise<void> {
+    const { nodes, runtime } = this.#parts
+    this.#dueAtMs = Infinity
+    try {
+      const { candidates, explanation } = await nodes.find(
+        { where: 'true', count: MACHINES_COUNT_MAX },
+        { timeoutMs: SURVEY_MS_MAX, onCandidate: (answer) => void this.#answers.set(answer.id, answer) },
+      )
+      this.#answers = new Map(candidates.map((answer) => [answer.id, this.#answers.get(answer.id) ?? answer]))
+      this.#hasCoveredGrid = explanation.reason === 'nobody-left' && explanation.failedCount === 0
+    } finally {
+      this.#dueAtMs = runtime.nowMs + Math.max(REUSE_MS_MIN, this.#answers.size * REUSE_MS_PER_MACHINE)
+    }
+  }
+}

@@ -1,0 +1,55 @@
+import {
+  formatValue,
+  functionNames,
+  KNOWN_ATTRIBUTES,
+  type Attributes,
+  type AttributeValue,
+} from '../../overlay/index.ts'
+import type { QueryVocabulary } from '../surface/index.ts'
+
+const ATTRIBUTES_COUNT_MAX = 500
+/** How many of an attribute's values are counted, and how many of the most common ones are offered. */
+const COUNTED_VALUES_MAX = 1_000
+const OFFERED_VALUES_MAX = 100
+
+type Entry = Omit<QueryVocabulary['attributes'][number], 'values'> & { readonly counts: Map<string, number> }
+
+/** Returns the built-in attributes and these machines' labels, each with its values as ClassAd literals. */
+export function vocabularyOf(machines: readonly Attributes[]): QueryVocabulary {
+  const entries = new Map<string, Entry>(
+    KNOWN_ATTRIBUTES.map(({ name, kind, unit }) => [name.toLowerCase(), { name, kind, unit, counts: new Map() }]),
+  )
+  for (const attributes of machines)
+    for (const [name, value] of Object.entries(attributes)) {
+      const key = name.toLowerCase()
+      if (!entries.has(key) && entries.size < ATTRIBUTES_COUNT_MAX)
+        entries.set(key, { name, kind: kindOf(value), counts: new Map() })
+      const entry = entries.get(key)
+      if (entry) countValue(entry, value)
+    }
+  const attributes = Array.from(entries.values(), ({ counts, ...entry }) => ({
+    ...entry,
+    values: Array.from(counts, ([literal, count]) => ({ literal, count }))
+      .sort((one, other) => other.count - one.count)
+      .slice(0, OFFERED_VALUES_MAX),
+  }))
+  return { attributes, functions: [...functionNames()] }
+}
+
+function countValue({ counts, unit }: Entry, value: AttributeValue): void {
+  for (const item of typeof value === 'object' ? value : [value]) {
+    const literal = literalOf(item, unit)
+    if (counts.has(literal) || counts.size < COUNTED_VALUES_MAX) counts.set(literal, (counts.get(literal) ?? 0) + 1)
+  }
+}
+
+/** Rounds a size down, so that `>=` finds the machine that it came from. */
+function literalOf(value: string | number | boolean, unit: string | undefined): string {
+  if (typeof value !== 'number') return formatValue(value)
+  return unit === 'bytes' && value >= 2 ** 30 ? `${Math.floor(value / 2 ** 30)}GiB` : String(value)
+}
+
+function kindOf(value: AttributeValue): string {
+  if (typeof value === 'object') return 'set'
+  return typeof value === 'string' ? 'text' : typeof value
+}
