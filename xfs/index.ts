@@ -11,6 +11,7 @@ export const plugin: Plugin = {
     words: { fs: 'store and manage files in volumes' },
     load: async () => (await import('./commands/index.ts')).commands,
   },
+  consoleActions: async () => (await import('./commands/index.ts')).loadConsoleActions(),
   start: async (host) => (await import('./service/index.ts')).startFiles(host),
 }
 

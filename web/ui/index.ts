@@ -5,7 +5,7 @@ export { Checkbox, SearchBox, Select, TextArea, TextField, VERBATIM } from './fi
 export { Icon, type IconName } from './icon.tsx'
 export { Card, Facts, Page, Stat, type Fact } from './layout.tsx'
 export type { Series } from './series.ts'
-export { Empty, ErrorNotice, Loaded, Loading, Notice, Unanswered } from './states.tsx'
+export { Empty, ErrorNotice, Loaded, Loading, Message, Notice, Unanswered } from './states.tsx'
 export { Table, type Column } from './table.tsx'
 export { Segmented, Tabs } from './tabs.tsx'
 export { toast, toastError, Toasts } from './toast.tsx'

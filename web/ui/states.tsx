@@ -41,7 +41,7 @@ export function ErrorNotice({ error, onRetry }: Props<{ error: unknown; onRetry?
 }
 
 /** Shows a message from the daemon. Lines after the first may point to a column, so they need a fixed-width font. */
-function Message({ text }: Props<{ text: string }>): JSX.Element {
+export function Message({ text }: Props<{ text: string }>): JSX.Element {
   const [first = '', ...rest] = text.split('\n')
   return (
     <div>

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import type { CommandContext, CommandModule } from '../../overlay/contract/index.ts'
+import type { CommandContext, CommandModule, ConsoleAction } from '../../overlay/contract/index.ts'
 import { RoostError } from '../../overlay/index.ts'
 import type { AccessOptions } from './access.ts'
 import type { CopyOptions, TransferOptions } from './copy.ts'
@@ -13,6 +13,10 @@ import type { KeyOptions } from './volume-keys.ts'
 import type { NewVolumeOptions, PolicyOptions } from './volumes.ts'
 
 export { createFileClient, type FileBytes } from './client-api.ts'
+
+export async function loadConsoleActions(): Promise<Readonly<Record<string, ConsoleAction>>> {
+  return (await import('./console-actions.ts')).consoleActions
+}
 
 /** Declares the `roost fs` commands. Each implementation is loaded on first use. */
 export const commands: CommandModule = {
