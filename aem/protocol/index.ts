@@ -1,4 +1,5 @@
 export {
+  DEFAULT_SHELL,
   EXEC_ACTION,
   NETWORK_ID_SCRIPT,
   type Exec,
@@ -15,6 +16,7 @@ export {
   shorten,
   Backoff,
   bytesText,
+  commandText,
   cpuMsOf,
   elementIdOf,
   EVENT_DATA_CHARS_MAX,
@@ -71,6 +73,8 @@ export {
 export {
   attemptsOf,
   describeExit,
+  eventText,
+  type EventFormat,
   exitCodeOf,
   FINAL_STATES,
   groupsOf,

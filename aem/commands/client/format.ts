@@ -29,17 +29,6 @@ export function time(atMs: number): string {
   return new Date(atMs).toISOString()
 }
 
-export function commandText(run: NonNullable<Job['description']>['run']): string {
-  // A submitted script is wrapped in a launcher, which takes the script's text and then its arguments.
-  if (typeof run !== 'string' && run[3] === 'script' && run[2]?.includes('>"$TMPDIR/$0"'))
-    return `(script) ${commandText(run.slice(5))}`.trimEnd()
-  return typeof run === 'string' ? run.trimEnd() : run.map(quoted).join(' ')
-}
-
-function quoted(word: string): string {
-  return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`
-}
-
 /** Formats the time since a job's first event, such as `+0.120s` or `+1m05s`. */
 export function after(lengthMs: number): string {
   const ms = Math.max(0, lengthMs)

@@ -1,5 +1,6 @@
 import { RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
+import { DEFAULT_SHELL } from '../../protocol/index.ts'
 import { findJob } from '../client/index.ts'
 import { attachTo, localTerminal } from './local-terminal.ts'
 import { Session } from './session.ts'
@@ -9,9 +10,6 @@ export interface ExecOptions {
   /** `false` if `--no-terminal` is given. */
   readonly terminal: boolean
 }
-
-/** The default command: bash if it is installed, otherwise sh. */
-const SHELL = ['/bin/sh', '-c', 'command -v bash >/dev/null && exec bash; exec sh']
 
 /**
  * `roost exec JOB [COMMAND...]`: runs a command inside a running unit, with a terminal if the caller has one. Exits
@@ -26,7 +24,7 @@ export async function exec(
   if (Number.isNaN(unit)) throw new RoostError('USAGE', '--unit must be a unit index, counted from 0')
   const { id } = await findJob(context, name)
   const hasTerminal = mayHaveTerminal && process.stdin.isTTY && process.stdout.isTTY
-  const command = words.length === 0 ? SHELL : words.length === 1 ? ['/bin/sh', '-c', words[0]!] : words
+  const command = words.length === 0 ? DEFAULT_SHELL : words.length === 1 ? ['/bin/sh', '-c', words[0]!] : words
   const request = { command, ...(hasTerminal && { terminal: localTerminal() }) }
   const session = await Session.open({ context, id, unit, signal: context.signal }, request)
   context.exit(

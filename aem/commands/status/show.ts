@@ -1,5 +1,6 @@
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import {
+  commandText,
   attemptsOf,
   bytesText,
   isFinal,
@@ -19,7 +20,6 @@ import type { Job } from '../../service/index.ts'
 import {
   after,
   allEvents,
-  commandText,
   duration,
   fetchPause,
   jobEvents,

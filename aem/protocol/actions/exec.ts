@@ -5,6 +5,9 @@ import { ARGUMENTS_COUNT_MAX, PATH_CHARS_MAX, RUN_CHARS_MAX } from '../jobspec/i
 /** The signed action that runs a command inside a running unit. Its body is an `Exec`. */
 export const EXEC_ACTION = 'job.exec'
 
+/** The default command of a session: bash if it is installed, otherwise sh. */
+export const DEFAULT_SHELL: readonly string[] = ['/bin/sh', '-c', 'command -v bash >/dev/null && exec bash; exec sh']
+
 /** The size of a terminal in characters. */
 export interface TerminalSize {
   readonly rows: number

@@ -7,7 +7,7 @@ export {
   readRestart,
   restarted,
 } from './checkpoint.ts'
-export { EXEC_ACTION, NETWORK_ID_SCRIPT, type Exec, readExec, type TerminalSize } from './exec.ts'
+export { DEFAULT_SHELL, EXEC_ACTION, NETWORK_ID_SCRIPT, type Exec, readExec, type TerminalSize } from './exec.ts'
 export { JOB_ACTIONS, readActionBody, readEvent, readSignal, signedNameOf, type JobAction } from './job-actions.ts'
 export { modifiedSpan, readModification, type Modification } from './modify.ts'
 export { READ_ACTION, readReading } from './read.ts'

@@ -91,3 +91,4 @@ export {
   openConditions,
 } from './eligibility.ts'
 export { allocationEndOf, isHeldForCommand } from './held-units.ts'
+export { eventText, type EventFormat } from './event-text.ts'
