@@ -57,19 +57,41 @@ export class FileDecoder {
    */
   async next(bytesMax: number, write: (chunk: Uint8Array) => void): Promise<string | undefined> {
     for (let left = bytesMax; ;) {
-      const header = await this.#take(HEADER_BYTES)
-      const [type, length] = [header[0], header.readUInt32BE(1)]
-      if (type === END && length === 0) return undefined
-      if (type === FAILED && length <= MESSAGE_BYTES_MAX) return (await this.#take(length)).toString()
-      if (type !== DATA || length > left)
-        throw new RoostError('MESSAGE_MALFORMED', 'the node sent data that does not match its file list')
+      const length = await this.#nextFrame(left)
+      if (typeof length !== 'number') return length
       left -= length
       await this.#copy(length, write)
     }
   }
 
+  /** Yields the only file in the stream, and closes it. Throws `RESULTS_UNAVAILABLE` if the sender could not read it. */
+  async *single(bytesMax: number): AsyncGenerator<Uint8Array, void, void> {
+    try {
+      for (let left = bytesMax; ;) {
+        const frame = await this.#nextFrame(left)
+        if (frame === undefined) return
+        if (typeof frame === 'string') throw new RoostError('RESULTS_UNAVAILABLE', `cannot read the file: ${frame}`)
+        left -= frame
+        for (let at = 0; at < frame; at += CHUNK_BYTES) yield await this.#take(Math.min(CHUNK_BYTES, frame - at))
+      }
+    } finally {
+      await this.close()
+    }
+  }
+
   async close(): Promise<void> {
     await this.#chunks.return?.()
+  }
+
+  /** Returns the length of the data that follows, the sender's error message, or undefined at the end of a file. */
+  async #nextFrame(bytesMax: number): Promise<number | string | undefined> {
+    const header = await this.#take(HEADER_BYTES)
+    const [type, length] = [header[0], header.readUInt32BE(1)]
+    if (type === END && length === 0) return undefined
+    if (type === FAILED && length <= MESSAGE_BYTES_MAX) return (await this.#take(length)).toString()
+    if (type !== DATA || length > bytesMax)
+      throw new RoostError('MESSAGE_MALFORMED', 'the node sent data that does not match its file list')
+    return length
   }
 
   async #take(length: number): Promise<Buffer> {

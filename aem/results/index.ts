@@ -11,7 +11,7 @@ export {
   type Selection,
 } from './entries.ts'
 export { readRange, sha256Of } from './file-io.ts'
-export { encodeFiles } from './frames.ts'
+export { encodeFiles, FileDecoder } from './frames.ts'
 export { Journal, type FetchedJob } from './journal.ts'
 export {
   cachesIn,

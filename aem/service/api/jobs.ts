@@ -1,6 +1,7 @@
 import { RoostError } from '../../../overlay/index.ts'
 import {
   JOB_ACTIONS,
+  JOB_STATES,
   ownUnits,
   submittedIdOf,
   withoutSecrets,
@@ -19,6 +20,7 @@ import {
   filterJobs,
   hasEndedOnes,
   JOB_BYTES_MAX,
+  JOBS_LISTED_DEFAULT,
   jobSchema,
   ownJob,
   forwardedInit,
@@ -32,8 +34,8 @@ import type { ApiDependencies, ApiRequest } from './context.ts'
 import { storedWithNumber } from './job-numbers.ts'
 import type { JobResolver } from './job-resolver.ts'
 
-/** Maximum length of a job list. Longer lists are cut to the newest jobs. */
-const JOBS_LISTED_MAX = 1_000
+/** How many of a job's nodes a detailed list names. */
+const NODES_LISTED_MAX = 4
 
 type Dependencies = Pick<
   ApiDependencies,
@@ -55,10 +57,12 @@ export class JobApi {
     const { agent, controllers, archive, logGroups } = this.#dependencies
     await logGroups.waitForTakeover()
     const logs = logGroups.statuses()
-    const own = agent
-      .views()
+    const { limit = JOBS_LISTED_DEFAULT } = query
+    const own = (query.linked ? linkedAmong(agent.views()) : agent.views())
       .filter(filterJobs(query, this.#dependencies.heirOf))
-      .map((view) => this.#withHeir(summaryOf(view, this.#dependencies.nodes)))
+      .map((view) =>
+        this.#withHeir({ ...summaryOf(view, this.#dependencies.nodes), ...(query.details && detailsOf(view)) }),
+      )
     const isAsked = caller.via === 'peer'
     const nodes = isAsked ? [] : await controllers.of(query.user)
     const { answers, unreached } = await controllers.list(query, nodes)
@@ -67,9 +71,9 @@ export class JobApi {
     )
     const mayBeArchived = !query.prefix && hasEndedOnes(query) && archive.lastEndMs >= (query.sinceMs ?? 0)
     return {
-      jobs: jobs.slice(0, JOBS_LISTED_MAX),
+      jobs: jobs.slice(0, limit),
       ...(isAsked ? { unreached, logs } : controllers.jobCoverage({ answers, unreached }, logs)),
-      isWhole: jobs.length <= JOBS_LISTED_MAX && !mayBeArchived && answers.every(({ list }) => list.isWhole),
+      isWhole: jobs.length <= limit && !mayBeArchived && answers.every(({ list }) => list.isWhole),
       ...(isAsked && query.prefix && { kept: await this.#resolver.storedIds(query.prefix) }),
       ...(isAsked && query.number && { numbered: await storedWithNumber(query.number, this.#dependencies) }),
     }
@@ -184,4 +188,25 @@ function summaryOf(view: JobView, nodes: ApiDependencies['nodes']): JobSummary {
     ...(endedAtMs !== undefined && { endedAtMs }),
     ...(exitCode !== undefined && { exitCode }),
   }
+}
+
+function detailsOf({
+  array,
+  units,
+  description: { after },
+}: JobView): Pick<JobSummary, 'elements' | 'after' | 'nodes'> {
+  const counts = array?.counts.flatMap((count, code) => (count > 0 ? [[JOB_STATES[code], count]] : []))
+  return {
+    ...(counts && { elements: Object.fromEntries(counts) }),
+    ...(after && { after: [...after] }),
+    nodes: units.slice(0, NODES_LISTED_MAX).flatMap(({ node }) => node ?? []),
+  }
+}
+
+/** Returns the jobs that have dependencies, or that another of these jobs depends on. */
+function linkedAmong(views: readonly JobView[]): readonly JobView[] {
+  const awaited = new Set(
+    views.flatMap(({ description: { after = [] } }) => after.map(({ job }) => submittedIdOf(job))),
+  )
+  return views.filter(({ id, description }) => description.after !== undefined || awaited.has(id))
 }

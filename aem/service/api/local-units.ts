@@ -42,6 +42,8 @@ export class LocalUnitApi {
     this.#requireReader(unitId, call)
     const [directory, order] = [launcher.directoryOf(unitId), launcher.orderOf(unitId)]
     const file = directory.stream(query.stream)
+    if (order && query.backlog !== undefined)
+      requireWithin(new UnitLog(order, directory, query.stream), query.from, query.backlog)
     await requireKept(file, query.from)
     const options = { from: query.from, signal, ...(query.follow && { untilEnded: launcher.whenEnded(unitId) }) }
     if (!order || !redirectVariables(order)) return readOutput(file, options)
@@ -68,5 +70,18 @@ export class LocalUnitApi {
     const order = launcher.orderOf(unitId)
     if (order !== undefined) readers.require({ id: order.jobId, owner: order.owner }, call)
     else launcher.directoryOf(unitId)
+  }
+}
+
+/** Tells a reader that is too far behind where to continue, in the same way as after rotation. Closes the log. */
+function requireWithin(log: UnitLog, offset: number, backlogBytes: number): void {
+  try {
+    const from = log.bytes - backlogBytes
+    if (offset < from)
+      throw new RoostError('OUTPUT_ROTATED', `output before byte ${from} exceeds the requested backlog`, {
+        data: { from },
+      })
+  } finally {
+    log.close()
   }
 }

@@ -61,7 +61,8 @@ export class UnitApi {
     query: OutputQuery,
     call: ApiRequest,
   ): Promise<ReadableStream<Uint8Array>> {
-    const path = `/output?stream=${query.stream}&from=${query.from}&follow=${query.follow}`
+    const backlog = query.backlog === undefined ? '' : `&backlog=${query.backlog}`
+    const path = `/output?stream=${query.stream}&from=${query.from}&follow=${query.follow}${backlog}`
     const { node, attempt } = query
     const named = unitIdOf(prefix, attempt ?? 0, index)
     const unit =

@@ -10,7 +10,14 @@ import {
   type JobAgent,
 } from '../../protocol/index.ts'
 import { jobCoverage, nodeCoverage, unreachedNode, type Coverage, type UnreachedNode } from './coverage.ts'
-import { boundedJson, boundedText, jobListSchema, type JobList, type JobListQuery } from '../http/index.ts'
+import {
+  boundedJson,
+  boundedText,
+  jobListSchema,
+  JOBS_LISTED_DEFAULT,
+  type JobList,
+  type JobListQuery,
+} from '../http/index.ts'
 
 /** Size of the cache of remote jobs' controllers. The oldest entry is evicted first. */
 const FOUND_COUNT_MAX = 1_000
@@ -18,6 +25,9 @@ const FOUND_COUNT_MAX = 1_000
 const ASK_TIMEOUT_MS = 3_000
 /** Size limit for a job list. Allows 1,000 jobs of about 600 bytes, with a margin for long names. */
 const LIST_BYTES_MAX = 4_194_304
+/** The limits for a list that is longer or more detailed than the default. */
+const LONG_LIST_BYTES_MAX = 8 * LIST_BYTES_MAX
+const LONG_LIST_TIMEOUT_MS = 8_000
 /** Size limit for a job log. A job of 1,000 units has a few thousand 300-byte events, plus the signed submission. */
 const LOG_BYTES_MAX = 16_777_216
 /** Size limit for an error response. */
@@ -121,12 +131,14 @@ export class ControllerClient {
   ): Promise<{ answers: { node: PeerId; list: JobList }[]; unreached: UnreachedNode[] }> {
     const parameters = new URLSearchParams()
     for (const [name, value] of Object.entries(query)) if (value !== undefined) parameters.set(name, String(value))
-    const signal = AbortSignal.timeout(ASK_TIMEOUT_MS)
+    const isLong = query.details === true || (query.limit ?? 0) > JOBS_LISTED_DEFAULT
+    const bytesMax = isLong ? LONG_LIST_BYTES_MAX : LIST_BYTES_MAX
+    const signal = AbortSignal.timeout(isLong ? LONG_LIST_TIMEOUT_MS : ASK_TIMEOUT_MS)
     const asked = nodes.slice(0, CONTROLLERS_ASKED_MAX)
     const results = await Promise.allSettled(
       asked.map(async (node) => {
         const response = await this.ask(node, `/jobs?${parameters}`, { signal })
-        return { node, list: jobListSchema.parse(await boundedJson(response, LIST_BYTES_MAX)) }
+        return { node, list: jobListSchema.parse(await boundedJson(response, bytesMax)) }
       }),
     )
     const unreached = results.flatMap((result, index) =>

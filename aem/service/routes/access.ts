@@ -68,6 +68,7 @@ export const JOB_ACCESS: AccessTable = {
   'GET /jobs/{id}/results': OPEN,
   'POST /jobs/{id}/results/list': signed('job.read'),
   'POST /jobs/{id}/results/files': signed('job.read'),
+  'POST /jobs/{id}/results/file': signed('job.read'),
   'POST /jobs/{id}/results/backup': OPEN,
   'POST /result-backups': NODES,
   'GET /result-backups/{id}': OPEN,

@@ -16,6 +16,7 @@ export const JOB_AUDIT: AuditTable = {
   'POST /units/{unitId}/sandbox/{name}': { ...STEP, action: 'job.read' },
   'POST /jobs/{id}/results/list': STEP,
   'POST /jobs/{id}/results/files': STEP,
+  'POST /jobs/{id}/results/file': STEP,
   'POST /jobs/{id}/results/backup': STEP,
   'POST /jobs/{id}/units/{index}/sessions/{session}': STEP,
   'POST /units/{unitId}/sessions/{session}': STEP,

@@ -1,6 +1,7 @@
 import { createRoute, z } from '@hono/zod-openapi'
 import { RoostError } from '../../../overlay/index.ts'
 import { isJobId, submittedIdOf, type JobId } from '../../protocol/index.ts'
+import { FileDecoder } from '../../results/index.ts'
 import {
   attemptQuerySchema,
   backupListSchema,
@@ -8,6 +9,7 @@ import {
   jobParamsSchema as params,
   outputQuerySchema,
   readingHeadersSchema as headers,
+  resultFileRequestSchema,
   resultFilesRequestSchema,
   resultListRequestSchema,
   resultNodeSchema,
@@ -46,6 +48,13 @@ const routes = {
       OCTETS,
       'Frames of a type byte, a 32-bit big-endian length and a payload: 0 is data, 1 ends a file, 2 fails it with a message',
     ),
+  }),
+  file: createRoute({
+    method: 'post',
+    path: '/jobs/{id}/results/file',
+    summary: 'Download one result file (owner only)',
+    request: { headers, params, body: jsonBody(resultFileRequestSchema) },
+    responses: bytes(OCTETS, 'The file contents, up to the listed size'),
   }),
   flush: createRoute({
     method: 'post',
@@ -99,6 +108,13 @@ export function resultRoutes({ results }: RouteHandlers) {
       results.held.requireSigned(call)
       return stream(context, OCTETS, ReadableStream.from(await results.router.read(request, call)))
     })
+    .openapi(routes.file, async (context) => {
+      const { node, replica, ...file } = context.req.valid('json')
+      const call = { ...requestOf(context), jobId: fullId(context.req.valid('param')) }
+      results.held.requireSigned(call)
+      const frames = await results.router.read({ node, replica, files: [file] }, call)
+      return stream(context, OCTETS, await started(new FileDecoder(frames).single(file.bytes)))
+    })
     .openapi(routes.flush, async (context) =>
       context.json({ pendingCount: await results.flush(fullId(context.req.valid('param')), requestOf(context)) }, 200),
     )
@@ -135,4 +151,16 @@ async function* inChunks(lines: AsyncIterable<unknown>): AsyncGenerator<Uint8Arr
     text = ''
   }
   if (text !== '') yield Buffer.from(text)
+}
+
+/** Waits for the first chunk, so that an early failure becomes an error response instead of a broken download. */
+async function started(chunks: AsyncGenerator<Uint8Array, void, void>): Promise<ReadableStream<Uint8Array>> {
+  const first = await chunks.next()
+  const pass = (result: IteratorResult<Uint8Array>, to: ReadableStreamDefaultController<Uint8Array>): void =>
+    result.done ? to.close() : to.enqueue(result.value)
+  return new ReadableStream({
+    start: (controller) => pass(first, controller),
+    pull: async (controller) => pass(await chunks.next(), controller),
+    cancel: async () => void (await chunks.return()),
+  })
 }

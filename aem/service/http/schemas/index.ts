@@ -19,6 +19,7 @@ export {
   jobListQuerySchema,
   jobListSchema,
   jobSchema,
+  JOBS_LISTED_DEFAULT,
   submittedSchema,
   type EventsQuery,
   type Job,
@@ -56,6 +57,7 @@ export {
 export {
   backupListSchema,
   backupStatusSchema,
+  resultFileRequestSchema,
   resultFilesRequestSchema,
   resultListRequestSchema,
   resultNodeSchema,

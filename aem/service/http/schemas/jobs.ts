@@ -3,11 +3,15 @@ import { FINAL_STATES, isJobNumber, JOB_STATES, NODES_MAX, RETRY_CAUSES } from '
 import { isState, readLabelFilter } from '../job-filter.ts'
 import { checkpointsSchema } from './checkpoints.ts'
 import { descriptionSchema, reservedSchema } from './description.ts'
-import { isDegraded, jobId, peer, unreachedNode } from './common.ts'
+import { count, isDegraded, jobId, peer, unreachedNode } from './common.ts'
 import { unitSchema } from './units.ts'
 
 /** Size limit for a job in a response. Allows 1,000 units, each with a reason. */
 export const JOB_BYTES_MAX = 4_194_304
+
+/** The default and the maximum length of a job list. A longer list is cut to the newest jobs. */
+export const JOBS_LISTED_DEFAULT = 1_000
+const JOBS_LISTED_MAX = 20_000
 
 const copies = z.int().openapi({ description: 'The number of replicas of the job log.' })
 
@@ -98,6 +102,16 @@ const jobSummarySchema = z
     startedAtMs: z.number().optional(),
     endedAtMs: z.number().optional(),
     exitCode: z.int().optional(),
+    elements: z
+      .partialRecord(z.enum(JOB_STATES), count)
+      .optional()
+      .openapi({ description: "With `details`: the number of an array's elements in each state." }),
+    after: descriptionSchema.shape.after.openapi({ description: "With `details`: the job's dependencies." }),
+    nodes: z
+      .array(peer)
+      .max(NODES_MAX)
+      .optional()
+      .openapi({ description: 'With `details`: the nodes of the first units.' }),
   })
   .openapi('JobSummary')
 
@@ -158,6 +172,17 @@ export const jobListQuerySchema = z.object({
     .stringbool()
     .optional()
     .openapi({ description: 'List only reservations (true) or only ordinary jobs (false). Default: both.' }),
+  linked: z.stringbool().optional().openapi({
+    description: 'List only jobs with dependencies, and those of their dependencies that have the same controller.',
+  }),
+  details: z.stringbool().optional().openapi({ description: 'Add `elements`, `after` and `nodes` to each job.' }),
+  limit: z.coerce
+    .number()
+    .int()
+    .min(1)
+    .max(JOBS_LISTED_MAX)
+    .optional()
+    .openapi({ description: `The most jobs to list. Default: ${JOBS_LISTED_DEFAULT}.` }),
   all: z
     .stringbool()
     .default(false)

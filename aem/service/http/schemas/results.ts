@@ -56,6 +56,10 @@ export const resultFilesRequestSchema = z.object({
   submission,
 })
 
+export const resultFileRequestSchema = resultFilesRequestSchema
+  .pick({ node: true, replica: true })
+  .extend(resultFilesRequestSchema.shape.files.element.shape)
+
 export const backupListSchema = z.object({
   unitIds: z.array(unitId),
   receipt: z.string().openapi({ description: 'The signature with which the sender chose this node, in hexadecimal.' }),

@@ -111,6 +111,10 @@ export const attemptQuerySchema = z.object({
 export const outputQuerySchema = attemptQuerySchema.extend({
   stream: z.enum(OUTPUT_STREAMS).default('stdout'),
   from: offset.default(0).openapi({ description: 'The byte offset to start at.' }),
+  backlog: offset.optional().openapi({
+    description:
+      'If more than this many bytes follow `from`, fail with `OUTPUT_ROTATED`, whose `data.from` is the offset of the last `backlog` bytes. Backups ignore it.',
+  }),
   node: peer
     .optional()
     .openapi({ description: "With `attempt` and a full id: the unit's node, if the job's log is unavailable." }),
