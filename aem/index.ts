@@ -65,6 +65,7 @@ export const plugin: Plugin = {
     },
     load: async () => (await import('./commands/index.ts')).commands,
   },
+  consoleActions: async () => (await import('./commands/index.ts')).consoleActions,
   start: async (host) => (await import('./service/index.ts')).startJobs(host),
 }
 

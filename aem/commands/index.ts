@@ -1,9 +1,9 @@
-import type { CommandModule } from '../../overlay/contract/index.ts'
+import type { CommandModule, ConsoleAction } from '../../overlay/contract/index.ts'
 import { registerControl } from './control/index.ts'
 import { registerInteractive } from './interactive/index.ts'
-import { registerLaunch, registerRun } from './launch/index.ts'
+import { launchActions, registerLaunch, registerRun } from './launch/index.ts'
 import { registerReservations } from './reservations/index.ts'
-import { registerResults } from './results/index.ts'
+import { registerResults, resultActions } from './results/index.ts'
 import { registerStatus } from './status/index.ts'
 
 export { submitFromDirectory } from './client/index.ts'
@@ -21,3 +21,5 @@ export const commands: CommandModule = {
     registerReservations(program, context)
   },
 }
+
+export const consoleActions: Readonly<Record<string, ConsoleAction>> = { ...launchActions, ...resultActions }

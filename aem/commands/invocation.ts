@@ -12,14 +12,14 @@ const SIDE_FILE_BYTES_MAX = 1024 * 1024
 const STICKY_BIT = 0o1000
 
 /**
- * Parses a job file in this process's directory and environment. If the result depends on the grid's nodes or
- * the user's jobs, fetches them and parses it again.
+ * Parses a job file, by default in this process's directory and environment. If the result depends on the grid's
+ * nodes or the user's jobs, fetches them and parses it again.
  */
 export async function withInvocation<Result>(
   context: CommandContext,
   parse: (invocation: Invocation) => Result,
+  invocation: Invocation = currentInvocation(),
 ): Promise<Result> {
-  const invocation = currentInvocation()
   let needsNodes = false
   let needsJobs = false
   const first = parse({

@@ -14,7 +14,8 @@ import {
   type ReadIncluded,
   type ReadOptions,
 } from '../description/index.ts'
-import { encodingOf, unreadable } from './client/index.ts'
+import { encodingOf } from '../protocol/index.ts'
+import { unreadable } from './client/index.ts'
 import { withInvocation } from './invocation.ts'
 
 /** Reads a file that contains one job. `-` is standard input. */
@@ -49,7 +50,7 @@ function readerBeside(jobFile: string): ReadIncluded {
       const stats = statSync(file)
       if (!stats.isFile()) throw new RoostError('FILE_UNREADABLE', `${file} is not a regular file`, { file })
       if (stats.size > JOB_TEXT_BYTES_MAX) throw jobTextTooLong(file)
-      return { file, text: decode(readFileSync(file), file) }
+      return { file, text: decodeJobFile(readFileSync(file), file) }
     } catch (thrown) {
       if (thrown instanceof RoostError) throw thrown
       return unreadable(file)(thrown as NodeJS.ErrnoException)
@@ -87,14 +88,15 @@ async function readBounded(chunks: AsyncIterable<Uint8Array>, file: string): Pro
     const bytesMax = hasInterpreterLine(Buffer.concat(parts, 2)) ? SCRIPT_BYTES_MAX : JOB_TEXT_BYTES_MAX
     if (bytesCount > bytesMax) throw jobTextTooLong(file, bytesMax)
   }
-  return decode(Buffer.concat(parts), file)
+  return decodeJobFile(Buffer.concat(parts), file)
 }
 
 function hasInterpreterLine(bytes: Uint8Array): boolean {
   return Buffer.from(bytes.subarray(0, 2)).toString() === '#!'
 }
 
-function decode(bytes: Uint8Array, file: string): string {
+/** Decodes a job file as UTF-8 or UTF-16, or a script byte for byte. */
+export function decodeJobFile(bytes: Uint8Array, file: string): string {
   if (hasInterpreterLine(bytes)) return decodeScript(bytes)
   try {
     return new TextDecoder(encodingOf(bytes), { fatal: true }).decode(bytes)

@@ -4,7 +4,7 @@ export { JOB_TEXT_BYTES_MAX, jobTextTooLong, type JobText, type ReadIncluded, ty
 export { formatJobs, JOB_FORMATS } from './write/index.ts'
 export { decodeScript, dependencyFields, SBATCH_OPTIONS, SCRIPT_BYTES_MAX } from './script/index.ts'
 export { parseSlurmTime, TIME_EXAMPLES } from './start-time.ts'
-export type { Invocation } from './invocation.ts'
+export type { Invocation, LocalFiles } from './invocation.ts'
 export { slurmSeconds } from './batch-time.ts'
 export type { UriMap } from './uri.ts'
 export { quote } from './shell.ts'

@@ -19,6 +19,7 @@ export {
   commandText,
   cpuMsOf,
   elementIdOf,
+  encodingOf,
   EVENT_DATA_CHARS_MAX,
   EVENTS_COUNT_MAX,
   isEventName,

@@ -18,8 +18,8 @@ export interface PinnedImage {
 }
 
 interface PinOptions extends Pick<RegistryOptions, 'signal' | 'isLocal'> {
-  /** The user's environment, which locates Docker's configuration. */
-  readonly env: NodeJS.ProcessEnv
+  /** The user's environment, which locates Docker's configuration. Without it, no saved login is used. */
+  readonly env: NodeJS.ProcessEnv | undefined
 }
 
 /** The retry policy while a user waits for a submission. */
@@ -42,10 +42,11 @@ export async function pinImage(container: string, { env, ...options }: PinOption
     } catch (cause) {
       if (!(cause instanceof DownloadError)) throw cause
       const isRefused = REFUSALS.includes(cause.response?.statusCode)
-      const saved = isRefused && !login ? await findDockerLogin(reference.registry, env) : undefined
+      const saved = isRefused && !login && env ? await findDockerLogin(reference.registry, env) : undefined
       if (saved) return await attempt(saved)
       const { why, hint } = await explain(cause, { client, reference, login })
-      throw new RoostError('IMAGE_UNAVAILABLE', `cannot use ${container}: ${why}`, { hint })
+      const remedy = env || !hint.includes('docker login') ? hint : `${hint} and submit from the command line`
+      throw new RoostError('IMAGE_UNAVAILABLE', `cannot use ${container}: ${why}`, { hint: remedy })
     } finally {
       await client.close()
     }

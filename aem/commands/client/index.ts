@@ -1,7 +1,6 @@
 export { reportEmpty, requireCoverage, warnUnreached } from './coverage.ts'
 export { placedOf, unitName } from './elements.ts'
 export { after, ago, duration, shortId, time, usageText } from './format.ts'
-export { encodingOf } from './encoding.ts'
 export { expandItems, listItems, type Expanded } from './items.ts'
 export { sendJobAction, sendJobActionToAll } from './job-action.ts'
 export {
@@ -26,6 +25,7 @@ export { encodeStatement } from './statement.ts'
 export {
   checkEnvironment,
   inputsOf,
+  requireSelfContained,
   signJob,
   submitDescription,
   submitFromDirectory,
@@ -33,3 +33,4 @@ export {
   warnIfUnderReplicated,
   type Submittable,
 } from './submission.ts'
+export { readActionRequest } from './action-request.ts'

@@ -4,6 +4,7 @@ import { relative, resolve } from 'node:path'
 import { RoostError } from '../../../overlay/index.ts'
 import {
   ELEMENTS_COUNT_MAX,
+  encodingOf,
   indexesOf,
   indexesText,
   ITEM_SEPARATOR,
@@ -14,7 +15,6 @@ import {
   type JobDescription,
   type JobFields,
 } from '../../protocol/index.ts'
-import { encodingOf } from './encoding.ts'
 import type { InputSource } from './job-inputs.ts'
 import { unreadable } from './submission.ts'
 import { matchPaths } from '../../disk/index.ts'

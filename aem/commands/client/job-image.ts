@@ -17,7 +17,10 @@ export async function withPinnedImage(
   { container: name = '', where }: JobDescription,
   signal: AbortSignal = new AbortController().signal,
 ): Promise<Submittable> {
-  const { container, architectures, login } = await pinImage(name, { env: process.env, signal })
+  const { container, architectures, login } = await pinImage(name, {
+    env: job.isSelfContained ? undefined : process.env,
+    signal,
+  })
   const names = new Set(architectures.map((one) => NODE_ARCHITECTURES.get(one) ?? 'other'))
   const condition = [...names].map((one) => `Arch == "${one}"`).join(' || ')
   // The newline ends any trailing comment. A job that is run again already has the condition.

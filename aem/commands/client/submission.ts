@@ -4,6 +4,7 @@ import { resolve } from 'node:path'
 import { VOLUME_GRANT_ACTION, volumeGrantOf, RoostError, type KeyedVolumeGrant } from '../../../overlay/index.ts'
 import type { CommandContext, SignedStatement } from '../../../overlay/contract/index.ts'
 import {
+  malformedJob,
   readDescription,
   SUBMIT_ACTION,
   volumesOf,
@@ -35,6 +36,8 @@ export interface Submittable extends JobWithInputs {
   readonly fingerprint?: string | undefined
   /** Volumes that the job may use. Default: those that its description names. */
   readonly volumes?: readonly string[] | undefined
+  /** Forbids taking anything from this process's files or environment, for a job that a browser sent. */
+  readonly isSelfContained?: true
   /** Which `@last` to update. Default: `job`. */
   readonly kind?: 'job' | 'reservation'
 }
@@ -54,6 +57,7 @@ export async function submitDescription(
 async function submitJob(context: SubmitContext, job: Omit<Submittable, 'kind'>): Promise<Submitted> {
   const description = readDescription(job.raw)
   const { container, envFrom } = description
+  if (job.isSelfContained) requireSelfContained(job, description)
   // Report a missing secret before anything is uploaded.
   secretValues(description, job.secrets)
   const pinned = isRegistryImage(container)
@@ -64,6 +68,19 @@ async function submitJob(context: SubmitContext, job: Omit<Submittable, 'kind'>)
   if (envFrom === undefined || envFrom.sha256 !== undefined) return sendJob(context, pinned)
   const { withEnvironmentFiles } = await import('./job-environment.ts')
   return withEnvironmentFiles(pinned, envFrom, (complete) => sendJob(context, complete))
+}
+
+/** Throws `JOB_MALFORMED` if submitting the job would read a local file or variable. */
+export function requireSelfContained(
+  { inputs, secrets = {} }: Pick<Submittable, 'inputs' | 'secrets'>,
+  { stage, envFrom, secrets: names = [] }: JobDescription,
+): void {
+  const missing = names.filter((name) => !Object.hasOwn(secrets, name))
+  if (missing.length > 0) throw malformedJob(['secrets'], `enter a value for ${missing.join(', ')}`)
+  if (envFrom && envFrom.sha256 === undefined)
+    throw malformedJob(['env-from'], 'only `roost submit` can collect the files of an environment')
+  if ((stage.here && !stage.snapshot && !stage.shared) || inputs.some(({ bytes }) => bytes === undefined))
+    throw malformedJob(['stage'], 'only `roost submit` can send local files')
 }
 
 async function sendJob(context: SubmitContext, job: Submittable): Promise<Submitted> {

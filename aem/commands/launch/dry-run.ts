@@ -45,7 +45,10 @@ export async function checkSizes(context: CommandContext, jobs: readonly Submitt
 }
 
 /** Searches once for each distinct set of requirements, and stops at the first failure. */
-async function matchesOf(context: CommandContext, jobs: readonly JobText[]): Promise<readonly (Why | undefined)[]> {
+export async function matchesOf(
+  context: CommandContext,
+  jobs: readonly JobText[],
+): Promise<readonly (Why | undefined)[]> {
   const answers = new Map<string, Why>()
   const distinct = [...new Map(jobs.map((job) => [searchKey(job), job.raw]))]
   try {

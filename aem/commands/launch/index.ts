@@ -1,1 +1,3 @@
-export { registerLaunch, registerRun } from './register.ts'
+export { launchActions, registerLaunch, registerRun } from './register.ts'
+export type { RerunReply } from './web-rerun.ts'
+export type { SubmitReply } from './web-submit.ts'

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import type { CommandContext } from '../../../overlay/contract/index.ts'
+import type { CommandContext, ConsoleAction } from '../../../overlay/contract/index.ts'
 import { collect, examples, JOB } from '../arguments.ts'
 import { addJobOptions } from '../job-options.ts'
 import { guardCommandWords, passArgumentsThrough, requireQuotedPattern } from './operands.ts'
@@ -113,4 +113,10 @@ function registerRerun(program: Command, context: CommandContext): void {
     .option('--label', 'prefix each output line with its unit, even if output is redirected')
     .action(async (job: string, options: RerunOptions) => (await import('./rerun.ts')).rerun(context, job, options))
   addJobOptions(rerun, 'Arrays')
+}
+
+/** The web console's counterparts of `submit` and `rerun`. */
+export const launchActions: Readonly<Record<string, ConsoleAction>> = {
+  submit: async (context, request) => (await import('./web-submit.ts')).submitFromPage(context, request),
+  rerun: async (context, request) => (await import('./web-rerun.ts')).rerunFromPage(context, request),
 }

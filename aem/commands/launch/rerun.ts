@@ -40,22 +40,45 @@ const DROPPED_FIELDS: ReadonlySet<string> = new Set(['after', 'after-mode', 'beg
  * and inputs are read again, because a rerun usually follows a fix. Otherwise the grid's copies are used.
  */
 export async function rerun(context: CommandContext, name: string, options: RerunOptions): Promise<void> {
-  const { failed = false, same, confirm, detach, label: _label, deps = true, ...overrides } = options
+  const { confirm, detach } = options
   const { output } = context
   const past = await fetchPastJob(context, name)
   if (detach && past.description.interactive) throw new RoostError('USAGE', 'an interactive job cannot be detached')
   if (!isFinal(past.job.state)) output.progress(`job ${shortId(past.job.id)} is still ${past.job.state}`, 'warning')
+  const planned = await planRerun(context, past, options)
+  if (typeof planned === 'string') {
+    output.document({ id: null })
+    return output.progress(planned)
+  }
+  const { plan, isRecorded } = planned
+  // Without a local record, only the job's controller vouches for what the user is about to sign.
+  if (confirm || (!options.yes && !isRecorded)) await confirmCommand(JSON.stringify(plan.raw), context.signal)
+  if (!detach) return runInForeground(context, plan, options)
+  const submitted = await submitPlan(context, plan)
+  output.document(submitted)
+  output.line(submitted.id)
+}
+
+interface PlannedRerun {
+  readonly plan: Plan
+  /** Whether this machine has a record of the original submission. */
+  readonly isRecorded: boolean
+}
+
+/** Builds the job that repeats an earlier one, or returns why there is nothing to repeat. */
+export async function planRerun(
+  context: CommandContext,
+  past: PastJob,
+  options: RerunOptions,
+): Promise<PlannedRerun | string> {
+  const { failed = false, same, confirm: _confirm, detach: _detach, label: _label, deps = true, ...overrides } = options
   const recipe = same ? undefined : usableRecipe(context, past)
   const wanted = elementsToRepeat(past, failed)
   const { items, elements } = recipe
     ? await currentItems(context, past, wanted)
     : { items: undefined, elements: wanted }
-  if (elements?.length === 0) {
-    output.document({ id: null })
-    return output.progress(
-      `job ${shortId(past.job.id)} has nothing to repeat${wanted?.length === 0 ? ': nothing has failed' : ''}`,
-    )
-  }
+  if (elements?.length === 0)
+    return `job ${shortId(past.job.id)} has nothing to repeat${wanted?.length === 0 ? ': nothing has failed' : ''}`
   const base = recipe
     ? await planFromFiles(context, past, { ...recipe, options: combined(recipe.options, overrides) }, items)
     : await planFromGrid(context, past, overrides)
@@ -78,13 +101,7 @@ export async function rerun(context: CommandContext, name: string, options: Reru
   })
   const plan = { ...unlinked, raw: (await withEarlierResults(context, unlinked)).raw as JobFields }
   warnAboutDestination(context, past, { failed, plan })
-  // Without a local record, only the job's controller vouches for what the user is about to sign.
-  if (confirm || (!options.yes && !base.recipe && !recipe))
-    await confirmCommand(JSON.stringify(plan.raw), context.signal)
-  if (!detach) return runInForeground(context, plan, options)
-  const submitted = await submitPlan(context, plan)
-  output.document(submitted)
-  output.line(submitted.id)
+  return { plan, isRecorded: Boolean(base.recipe ?? recipe) }
 }
 
 /** Returns the job's command line if its files are still here. Otherwise says that the stored ones are used. */

@@ -50,9 +50,41 @@ export async function submit(context: CommandContext, file: string, flags: Submi
     )
     return showJobs(context, jobs)
   }
-  const known = await findOthers(context, ordered, flags)
+  const accepted = await submitInOrder(context, ordered, {
+    ...flags,
+    rawOf: ({ raw }) => withLogins(raw, options),
+    submissionOf,
+  })
+  for (const { id } of jobs.map((job) => accepted.get(job)!))
+    context.output.line(options.parsable ? String(jobNumberOf(id)) : id)
+  let status = 0
+  for (const [job, submitted] of options.wait ? accepted : []) {
+    const finished = await finishJob(context, submitted.id, job.description)
+    accepted.set(job, { ...submitted, ...finished.report })
+    status ||= finished.status
+  }
+  const submitted = jobs.map((job) => ({ ...accepted.get(job)!, name: job.description.name }))
+  const [first] = jobs
+  context.output.document(jobs.length === 1 ? accepted.get(first!)! : { jobs: submitted })
+  if (status !== 0) context.exit(status)
+}
+
+interface Submitting extends Pick<SubmitOptions, 'key' | 'dependency'> {
+  /** Completes a job's fields. It is called for all jobs before the first is submitted. */
+  readonly rawOf: (text: JobText) => Plain
+  readonly submissionOf: (text: JobText, raw: Plain) => Plan
+}
+
+/** Submits the jobs of one file. If that fails, cancels those that were accepted, unless they have a key. */
+export async function submitInOrder(
+  context: CommandContext,
+  ordered: readonly OrderedJob[],
+  options: Submitting,
+): Promise<Map<JobText, Submitted>> {
+  const { key, rawOf, submissionOf } = options
+  const known = await findOthers(context, ordered, options)
   const raws = new Map<JobText, Plain>()
-  for (const { text } of ordered) raws.set(text, await withReservation(context, withLogins(text.raw, options)))
+  for (const { text } of ordered) raws.set(text, await withReservation(context, rawOf(text)))
   const accepted = new Map<JobText, Submitted>()
   for (const job of ordered)
     try {
@@ -77,25 +109,14 @@ export async function submit(context: CommandContext, file: string, flags: Submi
           )
       throw thrown
     }
-  for (const { id } of jobs.map((job) => accepted.get(job)!))
-    context.output.line(options.parsable ? String(jobNumberOf(id)) : id)
-  let status = 0
-  for (const [job, submitted] of options.wait ? accepted : []) {
-    const finished = await finishJob(context, submitted.id, job.description)
-    accepted.set(job, { ...submitted, ...finished.report })
-    status ||= finished.status
-  }
-  const submitted = jobs.map((job) => ({ ...accepted.get(job)!, name: job.description.name }))
-  const [first] = jobs
-  context.output.document(jobs.length === 1 ? accepted.get(first!)! : { jobs: submitted })
-  if (status !== 0) context.exit(status)
+  return accepted
 }
 
 /** Maps the file's references to previously submitted jobs to their full ids. */
 async function findOthers(
   context: CommandContext,
   jobs: readonly OrderedJob[],
-  { dependency }: SubmitOptions,
+  { dependency }: Submitting,
 ): Promise<ReadonlyMap<string, string>> {
   const ids = new Map<string, string>()
   for (const { after, files, text } of jobs)

@@ -1,3 +1,4 @@
-export { registerResults } from './register.ts'
+export { registerResults, resultActions } from './register.ts'
 export { watchJob } from './watch.ts'
 export { awaitBackups, bringBack, finishJob, withEarlierResults } from './finish.ts'
+export type { ListedFile, ResultsReply } from './web-results.ts'

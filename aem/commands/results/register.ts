@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import type { CommandContext } from '../../../overlay/contract/index.ts'
+import type { CommandContext, ConsoleAction } from '../../../overlay/contract/index.ts'
 import { examples, JOB, wholeNumber } from '../arguments.ts'
 import type { GetOptions } from './get.ts'
 import type { LogsOptions } from './logs.ts'
@@ -42,4 +42,9 @@ export function registerResults(program: Command, context: CommandContext): void
       const to = command.getOptionValueSource('to') === 'default' ? undefined : options.to
       await (await import('./get.ts')).get(context, job, names, { ...options, to })
     })
+}
+
+/** The web console's counterpart of `get --list`. */
+export const resultActions: Readonly<Record<string, ConsoleAction>> = {
+  results: async (context, request) => (await import('./web-results.ts')).listForPage(context, request),
 }

@@ -1,0 +1,59 @@
+import { hash } from 'node:crypto'
+import { stringify } from 'yaml'
+import { z } from 'zod'
+import type { CommandContext } from '../../../overlay/contract/index.ts'
+import { RoostError } from '../../../overlay/index.ts'
+import type { JobFields } from '../../protocol/index.ts'
+import { readActionRequest } from '../client/index.ts'
+import { fetchPastJob, type PastJob } from './past-job.ts'
+import { latestRunOf, submitPlan } from './plan.ts'
+import { planRerun } from './rerun.ts'
+
+const requestSchema = z.object({
+  id: z.string().max(64),
+  failed: z.boolean().default(false),
+  deps: z.boolean().default(true),
+  secrets: z.record(z.string(), z.string()).default({}),
+  /** The `digest` of the description that the user has seen. Without it, nothing is submitted. */
+  confirmed: z.string().optional(),
+})
+
+export interface RerunReply {
+  /** The new job's description as YAML. */
+  readonly text: string
+  readonly digest: string
+  /** The new job's id, if it was submitted. */
+  readonly id?: string
+}
+
+/**
+ * Repeats a job with its stored files, like `roost rerun --same`. Only the job's controller vouches for the
+ * description, so the user sees it before it is signed.
+ */
+export async function rerunFromPage(context: CommandContext, request: Request): Promise<RerunReply> {
+  const { id, failed, deps, secrets, confirmed } = await readActionRequest(request, requestSchema)
+  const past = await fetchPastJob(context, id)
+  if (past.description.interactive)
+    throw new RoostError('USAGE', 'an interactive job needs a terminal', { hint: `use \`roost rerun ${past.id}\`` })
+  const options = { same: true, deps, ...(failed && { failed }) } as const
+  const planned = await planRerun(context, deps ? withoutStaleResults(context, past) : past, options)
+  if (typeof planned === 'string') throw new RoostError('CONFLICT', planned, { hint: 'repeat the whole job instead' })
+  const text = stringify(planned.plan.raw)
+  const digest = hash('sha256', text)
+  if (confirmed === undefined) return { text, digest }
+  if (confirmed !== digest)
+    throw new RoostError('CONFLICT', 'the job to repeat has changed since it was shown', {
+      hint: 'check it and try again',
+    })
+  const given = past.description.secrets && secrets
+  const submitted = await submitPlan(context, { ...planned.plan, secrets: given, isSelfContained: true })
+  return { text, digest, id: submitted.id }
+}
+
+/** Lets a job start from the files of its dependencies' reruns, instead of those of the runs that they replace. */
+function withoutStaleResults(context: CommandContext, past: PastJob): PastJob {
+  const { after = [], stage } = past.description
+  if (!stage.results || after.every(({ job }) => latestRunOf(context, job) === job)) return past
+  const { results: _results, ...rest } = past.raw['stage'] as JobFields
+  return { ...past, raw: { ...past.raw, stage: rest } }
+}

@@ -1,0 +1,63 @@
+import { z } from 'zod'
+import type { CommandContext } from '../../../overlay/contract/index.ts'
+import { cachesIn, listResults, unitLabel, type ResultSource } from '../../results/index.ts'
+import { readActionRequest } from '../client/index.ts'
+import { findPlan, missingUnitsError } from './plan.ts'
+import { resultSource } from './source.ts'
+
+/** The most entries that a page gets. The rest are only counted. */
+const ENTRIES_SHOWN_MAX = 10_000
+
+const requestSchema = z.object({ id: z.string().max(64), attempt: z.int().min(1).optional() })
+
+/** A result file, with the fields that `POST /aem/jobs/{id}/results/file` needs. */
+export interface ListedFile {
+  readonly node: string
+  readonly replica: string
+  readonly unitId: string
+  readonly name: string
+  readonly bytes: number
+  readonly mtimeMs: number
+  /** A name such as `element 7`. */
+  readonly unit: string
+}
+
+export interface ResultsReply {
+  readonly files: readonly ListedFile[]
+  /** What the list leaves out, and why. */
+  readonly omissions: readonly string[]
+}
+
+/** Lists the files that a job or a whole array wrote. */
+export async function listForPage(context: CommandContext, request: Request): Promise<ResultsReply> {
+  const { id, attempt } = await readActionRequest(request, requestSchema)
+  const plan = await findPlan(context, id, attempt)
+  if (plan.folder?.isShared)
+    return { files: [], omissions: [`the job ran in place, so its files are in ${plan.folder.directory}`] }
+  const source = resultSource(context, plan.id)
+  let count = 0
+  const bounded: ResultSource = {
+    ...source,
+    async *list(units) {
+      for await (const line of source.list(units)) if (line.type !== 'entry' || ++count <= ENTRIES_SHOWN_MAX) yield line
+    },
+  }
+  const { entries, failures } = await listResults(bounded, plan.units, {})
+  const omissions = [
+    count > ENTRIES_SHOWN_MAX ? `${count - ENTRIES_SHOWN_MAX} more entries do not fit in the list` : [],
+    missingUnitsError(plan)?.message ?? [],
+    failures.map(({ unit, error }) => `${unitLabel(unit)}: ${error.message}`),
+    cachesIn(entries).map((name) => `${name} is a cache, which is fetched only by name`),
+  ].flat()
+  const files: ListedFile[] = []
+  for (const { unit, replica, entry } of entries) {
+    const { name } = entry
+    if (entry.type === 'skipped') omissions.push(name === '.' ? entry.reason : `${name}: ${entry.reason}`)
+    if (entry.type === 'link') omissions.push(`${name} is a link to ${entry.target}`)
+    if (entry.type !== 'file') continue
+    const { bytes, mtimeMs, isOmitted } = entry
+    if (isOmitted) omissions.push(`${name} was too large for the backup, and its machine is unavailable`)
+    else files.push({ node: unit.node, replica, unitId: unit.unitId, name, bytes, mtimeMs, unit: unitLabel(unit) })
+  }
+  return { files, omissions: [...new Set(omissions)] }
+}
