@@ -17,6 +17,7 @@ export {
   Backoff,
   bytesText,
   commandText,
+  scriptOf,
   cpuMsOf,
   elementIdOf,
   encodingOf,

@@ -169,11 +169,12 @@ describe('after the loss of a worker', () => {
     const files = [{ unitId, name: 'sesame', bytes: 7 }]
     const post = {
       method: 'POST',
-      body: JSON.stringify({ node: worker.id, replica: origin.id, unitIds: [unitId], files }),
+      body: JSON.stringify({ node: worker.id, replica: origin.id, unitIds: [unitId], files, ...files[0] }),
     }
     const requests = {
       [`/jobs/${id}/results/list`]: post,
       [`/jobs/${id}/results/files`]: post,
+      [`/jobs/${id}/results/file`]: post,
       [`/units/${unitId}/backup/output?node=${worker.id}`]: {},
     }
     for (const user of [USER, OUTSIDER])

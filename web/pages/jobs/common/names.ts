@@ -1,0 +1,33 @@
+import { useMemo } from 'preact/hooks'
+import { memberNames } from '../../../../overlay/index.ts'
+import { useQuery } from '../../../lib/index.ts'
+
+interface Named {
+  readonly id: string
+  readonly name: string
+}
+
+export interface Names {
+  readonly members: readonly Named[]
+  readonly member: (id: string) => string
+  readonly node: (id: string) => string
+  /** Replaces the ids of members and nodes in a message. */
+  readonly inText: (text: string) => string
+}
+
+const REFRESH = { everyMs: 30_000 }
+
+/** Returns the names of members and machines. An unknown one is shown by its short id. */
+export function useNames(): Names {
+  const members = useQuery<{ members: Named[] }>('/members', REFRESH).data?.members
+  const nodes = useQuery<{ nodes: Named[] }>('/nodes', REFRESH).data?.nodes
+  return useMemo(() => {
+    const [people, machines] = [memberNames(members ?? []), memberNames(nodes ?? [])]
+    return {
+      members: members ?? [],
+      member: (id) => people.short(id),
+      node: (id) => machines.short(id),
+      inText: (text) => machines.inText(people.inText(text)),
+    }
+  }, [members, nodes])
+}
