@@ -64,9 +64,9 @@ const RULES: readonly SigningRule[] = [
   },
   { route: /^POST \/invites$/, in: 'body', sign: (_, { json }) => ({ action: 'vo.invite', body: json }) },
   {
-    route: /^POST \/machines\/[^/]+\/control$/,
+    route: /^POST \/machines\/(\w+)\/(inspect|control)$/,
     in: 'body',
-    sign: (_, { json }) => ({ action: 'node.control', body: json }),
+    sign: ([node, verb], { json }) => ({ action: `node.${verb}`, body: { ...json, node } }),
   },
   {
     route: /^POST \/monitor\/alerts\/changes$/,

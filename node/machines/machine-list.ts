@@ -57,7 +57,7 @@ export class MachineList {
     if (owner === undefined) return 'No member owns this machine, so it can be changed only on the machine itself.'
     if (!caller.member || !roster.view.isOwnMachine(caller.member.id, id))
       return `Only its owner, ${owner}, can change this machine.`
-    return state === 'dead' || state === 'left' ? 'To change this machine, first run `roost up` on it.' : undefined
+    return state === 'dead' || state === 'left' ? 'This machine must be up before you can change it.' : undefined
   }
 
   #rowOf({ attributes, ...machine }: SurveyedMachine): MachineRow {
