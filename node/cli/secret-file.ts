@@ -1,4 +1,4 @@
-import { readTextFile } from './text-file.ts'
+import { readTextFile } from '../../terminal/index.ts'
 
 const FILE_BYTES_MAX = 16_384
 

@@ -1,6 +1,4 @@
-import { createRequire } from 'node:module'
-import type stringWidth from 'string-width'
-import { printable } from './printable.ts'
+import { printable, widthOf } from '../../terminal/index.ts'
 
 export type Cell = string | number
 
@@ -18,16 +16,6 @@ export function formatTable(rows: readonly Readonly<Record<string, Cell>>[], col
   })
   const lines = Array.from({ length: 1 + rows.length }, (_, line) => padded.map((texts) => texts[line]).join('  '))
   return lines.map((line) => line.trimEnd()).join('\n')
-}
-
-/** The string-width package. It is only loaded for non-ASCII text, which most commands never print. */
-let measure: typeof stringWidth | undefined
-
-/** Returns the width of a string in terminal columns. */
-function widthOf(text: string): number {
-  if (/^[ -~]*$/.test(text)) return text.length
-  measure ??= (createRequire(import.meta.url)('string-width') as { default: typeof stringWidth }).default
-  return measure(text)
 }
 
 /** Formats a cell on one line. An empty cell becomes `-`, so that scripts can split on whitespace. */

@@ -5,7 +5,7 @@ import type { Flags } from '../action.ts'
 import { parseAttributes, parseCases } from '../policy-cases.ts'
 import { get, send } from '../request.ts'
 import type { Session } from '../session.ts'
-import { readTextFile } from '../text-file.ts'
+import { readTextFile } from '../../../terminal/index.ts'
 
 const FILE_BYTES_MAX = 4 * POLICY_CHARS_MAX
 const APPLIED = 'policy applied; other nodes receive it within seconds, or when they come back online'

@@ -1,5 +1,5 @@
 import { createReadStream } from 'node:fs'
-import { RoostError } from '../../overlay/index.ts'
+import { RoostError } from '../overlay/index.ts'
 
 /** Reads a file, or standard input for `-`. Accepts UTF-8, and UTF-16 with a BOM. Throws `USAGE`. */
 export async function readTextFile(file: string, bytesMax: number): Promise<string> {
