@@ -1,11 +1,13 @@
 import { hc } from 'hono/client'
 import { loadSubmitJob, type Job, type JobApp, type JobAction } from './aem/index.ts'
+import { loadSqlClient, type SqlClient } from './monitor/index.ts'
 import { loadFileClient, type FileApp, type FileBytes } from './xfs/index.ts'
 import {
   fetchFor,
   fetchStatus,
   fetchSubmitNode,
   findStream,
+  jobFetch,
   keyringOf,
   nativeResponse,
   signAsUser,
@@ -19,6 +21,7 @@ import type { Plain } from './overlay/index.ts'
 
 export { RoostError } from './overlay/index.ts'
 export type { FindEvent, FindQuery } from './node/client/index.ts'
+export type { SqlResult } from './monitor/index.ts'
 export type { SignedStatement } from './overlay/contract/index.ts'
 
 /** @deprecated Use `FindEvent`. */
@@ -68,6 +71,8 @@ export interface RoostClient extends FileBytes {
    * be the full id. `GET /openapi.json` lists each action's parameters.
    */
   wish(what: JobAction, id: string, more?: { readonly [name: string]: Plain }): Promise<Job>
+  /** Queries the grid with SQL, and publishes rows. */
+  readonly sql: SqlClient
   /** Sends an untyped request to the daemon, for streams and for other plugins' routes. */
   readonly fetch: Fetch
   /** Signs a request with the user's key. Throws `NOT_MEMBER` if the user is not a member of the daemon's grid. */
@@ -98,6 +103,10 @@ export async function connect(options: ConnectOptions = {}): Promise<RoostClient
   return {
     ...fileBytes,
     core,
+    sql: (await loadSqlClient())(
+      fetch,
+      options.dataDir || options.context ? fetch : jobFetch(process.env, signal, fetch),
+    ),
     jobs: hc<JobApp>('http://roost/aem', { fetch }),
     files: hc<FileApp>('http://roost/xfs', { fetch: signingFetch }),
     find: (query, findOptions) => findStream(fetch, query, findOptions),

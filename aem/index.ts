@@ -7,7 +7,7 @@ export const plugin: Plugin = {
   version: '1',
   needs: [],
   uses: ['files'],
-  provides: [],
+  provides: ['job-tables'],
   settings: [
     'accounts',
     'batch',

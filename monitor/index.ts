@@ -5,12 +5,20 @@ export const plugin: Plugin = {
   name: 'monitor',
   version: '1',
   needs: [],
-  uses: [],
+  uses: ['job-tables', 'file-tables'],
   provides: [],
   settings: [],
   commands: {
-    words: {},
+    words: {
+      sql: 'query nodes, metrics, jobs and more with SQL',
+    },
     load: async () => (await import('./commands/index.ts')).commands,
   },
   start: async (host) => (await import('./start.ts')).startMonitor(host),
 }
+
+/** Loads the SQL methods of the client library. */
+export const loadSqlClient = async () => (await import('./sql-client/index.ts')).createSqlClient
+
+export type { SqlClient } from './sql-client/index.ts'
+export type { SqlResult, TableList } from './sql/index.ts'

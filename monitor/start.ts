@@ -1,6 +1,7 @@
 import type { Host, Routes, RunningPlugin } from '../overlay/contract/index.ts'
 import { startHistory } from './history/index.ts'
 import { createRouter, type MonitorPart } from './shared/index.ts'
+import { startSql } from './sql/index.ts'
 
 /** Starts the parts of the monitoring plugin. If one fails, the earlier ones are stopped again. */
 export async function startMonitor(host: Host): Promise<RunningPlugin> {
@@ -11,6 +12,7 @@ export async function startMonitor(host: Host): Promise<RunningPlugin> {
   try {
     const history = startHistory(host)
     parts.push(history)
+    parts.push(startSql(host, history))
   } catch (error) {
     await stop()
     throw error

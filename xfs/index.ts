@@ -5,7 +5,7 @@ export const plugin: Plugin = {
   name: 'xfs',
   version: '1',
   needs: [],
-  provides: ['files'],
+  provides: ['files', 'file-tables'],
   settings: ['http', 'port', 'store'],
   commands: {
     words: { fs: 'store and manage files in volumes' },

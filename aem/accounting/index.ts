@@ -1,3 +1,3 @@
 export { FORMAT_NAMES, RECORD_FORMATS, type FormatName, type RecordFormat } from './formats.ts'
 export { recordFromJson } from './json.ts'
-export { GROUPINGS, Totals, type Grouping, type UsageTotal } from './totals.ts'
+export { GROUPINGS, Totals, wallMsOf, type Grouping, type UsageTotal } from './totals.ts'

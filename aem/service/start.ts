@@ -79,6 +79,7 @@ import {
   inputFetcher,
 } from './staging/index.ts'
 import { endJobsOfRemovedMembers } from './removed-members.ts'
+import { jobTables } from './tables.ts'
 import { UsageSync } from './usage-sync.ts'
 import { ClientJobs } from './client-jobs.ts'
 
@@ -339,6 +340,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   const accounts = new UsageAccounts({ ledger, controllers, crypto, vo: trust.vo })
   const explainer = new JobExplainer({ ...api, runtime, jobs, localUnits })
   const running = {
+    services: { 'job-tables': jobTables({ host, agent, launcher, logGroups, archive, ledger }) },
     routes: asRoutes(
       jobRoutes({
         limits: { statementBytesMax },
@@ -381,5 +383,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
       await database.close()
     },
   }
-  return client ? { routes: client.forwarding(running.routes), stop: running.stop } : running
+  return client
+    ? { services: running.services, routes: client.forwarding(running.routes), stop: running.stop }
+    : running
 }

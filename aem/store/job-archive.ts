@@ -101,6 +101,16 @@ export class DiskArchive implements JobArchive {
     return [...new Set([...waiting, ...keys.map((key) => key.slice(LOGS.length))])].slice(0, countMax)
   }
 
+  /** Yields every log once, in the order of the job ids. */
+  async *logs(): AsyncGenerator<readonly JobEvent[], void, void> {
+    if (this.#waiting.size > 0) await this.#write()
+    for (let after = LOGS; ;) {
+      const keys = await this.#database.keys({ gt: after, lt: beginningWith(LOGS).lt, limit: PAGE_COUNT })
+      if (keys.length === 0) return
+      for (after of keys) yield await this.read(after.slice(LOGS.length))
+    }
+  }
+
   /** Removes logs that exceed the age or size limit. Never rejects. */
   trim(): Promise<void> {
     this.#bytesSinceTrim = 0

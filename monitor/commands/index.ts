@@ -1,6 +1,7 @@
 import type { CommandModule } from '../../overlay/contract/index.ts'
+import { registerSql } from './sql/index.ts'
 
-const COMMANDS: readonly CommandModule['register'][] = []
+const COMMANDS: readonly CommandModule['register'][] = [registerSql]
 
 /** Declares the monitoring commands. Each implementation is loaded on first use. */
 export const commands: CommandModule = {

@@ -107,6 +107,8 @@ export function createSession(
       return createSession(host, { ...others, context: name }, warnings)
     },
     fetch: async (input, init) => (await daemonFetch())(input, init),
+    jobFetch: async (input, init) =>
+      (await import('../client/index.ts')).jobFetch(host.env, interruptSignal(), session.fetch)(input, init),
     node: async () => (await status()).id,
     submitNode: once(async () =>
       (await import('../client/index.ts')).fetchSubmitNode(await daemonFetch(), await status()),

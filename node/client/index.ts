@@ -16,3 +16,4 @@ export {
 } from './start-daemon.ts'
 export { stopDaemon, waitUntilGone } from './stop-daemon.ts'
 export { nativeResponse } from './socket-response.ts'
+export { jobFetch } from './job-fetch.ts'

@@ -30,6 +30,13 @@ export class MemberDirectory implements Members {
     return [...owners, ...invitedBy].find((member) => member !== undefined)
   }
 
+  nodes(): { id: PeerId; name: string }[] {
+    const { view } = this.#roster
+    return [...view.nodes.values()]
+      .filter(({ id, isClient, hasLeft }) => !isClient && !hasLeft && view.standingOf('node', id) === 'active')
+      .map(({ id, name = id }) => ({ id, name }))
+  }
+
   /** Finds a member by id, part of an id, name, or `NAME@MACHINE`. */
   resolve(nameOrId: string): MemberProfile {
     const { view } = this.#roster

@@ -26,3 +26,4 @@ export {
 export { attributeFromText } from './text.ts'
 export { parseDurationMs } from './duration.ts'
 export { unknownNames, type UnknownName } from './unknown-names.ts'
+export { tableColumns } from './sql-columns.ts'

@@ -23,6 +23,8 @@ export interface CommandContext {
    * web streams.
    */
   readonly fetch: Fetch
+  /** Like `fetch`, but inside a job it uses the unit's socket, which identifies the job and serves only a few routes. */
+  readonly jobFetch?: Fetch
   /** Returns the daemon's node id. The lookup is cached and shared with `sign`. */
   node(): Promise<PeerId>
   /** Returns the node for which to sign a submission: `node()`, or a client's gateway. It is the same throughout a command. */

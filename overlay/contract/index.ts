@@ -59,3 +59,4 @@ export type {
 } from './plugin.ts'
 export type { Caller, JobCaller, Member, MemberProfile, Members, SignedStatement, Statement, Trust } from './trust.ts'
 export type { Policy, PolicyRequest } from '../vo/index.ts'
+export type { ColumnBounds, Table, TableColumn, TablePartition, TableRead, TableRow, TableSchema } from './tables.ts'

@@ -65,6 +65,8 @@ export interface Members {
   list(): readonly MemberProfile[]
   /** Returns the id of the member who answers for a node: its owner, or else its inviter. */
   sponsorOf(node: PeerId): string | undefined
+  /** Returns the roster's current nodes, without clients, whether they are up or not. */
+  nodes?(): readonly { readonly id: PeerId; readonly name: string }[]
   /** Finds one member by name, id or part of an id. Throws `MEMBER_NOT_FOUND` or `ID_AMBIGUOUS`. */
   resolve(nameOrId: string): MemberProfile
   /** Calls `listener` after each change to the roster. Returns a function that unsubscribes. */

@@ -35,6 +35,16 @@ export const ERROR_CODES = {
     meaning: 'an expression or its result exceeds a size limit',
     hint: 'shorten or split the expression',
   },
+  SQL_INVALID: {
+    exit: EXIT.usage,
+    meaning: 'a SQL query is invalid, fails or is not read-only',
+    hint: 'see `roost sql tables` for the tables, and docs/guides/sql.md for examples',
+  },
+  SQL_LIMIT: {
+    exit: EXIT.usage,
+    meaning: 'a SQL query or a published table exceeds a limit on size or memory',
+    hint: 'select fewer rows or columns, or aggregate them; `roost sql --explain` shows what the nodes send',
+  },
   JOB_MALFORMED: {
     exit: EXIT.usage,
     meaning: 'invalid job description',

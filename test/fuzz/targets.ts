@@ -1,3 +1,4 @@
+import { scanWire } from '../../monitor/sql/wire.ts'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import {
@@ -88,6 +89,7 @@ export const WIRES: readonly (Wire<any> | CallWire<any, any>)[] = [
   replicaCallWire,
   jobWire,
   dialBackWire,
+  scanWire,
   auditWire,
   charterWire,
   nodePolicyWire,

@@ -41,6 +41,7 @@ import {
 } from '../../overlay/index.ts'
 import { auditProtocols } from './audit-examples.ts'
 import { rosterProtocols } from './roster-examples.ts'
+import { sqlProtocols } from './sql-examples.ts'
 import { dialBackWire, type DialBackReply, type DialBackRequest } from '../../node/net/dial-back.ts'
 import type { SignedStatement } from '../../overlay/contract/index.ts'
 import {
@@ -704,6 +705,7 @@ export const goldenProtocols: readonly GoldenProtocol[] = [
   },
   ...auditProtocols,
   ...rosterProtocols,
+  ...sqlProtocols,
   { name: 'live-1-request', parse: liveWire.parseRequest, examples: { request: liveRequest } },
   { name: 'live-1-reply', parse: liveWire.parseReply, examples: liveReply },
   { name: 'applications-1-request', parse: applicationsWire.parseRequest, examples: applicationRequest },

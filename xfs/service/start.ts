@@ -34,6 +34,7 @@ import { asRoutes, fileRoutes } from './routes.ts'
 import { Scrubbing } from './scrubbing.ts'
 import { snapshotRoutes } from './snapshot-routes.ts'
 import { transferRoutes, Transfers } from './transfers/index.ts'
+import { fileTables } from './tables.ts'
 import { TemporaryUrls } from './temporary-urls.ts'
 import { VolumeMaintenance } from './maintenance.ts'
 import { maintenanceRoutes } from './maintenance-routes.ts'
@@ -108,7 +109,7 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
   const transfers = await Transfers.open({ host: pluginHost, files }, join(pluginHost.dataDir, 'transfers'))
   const members = new Members(pluginHost.trust, pluginHost.runtime)
   return {
-    services: { files: gridFiles({ ...fileAccess, handles, copies }) },
+    services: { files: gridFiles({ ...fileAccess, handles, copies }), 'file-tables': fileTables(pluginHost, files) },
     routes: asRoutes(
       [
         fileRoutes({ files, parts: new Parts({ host, volumes, handles }), members }),

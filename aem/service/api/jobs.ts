@@ -167,7 +167,7 @@ function unitsCountOf(view: JobView): number {
   return (view.description.tasks ? view.units : ownUnits(view)).length
 }
 
-function summaryOf(view: JobView, nodes: ApiDependencies['nodes']): JobSummary {
+export function summaryOf(view: JobView, nodes: ApiDependencies['nodes']): JobSummary {
   const { id, owner, state, controller, description, array, reserved } = view
   const reason = describePause(view, (node) => nodes.get(node)) ?? view.reason
   const { submittedAtMs, startedAtMs, endedAtMs, exitCode } = view

@@ -1,6 +1,6 @@
 export { bodyOf, boundedJson, boundedLines, boundedText } from '../../../http/index.ts'
 export { eventStream, jsonLines, LogNotifier } from './event-stream.ts'
-export { filterJobs, hasEndedOnes } from './job-filter.ts'
+export { filterJobs, hasEndedOnes, isState } from './job-filter.ts'
 export { arrivedVia, forwardedInit, ownJob, publicJob, ReadAccess, type Reading } from './read-access.ts'
 export * from './schemas/index.ts'
 export { nextNumber, pushed } from './server-sent.ts'

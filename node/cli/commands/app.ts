@@ -154,15 +154,7 @@ function unitSocketPath({ host: { env } }: Session): string | undefined {
 
 /** Connects through the unit's socket, which identifies the job, or through the user's socket outside a job. */
 async function connectToDaemon(session: Session): Promise<{ readonly fetch: Fetch }> {
-  const path = unitSocketPath(session)
-  if (path === undefined) return session
-  const { socketFetch } = await import('../../client/index.ts')
-  return {
-    fetch: socketFetch(path, {
-      signal: session.signal,
-      unreachableHint: "this node's daemon is down; try again later",
-    }),
-  }
+  return { fetch: (unitSocketPath(session) && session.jobFetch) || session.fetch }
 }
 
 /** Builds table rows. The owner id `own` is shown as `me`. */

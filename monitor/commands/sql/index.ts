@@ -1,0 +1,1 @@
+export { registerSql } from './register.ts'

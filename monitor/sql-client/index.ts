@@ -1,0 +1,1 @@
+export { createSqlClient, type SqlClient } from './sql-client.ts'

@@ -1,0 +1,2 @@
+export { Coordinator } from './coordinator.ts'
+export { gridNodes } from './grid-nodes.ts'

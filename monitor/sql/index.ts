@@ -1,0 +1,2 @@
+export type { SqlExplanation, SqlResult, TableChange, TableList } from './schemas.ts'
+export { startSql } from './start.ts'

@@ -1,0 +1,2 @@
+export { PublishedTables } from './published-tables.ts'
+export { CATALOG, isColumnName, isTableName, publishedSchema } from './schema.ts'

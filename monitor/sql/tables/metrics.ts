@@ -1,0 +1,59 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import type { Host, Table } from '../../../overlay/contract/index.ts'
+import { tableColumns } from '../../../overlay/index.ts'
+import type { LocalHistory } from '../../history/index.ts'
+
+/** The number of rows to skip before other work may run. */
+const TURN_ROWS_COUNT = 10_000
+
+export function metricsTable(host: Host, history: LocalHistory): Table {
+  return {
+    name: 'metrics',
+    description: 'The history of nodes and units, each moment at the finest resolution that is still kept',
+    columns: tableColumns({
+      time: ['INTEGER', 'Start of the interval'],
+      node: ['TEXT', 'Node that recorded it'],
+      name: ['TEXT', 'Metric, such as `cpu.used`'],
+      value: ['REAL', 'Mean of the samples in the interval'],
+      min: ['REAL', 'Lowest sample'],
+      max: ['REAL', 'Highest sample'],
+      samples: ['INTEGER', 'Number of samples; weight by it to average across resolutions'],
+      seconds: ['REAL', 'Length of the interval'],
+      job_id: ['TEXT', "Job or array, or NULL for the node's own metrics"],
+      unit_id: ['TEXT', "Unit, or NULL for the node's own metrics"],
+      owner: ['TEXT', "The job's owner"],
+      node_id: ['TEXT', "The node's id"],
+    }),
+    position: () => history.latest()[0]?.atMs ?? host.runtime.wallMs,
+    async *rows({ bounds, after = -1, until = Number.MAX_SAFE_INTEGER }) {
+      const node = host.nodes.get(host.self)?.name ?? ''
+      const excludes = (column: string, value: string): boolean => bounds.get(column)?.values?.includes(value) === false
+      if (excludes('node', node) || excludes('node_id', host.self)) return
+      const { min = 0, max = Infinity } = bounds.get('time') ?? {}
+      const [sinceMs, untilMs] = [Math.max(Math.floor(1_000 * min), after + 1), Math.min(Math.ceil(1_000 * max), until)]
+      if (sinceMs > untilMs) return
+      let readCount = 0
+      // The store could select by name, but would not pause while nothing matches.
+      for (const row of history.rows({ sinceMs, untilMs })) {
+        if (++readCount % TURN_ROWS_COUNT === 0) await nextTurn()
+        // An element's id is that of its array, an underscore and its index.
+        const jobId = row.jobId?.split('_')[0]
+        if (excludes('name', row.name) || excludes('job_id', jobId ?? '')) continue
+        yield {
+          time: row.atMs / 1_000,
+          node,
+          name: row.name,
+          value: row.mean,
+          min: row.min,
+          max: row.max,
+          samples: row.count,
+          seconds: row.stepMs / 1_000,
+          job_id: jobId,
+          unit_id: row.unitId,
+          owner: row.owner && (host.trust.members?.get(row.owner)?.name ?? row.owner),
+          node_id: host.self,
+        }
+      }
+    },
+  }
+}
