@@ -1,6 +1,6 @@
 import { hc } from 'hono/client'
 import { loadSubmitJob, type Job, type JobApp, type JobAction } from './aem/index.ts'
-import { loadSqlClient, type SqlClient } from './monitor/index.ts'
+import { loadSqlClient, type SqlClient, loadMetricClient, type MetricClient } from './monitor/index.ts'
 import { loadFileClient, type FileApp, type FileBytes } from './xfs/index.ts'
 import {
   fetchFor,
@@ -21,7 +21,7 @@ import type { Plain } from './overlay/index.ts'
 
 export { RoostError } from './overlay/index.ts'
 export type { FindEvent, FindQuery } from './node/client/index.ts'
-export type { SqlResult } from './monitor/index.ts'
+export type { SqlResult, MetricEvent, MetricHistory } from './monitor/index.ts'
 export type { SignedStatement } from './overlay/contract/index.ts'
 
 /** @deprecated Use `FindEvent`. */
@@ -46,6 +46,7 @@ export interface RoostClient extends FileBytes {
   readonly jobs: ReturnType<typeof hc<JobApp>>
   /** The file routes. Requests are signed with the user's key. */
   readonly files: ReturnType<typeof hc<FileApp>>
+  readonly metrics: MetricClient
   /**
    * Searches for nodes and yields each as it responds. The last item has type `end`. Leaving the loop cancels the
    * search.
@@ -109,6 +110,7 @@ export async function connect(options: ConnectOptions = {}): Promise<RoostClient
     ),
     jobs: hc<JobApp>('http://roost/aem', { fetch }),
     files: hc<FileApp>('http://roost/xfs', { fetch: signingFetch }),
+    metrics: (await loadMetricClient())(fetch),
     find: (query, findOptions) => findStream(fetch, query, findOptions),
     submit: async (description, { directory, yes, volumes, secrets } = {}) => {
       const submitJob = await loadSubmitJob()

@@ -1,16 +1,18 @@
 import type { Plugin } from '../overlay/contract/index.ts'
+import type { createMetricClient } from './history/client/index.ts'
 
 /** The monitoring plugin. Its service and its commands are loaded on demand. */
 export const plugin: Plugin = {
   name: 'monitor',
   version: '1',
   needs: [],
-  uses: ['job-tables', 'file-tables'],
+  uses: ['job-tables', 'file-tables', 'unit-meters'],
   provides: [],
-  settings: [],
+  settings: ['history', 'interval'],
   commands: {
     words: {
       sql: 'query nodes, metrics, jobs and more with SQL',
+      metrics: 'show the history of a machine, a job or the grid',
     },
     load: async () => (await import('./commands/index.ts')).commands,
   },
@@ -22,3 +24,9 @@ export const loadSqlClient = async () => (await import('./sql-client/index.ts'))
 
 export type { SqlClient } from './sql-client/index.ts'
 export type { SqlResult, TableList } from './sql/index.ts'
+export type { MetricClient, MetricEvent, MetricHistory } from './history/index.ts'
+
+/** Loads the metric methods of the client library. */
+export async function loadMetricClient(): Promise<typeof createMetricClient> {
+  return (await import('./history/client/index.ts')).createMetricClient
+}

@@ -1,5 +1,6 @@
 export { ask } from './ask.ts'
 export { durationText, sizeText } from './format.ts'
+export { pastMs } from './past-time.ts'
 export { barText, ProgressLine } from './progress-line.ts'
 export { confirmCommand, oneLine } from './confirm.ts'
 export { linesOf } from './lines.ts'

@@ -23,6 +23,8 @@ export interface BackEnd extends Launcher, Suspender {
   orderOf(unitId: UnitId): UnitOrder | undefined
   /** Returns the current resource use of the units that can be measured from this machine. */
   readings(): ReadonlyMap<UnitId, Reading>
+  /** Returns how long ago the usage of a running unit was sampled, if it has been. */
+  usageAgeMsOf?(unitId: UnitId): number | undefined
   /** Resolves when the unit has ended, or immediately if it is unknown. */
   whenEnded(unitId: UnitId): Promise<void>
   /** Explains what a unit is waiting for. Returns undefined if it has started or is unknown. */

@@ -199,6 +199,10 @@ export class LocalLauncher implements BackEnd {
     return unit?.usage ?? unit?.meter?.usage
   }
 
+  usageAgeMsOf(unitId: UnitId): number | undefined {
+    return this.#units.get(unitId)?.meter?.ageMs(performance.now())
+  }
+
   emptyStreamsOf(unitId: UnitId): readonly OutputStream[] {
     const directory = this.#units.get(unitId)?.directory
     return OUTPUT_STREAMS.filter((stream) => directory?.isEmpty(stream))

@@ -124,6 +124,7 @@ export {
   type UnitOrder,
   type UnitView,
   type UsageRecord,
+  fractionOf,
   type UnitGpu,
 } from './model/index.ts'
 export { asksForLive, asksSensors } from './placement/index.ts'

@@ -80,6 +80,7 @@ import {
 } from './staging/index.ts'
 import { endJobsOfRemovedMembers } from './removed-members.ts'
 import { jobTables } from './tables.ts'
+import { LocalUnitMeters } from './unit-meters.ts'
 import { UsageSync } from './usage-sync.ts'
 import { ClientJobs } from './client-jobs.ts'
 
@@ -147,6 +148,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
     hostOf: (node) => hostIn(host.nodes.get(node)?.addresses ?? []),
     onExit: (unitId, exit) => {
       gpus?.released(agent.unit(unitId)?.order.devices)
+      meters.exited(unitId)
       agent.unitExited(unitId, exit)
     },
   })
@@ -244,6 +246,13 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   // Apply the replicated size limit even while this node is alone, because its jobs move to a replicated log later.
   const statementBytesMax = copiesCount > 1 ? REPLICATED_STATEMENT_BYTES_MAX : STATEMENT_BYTES_MAX
   const agent: JobAgent = new JobAgent(ports, { ...leaseOf(host), statementBytesMax })
+  const meters: LocalUnitMeters = new LocalUnitMeters({
+    runtime: host.runtime,
+    capacity: ports.capacity,
+    agent,
+    launcher,
+    show: (prefix, call) => jobs.show(prefix, call),
+  })
   const records = new DirectoryPublisher(host, agent, controllers)
   const notifier = new Notifier({ host, service: agent, store: cursorStore, mailCommand })
   const env: CallEnv<JobRequest, JobReply> = host.serve(jobWire, client ?? agent)
@@ -340,7 +349,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   const accounts = new UsageAccounts({ ledger, controllers, crypto, vo: trust.vo })
   const explainer = new JobExplainer({ ...api, runtime, jobs, localUnits })
   const running = {
-    services: { 'job-tables': jobTables({ host, agent, launcher, logGroups, archive, ledger }) },
+    services: { 'job-tables': jobTables({ host, agent, launcher, logGroups, archive, ledger }), 'unit-meters': meters },
     routes: asRoutes(
       jobRoutes({
         limits: { statementBytesMax },
@@ -348,7 +357,7 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
         folders,
         jobs,
         events: new EventApi(api, resolver),
-        inJob: new InJobApi(api),
+        inJob: new InJobApi({ agent, meters }),
         units: new UnitApi({ ...api, backups: results.router }, jobs, localUnits),
         localUnits,
         results,

@@ -1,7 +1,8 @@
 import type { CommandModule } from '../../overlay/contract/index.ts'
 import { registerSql } from './sql/index.ts'
+import { registerMetrics } from './metrics/index.ts'
 
-const COMMANDS: readonly CommandModule['register'][] = [registerSql]
+const COMMANDS: readonly CommandModule['register'][] = [registerMetrics, registerSql]
 
 /** Declares the monitoring commands. Each implementation is loaded on first use. */
 export const commands: CommandModule = {

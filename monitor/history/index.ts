@@ -1,3 +1,4 @@
-export type { LocalHistory, MetricRow, RowFilter } from './local-history.ts'
-export type { Measure, MetricHistory, MetricSeries } from './schemas.ts'
+export type { MetricClient } from './client/index.ts'
+export { matcherOf, measureOf, type LocalHistory, type Measure, type MetricRow, type RowFilter } from './model/index.ts'
+export type { MetricEvent, MetricHistory, MetricSeries } from './schemas.ts'
 export { startHistory } from './start.ts'

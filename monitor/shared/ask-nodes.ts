@@ -13,7 +13,7 @@ export type Reach = Pick<Host, 'self' | 'peerFetch'> & { readonly nodes: Pick<Ho
 
 export interface Question<Value> {
   /** The route with its query string, such as `/monitor/metrics/local?name=cpu`. */
-  readonly path: string
+  readonly path: string | ((node: NodeInfo) => string)
   readonly init?: RequestInit | undefined
   /** Each node's time to answer, until `read` returns. Default: 3 s. */
   readonly timeoutMs?: number | undefined
@@ -95,7 +95,8 @@ async function askInTime<Value>(host: Reach, node: NodeInfo, question: Question<
     question.timeoutMs ?? TIMEOUT_MS,
   )
   try {
-    const response = askNode(host, node, question.path, { ...question.init, signal })
+    const path = typeof question.path === 'string' ? question.path : question.path(node)
+    const response = askNode(host, node, path, { ...question.init, signal })
     return await Promise.race([response.then((answer) => question.read(answer, node)), late.promise])
   } catch (error) {
     failed.abort()

@@ -5,7 +5,7 @@ import { markGridState, openDataDirectory, standardDirectories, switchGridState 
 import type { BuiltInPlugins } from '../host/index.ts'
 import { createRuntime, loadOrCreateKey } from '../keys/index.ts'
 import { MachineLending } from '../lending/index.ts'
-import { measureDynamic } from '../measure/index.ts'
+import { machineMeter, measureDynamic } from '../measure/index.ts'
 import { Sensors } from '../sensors/index.ts'
 import { GridPolicy, startPolicies } from '../policy/index.ts'
 import { startQuotas } from '../quota/index.ts'
@@ -175,6 +175,7 @@ async function start(
       maintenance,
       lending,
       gpus: self.gpus,
+      measure: machineMeter(data.path, () => Object.assign({}, ...sensors.states.map(({ reading }) => reading))),
       quotas: quota.quotas,
       applications,
       groups,

@@ -36,6 +36,7 @@ export interface PluginHostingDependencies {
   readonly maintenance: Maintenance
   readonly lending: Lending
   readonly gpus: Gpus
+  readonly measure: NonNullable<Host['measure']>
   readonly quotas: Quotas
   readonly applications: DaemonApplications
   readonly groups: DaemonGroups
@@ -109,6 +110,7 @@ export async function leaseHost(
     maintenance: dependencies.maintenance,
     lending: dependencies.lending,
     gpus: dependencies.gpus,
+    measure: dependencies.measure,
     quotas: dependencies.quotas,
     mount(wire, protocol, onEvent) {
       track(() => network.unmount(wire.id))

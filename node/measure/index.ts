@@ -1,3 +1,4 @@
+export { machineMeter } from './activity.ts'
 export { measureBattery } from './battery.ts'
 export { measureDynamic, type DynamicOptions } from './dynamic.ts'
 export { MachineGpus } from './gpus.ts'

@@ -10,6 +10,7 @@ import type { Fetch } from './fetch.ts'
 import type { Gpus } from './gpus.ts'
 import type { Lending } from './lending.ts'
 import type { Maintenance } from './maintenance.ts'
+import type { MachineReading } from './measurements.ts'
 import type { Nodes } from './nodes.ts'
 import type { Caller, JobCaller, Trust } from './trust.ts'
 import type { CommandModule, ConsoleAction } from './command.ts'
@@ -127,6 +128,8 @@ export interface Host extends ProtocolHost {
   readonly lending?: Lending
   /** This machine's GPUs. Absent on hosts that do not detect them. */
   readonly gpus?: Gpus
+  /** Measures this machine. Absent on hosts that cannot. */
+  readonly measure?: () => MachineReading
   /**
    * Returns an HTTP client for a node's routes: over libp2p, or in process for this node. The URL's host is ignored.
    * The remote side sees this node as the caller.

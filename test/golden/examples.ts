@@ -39,6 +39,7 @@ import {
   type SignedApplicationRecord,
   type TunnelRequest,
 } from '../../overlay/index.ts'
+import { historyProtocols } from './history-examples.ts'
 import { auditProtocols } from './audit-examples.ts'
 import { rosterProtocols } from './roster-examples.ts'
 import { sqlProtocols } from './sql-examples.ts'
@@ -703,6 +704,7 @@ export const goldenProtocols: readonly GoldenProtocol[] = [
       },
     },
   },
+  ...historyProtocols,
   ...auditProtocols,
   ...rosterProtocols,
   ...sqlProtocols,

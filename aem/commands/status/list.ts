@@ -1,14 +1,9 @@
-import {
-  loadMemberNames,
-  parseDurationMs,
-  resolveMemberId,
-  RoostError,
-  type MemberNames,
-} from '../../../overlay/index.ts'
+import { loadMemberNames, resolveMemberId, RoostError, type MemberNames } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { isLabelName, JOB_STATES, LABEL_NAME_RULE } from '../../protocol/index.ts'
 import type { JobList, JobSummary } from '../../service/index.ts'
 import { ago, pause, reportEmpty, requestJson, requireCoverage, shortId, warnUnreached } from '../client/index.ts'
+import { pastMs } from '../../../terminal/index.ts'
 import { Screen } from './screen.ts'
 
 export interface ListOptions {
@@ -64,24 +59,6 @@ function label(text: string): string {
       hint: `a label name consists of ${LABEL_NAME_RULE}`,
     })
   return `${name}=${encodeURIComponent(text.slice(equals + 1))}`
-}
-
-/**
- * Parses a duration before now (`2h`) or an ISO 8601 time into Unix milliseconds. A time of day without a zone is
- * local.
- */
-export function pastMs(option: string, text: string): number {
-  const agoMs = /^[0-9.]+$/.test(text) ? undefined : parseDurationMs(text)
-  const atMs = agoMs === undefined ? isoMs(text) : Date.now() - agoMs
-  if (Number.isNaN(atMs))
-    throw new RoostError('USAGE', `${option} ${text}: expected a duration or a time`, {
-      hint: 'write `2h`, `1d12h`, `2026-11-22` or `2026-11-22T08:00`',
-    })
-  return Math.max(0, Math.floor(atMs))
-}
-
-function isoMs(text: string): number {
-  return /^\d{4}-\d{2}-\d{2}([T ]|$)/.test(text) ? Date.parse(text) : NaN
 }
 
 /** Refreshes the job list until interrupted. If output is not a terminal, prints only the changes. */

@@ -12,8 +12,8 @@ import {
   requireCoverage,
   shortId,
 } from '../client/index.ts'
-import { sizeText } from '../../../terminal/index.ts'
-import { pastMs, userIdOf } from './list.ts'
+import { sizeText, pastMs } from '../../../terminal/index.ts'
+import { userIdOf } from './list.ts'
 
 export interface UsageOptions {
   readonly by?: string

@@ -42,6 +42,11 @@ export class Meter {
     return this.#reading
   }
 
+  /** Returns the age of the last sample, if there is one. */
+  ageMs(nowMs: number): number | undefined {
+    return this.#beganMs === undefined ? undefined : nowMs - this.#sampledMs
+  }
+
   /** Checks whether a sample is due, by the schedule or because the last is older than `ageMsMax`. */
   isDue(nowMs: number, ageMsMax = SAMPLE_MS_MAX): boolean {
     const ageMs = this.#sampledMs - (this.#beganMs ?? nowMs)

@@ -1,10 +1,10 @@
-import type { Caller, JobCaller } from '../../../overlay/contract/index.ts'
+import type { Caller, JobCaller, UnitMeters } from '../../../overlay/contract/index.ts'
 import { RoostError, type Attributes } from '../../../overlay/index.ts'
 import type { Size } from '../../protocol/index.ts'
 import type { SentEvent } from '../http/index.ts'
 import type { ApiDependencies, ApiRequest } from './context.ts'
 
-type Dependencies = Pick<ApiDependencies, 'agent'>
+type Dependencies = Pick<ApiDependencies, 'agent'> & { readonly meters: Pick<UnitMeters, 'publish'> }
 
 /** Serves the requests that a program makes about its own job, through its unit's socket. */
 export class InJobApi {
@@ -21,7 +21,7 @@ export class InJobApi {
 
   /** Records custom metrics for the calling unit. */
   measure(metrics: Attributes, { caller }: ApiRequest): void {
-    this.#dependencies.agent.measured(jobOf(caller).unit, metrics)
+    this.#dependencies.meters.publish(jobOf(caller).unit, metrics)
   }
 
   /** Resizes the caller's job. */

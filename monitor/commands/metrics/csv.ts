@@ -1,0 +1,33 @@
+import type { MetricHistory } from '../../history/index.ts'
+
+export const CSV_HEAD = 'time,node,unit,metric,measure,count,min,max,mean\r\n'
+
+type Point = { readonly atMs: number } & {
+  readonly [column in 'node' | 'unitId' | 'name' | 'measure' | 'count' | 'min' | 'max' | 'mean']?: Cell
+}
+type Cell = string | number | null | undefined
+
+/** Formats one step of one metric as a line of CSV (RFC 4180). */
+export function csvLine({ atMs, node, unitId, name, measure, count, min, max, mean }: Point): string {
+  return `${[new Date(atMs).toISOString(), node, unitId, name, measure, count, min, max, mean].map(cellOf).join(',')}\r\n`
+}
+
+/** Yields the header, and then the lines of each step. A step without samples has none. */
+export function* csvOf({ target, timesMs, series }: MetricHistory): Generator<string> {
+  const node = target.type === 'node' ? target.name : undefined
+  yield CSV_HEAD
+  for (const [at, atMs] of timesMs.entries())
+    yield series
+      .filter(({ count }) => count[at])
+      .map(({ count, min, max, mean, ...label }) =>
+        csvLine({ atMs, node, ...label, count: count[at], min: min[at], max: max[at], mean: mean[at] }),
+      )
+      .join('')
+}
+
+/** Text that a spreadsheet would run as a formula gets an apostrophe. Negative numbers stay numbers. */
+function cellOf(value: Cell): string {
+  if (typeof value !== 'string') return String(value ?? '')
+  const text = value.replaceAll(/\p{Cc}/gu, ' ').replace(/^(?=\s*[=+@-])/, "'")
+  return /[",;]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text
+}

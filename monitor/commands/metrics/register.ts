@@ -1,0 +1,29 @@
+import type { Command } from 'commander'
+import type { CommandContext } from '../../../overlay/contract/index.ts'
+import type { MetricsOptions } from './metrics.ts'
+
+const EXAMPLES = `
+Examples:
+  roost metrics lab-3 --since 6h
+  roost metrics @last memory.used
+  roost metrics grid cpu --since 30d --csv
+  roost metrics @last loss --follow`
+
+/** Declares `roost metrics`. */
+export function registerMetrics(program: Command, context: CommandContext): void {
+  program
+    .command('metrics')
+    .description('show the history of a machine, a job or the grid')
+    .addHelpText('after', EXAMPLES)
+    .argument('[node|job]', 'a node name or id; a job id, prefix, number or @last; or `grid` (the default) for totals')
+    .argument('[name...]', 'the metrics to draw, such as cpu.used or memory (default: one line for each)')
+    .option('--since <time>', "start at this time, for example 6h or 2026-11-22T08:00 (default: 1h, or a job's start)")
+    .option('--until <time>', 'end at this time')
+    .option('--step <duration>', 'merge the samples into steps of at least this length, for example 5m')
+    .option('--units', 'show each unit of a job instead of their total')
+    .option('--csv', 'print the values as CSV')
+    .option('-f, --follow', 'print samples as they are taken, until interrupted or the job ends')
+    .action(async (target: string | undefined, names: string[], options: MetricsOptions) =>
+      (await import('./metrics.ts')).metrics(context, target, names, options),
+    )
+}

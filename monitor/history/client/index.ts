@@ -1,0 +1,1 @@
+export { createMetricClient, searchOf, type MetricClient } from './metric-client.ts'

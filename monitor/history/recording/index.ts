@@ -1,0 +1,2 @@
+export { Recorder } from './recorder.ts'
+export { Replicator } from './replicator.ts'
