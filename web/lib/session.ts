@@ -39,6 +39,7 @@ export function startSession(): void {
 export async function logOut(): Promise<void> {
   await api.delete('/console/session')
   localStorage.removeItem(TOKEN_KEY)
+  sessionStorage.clear()
   await check()
   sessionError.set(undefined)
 }

@@ -1,0 +1,103 @@
+import fc from 'fast-check'
+import { describe, expect, test } from 'vitest'
+import { chartData, LINES_MAX } from '../../web/pages/sql/chart-data.ts'
+import { toCsv, toJson } from '../../web/pages/sql/export.ts'
+import { highlight, quoteName } from '../../web/pages/sql/syntax.ts'
+
+describe('export', () => {
+  test.each([
+    ['plain', 'plain'],
+    ['a,"b"\nc', '"a,""b""\nc"'],
+    [null, ''],
+    ['', '""'],
+    [-1.5, '-1.5'],
+    ['-9007199254740993', '-9007199254740993'],
+    ['=1+1', "'=1+1"],
+    [' @SUM(A1)', "' @SUM(A1)"],
+    ['-1+2', "'-1+2"],
+    ['\tx', `"'\tx"`],
+  ])('writes %j to CSV as %j', (cell, field) => {
+    expect(toCsv({ columns: ['+a', 'b'], rows: [[cell, 1]] })).toBe(`\uFEFF'+a,b\r\n${field},1\r\n`)
+  })
+
+  test('keeps every column in JSON, whatever its name', () => {
+    const [row] = JSON.parse(toJson({ columns: ['a', 'a', 'a:1', '__proto__'], rows: [[1, 2, '=3', null]] }))
+    expect(Object.keys(row)).toEqual(['a', 'a:2', 'a:1', '__proto__'])
+    expect(Object.values(row)).toEqual([1, 2, '=3', null])
+  })
+})
+
+describe('chart', () => {
+  test('draws a bar for each name, including NULL', () => {
+    expect(
+      chartData({
+        columns: ['site', 'n'],
+        rows: [
+          ['lyon', 2],
+          [null, 1],
+        ],
+      }),
+    ).toEqual({ type: 'bars', categories: ['lyon', 'NULL'], series: [{ label: 'n', values: [2, 1] }] })
+  })
+
+  test('uses the first number as the category if there is no text', () => {
+    expect(
+      chartData({
+        columns: ['cores', 'n'],
+        rows: [
+          [8, 2],
+          [4, 1],
+        ],
+      }),
+    ).toMatchObject({ categories: ['8', '4'], series: [{ label: 'n' }] })
+  })
+
+  test('draws a line for each name in time order, and says what it averaged', () => {
+    expect(
+      chartData({
+        columns: ['time', 'node', 'value'],
+        rows: [
+          [20, 'a', 1],
+          [9, 'b', 5],
+          [20, 'a', 3],
+        ],
+      }),
+    ).toEqual({
+      type: 'lines',
+      timesMs: [9_000, 20_000],
+      series: [
+        { label: 'a', values: [undefined, 2] },
+        { label: 'b', values: [5, undefined] },
+      ],
+      notes: ['Values with the same time are averaged.'],
+    })
+  })
+
+  test('says when it leaves out lines', () => {
+    const data = chartData({
+      columns: ['time', 'node', 'value'],
+      rows: Array.from({ length: 50 }, (_, n) => [1, `n${n}`, n]),
+    })
+    expect(data?.series).toHaveLength(LINES_MAX)
+    expect(data).toMatchObject({ notes: ['The chart shows the first 12 series.'] })
+  })
+
+  test('draws nothing without numbers', () => {
+    expect(chartData({ columns: ['name', 'ended_at'], rows: [['a', 5]] })).toBeUndefined()
+  })
+})
+
+test('highlighting keeps the text, and ignores keywords in strings and comments', () => {
+  const unit = fc.constantFrom("'", '"', '--', '/*', '*/', '\n', '\r', 'or', '1', ' ', '🐦')
+  fc.assert(fc.property(fc.string({ unit }), (sql) => highlight(sql).reduce((all, { text }) => all + text, '') === sql))
+  expect(highlight("Select 'or', a1, 2 -- and").flatMap(({ kind }) => kind ?? [])).toEqual([
+    'keyword',
+    'string',
+    'number',
+    'comment',
+  ])
+})
+
+test('quotes names that are not plain words', () => {
+  expect(['nodes', 'order', 'a "b"'].map(quoteName)).toEqual(['nodes', '"order"', '"a ""b"""'])
+})
