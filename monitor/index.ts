@@ -13,6 +13,7 @@ export const plugin: Plugin = {
     words: {
       sql: 'query nodes, metrics, jobs and more with SQL',
       metrics: 'show the history of a machine, a job or the grid',
+      prometheus: "serve the whole grid's metrics to Prometheus",
     },
     load: async () => (await import('./commands/index.ts')).commands,
   },

@@ -1,5 +1,6 @@
 import type { Host, Routes, RunningPlugin } from '../overlay/contract/index.ts'
 import { startHistory } from './history/index.ts'
+import { startPrometheus } from './prometheus/index.ts'
 import { createRouter, type MonitorPart } from './shared/index.ts'
 import { startSql } from './sql/index.ts'
 
@@ -13,6 +14,7 @@ export async function startMonitor(host: Host): Promise<RunningPlugin> {
     const history = startHistory(host)
     parts.push(history)
     parts.push(startSql(host, history))
+    parts.push(await startPrometheus(host, history))
   } catch (error) {
     await stop()
     throw error

@@ -32,3 +32,7 @@ test.runIf(process.env['ROOST_TEST_STRICT'])('the machine has the tools for test
 test.runIf(process.env['ROOST_TEST_STRICT'])('the machine has Chromium', () => {
   expect(hasChromium).toBe(true)
 })
+
+test.runIf(process.env['ROOST_TEST_STRICT'])('the machine has Prometheus and OpenSSL', () => {
+  expect(whyUnavailable(['prometheus', 'promtool', 'openssl'])).toBeUndefined()
+})

@@ -12,6 +12,7 @@ export const LATER_COMMANDS: ReadonlySet<string> = new Set([
   'context',
   'history',
   'metrics',
+  'prometheus',
   'rerun',
   'sql',
   'ssh',

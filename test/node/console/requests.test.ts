@@ -39,7 +39,12 @@ describe('headers', () => {
   test.each(['text/html', 'image/svg+xml', 'text/javascript', 'application/pdf', 'application/json, text/html'])(
     'a response of type %s becomes an opaque attachment',
     (type) => {
-      const given = new Headers({ 'content-type': type, 'set-cookie': 'a=b', location: '/', 'content-security-policy': '' })
+      const given = new Headers({
+        'content-type': type,
+        'set-cookie': 'a=b',
+        location: '/',
+        'content-security-policy': '',
+      })
       expect(headersForPage(given)).toEqual({
         'content-type': 'application/octet-stream',
         'content-disposition': 'attachment',
@@ -76,7 +81,9 @@ describe('signing', () => {
 
   test('every route of a job or volume gets the signature that its access rule names', async () => {
     const rules = [
-      ...Object.entries(JOB_ACCESS).filter(([key]) => key.includes(' /jobs/')).map(([key, rule]) => [key.replace(' ', ' /aem'), rule] as const),
+      ...Object.entries(JOB_ACCESS)
+        .filter(([key]) => key.includes(' /jobs/'))
+        .map(([key, rule]) => [key.replace(' ', ' /aem'), rule] as const),
       ...Object.entries(FILE_ACCESS).map(([key, rule]) => [key.replace(' ', ' /xfs'), rule] as const),
     ].filter(([, rule]) => rule.signed && rule.signed !== 'job.submit' && rule.console !== false)
     expect(rules.length).toBeGreaterThan(40)

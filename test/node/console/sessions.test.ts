@@ -1,5 +1,12 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
-import { LINK_MS, RECHECK_MS, SESSION_MS, Sessions, SESSIONS_COUNT_MAX, type BrowserSession } from '../../../node/console/sessions.ts'
+import {
+  LINK_MS,
+  RECHECK_MS,
+  SESSION_MS,
+  Sessions,
+  SESSIONS_COUNT_MAX,
+  type BrowserSession,
+} from '../../../node/console/sessions.ts'
 import type { ConsoleIdentity } from '../../../node/surface/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
 

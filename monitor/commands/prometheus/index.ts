@@ -1,0 +1,1 @@
+export { registerPrometheus } from './register.ts'

@@ -1,0 +1,2 @@
+export { startPrometheus } from './start.ts'
+export type { EndpointChange, EndpointReport } from './schemas.ts'
