@@ -1,7 +1,7 @@
 import { boundedJson, boundedText } from '../../http/index.ts'
-import type { Host, NodeInfo, Trust } from '../../overlay/contract/index.ts'
+import type { Host, NodeInfo } from '../../overlay/contract/index.ts'
 import { knownAttribute, RoostError } from '../../overlay/index.ts'
-import { askNodes, type Reach } from '../shared/index.ts'
+import { askNodes, gridNodes } from '../shared/index.ts'
 import { Exposition, type Family, type Labels } from './exposition.ts'
 import { daemonReadings, readingOf } from './families.ts'
 import { samplesSchema } from './schemas.ts'
@@ -22,18 +22,17 @@ const STATE: Family = { name: 'roost_node_state', help: '1 for the state that fa
 const INFO: Family = { name: 'roost_node_info', help: "Always 1. The labels are the node's attributes." }
 const SAMPLED: Family = { name: 'roost_node_sampled', help: '1 if the node sent its resource metrics, otherwise 0.' }
 
-export type ScrapeHost = Reach & Pick<Host, 'gateway'> & { readonly trust: Pick<Trust, 'members' | 'isNodeRemoved'> }
+type ScrapeHost = Pick<Host, 'self' | 'peerFetch' | 'nodes' | 'trust' | 'gateway'>
 
 /** Asks every node for its daemon's metrics and its latest samples, and returns them as Prometheus text. */
 export async function scrapeGrid(host: ScrapeHost): Promise<string> {
   if (host.trust.isNodeRemoved?.(host.self))
     throw new RoostError('CREDENTIAL_REVOKED', 'this node has been removed from the grid')
+  // An offline client must fail the scrape, not report that every node is down.
   await host.gateway?.()
-  const states = new Map(host.nodes.list().map(({ id, state }) => [id, state]))
-  const nodes = [...host.nodes.list(), ...unlistedNodes(host, states)].filter(
-    ({ id }) => !host.trust.isNodeRemoved?.(id),
-  )
-  const question = { nodes, timeoutMs: NODE_MS_MAX, signal: AbortSignal.timeout(SCRAPE_MS_MAX) }
+  const signal = AbortSignal.timeout(SCRAPE_MS_MAX)
+  const nodes = await gridNodes(host)
+  const question = { nodes, timeoutMs: NODE_MS_MAX, signal }
   let unitSeriesCount = 0
   const [daemons, histories] = await Promise.all([
     // The first release has this route too.
@@ -57,7 +56,7 @@ export async function scrapeGrid(host: ScrapeHost): Promise<string> {
   for (const node of nodes) {
     exposition.add(UP, labelsOf(node), Number(answered.has(node.id)))
     exposition.add(SAMPLED, labelsOf(node), Number(sampled.has(node.id)))
-    exposition.add(STATE, { ...labelsOf(node), state: states.get(node.id) ?? 'unknown' }, 1)
+    exposition.add(STATE, { ...labelsOf(node), state: node.state }, 1)
     exposition.add(INFO, { ...labelsOf(node), ...attributeLabels(node) }, 1)
   }
   for (const { node, value: samples } of histories.answers)
@@ -75,13 +74,6 @@ export async function scrapeGrid(host: ScrapeHost): Promise<string> {
   for (const { node, value: readings } of daemons.answers)
     for (const { family, value } of readings) exposition.add(family, labelsOf(node), value)
   return exposition.toString()
-}
-
-/** Returns the roster's other nodes: those of other cells, and those that have been down long enough to be forgotten. */
-function unlistedNodes({ trust }: ScrapeHost, listed: ReadonlyMap<string, unknown>): NodeInfo[] {
-  return (trust.members?.nodes?.() ?? [])
-    .filter(({ id }) => !listed.has(id))
-    .map((node) => ({ ...node, state: 'suspect', sinceMs: 0, attributes: {}, addresses: [], sequence: 0 }))
 }
 
 /** Names are not unique, so every series has the node's id too. */

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import type { Host } from '../../overlay/contract/index.ts'
 import { RoostError } from '../../overlay/index.ts'
 import type { LocalHistory } from '../history/index.ts'
-import type { MonitorPart } from '../shared/index.ts'
+import { gridNodes, type MonitorPart } from '../shared/index.ts'
 import type { Coordinator } from './coordinator/index.ts'
 import type { LocalTables } from './local-tables.ts'
 import { sqlRoutes } from './routes.ts'
@@ -31,7 +31,7 @@ export function startSql(host: Host, history: LocalHistory): MonitorPart {
       stopping: stopping.signal,
       coordinator: () =>
         (coordinator ??= Promise.all([import('./coordinator/index.ts'), local()]).then(
-          ([module, { builtIn }]) => new module.Coordinator({ env, builtIn, nodes: () => module.gridNodes(host) }),
+          ([module, { builtIn }]) => new module.Coordinator({ env, builtIn, nodes: () => gridNodes(host) }),
         )),
       async published() {
         if (!host.isClient) return (await local()).published

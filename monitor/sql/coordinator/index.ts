@@ -1,2 +1,1 @@
 export { Coordinator } from './coordinator.ts'
-export { gridNodes } from './grid-nodes.ts'

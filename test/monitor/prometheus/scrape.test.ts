@@ -20,8 +20,8 @@ async function scrape(peers: Readonly<Record<string, Peer>>, wanted: RegExp): Pr
   }))
   const text = await scrapeGrid({
     self: 'a',
-    nodes: { list: () => nodes },
-    trust: { isNodeRemoved: (id) => id === 'revoked' },
+    nodes: { list: () => nodes } as never,
+    trust: { isNodeRemoved: (id: string) => id === 'revoked' } as never,
     peerFetch: (id) => async (url) => {
       const { metrics = '', samples, isSilent } = peers[id]!
       if (isSilent) return new Promise(() => {})
@@ -43,14 +43,16 @@ test('tells silent and dead nodes from those that have no samples', async ({ onT
       malformed: { samples: [{ name: 'load', value: '1\nother 2' }] },
       silent: { isSilent: true },
       dead: { state: 'dead' },
-      revoked: {},
+      revoked: { state: 'dead' },
     },
     /^roost_node_(up|sampled)/,
   )
   do await new Promise(setImmediate)
   while (vi.getTimerCount() > 2)
   await vi.runAllTimersAsync()
-  expect((await lines).map((line) => line.at(-1)).join('')).toBe('11100' + '10000')
+  expect((await lines).map((line) => line.replace(/roost_node_|node=|,.*}|"/g, '').replace('{', ' '))).toEqual([
+...['up a 1', 'up dead 0', 'up malformed 1', 'up released 1', 'up silent 0'],
+...['sampled a 1', 'sampled dead 0', 'sampled malformed 0', 'sampled released 0', 'sampled silent 0']])
 })
 
 test('turns GPUs, sensors and units into labels, and keeps namesakes apart', async () => {

@@ -1,4 +1,4 @@
-import type { Host, NodeInfo } from '../../../overlay/contract/index.ts'
+import type { Host, NodeInfo } from '../../overlay/contract/index.ts'
 
 const FIND_MS = 3_000
 
