@@ -166,5 +166,6 @@ async function errorOf(response: Response): Promise<RoostError> {
   }
   return new RoostError('INTERNAL', `the daemon returned HTTP ${response.status} without an error record`, {
     certain: false,
+    data: { httpStatus: response.status },
   })
 }

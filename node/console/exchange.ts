@@ -7,6 +7,7 @@ import type { JsonObject } from './signing.ts'
 
 /** The size limit for JSON that the console itself reads. */
 const JSON_BYTES_MAX = 65_536
+const JSON_DEPTH_MAX = 16
 
 /** One request of a browser, and its response. */
 export class Exchange {
@@ -55,11 +56,14 @@ export class Exchange {
   async json(): Promise<JsonObject> {
     const text = (await this.bytes(JSON_BYTES_MAX)).toString() || '{}'
     try {
-      if (text.trimStart().startsWith('{')) return JSON.parse(text) as JsonObject
+      const value = JSON.parse(text) as JsonObject
+      if (text.trimStart().startsWith('{') && isShallow(value, JSON_DEPTH_MAX)) return value
     } catch {
       // Reported below.
     }
-    throw new RoostError('USAGE', 'the request body is not a JSON object', { hint: 'see docs/reference/api.md' })
+    throw new RoostError('USAGE', `the request body is not a JSON object of at most ${JSON_DEPTH_MAX} levels`, {
+      hint: 'see docs/reference/api.md',
+    })
   }
 
   reply(value: object, status = 200): void {
@@ -74,4 +78,9 @@ export class Exchange {
     if (body) await pipeline(body, response, { signal: this.lifetime.signal })
     else response.end()
   }
+}
+
+function isShallow(value: unknown, depthMax: number): boolean {
+  if (typeof value !== 'object' || value === null) return true
+  return depthMax > 0 && Object.values(value).every((inner) => isShallow(inner, depthMax - 1))
 }

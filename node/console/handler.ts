@@ -57,6 +57,9 @@ export class ConsoleHandler {
     } catch (thrown) {
       if (response.headersSent || response.destroyed) return void response.destroy()
       const error = asRoostError(exchange.lifetime.signal.reason ?? thrown)
+      // The answer to a HEAD request, or to a range beyond the end of a file, has no error record.
+      const status = Number(error.data?.['httpStatus'])
+      if (status >= 400 && status < 500) return void response.writeHead(status).end()
       if (error.code === 'INTERNAL') this.#parts.log.error({ error: thrown }, 'console request failed')
       if (error.code === 'LOGIN_REQUIRED') response.setHeader('www-authenticate', 'Bearer')
       exchange.reply({ error: error.toJSON() }, httpStatus(error.code))

@@ -51,8 +51,9 @@ test('tells silent and dead nodes from those that have no samples', async ({ onT
   while (vi.getTimerCount() > 2)
   await vi.runAllTimersAsync()
   expect((await lines).map((line) => line.replace(/roost_node_|node=|,.*}|"/g, '').replace('{', ' '))).toEqual([
-...['up a 1', 'up dead 0', 'up malformed 1', 'up released 1', 'up silent 0'],
-...['sampled a 1', 'sampled dead 0', 'sampled malformed 0', 'sampled released 0', 'sampled silent 0']])
+    ...['up a 1', 'up dead 0', 'up malformed 1', 'up released 1', 'up silent 0'],
+    ...['sampled a 1', 'sampled dead 0', 'sampled malformed 0', 'sampled released 0', 'sampled silent 0'],
+  ])
 })
 
 test('turns GPUs, sensors and units into labels, and keeps namesakes apart', async () => {
