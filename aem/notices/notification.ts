@@ -16,6 +16,3 @@ export function toNotification(
   const by = [element, unit].filter((part) => part !== undefined).join('.')
   return { id: [job, number, event, ...(by === '' ? [] : [by])].join('/'), job, name: description.name, ...notice }
 }
-
-/** A delivery failure that retrying cannot fix. */
-export class PermanentDeliveryError extends Error {}

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Semaphore } from '../../overlay/index.ts'
+import { PermanentDeliveryError, pipeToCommand, postWebhook } from '../../common/index.ts'
+import { RoostError, Semaphore } from '../../overlay/index.ts'
 import type { Host } from '../../overlay/contract/index.ts'
 import {
   Backoff,
@@ -14,9 +15,8 @@ import {
   type NoticeCursor,
 } from '../protocol/index.ts'
 import type { NoticeCursorStore } from '../store/index.ts'
-import { toNotification, PermanentDeliveryError, type Notification } from './notification.ts'
-import { mail } from './mail.ts'
-import { post } from './webhook.ts'
+import { toNotification, type Notification } from './notification.ts'
+import { messageFor } from './mail.ts'
 
 export interface NotifierDependencies {
   readonly host: Pick<Host, 'log' | 'runtime' | 'trust'>
@@ -123,14 +123,16 @@ export class Notifier {
     const { signal } = this.#stopping
     // Only the node's owner may post to local addresses. Other members could otherwise reach private services on this
     // machine.
-    const isOutsideOnly = view.owner !== host.trust.user
+    const localAccess = view.owner === host.trust.user ? 'allow' : 'deny'
     await Promise.all([
       web === undefined
         ? undefined
-        : this.#retry(notification, () => post(web, notification, { isOutsideOnly, signal })),
+        : this.#retry(notification, () => postWebhook(web, notification, { localAccess, denied, signal })),
       address === undefined || mailCommand === undefined
         ? undefined
-        : this.#retry(notification, () => mail(mailCommand, address, notification, signal)),
+        : this.#retry(notification, () =>
+            pipeToCommand(mailCommand, messageFor(address, notification), { name: 'the mail command', signal }),
+          ),
     ])
   }
 
@@ -153,4 +155,8 @@ export class Notifier {
         await sleep(backoff.next(), undefined, { signal }).catch(() => {})
       }
   }
+}
+
+function denied(host: string): RoostError {
+  return new RoostError('UNIT_FAILED', `${host} is this machine; another member's job cannot send requests to it`)
 }

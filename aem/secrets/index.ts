@@ -1,2 +1,3 @@
 export { decodeSecrets, encodeSecrets, SECRETS_BYTES_MAX, type JobSecrets, type RegistryLogin } from './bundle.ts'
-export { DiskCipher, requireCipher } from './disk-cipher.ts'
+export { DiskCipher } from '../../common/index.ts'
+export { requireCipher } from './require-cipher.ts'

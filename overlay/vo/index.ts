@@ -64,3 +64,4 @@ export { LOCAL, LOCAL_OR_PEER, type AccessTable, type CallerKind, type RouteAcce
 export { GUEST_ACTION, GUEST_HEADER, HELLO_CONTEXT, sharedDaemonHelloShape, type SharedDaemonHello } from './guest.ts'
 export { QUOTA_LIMITS_MAX, QUOTA_PERIODS, QUOTA_RESOURCES, quotaLimitsShape } from './quota-limits.ts'
 export type { QuotaLimits, QuotaPeriod, QuotaResource } from './quota-limits.ts'
+export { MAIL_ADDRESS } from './mail-address.ts'

@@ -1,3 +1,4 @@
+import { MAIL_ADDRESS } from '../../../overlay/index.ts'
 import { isEventName } from '../base/index.ts'
 import { malformedJob, type FieldReader } from './fields/index.ts'
 import { URL_CHARS_MAX, WEB_URL } from './staging/index.ts'
@@ -15,9 +16,6 @@ export interface Notify {
 const ON_COUNT_MAX = 32
 const ADDRESS_CHARS_MAX = 254
 
-/** Matches an email address or a local user name. It cannot start a command-line option or end a mail header. */
-const ADDRESS = /^[\w.+%=~][\w.+%=~-]*(@[A-Za-z0-9][A-Za-z0-9.-]*)?$/
-
 export function readNotify(job: FieldReader): Notify | undefined {
   const table = job.table('notify')
   if (!table) return undefined
@@ -27,7 +25,8 @@ export function readNotify(job: FieldReader): Notify | undefined {
   table.refuseOthers({})
   if (mail === undefined && web === undefined)
     throw malformedJob(['notify'], 'expected a recipient: `{ mail: ADDRESS }` or `{ web: URL }`')
-  if (mail !== undefined && !ADDRESS.test(mail)) throw malformedJob(['notify', 'mail'], 'expected an email address')
+  if (mail !== undefined && !MAIL_ADDRESS.test(mail))
+    throw malformedJob(['notify', 'mail'], 'expected an email address')
   if (web !== undefined && !WEB_URL.test(web))
     throw malformedJob(['notify', 'web'], 'expected an http or https URL without credentials')
   const wrong = on.findIndex((name) => !isEventName(name))

@@ -1,6 +1,8 @@
-import { RoostError } from '../../overlay/index.ts'
-import { HttpClient } from '../../http/index.ts'
-import { PermanentDeliveryError, type Notification } from './notification.ts'
+import { RoostError } from '../overlay/index.ts'
+import { HttpClient, type HttpClientOptions } from '../http/index.ts'
+
+/** A delivery failure that retrying cannot fix. */
+export class PermanentDeliveryError extends Error {}
 
 /** The timeout for a webhook request. */
 const TIMEOUT_MS = 10_000
@@ -9,19 +11,14 @@ const TRANSIENT_STATUSES: readonly number[] = [408, 425, 429]
 
 /**
  * Posts a notification as JSON. Rejects if the server does not accept it, with `PermanentDeliveryError` if a retry
- * cannot help. `isOutsideOnly` blocks this machine's own and link-local addresses.
+ * cannot help.
  */
-export async function post(
+export async function postWebhook(
   url: string,
-  notification: Notification,
-  { isOutsideOnly, signal }: { readonly isOutsideOnly: boolean; readonly signal: AbortSignal },
+  notification: { readonly id: string },
+  { signal, ...access }: Omit<HttpClientOptions, 'silenceMs'> & { readonly signal: AbortSignal },
 ): Promise<void> {
-  const client = new HttpClient({
-    silenceMs: TIMEOUT_MS,
-    localAccess: isOutsideOnly ? 'deny' : 'allow',
-    denied: (host) =>
-      new RoostError('UNIT_FAILED', `${host} is this machine; another member's job cannot send requests to it`),
-  })
+  const client = new HttpClient({ silenceMs: TIMEOUT_MS, ...access })
   try {
     const { statusCode } = await client.request(url, {
       method: 'POST',

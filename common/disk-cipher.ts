@@ -1,5 +1,5 @@
 import { createCipheriv, createDecipheriv, hash, randomBytes } from 'node:crypto'
-import { RoostError, type Crypto } from '../../overlay/index.ts'
+import { RoostError, type Crypto } from '../overlay/index.ts'
 
 const ALGORITHM = 'aes-256-gcm'
 const NONCE_BYTES = 12
@@ -9,7 +9,7 @@ const KEY_CONTEXT = 'roost/aem/disk-key/1'
 
 /**
  * Encrypts the secrets that a node stores. The key is the hash of an Ed25519 signature by the node, which is
- * deterministic (RFC 8032). It therefore survives restarts, and is not stored with the job plugin's data.
+ * deterministic (RFC 8032). It therefore survives restarts, and is not stored with the plugins' data.
  */
 export class DiskCipher {
   readonly #signer: Pick<Crypto, 'sign'>
@@ -40,10 +40,4 @@ export class DiskCipher {
   get #key(): Buffer {
     return (this.#derived ??= hash('sha256', this.#signer.sign(KEY_CONTEXT, 'secrets'), 'buffer'))
   }
-}
-
-/** Returns the cipher, and refuses to handle secrets without one. */
-export function requireCipher(cipher: DiskCipher | undefined): DiskCipher {
-  if (cipher) return cipher
-  throw new RoostError('JOB_FIELD_UNSUPPORTED', 'this node cannot store secrets')
 }
