@@ -7,7 +7,7 @@ export const plugin: Plugin = {
   version: '1',
   needs: [],
   uses: ['files'],
-  provides: ['job-tables', 'unit-meters'],
+  provides: ['roost.mail', 'job-tables', 'unit-meters'],
   settings: [
     'accounts',
     'batch',

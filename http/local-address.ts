@@ -27,6 +27,30 @@ export function isLocalEndpoint({ remoteAddress = '', localAddress }: Endpoint):
   return remoteAddress === localAddress || local.check(remoteAddress, familyOf(remoteAddress))
 }
 
+/** The ranges that are not routed on the Internet (RFC 6890), and those that embed an IPv4 address. */
+const PRIVATE_SUBNETS = [
+  ['10.0.0.0', 8],
+  ['100.64.0.0', 10],
+  ['172.16.0.0', 12],
+  ['192.0.0.0', 24],
+  ['192.168.0.0', 16],
+  ['198.18.0.0', 15],
+  ['224.0.0.0', 3],
+  ['64:ff9b:1::', 48],
+  ['2002::', 16],
+  ['fc00::', 6],
+] as const
+
+/** Checks whether an endpoint is local, has a private address, or is on the subnet of one of this machine's interfaces. */
+export function isPrivateEndpoint(endpoint: Endpoint): boolean {
+  const { remoteAddress = '' } = endpoint
+  const subnets = new BlockList()
+  for (const [network, prefix] of PRIVATE_SUBNETS) subnets.addSubnet(network, prefix, familyOf(network))
+  for (const { address, cidr } of Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? []))
+    if (cidr) subnets.addSubnet(address, Number(cidr.split('/')[1]), familyOf(address))
+  return isLocalEndpoint(endpoint) || subnets.check(remoteAddress, familyOf(remoteAddress))
+}
+
 function familyOf(address: string): 'ipv4' | 'ipv6' {
   return isIPv6(address) ? 'ipv6' : 'ipv4'
 }

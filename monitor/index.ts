@@ -6,11 +6,12 @@ export const plugin: Plugin = {
   name: 'monitor',
   version: '1',
   needs: [],
-  uses: ['job-tables', 'file-tables', 'unit-meters'],
+  uses: ['roost.mail', 'roost.volume-status', 'job-tables', 'file-tables', 'unit-meters'],
   provides: [],
-  settings: ['history', 'interval'],
+  settings: ['alertCommands', 'alertPrivateWebhooks', 'mail', 'history', 'interval'],
   commands: {
     words: {
+      alerts: 'list, define and silence alerts',
       sql: 'query nodes, metrics, jobs and more with SQL',
       metrics: 'show the history of a machine, a job or the grid',
       prometheus: "serve the whole grid's metrics to Prometheus",

@@ -1,4 +1,5 @@
 import type { Host, Routes, RunningPlugin } from '../overlay/contract/index.ts'
+import { startAlerts } from './alerts/index.ts'
 import { startHistory } from './history/index.ts'
 import { startPrometheus } from './prometheus/index.ts'
 import { createRouter, type MonitorPart } from './shared/index.ts'
@@ -15,6 +16,7 @@ export async function startMonitor(host: Host): Promise<RunningPlugin> {
     parts.push(history)
     parts.push(startSql(host, history))
     parts.push(await startPrometheus(host, history))
+    parts.push(await startAlerts(host))
   } catch (error) {
     await stop()
     throw error

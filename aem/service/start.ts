@@ -349,7 +349,11 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   const accounts = new UsageAccounts({ ledger, controllers, crypto, vo: trust.vo })
   const explainer = new JobExplainer({ ...api, runtime, jobs, localUnits })
   const running = {
-    services: { 'job-tables': jobTables({ host, agent, launcher, logGroups, archive, ledger }), 'unit-meters': meters },
+    services: {
+      'roost.mail': { command: mailCommand },
+      'job-tables': jobTables({ host, agent, launcher, logGroups, archive, ledger }),
+      'unit-meters': meters,
+    },
     routes: asRoutes(
       jobRoutes({
         limits: { statementBytesMax },

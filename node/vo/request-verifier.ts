@@ -1,6 +1,7 @@
 import {
   NonceCache,
   RoostError,
+  STATEMENT_AHEAD_MS_MAX,
   STATEMENT_CONTEXT,
   parseSignedStatement,
   statementToSign,
@@ -32,9 +33,9 @@ export class RequestVerifier {
   /** Returns the signer, or throws. With `isFresh`, the request must be recent and is accepted only once. */
   check(value: SignedStatement, action: string, isFresh: boolean, job?: string): Member {
     const signed = parseSignedStatement(value)
-    const { statement, signer, login, certificate, signature } = signed
+    const { statement, signer, login, certificate } = signed
     const key = login ?? signer
-    const { roster, checker, crypto } = this.#parts
+    const { roster, checker } = this.#parts
     const wallMs = this.#parts.wallMs()
     const { view } = roster
     const certified = checker.check(certificate, { role: 'member', id: key, wallMs })
@@ -46,6 +47,31 @@ export class RequestVerifier {
       requireStanding(view, 'member', key === signer ? certified : { id: signer, isSelfSigned: true })
       requireNotRemoved(view, signer)
     }
+    this.#requireSignature(value, signed, action, name)
+    if (isFresh) this.#nonces.take(signer, statement, wallMs)
+    return key === signer ? { id, name } : { id, name, login: key }
+  }
+
+  /** Implements `Trust.checkLasting`. */
+  checkLasting(value: SignedStatement, action: string): Member {
+    const signed = parseSignedStatement(value)
+    const { statement, signer, login: key = signer } = signed
+    const { view } = this.#parts.roster
+    const certified = this.#parts.checker.check(signed.certificate, { role: 'member', id: key, wallMs: statement.atMs })
+    const session = view.sessionOf(signer, key)
+    if (!session || statement.atMs > view.endMsOf(session) + STATEMENT_AHEAD_MS_MAX)
+      requireSession(view, { member: signer, key, wallMs: statement.atMs })
+    requireStanding(view, 'member', key === signer ? certified : { id: signer, isSelfSigned: true })
+    requireNotRemoved(view, signer)
+    const { id, name } = view.members.get(signer) ?? certified
+    this.#requireSignature(value, signed, action, name)
+    return { id, name }
+  }
+
+  /** Checks the signature and the action. `value` is the object from which `signed` was parsed. */
+  #requireSignature(value: SignedStatement, signed: SignedStatement, action: string, name: string): void {
+    const { statement, signer, login: key = signer, signature } = signed
+    const { checker, crypto } = this.#parts
     if (!this.#verified.has(value)) {
       if (!crypto.verify(key, STATEMENT_CONTEXT, statementToSign(checker.authority.fingerprint, statement), signature))
         throw new RoostError('SIGNATURE_INVALID', `the request was not signed by ${name} for this grid`)
@@ -56,7 +82,5 @@ export class RequestVerifier {
         'DENIED',
         `the request was signed for ${JSON.stringify(statement.action)}, not for ${JSON.stringify(action)}`,
       )
-    if (isFresh) this.#nonces.take(signer, statement, wallMs)
-    return key === signer ? { id, name } : { id, name, login: key }
   }
 }

@@ -50,6 +50,8 @@ export const KNOWN_ATTRIBUTES: readonly KnownAttribute[] = [
   ...known(false, 'set', undefined, 'ModuleNames', 'ModuleFilter'),
   // The newest job and catalog formats that the node reads. Absent for format 1.
   ...known(false, 'integer', undefined, 'JobFormat', 'CatalogFormat'),
+  // The kinds of alert notification that the node sends for other members. Absent if it evaluates no alert rules.
+  ...known(false, 'set', undefined, 'AlertChannels'),
   // The version of the node's own policy. Absent if it has none.
   ...known(false, 'integer', undefined, 'NodePolicy'),
   // Set on a node that represents a batch cluster.
@@ -126,7 +128,7 @@ function times(factor: number): (value: AttributeValue) => AttributeValue {
 /** The built-in attributes that the first release lacks, in lower case. */
 const LATER_KEYS: ReadonlySet<string> = new Set([
   ...'gpudevices jobcores jobmemory modulenames modulefilter jobformat freegpus freegpumemory'.split(' '),
-  ...'catalogformat nodepolicy owneronly quotas quotaledger leaderlessvolumes'.split(' '),
+  ...'alertchannels catalogformat nodepolicy owneronly quotas quotaledger leaderlessvolumes'.split(' '),
 ])
 
 /**

@@ -87,6 +87,11 @@ export interface Trust {
    * `job` is the id of a submission, which stays valid if a handover lists it.
    */
   check(signed: SignedStatement, action: string, options: { readonly fresh: boolean; readonly job?: string }): Member
+  /**
+   * Verifies a signed setting that outlasts its certificate and session, such as an alert rule. Both must have been
+   * valid at its date, and the signer must still be a member. Throws the errors of `check`.
+   */
+  checkLasting?(signed: SignedStatement, action: string): Member
   /** Returns the members whose volumes and jobs belong to someone else now. */
   readonly handovers?: () => ReadonlyMap<string, Handover>
   /**

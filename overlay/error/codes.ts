@@ -522,6 +522,16 @@ export const ERROR_CODES = {
     meaning: 'an external server refused an upload or download',
     hint: 'check the remote path and your permissions on the server',
   },
+  ALERT_NOT_FOUND: {
+    exit: EXIT.notFound,
+    meaning: 'no such alert rule or silence exists',
+    hint: 'list the rules with `roost alerts rules`',
+  },
+  NOTIFICATION_FAILED: {
+    exit: EXIT.failed,
+    meaning: 'a test notification was not delivered',
+    hint: 'check the target with `roost alerts notify`, then test again',
+  },
   TRANSFER_NOT_FOUND: {
     exit: EXIT.notFound,
     meaning: 'no transfer has this id',

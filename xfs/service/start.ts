@@ -39,6 +39,7 @@ import { TemporaryUrls } from './temporary-urls.ts'
 import { VolumeMaintenance } from './maintenance.ts'
 import { maintenanceRoutes } from './maintenance-routes.ts'
 import { catalogCreatorOf, catalogRoutes } from './catalog-routes.ts'
+import { volumeStatus } from './volume-status.ts'
 import { followHandovers } from './handovers.ts'
 
 /** The default store capacity, as a fraction of the total size of its disk. */
@@ -109,7 +110,11 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
   const transfers = await Transfers.open({ host: pluginHost, files }, join(pluginHost.dataDir, 'transfers'))
   const members = new Members(pluginHost.trust, pluginHost.runtime)
   return {
-    services: { files: gridFiles({ ...fileAccess, handles, copies }), 'file-tables': fileTables(pluginHost, files) },
+    services: {
+      files: gridFiles({ ...fileAccess, handles, copies }),
+      'roost.volume-status': volumeStatus(volumes, repair),
+      'file-tables': fileTables(pluginHost, files),
+    },
     routes: asRoutes(
       [
         fileRoutes({ files, parts: new Parts({ host, volumes, handles }), members }),

@@ -1,0 +1,2 @@
+export type { AlertReport, DeliveryReport, RuleReport } from './schemas.ts'
+export { startAlerts } from './start.ts'

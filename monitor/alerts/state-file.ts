@@ -1,0 +1,38 @@
+import { readFile, rename, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { decode, encode } from 'cborg'
+import { DiskCipher } from '../../common/index.ts'
+import type { Host } from '../../overlay/contract/index.ts'
+import type { Plain } from '../../overlay/index.ts'
+import { storedStateShape, type StoredState } from './protocol/index.ts'
+
+/** Stores the ledger, encrypted like jobs' secrets because it holds other members' webhook URLs. */
+export class StateFile {
+  readonly #path: string
+  readonly #cipher: DiskCipher
+  readonly #log: Host['log']
+
+  constructor({ dataDir, runtime, log }: Pick<Host, 'dataDir' | 'runtime' | 'log'>) {
+    this.#path = join(dataDir, 'alerts')
+    this.#cipher = new DiskCipher(runtime.crypto)
+    this.#log = log
+  }
+
+  /** Returns the stored state. An unreadable file is set aside, and the peers then supply their copy. */
+  async read(): Promise<StoredState | undefined> {
+    try {
+      return storedStateShape(decode(new Uint8Array(this.#cipher.decrypt(await readFile(this.#path)))), 'alerts')
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined
+      const file = `${this.#path}.damaged`
+      this.#log.warn({ file }, 'the stored alerts are unreadable; setting them aside')
+      await rename(this.#path, file).catch(() => {})
+      return undefined
+    }
+  }
+
+  async write(state: Plain): Promise<void> {
+    await writeFile(`${this.#path}.new`, this.#cipher.encrypt(encode(state)), { mode: 0o600, flush: true })
+    await rename(`${this.#path}.new`, this.#path)
+  }
+}
