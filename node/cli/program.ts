@@ -143,7 +143,8 @@ export function createProgram(session: Session): Command {
   program
     .command('nodes')
     .description('list the nodes known to this one')
-    .addHelpText('after', examples('nodes'))
+    .option('--format <format>', 'table, or glue2 for GLUE 2.0 in LDIF', 'table')
+    .addHelpText('after', examples('nodes', 'nodes --format glue2 >grid.ldif'))
     .action(lazily(actions.nodes))
   addNodeCommands(program, lazily, examples)
   program

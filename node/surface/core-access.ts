@@ -6,6 +6,7 @@ export const CORE_ACCESS: AccessTable = {
   'GET /metrics': { callers: ['owner', 'peer'] },
   'GET /status': { callers: LOCAL_OR_PEER },
   'GET /nodes': { callers: LOCAL_OR_PEER },
+  'GET /glue2': { callers: LOCAL },
   'GET /nodes/{id}': { callers: LOCAL_OR_PEER },
   'GET /members': { callers: LOCAL_OR_PEER },
   'POST /find': { callers: LOCAL_OR_PEER },

@@ -11,6 +11,7 @@ import {
   consoleRoutes,
   coreRoutes,
   gatewayRoutes,
+  glueRoutes,
   handoverRoutes,
   lendingRoutes,
   machineRoutes,
@@ -164,6 +165,7 @@ function ownRoutes(
   return coreRoutes(core)
     .route('/', applicationRoutes(applications))
     .route('/', gatewayRoutes(core))
+.route('/', glueRoutes(core))
     .route('/', handoverRoutes(vo))
     .route('/', voRoutes(vo))
     .route('/', quotaRoutes(quotas))

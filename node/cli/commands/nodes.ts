@@ -1,4 +1,6 @@
-import type { Attributes } from '../../../overlay/index.ts'
+import { RoostError, type Attributes } from '../../../overlay/index.ts'
+import { formatLdif, type LdapEntry } from '../../glue/index.ts'
+import type { Flags } from '../action.ts'
 import type { NodeReport } from '../../surface/index.ts'
 import { formatBytes, formatDuration } from '../quantity.ts'
 import { get } from '../request.ts'
@@ -6,7 +8,9 @@ import type { Session } from '../session.ts'
 import { shortIds } from '../short-id.ts'
 
 /** Implements `roost nodes`. */
-export async function nodes(session: Session): Promise<void> {
+export async function nodes(session: Session, _args: readonly string[], { format }: Flags): Promise<void> {
+  if (format === 'glue2') return printGlue(session)
+  if (format !== 'table') throw new RoostError('USAGE', `--format: unknown format "${String(format)}"`, { hint: 'use table or glue2, or --json' })
   const reply = await get<{ nodes: readonly NodeReport[] }>(session, '/nodes')
   session.output.document(reply)
   const short = shortIds(reply.nodes.map((node) => node.id))
@@ -23,6 +27,15 @@ export async function nodes(session: Session): Promise<void> {
   if (rows.some(({ lends }) => lends !== '')) columns.push('lends')
   if (rows.some(({ maintenance }) => maintenance !== '')) columns.push('maintenance')
   session.output.table(rows, columns)
+}
+
+async function printGlue(session: Session): Promise<void> {
+  const { output } = session
+  const reply = await get<{ entries: LdapEntry[]; unreached: string[] }>(session, '/glue2')
+  output.document(reply)
+  if (!output.json) output.write('stdout', Buffer.from(formatLdif(reply.entries)))
+  if (reply.unreached.length > 0)
+    output.progress(`no answer from ${reply.unreached.join(', ')}; listed as unavailable`, 'warning')
 }
 
 function lendsText({ JobCores: cores, JobMemory: bytes }: Attributes): string {

@@ -96,3 +96,4 @@ export {
   type TicketReport,
   type VoSurface,
 } from './vo-routes.ts'
+export { glueRoutes } from './glue-routes.ts'

@@ -1,0 +1,2 @@
+export { glueEntries, type GlueGrid, type GlueMachine } from './glue2.ts'
+export { formatLdif, type LdapEntry } from './ldif.ts'
