@@ -51,6 +51,8 @@ describe('the linter reports an error when', () => {
     'http imports a plugin': ['http/a.ts', use('x', '../xfs/index.ts')],
     'overlay imports http': ['overlay/env/http.ts', use('x', '../../http/index.ts')],
     'aem imports xfs': ['aem/service/a.ts', use('x', '../../xfs/index.ts')],
+    'common imports a plugin': ['common/a.ts', use('x', '../aem/index.ts')],
+    'the alert protocol imports common': ['monitor/alerts/protocol/a.ts', use('x', '../../../common/index.ts')],
     'monitor imports aem': ['monitor/history/a.ts', use('x', '../../aem/index.ts')],
     'aem imports monitor': ['aem/service/a.ts', use('x', '../../monitor/index.ts')],
     'node imports monitor': ['node/daemon/a.ts', use('x', '../../monitor/index.ts')],

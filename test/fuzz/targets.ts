@@ -33,6 +33,7 @@ import { readStoredState } from '../../overlay/discovery/stored-state.ts'
 import { readPassiveView } from '../../overlay/sampling/passive-views.ts'
 import { jobWire } from '../../aem/protocol/index.ts'
 import { metricCopyWire } from '../../monitor/history/model/index.ts'
+import { alertsWire } from '../../monitor/alerts/protocol/index.ts'
 import { decode, encode } from '../../node/codec/index.ts'
 import { dialBackWire } from '../../node/net/dial-back.ts'
 import { CREDENTIALS_BYTES_MAX } from '../../node/net/admission/handshake.ts'
@@ -90,6 +91,7 @@ export const WIRES: readonly (Wire<any> | CallWire<any, any>)[] = [
   replicaCallWire,
   jobWire,
   metricCopyWire,
+  alertsWire,
   dialBackWire,
   scanWire,
   auditWire,

@@ -40,6 +40,7 @@ import {
   type TunnelRequest,
 } from '../../overlay/index.ts'
 import { historyProtocols } from './history-examples.ts'
+import { alertProtocols } from './alert-examples.ts'
 import { auditProtocols } from './audit-examples.ts'
 import { rosterProtocols } from './roster-examples.ts'
 import { sqlProtocols } from './sql-examples.ts'
@@ -706,6 +707,7 @@ export const goldenProtocols: readonly GoldenProtocol[] = [
   },
   ...historyProtocols,
   ...auditProtocols,
+  ...alertProtocols,
   ...rosterProtocols,
   ...sqlProtocols,
   { name: 'live-1-request', parse: liveWire.parseRequest, examples: { request: liveRequest } },

@@ -9,7 +9,7 @@ import { alertsWire, entryShape, type SyncReply, type SyncRequest } from './entr
 import { Evaluator } from './evaluator.ts'
 import { Ledger } from './ledger.ts'
 import { Machines, machineShape } from './machines.ts'
-import { Observer } from './observer.ts'
+import { Observer, type Subject } from './observer.ts'
 import type { AlertPorts } from './ports.ts'
 import { Replicator } from './replicator.ts'
 
@@ -18,6 +18,7 @@ const EVALUATE_MS_MAX = 15_000
 const EVALUATE_MS_MIN = 2_000
 /** The pause after an evaluation, as a multiple of its length. It limits what members' rules can cost a machine. */
 const REST_FACTOR = 50
+const REST_MS_MAX = 30_000
 /** The interval between checks while a delivery or an exchange is outstanding. */
 const BUSY_MS = 1_000
 /** How long changes are collected before they are handled. */
@@ -47,16 +48,19 @@ export class Alerting {
   #woken = Promise.withResolvers<void>()
   #isUnsaved = false
   #isSaveFailing = false
+  /** Whether this node has had the chance to learn what happened while it was down. */
   #isSettled = false
   #isStopped = false
   #spreadDigest = 0
   #evaluateAtMs = 0
+  #restUntilMs = 0
   #pruneAtMs = 0
 
   constructor(host: ProtocolHost, ports: AlertPorts, stored?: StoredState) {
     const env = (this.#env = host.serve(alertsWire, { answer: (_from, request) => this.#answer(request) }))
     const ledger = (this.ledger = new Ledger(env, ports.authority, () => {
       this.#isUnsaved = true
+      this.#evaluateAtMs = 0
       this.#woken.resolve()
     }))
     for (const entry of stored?.entries ?? []) ledger.put(entry)
@@ -72,11 +76,6 @@ export class Alerting {
     this.#run().catch(() => {})
   }
 
-  /** Whether this node has had the chance to learn what happened while it was down. */
-  get isSettled(): boolean {
-    return this.#isSettled
-  }
-
   /** Has the ledger checked again, after a change to the roster. */
   onRosterChange(): void {
     this.#pruneAtMs = 0
@@ -85,7 +84,9 @@ export class Alerting {
 
   /** Brings the list of machines up to date. */
   refresh(): void {
-    if (this.machines.refresh()) this.#isUnsaved = true
+    if (!this.machines.refresh()) return
+    this.#isUnsaved = true
+    this.#evaluateAtMs = 0
   }
 
   /** Writes the ledger to disk and to the neighbours. Reports which of these succeeded. */
@@ -129,14 +130,14 @@ export class Alerting {
     }
     this.refresh()
     this.#isSettled ||= nowMs >= this.#startedMs + SETTLE_MS || this.#hasCaughtUp()
-    if (this.isSettled && nowMs >= this.#evaluateAtMs) await this.#evaluate()
+    if (this.#isSettled && this.#untilEvaluationMs() === 0) await this.#evaluate()
     if (this.#isStopped) return 0
-    const hasDeliveries = this.isSettled && this.dispatcher.dispatch()
+    const hasDeliveries = this.#isSettled && this.dispatcher.dispatch()
     if (this.#spreadDigest !== this.ledger.digest) this.#replicator.resetBackoff()
     this.#spreadDigest = this.ledger.digest
     const isSpreading = this.#replicator.spread()
     if (this.#isUnsaved) void this.#save()
-    return hasDeliveries || isSpreading || !this.isSettled ? BUSY_MS : this.#intervalMs()
+    return hasDeliveries || isSpreading || !this.#isSettled ? BUSY_MS : this.#untilEvaluationMs()
   }
 
   #hasCaughtUp(): boolean {
@@ -146,8 +147,16 @@ export class Alerting {
   async #evaluate(): Promise<void> {
     const subjects = await this.#observer.subjects()
     const startMs = this.#env.nowMs
-    this.evaluator.evaluate(subjects)
-    this.#evaluateAtMs = startMs + Math.min(60_000, Math.max(BUSY_MS, REST_FACTOR * (this.#env.nowMs - startMs)))
+    // After a restart, the machines that this node remembers seem dead until it has found them again.
+    const isEarly = startMs < this.#startedMs + SETTLE_MS
+    const isSought = ({ kind, id }: Subject): boolean => isEarly && kind === 'machine' && !this.#ports.nodes.get(id)
+    this.evaluator.evaluate(subjects.filter((subject) => !isSought(subject)))
+    this.#evaluateAtMs = startMs + this.#intervalMs()
+    this.#restUntilMs = startMs + Math.min(REST_MS_MAX, Math.max(BUSY_MS, REST_FACTOR * (this.#env.nowMs - startMs)))
+  }
+
+  #untilEvaluationMs(): number {
+    return Math.max(0, Math.max(this.#evaluateAtMs, this.#restUntilMs) - this.#env.nowMs)
   }
 
   #intervalMs(): number {

@@ -48,7 +48,7 @@ export const entryShape = shape.union({
     event: shape.oneOf('firing', 'resolved', 'test'),
     recipient: count,
     sinceMs: timeShape,
-    /** Set if it is about a dead machine, and was queued by a node that saw no live one. */
+    /** Set if it is about a dead machine, and was queued by a node that was probably offline. */
     isUnconfirmed: shape.optional(shape.boolean),
     state: shape.oneOf(...DELIVERY_STATES),
     round: count,

@@ -102,7 +102,9 @@ export class Evaluator {
     const lacking = recipients.filter((id) => !alert.notified.includes(id))
     const isCoolingDown = alert.notified.length === 0 && this.#wallMs < (alert.notifiedAtMs ?? -Infinity) + rule.definition.cooldownMs
     if (lacking.length === 0 || isCoolingDown || this.#isSilenced(rule, alert)) return
-    const isUnconfirmed = isDown && kind === 'machine' && this.#machines.participants.length === 1
+    // A node that has lost several machines and sees no other is more likely to be offline itself.
+    const isAlone = this.#machines.participants.length === 1 && this.#machines.list().filter(({ state }) => state === 'dead').length > 1
+    const isUnconfirmed = isDown && kind === 'machine' && isAlone
     const queued = lacking.filter((recipient) => this.#queue(alert, { event: 'firing', recipient, isUnconfirmed }))
     const notified = [...alert.notified.filter((id) => recipients.includes(id)), ...queued]
     const notifiedAtMs = Math.max(this.#wallMs, (alert.notifiedAtMs ?? 0) + 1)

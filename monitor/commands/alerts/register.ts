@@ -17,12 +17,13 @@ export function registerAlerts(program: Command, context: CommandContext): void 
     .description('list, define and silence alerts')
     .addHelpText('after', examples('', 'notify --mail ops@example.org', "add busy 'Load > 2 * Cores' --for 15m"))
   const command = (usage: string, description: string, ...lines: string[]): Command =>
-    alerts.command(usage, { isDefault: usage === 'list' }).description(description).addHelpText('after', examples(...lines))
+    alerts.command(usage).description(description).addHelpText('after', examples(...lines))
 
-  command('list', 'list firing and pending alerts, and silences (default)', 'list --all')
-    .alias('ls')
-    .option('-a, --all', 'include the alerts that were resolved in the last day')
-    .action(async (flags) => (await listings()).list(context, flags))
+  const list = command('list', 'list firing and pending alerts, and silences (default)', 'list --all').alias('ls')
+  for (const one of [alerts, list])
+    one
+      .option('-a, --all', 'include the alerts that were resolved in the last day')
+      .action(async () => (await listings()).list(context, one.optsWithGlobals()))
   command('rules', 'list the rules and where they notify', 'rules').action(async () => (await listings()).rules(context))
   command('log', 'list recent notifications and their delivery', 'log').action(async () => (await listings()).log(context))
 

@@ -38,6 +38,17 @@ test('a signed request is fresh for minutes, and verifiable while its certificat
   expect(() => at.vo.trust.check(signed, 'job.submit', { fresh: false })).toThrow(coded('CREDENTIAL_EXPIRED'))
 })
 
+test('a signed setting outlasts its certificate, but cannot be changed or reused', async () => {
+  const at = await grid()
+  const signed = await output(at, at.first)
+  at.clock.wallMs += 400 * DAY_MS
+  const check = at.vo.trust.checkLasting!
+  expect(check(signed, 'job.submit').id).toBe(at.first.user.id)
+  expect(() => check(signed, 'job.cancel')).toThrow(coded('DENIED'))
+  const changed = { ...signed, statement: { ...signed.statement, body: {} } }
+  expect(() => check(changed, 'job.submit')).toThrow(coded('SIGNATURE_INVALID'))
+})
+
 test('a signed request cannot be replayed after a restart', async () => {
   const at = await grid()
   const signed = await output(at, at.first)

@@ -1,0 +1,67 @@
+import { existsSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, test } from 'vitest'
+import { isPrivateEndpoint } from '../../../http/index.ts'
+import { QUEUED, type Outcome, type Target } from '../../../monitor/alerts/protocol/index.ts'
+import { Sender } from '../../../monitor/alerts/sender.ts'
+import { temporaryDirectory } from '../../node/data/temporary.ts'
+import { grid } from '../../node/vo/grid.ts'
+import { serveFile } from '../../support/web-server.ts'
+
+const HOSTILE = 'a"; exit 1 # $(exit 1)\r\nBcc: x@example.org\n.\n\0é'
+const delivery = {
+  ...{ ...QUEUED, event: 'firing' as const, ruleKey: '', episode: 1, recipient: 1, sinceMs: 0, atMs: 0 },
+  ...{ subjectId: 'id', subject: HOSTILE, values: { Fault: HOSTILE } },
+}
+
+/** Sends from the first machine of a grid, for its owner, for the member `guest`, or for a key without a session. */
+async function send(who: 'owner' | 'guest' | 'logged out', target: Target, config = {}): Promise<Outcome> {
+  const { vo, first, joined } = await grid()
+  const [owner, guest] = [first.user.id, (await joined('guest')).at.user.id]
+  const sender = new Sender({ config, trust: vo.trust, service: () => undefined as never }, new AbortController().signal)
+  const signer = { member: who === 'guest' ? guest : owner, sessionKey: who === 'owner' ? owner : guest }
+  return sender.send(delivery, { ...target, ...signer, id: 1, origin: undefined, ruleId: undefined }, undefined)
+}
+
+test.each([
+  ['owner', {}, 'sent'],
+  ['logged out', {}, 'refused'],
+  ['guest', {}, 'refused'],
+  ['guest', { alertPrivateWebhooks: ['guest'], alertCommands: ['other'] }, 'refused'],
+  ['guest', { alertCommands: ['guest'] }, 'sent'],
+] as const)('a command of the %s member with the settings %j is %s', async (who, config, state) => {
+  const file = join(temporaryDirectory(), 'ran')
+  const to = `echo "$ROOST_ALERT_SUBJECT" && cat >${file}`
+  expect(await send(who, { type: 'command', to }, config)).toMatchObject({ state })
+  expect(existsSync(file) && JSON.parse(readFileSync(file, 'utf8')).subject).toBe(state === 'sent' && HOSTILE)
+})
+
+test("another member's webhook reaches this machine only if its owner allows that", async () => {
+  const { url, asked } = await serveFile((_, response) => response.end())
+  for (const host of ['127.0.0.1', 'localhost', '2130706433', '[::ffff:127.0.0.1]'])
+    expect(await send('guest', { type: 'webhook', to: url.replace('127.0.0.1', host) })).toMatchObject({ state: 'refused' })
+  expect(asked).toEqual([])
+  expect(await send('guest', { type: 'webhook', to: url }, { alertPrivateWebhooks: 'guest' })).toEqual({ state: 'sent' })
+})
+
+test('classifies addresses as private or public', () => {
+  const addresses = ['10.1.2.3', '172.31.0.1', '192.168.1.1', '100.64.0.1', 'fd12::1', '::ffff:10.0.0.1', '2001:db8:7::1']
+  expect(addresses.filter((remoteAddress) => !isPrivateEndpoint({ remoteAddress }))).toEqual(['2001:db8:7::1'])
+})
+
+test.each([[503, 'retrying'], [404, 'failed'], [307, 'failed'], [0, 'retrying']])(
+  'after the status %i a webhook is %s, and the error does not reveal its URL',
+  async (status, state) => {
+    const { url, asked } = await serveFile((_, response) => (status ? response.writeHead(status, { location: '/' }).end() : response.destroy()))
+    expect(await send('owner', { type: 'webhook', to: url })).toEqual({ state, error: expect.not.stringMatching(/127|data/) })
+    expect(asked).toHaveLength(1)
+  },
+)
+
+test('names and addresses cannot add a header or end a mail', async () => {
+  const file = join(temporaryDirectory(), 'mail')
+  const config = { mail: `cat >>${file}` }
+  expect(await send('guest', { type: 'mail', to: 'ops\nBcc: x' }, config)).toMatchObject({ state: 'failed' })
+  expect(await send('guest', { type: 'mail', to: 'ops' }, config)).toEqual({ state: 'sent' })
+  expect(readFileSync(file, 'utf8').match(/^(To:|Bcc:|\.).*/gm)).toEqual(['To: ops'])
+})
