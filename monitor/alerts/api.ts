@@ -52,17 +52,25 @@ export class AlertApi {
       host.audit?.describe(CHANGE_ACTION, auditDetails(signed.statement.body))
       return signed
     })
-    const named = changes.flatMap(({ signer, statement: { body } }) => (body.type === 'rule' ? [ruleIdOf(body.name, body.owner ?? signer)] : []))
+    const named = changes.flatMap(({ signer, statement: { body } }) =>
+      body.type === 'rule' ? [ruleIdOf(body.name, body.owner ?? signer)] : [],
+    )
     for (const signed of changes) this.#check(signed, named, isForced)
     for (const signed of changes)
       if (!alerting.ledger.put({ type: 'change', signed }))
-        throw new RoostError('CONFLICT', `a member can have at most ${MEMBER_CHANGES_COUNT_MAX} rules, target lists and silences`, {
-          hint: 'reuse the name of an existing or recently removed rule',
-        })
+        throw new RoostError(
+          'CONFLICT',
+          `a member can have at most ${MEMBER_CHANGES_COUNT_MAX} rules, target lists and silences`,
+          {
+            hint: 'reuse the name of an existing or recently removed rule',
+          },
+        )
     alerting.ledger.prune()
     const { isSaved, isCopied } = await alerting.flush()
     if (!isSaved && !isCopied)
-      throw new RoostError('STORE_FAILED', 'the change is in effect, but could not be written to disk', { certain: false })
+      throw new RoostError('STORE_FAILED', 'the change is in effect, but could not be written to disk', {
+        certain: false,
+      })
     const warnings = await Promise.all(changes.map((signed) => this.#warningsAbout(signed)))
     const isAtRisk = !isCopied && alerting.machines.list().length > 1
     return [...warnings.flat(), ...(isAtRisk ? ['no other machine has a copy of this change yet'] : [])]
@@ -105,9 +113,12 @@ export class AlertApi {
     const { body, atMs } = signed.statement
     if (!authority.isAuthentic(signed)) throw new RoostError('USAGE', 'the change has an unknown or empty field')
     const denial = denialOf(body, signed.signer, authority)
-    if (denial) throw new RoostError('DENIED', denial, { hint: 'to change only what you receive, use `roost alerts notify`' })
+    if (denial)
+      throw new RoostError('DENIED', denial, { hint: 'to change only what you receive, use `roost alerts notify`' })
     if (atMs <= (alerting.ledger.get('change', keyOf({ type: 'change', signed }))?.signed.statement.atMs ?? 0))
-      throw new RoostError('CONFLICT', 'a later change has replaced this one', { hint: "check the machines' clocks, and try again" })
+      throw new RoostError('CONFLICT', 'a later change has replaced this one', {
+        hint: "check the machines' clocks, and try again",
+      })
     if (body.type === 'rule') {
       const machines = alerting.machines.list().map(({ attributes }) => attributes)
       if (body.rule) checkRule(body.rule, { machines, isForced, runtime: host.runtime })
@@ -115,7 +126,8 @@ export class AlertApi {
     } else if (body.ruleId !== undefined && !named.includes(body.ruleId)) this.#requireRule(body.ruleId)
     for (const target of body.type === 'notify' ? body.targets : []) {
       const problem = problemWith(target)
-      if (problem) throw new RoostError('USAGE', `--${target.type}: ${problem}`, { hint: 'see `roost help alerts notify`' })
+      if (problem)
+        throw new RoostError('USAGE', `--${target.type}: ${problem}`, { hint: 'see `roost help alerts notify`' })
     }
   }
 
@@ -129,7 +141,9 @@ export class AlertApi {
         .sendersFor(recipient)
         .filter((one) => !isPrivate || authority.sponsorOf(one.id) === signer || channelsOf(one).includes('private'))
       const key = { mail: 'mail', command: 'alertCommands', webhook: 'alertPrivateWebhooks' }[recipient.type]
-      const risk = only ? `only ${only.name} can send it, so it waits while that machine is down` : 'no running machine can send it'
+      const risk = only
+        ? `only ${only.name} can send it, so it waits while that machine is down`
+        : 'no running machine can send it'
       if (!only || (!other && alerting.machines.participants.length > 1))
         warnings.push(`${targetText(recipient)}: ${risk}; see plugins.monitor.${key} in docs/operations/alerts.md`)
     }
@@ -152,8 +166,13 @@ export class AlertApi {
 /** Describes a change for the audit log, without its targets. */
 function auditDetails(change: Change): { action: string; object: string; detail: string } {
   if (change.type === 'rule')
-    return { action: change.rule ? 'alerts.set' : 'alerts.remove', object: change.name, detail: change.rule?.when ?? '' }
+    return {
+      action: change.rule ? 'alerts.set' : 'alerts.remove',
+      object: change.name,
+      detail: change.rule?.when ?? '',
+    }
   const object = change.ruleId?.split('/').at(-1) ?? ''
-  if (change.type === 'notify') return { action: 'alerts.notify', object, detail: change.targets.map(({ type }) => type).join() }
+  if (change.type === 'notify')
+    return { action: 'alerts.notify', object, detail: change.targets.map(({ type }) => type).join() }
   return { action: change.forMs > 0 ? 'alerts.silence' : 'alerts.unsilence', object, detail: change.subjectId ?? '' }
 }

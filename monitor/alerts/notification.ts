@@ -28,7 +28,9 @@ export function notificationOf(delivery: Delivery, rule: Rule | undefined, grid:
   const name = rule?.name ?? 'test'
   const readings = Object.entries(readableValues(values, on)).map((entry) => entry.join(' = '))
   const what = { firing: `: ${summary}`, resolved: '', test: ': this is a test of roost alerts' }[event]
-  const text = oneLine(`[${event}] ${name} on ${subject}${what}${readings.length > 0 ? ` (${readings.join(', ')})` : ''}`)
+  const text = oneLine(
+    `[${event}] ${name} on ${subject}${what}${readings.length > 0 ? ` (${readings.join(', ')})` : ''}`,
+  )
   const id = notificationId(delivery, grid)
   return { id, event, rule: name, severity, on, subject, subjectId, when, values, sinceMs, atMs, text }
 }

@@ -87,7 +87,8 @@ export class Reporter {
     const alerts = ledger.list('alert')
     const rows = new Map<string, AlertRow | undefined>()
     for (const { resolvedAtMs: atMs = 0, ...alert } of alerts)
-      if (atMs > this.#parts.host.runtime.wallMs - DAY_MS) rows.set(alertKey(alert), this.#alert({ ...alert, atMs }, 'resolved'))
+      if (atMs > this.#parts.host.runtime.wallMs - DAY_MS)
+        rows.set(alertKey(alert), this.#alert({ ...alert, atMs }, 'resolved'))
     const isCurrent = (subjectId: string): boolean => !machines.get(subjectId) || machines.isUp(subjectId)
     const shared = ledger.list('pending').filter(({ isPending, subjectId }) => isPending && isCurrent(subjectId))
     for (const one of [...shared, ...evaluator.pending]) rows.set(alertKey(one), this.#alert(one, 'pending'))
@@ -97,7 +98,10 @@ export class Reporter {
     return [...rows.values()].filter((row) => row !== undefined).sort((one, other) => compare(order(one), order(other)))
   }
 
-  #alert(alert: Pick<Alert, 'ruleKey' | 'subject' | 'subjectId' | 'values' | 'atMs'>, state: AlertRow['state']): AlertRow | undefined {
+  #alert(
+    alert: Pick<Alert, 'ruleKey' | 'subject' | 'subjectId' | 'values' | 'atMs'>,
+    state: AlertRow['state'],
+  ): AlertRow | undefined {
     const { host, alerting, authority } = this.#parts
     const { subject, subjectId } = alert
     const rule = alerting.ledger.settings.rules.get(alert.ruleKey)

@@ -49,7 +49,10 @@ export function alertRoutes(host: Host, api: AlertApi | undefined): MonitorPart 
   app.openapi(routes.change, async (context) => {
     const [bytes, { force = 'false' }] = [await context.req.arrayBuffer(), context.req.valid('query')]
     if (!api) return context.json(await forward(host, `/changes?force=${force}`, changedSchema, bytes), 200)
-    const statements: readonly SignedStatement[] = shape.list(parseSignedStatement, CHANGES_COUNT_MAX)([decoded(bytes)].flat(), 'changes')
+    const statements: readonly SignedStatement[] = shape.list(parseSignedStatement, CHANGES_COUNT_MAX)(
+      [decoded(bytes)].flat(),
+      'changes',
+    )
     if (statements.length === 0) throw shape.malformed('changes', 'a signed request')
     return context.json({ warnings: await api.change(statements, force === 'true') }, 200)
   })
@@ -84,10 +87,14 @@ function decoded(bytes: ArrayBuffer): unknown {
 
 async function forward<Reply>(host: Host, path: string, schema: z.ZodType<Reply>, bytes?: ArrayBuffer): Promise<Reply> {
   const gateway = await host.gateway?.()
-  const able = host.nodes.list().filter(({ state, attributes }) => state === 'alive' && CHANNELS_ATTRIBUTE in attributes)
+  const able = host.nodes
+    .list()
+    .filter(({ state, attributes }) => state === 'alive' && CHANNELS_ATTRIBUTE in attributes)
   const node = able.find(({ id }) => id === gateway) ?? able[0]
   if (!node)
-    throw new RoostError('PEER_UNREACHABLE', 'no running node evaluates alerts', { hint: 'upgrade roost on a node, or enable its monitor plugin' })
+    throw new RoostError('PEER_UNREACHABLE', 'no running node evaluates alerts', {
+      hint: 'upgrade roost on a node, or enable its monitor plugin',
+    })
   const response = await askNode(host, node, `/monitor/alerts${path}`, {
     ...(bytes && { method: 'POST', headers: { 'content-type': 'application/cbor' }, body: bytes }),
     signal: AbortSignal.timeout(FORWARD_MS),

@@ -13,12 +13,22 @@ import {
   type Attributes,
   type Expression,
   type Runtime,
+  type Value,
 } from '../../overlay/index.ts'
 import { namesIn, valueOf, type RuleDefinition } from './protocol/index.ts'
 
 const STATES = ['alive', 'dead', 'left']
 const EXAMPLES = { integer: 2 ** 40, real: 1.5, text: '1', version: '1', set: [], boolean: true } as const
-const VOLUME = { Name: '1', Available: true, Copies: 2, WantedCopies: 3, Objects: 9, DegradedObjects: 1, Size: 2 ** 40, Quota: 2 ** 41 }
+const VOLUME = {
+  Name: '1',
+  Available: true,
+  Copies: 2,
+  WantedCopies: 3,
+  Objects: 9,
+  DegradedObjects: 1,
+  Size: 2 ** 40,
+  Quota: 2 ** 41,
+}
 
 /**
  * Rejects a rule that could never work: with a syntax or type error, or with a name that none of `machines` has.
@@ -36,13 +46,17 @@ export function checkRule(
   for (const text of clear === undefined ? [when] : [when, clear]) {
     const expression = parseExpression(text)
     const external = referencedNames(expression)
-    const isExternal = (name: string): boolean => [name, ...name.split('.', 1)].some((one) => external.has(one.toLowerCase()))
+    const isExternal = (name: string): boolean =>
+      [name, ...name.split('.', 1)].some((one) => external.has(one.toLowerCase()))
     if (!isForced || on === 'volume')
-      for (const name of namesIn(expression).filter(isExternal)) requireKnown(`${on} attribute`, name, known, hintFor(on, name))
-    checkParts(expression, (part) => isError(valueOf(part, example, runtime)))
+      for (const name of namesIn(expression).filter(isExternal))
+        requireKnown(`${on} attribute`, name, known, hintFor(on, name))
+    checkParts(expression, (part) => valueOf(part, example, runtime))
     const value = valueOf(expression, example, runtime)
-    if (value !== undefined && typeof value !== 'boolean')
-      throw new RoostError('USAGE', `\`${text}\` is neither true nor false`, { hint: "write a comparison, such as 'Load > Cores'" })
+    if (value !== undefined && !isError(value) && typeof value !== 'boolean')
+      throw new RoostError('USAGE', `\`${text}\` is neither true nor false`, {
+        hint: "write a comparison, such as 'Load > Cores'",
+      })
   }
 }
 
@@ -59,10 +73,12 @@ function hintFor(on: RuleDefinition['on'], name: string): string {
 }
 
 /** Checks an expression from the inside out, so that an error names the smallest faulty part. */
-function checkParts(part: Expression, fails: (part: Expression) => boolean): void {
+function checkParts(part: Expression, exampleOf: (part: Expression) => Value): void {
+  const fails = (one: Expression): boolean => isError(exampleOf(one))
   const operands = childrenOf(part)
-  for (const operand of operands) checkParts(operand, fails)
-  if (part.kind === 'call') requireKnown('function', part.name, [...functionNames()], 'see docs/reference/expressions.md')
+  for (const operand of operands) checkParts(operand, exampleOf)
+  if (part.kind === 'call')
+    requireKnown('function', part.name, [...functionNames()], 'see docs/reference/expressions.md')
   if (part.kind !== 'binary') return
   const literal = operands.find((one) => one.kind === 'literal')?.value
   if (typeof literal === 'string' && operands.some((one) => one.kind === 'attribute' && /^state$/i.test(one.name)))
@@ -70,6 +86,11 @@ function checkParts(part: Expression, fails: (part: Expression) => boolean): voi
   const isOrdering = (one: Expression): boolean => one.kind === 'binary' && /^[<>]=?$/.test(one.operator)
   if (isOrdering(part) && operands.some(isOrdering))
     throw new RoostError('USAGE', `\`${formatExpression(part)}\` chains two comparisons`, { hint: 'join them with &&' })
+  const isScaled = (one: Expression): boolean => one.kind === 'literal' || childrenOf(one).some(isScaled)
+  if (part.operator === '/' && operands.every((one) => !isScaled(one) && typeof exampleOf(one) === 'bigint'))
+    throw new RoostError('USAGE', `\`${formatExpression(part)}\` divides integers, which drops the fraction`, {
+      hint: "convert one with real(), or multiply instead, as in 'FreeDisk < 0.1 * Disk'",
+    })
   // Other operators can fail merely because of the example's values, as in a division by zero.
   if (/^[<>]=?$|^[=!]=$/.test(part.operator) && fails(part) && !operands.some(fails))
     throw new RoostError('USAGE', `\`${formatExpression(part)}\` compares values of different types`, {

@@ -58,7 +58,15 @@ export const reportSchema = z.object({
   ),
   rules: z.array(ruleSchema),
   silences: z.array(
-    z.object({ rule: text, ruleId: text, subject: optionalText, subjectId: optionalText, untilMs: number, by: text, reason: optionalText }),
+    z.object({
+      rule: text,
+      ruleId: text,
+      subject: optionalText,
+      subjectId: optionalText,
+      untilMs: number,
+      by: text,
+      reason: optionalText,
+    }),
   ),
   deliveries: z.array(deliverySchema),
   notify: texts.openapi({ description: "The caller's default targets" }),

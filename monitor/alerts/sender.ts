@@ -25,7 +25,10 @@ export class Sender {
     this.#trust = host.trust
     this.#signal = signal
     this.#mailCommand = mailCommandOf(host)
-    this.#allowed = { alertCommands: membersIn(host, 'alertCommands'), alertPrivateWebhooks: membersIn(host, 'alertPrivateWebhooks') }
+    this.#allowed = {
+      alertCommands: membersIn(host, 'alertCommands'),
+      alertPrivateWebhooks: membersIn(host, 'alertPrivateWebhooks'),
+    }
     this.channels = [
       ...(this.#allowed.alertCommands.length > 0 ? ['command'] : []),
       ...(this.#mailCommand === undefined ? [] : ['mail']),
@@ -47,7 +50,10 @@ export class Sender {
       if (thrown instanceof PermanentDeliveryError) return { state: 'failed', error: message }
       // The messages of network errors name the host.
       if (/^the (webhook|command|mail command) /.test(message)) return { state: 'retrying', error: message }
-      return { state: 'retrying', error: `the ${recipient.type} failed (${typeof code === 'string' ? code : 'no answer'})` }
+      return {
+        state: 'retrying',
+        error: `the ${recipient.type} failed (${typeof code === 'string' ? code : 'no answer'})`,
+      }
     }
   }
 
@@ -76,7 +82,12 @@ export class Sender {
     // Even a connection attempt would reveal which ports are open. The socket is checked too, against DNS rebinding.
     if (denial && (type === 'command' || (await isPrivateUrl(to)))) throw denied()
     if (type === 'webhook')
-      return postWebhook(to, notification, { localAccess: denial ? 'deny' : 'allow', isLocal: isPrivateEndpoint, denied, signal })
+      return postWebhook(to, notification, {
+        localAccess: denial ? 'deny' : 'allow',
+        isLocal: isPrivateEndpoint,
+        denied,
+        signal,
+      })
     const cwd = existsSync(homedir()) ? homedir() : '/'
     const options = { name: 'the command', signal, cwd, variables: variablesFor(notification) }
     return pipeToCommand(to, `${JSON.stringify(notification)}\n`, options)
@@ -108,7 +119,10 @@ function mailCommandOf(host: SenderHost): string | undefined {
   const command = host.config['mail'] ?? host.service<MailSetting | undefined>('roost.mail')?.command
   if (command === undefined || command === false) return undefined
   if (typeof command === 'string' && command.trim() !== '') return command
-  throw new RoostError('CONFIG_MALFORMED', 'plugins.monitor.mail must be a shell command, such as `sendmail -t`, or false')
+  throw new RoostError(
+    'CONFIG_MALFORMED',
+    'plugins.monitor.mail must be a shell command, such as `sendmail -t`, or false',
+  )
 }
 
 function membersIn({ config }: SenderHost, key: Permission): readonly string[] {

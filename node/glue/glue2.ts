@@ -34,7 +34,14 @@ const GB = 1e9
 const UNKNOWN = 'UNDEFINEDVALUE'
 /** GLUE's names for the platforms and systems that JSDL spells differently. */
 const GLUE_NAMES: ReadonlyMap<string, string> = new Map(
-  Object.entries({ x86_64: 'amd64', x86_32: 'i386', ia64: 'itanium', macos: 'macosx', sunos: 'solaris', winnt: 'windows' }),
+  Object.entries({
+    x86_64: 'amd64',
+    x86_32: 'i386',
+    ia64: 'itanium',
+    macos: 'macosx',
+    sunos: 'solaris',
+    winnt: 'windows',
+  }),
 )
 /** The built-in attributes that are published like labels, because GLUE 2.0 has no field for them. */
 const OTHER_INFO = /^(site|zone|country|gpus|gpumodel|gpumemory|kernel|disk|batchsystem|partition|maintenance)$/i
@@ -73,7 +80,10 @@ class Tree {
     let dn = parent
     for (const [className, fields] of Object.entries(classes))
       for (const [field, value] of Object.entries(fields)) {
-        const texts = [value ?? []].flat().map(ldapText).filter((text) => text.trim() !== '')
+        const texts = [value ?? []]
+          .flat()
+          .map(ldapText)
+          .filter((text) => text.trim() !== '')
         if (texts.length > 0) attributes[`GLUE2${className}${field}`] = [...new Set(texts)]
         if (field === 'ID') dn = `GLUE2${className}ID=${texts[0]},${parent}`
       }
@@ -87,7 +97,13 @@ class Tree {
     const [id, managerId] = [this.id(type), this.id(type, 'manager')]
     const dn = this.add(SERVICES, {
       Entity: { Name: this.#grid.name },
-      Service: { ID: id, Type: `roost.${type}`, Capability, QualityLevel: 'production', AdminDomainForeignKey: this.id() },
+      Service: {
+        ID: id,
+        Type: `roost.${type}`,
+        Capability,
+        QualityLevel: 'production',
+        AdminDomainForeignKey: this.id(),
+      },
       [`${kind}Service`]: service,
     })
     this.add(dn, {
@@ -145,7 +161,8 @@ function addComputing(tree: Tree, { machines }: GlueGrid): void {
 
 function environmentOf(machine: GlueMachine, ID: string, { managerId }: Service): Classes {
   const text = (name: string): string => String(attributeOf(machine.attributes, name) ?? '').trim()
-  const term = (name: string): string => GLUE_NAMES.get(text(name).toLowerCase()) ?? (text(name).toLowerCase() || UNKNOWN)
+  const term = (name: string): string =>
+    GLUE_NAMES.get(text(name).toLowerCase()) ?? (text(name).toLowerCase() || UNKNOWN)
   const others = Object.entries(machine.attributes).filter(([name]) => !knownAttribute(name) || OTHER_INFO.test(name))
   return {
     Entity: { Name: machine.name, OtherInfo: others.map(([name, value]) => `${name}=${String(value)}`) },
@@ -175,12 +192,24 @@ function addStorage(tree: Tree, { machines }: GlueGrid): void {
   if (stores.length === 0) return
   const { dn, id, managerId } = tree.addService('Storage', 'data.management.storage', {})
   const FreeSize = total(stores, 'FreeStore') / GB
-  tree.add(dn, { StorageServiceCapacity: { ID: tree.id('storage', 'capacity'), Type: 'online', FreeSize, StorageServiceForeignKey: id } })
+  tree.add(dn, {
+    StorageServiceCapacity: {
+      ID: tree.id('storage', 'capacity'),
+      Type: 'online',
+      FreeSize,
+      StorageServiceForeignKey: id,
+    },
+  })
   for (const store of stores)
     tree.add(dn, {
       Entity: { Name: store.name },
       Resource: { ID: tree.id('store', store.id), ManagerForeignKey: managerId },
-      DataStore: { Type: 'disk', Latency: 'online', FreeSize: numberOf(store, 'FreeStore', GB), StorageManagerForeignKey: managerId },
+      DataStore: {
+        Type: 'disk',
+        Latency: 'online',
+        FreeSize: numberOf(store, 'FreeStore', GB),
+        StorageManagerForeignKey: managerId,
+      },
     })
 }
 

@@ -165,7 +165,7 @@ function ownRoutes(
   return coreRoutes(core)
     .route('/', applicationRoutes(applications))
     .route('/', gatewayRoutes(core))
-.route('/', glueRoutes(core))
+    .route('/', glueRoutes(core))
     .route('/', handoverRoutes(vo))
     .route('/', voRoutes(vo))
     .route('/', quotaRoutes(quotas))

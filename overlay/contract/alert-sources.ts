@@ -10,5 +10,9 @@ export interface MailSetting {
 /** The `roost.volume-status` service. It answers from memory. */
 export interface VolumeStatus {
   /** Lists the volumes whose catalog this node leads. A removed one has no replicas, and an unchecked one no attributes. */
-  led(): readonly { readonly name: string; readonly replicas: readonly PeerId[]; readonly attributes?: Attributes | undefined }[]
+  led(): readonly {
+    readonly name: string
+    readonly replicas: readonly PeerId[]
+    readonly attributes?: Attributes | undefined
+  }[]
 }

@@ -28,11 +28,17 @@ export const alertProtocols = [
   {
     name: 'alerts-1-request',
     parse: alertsWire.parseRequest,
-    examples: { compare: { type: 'compare', digest: 9 }, exchange: { type: 'exchange', entries: changes, wanted: [3] } },
+    examples: {
+      compare: { type: 'compare', digest: 9 },
+      exchange: { type: 'exchange', entries: changes, wanted: [3] },
+    },
   },
   {
     name: 'alerts-1-reply',
     parse: alertsWire.parseReply,
-    examples: { hashes: { digest: 9, hashes: [3, 6], entries: [] }, entries: { digest: 9, hashes: [], entries: states } },
+    examples: {
+      hashes: { digest: 9, hashes: [3, 6], entries: [] },
+      entries: { digest: 9, hashes: [], entries: states },
+    },
   },
 ]

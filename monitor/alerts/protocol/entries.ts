@@ -123,7 +123,10 @@ export function isFinished({ state }: Delivery): boolean {
 
 /** Returns the first 48 bits of a value's hash. */
 export function shortHash(value: Plain, crypto: Pick<Crypto, 'hash'>): number {
-  return crypto.hash(value).subarray(0, 6).reduce((sum, byte) => sum * 256 + byte, 0)
+  return crypto
+    .hash(value)
+    .subarray(0, 6)
+    .reduce((sum, byte) => sum * 256 + byte, 0)
 }
 
 const entries = shape.list(entryShape, BATCH_COUNT_MAX)

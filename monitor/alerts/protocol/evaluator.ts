@@ -12,7 +12,14 @@ const UNKNOWN_MS = 60_000
 const DOWN_MS_MIN = 5_000
 
 /** The progress of a delivery that no node has claimed yet. */
-export const QUEUED = { type: 'delivery', state: 'queued', round: 0, attemptsCount: 0, backoffMs: 0, senders: [] } as const
+export const QUEUED = {
+  type: 'delivery',
+  state: 'queued',
+  round: 0,
+  attemptsCount: 0,
+  backoffMs: 0,
+  senders: [],
+} as const
 
 /** An unbroken run of one verdict, in monotonic time. */
 interface Streak {
@@ -48,7 +55,8 @@ export class Evaluator {
       for (const subject of subjects) if (appliesTo(rule, subject)) this.#apply(rule, subject, before)
     for (const alert of this.#ledger.list('alert')) {
       const rule = rules.get(alert.ruleKey)
-      if (rule && isFiring(alert) && this.#ledger.isSubjectRemoved(alert)) this.#resolve(rule, alert, { State: 'removed' })
+      if (rule && isFiring(alert) && this.#ledger.isSubjectRemoved(alert))
+        this.#resolve(rule, alert, { State: 'removed' })
     }
   }
 
@@ -100,10 +108,13 @@ export class Evaluator {
   #notify(rule: Rule, alert: Alert, { isDown, kind }: Subject): void {
     const recipients = this.#ledger.settings.recipientsOf(rule).map(({ id }) => id)
     const lacking = recipients.filter((id) => !alert.notified.includes(id))
-    const isCoolingDown = alert.notified.length === 0 && this.#wallMs < (alert.notifiedAtMs ?? -Infinity) + rule.definition.cooldownMs
+    const isCoolingDown =
+      alert.notified.length === 0 && this.#wallMs < (alert.notifiedAtMs ?? -Infinity) + rule.definition.cooldownMs
     if (lacking.length === 0 || isCoolingDown || this.#isSilenced(rule, alert)) return
     // A node that has lost several machines and sees no other is more likely to be offline itself.
-    const isAlone = this.#machines.participants.length === 1 && this.#machines.list().filter(({ state }) => state === 'dead').length > 1
+    const isAlone =
+      this.#machines.participants.length === 1 &&
+      this.#machines.list().filter(({ state }) => state === 'dead').length > 1
     const isUnconfirmed = isDown && kind === 'machine' && isAlone
     const queued = lacking.filter((recipient) => this.#queue(alert, { event: 'firing', recipient, isUnconfirmed }))
     const notified = [...alert.notified.filter((id) => recipients.includes(id)), ...queued]

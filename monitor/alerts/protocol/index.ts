@@ -1,6 +1,18 @@
 export { Alerting, storedStateShape, type StoredState } from './alerting.ts'
 export { BUILT_IN_RULES, RULE_DEFAULTS, ruleIdOf } from './built-in.ts'
-export { CHANGE_ACTION, DAY_MS, DURATION_MS_MAX, RULE_NAME, signedChangeShape, TEST_ACTION, type Change, type RuleDefinition, type SignedChange, type SubjectKind, type Target } from './changes.ts'
+export {
+  CHANGE_ACTION,
+  DAY_MS,
+  DURATION_MS_MAX,
+  RULE_NAME,
+  signedChangeShape,
+  TEST_ACTION,
+  type Change,
+  type RuleDefinition,
+  type SignedChange,
+  type SubjectKind,
+  type Target,
+} from './changes.ts'
 export { namesIn, valueOf } from './condition.ts'
 export { alertKey, alertsWire, isFinished, keyOf, shortHash, type Alert, type Delivery, type Entry } from './entries.ts'
 export { isFiring, QUEUED } from './evaluator.ts'

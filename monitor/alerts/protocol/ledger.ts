@@ -48,7 +48,10 @@ export class Ledger {
   }
 
   get settings(): Settings {
-    return (this.#settings ??= new Settings(this.list('change').map(({ signed }) => signed), this.#runtime.crypto))
+    return (this.#settings ??= new Settings(
+      this.list('change').map(({ signed }) => signed),
+      this.#runtime.crypto,
+    ))
   }
 
   get<Type extends Entry['type']>(type: Type, key: string): EntryOf<Type> | undefined {
@@ -82,7 +85,9 @@ export class Ledger {
   /** Stores a peer's entries. A change dated in the future is refused, because it could not be replaced. */
   merge(entries: readonly Entry[]): void {
     const latestMs = this.#runtime.wallMs + STATEMENT_AGE_MS_MAX
-    const stored = entries.filter((one) => (one.type !== 'change' || one.signed.statement.atMs < latestMs) && this.put(one))
+    const stored = entries.filter(
+      (one) => (one.type !== 'change' || one.signed.statement.atMs < latestMs) && this.put(one),
+    )
     if (stored.some(({ type }) => type === 'change')) this.prune()
   }
 
@@ -111,7 +116,10 @@ export class Ledger {
   #hasSpaceFor(entry: Entry): boolean {
     if (this.#tables[entry.type].size >= ENTRIES_COUNT_MAX) return false
     if (entry.type !== 'change') return true
-    return this.list('change').filter(({ signed }) => signed.signer === entry.signed.signer).length < MEMBER_CHANGES_COUNT_MAX
+    return (
+      this.list('change').filter(({ signed }) => signed.signer === entry.signed.signer).length <
+      MEMBER_CHANGES_COUNT_MAX
+    )
   }
 
   #isValid(entry: Entry): boolean {

@@ -96,7 +96,7 @@ export class Replicator {
     const wanted = new Set(reply.hashes)
     const lacking = ledger.rows().flatMap(({ hash, entry }) => (wanted.delete(hash) ? [] : [entry]))
     const size = BATCH_COUNT_MAX / 2
-    for (const hashes = [...wanted]; hashes.length + lacking.length > 0; ) {
+    for (const hashes = [...wanted]; hashes.length + lacking.length > 0;) {
       const batch = { entries: lacking.splice(0, size), wanted: hashes.splice(0, size) }
       reply = await this.#env.call(peer, { type: 'exchange', ...batch }, CALL)
       ledger.merge(reply.entries)

@@ -16,16 +16,25 @@ export async function list(context: CommandContext, { all }: { readonly all?: tr
     state: silencedUntilMs === undefined ? state : `${state}, silenced`,
     severity,
     since: ageText(sinceMs),
-    values: Object.entries(values).map((entry) => entry.join(' = ')).join(', '),
+    values: Object.entries(values)
+      .map((entry) => entry.join(' = '))
+      .join(', '),
   }))
   printTable(context, rows, `no alerts; rules: ${report.rules.map(({ name }) => name).join(', ') || 'none'}`)
   for (const { rule, subject, untilMs, by, reason } of report.silences) {
     const left = durationText(Math.max(0, untilMs - Date.now()))
-    output.line(oneLine(`${by} silenced ${rule}${subject ? ` on ${subject}` : ''} for another ${left}${reason ? `: ${reason}` : ''}`))
+    output.line(
+      oneLine(
+        `${by} silenced ${rule}${subject ? ` on ${subject}` : ''} for another ${left}${reason ? `: ${reason}` : ''}`,
+      ),
+    )
   }
   const stuck = report.deliveries.filter(({ event, error }) => event !== 'test' && error)
   if (stuck[0])
-    output.progress(oneLine(`undelivered notifications: ${stuck.length} (${stuck[0].error}); see \`roost alerts log\``), 'warning')
+    output.progress(
+      oneLine(`undelivered notifications: ${stuck.length} (${stuck[0].error}); see \`roost alerts log\``),
+      'warning',
+    )
   if (report.rules.every(({ notify }) => notify.length === 0)) output.progress(`to be notified, run ${NOTIFY_HINT}`)
 }
 
@@ -56,7 +65,9 @@ export async function log(context: CommandContext): Promise<void> {
 
 function printTable({ output }: CommandContext, rows: readonly Record<string, string>[], ifEmpty: string): void {
   if (!rows[0]) return output.line(ifEmpty)
-  const printable = rows.map((row) => Object.fromEntries(Object.entries(row).map(([key, cell]) => [key, oneLine(cell)])))
+  const printable = rows.map((row) =>
+    Object.fromEntries(Object.entries(row).map(([key, cell]) => [key, oneLine(cell)])),
+  )
   output.table(printable, Object.keys(rows[0]))
 }
 

@@ -17,15 +17,22 @@ export function registerAlerts(program: Command, context: CommandContext): void 
     .description('list, define and silence alerts')
     .addHelpText('after', examples('', 'notify --mail ops@example.org', "add busy 'Load > 2 * Cores' --for 15m"))
   const command = (usage: string, description: string, ...lines: string[]): Command =>
-    alerts.command(usage).description(description).addHelpText('after', examples(...lines))
+    alerts
+      .command(usage)
+      .description(description)
+      .addHelpText('after', examples(...lines))
 
   const list = command('list', 'list firing and pending alerts, and silences (default)', 'list --all').alias('ls')
   for (const one of [alerts, list])
     one
       .option('-a, --all', 'include the alerts that were resolved in the last day')
       .action(async () => (await listings()).list(context, one.optsWithGlobals()))
-  command('rules', 'list the rules and where they notify', 'rules').action(async () => (await listings()).rules(context))
-  command('log', 'list recent notifications and their delivery', 'log').action(async () => (await listings()).log(context))
+  command('rules', 'list the rules and where they notify', 'rules').action(async () =>
+    (await listings()).rules(context),
+  )
+  command('log', 'list recent notifications and their delivery', 'log').action(async () =>
+    (await listings()).log(context),
+  )
 
   const add = command(
     'add <name> [condition]',
@@ -34,8 +41,8 @@ export function registerAlerts(program: Command, context: CommandContext): void 
     "add big --on volume 'Size > 500GiB'",
   ).option('--on <kind>', 'what the condition is about: machine (default) or volume')
   withTargets(withRule(add)).action(async (name, when, flags) => (await rules()).add(context, name, when, flags))
-  withRule(command('edit <rule>', 'change parts of a rule', 'edit machine-gone --for 30m')).action(async (name, flags) =>
-    (await rules()).edit(context, name, flags),
+  withRule(command('edit <rule>', 'change parts of a rule', 'edit machine-gone --for 30m')).action(
+    async (name, flags) => (await rules()).edit(context, name, flags),
   )
   command('rm <rule>', 'remove a rule and its alerts', 'rm busy')
     .alias('remove')
@@ -54,7 +61,11 @@ export function registerAlerts(program: Command, context: CommandContext): void 
     (await targets()).test(context, name),
   )
 
-  command('silence <rule> [subject]', "pause a rule's notifications, or those about one machine or volume", "silence machine-gone lab-3 --for 2d --reason 'new power supply'")
+  command(
+    'silence <rule> [subject]',
+    "pause a rule's notifications, or those about one machine or volume",
+    "silence machine-gone lab-3 --for 2d --reason 'new power supply'",
+  )
     .option('--for <duration>', 'how long, up to 90d', '2h')
     .option('--reason <text>', 'a note for the other members')
     .action(async (name, subject, flags) => (await silences()).silence(context, name, subject, flags))

@@ -15,7 +15,11 @@ export async function postSigned<Reply>(context: CommandContext, path: string, s
 }
 
 /** Signs and applies changes, prints the daemon's warnings, and returns the resulting state. */
-export async function applyChanges(context: CommandContext, changes: readonly Change[], isForced = false): Promise<AlertReport> {
+export async function applyChanges(
+  context: CommandContext,
+  changes: readonly Change[],
+  isForced = false,
+): Promise<AlertReport> {
   const signed = await Promise.all(changes.map((change) => context.sign(CHANGE_ACTION, change)))
   const { warnings } = await postSigned<{ warnings: string[] }>(context, `changes?force=${isForced}`, signed)
   for (const warning of warnings) context.output.progress(warning, 'warning')
@@ -35,12 +39,17 @@ export function findRule({ rules }: AlertReport, name: string): RuleReport {
 }
 
 export function suggestion(name: string, known: readonly { readonly name: string }[]): string {
-  const guess = nearest(name, known.map((one) => one.name))
+  const guess = nearest(
+    name,
+    known.map((one) => one.name),
+  )
   return guess === undefined ? '' : `; did you mean ${guess}?`
 }
 
 export function durationOf(flag: string, text: string): number {
   const durationMs = parseDurationMs(text)
   if (durationMs !== undefined && durationMs <= DURATION_MS_MAX) return durationMs
-  throw new RoostError('USAGE', `${flag}: "${text}" is not a duration of up to 90 days`, { hint: 'write 30s, 10m, 2h or 7d' })
+  throw new RoostError('USAGE', `${flag}: "${text}" is not a duration of up to 90 days`, {
+    hint: 'write 30s, 10m, 2h or 7d',
+  })
 }

@@ -12,12 +12,21 @@ type RuleFlags = Partial<Record<'on' | 'when' | 'for' | 'clear' | 'cooldown' | '
 }
 
 /** Implements `roost alerts add`. */
-export async function add(context: CommandContext, name: string, condition: string | undefined, flags: RuleFlags & TargetFlags): Promise<void> {
+export async function add(
+  context: CommandContext,
+  name: string,
+  condition: string | undefined,
+  flags: RuleFlags & TargetFlags,
+): Promise<void> {
   const hint = "write `roost alerts add NAME 'CONDITION'`"
   if (!RULE_NAME.test(name))
-    throw new RoostError('USAGE', `invalid rule name "${name}": use up to 63 letters, digits, ".", "_" and "-"`, { hint })
+    throw new RoostError('USAGE', `invalid rule name "${name}": use up to 63 letters, digits, ".", "_" and "-"`, {
+      hint,
+    })
   if ((await fetchReport(context)).rules.some((rule) => rule.name === name))
-    throw new RoostError('CONFLICT', `alert rule ${name} already exists`, { hint: `choose another name, or use \`roost alerts edit ${name}\`` })
+    throw new RoostError('CONFLICT', `alert rule ${name} already exists`, {
+      hint: `choose another name, or use \`roost alerts edit ${name}\``,
+    })
   const builtIn = BUILT_IN_RULES.get(name)
   const when = condition ?? flags.when ?? builtIn?.when
   if (when === undefined || (condition !== undefined && flags.when !== undefined))
@@ -33,7 +42,8 @@ export async function add(context: CommandContext, name: string, condition: stri
 
 /** Implements `roost alerts edit`. */
 export async function edit(context: CommandContext, name: string, flags: RuleFlags): Promise<void> {
-  if (Object.keys(flags).length === 0) throw new RoostError('USAGE', 'nothing to change', { hint: 'see `roost help alerts edit`' })
+  if (Object.keys(flags).length === 0)
+    throw new RoostError('USAGE', 'nothing to change', { hint: 'see `roost help alerts edit`' })
   const rule = findRule(await fetchReport(context), name)
   const report = await applyChanges(context, [{ ...removalOf(rule), rule: definitionOf(rule, flags) }], flags.force)
   context.output.document({ rule: findRule(report, rule.id) })

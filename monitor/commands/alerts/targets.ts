@@ -10,7 +10,11 @@ import { applyChanges, fetchReport, findRule, postSigned } from './requests.ts'
 export type TargetFlags = Partial<Record<Target['type'], readonly string[]>>
 
 /** Implements `roost alerts notify`. */
-export async function notify(context: CommandContext, name: string | undefined, flags: TargetFlags & { readonly none?: true }): Promise<void> {
+export async function notify(
+  context: CommandContext,
+  name: string | undefined,
+  flags: TargetFlags & { readonly none?: true },
+): Promise<void> {
   const { output } = context
   const before = await fetchReport(context)
   const ruleId = name === undefined ? undefined : findRule(before, name).id
@@ -18,7 +22,9 @@ export async function notify(context: CommandContext, name: string | undefined, 
   const hasTargets = change.targets.length > 0
   if (hasTargets && flags.none) throw new RoostError('USAGE', '--none cannot be combined with a target')
   const after = hasTargets || flags.none ? await applyChanges(context, [change]) : before
-  const [earlier = [], targets = []] = [before, after].map((report) => (ruleId ? findRule(report, ruleId) : report).notify)
+  const [earlier = [], targets = []] = [before, after].map(
+    (report) => (ruleId ? findRule(report, ruleId) : report).notify,
+  )
   output.document({ notify: targets })
   for (const target of earlier) if (!targets.includes(target)) output.progress(`no longer notifying ${oneLine(target)}`)
   for (const target of targets) output.line(oneLine(target))
@@ -34,8 +40,11 @@ export async function test(context: CommandContext, name: string | undefined): P
   if (process.stderr.isTTY) output.progress('sending a test notification')
   const { deliveries } = await postSigned<{ deliveries: DeliveryReport[] }>(context, 'tests', signed)
   for (const { to, state, node } of deliveries) if (state === 'sent') output.line(oneLine(`${to}: sent by ${node}`))
-  const failures = deliveries.filter(({ state }) => state !== 'sent').map(({ to, error }) => `${to}: ${error ?? 'no result yet'}`)
-  if (failures.length > 0) throw new RoostError('NOTIFICATION_FAILED', oneLine(failures.join('; ')), { data: { deliveries } })
+  const failures = deliveries
+    .filter(({ state }) => state !== 'sent')
+    .map(({ to, error }) => `${to}: ${error ?? 'no result yet'}`)
+  if (failures.length > 0)
+    throw new RoostError('NOTIFICATION_FAILED', oneLine(failures.join('; ')), { data: { deliveries } })
   output.document({ deliveries })
 }
 

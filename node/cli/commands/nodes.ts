@@ -10,7 +10,10 @@ import { shortIds } from '../short-id.ts'
 /** Implements `roost nodes`. */
 export async function nodes(session: Session, _args: readonly string[], { format }: Flags): Promise<void> {
   if (format === 'glue2') return printGlue(session)
-  if (format !== 'table') throw new RoostError('USAGE', `--format: unknown format "${String(format)}"`, { hint: 'use table or glue2, or --json' })
+  if (format !== 'table')
+    throw new RoostError('USAGE', `--format: unknown format "${String(format)}"`, {
+      hint: 'use table or glue2, or --json',
+    })
   const reply = await get<{ nodes: readonly NodeReport[] }>(session, '/nodes')
   session.output.document(reply)
   const short = shortIds(reply.nodes.map((node) => node.id))

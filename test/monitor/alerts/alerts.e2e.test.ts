@@ -52,7 +52,14 @@ test('notifies once by each channel after a silence, retries, and hides the targ
     posts.push(await json(request))
     response.writeHead(posts.length === 1 ? 503 : 204).end()
   })
-  const targets = ['--webhook', `${url}?token=s3cret`, '--mail', 'ops@example.org', '--command', 'echo "$ROOST_ALERT_TEXT" >>ran']
+  const targets = [
+    '--webhook',
+    `${url}?token=s3cret`,
+    '--mail',
+    'ops@example.org',
+    '--command',
+    'echo "$ROOST_ALERT_TEXT" >>ran',
+  ]
   await first.machine.json('alerts', 'add', 'broken', 'Fault != "none"', '--force', ...targets)
   await first.machine.json('alerts', 'silence', 'broken', 'n2')
   await untilShown('the silence has spread', ({ silences }) => silences.length === 1)
@@ -66,8 +73,11 @@ test('notifies once by each channel after a silence, retries, and hides the targ
   expect(posts).toMatchObject([{ event: 'firing', rule: 'broken', subject: 'n2' }, { id: posts[0].id }])
   expect([read(first, 'ran'), read(second, 'ran')]).toEqual([`${posts[0].text}\n`, ''])
   expect(existsSync(join(first.machine.home, 'injected'))).toBe(false)
-  expect((read(first, 'mail') + read(second, 'mail')).match(/^Subject: .*/gm)).toEqual(['Subject: [firing] broken on n2'])
-  const visible = JSON.stringify(await second.machine.ask('/monitor/alerts')) + read(second, 'data/plugins/monitor/alerts')
+  expect((read(first, 'mail') + read(second, 'mail')).match(/^Subject: .*/gm)).toEqual([
+    'Subject: [firing] broken on n2',
+  ])
+  const visible =
+    JSON.stringify(await second.machine.ask('/monitor/alerts')) + read(second, 'data/plugins/monitor/alerts')
   expect(visible).not.toMatch(/s3cret|ops@example|ROOST_ALERT/)
   await first.machine.json('alerts', 'rm', 'broken')
 }, 240_000)
@@ -85,11 +95,17 @@ test("reports the loss of the rules' own machine and its volume, without running
   await untilShown('the volume is known', ({ alerts }) => alerts.some(({ rule }) => rule === 'empty'))
   const targets = ['--mail', 'ops', '--command', 'echo "$ROOST_ALERT_EVENT" >>gone']
   await first.machine.json('alerts', 'add', 'gone', 'State == "dead" && Name == "n1"', ...targets)
-  await untilShown('the rule has spread', ({ rules }) => rules.some(({ name, notify }) => name === 'gone' && notify.length === 2))
+  await untilShown('the rule has spread', ({ rules }) =>
+    rules.some(({ name, notify }) => name === 'gone' && notify.length === 2),
+  )
 
   await first.machine.kill(first.daemon)
   await untilShown('the mail is sent', (report) => sentCount(report, 'gone') === 1, [second])
-  await untilShown('the volume is lost', ({ alerts }) => alerts.some(({ rule, state }) => rule === 'volume-copies' && state === 'firing'), [second])
+  await untilShown(
+    'the volume is lost',
+    ({ alerts }) => alerts.some(({ rule, state }) => rule === 'volume-copies' && state === 'firing'),
+    [second],
+  )
   expect(read(second, 'mail').match(/^Subject: .* gone .*/gm)).toEqual(['Subject: [firing] gone on n1'])
   expect((await second.machine.run('alerts', 'log')).stdout).toMatch(/gone +n1 +firing +command of .* waiting/)
 

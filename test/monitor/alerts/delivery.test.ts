@@ -14,7 +14,11 @@ async function alarmed(count: number, options: GridOptions = {}): Promise<AlertG
 }
 
 function requireReceived(grid: AlertGrid, texts: readonly string[]): void {
-  grid.simulation.require('every alert is sent', grid.texts.toSorted().join() === texts.toSorted().join(), grid.texts.join())
+  grid.simulation.require(
+    'every alert is sent',
+    grid.texts.toSorted().join() === texts.toSorted().join(),
+    grid.texts.join(),
+  )
 }
 
 /** Kills half of the nodes, including the one at which the target was set, and brings them back. */
@@ -25,7 +29,10 @@ async function loseHalf(options: GridOptions): Promise<void> {
   await grid.run(13)
   grid.restart(0, 1, 2)
   await grid.run(3)
-  requireReceived(grid, [0, 1, 2].flatMap((at) => [`firing machine-gone n${at}`, `resolved machine-gone n${at}`]))
+  requireReceived(
+    grid,
+    [0, 1, 2].flatMap((at) => [`firing machine-gone n${at}`, `resolved machine-gone n${at}`]),
+  )
   await grid.requireAtRest()
 }
 
@@ -82,7 +89,12 @@ describe('a notification is sent once', () => {
     grid.answer = () => ({ state: 'sent' })
     await grid.run(7)
     for (const at of grid.ids.keys())
-      expect(grid.texts.filter((text) => text.endsWith(`n${at}`)).map((text) => text[0]).join('')).toMatch(/^(fr)*f$/)
+      expect(
+        grid.texts
+          .filter((text) => text.endsWith(`n${at}`))
+          .map((text) => text[0])
+          .join(''),
+      ).toMatch(/^(fr)*f$/)
     await grid.requireAtRest()
   })
 
@@ -111,24 +123,49 @@ describe('a notification is sent once', () => {
 
 describe('the invariants catch', () => {
   const bugs: [string, string, typeof race, NonNullable<GridOptions['tamper']>][] = [
-    ['an unconfirmed claim', 'sent at most once', race, (node) => {
-      node.dispatcher.confirm = async () => true
-    }],
-    ['a disk that keeps only the rules', 'sent at most once', powerCut, ({ ledger }, ports) => {
-      const { save } = ports
-      ports.save = (state) => save({ ...(state as object), entries: ledger.list('change') })
-    }],
-    ['a node that waits for a majority', 'every alert is sent', loseHalf, ({ evaluator, machines }) => {
-      const evaluate = evaluator.evaluate.bind(evaluator)
-      evaluator.evaluate = (subjects) => evaluate(machines.participants.length > 3 ? subjects : [])
-    }],
-    ['a merge that drops alerts', 'ledgers converge', powerCut, ({ ledger }) => {
-      const merge = ledger.merge.bind(ledger)
-      ledger.merge = (entries) => merge(entries.filter(({ type }) => type !== 'alert'))
-    }],
-    ['a periodic exchange', 'silent at rest', powerCut, (node, ports) => {
-      ports.volumes = () => (void node.flush(), [])
-    }],
+    [
+      'an unconfirmed claim',
+      'sent at most once',
+      race,
+      (node) => {
+        node.dispatcher.confirm = async () => true
+      },
+    ],
+    [
+      'a disk that keeps only the rules',
+      'sent at most once',
+      powerCut,
+      ({ ledger }, ports) => {
+        const { save } = ports
+        ports.save = (state) => save({ ...(state as object), entries: ledger.list('change') })
+      },
+    ],
+    [
+      'a node that waits for a majority',
+      'every alert is sent',
+      loseHalf,
+      ({ evaluator, machines }) => {
+        const evaluate = evaluator.evaluate.bind(evaluator)
+        evaluator.evaluate = (subjects) => evaluate(machines.participants.length > 3 ? subjects : [])
+      },
+    ],
+    [
+      'a merge that drops alerts',
+      'ledgers converge',
+      powerCut,
+      ({ ledger }) => {
+        const merge = ledger.merge.bind(ledger)
+        ledger.merge = (entries) => merge(entries.filter(({ type }) => type !== 'alert'))
+      },
+    ],
+    [
+      'a periodic exchange',
+      'silent at rest',
+      powerCut,
+      (node, ports) => {
+        ports.volumes = () => (void node.flush(), [])
+      },
+    ],
   ]
   test.each(bugs)('%s', (_, invariant, scenario, tamper) => expect(scenario({ tamper })).rejects.toThrow(invariant))
 })
@@ -154,7 +191,10 @@ describe('a failed delivery', () => {
     expect(grid.nodes[0]!.ledger.list('delivery')).toMatchObject([{ state: 'failed', attemptsCount: 25 }])
   })
 
-  test.each([['mail', 1], ['command', 0]] as const)('by %s waits for the machine that may send it', async (type, by) => {
+  test.each([
+    ['mail', 1],
+    ['command', 0],
+  ] as const)('by %s waits for the machine that may send it', async (type, by) => {
     const grid = await AlertGrid.start(3, { channels: (index) => (index === 1 ? ['mail', 'webhook'] : ['webhook']) })
     await grid.change(0, { type: 'notify', targets: [{ type, to: 'ops' }] })
     grid.crash(by)
@@ -183,14 +223,17 @@ describe('in a partition', () => {
     await grid.requireAtRest()
   })
 
-  test.each(seedsFrom(1, 1, 10))('a machine that was offline does not report the others later (seed %i)', async (seed) => {
-    const grid = await AlertGrid.start(4, { seed })
-    await grid.run(0.5)
-    grid.simulation.network.partition([grid.ids.slice(0, 3), grid.ids.slice(3)])
-    grid.answer = (by) => (by === 3 ? FAILURE : { state: 'sent' })
-    await grid.run(12)
-    grid.simulation.network.heal()
-    await grid.run(5)
-    expect(grid.texts).toEqual(['firing machine-gone n3', 'resolved machine-gone n3'])
-  })
+  test.each(seedsFrom(1, 1, 10))(
+    'a machine that was offline does not report the others later (seed %i)',
+    async (seed) => {
+      const grid = await AlertGrid.start(4, { seed })
+      await grid.run(0.5)
+      grid.simulation.network.partition([grid.ids.slice(0, 3), grid.ids.slice(3)])
+      grid.answer = (by) => (by === 3 ? FAILURE : { state: 'sent' })
+      await grid.run(12)
+      grid.simulation.network.heal()
+      await grid.run(5)
+      expect(grid.texts).toEqual(['firing machine-gone n3', 'resolved machine-gone n3'])
+    },
+  )
 })

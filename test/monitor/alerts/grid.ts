@@ -1,5 +1,19 @@
-import { Alerting, alertsWire, CHANGE_ACTION, keyOf, RULE_DEFAULTS, storedStateShape } from '../../../monitor/alerts/protocol/index.ts'
-import type { AlertPorts, Change, Delivery, LedVolume, Outcome, RuleDefinition } from '../../../monitor/alerts/protocol/index.ts'
+import {
+  Alerting,
+  alertsWire,
+  CHANGE_ACTION,
+  keyOf,
+  RULE_DEFAULTS,
+  storedStateShape,
+} from '../../../monitor/alerts/protocol/index.ts'
+import type {
+  AlertPorts,
+  Change,
+  Delivery,
+  LedVolume,
+  Outcome,
+  RuleDefinition,
+} from '../../../monitor/alerts/protocol/index.ts'
 import { createDiscovery, DAEMON_PROBE_TIMEOUTS, type AttributeValue, type Discovery } from '../../../overlay/index.ts'
 import { Simulation, type NodeHost } from '../../../sim/engine/index.ts'
 
@@ -43,13 +57,21 @@ export class AlertGrid {
   constructor(count: number, options: GridOptions) {
     const { seed = 1, lossShare = 0 } = (this.#options = options)
     const replay = 'npx vitest run test/monitor/alerts'
-    const simulation = (this.simulation = new Simulation({ seed, lossShare, duplicateShare: lossShare, wallSkewMsMax: 2_000, replay }))
+    const simulation = (this.simulation = new Simulation({
+      seed,
+      lossShare,
+      duplicateShare: lossShare,
+      wallSkewMsMax: 2_000,
+      replay,
+    }))
     this.ids = Array.from({ length: count }, () => simulation.drawId())
     this.members = this.ids.map(() => simulation.drawId())
     for (const [index, id] of this.ids.entries()) simulation.addNode({ id, mount: (host) => this.#mount(host, index) })
     const duplicate = (): string | undefined =>
       this.received.find(({ key }, at) => this.received.findIndex((one) => one.key === key) < at)?.text
-    simulation.invariant('sent at most once', () => (this.allowsDuplicates ? undefined : duplicate()), { everyMs: 5_000 })
+    simulation.invariant('sent at most once', () => (this.allowsDuplicates ? undefined : duplicate()), {
+      everyMs: 5_000,
+    })
   }
 
   /** The notifications that have arrived, such as `firing busy n1`. */
@@ -83,7 +105,12 @@ export class AlertGrid {
   change(index: number, body: Change): Promise<boolean> {
     const [node, atMs] = [this.nodes[index]!, Math.floor(this.#hosts[index]!.runtime.wallMs)]
     const statement = { action: CHANGE_ACTION, body, atMs, nonce: new Uint8Array(16) }
-    const signed = { statement, signer: this.members[index]!, certificate: new Uint8Array(), signature: new Uint8Array(64) }
+    const signed = {
+      statement,
+      signer: this.members[index]!,
+      certificate: new Uint8Array(),
+      signature: new Uint8Array(64),
+    }
     return this.simulation.runTask(async () => {
       const isAccepted = node.ledger.put({ type: 'change', signed })
       node.ledger.prune()
@@ -93,7 +120,11 @@ export class AlertGrid {
   }
 
   addRule(name: string, parts: Partial<RuleDefinition> & { when: string }, index = 0): Promise<boolean> {
-    return this.change(index, { type: 'rule', name, rule: { ...RULE_DEFAULTS, cooldownMs: 0, createdAtMs: 1, ...parts } })
+    return this.change(index, {
+      type: 'rule',
+      name,
+      rule: { ...RULE_DEFAULTS, cooldownMs: 0, createdAtMs: 1, ...parts },
+    })
   }
 
   /** Checks that the running nodes agree, and then send nothing for five minutes. */
@@ -132,7 +163,8 @@ export class AlertGrid {
         sponsorOf: (node) => this.members[this.ids.indexOf(node)],
         isNodeRemoved: (node) => this.removed.has(node),
       },
-      measure: async (ids) => (await nodes.find({ where: 'true', count: ids.length }, { timeoutMs: 3_000, among: new Set(ids) })).candidates,
+      measure: async (ids) =>
+        (await nodes.find({ where: 'true', count: ids.length }, { timeoutMs: 3_000, among: new Set(ids) })).candidates,
       volumes: () => this.volumes[index] ?? [],
       send: async (delivery, _recipient, rule) => {
         const outcome = await this.answer(index, delivery)

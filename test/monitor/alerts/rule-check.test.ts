@@ -3,7 +3,11 @@ import { BUILT_IN_RULES } from '../../../monitor/alerts/protocol/index.ts'
 import { checkRule } from '../../../monitor/alerts/rule-check.ts'
 import { createRuntime, generateKey } from '../../../node/keys/index.ts'
 
-const context = { machines: [{ rack: 'a', Dynamic: ['Temperature', 'gpu.temp'] }], isForced: false, runtime: createRuntime(generateKey()) }
+const context = {
+  machines: [{ rack: 'a', Dynamic: ['Temperature', 'gpu.temp'] }],
+  isForced: false,
+  runtime: createRuntime(generateKey()),
+}
 
 test.each([...BUILT_IN_RULES])('accepts the built-in rule %s', (_, rule) => {
   expect(() => checkRule(rule, context)).not.toThrow()
@@ -14,6 +18,7 @@ test.each([
   "gpu.temp > 80 || 'gpu.temp' < 0",
   'MY.Load / (Cores - FreeCores) > 2',
   'GlueCEStateFreeCPUs == 0',
+  '100 * FreeDisk / Disk < 10',
   'State != "alive"',
   'member("gcc", Software) && regexp("^lab", Name)',
   '[limit = 4].limit < Load',
@@ -30,6 +35,7 @@ test.each([
   ['regxp("a", Name)', 'did you mean regexp?'],
   ['FreeDisk < "10GiB"', 'different types'],
   ['1 < Load < 4', 'chains two comparisons'],
+  ['FreeDisk / Disk < 0.1', 'drops the fraction'],
   ['Load + 1', 'neither true nor false'],
 ])('rejects %s in either condition', (text, problem) => {
   expect(() => checkRule({ on: 'machine', when: text }, context)).toThrow(problem)

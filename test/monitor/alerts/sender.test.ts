@@ -18,7 +18,10 @@ const delivery = {
 async function send(who: 'owner' | 'guest' | 'logged out', target: Target, config = {}): Promise<Outcome> {
   const { vo, first, joined } = await grid()
   const [owner, guest] = [first.user.id, (await joined('guest')).at.user.id]
-  const sender = new Sender({ config, trust: vo.trust, service: () => undefined as never }, new AbortController().signal)
+  const sender = new Sender(
+    { config, trust: vo.trust, service: () => undefined as never },
+    new AbortController().signal,
+  )
   const signer = { member: who === 'guest' ? guest : owner, sessionKey: who === 'owner' ? owner : guest }
   return sender.send(delivery, { ...target, ...signer, id: 1, origin: undefined, ruleId: undefined }, undefined)
 }
@@ -39,24 +42,43 @@ test.each([
 test("another member's webhook reaches this machine only if its owner allows that", async () => {
   const { url, asked } = await serveFile((_, response) => response.end())
   for (const host of ['127.0.0.1', 'localhost', '2130706433', '[::ffff:127.0.0.1]'])
-    expect(await send('guest', { type: 'webhook', to: url.replace('127.0.0.1', host) })).toMatchObject({ state: 'refused' })
+    expect(await send('guest', { type: 'webhook', to: url.replace('127.0.0.1', host) })).toMatchObject({
+      state: 'refused',
+    })
   expect(asked).toEqual([])
-  expect(await send('guest', { type: 'webhook', to: url }, { alertPrivateWebhooks: 'guest' })).toEqual({ state: 'sent' })
+  expect(await send('guest', { type: 'webhook', to: url }, { alertPrivateWebhooks: 'guest' })).toEqual({
+    state: 'sent',
+  })
 })
 
 test('classifies addresses as private or public', () => {
-  const addresses = ['10.1.2.3', '172.31.0.1', '192.168.1.1', '100.64.0.1', 'fd12::1', '::ffff:10.0.0.1', '2001:db8:7::1']
+  const addresses = [
+    '10.1.2.3',
+    '172.31.0.1',
+    '192.168.1.1',
+    '100.64.0.1',
+    'fd12::1',
+    '::ffff:10.0.0.1',
+    '2001:db8:7::1',
+  ]
   expect(addresses.filter((remoteAddress) => !isPrivateEndpoint({ remoteAddress }))).toEqual(['2001:db8:7::1'])
 })
 
-test.each([[503, 'retrying'], [404, 'failed'], [307, 'failed'], [0, 'retrying']])(
-  'after the status %i a webhook is %s, and the error does not reveal its URL',
-  async (status, state) => {
-    const { url, asked } = await serveFile((_, response) => (status ? response.writeHead(status, { location: '/' }).end() : response.destroy()))
-    expect(await send('owner', { type: 'webhook', to: url })).toEqual({ state, error: expect.not.stringMatching(/127|data/) })
-    expect(asked).toHaveLength(1)
-  },
-)
+test.each([
+  [503, 'retrying'],
+  [404, 'failed'],
+  [307, 'failed'],
+  [0, 'retrying'],
+])('after the status %i a webhook is %s, and the error does not reveal its URL', async (status, state) => {
+  const { url, asked } = await serveFile((_, response) =>
+    status ? response.writeHead(status, { location: '/' }).end() : response.destroy(),
+  )
+  expect(await send('owner', { type: 'webhook', to: url })).toEqual({
+    state,
+    error: expect.not.stringMatching(/127|data/),
+  })
+  expect(asked).toHaveLength(1)
+})
 
 test('names and addresses cannot add a header or end a mail', async () => {
   const file = join(temporaryDirectory(), 'mail')

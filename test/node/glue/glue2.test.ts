@@ -2,11 +2,23 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { formatLdif, glueEntries } from '../../../node/glue/index.ts'
 
-const hardware = { Cores: 8, Memory: 16e9, CpuSpeed: 2400.5, Arch: 'x86_64', Os: 'LINUX', Software: ['gcc/12', 'g++, "new"'] }
+const hardware = {
+  Cores: 8,
+  Memory: 16e9,
+  CpuSpeed: 2400.5,
+  Arch: 'x86_64',
+  Os: 'LINUX',
+  Software: ['gcc/12', 'g++, "new"'],
+}
 const entries = glueEntries({
   ...{ name: 'lab', fingerprint: 'ab'.repeat(32), version: '1.0.0', wallMs: 0 },
   machines: [
-    { id: 'A', name: 'up', isUp: true, attributes: { ...hardware, JobCores: 6, FreeCores: 4, RunningJobs: 2, FreeStore: 5e9, rack: 'é' } },
+    {
+      id: 'A',
+      name: 'up',
+      isUp: true,
+      attributes: { ...hardware, JobCores: 6, FreeCores: 4, RunningJobs: 2, FreeStore: 5e9, rack: 'é' },
+    },
     { id: 'B', name: 'drained', isUp: true, attributes: { ...hardware, FreeCores: 8, Production: false } },
     { id: 'C', name: 'down', isUp: false, attributes: { CpuModel: '' } },
   ],
