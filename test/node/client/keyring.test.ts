@@ -29,3 +29,12 @@ test('rejects a key file that other users can read', async () => {
   chmodSync(join(directory, 'keys/a/vault.key'), 0o644)
   await expect(inGrid('a').get('vault')).rejects.toMatchObject({ code: 'KEY_INVALID' })
 })
+
+test('refuses a name that leads out of the keyring', async () => {
+  const keyring = inGrid('a')
+  await keyring.add('vault', Buffer.from('first'))
+  await expect(keyring.add('../../user', Buffer.from('other'))).rejects.toMatchObject({ code: 'USAGE' })
+  await expect(keyring.get('../../user')).rejects.toMatchObject({ code: 'USAGE' })
+  await expect(keyring.remove('../../user')).rejects.toMatchObject({ code: 'USAGE' })
+  expect(readdirSync(directory)).toEqual(['keys'])
+})
