@@ -13,7 +13,10 @@ const STATUS_TIMEOUT_MS = 10_000
 /** Opens the user's keyring for the daemon's grid. Keys are files in the user's configuration directory. */
 export function keyringOf(userDir: string, fetch: Fetch): Keyring {
   const pathOf = async (name: string): Promise<string> => {
-    if (!FILE_NAME.test(name)) throw new RoostError('USAGE', `invalid volume name ${JSON.stringify(name)}`, { hint: 'a name cannot contain a slash' })
+    if (!FILE_NAME.test(name))
+      throw new RoostError('USAGE', `invalid volume name ${JSON.stringify(name)}`, {
+        hint: 'a name cannot contain a slash',
+      })
     const { grid } = (await (
       await fetch('/status', { signal: AbortSignal.timeout(STATUS_TIMEOUT_MS) })
     ).json()) as Status

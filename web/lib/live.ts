@@ -64,6 +64,8 @@ export function useQuery<T>(key: string | undefined, options: QueryOptions<T> = 
         if (signal.aborted) return
         const error = asApiError(thrown)
         if (error.isOffline) pauseMs = RETRY_MS
+        // Each refused request adds a record to the audit log.
+        if (error.status === 403) pauseMs = 0
         setResult((previous) => ({ key, data: previous.key === key ? previous.data : undefined, error }))
       }
       isRunning = false

@@ -11,7 +11,7 @@ import type {
   NameChange,
   VolumeList,
 } from '../service/index.ts'
-import { BATCH_COUNT_MAX } from '../protocol/index.ts'
+import { BATCH_COUNT_MAX, fileRouteOf } from '../protocol/index.ts'
 import { textOfKey } from '../encryption/index.ts'
 import type { GridPath, PhysicalName } from './grid-path.ts'
 
@@ -123,7 +123,7 @@ export class GridFiles {
 
   /** Reads a file, or the part selected by a `Range` header. */
   read(location: GridPath, headers: Headers = {}): Promise<Response> {
-    return this.#fetch(location.volume, urlOf(location), { headers })
+    return this.#fetch(location.volume, fileRouteOf(location), { headers })
   }
 
   /**
@@ -159,7 +159,7 @@ export class GridFiles {
       readonly headers?: Headers
     } = {},
   ): Promise<FileEntry> {
-    const url = `${urlOf(location)}?mode=${(mode & 0o777).toString(8).padStart(3, '0')}${sizeBytes === undefined ? '' : `&sizeBytes=${sizeBytes}`}`
+    const url = `${fileRouteOf(location)}?mode=${(mode & 0o777).toString(8).padStart(3, '0')}${sizeBytes === undefined ? '' : `&sizeBytes=${sizeBytes}`}`
     const body = bytes instanceof Uint8Array ? bytes : ReadableStream.from(bytes)
     const init = { method, body, headers, duplex: 'half' }
     return (await (await this.#fetch(location.volume, url, init as RequestInit)).json()) as FileEntry
@@ -218,13 +218,4 @@ export class GridFiles {
       ...(key && { 'roost-volume-key': textOfKey(key) }),
     }
   }
-}
-
-/**
- * Returns the route of a file. URL parsing would collapse `.` and `..` without regard to links or the volume's root, so
- * a path that contains them is encoded as a single segment.
- */
-function urlOf({ volume, path }: GridPath): string {
-  const hasDots = /\/\.\.?(\/|$)/.test(path)
-  return `/files/${volume}/${hasDots ? encodeURIComponent(path) : path.slice(1).split('/').map(encodeURIComponent).join('/')}`
 }

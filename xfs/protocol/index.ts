@@ -9,6 +9,7 @@ export {
 } from './capability.ts'
 export * from './catalog/index.ts'
 export * from './data/index.ts'
+export { fileRouteOf } from './file-route.ts'
 export * from './handles/index.ts'
 export {
   acknowledge,

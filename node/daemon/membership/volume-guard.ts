@@ -26,7 +26,7 @@ export async function requireVolumesSurvive(surface: Surface, before: Standings,
   const names = (some: readonly Catalog[]): string => some.map(({ name }) => name).join(', ')
   if (needed.length > 0)
     throw new RoostError('CONFLICT', `these volumes would be lost with their catalog replicas: ${names(needed)}`, {
-      data: { volumes: needed.map(({ name }) => name) },
+      data: { volumes: needed.map(({ name }) => name), lostIfForced: lost.map(({ name }) => name) },
       hint: 'first run `roost node drain` on the machines or copy the files out; add --force to revoke anyway',
     })
   return [

@@ -144,7 +144,7 @@ function AddButtons({ volume, path, refusal }: Location & { readonly refusal: st
     input.value = ''
   }
   return (
-    <>
+    <div class="row">
       <Button icon="plus" disabledReason={refusal} onClick={() => setNaming(true)}>
         New folder
       </Button>
@@ -159,7 +159,7 @@ function AddButtons({ volume, path, refusal }: Location & { readonly refusal: st
           onClose={() => setNaming(false)}
         />
       )}
-    </>
+    </div>
   )
 }
 

@@ -23,7 +23,9 @@ export function Copies({ volume, health }: CopiesProps): JSX.Element {
     setRequestedMs((await api.post<{ atMs: number }>(volumeRoute(name, '/tend'))).atMs)
   const toneOf = (copies: number): Tone => (copies === 0 ? 'danger' : copies < copiesCount ? 'warning' : 'success')
   const parts = byCopies.flatMap((value, copies) =>
-    value > 0 ? [{ label: `with ${copiesText(copies)}`, value, tone: toneOf(copies) }] : [],
+    value > 0
+      ? [{ label: `${value === 1 ? 'chunk' : 'chunks'} with ${copiesText(copies)}`, value, tone: toneOf(copies) }]
+      : [],
   )
   return (
     <>
@@ -106,8 +108,8 @@ function Shortage({ volume, health: { byCopies = [], failedCount } }: CopiesProp
     )
   if (byCopies.slice(0, volume.copiesCount).every((count) => count === 0)) return null
   return (
-    <Notice tone="warning" title="Some copies are on machines that are down">
-      They are restored elsewhere unless those machines return within 15 minutes.
+    <Notice tone="warning" title="Some copies are missing">
+      They are restored automatically. A machine that is down has 15 minutes to return before its copies are replaced.
     </Notice>
   )
 }

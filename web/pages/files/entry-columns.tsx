@@ -21,13 +21,10 @@ export function entryColumns(
       header: 'Name',
       grow: 4,
       sort: ({ name }) => name,
-      cell: ({ name, type, target }) => (
+      cell: ({ name, type }) => (
         <span class={`files-name files-${type}`} title={displayName(name)}>
           <Icon name={type === 'directory' ? 'folder' : type} />
-          <span class="truncate">
-            {displayName(name)}
-            {target && <span class="muted"> → {displayName(target)}</span>}
-          </span>
+          <span class="truncate">{displayName(name)}</span>
         </span>
       ),
     },

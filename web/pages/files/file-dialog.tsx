@@ -12,6 +12,8 @@ export function FileDialog({ volume, path, onClose }: Location & { readonly onCl
   const name = namesOf(path).at(-1) ?? volume
   const nameOf = useRosterNames()
   const query = useQuery<FileEntry>(withQuery(volumeRoute(volume, '/entry'), { path }))
+  const target = useQuery<FileEntry>(withQuery(volumeRoute(volume, '/entry'), { path, isLink: true }), { everyMs: 0 })
+    .data?.target
   const isLocated = query.data?.type === 'file' && query.data.sizeBytes <= LOCATED_BYTES_MAX
   const where = useQuery<FileChunks>(isLocated ? withQuery(volumeRoute(volume, '/where'), { path }) : undefined, {
     everyMs: 0,
@@ -35,6 +37,11 @@ export function FileDialog({ volume, path, onClose }: Location & { readonly onCl
   return (
     <Dialog title={displayName(name)} onClose={onClose} footer={action}>
       <Code copy>{`${volume}:${path}`}</Code>
+      {target && (
+        <p>
+          A link to <code>{displayName(target)}</code>
+        </p>
+      )}
       <Loaded query={query}>
         {({ type, sizeBytes, modifiedMs, owner, mode }) => (
           <Facts

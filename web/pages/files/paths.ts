@@ -1,3 +1,5 @@
+import { fileRouteOf } from '../../../xfs/protocol/index.ts'
+
 /** A path within a volume. */
 export interface Location {
   readonly volume: string
@@ -23,9 +25,9 @@ export function volumeRoute(volume: string, rest = ''): string {
   return `/xfs/volumes/${encodeURIComponent(volume)}${rest}`
 }
 
-/** Returns the route of a file's contents. The path is one segment, so that the browser does not collapse `..`. */
+/** Returns the route of a file's contents. */
 export function fileRoute({ volume, path }: Location): string {
-  return `/xfs/files/${encodeURIComponent(volume)}/${encodeURIComponent(path)}`
+  return `/xfs${fileRouteOf({ volume: encodeURIComponent(volume), path })}`
 }
 
 /** Escapes the characters with which a name could pass for another one. */

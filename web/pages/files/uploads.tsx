@@ -1,6 +1,6 @@
 import type { JSX } from 'preact'
 import { useEffect, useLayoutEffect, useState } from 'preact/hooks'
-import { formatBytes, formatCount, formatTime, plural, refreshAll } from '../../lib/index.ts'
+import { formatBytes, formatCount, formatTime, plural, refreshAll, useDebounced } from '../../lib/index.ts'
 import { Badge, Button, Card, Meter } from '../../ui/index.ts'
 import { displayName } from './paths.ts'
 import { uploadQueue } from './requests.ts'
@@ -18,10 +18,13 @@ export function Uploads(): JSX.Element | null {
   const { uploads } = uploadQueue
   const active = uploads.filter(isActive)
   const isBusy = active.length > 0
-  useEffect(() => (isBusy ? () => void refreshAll() : undefined), [isBusy])
-  if (uploads.length === 0) return null
   const byState = Object.groupBy(uploads, ({ state }) => state.type)
   const { conflict = [], failed = [], done = [] } = byState
+  const stored = useDebounced(done.length > 0 && `${done.length} ${done.at(-1)?.id}`)
+  useEffect(() => {
+    if (stored) refreshAll()
+  }, [stored])
+  if (uploads.length === 0) return null
   // A short list keeps its order, so that its buttons stay in place.
   const shown =
     uploads.length > SHOWN_COUNT_MAX ? ORDER.flatMap((type) => byState[type] ?? []).slice(0, SHOWN_COUNT_MAX) : uploads
@@ -107,12 +110,14 @@ function Progress({ upload }: { readonly upload: Upload }): JSX.Element {
         <span class="muted small">
           {formatBytes(state.existing.sizeBytes)}, modified {formatTime(state.existing.modifiedMs)}
         </span>
-        <Button small onClick={resume}>
-          Replace
-        </Button>
-        <Button small onClick={cancel}>
-          Skip
-        </Button>
+        <span class="row">
+          <Button small onClick={resume}>
+            Replace
+          </Button>
+          <Button small onClick={cancel}>
+            Skip
+          </Button>
+        </span>
       </>
     )
   if (state.type === 'failed')

@@ -2,7 +2,7 @@ import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import type { VolumeHealth, VolumeReport } from '../../../xfs/service/index.ts'
 import { formatBytes, href, plural, useParam, useQuery, useRosterNames, useSession } from '../../lib/index.ts'
-import { Badge, Button, Loaded, Page, Tabs } from '../../ui/index.ts'
+import { Badge, Button, Loaded, MembersOnly, Page, Tabs } from '../../ui/index.ts'
 import { Browser } from './browser.tsx'
 import { Copies } from './copies.tsx'
 import { joinPath, volumeRoute } from './paths.ts'
@@ -60,7 +60,11 @@ export function VolumePage({ name }: { readonly name: string }): JSX.Element {
       <Loaded query={query}>
         {(volume) => (
           <Tabs label="Volume" value={tab} onChange={setTab} tabs={TABS}>
-            {tab === 'browse' && <Browser key={path} volume={name} path={path} />}
+            {tab === 'browse' && (
+              <MembersOnly>
+                <Browser key={path} volume={name} path={path} />
+              </MembersOnly>
+            )}
             {tab === 'snapshots' && <Snapshots volume={name} refusal={refusal} />}
             {tab === 'copies' && <Loaded query={health}>{(found) => <Copies volume={volume} health={found} />}</Loaded>}
           </Tabs>

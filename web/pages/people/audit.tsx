@@ -23,6 +23,7 @@ import {
   Facts,
   IconButton,
   Loaded,
+  MembersOnly,
   Notice,
   SearchBox,
   Select,
@@ -46,7 +47,15 @@ const RESULTS = [
   { value: 'denied', label: 'Denied' },
 ]
 
-export function Audit({ roster, nameOf }: PanelProps): JSX.Element {
+export function Audit(props: PanelProps): JSX.Element {
+  return (
+    <MembersOnly>
+      <AuditSearch {...props} />
+    </MembersOnly>
+  )
+}
+
+function AuditSearch({ roster, nameOf }: PanelProps): JSX.Element {
   const [text, setText] = useParam('q')
   const [action, setAction] = useParam('action')
   const [member, setMember] = useParam('member')
@@ -58,8 +67,8 @@ export function Audit({ roster, nameOf }: PanelProps): JSX.Element {
   const given = { text: useDebounced(text).trim(), action: useDebounced(action).trim(), member, node, result }
   const filters = Object.fromEntries(Object.entries(given).filter(([, value]) => value !== ''))
   const query = useQuery<AuditReport>(JSON.stringify([filters, period, count]), {
-    // Someone who reads old records does not want them to move. A refused search would add a record with every poll.
-    everyMs: count === FIRST_COUNT && (roster.admins.includes(self) || member === '') ? POLL_MS : 0,
+    // Someone who reads old records does not want them to move.
+    everyMs: count === FIRST_COUNT ? POLL_MS : 0,
     keepPrevious: true,
     load: (signal) => api.get('/vo/audit', { query: { ...filters, count, sinceMs: periodStartMs(period) }, signal }),
   })

@@ -116,7 +116,10 @@ function PolicyForm({
         {isStale && (
           <Notice tone="warning" title="The policy changed while you were editing">
             <div class="stack">
-              <p>These rules are now in force. Copy what should stay into your text, because saving replaces them.</p>
+              <p>
+                Your text is not saved. These rules are now in force. Copy what should stay into your text, because
+                saving replaces them.
+              </p>
               <Code copy>{current.text || '// No rules'}</Code>
               <div>
                 <Button small onClick={keepMine}>
@@ -131,7 +134,7 @@ function PolicyForm({
         <PolicyEditor
           text={text}
           isReadOnly={refusal !== undefined || isBusy}
-          error={outcome.error}
+          error={isStale && outcome.error?.code === 'CONFLICT' ? undefined : outcome.error}
           onChange={(next) => edit({ text: next, edition })}
         />
       </div>

@@ -106,7 +106,7 @@ async function preview(request: RevokeRequest, signal: AbortSignal): Promise<Pre
   try {
     return await ask(false)
   } catch (thrown) {
-    const lostVolumes = (asApiError(thrown).data as { volumes?: string[] } | undefined)?.volumes
+    const lostVolumes = asApiError(thrown).data?.['lostIfForced'] as string[] | undefined
     if (!lostVolumes) throw thrown
     return { ...(await ask(true)), lostVolumes }
   }
