@@ -10,7 +10,7 @@ export async function gridNodes({
   nodes,
   trust,
   gateway,
-}: Pick<Host, 'nodes' | 'trust' | 'gateway'>): Promise<NodeInfo[]> {
+}: Pick<Host, 'nodes' | 'trust' | 'gateway'>, timeoutMs = FIND_MS): Promise<NodeInfo[]> {
   // Refresh a client's list. If it is offline, every node fails to answer.
   await gateway?.().catch(() => {})
   const listed = nodes.list()
@@ -19,7 +19,7 @@ export async function gridNodes({
   const search =
     others.length === 0
       ? undefined
-      : nodes.find({ where: 'true', count: others.length }, { except, timeoutMs: FIND_MS })
+      : nodes.find({ where: 'true', count: others.length }, { except, timeoutMs: Math.min(FIND_MS, timeoutMs) })
   const found = new Set((await search?.catch(() => undefined))?.candidates.map(({ id }) => id))
   const unlisted = others.map(({ id, name }): NodeInfo => ({
     id,

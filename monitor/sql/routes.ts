@@ -115,7 +115,7 @@ export function sqlRoutes({ coordinator, published, stopping }: SqlHandlers): Mo
       'POST /sql': { when: 'refused' },
       'POST /sql/explain': { when: 'refused' },
       'POST /sql/follow': { when: 'refused' },
-      'POST /tables/{table}': { action: 'table.publish', object: 'table', when: 'command' },
+      'POST /tables/{table}': { action: 'table.publish', object: 'table', when: 'refused' },
       'DELETE /tables/{table}': { action: 'table.unpublish', object: 'table' },
     },
   }

@@ -55,6 +55,9 @@ export function registerSql(program: Command, context: CommandContext): void {
     .action(async (table: string, options: { all?: true }) =>
       (await import('./publish.ts')).unpublishRows(context, table, options),
     )
+  // A query that starts with a comment is not an option.
+  const parseOptions = sql.parseOptions.bind(sql)
+  sql.parseOptions = (args) => parseOptions(args.map((arg) => (/^--[^]*\n/.test(arg) ? ` ${arg}` : arg)))
   sql.hook('preSubcommand', (_, subcommand) => {
     const allowed = subcommand.name() === 'tables' ? ['format', 'csv', 'allowPartial'] : []
     const stray = sql.options.find(

@@ -21,7 +21,7 @@ export interface CoordinatorDependencies {
   readonly env: ScanEnv
   readonly builtIn: readonly TableSchema[]
   /** Returns all nodes that should answer, including those that are down. */
-  readonly nodes: () => Promise<readonly NodeInfo[]>
+  readonly nodes: (timeoutMs: number) => Promise<readonly NodeInfo[]>
   readonly startEngine?: typeof startEngine
 }
 
@@ -151,7 +151,7 @@ export class Coordinator {
     if (cancel.aborted) onCancel()
     this.#admittedCount++
     const running = this.#permits.run(async () => {
-      const gathering = new Gathering(env, signal.aborted ? [] : await nodes(), { signal, untilMs })
+      const gathering = new Gathering(env, signal.aborted ? [] : await nodes(Math.ceil(timeoutMs / 4)), { signal, untilMs })
       signal.throwIfAborted()
       return task(gathering, signal)
     })

@@ -20,6 +20,9 @@ import { combinesRows, splitAggregates } from './aggregates.ts'
 import { filterOf } from './filters.ts'
 import { topOf } from './terms.ts'
 
+/** Planning runs in the daemon and is quadratic at worst, so a longer query gets the plain plan. */
+const TOKENS_COUNT_MAX = 4_000
+
 /** A table that SQLite's program for a query opens, and the columns that it reads. */
 export interface TableUse {
   readonly table: TableSchema
@@ -46,7 +49,7 @@ export function plainPlan(sql: string, uses: readonly TableUse[]): Plan {
 /** Plans a query that SQLite has accepted. */
 export function planQuery(sql: string, uses: readonly TableUse[]): Plan {
   const flat = flatTokens(sql)
-  if (hasMisleadingAlias(flat)) return plainPlan(sql, uses)
+  if (flat.length > TOKENS_COUNT_MAX || hasSpecialName(flat)) return plainPlan(sql, uses)
   const selects = selectsIn(tokenize(sql) ?? [])
   const filtered = uses.map((use) => {
     const { isExact, ...filter } = filterOf(use.table, selects, flat)
@@ -85,8 +88,8 @@ function readsOneTable(select: Select, flat: Tokens): boolean {
   return is(flat[0], 'SELECT') && sources.length === 1 && sources[0]?.table !== undefined && !readsMore
 }
 
-/** Detects aliases that would change the meaning of TRUE, FALSE or a partial aggregate's column. */
-function hasMisleadingAlias(flat: Tokens): boolean {
+/** Detects aliases that would change the meaning of TRUE, FALSE or a partial aggregate's column, and rowids. */
+function hasSpecialName(flat: Tokens): boolean {
   return (
     flat.some(
       ({ value }, index) =>

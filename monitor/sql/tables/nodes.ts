@@ -16,7 +16,7 @@ const COLUMNS = tableColumns({
   cpu_model: ['TEXT', 'CPU model'],
   cores: ['INTEGER', 'Logical CPUs'],
   free_cores: ['INTEGER', 'Cores that a new job could get'],
-  load: ['REAL', 'The attribute `Load`'],
+  load: ['REAL', 'Load average'],
   memory: ['INTEGER', 'Total memory'],
   free_memory: ['INTEGER', 'Memory that a new job could get'],
   disk: ['INTEGER', "Size of the data directory's disk"],

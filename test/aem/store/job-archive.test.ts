@@ -57,3 +57,12 @@ test('the archive evicts the oldest logs to stay within its size limit', async (
   await archive.close()
   expect(await archive.ids('0', 300)).toEqual(Array.from({ length: 10 }, (_, index) => idOf(490 + index)))
 })
+
+test('every log is listed once, including those that wait to be written', async () => {
+  const { archive } = await open()
+  const logs = Array.from({ length: 300 }, (_, index) => logOf(index))
+  for (const [index, log] of logs.entries()) void archive.put(idOf(index), log)
+  const listed = []
+  for await (const log of archive.logs()) listed.push(log)
+  expect(listed).toEqual(logs)
+})

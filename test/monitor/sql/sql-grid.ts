@@ -38,9 +38,9 @@ export class SqlGrid {
   constructor(
     nodes: readonly (readonly Table[])[],
     {
-      hasProcess = false,
+      
       published,
-    }: { hasProcess?: boolean; published?: (node: number, name: string) => Table | undefined } = {},
+    }: {  published?: (node: number, name: string) => Table | undefined } = {},
   ) {
     this.servers = nodes.map(
       (tables, at) => new ScanServer((name) => tables.find((table) => table.name === name) ?? published?.(at, name)),
@@ -66,7 +66,7 @@ export class SqlGrid {
           addresses: [],
           sequence: 0,
         })),
-      ...(!hasProcess && { startEngine: inlineEngine }),
+      startEngine: inlineEngine,
     })
   }
 
