@@ -30,7 +30,7 @@ export type TableRow = Readonly<Record<string, unknown>>
 export interface TableRead {
   /** What the query's filter implies, by column. A table may use this to skip rows, and need not. */
   readonly bounds: ReadonlyMap<string, ColumnBounds>
-  /** A table with `position` must yield only the rows that were appended after `after`, up to and including `until`. */
+  /** Set when a query is followed. A table with `position` then yields the rows after it, up to and including `until`. */
   readonly after?: number | undefined
   readonly until?: number | undefined
   /** Reports a part of the table that should exist. The result is incomplete unless some node serves it. */

@@ -72,7 +72,7 @@ export class Coordinator {
     this.#followersCount++
     try {
       const previous = new PreviousRows()
-      let { result, positions } = await this.#run(query, signal)
+      let { result, positions } = await this.#run(query, signal, new Map())
       for (;;) {
         yield positions ? result : { ...result, rows: previous.replace(result) }
         await sleep(query.everyMs, undefined, { signal }).catch(() => {})

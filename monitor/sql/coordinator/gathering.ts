@@ -78,7 +78,7 @@ export class Gathering {
     const readAll = async (node: PeerId, isGridWide: boolean): Promise<void> => {
       for (const [index, { table, scan }] of scans.entries())
         if (Boolean(table.isGridWide) === isGridWide)
-          parts[index]?.set(node, await this.#read(node, scan, positions?.get(node), charge))
+          parts[index]?.set(node, await this.#read(node, scan, positions && (positions.get(node) ?? -1), charge))
     }
     const ask = async (node: NodeInfo): Promise<void> => {
       this.#asked.add(node.id)

@@ -4,7 +4,7 @@ import { tableColumns } from '../../../overlay/index.ts'
 import type { LocalHistory } from '../../history/index.ts'
 
 /** The number of rows to skip before other work may run. */
-const TURN_ROWS_COUNT = 10_000
+const TURN_ROWS_COUNT = 1_000
 
 export function metricsTable(host: Host, history: LocalHistory): Table {
   return {
@@ -25,16 +25,20 @@ export function metricsTable(host: Host, history: LocalHistory): Table {
       node_id: ['TEXT', "The node's id"],
     }),
     position: () => history.latest()[0]?.atMs ?? host.runtime.wallMs,
-    async *rows({ bounds, after = -1, until = Number.MAX_SAFE_INTEGER }) {
+    async *rows({ bounds, after, until = Number.MAX_SAFE_INTEGER }) {
       const node = host.nodes.get(host.self)?.name ?? ''
       const excludes = (column: string, value: string): boolean => bounds.get(column)?.values?.includes(value) === false
       if (excludes('node', node) || excludes('node_id', host.self)) return
       const { min = 0, max = Infinity } = bounds.get('time') ?? {}
-      const [sinceMs, untilMs] = [Math.max(Math.floor(1_000 * min), after + 1), Math.min(Math.ceil(1_000 * max), until)]
+      const sinceMs = Math.max(Math.floor(1_000 * min), (after ?? -1) + 1)
+      // The current interval still changes, so a follower gets it later.
+      const untilMs = Math.min(Math.ceil(1_000 * max), after === undefined ? Number.MAX_SAFE_INTEGER : until)
       if (sinceMs > untilMs) return
       let readCount = 0
-      // The store could select by name, but would not pause while nothing matches.
-      for (const row of history.rows({ sinceMs, untilMs })) {
+      // The store does not pause while nothing matches, so also read a metric that every sample has.
+      const names = bounds.get('name')?.values?.concat('cpu.reserved')
+      const jobIds = bounds.get('job_id')?.values ?? []
+      for (const row of history.rows({ sinceMs, untilMs, names, jobId: jobIds.length === 1 ? jobIds[0] : undefined })) {
         if (++readCount % TURN_ROWS_COUNT === 0) await nextTurn()
         // An element's id is that of its array, an underscore and its index.
         const jobId = row.jobId?.split('_')[0]

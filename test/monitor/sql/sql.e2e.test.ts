@@ -115,6 +115,17 @@ test('follows the rows that a program publishes at another node', async () => {
   expect(await following).toMatchObject({ status: 130, stdout: 'step\r\n1\r\n1\r\n2\r\n' })
 })
 
+test('follows metrics without repeating a sample', async () => {
+  const { sql } = await connect(first.machine)
+  const times: unknown[] = []
+  let batchesCount = 0
+  for await (const { rows } of sql.follow("SELECT time FROM metrics WHERE name = 'load' AND node = 'n2'", { everyMs: 300 })) {
+    times.push(...rows.flat())
+    if (rows.length > 0 && ++batchesCount === 3) break
+  }
+  expect(times).toEqual([...new Set(times)].sort((one, other) => Number(one) - Number(other)))
+})
+
 test('stops a query at the limits on time and memory, and when its request ends', async () => {
   await expectProcessEnds(first, (request) => request.abort())
   const { sql } = await connect(first.machine)
