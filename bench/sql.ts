@@ -11,7 +11,10 @@ const daemonCount = quick ? 3 : Number(process.argv[2] ?? 20)
 const roundCount = quick ? 3 : 40
 const QUERY = 'SELECT site, count(*), avg(load) FROM nodes GROUP BY site'
 
-header('Time of the command `roost sql` over all nodes, compared with `roost find` for all of them', { daemonCount, roundCount })
+header('Time of the command `roost sql` over all nodes, compared with `roost find` for all of them', {
+  daemonCount,
+  roundCount,
+})
 
 async function roost({ dataDir }: DevDaemon, ...args: string[]): Promise<any> {
   return JSON.parse((await promisify(execFile)(process.execPath, [ENTRY, '--data', dataDir, '--json', ...args])).stdout)
@@ -25,7 +28,9 @@ function requireAll(count: number): void {
 async function compare(name: string, daemons: readonly DevDaemon[]): Promise<void> {
   const samples = { find: [] as number[], sql: [] as number[] }
   for (const daemon of daemons) {
-    samples.find.push(await timeMs(async () => requireAll((await roost(daemon, 'find', 'true', '-n', `${daemonCount}`)).nodes.length)))
+    samples.find.push(
+      await timeMs(async () => requireAll((await roost(daemon, 'find', 'true', '-n', `${daemonCount}`)).nodes.length)),
+    )
     samples.sql.push(await timeMs(async () => requireAll((await roost(daemon, 'sql', QUERY)).rows[0][1])))
   }
   row(`find, ${name}`, samples.find, 'ms')

@@ -6,11 +6,10 @@ const FIND_MS = 3_000
  * Returns all nodes of the grid, by name. The failure detector knows only its own cell and forgets dead nodes, so the
  * roster's other nodes are searched for, and count as dead if they are not found.
  */
-export async function gridNodes({
-  nodes,
-  trust,
-  gateway,
-}: Pick<Host, 'nodes' | 'trust' | 'gateway'>, timeoutMs = FIND_MS): Promise<NodeInfo[]> {
+export async function gridNodes(
+  { nodes, trust, gateway }: Pick<Host, 'nodes' | 'trust' | 'gateway'>,
+  timeoutMs = FIND_MS,
+): Promise<NodeInfo[]> {
   // Refresh a client's list. If it is offline, every node fails to answer.
   await gateway?.().catch(() => {})
   const listed = nodes.list()

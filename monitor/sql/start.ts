@@ -31,7 +31,8 @@ export function startSql(host: Host, history: LocalHistory): MonitorPart {
       stopping: stopping.signal,
       coordinator: () =>
         (coordinator ??= Promise.all([import('./coordinator/index.ts'), local()]).then(
-          ([module, { builtIn }]) => new module.Coordinator({ env, builtIn, nodes: (timeoutMs) => gridNodes(host, timeoutMs) }),
+          ([module, { builtIn }]) =>
+            new module.Coordinator({ env, builtIn, nodes: (timeoutMs) => gridNodes(host, timeoutMs) }),
         )),
       async published() {
         if (!host.isClient) return (await local()).published

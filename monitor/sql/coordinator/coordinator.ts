@@ -151,7 +151,10 @@ export class Coordinator {
     if (cancel.aborted) onCancel()
     this.#admittedCount++
     const running = this.#permits.run(async () => {
-      const gathering = new Gathering(env, signal.aborted ? [] : await nodes(Math.ceil(timeoutMs / 4)), { signal, untilMs })
+      const gathering = new Gathering(env, signal.aborted ? [] : await nodes(Math.ceil(timeoutMs / 4)), {
+        signal,
+        untilMs,
+      })
       signal.throwIfAborted()
       return task(gathering, signal)
     })

@@ -19,7 +19,9 @@ export function requireOneQuery(sql: string): string {
   if (!first) throw new RoostError('SQL_INVALID', 'the query is empty')
   if (OTHER_STATEMENTS.has(first.value)) throw readOnly()
   if (!is(first, 'SELECT', 'VALUES') && !isName(first, 'with')) {
-    const hint = isName(first, 'explain') ? 'use `roost sql --explain QUERY`' : suggest(first.value, ['SELECT', 'WITH', 'tables'])
+    const hint = isName(first, 'explain')
+      ? 'use `roost sql --explain QUERY`'
+      : suggest(first.value, ['SELECT', 'WITH', 'tables'])
     throw invalid('a query must start with SELECT, WITH or VALUES', sql, first, hint)
   }
   const end = tokens.find((token) => is(token, ';'))?.start ?? sql.length
@@ -50,7 +52,7 @@ export function diagnose(message: string, sql: string, tables: readonly TableSch
   if (kind === undefined) {
     const near = /^near "(.*)": syntax error/s.exec(message)?.[1]
     const isNear = ({ start, end }: Token): boolean => sql.slice(start, end) === near
-const places = tokens.filter(isNear)
+    const places = tokens.filter(isNear)
     // SQLite takes a misspelt keyword for an alias, and stops at the next token.
     const suspects = tokens.filter(
       (token, index) => token.kind === 'name' && tokens.slice(index, index + 2).some(isNear),

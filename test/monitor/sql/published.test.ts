@@ -15,11 +15,27 @@ const KEPT = { keepMs: 1_000, replace: false }
 function twoNodes() {
   const clock = { wallMs: 0 }
   const nodes = ['n0', 'n1'].map(
-    (node) => new PublishedTables({ path: ':memory:', wallMs: () => clock.wallMs, node: () => ({ node, node_id: node }), memberName: (id) => id.toUpperCase() }),
+    (node) =>
+      new PublishedTables({
+        path: ':memory:',
+        wallMs: () => clock.wallMs,
+        node: () => ({ node, node_id: node }),
+        memberName: (id) => id.toUpperCase(),
+      }),
   )
-  const grid = new SqlGrid(nodes.map(({ catalog }) => [catalog]), { published: (at, name) => nodes[at]!.table(name) })
-  const publish = (at: number, caller: Caller, rows: Record<string, unknown>[], more = {}) => nodes[at]!.publish('Runs', { ...KEPT, rows, ...more }, caller)
-  return { clock, first: nodes[0]!, grid, publish, rows: async (sql = 'SELECT n FROM runs') => (await grid.query(sql)).rows }
+  const grid = new SqlGrid(
+    nodes.map(({ catalog }) => [catalog]),
+    { published: (at, name) => nodes[at]!.table(name) },
+  )
+  const publish = (at: number, caller: Caller, rows: Record<string, unknown>[], more = {}) =>
+    nodes[at]!.publish('Runs', { ...KEPT, rows, ...more }, caller)
+  return {
+    clock,
+    first: nodes[0]!,
+    grid,
+    publish,
+    rows: async (sql = 'SELECT n FROM runs') => (await grid.query(sql)).rows,
+  }
 }
 
 test('a table has the columns of all publishers, and records who they are', async () => {
@@ -54,12 +70,15 @@ test("only the machine's owner can remove the rows of others", async () => {
   expect(first.remove('runs', owner, { isForAll: true }).removedCount).toBe(2)
 })
 
-test.each([{ publisher: 'x' }, { 'a b': 1 }, { a: 1, A: 2 }, {}, { a: 'x'.repeat(20_000) }])('invalid row %# changes nothing', async (row) => {
-  const { publish, rows } = twoNodes()
-  publish(0, owner, [{ n: 1 }])
-  expect(() => publish(0, owner, [{ n: 2 }, row], { replace: true })).toThrow(/^row 2/)
-  expect(await rows()).toEqual([[1]])
-})
+test.each([{ publisher: 'x' }, { 'a b': 1 }, { a: 1, A: 2 }, {}, { a: 'x'.repeat(20_000) }])(
+  'invalid row %# changes nothing',
+  async (row) => {
+    const { publish, rows } = twoNodes()
+    publish(0, owner, [{ n: 1 }])
+    expect(() => publish(0, owner, [{ n: 2 }, row], { replace: true })).toThrow(/^row 2/)
+    expect(await rows()).toEqual([[1]])
+  },
+)
 
 test('a followed table yields each row once, also across an outage', async () => {
   const { grid, publish } = twoNodes()
@@ -78,8 +97,15 @@ test('a followed table yields each row once, also across an outage', async () =>
 
 test('a publication over a limit is refused until older rows expire', () => {
   let wallMs = 0
-  const store = new RowStore(':memory:', () => wallMs, { ...STORE_LIMITS, memberBytes: 600, nodeBytes: 900, memberTablesCount: 1, columnsCount: 1 })
-  const publish = (member: string, table = 'a', column = 'n') => store.publish(table, { ...KEPT, rows: [{ [column]: 1 }] }, { member })
+  const store = new RowStore(':memory:', () => wallMs, {
+    ...STORE_LIMITS,
+    memberBytes: 600,
+    nodeBytes: 900,
+    memberTablesCount: 1,
+    columnsCount: 1,
+  })
+  const publish = (member: string, table = 'a', column = 'n') =>
+    store.publish(table, { ...KEPT, rows: [{ [column]: 1 }] }, { member })
   for (const member of ['x', 'x', 'y']) publish(member)
   expect(() => publish('x')).toThrow('MiB per member')
   expect(() => publish('y')).toThrow('MiB in all')

@@ -37,10 +37,7 @@ export class SqlGrid {
 
   constructor(
     nodes: readonly (readonly Table[])[],
-    {
-      
-      published,
-    }: {  published?: (node: number, name: string) => Table | undefined } = {},
+    { published }: { published?: (node: number, name: string) => Table | undefined } = {},
   ) {
     this.servers = nodes.map(
       (tables, at) => new ScanServer((name) => tables.find((table) => table.name === name) ?? published?.(at, name)),
