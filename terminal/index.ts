@@ -1,4 +1,5 @@
 export { ask } from './ask.ts'
+export { csvRecord } from './csv.ts'
 export { durationText, sizeText } from './format.ts'
 export { pastMs } from './past-time.ts'
 export { barText, ProgressLine } from './progress-line.ts'

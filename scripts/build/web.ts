@@ -10,7 +10,7 @@ import { PACKAGE_FILES } from './vendor.ts'
 const OUTPUT = 'dist/web'
 
 /** The console, the pure code that it may import, and the build itself. */
-const SOURCES = ['web', 'overlay', 'aem/protocol', 'xfs/protocol', 'scripts/build', ...PACKAGE_FILES]
+const SOURCES = ['web', 'overlay', 'terminal', 'aem/protocol', 'xfs/protocol', 'scripts/build', ...PACKAGE_FILES]
 
 /** The style sheets in cascade order, so that a page overrides the design system, which overrides the libraries. */
 const STYLES = [

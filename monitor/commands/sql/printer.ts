@@ -1,6 +1,6 @@
 import type { Output } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
-import { printable, widthOf } from '../../../terminal/index.ts'
+import { csvRecord, printable, widthOf } from '../../../terminal/index.ts'
 import type { SqlResult } from '../../sql/index.ts'
 
 export interface PrintOptions {
@@ -39,7 +39,7 @@ export class Printer {
     const isFirst = this.#header !== JSON.stringify(columns)
     if (isFirst) [this.#header, this.#widths] = [JSON.stringify(columns), []]
     if (this.format === 'csv') {
-      const text = (isFirst ? [columns, ...rows] : rows).map((row) => `${row.map(csvCell).join() || '""'}\r\n`).join('')
+      const text = (isFirst ? [columns, ...rows] : rows).map(csvRecord).join('')
       return this.#write(process.stdout.isTTY ? printable(text.replaceAll('\r\n', '\n')) : text)
     }
     const lines = (isFirst ? [columns.map((name) => name.toUpperCase()), ...rows] : rows).map((row) =>
@@ -90,11 +90,4 @@ export class Printer {
 function tableCell(cell: Cell): string {
   if (typeof cell === 'number') return String(Number.isInteger(cell) ? cell : Number(cell.toPrecision(15)))
   return cell === null ? '-' : printable(cell.replace(/[\t\r\n]+/g, ' ')) || "''"
-}
-
-/** Quotes a cell (RFC 4180). Text that a spreadsheet would run as a formula gets an apostrophe. */
-function csvCell(cell: Cell): string {
-  if (typeof cell !== 'string') return String(cell ?? '')
-  const text = /^(?:\s*[=+@-]|[\t\r])/.test(cell) && !/^-\d+$/.test(cell) ? `'${cell}` : cell
-  return /^$|[",;\t\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text
 }

@@ -1,3 +1,5 @@
+import { csvRecord } from '../../../terminal/csv.ts'
+
 export type Cell = string | number | null
 
 export interface Rows {
@@ -5,19 +7,9 @@ export interface Rows {
   readonly rows: readonly (readonly Cell[])[]
 }
 
-/**
- * Formats rows as CSV (RFC 4180) for a spreadsheet. The byte order mark makes Excel read UTF-8. Text that a spreadsheet
- * would run as a formula gets a leading apostrophe, because other members choose the names of jobs and machines.
- */
+/** Formats rows as CSV. The byte order mark makes Excel read UTF-8. */
 export function toCsv({ columns, rows }: Rows): string {
-  // Readers skip blank lines, so a row that is one NULL needs quotes.
-  return `\uFEFF${[columns, ...rows].map((row) => `${row.map(csvField).join(',') || '""'}\r\n`).join('')}`
-}
-
-function csvField(cell: Cell): string {
-  if (typeof cell !== 'string') return String(cell ?? '')
-  const text = /^([\t\r]|\s*[=+\-@])/.test(cell) && !/^-\d+$/.test(cell) ? `'${cell}` : cell
-  return /^$|[",;\t\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text
+  return `\uFEFF${[columns, ...rows].map(csvRecord).join('')}`
 }
 
 /** Formats rows as a JSON array of objects. A repeated column name gets a suffix, so that no value is lost. */
