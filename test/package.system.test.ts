@@ -152,6 +152,13 @@ describe('with a daemon', () => {
     expect(new Set(stderr.match(/(?<=node_modules\/)[@\w-]+(?=\/.+\.js)/g))).toEqual(new Set(['roost-grid']))
   })
 
+  test('serves the web console with its script, styles and icon', async () => {
+    const link = (await roost('ui', '--print')).trim()
+    const assets = (await (await fetch(link)).text()).match(/\/assets\/[\w.-]+/g) ?? []
+    const responses = await Promise.all(assets.map((path) => fetch(new URL(path, link))))
+    expect(responses.map(({ status }) => status)).toEqual([200, 200, 200])
+  })
+
   test('enforces a policy and stores a file', async () => {
     await roost('vo', 'policy', 'set', 'node_modules/roost-grid/examples/policy.cedar')
     await expect(roost('fs', 'mk', 'home')).rejects.toThrow('100 GiB at most')
@@ -221,6 +228,7 @@ test('contains only the files that are meant to be published', () => {
       'dist/roost.js',
       'dist/THIRD-PARTY-LICENSES',
       'dist/vendor/THIRD-PARTY-LICENSES',
+      'dist/web/THIRD-PARTY-LICENSES',
       'examples/wordcount.yaml',
       'examples/mariner.txt',
       'examples/regression/data/linear.csv',

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs'
 import type { Locator, Page } from 'playwright-core'
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest'
 import { EXAMPLES } from '../../web/pages/sql/examples.ts'
-import type { Machine } from '../support/machine.ts'
+import { until, type Machine } from '../support/machine.ts'
 import { gridOf, type Member } from '../support/machines.ts'
 import { findFreePort } from '../support/ports.ts'
 import { hasChromium, HOSTILE, openConsole, type ConsoleBrowser } from './browser.ts'
@@ -41,7 +41,7 @@ describe.skipIf(!hasChromium)("the console's shell and SQL page", () => {
     ui = await openConsole(link)
     page = ui.page
     const sql = "SELECT DISTINCT node FROM metrics WHERE name = 'load' ORDER BY 1"
-    await expect.poll(async () => (await first.machine.ask('/monitor/sql', { sql })).rows).toEqual([['n1'], ['n2']])
+    await until('both have a sample', async () => (await first.machine.ask('/monitor/sql', { sql })).rows.length === 2)
   })
   afterEach(() => ui.expectNoProblems())
   afterAll(async () => {

@@ -39,6 +39,14 @@ test("tells the daemon's errors from those of a proxy in front of it", () => {
   expect(parseError(413, 'null').message).toContain('413')
 })
 
+test('explains a route that is missing because its plugin is turned off', () => {
+  const error = { code: 'ROUTE_NOT_FOUND', message: 'no such route: POST /monitor/sql' }
+  expect(parseError(404, JSON.stringify({ error }))).toMatchObject({
+    code: error.code,
+    message: expect.stringContaining('monitor plugin is turned off'),
+  })
+})
+
 test('sorts names by their numbers, with missing values last in both directions', () => {
   const values = ['n10', undefined, 'N2', 5, 40]
   expect(sortRows(values, (value) => value, false)).toEqual([5, 40, 'N2', 'n10', undefined])

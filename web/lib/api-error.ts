@@ -66,10 +66,18 @@ export function asApiError(thrown: unknown, status: number = 0): ApiError {
 export function parseError(status: number, body: string): ApiError {
   try {
     const { error } = JSON.parse(body) as { error?: { message?: unknown } }
-    if (typeof error?.message === 'string') return asApiError(error, status)
+    if (typeof error?.message === 'string') return explainMissingPlugin(asApiError(error, status))
   } catch {
     // The body is not JSON, so the status is all there is to report.
   }
   if (status >= 502 && status <= 504) return offlineError()
   return new ApiError(`The request failed with HTTP status ${status}`, { status })
+}
+
+/** The daemon's own message for a missing route is meant for programmers. */
+function explainMissingPlugin(error: ApiError): ApiError {
+  const plugin = /^no such route: \w+ \/(aem|xfs|monitor)\//.exec(error.message)?.[1]
+  if (error.code !== 'ROUTE_NOT_FOUND' || !plugin) return error
+  const hint = 'Run `roost doctor` on that machine, and check `plugins` in its configuration.'
+  return new ApiError(`The ${plugin} plugin is turned off or too old on the machine that was asked`, { ...error, hint })
 }
