@@ -1,6 +1,7 @@
 import type { Command } from 'commander'
 import type { Plugin } from '../../overlay/contract/index.ts'
 import { asRoostError, RoostError } from '../../overlay/index.ts'
+import { UNCONFIGURED } from '../config/index.ts'
 import type { Session } from './session.ts'
 
 /** A loaded plugin or its load error. One broken plugin must not disable the others' commands. */
@@ -83,22 +84,27 @@ async function loadPlugins(
   { host, settings }: Session,
   isWanted: (name: string) => boolean = () => true,
 ): Promise<Loaded[]> {
-  const { loadPlugin } = await import('../host/index.ts')
+  const { isDisplaced, loadPlugin } = await import('../host/index.ts')
   const { plugins, dataDir } = await settings()
-  return Promise.all(
+  const loaded = await Promise.all(
     Object.keys(plugins)
       .filter(isWanted)
       .map(async (name): Promise<Loaded> => {
         try {
           return {
             name,
-            plugin: await loadPlugin(name, { builtIn: host.builtInPlugins, searchDirs: [dataDir, process.cwd()] }),
+            plugin: await loadPlugin(name, {
+              builtIn: host.builtInPlugins,
+              searchDirs: [dataDir, process.cwd()],
+              isConfigured: plugins[name] !== UNCONFIGURED,
+            }),
           }
         } catch (error) {
           return { name, error: asRoostError(error) }
         }
       }),
   )
+  return loaded.filter(({ name }) => !isDisplaced(name, loaded))
 }
 
 function addSummaries(program: Command, plugin: Plugin): void {

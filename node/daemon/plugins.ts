@@ -1,5 +1,6 @@
 import type { Plugin } from '../../overlay/contract/index.ts'
-import { loadPlugin, PluginHost, type BuiltInPlugins } from '../host/index.ts'
+import { UNCONFIGURED } from '../config/index.ts'
+import { isDisplaced, loadPlugin, PluginHost, type BuiltInPlugins } from '../host/index.ts'
 import type { DaemonOptions } from './options.ts'
 import { leaseHost, type PluginHostingDependencies } from './plugin-hosting.ts'
 
@@ -11,11 +12,14 @@ export async function startPlugins(
   configured: DaemonOptions['plugins'],
   { builtInPlugins, hosting }: { builtInPlugins: BuiltInPlugins; hosting: PluginHostingDependencies },
 ): Promise<PluginHost> {
-  const settings = new Map<Plugin, Readonly<Record<string, unknown>>>()
+  const loaded: { readonly name: string; readonly plugin: Plugin }[] = []
   for (const [name, config] of Object.entries(configured)) {
     const searchDirs = [hosting.dataDir, process.cwd()]
-    settings.set(await loadPlugin(name, { builtIn: builtInPlugins, searchDirs }), config)
+    const isConfigured = config !== UNCONFIGURED
+    loaded.push({ name, plugin: await loadPlugin(name, { builtIn: builtInPlugins, searchDirs, isConfigured }) })
   }
+  const chosen = loaded.filter(({ name }) => !isDisplaced(name, loaded))
+  const settings = new Map(chosen.map(({ name, plugin }) => [plugin, configured[name]]))
   const host = new PluginHost({
     makeHost: (plugin, service) => leaseHost(plugin, { ...hosting, service, config: settings.get(plugin) ?? {} }),
     log: hosting.log,

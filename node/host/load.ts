@@ -8,17 +8,34 @@ import { RoostError } from '../../overlay/index.ts'
 /** Loaders for the built-in plugins, by name. */
 export type BuiltInPlugins = Readonly<Record<string, () => Promise<Plugin>>>
 
+/** The built-in plugins that the first release lacks. A configured package that uses one of these names keeps it. */
+const LATER_PLUGINS: ReadonlySet<string> = new Set(['monitor'])
+
+/** Returns whether the built-in plugin `name` gives way to one of the plugins, which are listed by configured name. */
+export function isDisplaced(
+  name: string,
+  loaded: readonly { readonly name: string; readonly plugin?: Plugin }[],
+): boolean {
+  return LATER_PLUGINS.has(name) && loaded.some((other) => other.name !== name && other.plugin?.name === name)
+}
+
 /**
  * Loads a built-in plugin or a plugin package. Packages are resolved from roost's installation, then from `searchDirs`.
  * Rejects with `PLUGIN_FAILED` if the package is missing, fails to load or exports no plugin.
  */
 export async function loadPlugin(
   name: string,
-  options: { builtIn: BuiltInPlugins; searchDirs: readonly string[] },
+  options: { builtIn: BuiltInPlugins; searchDirs: readonly string[]; isConfigured?: boolean },
 ): Promise<Plugin> {
   const builtIn = Object.hasOwn(options.builtIn, name) ? options.builtIn[name] : undefined
-  if (builtIn) return builtIn()
-  const path = resolvePackage(name, options.searchDirs)
+  if (!builtIn) return loadPackage(name, options.searchDirs)
+  if (!options.isConfigured || !LATER_PLUGINS.has(name)) return builtIn()
+  // The settings may be meant for the built-in plugin, so they must not run code from the current directory.
+  return loadPackage(name, options.searchDirs.slice(0, 1)).catch(builtIn)
+}
+
+async function loadPackage(name: string, searchDirs: readonly string[]): Promise<Plugin> {
+  const path = resolvePackage(name, searchDirs)
   let loaded: Record<string, unknown>
   try {
     loaded = (await import(pathToFileURL(path).href)) as Record<string, unknown>
