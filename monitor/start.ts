@@ -21,7 +21,12 @@ export async function startMonitor(host: Host): Promise<RunningPlugin> {
     await stop()
     throw error
   }
-  return { routes: routesOf(parts), checks: () => parts.flatMap((part) => part.checks?.() ?? []), stop }
+  return {
+    routes: routesOf(parts),
+    checks: () => parts.flatMap((part) => part.checks?.() ?? []),
+    drain: () => parts.forEach((part) => part.drain?.()),
+    stop,
+  }
 }
 
 function routesOf(parts: readonly MonitorPart[]): Routes {

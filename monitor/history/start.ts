@@ -20,14 +20,21 @@ export function startHistory(host: Host): LocalHistory & MonitorPart {
   const isRecording = measure !== undefined && !host.isClient && settings.bytesMax > 0
   const recorder = isRecording ? new Recorder({ runtime, log, measure, gpus, units, store }) : undefined
   const recording = recorder && { recorder, store, copies: new CopyStore(database, settings) }
-  if (recording) exchangeCopies(host, recording)
+  const replicator = recording && exchangeCopies(host, recording)
   const asRows = (frames: readonly Frame[]): MetricRow[] => frames.flatMap((frame) => rowsOf(frame, intervalMs))
   return {
     ...historyRoutes({ host, runtime, units, intervalMs, recording, stopping: stopping.signal }),
     latest: () => asRows(recorder?.latest() ?? []),
     rows: (filter) => (recorder?.latest() ? store.rows(filter) : []),
     subscribe: (listener) => recorder?.subscribe((frames) => listener(asRows(frames))) ?? (() => {}),
-    checks: () => [...store.checks(), ...database.checks()],
+    checks() {
+      const problems = [...store.checks(), ...database.checks()]
+      if (problems.length > 0 || !replicator) return problems
+      const holders = replicator.confirmed.map((id) => host.nodes.get(id)?.name ?? id).sort()
+      const detail = `recording; its last hour is ${holders.length > 0 ? `copied to ${holders.join(', ')}` : 'on no other node'}`
+      return [{ name: 'history', state: 'ok', detail }]
+    },
+    drain: () => stopping.abort(),
     stop() {
       stopping.abort()
       recorder?.stop()
@@ -36,7 +43,7 @@ export function startHistory(host: Host): LocalHistory & MonitorPart {
   }
 }
 
-function exchangeCopies(host: Host, { recorder, store, copies }: Recording): void {
+function exchangeCopies(host: Host, { recorder, store, copies }: Recording): Replicator {
   const { nodes } = host
   const env = host.serve(metricCopyWire, {
     answer(from, summary) {
@@ -47,4 +54,5 @@ function exchangeCopies(host: Host, { recorder, store, copies }: Recording): voi
   })
   const replicator = new Replicator({ env, nodes, summarise: (sinceMs, untilMs) => summarise(store, sinceMs, untilMs) })
   recorder.subscribe(() => void replicator.afterSample())
+  return replicator
 }

@@ -8,5 +8,6 @@ export interface MonitorPart {
   readonly access?: AccessTable
   readonly audit?: AuditTable
   checks?(): readonly PluginCheck[]
+  drain?(): void
   stop?(): void | Promise<void>
 }

@@ -1,6 +1,6 @@
-import { boundedLines } from '../../../http/index.ts'
 import type { Fetch } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
+import { linesOf } from '../../../terminal/index.ts'
 import type { HistoryQuery, MetricEvent, MetricHistory, TargetQuery } from '../schemas.ts'
 
 interface CallOptions {
@@ -24,12 +24,15 @@ export function createMetricClient(fetch: Fetch): MetricClient {
     },
     async *subscribe(query = {}, options = {}) {
       const response = await fetch(`http://roost/monitor/metrics/stream?${searchOf(query)}`, options)
-      for await (const line of boundedLines(response)) {
+      for await (const line of linesOf(response.body)) {
         const event = JSON.parse(line) as MetricEvent
         yield event
         if (event.type === 'end') return
       }
-      throw new RoostError('CONNECTION_LOST', 'the daemon ended the subscription', { hint: 'see `roost status`' })
+      throw new RoostError('CONNECTION_LOST', 'the subscription has ended, because the daemon is stopping', {
+        certain: true,
+        hint: 'see `roost status`',
+      })
     },
   }
 }

@@ -39,6 +39,7 @@ export async function* follow(
       path: (node) => `/monitor/metrics/recent?${searchOf({ job, name, after: afterOf(node) })}`,
       read: async (response) => updateShape(await boundedJson(response, ANSWER_BYTES_MAX), 'update'),
     })
+    if (signal.aborted) return
     for (const { node, value } of answers) {
       cursors.set(node.id, value.cursor)
       for (const row of value.frames.flatMap((frame) => rowsOf(frame, value.stepMs)))

@@ -36,6 +36,11 @@ export class Replicator {
     this.#dependencies = dependencies
   }
 
+  /** The nodes that have acknowledged a copy. */
+  get confirmed(): PeerId[] {
+    return [...this.#copiedMs.keys()]
+  }
+
   /** Counts a sample, and updates one copy if that is due. Never rejects. */
   async afterSample(): Promise<void> {
     if (++this.#samplesCount < this.#dueAt || this.#isSending) return
@@ -50,6 +55,7 @@ export class Replicator {
       this.#failed.delete(holder)
       if (!newcomer) this.#dueAt = this.#samplesCount + SAMPLES_PER_REQUEST
     } catch {
+      this.#copiedMs.delete(holder)
       const pause = Math.min(PAUSE_SAMPLES_MAX, 2 * (this.#failed.get(holder)?.pause ?? 1))
       this.#failed.set(holder, { pause, retryAt: this.#samplesCount + pause })
     } finally {
@@ -72,8 +78,8 @@ export class Replicator {
     const copiedMs = this.#copiedMs.get(holder) ?? -Infinity
     const isPartial = copiedMs > wallMs - HOUR_MS && copiedMs <= wallMs
     const sinceMs = floorTo(isPartial ? copiedMs : Math.max(0, wallMs - HOUR_MS), MINUTE_MS)
-    this.#copiedMs.delete(holder)
     const { hasEarlier } = await env.call(holder, summarise(sinceMs, wallMs), { timeoutMs: TIMEOUT_MS })
+    this.#copiedMs.delete(holder)
     if (hasEarlier || !isPartial) this.#copiedMs.set(holder, wallMs)
   }
 }
