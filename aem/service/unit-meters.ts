@@ -16,6 +16,8 @@ interface Dependencies {
 export class LocalUnitMeters implements UnitMeters {
   readonly #dependencies: Dependencies
   readonly #observers = new Set<UnitObserver>()
+  /** The agent lists a unit as running until its outputs and its exit are stored. */
+  readonly #exited = new WeakSet<UnitOrder>()
 
   constructor(dependencies: Dependencies) {
     this.#dependencies = dependencies
@@ -30,12 +32,14 @@ export class LocalUnitMeters implements UnitMeters {
     const units = agent.running()
     if (units.length === 0) return []
     const readings = launcher.readings()
-    return units.flatMap(({ order, startedAtMs }) => {
-      if (order.reserved || startedAtMs === undefined) return []
+    return units.flatMap(({ order, startedAtMs, metrics }) => {
+      // A program can publish before its start has been logged.
+      const hasStarted = startedAtMs !== undefined || Object.keys(metrics).length > 0
+      if (order.reserved || !hasStarted || this.#exited.has(order)) return []
       const { memoryBytes, processesCount } = readings.get(order.unitId) ?? {}
       return {
         ...this.#read(order),
-        elapsedMs: runtime.wallMs - startedAtMs,
+        elapsedMs: startedAtMs === undefined ? 0 : runtime.wallMs - startedAtMs,
         countersAgeMs: launcher.usageAgeMsOf?.(order.unitId) ?? 0,
         ...(processesCount ? { memoryBytes, processesCount } : {}),
       }
@@ -55,7 +59,9 @@ export class LocalUnitMeters implements UnitMeters {
   /** Reports the final reading of a unit that has just exited. */
   exited(unitId: UnitId): void {
     const order = this.#dependencies.agent.unit(unitId)?.order
-    if (order) for (const observer of this.#observers) observer.ended(this.#read(order))
+    if (!order) return
+    this.#exited.add(order)
+    for (const observer of this.#observers) observer.ended(this.#read(order))
   }
 
   async findJob(text: string, signal: AbortSignal): Promise<MeteredJob> {

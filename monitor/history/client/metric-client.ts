@@ -11,7 +11,7 @@ interface CallOptions {
 export interface MetricClient {
   history(query?: Partial<HistoryQuery>, options?: CallOptions): Promise<MetricHistory>
   /**
-   * Yields samples as they are taken, starting with the latest. Leaving the loop ends the subscription, and so does
+   * Yields samples as they are taken, starting with recent ones. Leaving the loop ends the subscription, and so does
    * the end of a job. Throws `CONNECTION_LOST` if the local daemon stops.
    */
   subscribe(query?: TargetQuery, options?: CallOptions): AsyncIterable<MetricEvent>

@@ -26,13 +26,13 @@ export async function* follow(
   const cursors = new Map<string, number>()
   let silent = new Set<string>()
   yield { type: 'start', target: about }
-  for (let isFirst = true; !signal.aborted; isFirst = false) {
+  while (!signal.aborted) {
     const { nodes, hasEnded } = job
       ? await jobTarget(dependencies, job, signal)
       : { nodes: host.nodes.list().filter(({ id }) => about.type === 'grid' || id === about.id), hasEnded: false }
     // A unit may start and end between two rounds, so a job's new node is asked for all its recent frames.
     const afterOf = ({ id }: NodeInfo): number | undefined =>
-      cursors.get(id) ?? (job && (hasEnded || !isFirst) ? 0 : undefined)
+      cursors.get(id) ?? (job ? 0 : undefined)
     const { answers, unreached } = await askNodes(host, {
       nodes,
       signal,
