@@ -31,8 +31,7 @@ export async function* follow(
       ? await jobTarget(dependencies, job, signal)
       : { nodes: host.nodes.list().filter(({ id }) => about.type === 'grid' || id === about.id), hasEnded: false }
     // A unit may start and end between two rounds, so a job's new node is asked for all its recent frames.
-    const afterOf = ({ id }: NodeInfo): number | undefined =>
-      cursors.get(id) ?? (job ? 0 : undefined)
+    const afterOf = ({ id }: NodeInfo): number | undefined => cursors.get(id) ?? (job ? 0 : undefined)
     const { answers, unreached } = await askNodes(host, {
       nodes,
       signal,
