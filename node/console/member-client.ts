@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto'
+import { join } from 'node:path'
 import type { CommandContext, Fetch } from '../../overlay/contract/index.ts'
 import { COMMAND_HEADER, CONSOLE_HEADER, RoostError } from '../../overlay/index.ts'
 import { keyringOf } from '../client/index.ts'
@@ -64,6 +65,7 @@ export function contextFor(
       progress: (text, level) => void (level === 'warning' && warnings.push(text)),
     },
     last: { get: () => undefined, set: discard },
+    stateDir: join(client.userDir, 'state'),
     exit(status) {
       throw new RoostError('INTERNAL', `a console action exited with status ${status}`)
     },
