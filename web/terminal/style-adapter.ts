@@ -29,7 +29,7 @@ export class StyleAdapter {
 
   readonly #createElement = (tag: string): HTMLElement => {
     const element = Document.prototype.createElement.call(document, tag === 'style' ? 'template' : tag)
-    if (tag !== 'style') return Object.assign(element, { setAttribute })
+    if (tag !== 'style') return element
     const sheet = new CSSStyleSheet()
     this.#sheets.add(sheet)
     document.adoptedStyleSheets = [...document.adoptedStyleSheets, sheet]
@@ -37,7 +37,8 @@ export class StyleAdapter {
   }
 }
 
-function setAttribute(this: HTMLElement, name: string, value: string): void {
+// The terminal creates the spans of its rows with the global document, long after it has opened.
+HTMLSpanElement.prototype.setAttribute = function (name: string, value: string): void {
   if (name === 'style') this.style.cssText = value
   else Element.prototype.setAttribute.call(this, name, value)
 }

@@ -3,6 +3,9 @@ import { Terminal, type ITerminalOptions } from '@xterm/xterm'
 import { resolveColor } from '../lib/index.ts'
 import { StyleAdapter } from './style-adapter.ts'
 
+/** A new size must last this long, because a shell that redraws for an outdated size erases its output. */
+const SETTLE_MS = 200
+
 /** Opens a terminal that fills `element` and follows its size. It is dark in both themes, as most programs assume. */
 export function openTerminal(element: HTMLElement, options: ITerminalOptions = {}): Terminal {
   const styles = new StyleAdapter()
@@ -21,10 +24,15 @@ export function openTerminal(element: HTMLElement, options: ITerminalOptions = {
   terminal.loadAddon(fit)
   styles.during(() => terminal.open(element))
   fit.fit()
-  const resizes = new ResizeObserver(() => fit.fit())
+  let timer: ReturnType<typeof setTimeout> | undefined
+  const resizes = new ResizeObserver(() => {
+    clearTimeout(timer)
+    timer = setTimeout(() => fit.fit(), SETTLE_MS)
+  })
   terminal.loadAddon({
     activate: () => resizes.observe(element),
     dispose() {
+      clearTimeout(timer)
       resizes.disconnect()
       styles.dispose()
     },

@@ -18,7 +18,7 @@ export function Actions({ job, onTerminal }: { readonly job: Job; readonly onTer
   }
   const toggle = job.held ? 'release' : 'hold'
   return (
-    <>
+    <div class="row jobs-actions">
       <Button icon="terminal" disabledReason={refusal('terminal')} onClick={onTerminal}>
         Terminal
       </Button>
@@ -28,10 +28,10 @@ export function Actions({ job, onTerminal }: { readonly job: Job; readonly onTer
       <Button icon="refresh" disabledReason={refusal('rerun')} onClick={() => setIsRerunning(true)}>
         Rerun
       </Button>
-      <Button icon="stop" disabledReason={refusal('cancel')} onClick={cancel}>
+      <Button icon="close" disabledReason={refusal('cancel')} onClick={cancel}>
         Cancel
       </Button>
       {isRerunning && <RerunDialog job={job} onClose={() => setIsRerunning(false)} />}
-    </>
+    </div>
   )
 }

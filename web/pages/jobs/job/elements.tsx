@@ -7,7 +7,7 @@ import { Button, Card, Loaded, TextField } from '../../../ui/index.ts'
 import { ArrayBar, StateBadge } from '../common/index.ts'
 
 /** How many elements in each state have a link. Any other can be opened by its index. */
-const LINKS_COUNT_MAX = 60
+const LINKS_COUNT_MAX = 24
 /** The states whose logs a user most likely wants, in that order. */
 const NOTABLE_STATES: readonly JobState[] = ['failed', 'timeout', 'lost', 'running', 'done']
 

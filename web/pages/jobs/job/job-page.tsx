@@ -104,7 +104,7 @@ function JobView({ job, query }: { readonly job: Job; readonly query: Query<Job>
         element === undefined ? CRUMBS : [...CRUMBS, { label: name, href: href(['jobs', submittedIdOf(job.id)]) }]
       }
       badge={<StateBadge state={job.state} />}
-      description={sentence(names.inText(job.reason))}
+      description={sentence(names.pauseOf(job) ?? names.inText(job.reason))}
       actions={<Actions job={job} onTerminal={() => setHasTerminal(true)} />}
     >
       {hasTerminal && <JobTerminal job={job} names={names} onClose={() => setHasTerminal(false)} />}

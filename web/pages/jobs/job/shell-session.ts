@@ -61,7 +61,7 @@ export async function runShell(terminal: Terminal, unitPath: string, closed: Abo
       void flush()
       const output = line.stdout ?? line.stderr
       // Waiting for the terminal slows down a program that prints faster than it can draw.
-      if (output) await new Promise<void>((resolve) => terminal.write(fromBase64(output), resolve))
+      if (output) await draw(terminal, fromBase64(output), signal)
     }
     throw new Error('lost the connection to the job')
   } catch (thrown) {
@@ -69,4 +69,13 @@ export async function runShell(terminal: Terminal, unitPath: string, closed: Abo
   } finally {
     failure.abort()
   }
+}
+
+async function draw(terminal: Terminal, bytes: Uint8Array, signal: AbortSignal): Promise<void> {
+  signal.throwIfAborted()
+  await new Promise<void>((resolve) => {
+    const done = (): void => resolve(signal.removeEventListener('abort', done))
+    signal.addEventListener('abort', done)
+    terminal.write(bytes, done)
+  })
 }

@@ -5,6 +5,9 @@ import { Button, Card, IconButton, Notice, Select } from '../../../ui/index.ts'
 import type { Names } from '../common/index.ts'
 import { runShell } from './shell-session.ts'
 
+/** Each terminal holds one of the six connections that all tabs share. With none left, the console would hang. */
+const TERMINALS_COUNT_MAX = 4
+
 interface Props {
   readonly job: Job
   readonly names: Names
@@ -90,5 +93,13 @@ async function attach(element: HTMLElement, unitPath: string, signal: AbortSigna
   // Escape and Tab belong to the shell, so the browser gets Shift+Tab.
   terminal.attachCustomKeyEventHandler(({ key, shiftKey }) => isLive && !(key === 'Tab' && shiftKey))
   terminal.focus()
-  return runShell(terminal, unitPath, signal).finally(() => (isLive = false))
+  return withConnection(() => runShell(terminal, unitPath, signal)).finally(() => (isLive = false))
+}
+
+async function withConnection(run: () => Promise<number>): Promise<number> {
+  for (let slot = 0; slot < TERMINALS_COUNT_MAX; slot++) {
+    const status = await navigator.locks.request(`terminal-${slot}`, { ifAvailable: true }, (lock) => lock && run())
+    if (status !== null) return status
+  }
+  throw new Error(`${TERMINALS_COUNT_MAX} others are open in this browser; close one of them first`)
 }

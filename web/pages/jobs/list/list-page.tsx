@@ -1,7 +1,7 @@
 import type { JSX } from 'preact'
 import { useMemo, useRef, useState } from 'preact/hooks'
 import type { JobList, JobSummary } from '../../../../aem/service/index.ts'
-import { api, formatCount, href, useParam, useQuery, useSession, type Query } from '../../../lib/index.ts'
+import { api, formatCount, href, isPhone, useParam, useQuery, useSession, useStore, type Query } from '../../../lib/index.ts'
 import {
   Button,
   Card,
@@ -41,7 +41,8 @@ export function ListPage(): JSX.Element {
   const query = useJobs(owner, PERIODS.find(({ value }) => value === since)?.ms, filter)
   const found = useMemo(() => searchJobs(query.data?.jobs ?? [], search, names), [query.data, search, names])
   const rows = useMemo(() => inStates(found, filter?.states), [found, filter])
-  const columns = useMemo(() => jobColumns(names), [names])
+  const isNarrow = useStore(isPhone)
+  const columns = useMemo(() => jobColumns(names, isNarrow), [names, isNarrow])
   const tabs = STATE_FILTERS.map(({ id, label, states }) => ({
     id,
     label,

@@ -3,49 +3,51 @@ import { LogBuffer } from './log-buffer.ts'
 
 /** How far behind the end of a log the page may be before it skips ahead. */
 const BACKLOG_BYTES = 256 * 1024
-/** After this much, the reader pauses and skips ahead, so that a flood of output cannot occupy the browser. */
-const CONNECTION_BYTES_MAX = 2 * BACKLOG_BYTES
-const PAUSE_MS = 500
+/** The most that one update reads of a growing log, whose end it might otherwise never reach. */
+const UPDATE_BYTES_MAX = 16 * BACKLOG_BYTES
 
-/** Follows one stream of a unit, and resumes where it stopped. */
+/** Reads one stream of a unit, a piece at a time. Polling leaves the browser's few connections to other windows. */
 export class LogReader {
-  buffer = new LogBuffer()
   readonly #path: string
+  buffer = new LogBuffer()
   #offset = 0
 
   constructor(path: string) {
     this.#path = path
   }
 
-  /** Reads until the unit has ended. */
-  async follow(signal: AbortSignal, onChange: () => void): Promise<void> {
-    while (!(await this.#readSome(signal, onChange))) await new Promise((resolve) => setTimeout(resolve, PAUSE_MS))
-  }
-
-  /** Returns whether the log is complete. */
-  async #readSome(signal: AbortSignal, onChange: () => void): Promise<boolean> {
-    const open = (backlog?: number): Promise<Response> =>
-      api.fetch(this.#path, { query: { from: this.#offset, follow: true, backlog }, signal })
-    let isMidLine = false
-    const response = await open(BACKLOG_BYTES).catch((thrown: unknown) => {
-      this.#offset = firstKeptOffset(thrown)
-      this.buffer = new LogBuffer()
-      this.buffer.isCut = isMidLine = true
-      return open()
+  /** Adds the output since the last update. A failed update changes nothing. */
+  async update(hasEnded: boolean, signal: AbortSignal): Promise<void> {
+    let from = this.#offset
+    const { body } = await api.fetch(this.#path, { query: { from, backlog: BACKLOG_BYTES }, signal }).catch((thrown: unknown) => {
+      from = firstKeptOffset(thrown)
+      return api.fetch(this.#path, { query: { from }, signal })
     })
-    const reader = response.body!.getReader()
-    for (const end = this.#offset + CONNECTION_BYTES_MAX; this.#offset < end;) {
-      const { done, value } = await reader.read()
-      signal.throwIfAborted()
-      if (done) return true
-      this.#offset += value.length
-      this.buffer.write(isMidLine ? value.subarray(value.subarray(0, 1_000).indexOf(0x0a) + 1) : value)
-      isMidLine = false
-      onChange()
-    }
-    await reader.cancel()
-    return false
+    const { tail, readBytes } = await readTail(body!, hasEnded ? Infinity : UPDATE_BYTES_MAX)
+    signal.throwIfAborted()
+    const hasGap = from > this.#offset || readBytes > tail.length
+    if (hasGap) this.buffer = Object.assign(new LogBuffer(), { isCut: true })
+    // After a gap, the first line is incomplete.
+    this.buffer.write(hasGap ? tail.subarray(tail.subarray(0, 1_000).indexOf(0x0a) + 1) : tail)
+    this.#offset = from + readBytes
   }
+}
+
+/** Keeps only the end of a response, because backups and older nodes ignore `backlog`. */
+async function readTail(body: ReadableStream<Uint8Array>, bytesMax: number): Promise<{ tail: Uint8Array; readBytes: number }> {
+  const reader = body.getReader()
+  let [tail, readBytes] = [new Uint8Array(), 0]
+  while (readBytes < bytesMax) {
+    const { done, value } = await reader.read()
+    if (done) break
+    const joined = new Uint8Array(tail.length + value.length)
+    joined.set(tail)
+    joined.set(value, tail.length)
+    tail = joined.subarray(-BACKLOG_BYTES)
+    readBytes += value.length
+  }
+  await reader.cancel()
+  return { tail, readBytes }
 }
 
 /** Returns where to continue after an error that says that the start of a log is gone. Rethrows any other error. */

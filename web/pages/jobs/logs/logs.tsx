@@ -2,15 +2,14 @@ import type { JSX } from 'preact'
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { OUTPUT_STREAMS, type Attempt, type OutputStream } from '../../../../aem/protocol/index.ts'
 import type { Job } from '../../../../aem/service/index.ts'
-import { api, formatBytes, useParam, useStream } from '../../../lib/index.ts'
+import { api, formatBytes, useParam, useQuery } from '../../../lib/index.ts'
 import { Badge, Button, Card, Empty, ErrorNotice, Select, toast } from '../../../ui/index.ts'
 import { sentence, shortJobId, type Names } from '../common/index.ts'
 import type { Line } from './log-buffer.ts'
 import { firstKeptOffset, LogReader } from './log-reader.ts'
 import { classesOf, PLAIN } from './text-style.ts'
 
-/** Output that arrives within this time is drawn together. */
-const REDRAW_MS = 100
+const POLL_MS = 1_000
 const TITLES = { stdout: 'Standard output', stderr: 'Standard error' } as const
 
 interface LogsProps {
@@ -27,7 +26,7 @@ export function Logs({ job, attempts, names }: LogsProps): JSX.Element {
     .map(({ attempt, units }) => ({ attempt, units: units.filter((one) => one.startedAtMs ?? one.endedAtMs) }))
     .filter(({ units }) => units.length > 0)
   const { attempt, units = [] } = started.find((one) => String(one.attempt) === attemptText) ?? started.at(-1) ?? {}
-  const { unit } = units.find((one) => String(one.unit) === unitText) ?? units[0] ?? {}
+  const { unit, endedAtMs = job.endedAtMs } = units.find((one) => String(one.unit) === unitText) ?? units[0] ?? {}
   if (unit === undefined)
     return (
       <Card>
@@ -62,7 +61,7 @@ export function Logs({ job, attempts, names }: LogsProps): JSX.Element {
       {OUTPUT_STREAMS.map((stream) => {
         const path = `/aem/jobs/${job.id}/units/${unit}/output?attempt=${attempt}&stream=${stream}`
         return (
-          <LogPane key={path} path={path} stream={stream} filename={`${shortJobId(job.id)}-${unit}.${stream}.log`} />
+          <LogPane key={path} path={path} stream={stream} hasEnded={endedAtMs !== undefined} filename={`${shortJobId(job.id)}-${unit}.${stream}.log`} />
         )
       })}
     </div>
@@ -73,23 +72,18 @@ interface LogPaneProps {
   readonly path: string
   readonly stream: OutputStream
   readonly filename: string
+ readonly hasEnded: boolean
 }
 
-function LogPane({ path, stream, filename }: LogPaneProps): JSX.Element | null {
+function LogPane({ path, stream, filename, hasEnded }: LogPaneProps): JSX.Element | null {
   const [reader] = useState(() => new LogReader(path))
-  const [, redraw] = useState({})
   // While the user reads further up, the text stays as it is.
   const [frozen, setFrozen] = useState<readonly Line[]>()
   const box = useRef<HTMLDivElement>(null)
   const scrolledTo = useRef(0)
-  const { error, isDone } = useStream(path, (signal) => {
-    let timer: ReturnType<typeof setTimeout> | undefined
-    return reader.follow(signal, () => {
-      timer ??= setTimeout(() => {
-        timer = undefined
-        redraw({})
-      }, REDRAW_MS)
-    })
+  const { error, isLoading, refresh } = useQuery(`${path} ${hasEnded}`, {
+    load: (signal) => reader.update(hasEnded, signal),
+    everyMs: hasEnded ? 0 : POLL_MS,
   })
   useLayoutEffect(() => {
     if (frozen || !box.current) return
@@ -97,7 +91,7 @@ function LogPane({ path, stream, filename }: LogPaneProps): JSX.Element | null {
     scrolledTo.current = box.current.scrollTop
   })
   const lines = frozen ?? [...reader.buffer.lines]
-  if (stream === 'stderr' && lines.length === 0) return null
+  if (stream === 'stderr' && lines.length === 0 && !error) return null
   const onScroll = (): void => {
     const { scrollTop = 0, scrollHeight = 0, clientHeight = 0 } = box.current ?? {}
     if (scrollHeight - scrollTop - clientHeight < 2) setFrozen(undefined)
@@ -110,7 +104,7 @@ function LogPane({ path, stream, filename }: LogPaneProps): JSX.Element | null {
           Jump to the end
         </Button>
       ) : (
-        !isDone &&
+        !hasEnded &&
         !error && (
           <Badge tone="accent" dot>
             live
@@ -124,7 +118,7 @@ function LogPane({ path, stream, filename }: LogPaneProps): JSX.Element | null {
   )
   return (
     <>
-      {error && stream === 'stdout' && <ErrorNotice error={error} />}
+      {error && stream === 'stdout' && <ErrorNotice error={error} onRetry={refresh} />}
       <Card
         flush
         title={TITLES[stream]}
@@ -143,7 +137,7 @@ function LogPane({ path, stream, filename }: LogPaneProps): JSX.Element | null {
           {lines.length > 0 ? (
             lines.map(viewOf)
           ) : (
-            <span class="muted">{error ? 'Unavailable.' : isDone ? 'No output.' : 'Waiting for output…'}</span>
+            <span class="muted">{error ? 'Unavailable.' : hasEnded && !isLoading ? 'No output.' : 'Waiting for output…'}</span>
           )}
         </div>
       </Card>
