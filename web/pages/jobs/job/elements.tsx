@@ -3,7 +3,7 @@ import { useRef } from 'preact/hooks'
 import { elementIdOf, indexesOf, type JobState } from '../../../../aem/protocol/index.ts'
 import type { Job } from '../../../../aem/service/index.ts'
 import { formatCount, href, plural, useDebounced, useParam, useQuery } from '../../../lib/index.ts'
-import { Button, Card, Loaded, TextField } from '../../../ui/index.ts'
+import { Button, Card, Empty, Loaded, TextField } from '../../../ui/index.ts'
 import { ArrayBar, StateBadge } from '../common/index.ts'
 
 /** How many elements in each state have a link. Any other can be opened by its index. */
@@ -69,7 +69,7 @@ export function OneElement({
           </>
         )}
       </div>
-      <Loaded query={query}>{children}</Loaded>
+      {query.error?.code === 'JOB_NOT_FOUND' ? <Card><Empty title="No such element">The Overview tab lists the array's indexes.</Empty></Card> : <Loaded query={query}>{children}</Loaded>}
     </div>
   )
 }

@@ -63,12 +63,13 @@ export async function runShell(terminal: Terminal, unitPath: string, closed: Abo
       // Waiting for the terminal slows down a program that prints faster than it can draw.
       if (output) await draw(terminal, fromBase64(output), signal)
     }
-    throw new Error('lost the connection to the job')
   } catch (thrown) {
-    throw failure.signal.aborted ? failure.signal.reason : thrown
+    const cause: unknown = failure.signal.aborted ? failure.signal.reason : thrown
+ if (!(cause instanceof ApiError && cause.isOffline)) throw cause
   } finally {
     failure.abort()
   }
+ throw new Error("the connection to the job's machine was lost")
 }
 
 async function draw(terminal: Terminal, bytes: Uint8Array, signal: AbortSignal): Promise<void> {

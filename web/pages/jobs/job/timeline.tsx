@@ -20,7 +20,7 @@ export function Timeline(props: Props): JSX.Element {
   return (
     <div class="stack">
       <Attempts {...props} />
-      <Events {...props} />
+      {props.events.length > 0 && <Events {...props} />}
     </div>
   )
 }
