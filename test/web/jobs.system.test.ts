@@ -1,4 +1,5 @@
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import type { Locator, Page } from 'playwright-core'
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest'
 import { until, type Machine } from '../support/machine.ts'
@@ -48,8 +49,9 @@ describe.skipIf(!hasChromium)('the Jobs page', () => {
 
   /** Types a command into the terminal, and returns the number that it prints. */
   async function ask(label: string, expression: string): Promise<number> {
+    await page.locator('.xterm-rows', { hasText: /[#$]/ }).waitFor()
     await page.locator('.xterm textarea').focus()
-    await page.keyboard.insertText(`echo; echo ${label}=${expression}.`)
+    await page.keyboard.insertText(`printf '\\n\\033[38;2;200;250;200m'; echo ${label}=${expression}.`)
     await page.keyboard.press('Enter')
     const pattern = new RegExp(`${label}=(\\d+)\\.`)
     return Number(pattern.exec((await page.locator('.xterm-rows > div', { hasText: pattern }).textContent())!)![1])
@@ -183,8 +185,10 @@ describe.skipIf(!hasChromium)('the Jobs page', () => {
   })
 
   test("disables the actions on another member's job, and names a machine that is killed", async () => {
-    const { id } = await other.machine.json('submit', '--hold', '--name', 'theirs', '--wrap', 'echo sesame')
-    await ui.goto(`/jobs/${id.slice(0, 10)}`)
+    const file = join(other.machine.home, 'job.yaml')
+ writeFileSync(file, '{ name: theirs, run: echo sesame, hold: true }')
+ const { id } = await other.machine.json('submit', file)
+    await ui.goto(`/jobs/${id.slice(0, 16)}`)
     await state('held')
     for (const name of ['Terminal', 'Release', 'Rerun', 'Cancel'])
       expect([await button(name).isDisabled(), await button(name).getAttribute('title')]).toEqual([true, 'Only the owner of the job can do this.'])
@@ -192,7 +196,7 @@ describe.skipIf(!hasChromium)('the Jobs page', () => {
     await tab('Logs')
     await see('Private')
 
-    await paste({ name: 'pair', run: `echo unit $ROOST_INDEX; ${GATE}`, nodes: 2 })
+    await paste({ name: 'pair', run: 'echo unit $ROOST_INDEX', nodes: 2 })
     await tab('Logs')
     await page.getByLabel('Unit', { exact: true }).selectOption('1')
     await see('unit 1', stdout())
