@@ -21,7 +21,8 @@ describe.skipIf(!hasChromium)('the Jobs page', () => {
   const button = (name: string): Locator => page.getByRole('button', { name, exact: true })
   const field = (name: string): Locator => page.getByRole('textbox', { name, exact: true })
   const tab = (name: string): Promise<void> => page.getByRole('tab', { name }).click()
-  const see = (text: string | RegExp, within = page.locator('main')): Promise<void> => within.getByText(text).first().waitFor()
+  const see = (text: string | RegExp, within = page.locator('main')): Promise<void> =>
+    within.getByText(text).first().waitFor()
   const state = (name: string): Promise<void> => see(new RegExp(`^${name}$`), page.locator('.page-header'))
   const stdout = (): Locator => page.getByRole('log', { name: 'Standard output' })
   const listed = (): Promise<string[]> => page.getByRole('table', { name: 'Jobs' }).getByRole('link').allTextContents()
@@ -72,11 +73,15 @@ describe.skipIf(!hasChromium)('the Jobs page', () => {
     await ui.goto('/jobs')
     await see('No jobs yet')
     await page.getByRole('link', { name: 'New job' }).click()
-    await field('Command').fill(`cat input; printf '\\n1%%\\r\\033[32m100%%\\033[m\\n'; cat input >&2; ${GATE}; cp input "./$(cat input)"; echo end`)
+    await field('Command').fill(
+      `cat input; printf '\\n1%%\\r\\033[32m100%%\\033[m\\n'; cat input >&2; ${GATE}; cp input "./$(cat input)"; echo end`,
+    )
     await field('Name').fill(HOSTILE)
     await field('Requirements').fill(ON_N1)
     await field('Cores').fill(HOSTILE)
-    await page.getByLabel('Attach files').setInputFiles({ name: 'input', mimeType: 'text/html', buffer: Buffer.from(HOSTILE) })
+    await page
+      .getByLabel('Attach files')
+      .setInputFiles({ name: 'input', mimeType: 'text/html', buffer: Buffer.from(HOSTILE) })
     await button('Remove input').waitFor()
     await button('Submit').click()
     await field('Cores').and(page.locator('[aria-invalid=true]')).waitFor()
@@ -94,7 +99,9 @@ describe.skipIf(!hasChromium)('the Jobs page', () => {
     const pid = await ask('pid', '$$')
     const columns = await ask('wide', '$(stty size | cut -d" " -f2)')
     await page.setViewportSize({ ...DESKTOP, width: 1_000 })
-    expect(await ask('narrow', `$(until stty size | cut -d" " -f2 | grep -vx ${columns}; do sleep 0.1; done)`)).toBeLessThan(columns)
+    expect(
+      await ask('narrow', `$(until stty size | cut -d" " -f2 | grep -vx ${columns}; do sleep 0.1; done)`),
+    ).toBeLessThan(columns)
     await page.setViewportSize(DESKTOP)
     await page.keyboard.press('Shift+Tab')
     await button('Close terminal').and(page.locator(':focus')).waitFor()
@@ -115,9 +122,12 @@ describe.skipIf(!hasChromium)('the Jobs page', () => {
   })
 
   test('points to the error in an uploaded Slurm script, shows the array as a bar and reruns what failed', async () => {
-    const script = (range: string): string => `#!/bin/sh\r\n#SBATCH -w n1\r\n#SBATCH --array=${range}\r\necho task $SLURM_ARRAY_TASK_ID\r\n[ $SLURM_ARRAY_TASK_ID != 2 ]\r\n`
+    const script = (range: string): string =>
+      `#!/bin/sh\r\n#SBATCH -w n1\r\n#SBATCH --array=${range}\r\necho task $SLURM_ARRAY_TASK_ID\r\n[ $SLURM_ARRAY_TASK_ID != 2 ]\r\n`
     await ui.goto('/jobs/new?tab=file')
-    await page.getByLabel('Open file').setInputFiles({ name: 'sweep.sh', mimeType: 'text/plain', buffer: Buffer.from(script('x')) })
+    await page
+      .getByLabel('Open file')
+      .setInputFiles({ name: 'sweep.sh', mimeType: 'text/plain', buffer: Buffer.from(script('x')) })
     await button('Submit').click()
     await see('Line 3:', page.getByRole('alert'))
     await ui.checkAccessibility()
@@ -140,10 +150,12 @@ describe.skipIf(!hasChromium)('the Jobs page', () => {
 
   test('explains a wait, draws dependencies, and holds, releases and cancels', async () => {
     const labels = { note: HOSTILE }
-    const id = await paste({ jobs: [
-      { name: 'blocked', run: HOSTILE, where: `Name == ${JSON.stringify(HOSTILE)}`, labels },
-      { name: `next ${HOSTILE}`, run: 'true', after: 'blocked', labels },
-    ] })
+    const id = await paste({
+      jobs: [
+        { name: 'blocked', run: HOSTILE, where: `Name == ${JSON.stringify(HOSTILE)}`, labels },
+        { name: `next ${HOSTILE}`, run: 'true', after: 'blocked', labels },
+      ],
+    })
     await see('2 machines', page.locator('.jobs-why .jobs-entry'))
     await see(`next ${HOSTILE}`, page.getByRole('group', { name: 'Dependency graph' }))
     await ui.checkAccessibility()
@@ -177,21 +189,28 @@ describe.skipIf(!hasChromium)('the Jobs page', () => {
     await see('retrying after attempt', page.getByRole('list', { name: 'Events' }))
     await ui.checkAccessibility()
     await tab('Logs')
-    const last = (await stdout().locator('div:last-child', { hasText: /try \d/ }).textContent())!
+    const last = (await stdout()
+      .locator('div:last-child', { hasText: /try \d/ })
+      .textContent())!
     await see('Only the end is shown')
     expect((await downloaded('stdout')).split('\n')).toHaveLength(200_002)
     await page.getByLabel('Attempt').selectOption({ index: 0 })
-    await stdout().locator('div:last-child', { hasText: /try \d/, hasNotText: last }).waitFor()
+    await stdout()
+      .locator('div:last-child', { hasText: /try \d/, hasNotText: last })
+      .waitFor()
   })
 
   test("disables the actions on another member's job, and names a machine that is killed", async () => {
     const file = join(other.machine.home, 'job.yaml')
- writeFileSync(file, '{ name: theirs, run: echo sesame, hold: true }')
- const { id } = await other.machine.json('submit', file)
+    writeFileSync(file, '{ name: theirs, run: echo sesame, hold: true }')
+    const { id } = await other.machine.json('submit', file)
     await ui.goto(`/jobs/${id.slice(0, 16)}`)
     await state('held')
     for (const name of ['Terminal', 'Release', 'Rerun', 'Cancel'])
-      expect([await button(name).isDisabled(), await button(name).getAttribute('title')]).toEqual([true, 'Only the owner of the job can do this.'])
+      expect([await button(name).isDisabled(), await button(name).getAttribute('title')]).toEqual([
+        true,
+        'Only the owner of the job can do this.',
+      ])
     expect(await page.content()).not.toContain('sesame')
     await tab('Logs')
     await see('Private')

@@ -9,7 +9,10 @@ import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { temporaryDirectory } from '../execution/fixture.ts'
 import { Grid, OUTSIDER, statusOf, terminalAt, type MemberNode } from '../service/grid.ts'
 
-const fileOf = (name: string, content: string | Buffer): object => ({ name, base64: Buffer.from(content).toString('base64') })
+const fileOf = (name: string, content: string | Buffer): object => ({
+  name,
+  base64: Buffer.from(content).toString('base64'),
+})
 
 /** Sends what the Jobs page would. */
 class Page {
@@ -20,7 +23,10 @@ class Page {
   }
 
   call(action: string, body: object): Promise<any> {
-    return consoleActions[action]!(this.context, new Request('http://roost', { method: 'POST', body: JSON.stringify(body) }))
+    return consoleActions[action]!(
+      this.context,
+      new Request('http://roost', { method: 'POST', body: JSON.stringify(body) }),
+    )
   }
 
   async submit(content: string | Buffer, rest: object = {}): Promise<[string, string]> {
@@ -62,7 +68,9 @@ test('a submission gets no local file or variable, and its error has the line', 
     [`executable = /bin/echo\nqueue a from ${file}`]: 'not among the attached files',
   }
   for (const [text, message] of Object.entries(refused))
-    await expect.soft(page.submit(text), text).rejects.toMatchObject({ line: 2, message: expect.stringContaining(message) })
+    await expect
+      .soft(page.submit(text), text)
+      .rejects.toMatchObject({ line: 2, message: expect.stringContaining(message) })
   await expect(page.submit('run: x', { attachments: [fileOf('../a', '')] })).rejects.toMatchObject({ code: 'USAGE' })
   expect(await page.submit(Buffer.from('\uFEFFrun: x\r\n', 'utf16le'), { dryRun: true })).toEqual([undefined])
   expect(await page.submit('#!/bin/sh\n#SBATCH --test-only\n')).toEqual([undefined])
@@ -76,19 +84,28 @@ test('a long script runs with its attachments, and its results can be downloaded
   const node = await new Grid().add(0)
   const page = new Page(node)
   const attachments = [fileOf('tool', '#!/bin/sh\ncat data >copy; : >empty'), fileOf('data', 'x'.repeat(5e6))]
-  const [id] = await page.submit(`#!/bin/sh\n#SBATCH -o log\n./tool; seq 1000\n${'# long\n'.repeat(5_000)}`, { attachments })
+  const [id] = await page.submit(`#!/bin/sh\n#SBATCH -o log\n./tool; seq 1000\n${'# long\n'.repeat(5_000)}`, {
+    attachments,
+  })
   await expect(page.read(id, '/units/0/output?backlog=5')).rejects.toMatchObject({ data: { from: 3_888 } })
   expect(await page.read(id, '/units/0/output?backlog=5&from=3888')).toBe('1000\n')
   const { files } = await page.call('results', { id })
-  const sizes = await Promise.all(files.map(async (file: any) => [file.name, (await page.read(id, '/results/file', file)).length]))
+  const sizes = await Promise.all(
+    files.map(async (file: any) => [file.name, (await page.read(id, '/results/file', file)).length]),
+  )
   expect(Object.fromEntries(sizes)).toEqual({ copy: 5e6, empty: 0, log: 3_893 })
-  await expect(page.read(id, '/results/file', { ...files[0], name: '../stdout' })).rejects.toMatchObject({ code: 'RESULTS_UNAVAILABLE' })
-  for (const action of ['results', 'rerun']) await expect(new Page(node, OUTSIDER).call(action, { id })).rejects.toMatchObject({ code: 'DENIED' })
+  await expect(page.read(id, '/results/file', { ...files[0], name: '../stdout' })).rejects.toMatchObject({
+    code: 'RESULTS_UNAVAILABLE',
+  })
+  for (const action of ['results', 'rerun'])
+    await expect(new Page(node, OUTSIDER).call(action, { id })).rejects.toMatchObject({ code: 'DENIED' })
 })
 
 test('reruns ask for secrets again, and repair a pipeline step by step', async () => {
   const page = new Page(await new Grid().add(0))
-  const [first] = await page.submit('run: echo $VITEST >made; grep good made\nstage: { here: true }', { secrets: { VITEST: 'bad' } })
+  const [first] = await page.submit('run: echo $VITEST >made; grep good made\nstage: { here: true }', {
+    secrets: { VITEST: 'bad' },
+  })
   const [second] = await page.submit(`run: cat made\nstage: { here: true }\nafter: "${first}"`)
   await page.read(first)
   await expect(page.rerun({ id: second })).rejects.toThrow('ended as failed')
@@ -100,9 +117,14 @@ test('reruns ask for secrets again, and repair a pipeline step by step', async (
 
 test('the job list has details on request, and says when it is cut', async () => {
   const page = new Page(await new Grid().add(0))
-  const [array, next] = await page.submit('jobs: [{ name: a, run: x, array: 1-9, hold: true }, { run: x, after: a }, { run: x, hold: true }]')
+  const [array, next] = await page.submit(
+    'jobs: [{ name: a, run: x, array: 1-9, hold: true }, { run: x, after: a }, { run: x, hold: true }]',
+  )
   const { jobs } = await page.list('&linked=true&details=true')
-  expect(Object.fromEntries(jobs.map(({ id, elements, after }) => [id, elements ?? after]))).toEqual({ [array]: { queued: 9 }, [next]: [{ job: array, on: 'done' }] })
+  expect(Object.fromEntries(jobs.map(({ id, elements, after }) => [id, elements ?? after]))).toEqual({
+    [array]: { queued: 9 },
+    [next]: [{ job: array, on: 'done' }],
+  })
   expect(await page.list('&limit=2')).toMatchObject({ isWhole: false, jobs: { length: 2 } })
   expect((await page.list()).jobs.filter((job) => job.after ?? job.elements ?? job.nodes)).toEqual([])
 })

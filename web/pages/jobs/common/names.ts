@@ -16,7 +16,7 @@ export interface Names {
   /** Replaces the ids of members and nodes in a message. */
   readonly inText: (text: string) => string
   /** Explains that a running job is suspended for the owner of one of its machines, if it is. */
- readonly pauseOf: (job: Job) => string | undefined
+  readonly pauseOf: (job: Job) => string | undefined
 }
 
 const REFRESH = { everyMs: 10_000 }

@@ -27,7 +27,8 @@ export function Details({ job, names }: Props): JSX.Element {
             ],
             ['Owner', <a href={href(['jobs'], { user: job.owner })}>{names.member(job.owner)}</a>],
             ['Submitted', `${formatTime(job.submittedAtMs)} on ${names.node(job.controller)}`],
-            job.startedAtMs !== undefined && job.attempt <= 1 && ['Waited', formatDuration(job.startedAtMs - job.submittedAtMs)],
+            job.startedAtMs !== undefined &&
+              job.attempt <= 1 && ['Waited', formatDuration(job.startedAtMs - job.submittedAtMs)],
             job.startedAtMs !== undefined && ['Run time', <Elapsed period={job} />],
             job.attempt > 1 && ['Attempts', job.attempt],
             job.exitCode !== undefined && ['Exit status', String(job.exitCode)],

@@ -69,7 +69,13 @@ export function OneElement({
           </>
         )}
       </div>
-      {query.error?.code === 'JOB_NOT_FOUND' ? <Card><Empty title="No such element">The Overview tab lists the array's indexes.</Empty></Card> : <Loaded query={query}>{children}</Loaded>}
+      {query.error?.code === 'JOB_NOT_FOUND' ? (
+        <Card>
+          <Empty title="No such element">The Overview tab lists the array's indexes.</Empty>
+        </Card>
+      ) : (
+        <Loaded query={query}>{children}</Loaded>
+      )}
     </div>
   )
 }

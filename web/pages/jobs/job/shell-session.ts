@@ -65,11 +65,11 @@ export async function runShell(terminal: Terminal, unitPath: string, closed: Abo
     }
   } catch (thrown) {
     const cause: unknown = failure.signal.aborted ? failure.signal.reason : thrown
- if (!(cause instanceof ApiError && cause.isOffline)) throw cause
+    if (!(cause instanceof ApiError && cause.isOffline)) throw cause
   } finally {
     failure.abort()
   }
- throw new Error("the connection to the job's machine was lost")
+  throw new Error("the connection to the job's machine was lost")
 }
 
 async function draw(terminal: Terminal, bytes: Uint8Array, signal: AbortSignal): Promise<void> {

@@ -75,7 +75,9 @@ function Events({ job, events, names }: Props): JSX.Element {
         {events.slice(-count).map((event) => (
           <li key={event.number} class="jobs-entry">
             <strong>{event.type}</strong>
-            <span>{eventText('reason' in event ? { ...event, reason: names.inText(event.reason) } : event, format)}</span>
+            <span>
+              {eventText('reason' in event ? { ...event, reason: names.inText(event.reason) } : event, format)}
+            </span>
             <span class="muted" title={formatTime(event.atMs)}>
               +{formatDuration(Math.max(0, event.atMs - job.submittedAtMs))}
             </span>

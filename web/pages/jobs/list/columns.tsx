@@ -5,7 +5,7 @@ import { formatCount } from '../../../lib/index.ts'
 import { Time, type Column } from '../../../ui/index.ts'
 import { ArrayBar, Elapsed, shortJobId, StateBadge, type Names } from '../common/index.ts'
 
-/** Returns the list's columns. A narrow list has none for progress, so a running array's bar replaces its state. */
+/** Returns the list's columns. A narrow list has none for details, so a running array's bar replaces its state. */
 export function jobColumns(names: Names, isNarrow: boolean): Column<JobSummary>[] {
   const ownerOf = ({ owner }: JobSummary): string => names.member(owner)
   return [
@@ -14,10 +14,17 @@ export function jobColumns(names: Names, isNarrow: boolean): Column<JobSummary>[
       id: 'state',
       header: 'State',
       width: 116,
-      cell: ({ state, elements }) => isNarrow && elements && state === 'running' ? <div class="jobs-progress"><ArrayBar counts={elements} /></div> : <StateBadge state={state} />,
+      cell: ({ state, elements }) =>
+        isNarrow && elements && state === 'running' ? (
+          <div class="jobs-progress">
+            <ArrayBar counts={elements} />
+          </div>
+        ) : (
+          <StateBadge state={state} />
+        ),
       sort: ({ state }) => JOB_STATES.indexOf(state),
     },
-    { id: 'status', header: 'Progress', grow: 3, optional: true, cell: (job) => statusOf(job, names) },
+    { id: 'status', header: 'Details', grow: 3, optional: true, cell: (job) => statusOf(job, names) },
     { id: 'owner', header: 'Owner', minWidth: 80, optional: true, cell: ownerOf, sort: ownerOf },
     {
       id: 'id',

@@ -1,7 +1,17 @@
 import type { JSX } from 'preact'
 import { useMemo, useRef, useState } from 'preact/hooks'
 import type { JobList, JobSummary } from '../../../../aem/service/index.ts'
-import { api, formatCount, href, isPhone, useParam, useQuery, useSession, useStore, type Query } from '../../../lib/index.ts'
+import {
+  api,
+  formatCount,
+  href,
+  isPhone,
+  useParam,
+  useQuery,
+  useSession,
+  useStore,
+  type Query,
+} from '../../../lib/index.ts'
 import {
   Button,
   Card,
@@ -15,7 +25,7 @@ import {
   Tabs,
   Unanswered,
 } from '../../../ui/index.ts'
-import { JOBS_PATH, JOBS_SHOWN_MAX, NO_MEMBER, sentence, useNames, type Names } from '../common/index.ts'
+import { JOBS_PATH, JOBS_SHOWN_MAX, NO_MEMBER, sentence, shortJobId, useNames, type Names } from '../common/index.ts'
 import { BulkActions } from './bulk-actions.tsx'
 import { jobColumns } from './columns.tsx'
 import { inStates, searchJobs, STATE_FILTERS, stateFilterOf, type StateFilter } from './filters.ts'
@@ -120,7 +130,7 @@ function useJobs(user: string, periodMs: number | undefined, filter: StateFilter
     const older =
       list.isWhole || !state ? [] : (await api.get<JobList>(JOBS_PATH, { query: { ...query, state }, signal })).jobs
     // During a failover, two controllers can also list the same job.
-    return { ...list, jobs: [...new Map([...list.jobs, ...older].map((job) => [job.id, job])).values()] }
+    return { ...list, jobs: withNamedDependencies(new Map([...list.jobs, ...older].map((job) => [job.id, job]))) }
   }
   // A long list takes megabytes, so it is refreshed less often.
   const everyMs = (last.current?.jobs.length ?? 0) > 1_000 ? 10_000 : 2_000
@@ -129,6 +139,13 @@ function useJobs(user: string, periodMs: number | undefined, filter: StateFilter
     everyMs,
     keepPrevious: true,
   })
+}
+
+/** Replaces the ids in reasons such as "starts after job ID" with the jobs' names. */
+function withNamedDependencies(jobs: ReadonlyMap<string, JobSummary>): JobSummary[] {
+  const named = (reason: string, { job }: { readonly job: string }): string =>
+    reason.replace(shortJobId(job), (id) => jobs.get(job)?.name || id)
+  return Array.from(jobs.values(), (job) => (job.after ? { ...job, reason: job.after.reduce(named, job.reason) } : job))
 }
 
 function Gaps({

@@ -19,10 +19,12 @@ export class LogReader {
   /** Adds the output since the last update. A failed update changes nothing. */
   async update(hasEnded: boolean, signal: AbortSignal): Promise<void> {
     let from = this.#offset
-    const { body } = await api.fetch(this.#path, { query: { from, backlog: BACKLOG_BYTES }, signal }).catch((thrown: unknown) => {
-      from = firstKeptOffset(thrown)
-      return api.fetch(this.#path, { query: { from }, signal })
-    })
+    const { body } = await api
+      .fetch(this.#path, { query: { from, backlog: BACKLOG_BYTES }, signal })
+      .catch((thrown: unknown) => {
+        from = firstKeptOffset(thrown)
+        return api.fetch(this.#path, { query: { from }, signal })
+      })
     const { tail, readBytes } = await readTail(body!, hasEnded ? Infinity : UPDATE_BYTES_MAX)
     signal.throwIfAborted()
     const hasGap = from > this.#offset || readBytes > tail.length
@@ -34,7 +36,10 @@ export class LogReader {
 }
 
 /** Keeps only the end of a response, because backups and older nodes ignore `backlog`. */
-async function readTail(body: ReadableStream<Uint8Array>, bytesMax: number): Promise<{ tail: Uint8Array; readBytes: number }> {
+async function readTail(
+  body: ReadableStream<Uint8Array>,
+  bytesMax: number,
+): Promise<{ tail: Uint8Array; readBytes: number }> {
   const reader = body.getReader()
   let [tail, readBytes] = [new Uint8Array(), 0]
   while (readBytes < bytesMax) {

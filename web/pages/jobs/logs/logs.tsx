@@ -61,7 +61,13 @@ export function Logs({ job, attempts, names }: LogsProps): JSX.Element {
       {OUTPUT_STREAMS.map((stream) => {
         const path = `/aem/jobs/${job.id}/units/${unit}/output?attempt=${attempt}&stream=${stream}`
         return (
-          <LogPane key={path} path={path} stream={stream} hasEnded={endedAtMs !== undefined} filename={`${shortJobId(job.id)}-${unit}.${stream}.log`} />
+          <LogPane
+            key={path}
+            path={path}
+            stream={stream}
+            hasEnded={endedAtMs !== undefined}
+            filename={`${shortJobId(job.id)}-${unit}.${stream}.log`}
+          />
         )
       })}
     </div>
@@ -72,7 +78,7 @@ interface LogPaneProps {
   readonly path: string
   readonly stream: OutputStream
   readonly filename: string
- readonly hasEnded: boolean
+  readonly hasEnded: boolean
 }
 
 function LogPane({ path, stream, filename, hasEnded }: LogPaneProps): JSX.Element | null {
@@ -137,7 +143,9 @@ function LogPane({ path, stream, filename, hasEnded }: LogPaneProps): JSX.Elemen
           {lines.length > 0 ? (
             lines.map(viewOf)
           ) : (
-            <span class="muted">{error ? 'Unavailable.' : hasEnded && !isLoading ? 'No output.' : 'Waiting for output…'}</span>
+            <span class="muted">
+              {error ? 'Unavailable.' : hasEnded && !isLoading ? 'No output.' : 'Waiting for output…'}
+            </span>
           )}
         </div>
       </Card>
