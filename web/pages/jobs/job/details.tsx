@@ -3,8 +3,9 @@ import { useMemo } from 'preact/hooks'
 import { commandText, cpuMsOf, scriptOf } from '../../../../aem/protocol/index.ts'
 import type { Job } from '../../../../aem/service/index.ts'
 import { formatBytes, formatDuration, formatTime, href, plural } from '../../../lib/index.ts'
-import { Card, Code, CopyButton, Facts, Table, type Column } from '../../../ui/index.ts'
+import { Card, CopyButton, Facts, Table, type Column } from '../../../ui/index.ts'
 import { Elapsed, type Names } from '../common/index.ts'
+import { Source } from './source.tsx'
 
 interface Props {
   readonly job: Job
@@ -65,7 +66,7 @@ function Request({ description }: { readonly description: NonNullable<Job['descr
   ]
   return (
     <div class="stack">
-      <Code copy>{scriptOf(run) ?? commandText(run)}</Code>
+      <Source label="Command" text={scriptOf(run) ?? commandText(run)} />
       <Facts
         items={[
           ['Resources', size.filter(Boolean).join(', ') + (nodes > 1 ? ` on each of ${nodes} machines` : '')],

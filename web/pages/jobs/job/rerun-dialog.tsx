@@ -4,8 +4,9 @@ import type { RerunReply } from '../../../../aem/commands/launch/index.ts'
 import { isFinal } from '../../../../aem/protocol/index.ts'
 import type { Job } from '../../../../aem/service/index.ts'
 import { href, navigate, plural, useQuery } from '../../../lib/index.ts'
-import { Checkbox, Code, FormDialog, Loaded, TextField, toast } from '../../../ui/index.ts'
+import { Checkbox, FormDialog, Loaded, TextField, toast } from '../../../ui/index.ts'
 import { runJobAction, setSubmitWarnings, Warnings } from '../common/index.ts'
+import { Source } from './source.tsx'
 
 /** Shows the description that will be signed, and asks for the job's secrets, which cannot be read back. */
 export function RerunDialog({ job, onClose }: { readonly job: Job; readonly onClose: () => void }): JSX.Element {
@@ -59,7 +60,7 @@ export function RerunDialog({ job, onClose }: { readonly job: Job; readonly onCl
         {({ text, warnings }) => (
           <>
             <Warnings title="Warnings" lines={warnings} />
-            <Code>{text}</Code>
+            <Source label="Description" text={text} />
           </>
         )}
       </Loaded>
