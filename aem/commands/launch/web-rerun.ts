@@ -38,7 +38,7 @@ export async function rerunFromPage(context: CommandContext, request: Request): 
   const options = { same: true, deps, ...(failed && { failed }) } as const
   const planned = await planRerun(context, deps ? withoutStaleResults(context, past) : past, options)
   if (typeof planned === 'string') throw new RoostError('CONFLICT', planned, { hint: 'repeat the whole job instead' })
-  const text = stringify(planned.plan.raw)
+  const text = stringify(planned.plan.raw, { lineWidth: 0 })
   const digest = hash('sha256', text)
   if (confirmed === undefined) return { text, digest }
   if (confirmed !== digest)

@@ -19,6 +19,8 @@ import { submitInOrder } from './submit.ts'
 
 /** The list of files is part of the signed job, which has a size limit. */
 const ATTACHMENTS_COUNT_MAX = 100
+/** Longer than the daemon waits for the leader of its job log. */
+const REQUEST_MS_MAX = 120_000
 
 const fileSchema = z.object({
   name: z
@@ -71,11 +73,20 @@ export async function submitFromPage(context: CommandContext, request: Request):
     return { jobs: jobs.map(({ description: { name } }, at) => ({ name, headline: matches[at]?.headline })) }
   }
   if (jobs.some((job) => hasFolder(job, files))) await files.send(context)
-  const accepted = await submitInOrder(context, ordered, {
+  const accepted = await submitInOrder(detached(context), ordered, {
     rawOf: (job) => plans.get(job)!.raw,
     submissionOf: (job, raw) => ({ ...plans.get(job)!, raw: raw as JobFields }),
   })
   return { jobs: jobs.map((job) => ({ name: job.description.name, id: accepted.get(job)?.id })) }
+}
+
+/** Lets requests outlive the page, so that closing it does not leave a file partly submitted. */
+function detached(context: CommandContext): CommandContext {
+  return {
+    ...context,
+    signal: new AbortController().signal,
+    fetch: (url, init) => context.fetch(url, { ...init, signal: AbortSignal.timeout(REQUEST_MS_MAX) }),
+  }
 }
 
 function hasFolder({ description }: JobText, files: Attachments): boolean {
