@@ -45,7 +45,8 @@ export async function unpublishRows(
 export function parseRows(text: string): Row[] {
   if (text.trim() === '') throw badInput('no rows were given')
   const whole = parseJson(text)
-  if (whole !== undefined) return [whole].flat().map((value, index) => requireRow(value, `row ${index + 1}`))
+  if (!(whole instanceof Error)) return [whole].flat().map((value, index) => requireRow(value, `row ${index + 1}`))
+  if (/^\s*(?:\[|\{\s*\n)/.test(text)) throw badInput(`the input is not valid JSON: ${whole.message}`)
   return text
     .split(/\r\n?|\n/)
     .flatMap((line, index) => (line.trim() === '' ? [] : [requireRow(parseJson(line), `line ${index + 1}`)]))
@@ -64,7 +65,7 @@ export function rowOf(values: readonly string[]): Row {
   return Object.fromEntries(row)
 }
 
-/** Returns undefined for invalid JSON. A number that is too large to keep its value becomes text. */
+/** Returns the error for invalid JSON. A number that is too large to keep its value becomes text. */
 function parseJson(text: string): unknown {
   try {
     return JSON.parse(text, (_, value: unknown, { source = '' }: { source?: string } = {}) =>
@@ -72,14 +73,15 @@ function parseJson(text: string): unknown {
         ? source
         : value,
     )
-  } catch {
-    return undefined
+  } catch (error) {
+    return error
   }
 }
 
 function requireRow(value: unknown, place: string): Row {
+  if (value instanceof Error) throw badInput(`${place} of the input is not valid JSON: ${value.message}`)
   if (typeof value === 'object' && value !== null && !Array.isArray(value)) return value as Row
-  throw badInput(`${place} of the input is not a valid JSON object`)
+  throw badInput(`${place} of the input is not a JSON object`)
 }
 
 function badInput(message: string): RoostError {

@@ -44,6 +44,7 @@ test.each(['{"a":1}\r\n\r\n{"a":2}', '[\n{"a":1},\n{"a":2}\n]\n'])('reads the ro
 
 test('names the line that is not an object', () => {
   expect(() => parseRows('{"a":1}\n\n{"a":')).toThrow('line 3')
+  expect(() => parseRows('[\n{"a":1,}]')).toThrow('line 2')
 })
 
 test('an argument is a number only if no digit is lost', () => {
