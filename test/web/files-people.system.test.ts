@@ -83,7 +83,11 @@ describe.skipIf(NO_OWNERS || !hasChromium)('the Files and People pages', () => {
   function untilReachable(owner: Owner, volume: string): Promise<void> {
     return until(`${owner.name} reaches ${volume}`, async () => {
       const { volumes, unreachable } = await owner.ask('/xfs/volumes')
-      return volumes.includes(volume) && !unreachable
+      if (!volumes.includes(volume) || unreachable) return false
+      return owner.ask(`/xfs/volumes/${volume}/catalog`).then(
+        () => true,
+        () => false,
+      )
     })
   }
 
