@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { SignedStatement } from '../../overlay/contract/index.ts'
-import { RoostError, shape } from '../../overlay/index.ts'
+import { asRoostError, RoostError, shape } from '../../overlay/index.ts'
 import {
   CHANGE_ACTION,
   channelsOf,
@@ -48,8 +48,8 @@ export class AlertApi {
     alerting.refresh()
     const changes = statements.map((statement) => {
       host.trust.check(statement, CHANGE_ACTION, { fresh: true })
-      const signed = signedChangeShape(statement, 'change')
-      host.audit?.describe(CHANGE_ACTION, auditDetails(signed.statement.body))
+      const signed = readChange(statement)
+      host.audit?.describe(CHANGE_ACTION, { member: signed.signer, ...auditDetails(signed.statement.body) })
       return signed
     })
     const named = changes.flatMap(({ signer, statement: { body } }) =>
@@ -81,6 +81,7 @@ export class AlertApi {
     const { host, alerting } = this.#parts
     const { ledger, dispatcher } = alerting
     const { id: member } = host.trust.check(signed, TEST_ACTION, { fresh: true })
+    host.audit?.describe(TEST_ACTION, { member })
     const { ruleId } = testShape(signed.statement.body, 'test')
     const recipients = this.#recipientsOf(member, ruleId)
     if (recipients.length === 0)
@@ -160,6 +161,16 @@ export class AlertApi {
     const rule = this.#parts.alerting.ledger.settings.ruleById(id)
     if (rule) return rule
     throw new RoostError('ALERT_NOT_FOUND', `alert rule ${id} does not exist`)
+  }
+}
+
+/** Validates a change. Its fields come from a user, so an invalid one is a usage error. */
+function readChange(statement: SignedStatement): SignedChange {
+  try {
+    return signedChangeShape(statement, 'change')
+  } catch (cause) {
+    const problem = asRoostError(cause).message.replace(/^change\.(rule\.)?/, '')
+    throw new RoostError('USAGE', problem, { cause, hint: 'see `roost help alerts` and docs/limits.md' })
   }
 }
 

@@ -1,12 +1,11 @@
 import type { Host, PluginCheck, Trust, VolumeStatus } from '../../overlay/contract/index.ts'
 import type { MonitorPart } from '../shared/index.ts'
 import { AlertApi } from './api.ts'
-import { Alerting, CHANGE_ACTION, CHANNELS_ATTRIBUTE, type AlertPorts, type Authority } from './protocol/index.ts'
+import { Alerting, CHANGE_ACTION, CHANNELS_ATTRIBUTE, searchesOf, type AlertPorts, type Authority } from './protocol/index.ts'
 import { alertRoutes } from './routes.ts'
 import { Sender } from './sender.ts'
 import { StateFile } from './state-file.ts'
 
-const MEASURE_MS = 3_000
 /** How long a shutdown waits for notifications in flight. Those that take longer are sent again. */
 const STOP_MS = 3_000
 
@@ -22,10 +21,7 @@ export async function startAlerts(host: Host): Promise<MonitorPart> {
     nodes,
     log,
     authority: authorityOf(trust),
-    async measure(ids) {
-      const options = { timeoutMs: MEASURE_MS, among: new Set(ids) }
-      return (await nodes.find({ where: 'true', count: ids.length }, options)).candidates
-    },
+    ...searchesOf(nodes),
     volumes: () => host.service<VolumeStatus | undefined>('roost.volume-status')?.led() ?? [],
     send: (delivery, recipient, rule) => sender.send(delivery, recipient, rule),
     save: (state) => file.write(state),

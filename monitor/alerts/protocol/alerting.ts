@@ -4,6 +4,7 @@
  * down, and nodes exchange messages only when the ledger or the membership changes. See docs/design/monitoring.md.
  */
 import { Mutex, shape, type CallEnv, type ProtocolHost, type ShapeOf } from '../../../overlay/index.ts'
+import { CellBridge } from './cell-bridge.ts'
 import { Dispatcher } from './dispatcher.ts'
 import { alertsWire, entryShape, type SyncReply, type SyncRequest } from './entries.ts'
 import { Evaluator } from './evaluator.ts'
@@ -43,6 +44,7 @@ export class Alerting {
   readonly #ports: AlertPorts
   readonly #observer: Observer
   readonly #replicator: Replicator
+  readonly #bridge: CellBridge
   readonly #saving = new Mutex()
   readonly #startedMs: number
   #woken = Promise.withResolvers<void>()
@@ -68,6 +70,7 @@ export class Alerting {
     const replicator = (this.#replicator = new Replicator(env, ledger, machines))
     this.#ports = ports
     this.#startedMs = env.nowMs
+    this.#bridge = new CellBridge(env, ports, ledger)
     this.#observer = new Observer(env, ports, ledger, machines)
     this.evaluator = new Evaluator(env, ledger, machines, ports.log)
     this.dispatcher = new Dispatcher({ env, ports, ledger, machines, replicator, save: () => this.#save() })
@@ -136,6 +139,7 @@ export class Alerting {
     if (this.#spreadDigest !== this.ledger.digest) this.#replicator.resetBackoff()
     this.#spreadDigest = this.ledger.digest
     const isSpreading = this.#replicator.spread()
+    if (this.#isSettled) void this.#bridge.spread()
     if (this.#isUnsaved) void this.#save()
     return hasDeliveries || isSpreading || !this.#isSettled ? BUSY_MS : this.#untilEvaluationMs()
   }

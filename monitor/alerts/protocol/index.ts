@@ -14,10 +14,11 @@ export {
   type Target,
 } from './changes.ts'
 export { namesIn, valueOf } from './condition.ts'
-export { alertKey, alertsWire, isFinished, keyOf, shortHash, type Alert, type Delivery, type Entry } from './entries.ts'
+export { alertKey, alertsWire, isFinished, keyOf, type Alert, type Delivery, type Entry } from './entries.ts'
 export { isFiring, QUEUED } from './evaluator.ts'
 export { MEMBER_CHANGES_COUNT_MAX } from './ledger.ts'
 export { channelsOf, type Machine } from './machines.ts'
 export { denialOf } from './permissions.ts'
 export { CHANNELS_ATTRIBUTE, type AlertPorts, type Authority, type LedVolume, type Outcome } from './ports.ts'
 export type { Recipient, Rule } from './settings.ts'
+export { searchesOf } from './searches.ts'

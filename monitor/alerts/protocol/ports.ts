@@ -33,6 +33,8 @@ export interface AlertPorts {
   readonly log: Pick<Log, 'info' | 'warn'>
   /** Returns the current attributes of those nodes that answer. */
   measure(nodes: readonly PeerId[]): Promise<readonly { readonly id: PeerId; readonly attributes: Attributes }[]>
+  /** Returns a few random nodes outside this node's cell, or none if the grid is one cell. */
+  findInOtherCells(): Promise<readonly PeerId[]>
   volumes(): readonly LedVolume[]
   /** Makes one attempt. Never rejects, and takes at most a minute. */
   send(delivery: Delivery, recipient: Recipient, rule: Rule | undefined): Promise<Outcome>

@@ -3,7 +3,7 @@ import {
   alertsWire,
   CHANGE_ACTION,
   keyOf,
-  RULE_DEFAULTS,
+  RULE_DEFAULTS, searchesOf,
   storedStateShape,
 } from '../../../monitor/alerts/protocol/index.ts'
 import type {
@@ -25,6 +25,7 @@ export interface GridOptions {
   readonly lossShare?: number
   /** Each node's channels. A node without any does not run the protocol, as in the first release. */
   readonly channels?: (index: number) => string[]
+  readonly cells?: { readonly cellCountMin: number; readonly cellCountMax: number }
   /** Plants a bug in each new instance. */
   readonly tamper?: (alerting: Alerting, ports: AlertPorts) => void
 }
@@ -146,6 +147,7 @@ export class AlertGrid {
         addresses,
         attributes: { Disk: 100, ...(channels.length > 0 && { AlertChannels: channels }) },
         seeds: this.ids.filter((peer) => peer !== host.self).map((peer) => ({ peer, addresses })),
+        selection: this.#options.cells ?? {},
         membership: DAEMON_PROBE_TIMEOUTS,
       },
     )
@@ -163,8 +165,7 @@ export class AlertGrid {
         sponsorOf: (node) => this.members[this.ids.indexOf(node)],
         isNodeRemoved: (node) => this.removed.has(node),
       },
-      measure: async (ids) =>
-        (await nodes.find({ where: 'true', count: ids.length }, { timeoutMs: 3_000, among: new Set(ids) })).candidates,
+      ...searchesOf(nodes, this.#options.cells && 1),
       volumes: () => this.volumes[index] ?? [],
       send: async (delivery, _recipient, rule) => {
         const outcome = await this.answer(index, delivery)

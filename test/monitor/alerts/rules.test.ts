@@ -95,6 +95,15 @@ describe('a rule', () => {
       expect(await grid.change(1, change)).toBe(false)
   })
 
+  test('reaches every cell of a large grid, and each cell reports its own machines', async () => {
+    const grid = await AlertGrid.start(16, { cells: { cellCountMin: 2, cellCountMax: 10 } })
+    await grid.run(1)
+    expect(grid.nodes[0]!.machines.list().length).toBeLessThan(16)
+    await grid.addRule('all', { when: 'State != "left"', forMs: 20_000 })
+    await grid.run(1)
+    expect(grid.texts.toSorted()).toEqual(grid.ids.map((_, at) => `firing all n${at}`).sort())
+  })
+
   test('covers a node of the first release', async () => {
     const grid = await AlertGrid.start(3, { channels: (index) => (index === 1 ? [] : ['webhook']) })
     await grid.addRule('busy', { when: 'Load > 8' })
