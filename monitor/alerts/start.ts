@@ -1,7 +1,14 @@
 import type { Host, PluginCheck, Trust, VolumeStatus } from '../../overlay/contract/index.ts'
 import type { MonitorPart } from '../shared/index.ts'
 import { AlertApi } from './api.ts'
-import { Alerting, CHANGE_ACTION, CHANNELS_ATTRIBUTE, searchesOf, type AlertPorts, type Authority } from './protocol/index.ts'
+import {
+  Alerting,
+  CHANGE_ACTION,
+  CHANNELS_ATTRIBUTE,
+  searchesOf,
+  type AlertPorts,
+  type Authority,
+} from './protocol/index.ts'
 import { alertRoutes } from './routes.ts'
 import { Sender } from './sender.ts'
 import { StateFile } from './state-file.ts'

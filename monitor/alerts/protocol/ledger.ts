@@ -155,5 +155,7 @@ function outranks(row: Row, other: Row): boolean {
 /** Returns when a change can be forgotten. Only silences and removals ever can. */
 function expiryMsOf({ statement: { body, atMs } }: SignedChange): number {
   if (body.type === 'rule' && (body.rule || BUILT_IN_RULES.has(body.name))) return Infinity
-  return body.type === 'notify' && (body.targets.length > 0 || body.ruleId === undefined) ? Infinity : atMs + DURATION_MS_MAX
+  return body.type === 'notify' && (body.targets.length > 0 || body.ruleId === undefined)
+    ? Infinity
+    : atMs + DURATION_MS_MAX
 }

@@ -7,7 +7,10 @@ const CELL_COUNT_MIN = 64
 const BRIDGES_COUNT = 2
 
 /** Implements the ports that search for nodes. */
-export function searchesOf(nodes: Nodes, cellCountMin = CELL_COUNT_MIN): Pick<AlertPorts, 'measure' | 'findInOtherCells'> {
+export function searchesOf(
+  nodes: Nodes,
+  cellCountMin = CELL_COUNT_MIN,
+): Pick<AlertPorts, 'measure' | 'findInOtherCells'> {
   return {
     async measure(ids) {
       return (await nodes.find({ where: 'true', count: ids.length }, { timeoutMs, among: new Set(ids) })).candidates

@@ -3,7 +3,8 @@ import {
   alertsWire,
   CHANGE_ACTION,
   keyOf,
-  RULE_DEFAULTS, searchesOf,
+  RULE_DEFAULTS,
+  searchesOf,
   storedStateShape,
 } from '../../../monitor/alerts/protocol/index.ts'
 import type {
