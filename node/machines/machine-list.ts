@@ -38,7 +38,7 @@ export class MachineList {
     if (!found) throw new RoostError('NODE_NOT_FOUND', `no machine has the name or id "${nameOrId}"`, { hint })
     if (other) throw new RoostError('ID_AMBIGUOUS', `several machines are called "${nameOrId}"`, { hint })
     const machine = await this.#survey.refresh(found)
-    const row = this.#rowOf(machine)
+    const row = this.#rowOf(machine, Infinity)
     return {
       ...row,
       attributes: machine.attributes as MachineDetail['attributes'],
@@ -56,11 +56,13 @@ export class MachineList {
     if (id === runtime.self && isOwner(caller)) return undefined
     if (owner === undefined) return 'No member owns this machine, so it can be changed only on the machine itself.'
     if (!caller.member || !roster.view.isOwnMachine(caller.member.id, id))
-      return `Only its owner, ${owner}, can change this machine.`
+      return owner === caller.member?.name
+        ? `This machine belongs to another member who is also called ${owner}. If that is you, log in on it with a ticket from \`roost invite --self\`.`
+        : `Only its owner, ${owner}, can change this machine.`
     return state === 'dead' || state === 'left' ? 'This machine must be up before you can change it.' : undefined
   }
 
-  #rowOf({ attributes, ...machine }: SurveyedMachine): MachineRow {
+  #rowOf({ attributes, ...machine }: SurveyedMachine, labelsCountMax = ROW_LABELS_COUNT_MAX): MachineRow {
     const { view } = this.#parts.roster
     const number = (name: string): number | undefined => {
       const value = attributeOf(attributes, name)
@@ -84,7 +86,7 @@ export class MachineList {
       freeGpus: number('FreeGpus'),
       load: number('Load'),
       unitsCount: number('RunningJobs'),
-      labels: Object.fromEntries(labels.slice(0, ROW_LABELS_COUNT_MAX)) as MachineRow['labels'],
+      labels: Object.fromEntries(labels.slice(0, labelsCountMax)) as MachineRow['labels'],
     }
   }
 }

@@ -8,6 +8,8 @@ const REUSE_MS_PER_MACHINE = 10
 const SURVEY_MS_MAX = 30_000
 /** How long after a survey's start requests wait for it. Later ones use the answers so far. */
 const WAIT_MS = 1_000
+/** How long a new machine may take to announce itself before it counts as down. */
+const JOIN_MS = 30_000
 
 export interface SurveyDependencies {
   readonly nodes: Pick<Nodes, 'list' | 'find'>
@@ -31,12 +33,15 @@ export interface SurveyedMachine {
 export class Survey {
   readonly #parts: SurveyDependencies
   #answers = new Map<PeerId, Candidate>()
+  /** When each machine was first seen in the roster. */
+  readonly #admittedAtMs = new Map<PeerId, number>()
   #dueAtMs = -Infinity
   #ready: Promise<void> | undefined
   #hasCoveredGrid = false
 
   constructor(parts: SurveyDependencies) {
     this.#parts = parts
+    for (const id of parts.roster.view.nodes.keys()) this.#admittedAtMs.set(id, -Infinity)
   }
 
   async read(): Promise<{ machines: SurveyedMachine[]; isComplete: boolean }> {
@@ -52,7 +57,9 @@ export class Survey {
     }
     const isListed = (id: PeerId): boolean =>
       !view.nodes.has(id) || (view.standingOf('node', id) === 'active' && !view.nodes.get(id)?.isClient)
-    const missing = [...view.nodes.values()].filter(({ id }) => !all.has(id) && isListed(id))
+    for (const id of view.nodes.keys()) if (!this.#admittedAtMs.has(id)) this.#admittedAtMs.set(id, runtime.nowMs)
+    const isDue = (id: PeerId): boolean => runtime.nowMs - (this.#admittedAtMs.get(id) ?? 0) >= JOIN_MS
+    const missing = [...view.nodes.values()].filter(({ id }) => !all.has(id) && isListed(id) && isDue(id))
     if (this.#hasCoveredGrid)
       for (const { id, name = id } of missing) all.set(id, { id, name, state: 'dead', attributes: { Name: name } })
     return {

@@ -11,6 +11,8 @@ const ATTRIBUTES_COUNT_MAX = 500
 /** How many of an attribute's values are counted, and how many of the most common ones are offered. */
 const COUNTED_VALUES_MAX = 1_000
 const OFFERED_VALUES_MAX = 100
+/** Attributes that only nodes use, in lower case. */
+const INTERNAL_KEYS = ['dynamic', 'modulefilter']
 
 type Entry = Omit<QueryVocabulary['attributes'][number], 'values'> & { readonly counts: Map<string, number> }
 
@@ -27,6 +29,7 @@ export function vocabularyOf(machines: readonly Attributes[]): QueryVocabulary {
       const entry = entries.get(key)
       if (entry) countValue(entry, value)
     }
+  for (const key of INTERNAL_KEYS) entries.delete(key)
   const attributes = Array.from(entries.values(), ({ counts, ...entry }) => ({
     ...entry,
     values: Array.from(counts, ([literal, count]) => ({ literal, count }))

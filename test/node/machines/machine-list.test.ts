@@ -44,7 +44,7 @@ function setUp() {
     return { candidates, explanation: { reason: search.reason, failedCount: 0 } }
   }
   const list = new MachineList({ runtime, roster: { view }, nodes: { list: () => known.slice(0, 3), find } } as never)
-  return { list, runtime, search }
+  return { list, runtime, search, view }
 }
 
 test('lists live, dead and distant machines, but no clients or revoked ones', async () => {
@@ -121,7 +121,16 @@ test.each([
   ['lab-1', 'guest', 'bea', /Only its owner, Ada/],
   ["bea's (old)", 'guest', 'ada', /^allowed/],
   ['id-lab-2', 'socket', 'ada', /must be up/],
+  ['lab-2', 'socket', 'Ada', /also called Ada/],
   ['far', 'socket', 'ada', /No member owns/],
 ] as const)('says whether %s can be changed over a %s connection by %s', async (name, via, id, expected) => {
   expect((await setUp().list.get(name, { via, member: { id, name: id } })).refusal ?? 'allowed').toMatch(expected)
+})
+
+test('gives a machine that is joining time to announce itself', async () => {
+  const { list, runtime, view } = setUp()
+  view.nodes.set('id-new', { id: 'id-new', name: 'new', owners: new Set(), invitedBy: new Set() })
+  expect((await list.search('new')).machines).toEqual([])
+  runtime.nowMs += 30_000
+  expect((await list.search('new')).machines).toMatchObject([{ state: 'dead' }])
 })

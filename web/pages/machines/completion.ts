@@ -22,6 +22,8 @@ export interface Completion {
   readonly start: number
   readonly end: number
   readonly suggestions: readonly Suggestion[]
+  /** The best suggestion that continues a word which has been started. */
+  readonly continuation?: Suggestion | undefined
 }
 
 /** Suggests what can stand at the caret: an attribute or function, an operator, or a value that machines have. */
@@ -34,14 +36,18 @@ export function complete(text: string, caret: number, vocabulary: QueryVocabular
   const isOpenString = current?.[0].startsWith('"') && text.replaceAll(/\\./g, '').split('"').length % 2 === 0
   const end = current && !isOpenString ? start + current[0].length : caret
   const typed = comparable(text.slice(start, caret))
+  // A number or a closed string is complete, and suggestions would only cover the results.
+  if (/^\d|[^\\]"$/.test(text.slice(start, caret))) return { start, end, suggestions: [] }
   const positionIn = (suggestion: Suggestion): number => comparable(suggestion.text).indexOf(typed)
+  const rankOf = (one: Suggestion): number => (comparable(one.text) === typed ? -1 : Math.sign(positionIn(one)))
   const suggestions = candidatesAfter(
     tokens.map(([token]) => token),
     vocabulary,
   )
-    .filter((suggestion) => positionIn(suggestion) >= 0 && suggestion.text !== text.slice(start, end))
-    .sort((one, other) => Math.sign(positionIn(one)) - Math.sign(positionIn(other)))
-  return { start, end, suggestions: suggestions.slice(0, SUGGESTIONS_COUNT_MAX) }
+    .filter((suggestion) => positionIn(suggestion) >= 0)
+    .sort((one, other) => rankOf(one) - rankOf(other))
+  const continuation = suggestions.find((one) => caret > start && positionIn(one) === 0)
+  return { start, end, suggestions: suggestions.slice(0, SUGGESTIONS_COUNT_MAX), continuation }
 }
 
 /** Inserts a suggestion, and returns the new text and caret. */

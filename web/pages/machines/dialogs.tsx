@@ -88,7 +88,11 @@ export function DrainDialog({ name, change, onClose }: ChangeDialogProps): JSX.E
         onChange={setPeriod}
         options={[{ value: '', label: 'Until I undrain it' }, ...PERIODS]}
       />
-      <Checkbox label="Move jobs that support checkpoints to other machines" value={movesOut} onChange={setMovesOut} />
+      <Checkbox
+        label={`Move ${period ? '' : 'stored files and '}jobs that support checkpoints to other machines`}
+        value={movesOut}
+        onChange={setMovesOut}
+      />
     </FormDialog>
   )
 }

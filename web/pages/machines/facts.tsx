@@ -1,5 +1,6 @@
 import type { JSX } from 'preact'
 import type { MachineDetail, MachineSettings } from '../../../node/surface/index.ts'
+import { attributeOf } from '../../../overlay/attributes/lookup.ts'
 import { knownAttribute } from '../../../overlay/attributes/table.ts'
 import { formatBytes, formatTime } from '../../lib/index.ts'
 import { Button, Card, confirm, Facts, Notice } from '../../ui/index.ts'
@@ -8,12 +9,26 @@ import { LIMITS } from './forms.ts'
 
 type Fact = [name: string, text: string]
 
+export function Labels({ machine: { labels, site } }: { machine: MachineDetail }): JSX.Element | null {
+  const entries = Object.entries({ ...(site && { Site: site }), ...labels })
+  if (entries.length === 0) return null
+  return (
+    <ul class="machines-chips" aria-label="Labels">
+      {entries.map(([name, value]) => (
+        <li key={name} class="mono small">
+          {name}={String(value)}
+        </li>
+      ))}
+    </ul>
+  )
+}
+
 export function About({ machine: { id, owner, attributes } }: { machine: MachineDetail }): JSX.Element {
   const all = Object.entries(attributes).map(([name, value]): Fact => {
     const isSize = typeof value === 'number' && knownAttribute(name)?.unit === 'bytes'
     return [name, isSize ? formatBytes(value) : [value].flat().join(', ')]
   })
-  const joined = (...names: string[]): string => names.flatMap((name) => attributes[name] ?? []).join(', ')
+  const joined = (...names: string[]): string => names.flatMap((name) => attributeOf(attributes, name) ?? []).join(', ')
   const summary: Fact[] = [
     ['Owner', owner ?? 'None'],
     ['Location', joined('Site', 'Zone', 'Country')],
@@ -21,20 +36,11 @@ export function About({ machine: { id, owner, attributes } }: { machine: Machine
     ['Processor', joined('CpuModel')],
     ['GPUs', joined('GpuDevices') || joined('GpuModel')],
   ]
-  const labels = all.filter(([name]) => !knownAttribute(name))
   return (
     <Card title="About">
       <div class="stack">
         <Facts items={summary.filter(([, text]) => text)} />
-        {labels.length > 0 && (
-          <ul class="machines-chips" aria-label="Labels">
-            {labels.map(([name, text]) => (
-              <li key={name} class="mono small">
-                {name}={text}
-              </li>
-            ))}
-          </ul>
-        )}
+
         <details class="machines-details">
           <summary>All attributes</summary>
           <Facts items={[['Node id', id], ...all.toSorted(([one], [other]) => one.localeCompare(other))]} />

@@ -29,7 +29,7 @@ interface Panel {
 
 const USED: Line = { label: 'Used', color: 1, fill: true }
 const RESERVED: Line = { label: 'Reserved', color: 2, stepped: true }
-const CAPACITY: Line = { label: 'Capacity', color: 6, dashed: true, stepped: true }
+const CAPACITY: Line = { label: 'Capacity', color: 0, dashed: true, stepped: true }
 const formatRate = (bytes: number): string => `${formatBytes(bytes)}/s`
 
 const PANELS: readonly Panel[] = [
@@ -55,6 +55,7 @@ interface Props {
   readonly title: string
   /** The id of a machine. Default: the totals of the grid. */
   readonly node?: string
+  /** Shows the machine's last hour instead of a range, however long ago that was. */
   readonly isDown?: boolean
 }
 
@@ -62,12 +63,16 @@ interface Props {
 export function History({ title, node, isDown }: Props): JSX.Element {
   const [range, setRange] = useParam('range', '1h')
   const lastMs = RANGES.get(range) ?? HOUR_MS
-  const path = withQuery('/monitor/metrics', { node, lastMs, name: node ? undefined : GRID_METRICS })
+  const path = withQuery('/monitor/metrics', {
+    node,
+    lastMs: isDown ? undefined : lastMs,
+    name: node ? undefined : GRID_METRICS,
+  })
   const history = useQuery<MetricHistory>(path, { everyMs: lastMs > HOUR_MS ? 60_000 : 10_000, keepPrevious: true })
   return (
     <Card
       title={title}
-      actions={<Segmented label="Time range" value={range} onChange={setRange} options={RANGE_OPTIONS} />}
+      actions={!isDown && <Segmented label="Time range" value={range} onChange={setRange} options={RANGE_OPTIONS} />}
     >
       <Loaded query={history}>
         {(data) => (
@@ -83,7 +88,9 @@ export function History({ title, node, isDown }: Props): JSX.Element {
               <Panels history={data} />
             ) : (
               <Empty icon="chart" title="Nothing recorded in this period">
-                {isDown ? 'Try a longer period.' : 'The first measurements appear shortly after a machine starts.'}
+                {isDown
+                  ? 'The history is on the machine, and returns with it.'
+                  : 'The first measurements appear shortly after a machine starts.'}
               </Empty>
             )}
           </div>
@@ -96,7 +103,7 @@ export function History({ title, node, isDown }: Props): JSX.Element {
 function Panels({ history: { series, timesMs, sinceMs, untilMs } }: { history: MetricHistory }): JSX.Element {
   const valuesOf = new Map(series.map(({ name, mean }) => [name, mean]))
   // A young grid's few minutes would otherwise be a sliver at the right edge.
-  const firstMs = timesMs.find((_, at) => series.some(({ mean }) => mean[at] !== null)) ?? sinceMs
+  const sampledMs = timesMs.filter((_, at) => series.some(({ mean }) => mean[at] !== null))
   return (
     <div class="machines-charts">
       {[...PANELS, ...devicePanels([...valuesOf.keys()])].map(({ title, lines, format = formatNumber, ...rest }) => {
@@ -113,7 +120,7 @@ function Panels({ history: { series, timesMs, sinceMs, untilMs } }: { history: M
                 timesMs={timesMs}
                 series={drawn}
                 format={format}
-                rangeMs={[firstMs, untilMs]}
+                rangeMs={[sampledMs[0] ?? sinceMs, sampledMs.at(-1) ?? untilMs]}
                 {...rest}
               />
             </div>

@@ -113,7 +113,7 @@ export function MachineListPage(): JSX.Element {
                       title="No machine matches"
                       action={<Button href={href(['machines'])}>Show all machines</Button>}
                     >
-                      Type part of a name, or a query such as <code>{'Gpus > 0 && Memory >= 16GiB'}</code>.
+                      Type part of a name, or a query such as <code>{'Memory >= 16GiB'}</code>.
                     </Empty>
                   }
                 />

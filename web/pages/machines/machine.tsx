@@ -2,11 +2,11 @@ import type { FunctionComponent, JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import type { MachineDetail, MachineSettings } from '../../../node/surface/index.ts'
 import { formatDuration, href, useQuery } from '../../lib/index.ts'
-import { Button, Loaded, Notice, Page } from '../../ui/index.ts'
+import { Button, Loaded, Message, Notice, Page } from '../../ui/index.ts'
 import { Activity } from './activity.tsx'
 import { useControl, type ChangeDialogProps } from './control.ts'
 import { DrainDialog, LabelsDialog, OfferDialog } from './dialogs.tsx'
-import { About, Lending } from './facts.tsx'
+import { About, Labels, Lending } from './facts.tsx'
 import { History } from './history.tsx'
 import { StatusBadge } from './status-badge.tsx'
 
@@ -58,12 +58,18 @@ function Machine({ machine }: { machine: MachineDetail }): JSX.Element {
       title={name}
       crumbs={CRUMBS}
       badge={<StatusBadge machine={machine} />}
-      description={refusal}
+      description={refusal && <Message text={refusal} />}
       actions={actions}
     >
+      <Labels machine={machine} />
       <StateNotice machine={machine} />
       {state === 'alive' && <Activity machine={machine} />}
-      <History key={state} title="History" node={id} isDown={state !== 'alive'} />
+      <History
+        key={state}
+        title={state === 'alive' ? 'History' : 'Its last hour'}
+        node={id}
+        isDown={state !== 'alive'}
+      />
       <div class="grid">
         <About machine={machine} />
         {settings && <Lending settings={settings} change={change} />}

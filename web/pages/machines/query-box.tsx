@@ -38,7 +38,7 @@ export function QueryBox({ value, onChange, errorId }: Props): JSX.Element {
     if (event.isComposing) return
     // Tab completes only a word that has been started, so that it can still leave the box.
     const isTab = event.key === 'Tab' && !event.shiftKey
-    const chosen = suggestions[active] ?? (isTab && completion?.start !== menu?.caret ? suggestions[0] : undefined)
+    const chosen = suggestions[active] ?? (isTab ? completion?.continuation : undefined)
     if (event.key === 'ArrowDown') open(active + 1 < suggestions.length ? active + 1 : 0)
     else if (event.key === 'ArrowUp') open((active > 0 ? active : suggestions.length) - 1)
     else if ((event.key === 'Enter' || isTab) && chosen) choose(chosen)

@@ -18,7 +18,15 @@ export function UsageStats({
     <Stat
       label={label}
       value={format(lent)}
-      detail={samples.length > 0 ? `${format(reserved)} reserved, ${format(used)} used` : 'Not measured yet'}
+      detail={
+        samples.length > 0 ? (
+          <>
+            {format(reserved)} reserved, <span class="machines-amount">{format(used)} used</span>
+          </>
+        ) : (
+          'Not measured yet'
+        )
+      }
     >
       <Meter label={`${label} used by jobs`} value={used} secondary={reserved} max={lent} />
     </Stat>
