@@ -77,16 +77,28 @@ describe.skipIf(!hasChromium)('the Jobs page', () => {
       `cat input; printf '\\n1%%\\r\\033[32m100%%\\033[m\\n'; cat input >&2; ${GATE}; cp input "./$(cat input)"; echo end`,
     )
     await field('Name').fill(HOSTILE)
-    await field('Requirements').fill(ON_N1)
-    await field('Cores').fill(HOSTILE)
     await page
       .getByLabel('Attach files')
       .setInputFiles({ name: 'input', mimeType: 'text/html', buffer: Buffer.from(HOSTILE) })
     await button('Remove input').waitFor()
-    await button('Submit').click()
-    await field('Cores').and(page.locator('[aria-invalid=true]')).waitFor()
-    await ui.checkAccessibility()
-    await field('Cores').fill('1')
+    for (const name of [
+      'Cores',
+      'Memory',
+      'GPUs',
+      'Time limit',
+      'Machines',
+      'Array',
+      'Requirements',
+      'Container',
+      'Secrets',
+    ]) {
+      await field(name).fill(HOSTILE)
+      await button('Check').click()
+      await field(name).and(page.locator('[aria-invalid=true]')).waitFor()
+      if (name === 'Cores') await ui.checkAccessibility()
+      await field(name).fill('')
+    }
+    await field('Requirements').fill(ON_N1)
     await submitted()
     await page.getByRole('heading', { name: HOSTILE }).waitFor()
     await tab('Charts')
@@ -117,6 +129,7 @@ describe.skipIf(!hasChromium)('the Jobs page', () => {
     await state('done')
     await button('Close terminal').click()
     await tab('Results')
+    await page.getByLabel('Search files').fill(HOSTILE)
     expect(await downloaded(HOSTILE)).toBe(HOSTILE)
     await ui.checkAccessibility()
   })
