@@ -1,15 +1,17 @@
+import { csvRecord, printable } from '../../../terminal/index.ts'
 import type { MetricHistory } from '../../history/index.ts'
 
 export const CSV_HEAD = 'time,node,unit,metric,measure,count,min,max,mean\r\n'
 
-type Point = { readonly atMs: number } & {
-  readonly [column in 'node' | 'unitId' | 'name' | 'measure' | 'count' | 'min' | 'max' | 'mean']?: Cell
+type Point = { readonly atMs: number; readonly node?: string | undefined } & {
+  readonly [column in 'unitId' | 'name' | 'measure' | 'count' | 'min' | 'max' | 'mean']?: Cell
 }
 type Cell = string | number | null | undefined
 
 /** Formats one step of one metric as a line of CSV (RFC 4180). */
 export function csvLine({ atMs, node, unitId, name, measure, count, min, max, mean }: Point): string {
-  return `${[new Date(atMs).toISOString(), node, unitId, name, measure, count, min, max, mean].map(cellOf).join(',')}\r\n`
+  const cells = [new Date(atMs).toISOString(), node && printable(node), unitId, name, measure, count, min, max, mean]
+  return csvRecord(cells.map((cell) => cell ?? null))
 }
 
 /** Yields the header, and then the lines of each step. A step without samples has none. */
@@ -23,11 +25,4 @@ export function* csvOf({ target, timesMs, series }: MetricHistory): Generator<st
         csvLine({ atMs, node, ...label, count: count[at], min: min[at], max: max[at], mean: mean[at] }),
       )
       .join('')
-}
-
-/** Text that a spreadsheet would run as a formula gets an apostrophe. Negative numbers stay numbers. */
-function cellOf(value: Cell): string {
-  if (typeof value !== 'string') return String(value ?? '')
-  const text = value.replaceAll(/\p{Cc}/gu, ' ').replace(/^(?=\s*[=+@-])/, "'")
-  return /[",;]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text
 }

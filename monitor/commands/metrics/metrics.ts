@@ -13,9 +13,12 @@ export interface MetricsOptions {
   readonly until?: string
   readonly step?: string
   readonly units?: true
+  readonly format?: string
   readonly csv?: true
   readonly follow?: true
 }
+
+type Format = 'chart' | 'csv' | 'json'
 
 const CHART_POINTS = 720
 const EXPORT_POINTS = 10_000
@@ -29,30 +32,31 @@ export async function metrics(
   options: MetricsOptions,
 ): Promise<void> {
   const { output } = context
-  const { since, until, step, units, csv } = options
-  if (csv && output.json) throw new RoostError('USAGE', '--csv and --json cannot be combined')
+  const { since, until, step, units } = options
+  const format = formatOf(options, output.json)
   const names = written.join().match(/[^\s,]+/g) ?? []
   const subject = { ...subjectOf(context, target), name: names.join() }
   if (options.follow) {
     if ((since ?? until ?? step) !== undefined)
       throw new RoostError('USAGE', '--follow prints only new samples, so it takes no --since, --until or --step')
-    return follow(context, subject, names, options)
+    return follow(context, subject, names, format)
   }
   const history = await createMetricClient(context.fetch).history({
     ...subject,
     sinceMs: since === undefined ? undefined : pastMs('--since', since),
     untilMs: until === undefined ? undefined : pastMs('--until', until),
     stepMs: step === undefined ? undefined : stepOf(step),
-    points: csv || output.json ? EXPORT_POINTS : CHART_POINTS,
+    points: format === 'chart' ? CHART_POINTS : EXPORT_POINTS,
     by: units && 'unit',
   })
   reportMissing(context, history)
   const unknown = unknownMetric(history, names)
   if (unknown) throw unknown
   if (output.json) return output.document(history)
+  if (format === 'json') return output.line(JSON.stringify(history))
   if (history.series.length === 0)
     output.progress(`${targetText(history.target)} has no samples${history.names.length > 0 ? ' in this period' : ''}`)
-  if (csv) for (const lines of csvOf(history)) output.write('stdout', Buffer.from(lines))
+  if (format === 'csv') for (const lines of csvOf(history)) output.write('stdout', Buffer.from(lines))
   else if (history.series.length > 0) {
     const width = Math.min(WIDTH.max, Math.max(WIDTH.min, process.stdout.columns || WIDTH.default))
     output.line([headline(history), '', ...(names.length > 0 ? charts : overview)(history, width)].join('\n'))
@@ -63,22 +67,23 @@ async function follow(
   { fetch, output }: CommandContext,
   subject: Subject,
   names: readonly string[],
-  { csv }: MetricsOptions,
+  format: Format,
 ): Promise<void> {
   const client = createMetricClient(fetch)
   const known = await client.history({ ...subject, points: 1 })
   // A job or a sensor may still come up with the metric.
   const unknown = unknownMetric(known, names)
   if (unknown) output.progress(`${unknown.message} yet; ${unknown.hint}`, 'warning')
-  if (csv) output.write('stdout', Buffer.from(CSV_HEAD))
+  if (format === 'csv') output.write('stdout', Buffer.from(CSV_HEAD))
   for await (const event of client.subscribe(subject)) {
     output.record(event)
+    if (format === 'json') output.line(JSON.stringify(event))
     if (event.type === 'unreached') output.progress(`no data from ${event.name}: ${event.reason}`)
     if (event.type === 'end') output.progress(`${targetText(known.target)} has ended`)
-    if (event.type !== 'sample') continue
+    if (event.type !== 'sample' || format === 'json') continue
     const { atMs, node, unitId, name, mean, measure } = event
     const source = unitId ? `${node}  ${shortId(unitId)}` : node
-    if (csv) output.write('stdout', Buffer.from(csvLine(event)))
+    if (format === 'csv') output.write('stdout', Buffer.from(csvLine(event)))
     else output.line(`${timeText(atMs)}  ${source}  ${name.padEnd(15)}  ${valueText(mean, measure)}`)
   }
 }
@@ -94,6 +99,13 @@ function subjectOf({ last }: CommandContext, target: string | undefined): Subjec
   const job = last.get('job')
   if (job !== undefined) return { job: target.replace('@last', job) }
   throw new RoostError('JOB_NOT_FOUND', '@last is not set: you have not submitted a job from this machine')
+}
+
+function formatOf({ format, csv }: MetricsOptions, isJson: boolean): Format {
+  const [chosen = 'chart', other] = new Set([format, csv && 'csv', isJson && 'json'].filter(Boolean))
+  if (other) throw new RoostError('USAGE', `the output cannot be both ${chosen} and ${other}`)
+  if (chosen === 'chart' || chosen === 'csv' || chosen === 'json') return chosen
+  throw new RoostError('USAGE', `--format ${format}: expected chart, csv or json`)
 }
 
 function stepOf(text: string): number {

@@ -62,9 +62,9 @@ test('a subscription gets what a job publishes until it ends, and the history ou
   const peaks = Object.fromEntries(series.map(({ name, max }) => [name, Math.max(...max.map(Number))]))
   expect(peaks).toMatchObject({ 'cpu.reserved': 1, 'custom.loss': 0.25, 'custom.score': 7 })
   expect(peaks['cpu.used']).toBeGreaterThan(0)
-  expect(await desk.run('metrics', id, '--follow')).toMatchObject({
+  expect(await desk.run('metrics', id, '--follow', '--format', 'json')).toMatchObject({
     status: 0,
-    stderr: expect.stringContaining('has ended'),
+    stdout: expect.stringMatching(/^\{"type":"start".*\{"type":"end"\}\n$/s),
   })
 })
 

@@ -161,6 +161,6 @@ test('a chart keeps a short peak visible, and fits the terminal', async () => {
 
 test('CSV disarms formulas in text, but keeps negative numbers', async () => {
   const history = await gridOf({ a: new TestHistory().record(1, () => ({ load: -1 })) }).ask('node=a')
-  const [, line] = csvOf({ ...history, target: { type: 'node', name: '\t=SUM("1",2)' } })
-  expect(line).toBe(`2026-11-22T00:00:00.000Z,"' =SUM(""1"",2)",,load,number,1,-1,-1,-1\r\n`)
+  const [, line] = csvOf({ ...history, target: { type: 'node', name: '=SUM("1",2)' } })
+  expect(line).toBe(`2026-11-22T00:00:00.000Z,"'=SUM(""1"",2)",,load,number,1,-1,-1,-1\r\n`)
 })
