@@ -8,7 +8,7 @@ export const plugin: Plugin = {
   needs: [],
   uses: ['roost.mail', 'roost.volume-status', 'job-tables', 'file-tables', 'unit-meters'],
   provides: [],
-  settings: ['alertCommands', 'alertPrivateWebhooks', 'mail', 'history', 'interval'],
+  settings: ['alertCommands', 'alertWebhooks', 'alertPrivateWebhooks', 'mail', 'history', 'interval'],
   commands: {
     words: {
       alerts: 'list, define and silence alerts',

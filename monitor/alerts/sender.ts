@@ -13,7 +13,7 @@ type SenderHost = Pick<Host, 'config' | 'trust' | 'service'>
 
 /** Sends notifications from this machine, as far as its owner allows. */
 export class Sender {
-  /** What this node may send for other members. */
+  /** What this node may send for other members or, with the prefix `own-`, only for its user. */
   readonly channels: readonly string[]
   readonly #trust: Host['trust']
   readonly #signal: AbortSignal
@@ -29,12 +29,16 @@ export class Sender {
       alertCommands: membersIn(host, 'alertCommands'),
       alertPrivateWebhooks: membersIn(host, 'alertPrivateWebhooks'),
     }
+    const postsForOthers = host.config['alertWebhooks'] ?? true
+    if (typeof postsForOthers !== 'boolean')
+      throw new RoostError('CONFIG_MALFORMED', 'plugins.monitor.alertWebhooks must be true or false')
     this.channels = [
       ...(this.#allowed.alertCommands.length > 0 ? ['command'] : []),
-      ...(this.#mailCommand === undefined ? [] : ['mail']),
-      ...(this.#allowed.alertPrivateWebhooks.length > 0 ? ['private'] : []),
-      'webhook',
-    ]
+      // The job plugin's mail command was set up for this node's jobs, not as a relay for the whole grid.
+      ...(this.#mailCommand === undefined ? [] : [host.config['mail'] ? 'mail' : 'own-mail']),
+      ...(postsForOthers && this.#allowed.alertPrivateWebhooks.length > 0 ? ['private'] : []),
+      postsForOthers ? 'webhook' : 'own-webhook',
+    ].sort()
   }
 
   /** Makes one attempt. All members see its error, which therefore never contains the target. */
@@ -60,12 +64,12 @@ export class Sender {
   checks(): PluginCheck[] {
     return Object.entries(this.#allowed).flatMap(([key, names]) =>
       names
-        .filter((name) => this.#idOf(name) === undefined)
+        .filter((name) => !this.#trust.members?.get(name))
         .map((name) => ({
           name: 'alerts',
           state: 'warning',
-          detail: `plugins.monitor.${key}: "${name}" does not name exactly one member`,
-          hint: 'use an id from `roost vo members`',
+          detail: `plugins.monitor.${key}: "${name}" is not a member's id, so it allows nothing`,
+          hint: 'use the full id from `roost vo members --json`',
         })),
     )
   }
@@ -73,6 +77,8 @@ export class Sender {
   async #deliver(recipient: Recipient, notification: AlertNotification): Promise<void> {
     const { type, to } = recipient
     const signal = this.#signal
+    if (this.channels.includes(`own-${type}`) && recipient.member !== this.#trust.user)
+      throw new RoostError('DENIED', `the machine sends a ${type} only for its own user`)
     if (type === 'mail') {
       if (this.#mailCommand === undefined) throw new RoostError('DENIED', 'plugins.monitor.mail is not set')
       return pipeToCommand(this.#mailCommand, mailFor(to, notification), { name: 'the mail command', signal })
@@ -95,7 +101,8 @@ export class Sender {
 
   #denialOf({ member, sessionKey }: Recipient, permission: Permission): string | undefined {
     const what = permission === 'alertCommands' ? 'a command' : 'a private address'
-    if (member !== this.#trust.user && !this.#allowed[permission].some((name) => this.#idOf(name) === member))
+    // Only ids count, because a newcomer can choose any name and an admin can change one.
+    if (member !== this.#trust.user && !this.#allowed[permission].includes(member))
       return `${what} needs the member's own machine, or one that lists them in plugins.monitor.${permission}`
     try {
       // A key that was logged out may have been stolen.
@@ -103,14 +110,6 @@ export class Sender {
       return undefined
     } catch {
       return `${what} was set from a session that has ended; set it again with \`roost alerts notify\``
-    }
-  }
-
-  #idOf(name: string): string | undefined {
-    try {
-      return this.#trust.members?.resolve(name).id
-    } catch {
-      return undefined
     }
   }
 }
@@ -128,5 +127,5 @@ function mailCommandOf(host: SenderHost): string | undefined {
 function membersIn({ config }: SenderHost, key: Permission): readonly string[] {
   const names: unknown[] = [config[key] || []].flat()
   if (names.every((name) => typeof name === 'string')) return names
-  throw new RoostError('CONFIG_MALFORMED', `plugins.monitor.${key} must be a list of members' names or ids`)
+  throw new RoostError('CONFIG_MALFORMED', `plugins.monitor.${key} must be a list of members' ids`)
 }

@@ -74,8 +74,9 @@ export class Dispatcher {
     const isOwn = ({ id }: Machine): boolean => ports.authority.sponsorOf(id) === member
     const preference = (machine: Machine): number =>
       4 * Number(machine.id === origin) + 2 * Number(isOwn(machine)) + Number(channelsOf(machine).includes('private'))
+    const sendsOwn = (machine: Machine): boolean => type === 'command' || channelsOf(machine).includes(`own-${type}`)
     return machines.participants
-      .filter((one) => channelsOf(one).includes(type) || (type === 'command' && (isOwn(one) || one.id === origin)))
+      .filter((one) => channelsOf(one).includes(type) || (sendsOwn(one) && (isOwn(one) || one.id === origin)))
       .sort((one, other) => preference(other) - preference(one))
       .slice(0, SENDERS_COUNT_MAX)
   }

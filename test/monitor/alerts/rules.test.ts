@@ -168,3 +168,11 @@ test('volume-copies follows missing copies, the loss of the only catalog replica
   await grid.run(1)
   expect(grid.texts.slice(2)).toEqual(episode)
 })
+
+test("a machine that sends only for its own user is not chosen for another member's alert", async () => {
+  const grid = await AlertGrid.start(2, { channels: () => ['own-webhook'] })
+  await grid.change(1, { type: 'notify', targets: [WEBHOOK] })
+  grid.crash(0)
+  await grid.run(12)
+  expect(grid.received).toMatchObject([{ by: 1, text: 'firing machine-gone n0' }])
+})

@@ -14,12 +14,16 @@ const delivery = {
   ...{ subjectId: 'id', subject: HOSTILE, values: { Fault: HOSTILE } },
 }
 
-/** Sends from the first machine of a grid, for its owner, for the member `guest`, or for a key without a session. */
-async function send(who: 'owner' | 'guest' | 'logged out', target: Target, config = {}): Promise<Outcome> {
+/**
+ * Sends from the first machine of a grid, for its owner, for the member `guest`, or for a key without a session.
+ * `GUEST_ID` in the settings stands for that member's id.
+ */
+async function send(who: 'owner' | 'guest' | 'logged out', target: Target, settings = {}, jobMail?: string): Promise<Outcome> {
   const { vo, first, joined } = await grid()
   const [owner, guest] = [first.user.id, (await joined('guest')).at.user.id]
+  const config = JSON.parse(JSON.stringify(settings).replaceAll('GUEST_ID', guest))
   const sender = new Sender(
-    { config, trust: vo.trust, service: () => undefined as never },
+    { config, trust: vo.trust, service: () => ({ command: jobMail }) as never },
     new AbortController().signal,
   )
   const signer = { member: who === 'guest' ? guest : owner, sessionKey: who === 'owner' ? owner : guest }
@@ -30,8 +34,9 @@ test.each([
   ['owner', {}, 'sent'],
   ['logged out', {}, 'refused'],
   ['guest', {}, 'refused'],
-  ['guest', { alertPrivateWebhooks: ['guest'], alertCommands: ['other'] }, 'refused'],
-  ['guest', { alertCommands: ['guest'] }, 'sent'],
+  ['guest', { alertPrivateWebhooks: ['GUEST_ID'], alertCommands: ['other'] }, 'refused'],
+  ['guest', { alertCommands: ['guest'] }, 'refused'],
+  ['guest', { alertCommands: ['GUEST_ID'] }, 'sent'],
 ] as const)('a command of the %s member with the settings %j is %s', async (who, config, state) => {
   const file = join(temporaryDirectory(), 'ran')
   const to = `echo "$ROOST_ALERT_SUBJECT" && cat >${file}`
@@ -46,7 +51,7 @@ test("another member's webhook reaches this machine only if its owner allows tha
       state: 'refused',
     })
   expect(asked).toEqual([])
-  expect(await send('guest', { type: 'webhook', to: url }, { alertPrivateWebhooks: 'guest' })).toEqual({
+  expect(await send('guest', { type: 'webhook', to: url }, { alertPrivateWebhooks: 'GUEST_ID' })).toEqual({
     state: 'sent',
   })
 })
@@ -86,4 +91,14 @@ test('names and addresses cannot add a header or end a mail', async () => {
   expect(await send('guest', { type: 'mail', to: 'ops\nBcc: x' }, config)).toMatchObject({ state: 'failed' })
   expect(await send('guest', { type: 'mail', to: 'ops' }, config)).toEqual({ state: 'sent' })
   expect(readFileSync(file, 'utf8').match(/^(To:|Bcc:|\.).*/gm)).toEqual(['To: ops'])
+})
+
+test.each([
+  ['owner', 'sent'],
+  ['guest', 'refused'],
+] as const)("the %s's mail and webhook are %s by a machine that does not send for others", async (who, state) => {
+  const { url } = await serveFile((_, response) => response.end())
+  const settings = { alertWebhooks: false, alertPrivateWebhooks: 'GUEST_ID' }
+  expect(await send(who, { type: 'webhook', to: url }, settings)).toMatchObject({ state })
+  expect(await send(who, { type: 'mail', to: 'ops' }, {}, 'cat')).toMatchObject({ state })
 })
