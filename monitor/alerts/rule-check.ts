@@ -15,8 +15,10 @@ import {
   type Runtime,
   type Value,
 } from '../../overlay/index.ts'
-import { namesIn, valueOf, type RuleDefinition } from './protocol/index.ts'
+import { CONDITION_STEPS_MAX, namesIn, valueOf, type RuleDefinition } from './protocol/index.ts'
 
+/** The step budget for checking a rule, which evaluates many of its parts again. */
+const CHECK_STEPS_MAX = 10 * CONDITION_STEPS_MAX
 const STATES = ['alive', 'dead', 'left']
 const EXAMPLES = { integer: 2 ** 40, real: 1.5, text: '1', version: '1', set: [], boolean: true } as const
 const VOLUME = {
@@ -43,6 +45,15 @@ export function checkRule(
   const example: Attributes = on === 'volume' ? VOLUME : { ...builtIn, State: 'alive' }
   const others = on === 'volume' ? [] : [...machines.flatMap(labelsOf), ...ATTRIBUTE_ALIASES.map(({ alias }) => alias)]
   const known = [...new Set([...Object.keys(example), ...others])]
+  let stepsLeft = CHECK_STEPS_MAX
+  const exampleOf = (part: Expression): Value =>
+    valueOf(part, example, runtime, (steps) => {
+      stepsLeft -= steps
+      if (steps > CONDITION_STEPS_MAX || stepsLeft < 0)
+        throw new RoostError('EXPRESSION_TOO_LARGE', 'the condition takes too many steps to evaluate', {
+          hint: 'simplify it, or split it into several rules',
+        })
+    })
   for (const text of clear === undefined ? [when] : [when, clear]) {
     const expression = parseExpression(text)
     const external = referencedNames(expression)
@@ -51,8 +62,8 @@ export function checkRule(
     if (!isForced || on === 'volume')
       for (const name of namesIn(expression).filter(isExternal))
         requireKnown(`${on} attribute`, name, known, hintFor(on, name))
-    checkParts(expression, (part) => valueOf(part, example, runtime))
-    const value = valueOf(expression, example, runtime)
+    checkParts(expression, exampleOf)
+    const value = exampleOf(expression)
     if (value !== undefined && !isError(value) && typeof value !== 'boolean')
       throw new RoostError('USAGE', `\`${text}\` is neither true nor false`, {
         hint: "write a comparison, such as 'Load > Cores'",

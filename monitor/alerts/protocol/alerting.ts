@@ -154,9 +154,9 @@ export class Alerting {
     // After a restart, the machines that this node remembers seem dead until it has found them again.
     const isEarly = startMs < this.#startedMs + SETTLE_MS
     const isSought = ({ kind, id }: Subject): boolean => isEarly && kind === 'machine' && !this.#ports.nodes.get(id)
-    this.evaluator.evaluate(subjects.filter((subject) => !isSought(subject)))
+    await this.evaluator.evaluate(subjects.filter((subject) => !isSought(subject)))
     this.#evaluateAtMs = startMs + this.#intervalMs()
-    this.#restUntilMs = startMs + Math.min(REST_MS_MAX, Math.max(BUSY_MS, REST_FACTOR * (this.#env.nowMs - startMs)))
+    this.#restUntilMs = this.#env.nowMs + Math.min(REST_MS_MAX, Math.max(BUSY_MS, REST_FACTOR * (this.#env.nowMs - startMs)))
   }
 
   #untilEvaluationMs(): number {

@@ -13,6 +13,9 @@ import {
 import type { RuleDefinition } from './changes.ts'
 import { TEXT_CHARS_MAX, VALUES_COUNT_MAX } from './entries.ts'
 
+/** The step budget of a condition. It is lower than a query's, because every node evaluates every rule repeatedly. */
+export const CONDITION_STEPS_MAX = 10_000
+
 /** `between` means that neither condition holds, and `unknown` that the first has no value. */
 export type Verdict = 'holds' | 'clear' | 'between' | 'unknown'
 
@@ -48,9 +51,9 @@ export class Condition {
   }
 }
 
-export function valueOf(expression: Expression, attributes: Attributes, { wallMs, rng }: Runtime): Value {
+export function valueOf(expression: Expression, attributes: Attributes, { wallMs, rng }: Runtime, spent: (steps: number) => void = () => {}): Value {
   const scope = scopeOf(attributes)
-  return evaluate(expression, { my: scope, target: scope }, { wallMs, rng })
+  return evaluate(expression, { my: scope, target: scope }, { wallMs, rng, stepsMax: CONDITION_STEPS_MAX, spent })
 }
 
 /** Returns the attribute names in an expression as they were written, including dotted ones such as `gpu.driver`. */

@@ -1,6 +1,6 @@
 import type { PeerId, Runtime } from '../../../overlay/index.ts'
 import { DAY_MS } from './changes.ts'
-import { alertKey, isFinished, keyOf, SENDERS_COUNT_MAX, TEXT_CHARS_MAX, type Delivery } from './entries.ts'
+import { accountOf, alertKey, isFinished, keyOf, SENDERS_COUNT_MAX, TEXT_CHARS_MAX, type Delivery } from './entries.ts'
 import type { Ledger } from './ledger.ts'
 import { channelsOf, type Machine, type Machines } from './machines.ts'
 import type { AlertPorts, Outcome } from './ports.ts'
@@ -50,7 +50,9 @@ export class Dispatcher {
   dispatch(): boolean {
     const { ledger } = this.#parts
     const open = ledger.list('delivery').filter((delivery) => !isFinished(delivery))
-    open.sort((one, other) => positionOf(one) - positionOf(other))
+    // Built-in rules go first, so that a member's slow targets cannot hold them up.
+    const rank = (delivery: Delivery): number => Number(accountOf(delivery) !== undefined)
+    open.sort((one, other) => rank(one) - rank(other) || positionOf(one) - positionOf(other))
     // A recipient gets the notifications about one alert in order.
     for (const [queue, [delivery]] of Map.groupBy(open, (one) => `${alertKey(one)} ${one.recipient}`)) {
       const recipient = delivery && ledger.settings.recipientOf(delivery)

@@ -88,6 +88,12 @@ export function keyOf(entry: Entry): string {
   }
 }
 
+/** Returns whose share of the ledger an entry uses: its rule's owner, `test`, or undefined if it is the grid's own. */
+export function accountOf(entry: Entry): string | undefined {
+  if (entry.type === 'delivery' && entry.event === 'test') return 'test'
+  return 'ruleKey' in entry ? /^([^/]+)\//.exec(entry.ruleKey)?.[1] : undefined
+}
+
 export function alertKey({ ruleKey, subjectId }: Pick<Alert, 'ruleKey' | 'subjectId'>): string {
   return `${ruleKey} ${subjectId}`
 }

@@ -10,6 +10,10 @@ import type { Rule } from './settings.ts'
 const UNKNOWN_MS = 60_000
 /** The shortest duration for a subject that is down. Nodes learn of its return at slightly different times. */
 const DOWN_MS_MIN = 5_000
+/** How long rules are evaluated before the daemon gets to do other work. */
+const SLICE_MS = 20
+
+type SleepingRuntime = Runtime & { sleep(delayMs: number): Promise<void> }
 
 /** The progress of a delivery that no node has claimed yet. */
 export const QUEUED = {
@@ -33,26 +37,34 @@ interface Streak {
 export class Evaluator {
   /** The pending alerts of subjects that are down. Every node has its own, so they are not shared. */
   pending: EntryOf<'pending'>[] = []
-  readonly #runtime: Runtime
+  readonly #runtime: SleepingRuntime
   readonly #ledger: Ledger
   readonly #machines: Machines
   readonly #log: Pick<Log, 'info'>
+  #nextPending: EntryOf<'pending'>[] = []
   #streaks = new Map<string, Streak>()
 
-  constructor(runtime: Runtime, ledger: Ledger, machines: Machines, log: Pick<Log, 'info'>) {
+  constructor(runtime: SleepingRuntime, ledger: Ledger, machines: Machines, log: Pick<Log, 'info'>) {
     this.#runtime = runtime
     this.#ledger = ledger
     this.#machines = machines
     this.#log = log
   }
 
-  evaluate(subjects: readonly Subject[]): void {
+  async evaluate(subjects: readonly Subject[]): Promise<void> {
     const { rules } = this.#ledger.settings
     const before = this.#streaks
     this.#streaks = new Map()
-    this.pending = []
+    this.#nextPending = []
+    let sliceEndMs = this.#runtime.nowMs + SLICE_MS
     for (const rule of rules.values())
-      for (const subject of subjects) if (appliesTo(rule, subject)) this.#apply(rule, subject, before)
+      for (const subject of subjects) {
+        if (appliesTo(rule, subject)) this.#apply(rule, subject, before)
+        if (this.#runtime.nowMs < sliceEndMs) continue
+        await this.#runtime.sleep(1)
+        sliceEndMs = this.#runtime.nowMs + SLICE_MS
+      }
+    this.pending = this.#nextPending
     for (const alert of this.#ledger.list('alert')) {
       const rule = rules.get(alert.ruleKey)
       if (rule && isFiring(alert) && this.#ledger.isSubjectRemoved(alert))
@@ -93,7 +105,7 @@ export class Evaluator {
 
   #showPending(entry: EntryOf<'pending'>, isDown: boolean): void {
     const shared = this.#ledger.get('pending', keyOf(entry))
-    if (isDown && entry.isPending) this.pending.push(entry)
+    if (isDown && entry.isPending) this.#nextPending.push(entry)
     else if (!isDown && entry.isPending !== (shared?.isPending ?? false))
       this.#ledger.put({ ...entry, atMs: Math.max(entry.atMs, (shared?.atMs ?? 0) + 1) })
   }

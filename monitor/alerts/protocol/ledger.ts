@@ -1,13 +1,16 @@
 import { STATEMENT_AGE_MS_MAX, type Runtime } from '../../../overlay/index.ts'
 import { BUILT_IN_RULES } from './built-in.ts'
 import { DAY_MS, DURATION_MS_MAX, type SignedChange } from './changes.ts'
-import { ENTRIES_COUNT_MAX, keyOf, rankOf, shortHash, type Entry, type EntryOf } from './entries.ts'
+import { accountOf, ENTRIES_COUNT_MAX, entryShape, keyOf, rankOf, shortHash, type Entry, type EntryOf } from './entries.ts'
 import { denialOf } from './permissions.ts'
 import type { Authority } from './ports.ts'
 import { Settings } from './settings.ts'
 
 /** The limit on one member's rules, target lists, silences and recent removals together. */
 export const MEMBER_CHANGES_COUNT_MAX = 512
+/** The limits on the entries of one type for one member's rules, and for all members'. Built-in rules get the rest. */
+const ACCOUNT_COUNT_MAX = ENTRIES_COUNT_MAX / 2
+const ALL_ACCOUNTS_COUNT_MAX = 0.75 * ENTRIES_COUNT_MAX
 /** How long deliveries, and the alerts of removed subjects, are kept. */
 const KEEP_MS = 2 * DAY_MS
 
@@ -33,6 +36,8 @@ export class Ledger {
     alert: new Map(),
     pending: new Map(),
   }
+  /** The number of entries by type and account. */
+  readonly #counts = new Map<string, number>()
   #digest = 0
   #settings: Settings | undefined
 
@@ -77,6 +82,8 @@ export class Ledger {
     const [table, key] = [this.#tables[entry.type], keyOf(entry)]
     const [row, before] = [{ entry, hash: shortHash(entry, this.#runtime.crypto) }, table.get(key)]
     if (!(before ? outranks(row, before) : this.#hasSpaceFor(entry)) || !this.#isValid(entry)) return false
+    if (!isWellFormed(entry)) return false
+    if (!before) this.#count(entry, 1)
     table.set(key, row)
     this.#noteChange(entry, row.hash - (before?.hash ?? 0))
     return true
@@ -96,6 +103,7 @@ export class Ledger {
     for (const { entry, hash } of this.rows()) {
       if (this.#isValid(entry)) continue
       this.#tables[entry.type].delete(keyOf(entry))
+      this.#count(entry, -1)
       this.#noteChange(entry, -hash)
     }
   }
@@ -113,8 +121,18 @@ export class Ledger {
     this.#onChange()
   }
 
+  #count(entry: Entry, difference: number): void {
+    const key = countKeyOf(entry)
+    const count = (this.#counts.get(key) ?? 0) + difference
+    if (count > 0) this.#counts.set(key, count)
+    else this.#counts.delete(key)
+  }
+
   #hasSpaceFor(entry: Entry): boolean {
-    if (this.#tables[entry.type].size >= ENTRIES_COUNT_MAX) return false
+    const { size } = this.#tables[entry.type]
+    if (accountOf(entry) !== undefined)
+      return size < ALL_ACCOUNTS_COUNT_MAX && (this.#counts.get(countKeyOf(entry)) ?? 0) < ACCOUNT_COUNT_MAX
+    if (size >= ENTRIES_COUNT_MAX) return false
     if (entry.type !== 'change') return true
     return (
       this.list('change').filter(({ signed }) => signed.signer === entry.signed.signer).length <
@@ -143,6 +161,20 @@ export class Ledger {
       case 'pending':
         return this.settings.rules.has(entry.ruleKey) && !this.isSubjectRemoved(entry)
     }
+  }
+}
+
+function countKeyOf(entry: Entry): string {
+  return `${entry.type} ${accountOf(entry) ?? ''}`
+}
+
+/** A counter that a peer has set to its maximum overflows here. Storing that would make the whole ledger unreadable. */
+function isWellFormed(entry: Entry): boolean {
+  try {
+    entryShape(entry, 'entry')
+    return true
+  } catch {
+    return false
   }
 }
 

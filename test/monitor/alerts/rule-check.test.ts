@@ -36,6 +36,7 @@ test.each([
   ['FreeDisk < "10GiB"', 'different types'],
   ['1 < Load < 4', 'chains two comparisons'],
   ['FreeDisk / Disk < 0.1', 'drops the fraction'],
+  [`regexp("(a?){200}b", "${'a'.repeat(200)}")`, 'too many steps'],
   ['Load + 1', 'neither true nor false'],
 ])('rejects %s in either condition', (text, problem) => {
   expect(() => checkRule({ on: 'machine', when: text }, context)).toThrow(problem)
