@@ -1,5 +1,5 @@
 import type { CommandContext } from '../../overlay/contract/index.ts'
-import { asRoostError, AUDIT_ACTION, type Plain } from '../../overlay/index.ts'
+import { asRoostError, AUDIT_ACTION, RoostError, type Plain } from '../../overlay/index.ts'
 import { encode } from '../codec/index.ts'
 
 export type JsonObject = { readonly [name: string]: Plain }
@@ -71,7 +71,11 @@ const RULES: readonly SigningRule[] = [
   {
     route: /^POST \/monitor\/alerts\/changes$/,
     in: 'body',
-    sign: (_, { json }) => ({ action: 'alerts.change', body: json }),
+    sign(_, { json }) {
+      if (json['type'] === 'silence') return { action: 'alerts.change', body: json }
+      // A command target would keep running on this machine after the browser's session has ended.
+      throw new RoostError('DENIED', 'the web console can only silence alerts', { hint: 'use `roost alerts`' })
+    },
   },
 ]
 

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import { jobListSchema, jobSchema } from '../../../aem/service/http/index.ts'
 import { JOB_ACCESS } from '../../../aem/service/routes/access.ts'
 import { browserCommands } from '../../../node/cli/commands/ui/browser.ts'
 import { decode } from '../../../node/codec/index.ts'
@@ -95,6 +96,18 @@ describe('signing', () => {
     expect((await signed(`POST /aem/jobs/${jobId}_3/cancel`, { jobId: 'other' })).body).toEqual({ jobId: `${jobId}_3` })
     expect((await signed(`GET /aem/jobs/${jobId}_3/why`)).body).toEqual({ jobId, via: 'here' })
     expect(await signed(`POST /aem/jobs/${jobId}_3/units/0/sessions/s1`)).toBeUndefined()
+  })
+
+  test("a job id from a peer cannot redirect the page's request to another route or job", () => {
+    const ids = ['../../node/pause?', `${jobId}/cancel?`, '%2e%2e', jobId, `${jobId}_3`]
+    for (const { shape } of [jobSchema, jobListSchema.shape.jobs.element])
+      expect(ids.filter((id) => shape.id.safeParse(id).success)).toEqual([jobId, `${jobId}_3`])
+  })
+
+  test('the page can silence an alert, but not set a command that outlasts its session', async () => {
+    const route = 'POST /monitor/alerts/changes'
+    expect((await signed(route, { type: 'silence' })).action).toBe('alerts.change')
+    await expect(signed(route, { type: 'notify', targets: [] })).rejects.toMatchObject({ code: 'DENIED' })
   })
 
   test("a volume's name cannot lead out of the keyring", async () => {

@@ -12,6 +12,8 @@ import { STATEMENT_HEADER, STATEMENT_HEADER_CHARS_MAX } from '../statement-heade
 export const peer = z.string().max(64)
 /** A job id, followed by an index for an array element. */
 export const jobId = z.string().max(34)
+/** The id in a peer's answer. Clients put it into the paths of their requests, so it must not change their route. */
+export const answeredJobId = jobId.regex(/^\w+$/)
 
 export const amount = z.int().optional()
 

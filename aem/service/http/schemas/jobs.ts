@@ -3,7 +3,7 @@ import { FINAL_STATES, isJobNumber, JOB_STATES, NODES_MAX, RETRY_CAUSES } from '
 import { isState, readLabelFilter } from '../job-filter.ts'
 import { checkpointsSchema } from './checkpoints.ts'
 import { descriptionSchema, reservedSchema } from './description.ts'
-import { count, isDegraded, jobId, peer, unreachedNode } from './common.ts'
+import { answeredJobId, count, isDegraded, jobId, peer, unreachedNode } from './common.ts'
 import { unitSchema } from './units.ts'
 
 /** Size limit for a job in a response. Allows 1,000 units, each with a reason. */
@@ -17,7 +17,7 @@ const copies = z.int().openapi({ description: 'The number of replicas of the job
 
 export const submittedSchema = z
   .object({
-    id: jobId,
+    id: answeredJobId,
     copies,
     copiesWanted: z.int(),
     gateway: z.string().optional().openapi({ description: 'On a client, the name of the node that accepted the job.' }),
@@ -31,7 +31,7 @@ const submittedBy = z.string().max(64).optional().openapi({ description: 'The fo
 
 export const jobSchema = z
   .object({
-    id: jobId,
+    id: answeredJobId,
     number: z.int().optional().openapi({ description: 'An alias of the id, which is also `SLURM_JOB_ID`.' }),
     copies: copies.optional(),
     name: z.string().default(''),
@@ -84,7 +84,7 @@ export const jobSchema = z
 
 const jobSummarySchema = z
   .object({
-    id: jobId,
+    id: answeredJobId,
     name: z.string(),
     labels: z.record(z.string(), z.string()).default({}),
     owner: z.string(),
