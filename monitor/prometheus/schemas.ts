@@ -1,4 +1,5 @@
 import { z } from '@hono/zod-openapi'
+import { boundedList } from '../shared/index.ts'
 
 /** The most samples that one node reports. Its own come first, so a very busy node leaves out some of its units. */
 export const SAMPLES_COUNT_MAX = 10_000
@@ -9,17 +10,16 @@ const label = z.string().max(LABEL_CHARS_MAX)
 const file = z.string().startsWith('/').max(4_096).optional()
 
 export const samplesSchema = z.object({
-  samples: z
-    .array(
-      z.object({
-        name: label,
-        value: z.number(),
-        jobId: label.optional(),
-        unitId: label.optional(),
-        owner: label.optional(),
-      }),
-    )
-    .max(SAMPLES_COUNT_MAX),
+  samples: boundedList(
+    z.object({
+      name: label,
+      value: z.number(),
+      jobId: label.optional(),
+      unitId: label.optional(),
+      owner: label.optional(),
+    }),
+    SAMPLES_COUNT_MAX,
+  ),
 })
 
 export const listenerSchema = z.object({

@@ -45,3 +45,9 @@ export const streamed = (mediaType: string, description: string) => ({
 })
 
 export const jsonBody = <Schema extends z.ZodType>(schema: Schema) => ({ required: true, content: jsonContent(schema) })
+
+/** Describes a list with a limit. Zod alone would first validate, and keep an error for, every item beyond it. */
+export function boundedList<Item extends z.ZodType>(item: Item, countMax: number): z.ZodType<z.output<Item>[]> {
+  const truncate = (value: unknown): unknown => (Array.isArray(value) ? value.slice(0, countMax + 1) : value)
+  return z.preprocess(truncate, z.array(item).max(countMax, `expected at most ${countMax} items in one request`))
+}

@@ -1,8 +1,10 @@
 import { z } from '@hono/zod-openapi'
-import { unreachedSchema } from '../shared/index.ts'
+import { boundedList, unreachedSchema } from '../shared/index.ts'
 
 const text = z.string()
 const DAY_MS = 86_400_000
+/** The daemon checks and stores the rows of one request without a pause. */
+const PUBLISHED_ROWS_MAX = 100_000
 
 export const querySchema = z.object({
   sql: text.max(65_536).describe('One SQLite SELECT statement.'),
@@ -41,7 +43,7 @@ export const tableListSchema = z.object({
 })
 
 export const publicationSchema = z.strictObject({
-  rows: z.array(z.record(text, z.unknown())).describe('The keys are column names.'),
+  rows: boundedList(z.record(text, z.unknown()), PUBLISHED_ROWS_MAX).describe('The keys are column names.'),
   keepMs: z
     .int()
     .min(1_000)

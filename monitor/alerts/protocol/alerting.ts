@@ -156,7 +156,8 @@ export class Alerting {
     const isSought = ({ kind, id }: Subject): boolean => isEarly && kind === 'machine' && !this.#ports.nodes.get(id)
     await this.evaluator.evaluate(subjects.filter((subject) => !isSought(subject)))
     this.#evaluateAtMs = startMs + this.#intervalMs()
-    this.#restUntilMs = this.#env.nowMs + Math.min(REST_MS_MAX, Math.max(BUSY_MS, REST_FACTOR * (this.#env.nowMs - startMs)))
+    this.#restUntilMs =
+      this.#env.nowMs + Math.min(REST_MS_MAX, Math.max(BUSY_MS, REST_FACTOR * (this.#env.nowMs - startMs)))
   }
 
   #untilEvaluationMs(): number {

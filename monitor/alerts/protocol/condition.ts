@@ -51,7 +51,12 @@ export class Condition {
   }
 }
 
-export function valueOf(expression: Expression, attributes: Attributes, { wallMs, rng }: Runtime, spent: (steps: number) => void = () => {}): Value {
+export function valueOf(
+  expression: Expression,
+  attributes: Attributes,
+  { wallMs, rng }: Runtime,
+  spent: (steps: number) => void = () => {},
+): Value {
   const scope = scopeOf(attributes)
   return evaluate(expression, { my: scope, target: scope }, { wallMs, rng, stepsMax: CONDITION_STEPS_MAX, spent })
 }

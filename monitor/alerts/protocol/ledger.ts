@@ -1,7 +1,16 @@
 import { STATEMENT_AGE_MS_MAX, type Runtime } from '../../../overlay/index.ts'
 import { BUILT_IN_RULES } from './built-in.ts'
 import { DAY_MS, DURATION_MS_MAX, type SignedChange } from './changes.ts'
-import { accountOf, ENTRIES_COUNT_MAX, entryShape, keyOf, rankOf, shortHash, type Entry, type EntryOf } from './entries.ts'
+import {
+  accountOf,
+  ENTRIES_COUNT_MAX,
+  entryShape,
+  keyOf,
+  rankOf,
+  shortHash,
+  type Entry,
+  type EntryOf,
+} from './entries.ts'
 import { denialOf } from './permissions.ts'
 import type { Authority } from './ports.ts'
 import { Settings } from './settings.ts'

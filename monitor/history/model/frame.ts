@@ -60,9 +60,22 @@ export function combine(frames: Iterable<Frame>): Frame[] {
   return [...Map.groupBy(frames, ({ atMs }) => atMs)].map(([atMs, parts]) => {
     const stats = parts.reduce<Stats>((merged, part) => mergeStats(merged, part.stats), {})
     if (parts.length > 1)
-      for (const name in stats) if (name !== SPAN && isAdditive(name)) stats[name] = total(parts, name)
+      for (const [name, having] of framesByName(parts))
+        if (name !== SPAN && isAdditive(name)) stats[name] = total(having, name)
     return { atMs, stats }
   })
+}
+
+/** Indexes frames by their metrics. Peers choose the names, so searching all frames for each would be quadratic. */
+function framesByName(frames: readonly Frame[]): Map<string, Frame[]> {
+  const index = new Map<string, Frame[]>()
+  for (const frame of frames)
+    for (const name in frame.stats) {
+      const having = index.get(name)
+      if (having) having.push(frame)
+      else index.set(name, [frame])
+    }
+  return index
 }
 
 /**

@@ -15,11 +15,13 @@ export const STORE_LIMITS = {
   columnsCount: 64,
   rowBytes: 16_384,
 }
-/** What a publication takes on disk besides its rows. */
+/** The size at which a batch ends. Each open scan holds one batch in memory. */
+const BATCH_CHARS = 65_536
+/** What a batch takes on disk besides its rows. */
 const OVERHEAD_BYTES = 256
 
-// A batch is one publication. `columns` and `totals` summarise the batches, so that no request reads all of them. A
-// source is the id of the publishing unit, or empty.
+// A batch is a part of a publication. `columns` and `totals` summarise the batches, so that no request reads all of
+// them. A source is the id of the publishing unit, or empty.
 const SCHEMA = `
   CREATE TABLE batches (id INTEGER PRIMARY KEY AUTOINCREMENT, name, member, source, job, at_ms, until_ms, count, bytes, rows);
   CREATE INDEX batches_by_name ON batches (name);
@@ -83,10 +85,10 @@ export class RowStore {
     if (!isTableName(name)) throw invalidName('table', table)
     const checked = rows.map((row, index) => this.#checkRow(row, index + 1))
     const { member, job } = publisher
-    const [text, atMs] = [JSON.stringify(checked), this.#wallMs()]
+    const atMs = this.#wallMs()
     return this.#change(() => {
       const removedCount = replace ? this.#delete(name, member, job?.unit ?? '') : 0
-      if (rows.length > 0)
+      for (const { text, count } of encodeBatches(checked))
         this.#database
           .prepare('INSERT INTO batches VALUES (NULL, ?, ?, ?, ?, ?, ?, ?, ?, ?)')
           .run(
@@ -96,7 +98,7 @@ export class RowStore {
             job?.id ?? null,
             atMs,
             atMs + keepMs,
-            rows.length,
+            count,
             Buffer.byteLength(text) + OVERHEAD_BYTES,
             text,
           )
@@ -219,6 +221,19 @@ export class RowStore {
 
   #number(sql: string, ...parameters: string[]): number {
     return Number(Object.values(this.#database.prepare(sql).get(...parameters) ?? {})[0] ?? 0)
+  }
+}
+
+function* encodeBatches(rows: Batch['rows']): Generator<{ text: string; count: number }, void, void> {
+  const texts: string[] = []
+  let charsCount = 0
+  for (const [index, row] of rows.entries()) {
+    const text = JSON.stringify(row)
+    texts.push(text)
+    charsCount += text.length
+    if (charsCount < BATCH_CHARS && index < rows.length - 1) continue
+    yield { count: texts.length, text: `[${texts.splice(0).join()}]` }
+    charsCount = 0
   }
 }
 

@@ -18,7 +18,12 @@ const delivery = {
  * Sends from the first machine of a grid, for its owner, for the member `guest`, or for a key without a session.
  * `GUEST_ID` in the settings stands for that member's id.
  */
-async function send(who: 'owner' | 'guest' | 'logged out', target: Target, settings = {}, jobMail?: string): Promise<Outcome> {
+async function send(
+  who: 'owner' | 'guest' | 'logged out',
+  target: Target,
+  settings = {},
+  jobMail?: string,
+): Promise<Outcome> {
   const { vo, first, joined } = await grid()
   const [owner, guest] = [first.user.id, (await joined('guest')).at.user.id]
   const config = JSON.parse(JSON.stringify(settings).replaceAll('GUEST_ID', guest))
