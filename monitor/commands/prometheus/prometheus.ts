@@ -1,7 +1,7 @@
 import { isIP } from 'node:net'
 import { resolve } from 'node:path'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
-import { RoostError } from '../../../overlay/index.ts'
+import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import type { EndpointChange, EndpointReport } from '../../prometheus/index.ts'
 
 const DEFAULT_PORT = 9667
@@ -44,7 +44,7 @@ export async function close(context: CommandContext): Promise<void> {
 }
 
 export async function scrape({ fetch, output }: CommandContext): Promise<void> {
-  const text = await (await fetch('/monitor/prometheus')).text()
+  const text = await (await fetch('/monitor/prometheus').catch(explainMissingRoute)).text()
   output.document({ text })
   if (!output.json) output.write('stdout', Buffer.from(text))
 }
@@ -74,5 +74,15 @@ function print({ output }: CommandContext, { endpoint, problem }: EndpointReport
 
 async function request({ fetch }: CommandContext, method: string, change?: EndpointChange): Promise<EndpointReport> {
   const content = change && { headers: { 'content-type': 'application/json' }, body: JSON.stringify(change) }
-  return (await (await fetch('/monitor/prometheus/endpoint', { method, ...content })).json()) as EndpointReport
+  return (await (
+    await fetch('/monitor/prometheus/endpoint', { method, ...content }).catch(explainMissingRoute)
+  ).json()) as EndpointReport
+}
+
+function explainMissingRoute(cause: unknown): never {
+  if (asRoostError(cause).code !== 'ROUTE_NOT_FOUND') throw cause
+  throw new RoostError('ROUTE_NOT_FOUND', 'the running daemon is an older version, or its monitor plugin is disabled', {
+    cause,
+    hint: 'restart it: `roost down`, then `roost up --detach`',
+  })
 }

@@ -117,7 +117,7 @@ describe.skipIf(isUnavailable)('what a grid serves to browsers and to Prometheus
       await admin.ask('/console/downloads', { path: '/monitor/prometheus/endpoint', filename: 'x' }),
     ).toMatchObject(failure('DENIED'))
     for (const body of ['null', '{', `{"a":${'['.repeat(9_000)}${']'.repeat(9_000)}}`])
- expect((await admin.send('/invites', { method: 'POST', body })).body).toMatchObject(failure('USAGE'))
+      expect((await admin.send('/invites', { method: 'POST', body })).body).toMatchObject(failure('USAGE'))
     expect((await askRaw(loopbackOf(admin.origin), '/assets/..%2f..%2froost.js')).status).toBe(404)
   })
 
