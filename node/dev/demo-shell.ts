@@ -93,6 +93,7 @@ export class DemoShell {
     return new Promise((resolve, reject) => {
       child.on('error', (cause) => {
         if (this.#tools.signal.aborted) reject(new RoostError('CANCELLED', 'interrupted', { cause }))
+        else if (!signal.aborted) reject(cause)
         else
           reject(
             new RoostError('TIMEOUT', `\`roost ${args.join(' ')}\` took more than ${COMMAND_MS_MAX} ms`, { cause }),

@@ -34,11 +34,11 @@ const DISCOVERY_MS_MAX = 20_000
  * Starts five daemons, finds machines, kills one daemon, runs the example project on its inputs, and cleans up. Uses
  * ordinary CLI commands, and rejects at the first unexpected result. Returns the console's link if the grid is kept.
  */
-export async function runDemo(tools: DevTools, options: DemoOptions): Promise<{ readonly url?: string }> {
+export async function runDemo(tools: DevTools, options: DemoOptions): Promise<{ readonly url: string | undefined }> {
   const dir = options.keep ? devDir(tools.env) : await mkdtemp(join(tmpdir(), 'roost-demo-'))
   const scratch = await mkdtemp(join(tmpdir(), 'roost-demo-'))
   const shell = new DemoShell({ dir, cwd: join(scratch, 'regression') }, tools, options.line)
-  let isKept = false
+  let url: string | undefined
   try {
     await copyExample(shell.cwd)
     shell.step(`starting ${DAEMON_COUNT} daemons, each a process with its own key and directory in ${dir}`)
@@ -54,17 +54,16 @@ export async function runDemo(tools: DevTools, options: DemoOptions): Promise<{ 
     ])
     shell.step(`the grid marked daemon ${VICTIM} dead after ${(detectionMs / 1000).toFixed(1)} s`)
     await shell.roost('nodes')
-    isKept = options.keep
+    if (options.keep) url = (await shell.roostJson<{ url: string }>('ui', '--print')).url
     // The data is about to be deleted, so there is no reason to wait for a graceful shutdown.
-    if (!isKept) await Promise.all(grid.daemons.filter(isRunning).map(({ number }) => killDaemon(dir, number)))
+    else await Promise.all(grid.daemons.filter(isRunning).map(({ number }) => killDaemon(dir, number)))
   } finally {
     // Clean up after a failure too.
-    if (!isKept) await stopGrid(dir, { signal: AbortSignal.timeout(DEATH_MS_MAX) }).catch(() => 0)
+    if (url === undefined) await stopGrid(dir, { signal: AbortSignal.timeout(DEATH_MS_MAX) }).catch(() => 0)
     await rm(scratch, { recursive: true, force: true })
   }
-  if (!options.keep) return showEnd(shell, dir).then(() => ({}))
-  const { url } = await shell.roostJson<{ url: string }>('ui', '--print')
-  printNextSteps(shell, { dir, url }, tools)
+  if (url === undefined) await showEnd(shell, dir)
+  else printNextSteps(shell, { dir, url }, tools)
   return { url }
 }
 
