@@ -52,7 +52,7 @@ export interface SurfaceDependencies {
   readonly machines: () => Promise<MachineSurface>
   readonly policies: PolicySurface
   readonly applications: ApplicationSurface
-  readonly webConsole?: ConsoleSurface
+  readonly webConsole: ConsoleSurface
   readonly plugins: PluginRoutes
   readonly metrics: { render(): Promise<{ contentType: string; text: string }> }
   readonly version: string
@@ -86,7 +86,7 @@ export function createSurface({
   const described = withOwnRoutes(ownRoutes(core, applications, vo, lending, policies, quotas))
   described.route('/', machineRoutes(machines))
   described.route('/', auditRoutes(audit))
-  if (webConsole) described.route('/', consoleRoutes(webConsole))
+  described.route('/', consoleRoutes(webConsole))
   const app = new Hono<RouteBindings>()
   app.onError((error) => errorResponse(error, log))
   app.notFound((context) => errorResponse(unknownRoute(context.env.caller, context.req.method, context.req.path), log))

@@ -59,6 +59,7 @@ function serve(played: Partial<ApplicationSurface>): void {
     policies: {} as never,
     quotas: {} as never,
     audit: {} as never,
+    webConsole: {} as never,
     requireRole: () => {},
     vo: {} as never,
     core: {} as Core,

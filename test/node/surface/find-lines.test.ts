@@ -44,6 +44,7 @@ function surfaceWith(find: Core['find']): (body: unknown, lines: boolean, signal
     policies: {} as never,
     quotas: {} as never,
     audit: {} as never,
+    webConsole: {} as never,
     vo: {} as never,
     core: { find } as Partial<Core> as Core,
     applications: {} as ApplicationSurface,

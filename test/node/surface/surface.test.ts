@@ -58,6 +58,7 @@ beforeEach(() => {
     policies: {} as never,
     quotas: {} as never,
     audit: {} as never,
+    webConsole: {} as never,
     vo: {} as never,
     core,
     applications: {} as ApplicationSurface,
