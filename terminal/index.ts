@@ -1,5 +1,6 @@
 export { ask } from './ask.ts'
 export { csvRecord } from './csv.ts'
+export { durationFlagMs, parseLongDurationMs } from './duration.ts'
 export { durationText, sizeText } from './format.ts'
 export { pastMs } from './past-time.ts'
 export { barText, ProgressLine } from './progress-line.ts'

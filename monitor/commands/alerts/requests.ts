@@ -1,6 +1,7 @@
 import { encode } from 'cborg'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
-import { nearest, parseDurationMs, RoostError } from '../../../overlay/index.ts'
+import { nearest, RoostError } from '../../../overlay/index.ts'
+import { durationFlagMs } from '../../../terminal/index.ts'
 import type { AlertReport, RuleReport } from '../../alerts/index.ts'
 import { CHANGE_ACTION, DURATION_MS_MAX, type Change } from '../../alerts/protocol/index.ts'
 
@@ -47,9 +48,5 @@ export function suggestion(name: string, known: readonly { readonly name: string
 }
 
 export function durationOf(flag: string, text: string): number {
-  const durationMs = parseDurationMs(text)
-  if (durationMs !== undefined && durationMs <= DURATION_MS_MAX) return durationMs
-  throw new RoostError('USAGE', `${flag}: "${text}" is not a duration of up to 90 days`, {
-    hint: 'write 30s, 10m, 2h or 7d',
-  })
+  return durationFlagMs(flag, text, '0s', `${DURATION_MS_MAX / 86_400_000}d`)
 }

@@ -1,6 +1,6 @@
 import type { CommandContext } from '../../../overlay/contract/index.ts'
-import { nearest, parseDurationMs, RoostError } from '../../../overlay/index.ts'
-import { pastMs } from '../../../terminal/index.ts'
+import { nearest, RoostError } from '../../../overlay/index.ts'
+import { durationFlagMs, pastMs } from '../../../terminal/index.ts'
 import { createMetricClient } from '../../history/client/index.ts'
 import type { MetricHistory } from '../../history/index.ts'
 import { matcherOf } from '../../history/model/index.ts'
@@ -45,7 +45,7 @@ export async function metrics(
     ...subject,
     sinceMs: since === undefined ? undefined : pastMs('--since', since),
     untilMs: until === undefined ? undefined : pastMs('--until', until),
-    stepMs: step === undefined ? undefined : stepOf(step),
+    stepMs: step === undefined ? undefined : durationFlagMs('--step', step, '1s', '1y'),
     points: format === 'chart' ? CHART_POINTS : EXPORT_POINTS,
     by: units && 'unit',
   })
@@ -106,12 +106,6 @@ function formatOf({ format, csv }: MetricsOptions, isJson: boolean): Format {
   if (other) throw new RoostError('USAGE', `the output cannot be both ${chosen} and ${other}`)
   if (chosen === 'chart' || chosen === 'csv' || chosen === 'json') return chosen
   throw new RoostError('USAGE', `--format ${format}: expected chart, csv or json`)
-}
-
-function stepOf(text: string): number {
-  const stepMs = parseDurationMs(text)
-  if (stepMs) return stepMs
-  throw new RoostError('USAGE', `--step ${text}: expected a duration`, { hint: 'write `10s`, `5m` or `1d`' })
 }
 
 /** Names the nodes that did not answer. Throws if nothing at all is known without them. */

@@ -17,7 +17,10 @@ export function registerMetrics(program: Command, context: CommandContext): void
     .addHelpText('after', EXAMPLES)
     .argument('[node|job]', 'a node name or id; a job id, prefix, number or @last; or `grid` (the default) for totals')
     .argument('[name...]', 'the metrics to draw, such as cpu.used or memory (default: one line for each)')
-    .option('--since <time>', "start at this time, for example 6h or 2026-11-22T08:00 (default: 1h, or a job's start)")
+    .option(
+      '--since <time>',
+      "start at this time, such as 6h, 1w, 1y or 2026-11-22T08:00 (default: 1h, or a job's start)",
+    )
     .option('--until <time>', 'end at this time')
     .option('--step <duration>', 'merge the samples into steps of at least this length, for example 5m')
     .option('--units', 'show each unit of a job instead of their total')

@@ -1,8 +1,7 @@
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
-import { readTextFile } from '../../../terminal/index.ts'
+import { durationFlagMs, readTextFile } from '../../../terminal/index.ts'
 import { createSqlClient } from '../../sql-client/index.ts'
-import { durationMsOf } from './duration.ts'
 
 const INPUT_BYTES_MAX = 8 * 2 ** 20
 
@@ -19,7 +18,7 @@ export async function publishRows(
   values: readonly string[],
   { keep, replace }: PublishOptions,
 ): Promise<void> {
-  const keepMs = durationMsOf('--keep', keep, '1s', '365d')
+  const keepMs = keep === undefined ? undefined : durationFlagMs('--keep', keep, '1s', '365d')
   if (values.length === 0 && process.stdin.isTTY) throw badInput('no rows were given')
   const rows = values.every((value) => value === '-')
     ? parseRows(await readTextFile('-', INPUT_BYTES_MAX))

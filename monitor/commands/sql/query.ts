@@ -1,9 +1,8 @@
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
-import { durationText, ProgressLine, readTextFile } from '../../../terminal/index.ts'
+import { durationFlagMs, durationText, ProgressLine, readTextFile } from '../../../terminal/index.ts'
 import { createSqlClient } from '../../sql-client/index.ts'
 import type { SqlExplanation, SqlResult } from '../../sql/index.ts'
-import { durationMsOf } from './duration.ts'
 import { Printer, type PrintOptions } from './printer.ts'
 
 const QUERY_BYTES_MAX = 65_536
@@ -18,8 +17,10 @@ export interface QueryOptions extends PrintOptions {
 
 export async function runSql(context: CommandContext, words: readonly string[], options: QueryOptions): Promise<void> {
   const printer = new Printer(context.output, options)
-  const timeoutMs = durationMsOf('--timeout', options.timeout, '100ms', '10m')
-  const everyMs = durationMsOf('--interval', options.interval, '100ms', '1d')
+  const timeoutMs =
+    options.timeout === undefined ? undefined : durationFlagMs('--timeout', options.timeout, '100ms', '10m')
+  const everyMs =
+    options.interval === undefined ? undefined : durationFlagMs('--interval', options.interval, '100ms', '1d')
   if (everyMs !== undefined && !options.follow) throw usage('--interval needs --follow')
   if (options.explain && (options.follow || printer.format === 'csv'))
     throw usage('--explain cannot be combined with --follow or CSV')

@@ -9,9 +9,8 @@ import {
   RoostError,
   type Plain,
 } from '../../../overlay/index.ts'
-import { oneLine } from '../../../terminal/index.ts'
+import { oneLine, parseLongDurationMs } from '../../../terminal/index.ts'
 import { encode } from '../../codec/index.ts'
-import { durationMs } from '../../config/index.ts'
 import type { AuditReport, AuditVerification } from '../../surface/index.ts'
 import type { Flags } from '../action.ts'
 import { formatTime, parseCount, parseTimeMs } from '../quantity.ts'
@@ -106,7 +105,7 @@ export function queryOf(words: readonly string[], flags: Flags, countDefault: nu
 
 function pastMs(text: string | undefined, flag: string): number | undefined {
   if (text === undefined) return undefined
-  const agoMs = durationMs(text)
+  const agoMs = /[a-z]$/.test(text.trim()) ? parseLongDurationMs(text) : undefined
   return Math.max(0, Math.floor(agoMs === undefined ? parseTimeMs(text, flag) : Date.now() - agoMs))
 }
 
