@@ -6,7 +6,7 @@ export const TEST_ACTION = 'alerts.test'
 export const DAY_MS = 86_400_000
 /** The longest duration, cooldown or silence. Removals are remembered for as long. */
 export const DURATION_MS_MAX = 90 * DAY_MS
-export const TARGETS_COUNT_MAX = 8
+const TARGETS_COUNT_MAX = 8
 export const RULE_NAME = /^[A-Za-z0-9][\w.-]{0,62}$/
 
 const duration = shape.integer(0, DURATION_MS_MAX)
@@ -14,7 +14,7 @@ const condition = shape.text(1_000)
 /** A Unix time in milliseconds that can be formatted as a date. */
 export const timeShape = shape.integer(0, 8e15)
 export const idShape = shape.text(160)
-export const kindShape = shape.oneOf('machine', 'volume')
+const kindShape = shape.oneOf('machine', 'volume')
 
 const ruleName: Shape<string> = (value, path) => {
   if (typeof value === 'string' && RULE_NAME.test(value)) return value

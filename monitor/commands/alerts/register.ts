@@ -1,14 +1,13 @@
 import type { Command } from 'commander'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
+import { examplesFor } from '../examples.ts'
 
 const listings = () => import('./listings.ts')
 const rules = () => import('./rules.ts')
 const silences = () => import('./silences.ts')
 const targets = () => import('./targets.ts')
 
-function examples(...lines: string[]): string {
-  return `\nExamples:\n${lines.map((line) => `  roost alerts ${line}`.trimEnd()).join('\n')}`
-}
+const examples = examplesFor('alerts')
 
 /** Declares `roost alerts` and its subcommands. */
 export function registerAlerts(program: Command, context: CommandContext): void {

@@ -1,20 +1,19 @@
 import type { Command } from 'commander'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
+import { examplesFor } from '../examples.ts'
 import type { MetricsOptions } from './metrics.ts'
 
-const EXAMPLES = `
-Examples:
-  roost metrics lab-3 --since 6h
-  roost metrics @last memory.used
-  roost metrics grid cpu --since 30d --csv
-  roost metrics @last loss --follow`
+const examples = examplesFor('metrics')
 
 /** Declares `roost metrics`. */
 export function registerMetrics(program: Command, context: CommandContext): void {
   program
     .command('metrics')
     .description('show the history of a machine, a job or the grid')
-    .addHelpText('after', EXAMPLES)
+    .addHelpText(
+      'after',
+      examples('lab-3 --since 6h', '@last memory.used', 'grid cpu --since 1y --csv', '@last loss --follow'),
+    )
     .argument('[node|job]', 'a node name or id; a job id, prefix, number or @last; or `grid` (the default) for totals')
     .argument('[name...]', 'the metrics to draw, such as cpu.used or memory (default: one line for each)')
     .option(

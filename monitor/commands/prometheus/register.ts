@@ -1,8 +1,9 @@
 import type { Command } from 'commander'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
+import { examplesFor } from '../examples.ts'
 import type { OpenFlags } from './prometheus.ts'
 
-const examples = (...lines: readonly string[]): string => ['\nExamples:', ...lines].join('\n  roost prometheus ')
+const examples = examplesFor('prometheus')
 const load = (): Promise<typeof import('./prometheus.ts')> => import('./prometheus.ts')
 
 /** Declares `roost prometheus`. */

@@ -1,9 +1,10 @@
 import type { Command } from 'commander'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
+import { examplesFor } from '../examples.ts'
 import type { PublishOptions } from './publish.ts'
 import type { QueryOptions } from './query.ts'
 
-const examples = (...commands: readonly string[]): string => ['\nExamples:', ...commands].join('\n  roost sql ')
+const examples = examplesFor('sql')
 
 /** Declares `roost sql` and its subcommands. */
 export function registerSql(program: Command, context: CommandContext): void {

@@ -8,7 +8,7 @@ import { decodeRows, outputColumns, type Row, type Value } from '../scan/index.t
 import type { Scan, ScanReply, ScanRequest } from '../wire.ts'
 
 /** The limit on the encoded rows that one query gathers. The daemon holds them until it knows which nodes finished. */
-export const GATHERED_MIB_MAX = 64
+const GATHERED_MIB_MAX = 64
 const NODES_AT_ONCE_MAX = 64
 /** How long a node may stay silent. */
 const PAGE_TIMEOUT_MS = 10_000

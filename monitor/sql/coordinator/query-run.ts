@@ -9,7 +9,7 @@ import { COLUMNS_COUNT_MAX } from '../wire.ts'
 import { publishedTables } from './catalog.ts'
 import { rowsOf, type Gathering } from './gathering.ts'
 
-export const RESULT_LIMITS = { rowsCount: 100_000, bytes: 32 * 2 ** 20 } as const
+const RESULT_LIMITS = { rowsCount: 100_000, bytes: 32 * 2 ** 20 } as const
 
 export interface RunContext {
   readonly engine: Engine

@@ -3,7 +3,7 @@ import { tableColumns } from '../../../overlay/index.ts'
 import { NAME } from '../wire.ts'
 
 /** The columns that the daemon adds to each published row. */
-export const ADDED_COLUMNS = tableColumns({
+const ADDED_COLUMNS = tableColumns({
   published_at: ['REAL', 'When the row was published'],
   publisher: ['TEXT', 'Member who published it, or who owns the job that did'],
   publisher_id: ['TEXT', "That member's id"],
