@@ -30,11 +30,6 @@ export class ApiError extends Error {
   get isOffline(): boolean {
     return this.code === 'OFFLINE'
   }
-
-  /** Whether the same request may succeed later. */
-  get isTemporary(): boolean {
-    return this.status === 0 || this.status === 429 || this.status >= 500
-  }
 }
 
 export function offlineError(): ApiError {

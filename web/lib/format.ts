@@ -71,7 +71,19 @@ export function plural(count: number, one: string, many: string = `${one}s`): st
   return `${formatCount(count)} ${count === 1 ? one : many}`
 }
 
-/** Shortens a node, member or job id. All node and member ids start with the same 8 characters. */
+/** Shortens a node, member or job id as the CLI does. All node and member ids start with the same 8 characters. */
 export function shortId(id: string | undefined): string {
-  return id?.slice(0, id.startsWith('12D3KooW') ? 14 : 8) ?? UNKNOWN
+  return id?.slice(0, id.startsWith('12D3KooW') ? 14 : 10) ?? UNKNOWN
+}
+
+/** Capitalises a message from the daemon. */
+export function sentence(text: string): string {
+  return text.replace(/^[a-z](?=[a-z]* )/, (letter) => letter.toUpperCase())
+}
+
+/** Turns the daemon's reason for refusing something into sentences. */
+export function refusalText(
+  refusal: { readonly message: string; readonly hint: string } | undefined,
+): string | undefined {
+  return refusal && `${sentence(refusal.message)}. ${sentence(refusal.hint)}.`
 }

@@ -3,7 +3,7 @@
 import { useCallback, useEffect, useRef, useState } from 'preact/hooks'
 import { api, connection } from './api.ts'
 import { asApiError, type ApiError } from './api-error.ts'
-import { Store, useStore } from './store.ts'
+import { Store } from './store.ts'
 
 const POLL_MS = 5_000
 const RETRY_MS = 2_000
@@ -93,46 +93,4 @@ export function useQuery<T>(key: string | undefined, options: QueryOptions<T> = 
     isLoading: key !== undefined && !isCurrent,
     refresh: useCallback(() => reload.current(), []),
   }
-}
-
-export interface Stream {
-  readonly error?: ApiError
-  readonly isDone: boolean
-}
-
-/**
- * Runs `read` until it returns. It is aborted while the tab is hidden, and runs again afterwards or after a temporary
- * failure, so it must resume or start from scratch each time.
- */
-export function useStream(key: string | undefined, read: (signal: AbortSignal) => Promise<void>): Stream {
-  const [state, setState] = useState<Stream & { key?: string }>({ isDone: false })
-  const latest = useRef(read)
-  latest.current = read
-  const isOnline = useStore(connection) === 'online'
-  const isActive = useStore(isVisible) && isOnline
-  const stream = state.key === key ? state : { isDone: false }
-
-  useEffect(() => {
-    if (key === undefined || !isActive || stream.isDone) return
-    const stop = new AbortController()
-    let timer: ReturnType<typeof setTimeout> | undefined
-    const run = async (): Promise<void> => {
-      setState({ key, isDone: false })
-      try {
-        await latest.current(stop.signal)
-        if (!stop.signal.aborted) setState({ key, isDone: true })
-      } catch (thrown) {
-        if (stop.signal.aborted) return
-        const error = asApiError(thrown)
-        setState({ key, error, isDone: false })
-        if (error.isTemporary) timer = setTimeout(run, RETRY_MS)
-      }
-    }
-    void run()
-    return () => {
-      stop.abort()
-      clearTimeout(timer)
-    }
-  }, [key, isActive])
-  return stream
 }

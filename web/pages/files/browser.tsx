@@ -1,17 +1,7 @@
 import type { JSX } from 'preact'
 import { useMemo, useRef, useState } from 'preact/hooks'
 import type { FileEntries, Writable } from '../../../xfs/service/index.ts'
-import {
-  api,
-  href,
-  navigate,
-  plural,
-  useDebounced,
-  useParam,
-  useQuery,
-  useRosterNames,
-  withQuery,
-} from '../../lib/index.ts'
+import { api, href, navigate, plural, useDebounced, useParam, useQuery, useRoster, withQuery } from '../../lib/index.ts'
 import { Button, Card, Empty, Loaded, Message, Notice, SearchBox, Table, toastError } from '../../ui/index.ts'
 import { useFileDrop } from './drop.ts'
 import { entryColumns } from './entry-columns.tsx'
@@ -38,7 +28,7 @@ export function Browser(location: Location): JSX.Element {
   })
   const refusal = useWriteRefusal(location)
   const isDragging = useFileDrop(location, refusal)
-  const nameOf = useRosterNames()
+  const { nameOf } = useRoster()
   const columns = useMemo(() => entryColumns({ volume, path }, nameOf, refusal), [volume, path, nameOf, refusal])
   const link = (params: Record<string, string>): string =>
     href(

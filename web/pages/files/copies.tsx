@@ -1,7 +1,7 @@
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import type { VolumeHealth, VolumeReport } from '../../../xfs/service/index.ts'
-import { api, formatBytes, formatCount, formatDuration, plural, useQuery, useRosterNames } from '../../lib/index.ts'
+import { api, formatBytes, formatCount, formatDuration, plural, useQuery, useRoster } from '../../lib/index.ts'
 import { Button, Card, Facts, Meter, Notice, StackedBar, Time, type Tone } from '../../ui/index.ts'
 import { volumeRoute } from './paths.ts'
 
@@ -16,7 +16,7 @@ const copiesText = (count: number): string => plural(count, 'copy', 'copies')
 export function Copies({ volume, health }: CopiesProps): JSX.Element {
   const { name, copiesCount, quorumCount } = volume
   const { byCopies = [], objectsCount, bytes, atMs, fromMs = 0, repairedCount = 0, leavingCount = 0 } = health
-  const nameOf = useRosterNames()
+  const { nameOf } = useRoster()
   const catalog = useQuery<{ replicas: string[] }>(volumeRoute(name, '/catalog')).data
   const [requestedMs, setRequestedMs] = useState(0)
   const repair = async (): Promise<void> =>
@@ -75,7 +75,7 @@ function RepairProgress({
   readonly repairing: NonNullable<VolumeHealth['repairing']>
   readonly doneCount: number
 }): JSX.Element {
-  const nameOf = useRosterNames()
+  const { nameOf } = useRoster()
   const time = leftMs === undefined ? '' : `, about ${formatDuration(leftMs)}`
   const whose = replaced.length === 0 ? '' : ` Replacing the copies on ${replaced.map(nameOf).join(', ')}.`
   const total = doneCount + leftCount

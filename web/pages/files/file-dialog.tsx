@@ -1,6 +1,6 @@
 import type { JSX } from 'preact'
 import type { FileChunks, FileEntry } from '../../../xfs/service/index.ts'
-import { api, formatBytes, formatTime, href, useQuery, useRosterNames, withQuery } from '../../lib/index.ts'
+import { api, formatBytes, formatTime, href, useQuery, useRoster, withQuery } from '../../lib/index.ts'
 import { Button, Code, Dialog, Facts, Loaded } from '../../ui/index.ts'
 import { displayName, fileRoute, namesOf, volumeRoute, type Location } from './paths.ts'
 
@@ -10,7 +10,7 @@ const LOCATED_BYTES_MAX = 16 * 2 ** 30
 /** Describes a file, or the target of a link. Never shows the contents, which could be active markup. */
 export function FileDialog({ volume, path, onClose }: Location & { readonly onClose: () => void }): JSX.Element {
   const name = namesOf(path).at(-1) ?? volume
-  const nameOf = useRosterNames()
+  const { nameOf } = useRoster()
   const query = useQuery<FileEntry>(withQuery(volumeRoute(volume, '/entry'), { path }))
   const target = useQuery<FileEntry>(withQuery(volumeRoute(volume, '/entry'), { path, isLink: true }), { everyMs: 0 })
     .data?.target

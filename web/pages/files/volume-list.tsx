@@ -2,7 +2,7 @@ import type { JSX } from 'preact'
 import { useMemo, useState } from 'preact/hooks'
 import type { PermissionsReport } from '../../../node/surface/index.ts'
 import type { VolumeHealth, VolumeList as Names, VolumeReport } from '../../../xfs/service/index.ts'
-import { api, formatBytes, formatCount, href, refusalText, useQuery, useRosterNames } from '../../lib/index.ts'
+import { api, formatBytes, formatCount, href, refusalText, useQuery, useRoster } from '../../lib/index.ts'
 import { Badge, Button, Card, Empty, Loaded, Message, Notice, Page, Table, type Column } from '../../ui/index.ts'
 import { NewVolumeDialog } from './new-volume.tsx'
 import { volumeRoute } from './paths.ts'
@@ -24,7 +24,7 @@ type Volumes = Names & { readonly rows: readonly Row[] }
 
 export function VolumeList(): JSX.Element {
   const query = useQuery<Volumes>('volume rows', { load: loadVolumes, everyMs: POLL_MS })
-  const nameOf = useRosterNames()
+  const { nameOf } = useRoster()
   const columns = useMemo(() => columnsOf(nameOf), [nameOf])
   const refusal = refusalText(useQuery<PermissionsReport>('/vo/permissions').data?.member)
   const [isCreating, setCreating] = useState(false)

@@ -1,7 +1,7 @@
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import type { VolumeHealth, VolumeReport } from '../../../xfs/service/index.ts'
-import { formatBytes, href, plural, useParam, useQuery, useRosterNames, useSession } from '../../lib/index.ts'
+import { formatBytes, href, plural, useParam, useQuery, useRoster, useSession } from '../../lib/index.ts'
 import { Badge, Button, Loaded, MembersOnly, Page, Tabs } from '../../ui/index.ts'
 import { Browser } from './browser.tsx'
 import { Copies } from './copies.tsx'
@@ -28,7 +28,7 @@ export function VolumePage({ name }: { readonly name: string }): JSX.Element {
     data && volumeRoute(name, '/health'),
     tab === 'copies' ? { everyMs: PROGRESS_MS } : {},
   )
-  const nameOf = useRosterNames()
+  const { nameOf } = useRoster()
   const { member } = useSession()
   const [isSnapshotting, setSnapshotting] = useState(false)
   const refusal =

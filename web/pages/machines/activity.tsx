@@ -2,7 +2,7 @@ import type { JSX } from 'preact'
 import { useMemo } from 'preact/hooks'
 import type { Top, TopNode } from '../../../aem/service/http/index.ts'
 import type { MachineDetail } from '../../../node/surface/index.ts'
-import { formatBytes, formatCount, href, shortId, useQuery } from '../../lib/index.ts'
+import { formatBytes, formatCount, href, shortId, useQuery, useRoster } from '../../lib/index.ts'
 import { Card, Loaded, Meter, Stat, Table, Time, Unanswered, type Column } from '../../ui/index.ts'
 import { UsageStats } from './usage-stats.tsx'
 import { formatAmount, unitsOnGpu, type RunningUnit } from './usage.ts'
@@ -63,12 +63,12 @@ const GPU_COLUMNS: Column<Gpu>[] = [
 /** Shows what runs on a machine now, with what each unit has reserved next to what it uses. */
 export function Activity({ machine }: { machine: MachineDetail }): JSX.Element {
   const top = useQuery<Top>(`/aem/top/nodes/${machine.id}`)
-  const members = useQuery<{ members: { id: string; name: string }[] }>('/members', { everyMs: 60_000 }).data?.members
+  const { member } = useRoster()
   const [sample] = top.data?.nodes ?? []
-  const units = useMemo(() => {
-    const names = new Map(members?.map(({ id, name }) => [id, name]))
-    return sample?.units.map((unit) => ({ ...unit, owner: names.get(unit.owner) ?? shortId(unit.owner) })) ?? []
-  }, [sample, members])
+  const units = useMemo(
+    () => sample?.units.map((unit) => ({ ...unit, owner: member(unit.owner) })) ?? [],
+    [sample, member],
+  )
   const gpus = sample?.gpus?.map((gpu, index) => ({ ...gpu, index, units: unitsOnGpu(sample, gpu.id) }))
   return (
     <>

@@ -1,9 +1,8 @@
 import type { JSX } from 'preact'
 import type { MetricHistory } from '../../../monitor/history/index.ts'
-import { formatBytes, formatNumber, formatTime, useParam, useQuery, withQuery } from '../../lib/index.ts'
+import { formatBytes, formatNumber, formatTime, HOUR_MS, useParam, useQuery, withQuery } from '../../lib/index.ts'
 import { Card, Chart, Empty, Loaded, Notice, Segmented, Unanswered } from '../../ui/index.ts'
 
-const HOUR_MS = 3_600_000
 const RANGES = new Map(
   Object.entries({
     '10m': HOUR_MS / 6,

@@ -7,6 +7,7 @@ import {
   formatCount,
   formatTime,
   href,
+  periodStartMs,
   useDebounced,
   useParam,
   useQuery,
@@ -33,7 +34,7 @@ import {
   Unanswered,
   type Column,
 } from '../../ui/index.ts'
-import { PERIOD_OPTIONS, periodStartMs, textColumn, type PanelProps } from './shared.tsx'
+import { PERIOD_OPTIONS, textColumn, type PanelProps } from './shared.tsx'
 
 type Row = AuditReport['records'][number] & { readonly nodes: readonly string[]; readonly key: string }
 

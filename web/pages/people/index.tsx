@@ -1,7 +1,7 @@
 import type { JSX } from 'preact'
 import { useMemo, useState } from 'preact/hooks'
 import type { MembersReport, PermissionsReport } from '../../../node/surface/index.ts'
-import { href, navigate, refusalText, rosterNames, useParam, useQuery } from '../../lib/index.ts'
+import { href, navigate, refusalText, rosterOf, useParam, useQuery } from '../../lib/index.ts'
 import { Button, Loaded, Page, Tabs } from '../../ui/index.ts'
 import { Audit } from './audit.tsx'
 import { InviteDialog } from './invite.tsx'
@@ -27,7 +27,7 @@ export function Main(): JSX.Element {
   const { id, Panel } = TABS.find((one) => one.id === tab) ?? TABS[0]
   const members = useQuery<MembersReport>('/vo/members')
   const permissions = useQuery<PermissionsReport>('/vo/permissions')
-  const nameOf = useMemo(() => (members.data ? rosterNames(members.data) : String), [members.data])
+  const { nameOf } = useMemo(() => rosterOf(members.data), [members.data])
   const [isInviting, setInviting] = useState(false)
   const refusal = refusalText(permissions.data?.member)
   return (

@@ -2,9 +2,9 @@ import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import type { Invite } from '../../../node/surface/index.ts'
 import { TICKET_USES_MAX } from '../../../overlay/index.ts'
-import { api, formatCount, formatTime } from '../../lib/index.ts'
+import { api, formatCount, formatTime, HOUR_MS } from '../../lib/index.ts'
 import { Button, Code, Dialog, FormDialog, Notice, Select, TextArea, TextField } from '../../ui/index.ts'
-import { HOUR_MS, ROLES } from './shared.tsx'
+import { ROLES } from './shared.tsx'
 
 const LIFETIME_HOURS = [
   { value: '1', label: '1 hour' },

@@ -1,9 +1,9 @@
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import type { RevokeReport, RevokeRequest } from '../../../node/surface/index.ts'
-import { api, asApiError, useQuery, useSession, type NameOf } from '../../lib/index.ts'
+import { api, asApiError, HOUR_MS, useQuery, useSession, type NameOf } from '../../lib/index.ts'
 import { Checkbox, ErrorNotice, Facts, FormDialog, Notice, Select, toast } from '../../ui/index.ts'
-import { HOUR_MS, Warnings } from './shared.tsx'
+import { Warnings } from './shared.tsx'
 
 const DRAIN_HOURS = [
   { value: '0', label: 'Stop them now' },

@@ -1,6 +1,16 @@
 import type { JSX } from 'preact'
 import type { UsageSums } from '../../../aem/service/index.ts'
-import { api, formatBytes, formatCount, formatNumber, formatPercent, useParam, useQuery } from '../../lib/index.ts'
+import {
+  api,
+  formatBytes,
+  formatCount,
+  formatNumber,
+  formatPercent,
+  HOUR_MS,
+  periodStartMs,
+  useParam,
+  useQuery,
+} from '../../lib/index.ts'
 import {
   Button,
   Card,
@@ -14,7 +24,7 @@ import {
   Unanswered,
   type Column,
 } from '../../ui/index.ts'
-import { HOUR_MS, PERIOD_OPTIONS, periodStartMs, type PanelProps } from './shared.tsx'
+import { PERIOD_OPTIONS, type PanelProps } from './shared.tsx'
 
 type Total = UsageSums['totals'][number]
 

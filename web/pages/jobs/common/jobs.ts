@@ -1,5 +1,5 @@
 import { splitElement } from '../../../../aem/protocol/index.ts'
-import { api } from '../../../lib/index.ts'
+import { api, shortId } from '../../../lib/index.ts'
 
 /** The longest list that a daemon returns. */
 export const JOBS_SHOWN_MAX = 20_000
@@ -8,12 +8,7 @@ export const JOBS_PATH = `/aem/jobs?all=true&reserved=false&limit=${JOBS_SHOWN_M
 /** Shortens an id as the CLI does, keeping the index of an array element. */
 export function shortJobId(id: string): string {
   const { submitted, element } = splitElement(id)
-  return submitted.slice(0, 10) + element
-}
-
-/** Capitalises a message from the daemon. */
-export function sentence(text: string): string {
-  return text.replace(/^[a-z](?=[a-z]* )/, (letter) => letter.toUpperCase())
+  return shortId(submitted) + element
 }
 
 /** Calls one of the job plugin's console actions. */

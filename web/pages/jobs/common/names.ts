@@ -1,38 +1,22 @@
 import { useMemo } from 'preact/hooks'
 import { describePause } from '../../../../aem/protocol/index.ts'
 import type { Job } from '../../../../aem/service/index.ts'
-import { memberNames, type Attributes } from '../../../../overlay/index.ts'
-import { useQuery } from '../../../lib/index.ts'
+import type { NodeInfo } from '../../../../overlay/contract/index.ts'
+import { useQuery, useRoster, type Roster } from '../../../lib/index.ts'
 
-interface Named {
-  readonly id: string
-  readonly name: string
-}
-
-export interface Names {
-  readonly members: readonly Named[]
-  readonly member: (id: string) => string
-  readonly node: (id: string) => string
-  /** Replaces the ids of members and nodes in a message. */
-  readonly inText: (text: string) => string
+export interface Names extends Roster {
   /** Explains that a running job is suspended for the owner of one of its machines, if it is. */
   readonly pauseOf: (job: Job) => string | undefined
 }
 
-const REFRESH = { everyMs: 10_000 }
+const NODES_POLL_MS = 10_000
 
-/** Returns the names of members and machines. An unknown one is shown by its short id. */
+/** Returns the roster's names, together with the pauses that machines advertise. */
 export function useNames(): Names {
-  const members = useQuery<{ members: Named[] }>('/members', REFRESH).data?.members
-  const nodes = useQuery<{ nodes: (Named & { attributes: Attributes })[] }>('/nodes', REFRESH).data?.nodes
-  return useMemo(() => {
-    const [people, machines] = [memberNames(members ?? []), memberNames(nodes ?? [])]
-    return {
-      members: members ?? [],
-      member: (id) => people.short(id),
-      node: (id) => machines.short(id),
-      pauseOf: (job) => describePause(job, (id) => nodes?.find((node) => node.id === id)),
-      inText: (text) => machines.inText(people.inText(text)),
-    }
-  }, [members, nodes])
+  const roster = useRoster()
+  const nodes = useQuery<{ nodes: NodeInfo[] }>('/nodes', { everyMs: NODES_POLL_MS }).data?.nodes
+  return useMemo(
+    () => ({ ...roster, pauseOf: (job) => describePause(job, (id) => nodes?.find((node) => node.id === id)) }),
+    [roster, nodes],
+  )
 }

@@ -1,9 +1,9 @@
 import type { JSX } from 'preact'
 import { isFinal } from '../../../../aem/protocol/index.ts'
 import type { Job, Why } from '../../../../aem/service/index.ts'
-import { api, href, plural, useQuery } from '../../../lib/index.ts'
+import { api, href, plural, sentence, useQuery } from '../../../lib/index.ts'
 import { Card, Loaded } from '../../../ui/index.ts'
-import { sentence, type Names } from '../common/index.ts'
+import { type Names } from '../common/index.ts'
 
 /** The most machines that are named for one reason. */
 const NAMED_COUNT_MAX = 5

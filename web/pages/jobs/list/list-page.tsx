@@ -6,6 +6,9 @@ import {
   formatCount,
   href,
   isPhone,
+  periodStartMs,
+  RECENT_PERIODS,
+  sentence,
   useParam,
   useQuery,
   useSession,
@@ -25,18 +28,12 @@ import {
   Tabs,
   Unanswered,
 } from '../../../ui/index.ts'
-import { JOBS_PATH, JOBS_SHOWN_MAX, NO_MEMBER, sentence, shortJobId, useNames, type Names } from '../common/index.ts'
+import { JOBS_PATH, JOBS_SHOWN_MAX, NO_MEMBER, shortJobId, useNames, type Names } from '../common/index.ts'
 import { BulkActions } from './bulk-actions.tsx'
 import { jobColumns } from './columns.tsx'
 import { inStates, searchJobs, STATE_FILTERS, stateFilterOf, type StateFilter } from './filters.ts'
 
-const HOUR_MS = 3_600_000
-const PERIODS = [
-  { value: '', label: 'Any time' },
-  { value: '1h', label: 'Last hour', ms: HOUR_MS },
-  { value: '24h', label: 'Last 24 hours', ms: 24 * HOUR_MS },
-  { value: '7d', label: 'Last 7 days', ms: 168 * HOUR_MS },
-]
+const PERIODS = [{ value: '', label: 'Any time' }, ...RECENT_PERIODS]
 
 export function ListPage(): JSX.Element {
   const { member } = useSession()
@@ -48,7 +45,7 @@ export function ListPage(): JSX.Element {
   const [selected, setSelected] = useState<ReadonlySet<string>>(new Set())
   const filter = stateFilterOf(state)
   const owner = names.members.find(({ id }) => names.member(id) === user)?.id ?? user
-  const query = useJobs(owner, PERIODS.find(({ value }) => value === since)?.ms, filter)
+  const query = useJobs(owner, since, filter)
   const found = useMemo(() => searchJobs(query.data?.jobs ?? [], search, names), [query.data, search, names])
   const rows = useMemo(() => inStates(found, filter?.states), [found, filter])
   const isNarrow = useStore(isPhone)
@@ -121,11 +118,11 @@ function idOf({ id }: JobSummary): string {
 }
 
 /** Loads the jobs in all states. If that list is cut, it adds the older ones in the chosen states. */
-function useJobs(user: string, periodMs: number | undefined, filter: StateFilter | undefined): Query<JobList> {
+function useJobs(user: string, period: string, filter: StateFilter | undefined): Query<JobList> {
   const last = useRef<JobList | undefined>(undefined)
   const state = filter?.states?.join()
   const load = async (signal: AbortSignal): Promise<JobList> => {
-    const query = { user: user || undefined, sinceMs: periodMs && Date.now() - periodMs }
+    const query = { user: user || undefined, sinceMs: periodStartMs(period) }
     const list = (last.current = await api.get<JobList>(JOBS_PATH, { query, signal }))
     const older =
       list.isWhole || !state ? [] : (await api.get<JobList>(JOBS_PATH, { query: { ...query, state }, signal })).jobs
@@ -134,7 +131,7 @@ function useJobs(user: string, periodMs: number | undefined, filter: StateFilter
   }
   // A long list takes megabytes, so it is refreshed less often.
   const everyMs = (last.current?.jobs.length ?? 0) > 1_000 ? 10_000 : 2_000
-  return useQuery(`jobs ${user} ${periodMs} ${last.current?.isWhole === false ? state : undefined}`, {
+  return useQuery(`jobs ${user} ${period} ${last.current?.isWhole === false ? state : undefined}`, {
     load,
     everyMs,
     keepPrevious: true,
