@@ -1,9 +1,6 @@
 import { parseDurationMs, RoostError } from '../overlay/index.ts'
 
-/**
- * Parses a duration that may also have weeks (`2w`) and years of 365 days (`1y`). `parseDurationMs` does not take these
- * units, because nodes of the first release would reject a job that has them.
- */
+/** Parses a duration like `parseDurationMs`, but also accepts weeks (`2w`) and years of 365 days (`1y`). */
 export function parseLongDurationMs(text: string): number | undefined {
   return parseDurationMs(
     text.replaceAll(

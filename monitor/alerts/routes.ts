@@ -71,7 +71,7 @@ export function alertRoutes(host: Host, api: AlertApi | undefined): MonitorPart 
   }
 }
 
-/** Returns the member whose targets a caller may see. A peer can claim only the member who answers for it. */
+/** Returns the member whose targets a caller may see. A peer can claim only the member responsible for it. */
 function viewerOf({ trust }: Host, { member, peer }: Caller, claimed: string | undefined): string | undefined {
   if (peer === undefined) return member?.id
   return trust.members?.sponsorOf(peer) === claimed ? claimed : undefined

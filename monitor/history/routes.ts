@@ -11,7 +11,7 @@ import { copiesQuery, historyQuery, historySchema, recentQuery, selectionQuery, 
 import type { CopyStore, FrameStore } from './store/index.ts'
 
 const PUBLISHED_BYTES_MAX = 65_536
-/** The most subscriptions of one member or unit. */
+/** The maximum number of subscriptions per member or unit. */
 const SUBSCRIPTIONS_COUNT_MAX = 32
 
 const access: AccessTable = {

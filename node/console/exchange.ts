@@ -28,7 +28,7 @@ export class Exchange {
     return method !== 'GET' && method !== 'HEAD' && ('transfer-encoding' in headers || 'content-length' in headers)
   }
 
-  /** Streams the request's body. Any rest is discarded, because a browser reads no response until it has sent all. */
+  /** Streams the request's body. Any remainder is drained, because a browser reads no response until it has sent it. */
   body(): AsyncIterable<Uint8Array> {
     const { request, lifetime } = this
     lifetime.signal.throwIfAborted()
@@ -70,7 +70,9 @@ export class Exchange {
     this.response.writeHead(status, { 'content-type': 'application/json' }).end(JSON.stringify(value))
   }
 
-  /** Streams a daemon's response. If that breaks off, so does the connection, so that no download looks complete. */
+  /**
+   * Streams a daemon's response. If that fails, the connection is reset, so that no partial download looks complete.
+   */
   async relay({ status, headers, body }: Response, filename?: string): Promise<void> {
     const { response } = this
     response.writeHead(status, headersForPage(headers, filename))

@@ -24,7 +24,7 @@ export async function identify({ fetch }: MemberClient, purpose: 'check' | 'logi
   return (await response.json()) as ConsoleIdentity
 }
 
-/** Returns what a CLI command would have, for one request of the page. Of its output, only warnings are kept. */
+/** Returns a CLI command's context for one request from the page. Only the warnings in its output are kept. */
 export function contextFor(
   client: MemberClient,
   { node, grid: { fingerprint }, member }: ConsoleIdentity,

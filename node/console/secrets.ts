@@ -8,7 +8,7 @@ export interface SecretsOptions<Value> {
   readonly onDrop?: (value: Value) => void
 }
 
-/** Values that whoever knows a random secret can look up until they expire. Hashing hides the timing of a lookup. */
+/** Stores values under random secrets until they expire. Secrets are hashed, so a lookup's timing reveals nothing. */
 export class Secrets<Value> {
   readonly #options: SecretsOptions<Value>
   readonly #entries = new Map<string, { value: Value; expiresAtMs: number; timer: NodeJS.Timeout }>()

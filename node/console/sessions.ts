@@ -5,7 +5,7 @@ import { Secrets } from './secrets.ts'
 /** How long a link works: enough to set up port forwarding or to reach a phone. */
 export const LINK_MS = 300_000
 export const SESSION_MS = 12 * 3_600_000
-/** The most unused links, and the most sessions. A further one ends the oldest. */
+/** The limit on unused links, and on sessions. Exceeding it ends the oldest. */
 export const SESSIONS_COUNT_MAX = 64
 /** How often a session with open streams is checked for a logout or revocation. */
 export const RECHECK_MS = 2_000

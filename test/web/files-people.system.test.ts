@@ -315,7 +315,7 @@ describe.skipIf(NO_OWNERS || !hasChromium)('the Files and People pages', () => {
     await untilDisabled(`Revoke ticket ${id}`)
     await openTab('Policy')
     expect(await page.getByLabel('Rules').isEditable()).toBe(false)
-    await openTab('Audit trail')
+    await openTab('Audit log')
     await see('You see only your own records')
     await navigation.getByRole('link', { name: 'Files' }).click()
     await page.getByRole('link', { name: 'home', exact: true }).click()
@@ -333,7 +333,7 @@ describe.skipIf(NO_OWNERS || !hasChromium)('the Files and People pages', () => {
       expect(await call(method, path, json), path).toMatchObject({ error: { code } })
   })
 
-  test('filters the audit trail, and keeps the filters in the URL', async () => {
+  test('filters the audit log, and keeps the filters in the URL', async () => {
     await ui.goto('/people?tab=audit&action=fs.write')
     await page.getByLabel('Search').fill(`home:/${HOSTILE}`)
     await row('alice', HOSTILE).waitFor()

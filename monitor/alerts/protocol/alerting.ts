@@ -25,7 +25,7 @@ const BUSY_MS = 1_000
 /** How long changes are collected before they are handled. */
 const BATCH_MS = 100
 const PRUNE_MS = 600_000
-/** How long a restarted node waits for its peers, who may have sent what its own ledger still lists as unsent. */
+/** How long a restarted node waits for its peers, which may have sent what its own ledger still lists as unsent. */
 const SETTLE_MS = 30_000
 
 export const storedStateShape = shape.record({
@@ -79,7 +79,7 @@ export class Alerting {
     this.#run().catch(() => {})
   }
 
-  /** Has the ledger checked again, after a change to the roster. */
+  /** Schedules another check of the ledger, after a change to the roster. */
   onRosterChange(): void {
     this.#pruneAtMs = 0
     this.#woken.resolve()

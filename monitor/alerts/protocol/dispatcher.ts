@@ -7,7 +7,7 @@ import type { AlertPorts, Outcome } from './ports.ts'
 import type { Replicator } from './replicator.ts'
 import type { Recipient } from './settings.ts'
 
-/** How long each node leaves a delivery to the one before it in line. */
+/** How long each node waits for the previous sender before it takes over a delivery. */
 const STAGGER_MS = 30_000
 /** How long the claim of a live node is respected. It exceeds `CONFIRM_MS` plus the longest attempt. */
 const CLAIM_MS = 180_000
@@ -162,7 +162,7 @@ export class Dispatcher {
       state: isLast ? 'failed' : outcome.state,
       attemptsCount,
       backoffMs: Math.min(BACKOFF_MS_MAX, Math.max(BACKOFF_MS_MIN, halfAgeMs)),
-      // A refusal says less than the error of a node that did try.
+      // A refusal is less informative than the error from an actual attempt.
       error: (isRefused && attemptsCount > 0 && earlier) || outcome.error.slice(0, TEXT_CHARS_MAX).toWellFormed(),
     }
   }

@@ -59,7 +59,7 @@ export class Machines {
     const down = this.list().filter(({ state }) => state !== 'alive')
     for (const { id, state, sequence } of down) {
       if (this.#known.size > MACHINES_COUNT_MAX) this.#known.delete(id)
-      // A node that missed the announcement would otherwise take this machine for dead.
+      // A node that missed the announcement would otherwise consider this machine dead.
       else if (state === 'left' && !this.#hasDeparted(id, sequence))
         this.#ledger.put({ type: 'departure', node: id, sequence })
     }

@@ -6,7 +6,7 @@ import type { Recipient, Rule } from './settings.ts'
 /** The node attribute that lists what a node sends for other members. A node without it takes no part in alerting. */
 export const CHANNELS_ATTRIBUTE = 'AlertChannels'
 
-/** The questions that alerting asks of the roster. */
+/** The roster lookups that alerting needs. */
 export interface Authority {
   /** Checks that a current member signed a change, however long ago. */
   isAuthentic(signed: SignedChange): boolean

@@ -78,7 +78,7 @@ function withRule(command: Command): Command {
     .option('--when <condition>', 'the ClassAd condition')
     .option('--for <duration>', 'how long it must hold before the alert fires (initially 0)')
     .option('--clear <condition>', 'what resolves the alert (initially, the condition being false)')
-    .option('--cooldown <duration>', 'the least time between notifications that one alert fires (initially 10m)')
+    .option('--cooldown <duration>', 'the minimum time between firing notifications for one alert (initially 10m)')
     .option('--severity <level>', 'warning (initially) or critical')
     .option('--summary <text>', 'what notifications say instead of the condition')
     .option('--force', 'accept a label or sensor that no machine has yet')

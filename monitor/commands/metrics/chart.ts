@@ -29,8 +29,8 @@ export function totalsOf(series: MetricSeries, from = 0, until = series.mean.len
 }
 
 /**
- * Draws the means of a series in one line, which stays clear of the line above. Steps without samples are dots, and a
- * value that never changed is a rule.
+ * Draws the means of a series as a sparkline that does not touch the line above. Steps without samples are dots, and a
+ * constant value is a horizontal line.
  */
 export function sparkline(series: MetricSeries, width: number): string {
   const columns = columnsOf(series, width)

@@ -71,7 +71,7 @@ async function follow(
 ): Promise<void> {
   const client = createMetricClient(fetch)
   const known = await client.history({ ...subject, points: 1 })
-  // A job or a sensor may still come up with the metric.
+  // A job or a sensor may still publish the metric.
   const unknown = unknownMetric(known, names)
   if (unknown) output.progress(`${unknown.message} yet; ${unknown.hint}`, 'warning')
   if (format === 'csv') output.write('stdout', Buffer.from(CSV_HEAD))

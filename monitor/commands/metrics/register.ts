@@ -24,7 +24,7 @@ export function registerMetrics(program: Command, context: CommandContext): void
     .option('--step <duration>', 'merge the samples into steps of at least this length, for example 5m')
     .option('--units', 'show each unit of a job instead of their total')
     .option('--format <format>', 'chart, csv or json (default: chart)')
-    .option('--csv', 'the same as --format csv')
+    .option('--csv', 'same as --format csv')
     .option('-f, --follow', 'print samples as they are taken, until interrupted or the job ends')
     .action(async (target: string | undefined, names: string[], options: MetricsOptions) =>
       (await import('./metrics.ts')).metrics(context, target, names, options),

@@ -30,7 +30,7 @@ export function registerPrometheus(program: Command, context: CommandContext): v
     .action(async () => (await load()).close(context))
   prometheus
     .command('scrape')
-    .description('print the current metrics of all nodes, as Prometheus gets them')
+    .description('print the current metrics of all nodes in the Prometheus format')
     .addHelpText('after', examples('scrape | grep roost_node_up'))
     .action(async () => (await load()).scrape(context))
 }

@@ -13,7 +13,7 @@ export function registerSql(program: Command, context: CommandContext): void {
     .description('query nodes, metrics, jobs and more with SQL')
     .argument('[query...]', 'a SQLite SELECT statement in quotes, or - to read it from stdin')
     .option('--format <format>', 'table, csv or json (default: table)')
-    .option('--csv', 'the same as --format csv')
+    .option('--csv', 'same as --format csv')
     .option('-f, --follow', 'keep printing new rows')
     .option('--interval <duration>', 'how often --follow checks for new rows (default: 2s)')
     .option('--explain', 'show what would run at the nodes, without running it')

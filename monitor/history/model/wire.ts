@@ -1,12 +1,12 @@
-/** What nodes exchange about their history. All of it is untrusted. */
+/** The history messages that nodes exchange. All of them are untrusted. */
 import { shape, type CallWire, type Shape } from '../../../overlay/index.ts'
 import type { Frame, Stat, Stats } from './frame.ts'
 import { STEPS_MS } from './steps.ts'
 
-/** The most metrics of one node or unit. Further ones are not stored. */
+/** The maximum number of metrics per node or unit. Further ones are not stored. */
 export const NAMES_COUNT_MAX = 1_024
 export const FRAMES_COUNT_MAX = 50_000
-/** The most nodes whose copies one node holds, or one request asks for. */
+/** The maximum number of nodes whose copies one node holds, or one request asks for. */
 export const COPIED_NODES_MAX = 32
 export const ANSWER_BYTES_MAX = 32 * 2 ** 20
 export const SUMMARY_BYTES_MAX = 1_000_000
@@ -62,7 +62,7 @@ const receipt = shape.record({ hasEarlier: shape.boolean })
  * compressed with zlib, and are decoded only if someone asks for them.
  */
 export type Summary = ReturnType<typeof summary>
-/** Says whether the holder has what came before a summary. */
+/** Reports whether the holder has the data that precedes a summary. */
 export type Receipt = ReturnType<typeof receipt>
 
 /** Stores a summary on a peer. This is an RPC because HTTP would make every idle daemon load an HTTP client. */
@@ -73,7 +73,7 @@ export const metricCopyWire: CallWire<Summary, Receipt> = {
   parseReply: (value) => receipt(value, 'reply'),
 }
 
-/** What one node holds of the summaries of others. */
+/** The summaries that one node holds for other nodes. */
 export const copiesShape = shape.list(
   shape.record({ node: shape.peerId, name: shape.text(256), untilMs: time, excerpt: excerptShape }),
   COPIED_NODES_MAX,

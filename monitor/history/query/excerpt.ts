@@ -7,7 +7,7 @@ import { openSummaries, type CopyStore, type FrameStore, type Source } from '../
 
 /** The most values that a query holds in memory, beyond one frame per unit. A larger query gets a coarser step. */
 const VALUES_COUNT_MAX = 250_000
-/** How many sources or frames are read before the daemon gets a turn for other work. */
+/** How many sources or frames are read before yielding to the event loop. */
 const TURN_ITEMS_COUNT = 500
 
 /** Reads this node's part of a query, at the finest step that its data and the number of points allow. */

@@ -3,11 +3,11 @@ import type { CallEnv, PeerId } from '../../../overlay/index.ts'
 import { floorTo, HOUR_MS, MINUTE_MS, type Receipt, type Summary } from '../model/index.ts'
 
 const HOLDERS_COUNT = 3
-/** The samples between two requests. More of them cost less, but are missing if the node dies. */
+/** The number of samples between two requests. A higher value costs less, but loses more if the node dies. */
 const SAMPLES_PER_REQUEST = 3
 /**
- * After a failure, a node is passed over for 2 samples, and then for twice as many each time, up to this limit. One that
- * is still starting cannot be told from one that keeps no history.
+ * After a failure, a node is skipped for 2 samples, and then for twice as many each time, up to this limit. A node that
+ * is still starting is indistinguishable from one that keeps no history.
  */
 const PAUSE_SAMPLES_MAX = 64
 const TIMEOUT_MS = 10_000

@@ -4,9 +4,9 @@ import type { HistoryDatabase } from './database.ts'
 
 /** The part of the size limit that copies may use. */
 const LIMIT_SHARE = 0.25
-/** The most that is kept for one node. Its oldest summaries are dropped first. */
+/** The size limit per node. Its oldest summaries are dropped first. */
 const NODE_BYTES_MAX = 4 * SUMMARY_BYTES_MAX
-/** The least that a summary counts as, which bounds the number of rows. */
+/** The minimum size charged for a summary, which bounds the number of rows. */
 const ROW_BYTES_MIN = 2_048
 
 /** Holds the last hour that other nodes have sent. At a limit, the node that has been silent longest is forgotten. */

@@ -3,11 +3,11 @@ import { addFrame, framesShape, MINUTE_MS, type Frame, type Summary } from '../m
 import type { FrameStore } from './frame-store.ts'
 
 const STEP_MS_MIN = 10_000
-/** The most units in a summary. Those that started first are kept. */
+/** The maximum number of units in a summary. Those that started first are kept. */
 const UNITS_COUNT_MAX = 64
 /** The size limit before compression, which at least halves it. */
 const TEXT_BYTES_MAX = 1_500_000
-/** The most that is decompressed of one node's summaries. */
+/** The limit on the decompressed size of one node's summaries. */
 const HOUR_BYTES_MAX = 8 * TEXT_BYTES_MAX
 
 /** Summarises a period within the size limit. The node comes before its units, and new frames before old ones. */

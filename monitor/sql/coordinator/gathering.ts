@@ -121,7 +121,7 @@ export class Gathering {
       pages.push(reply.bytes)
       if (reply.type === 'more') continue
       const bytes = Buffer.concat(pages)
-      // Check the rows now, while a failure can still be put down to this node.
+      // Check the rows now, while a failure can still be attributed to this node.
       for await (const _ of batchesOf([bytes], scan)) this.#signal.throwIfAborted()
       this.#partitions.push(...reply.partitions.map((partition) => ({ ...partition, node, table: scan.table })))
       return { node, bytes, position: reply.position }

@@ -9,7 +9,7 @@ import { outputColumns, PARTIALS_TABLE, statementsOf } from './statements.ts'
 
 /** The size of the rows that one call of SQLite evaluates. With the cost limit, it bounds how long the daemon is busy. */
 const BATCH_BYTES = 32_768
-/** What a row counts in addition to its values, so that a batch has fewer than 512 rows. */
+/** The overhead charged per row, which keeps a batch below 512 rows. */
 const ROW_BYTES = 64
 
 /**

@@ -6,7 +6,7 @@ import { evaluateScan } from './evaluate.ts'
 import { encodeRows } from './rows.ts'
 
 const SCANS_COUNT_MAX = 64
-/** A coordinator runs fewer scans than this at one node, so it has abandoned the one that it used least recently. */
+/** Exceeds what a coordinator runs at one node, so at this limit its least recently used scan must be abandoned. */
 export const SCANS_PER_PEER_MAX = 8
 const IDLE_MS = 30_000
 /** How long a node works on a page. It then replies with what it has, and does nothing until it is asked again. */

@@ -26,7 +26,7 @@ export interface Completion {
   readonly continuation?: Suggestion | undefined
 }
 
-/** Suggests what can stand at the caret: an attribute or function, an operator, or a value that machines have. */
+/** Suggests completions at the caret: an attribute or function, an operator, or a value that machines have. */
 export function complete(text: string, caret: number, vocabulary: QueryVocabulary): Completion {
   const tokens = [...text.matchAll(TOKEN)].filter(({ index }) => index < caret)
   const last = tokens.at(-1)

@@ -43,7 +43,7 @@ export function About({ machine: { id, owner, attributes } }: { machine: Machine
 
         <details class="machines-details">
           <summary>All attributes</summary>
-          <Facts items={[['Node id', id], ...all.toSorted(([one], [other]) => one.localeCompare(other))]} />
+          <Facts items={[['Node ID', id], ...all.toSorted(([one], [other]) => one.localeCompare(other))]} />
         </details>
       </div>
     </Card>

@@ -88,7 +88,7 @@ export function History({ title, node, isDown }: Props): JSX.Element {
             ) : (
               <Empty icon="chart" title="Nothing recorded in this period">
                 {isDown
-                  ? 'The history is on the machine, and returns with it.'
+                  ? 'The history is stored on the machine, and is unavailable while it is down.'
                   : 'The first measurements appear shortly after a machine starts.'}
               </Empty>
             )}

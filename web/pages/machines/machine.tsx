@@ -82,7 +82,7 @@ function Machine({ machine }: { machine: MachineDetail }): JSX.Element {
 }
 
 function StateNotice({ machine: { state, sinceMs, maintenance } }: { machine: MachineDetail }): JSX.Element | null {
-  const noticed = sinceMs === undefined ? '' : `The grid noticed ${formatDuration(sinceMs)} ago. `
+  const noticed = sinceMs === undefined ? '' : `Detected ${formatDuration(sinceMs)} ago. `
   if (state === 'alive')
     return maintenance === undefined ? null : (
       <Notice tone="warning" title="This machine accepts no new jobs">

@@ -34,7 +34,7 @@ export function MachineMap({
   return (
     <Card
       title="Map"
-      description={`Each block is a job, as wide as the cores that it has reserved.${part}`}
+      description={`Each block is a job, sized by its reserved cores.${part}`}
       actions={
         <Button small href={href(['machines'])}>
           All machines

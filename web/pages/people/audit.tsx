@@ -179,7 +179,7 @@ function Records({ records, nameOf }: Pick<AuditReport, 'records'> & { readonly 
     <>
       <Card flush>
         <Table
-          label="Audit trail"
+          label="Audit log"
           rows={rows}
           columns={columns}
           rowKey={({ key }) => key}

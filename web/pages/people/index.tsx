@@ -18,7 +18,7 @@ const TABS = [
   { id: 'tickets', label: 'Tickets', Panel: Tickets },
   { id: 'quotas', label: 'Quotas', Panel: Quotas },
   { id: 'usage', label: 'Usage', Panel: Usage },
-  { id: 'audit', label: 'Audit trail', Panel: Audit },
+  { id: 'audit', label: 'Audit log', Panel: Audit },
   { id: 'policy', label: 'Policy', Panel: Policy },
 ] as const
 

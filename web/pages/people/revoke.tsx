@@ -63,7 +63,7 @@ export function RevokeDialog({ id, isMember, nameOf, onWarnings, onClose }: Revo
       )}
       {isMember && (
         <Checkbox
-          label="Also remove everyone whom they invited"
+          label="Also remove everyone they invited"
           hint="This undoes their actions as an admin too."
           value={undo}
           onChange={setUndo}

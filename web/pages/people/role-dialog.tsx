@@ -6,7 +6,7 @@ import { FormDialog, Notice, Select, toast } from '../../ui/index.ts'
 import { ROLES } from './shared.tsx'
 
 const ROLE_HINTS = {
-  admin: 'Can also revoke anyone, set roles, quotas and the policy, and read the whole audit trail.',
+  admin: 'Can also revoke anyone, set roles, quotas and the policy, and read the whole audit log.',
   member: 'Can run jobs, store files and invite others, within the policy.',
   node: 'Lends machines, but cannot use the grid. Their jobs are cancelled.',
 }

@@ -17,7 +17,7 @@ const STATES = {
   unlisted: {
     children: 'Unlisted',
     tone: 'neutral',
-    title: 'Joined with an older roost, and is not in the roster yet.',
+    title: 'Joined with an older version of roost and is not in the roster yet.',
   },
 } as const
 
@@ -138,7 +138,7 @@ function RosterTable<Row extends Member | Machine>({
     textColumn('Invited by', ({ invitedBy }) => invitedBy.map(nameOf).join(', ')),
     {
       id: 'id',
-      header: 'Id',
+      header: 'ID',
       width: 150,
       optional: true,
       cell: ({ id }) => (

@@ -5,7 +5,7 @@ export type PageAction = 'cancel' | 'hold' | 'release' | 'rerun' | 'terminal'
 
 export const NO_MEMBER = 'No member is logged in on this machine.'
 
-/** Returns why a member cannot take an action now, if that is so. The daemon has the last word. */
+/** Returns why a member cannot take an action now, if there is a reason. The daemon makes the final check. */
 export function refusalOf(action: PageAction, job: Job | JobSummary, member: string | undefined): string | undefined {
   if (member === undefined) return NO_MEMBER
   if (job.owner !== member) return 'Only the owner of the job can do this.'

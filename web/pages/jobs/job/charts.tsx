@@ -42,7 +42,7 @@ export function Charts({ job: { id, state, startedAtMs, attempt } }: { readonly 
           <Unanswered nodes={history.unreached.map(({ name }) => name)} />
           {history.copies.map(({ node, name, untilMs }) => (
             <Notice key={node}>
-              The figures of {name} come from a copy that ends at {formatTime(untilMs)}.
+              The figures for {name} come from a copy that ends at {formatTime(untilMs)}.
             </Notice>
           ))}
           {history.series.length > 0 ? (

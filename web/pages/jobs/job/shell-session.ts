@@ -3,7 +3,7 @@ import { DEFAULT_SHELL, type TerminalSize } from '../../../../aem/protocol/index
 import { api, ApiError } from '../../../lib/index.ts'
 import { fromBase64, toBase64 } from '../common/index.ts'
 
-/** The most input in one request. */
+/** The size limit for the input in one request. */
 const INPUT_BYTES_MAX = 256 * 1024
 /** The most input that may wait for a program that does not read it. Beyond that, the session fails. */
 const PENDING_BYTES_MAX = 16 * INPUT_BYTES_MAX

@@ -19,12 +19,12 @@ export function WhyItWaits({ job, names }: { readonly job: Job; readonly names: 
   if (!isWaiting) return null
   if (!job.description)
     return (
-      <Card title="Why it waits" description={`Only ${names.member(job.owner)} can see the reasons by machine.`}>
+      <Card title="Why it is waiting" description={`Only ${names.member(job.owner)} can see the reasons by machine.`}>
         {sentence(names.inText(job.reason))}
       </Card>
     )
   return (
-    <Card title="Why it waits">
+    <Card title="Why it is waiting">
       <Loaded query={query}>
         {({ headline, activity, groups, nodes, isWhole }) => (
           <div class="jobs-why">

@@ -28,7 +28,7 @@ export function FileButton({ label, multiple = false, bytesMax, advice, onFiles 
     element.value = ''
     const bytes = files.reduce((sum, { size }) => sum + size, 0)
     if (bytes > bytesMax)
-      throw new Error(`That is ${formatBytes(bytes)}, but only ${formatBytes(bytesMax)} fit. ${advice}`)
+      throw new Error(`${formatBytes(bytes)} exceeds the limit of ${formatBytes(bytesMax)}. ${advice}`)
     onFiles(
       await Promise.all(
         files.map(async (file) => ({ name: file.name, bytes: new Uint8Array(await file.arrayBuffer()) })),
