@@ -22,9 +22,9 @@ export const plugin: Plugin = {
 }
 
 /** Loads the SQL methods of the client library. */
-export const loadSqlClient = async () => (await import('./sql-client/index.ts')).createSqlClient
+export const loadSqlClient = async () => (await import('./sql/client/index.ts')).createSqlClient
 
-export type { SqlClient } from './sql-client/index.ts'
+export type { SqlClient } from './sql/client/index.ts'
 export type { SqlResult, TableList } from './sql/index.ts'
 export type { MetricClient, MetricEvent, MetricHistory } from './history/index.ts'
 

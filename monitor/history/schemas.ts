@@ -10,7 +10,13 @@ const milliseconds = z.coerce.number().min(0).max(TIME_MS_MAX)
 const word = text.min(1).max(256).optional()
 const name = text.max(1_024).optional().openapi({ description: 'Names or dotted prefixes, such as `cpu,memory.used`.' })
 const resolution = {
-  points: z.coerce.number().int().min(1).max(10_000).default(300).openapi({ description: 'The maximum number of steps to return.' }),
+  points: z.coerce
+    .number()
+    .int()
+    .min(1)
+    .max(10_000)
+    .default(300)
+    .openapi({ description: 'The maximum number of steps to return.' }),
   stepMs: milliseconds.optional().openapi({ description: 'The shortest step to return.' }),
   by: z.literal('unit').optional().openapi({ description: "Return a series for each of a job's units." }),
 }

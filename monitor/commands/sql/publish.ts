@@ -1,7 +1,7 @@
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
 import { durationFlagMs, readTextFile } from '../../../terminal/index.ts'
-import { createSqlClient } from '../../sql-client/index.ts'
+import { createSqlClient } from '../../sql/client/index.ts'
 
 const INPUT_BYTES_MAX = 8 * 2 ** 20
 

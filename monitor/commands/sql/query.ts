@@ -1,7 +1,7 @@
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
 import { durationFlagMs, durationText, ProgressLine, readTextFile } from '../../../terminal/index.ts'
-import { createSqlClient } from '../../sql-client/index.ts'
+import { createSqlClient } from '../../sql/client/index.ts'
 import type { SqlExplanation, SqlResult } from '../../sql/index.ts'
 import { Printer, type PrintOptions } from './printer.ts'
 

@@ -1,6 +1,6 @@
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { nearest, RoostError } from '../../../overlay/index.ts'
-import { createSqlClient } from '../../sql-client/index.ts'
+import { createSqlClient } from '../../sql/client/index.ts'
 import { Printer, type PrintOptions } from './printer.ts'
 
 /** Prints all tables, or the columns of one. */

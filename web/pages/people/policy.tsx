@@ -117,8 +117,8 @@ function PolicyForm({
           <Notice tone="warning" title="The policy changed while you were editing">
             <div class="stack">
               <p>
-                Your text is not saved. These rules are now in force. Copy any that you want to keep into your text, because
-                saving replaces them.
+                Your text is not saved. These rules are now in force. Copy any that you want to keep into your text,
+                because saving replaces them.
               </p>
               <Code copy>{current.text || '// No rules'}</Code>
               <div>

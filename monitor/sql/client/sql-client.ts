@@ -1,7 +1,7 @@
-import type { Fetch } from '../../overlay/contract/index.ts'
-import { errorFromRecord, RoostError } from '../../overlay/index.ts'
-import { linesOf } from '../../terminal/index.ts'
-import type { SqlExplanation, SqlResult, TableChange, TableList } from '../sql/index.ts'
+import type { Fetch } from '../../../overlay/contract/index.ts'
+import { errorFromRecord, RoostError } from '../../../overlay/index.ts'
+import { linesOf } from '../../../terminal/index.ts'
+import type { SqlExplanation, SqlResult, TableChange, TableList } from '../index.ts'
 
 interface QueryOptions {
   readonly timeoutMs?: number | undefined
