@@ -9,7 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { killOrphanedUnits } from '../node/dev/orphaned-units.ts'
 import { Machine } from '../test/support/machine.ts'
-import { openConsole } from '../test/web/browser.ts'
+import { DESKTOP, openConsole } from '../test/web/browser.ts'
 
 const ROOT = join(import.meta.dirname, '..')
 const OUTPUT = join(ROOT, 'docs/images')
@@ -26,7 +26,7 @@ const JOBS: readonly (readonly [string, object])[] = [
   ['vision', { name: 'prepare-dataset', ...work(15, 200) }],
   ['ops', { name: 'nightly-build', cores: 2, ...work(70, 300) }],
   ['vision', { name: 'train-segmenter', cores: 4, after: ['prepare-dataset'], ...work(7_200, 1_200) }],
-  ['genomics', { name: 'index-reference', run: 'cat reference.fa' }],
+  ['ops', { name: 'weekly-report', run: 'cat usage.csv' }],
   ['ops', { name: 'heat-solver', nodes: 2, cores: 2, ...work(7_200, 400) }],
   ['genomics', { name: 'align-reads', array: '1-48%5', ...work(60, 150) }],
   ['genomics', { name: 'call-variants', cores: 4, after: ['align-reads'], ...work(600, 300) }],
@@ -47,6 +47,7 @@ try {
   for (const machine of machines) await machine.untilAlive(MACHINES.length)
   const first = machines[0]!
   console.log(`To open the console: HOME=${first.home} ./roost --data ${first.dataDir} ui --print`)
+  await first.json('vo', 'role', 'vision', 'admin')
   await first.json('fs', 'mk', 'datasets')
   await first.json('fs', 'put', '-r', join(ROOT, 'examples'), 'datasets:/')
   for (const [member, job] of JOBS) {
@@ -68,8 +69,9 @@ async function start({ name, member, site, cores }: (typeof MACHINES)[number]): 
   const machine = new Machine({ ROOST_NAME: name, ROOST_USER_NAME: member })
   machines.push(machine)
   if (!members.has(member)) members.set(member, machine)
-  const aem = { cores, memoryBytes: cores * 2 ** 30, users: false }
-  machine.configure(JSON.stringify({ user: members.get(member)!.userDir, labels: { Site: site }, plugins: { aem } }))
+  machine.configure(
+    JSON.stringify({ user: members.get(member)!.userDir, labels: { Site: site }, plugins: { aem: { cores } } }),
+  )
   await machine.up(...(first ? ['--join', (await first.json('invite')).ticket] : ['--grid', 'research']))
 }
 
@@ -77,7 +79,7 @@ async function start({ name, member, site, cores }: (typeof MACHINES)[number]): 
 function work(seconds: number, mib: number): object {
   const script = `$| = 1; for $step (1..${seconds}) {
     $data .= "x" x (${mib} * 2**20 / 30) if $step <= 30; $sum += sqrt for 1..1e5; print "step $step\\n"; sleep 1 }`
-  return { run: ['perl', '-e', script], memory: `${2 * mib}MiB` }
+  return { run: ['perl', '-e', script], memory: `${8 * mib}MiB` }
 }
 
 async function capture(link: string): Promise<void> {
@@ -87,8 +89,9 @@ async function capture(link: string): Promise<void> {
     mkdirSync(OUTPUT, { recursive: true })
     await page.locator('canvas').first().waitFor()
     await page.getByText('train-segmenter').first().waitFor()
-    await page.screenshot({ path: join(OUTPUT, 'console-overview.png') })
+    await page.screenshot({ path: join(OUTPUT, 'console-overview.png'), fullPage: true })
     await page.emulateMedia({ colorScheme: 'dark' })
+    await page.setViewportSize({ ...DESKTOP, height: 690 })
     await ui.goto('/jobs')
     await page.getByRole('cell', { name: 'genomics' }).first().waitFor()
     await page.screenshot({ path: join(OUTPUT, 'console-jobs.png') })

@@ -83,10 +83,11 @@ async function watchForProblems(page: Page): Promise<string[]> {
   const problems: string[] = []
   const context = page.context()
   context.on('weberror', (event) => problems.push(event.error().stack || event.error().message))
+  const visited = new Set<string>()
   context.on('request', (request) => {
-    if (request.isNavigationRequest()) return
-    if (new URL(request.url()).origin !== new URL(request.frame().url()).origin)
-      problems.push(`request to ${request.url()}`)
+    const { origin, hostname } = new URL(request.url())
+    if (request.isNavigationRequest() && ['127.0.0.1', 'localhost'].includes(hostname)) visited.add(origin)
+    if (!visited.has(origin)) problems.push(`request to ${request.url()}`)
   })
   await context.addInitScript(() => {
     const report = (problem: string): void => reportError(new Error(problem))

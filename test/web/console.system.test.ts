@@ -70,6 +70,8 @@ describe.skipIf(!hasChromium)("the console's shell and SQL page", () => {
   })
 
   test('runs every example, and draws a line for each machine', async () => {
+    // The examples move down when the list of tables arrives.
+    await page.locator('summary').first().waitFor()
     for (const { title } of EXAMPLES) {
       const [response] = await Promise.all([page.waitForResponse('**/monitor/sql'), button(title).click()])
       expect(response.status(), title).toBe(200)

@@ -57,14 +57,14 @@ describe('chart', () => {
       chartData({
         columns: ['time', 'node', 'value'],
         rows: [
-          [20, 'a', 1],
-          [9, 'b', 5],
-          [20, 'a', 3],
+          [2e9, 'a', 1],
+          [9e8, 'b', 5],
+          [2e9, 'a', 3],
         ],
       }),
     ).toEqual({
       type: 'lines',
-      timesMs: [9_000, 20_000],
+      timesMs: [9e11, 2e12],
       series: [
         { label: 'a', values: [undefined, 2] },
         { label: 'b', values: [5, undefined] },
@@ -76,14 +76,18 @@ describe('chart', () => {
   test('says when it leaves out lines', () => {
     const data = chartData({
       columns: ['time', 'node', 'value'],
-      rows: Array.from({ length: 50 }, (_, n) => [1, `n${n}`, n]),
+      rows: Array.from({ length: 50 }, (_, n) => [1e9, `n${n}`, n]),
     })
     expect(data?.series).toHaveLength(LINES_MAX)
     expect(data).toMatchObject({ notes: ['The chart shows the first 12 series.'] })
   })
 
+  test('does not take a duration for a date', () => {
+    expect(chartData({ columns: ['owner', 'time'], rows: [['a', 90]] })?.type).toBe('bars')
+  })
+
   test('draws nothing without numbers', () => {
-    expect(chartData({ columns: ['name', 'ended_at'], rows: [['a', 5]] })).toBeUndefined()
+    expect(chartData({ columns: ['name', 'ended_at'], rows: [['a', 1e9]] })).toBeUndefined()
   })
 })
 

@@ -2,7 +2,7 @@ import type { JSX } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { formatCount, formatNumber, formatTime, isDark, UNKNOWN, useQuery, useStore } from '../lib/index.ts'
 import type { Plot } from './plot.ts'
-import { colorToken, type Series, type TimeSeries } from './series.ts'
+import { colorToken, isDashed, type Series, type TimeSeries } from './series.ts'
 import { classes, type Props } from './types.ts'
 
 /** A bar chart shows the first categories only, and says so. */
@@ -97,7 +97,7 @@ function Legend({ series, values }: Props<{ series: readonly Series[]; values: r
     <div class="legend">
       {series.map((one, index) => (
         <span key={index} style={{ '--tone': `var(${colorToken(one, index)})` }}>
-          <span class={classes('legend-line', one.dashed && 'is-dashed')} />
+          <span class={classes('legend-line', isDashed(one, index) && 'is-dashed')} />
           <span class="truncate">{one.label}</span>
           <strong>{values[index]}</strong>
         </span>

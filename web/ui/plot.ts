@@ -1,6 +1,6 @@
 import uPlot from 'uplot'
 import { formatNumber, resolveColor } from '../lib/index.ts'
-import { colorToken, type Series, type TimeSeries } from './series.ts'
+import { colorToken, isDashed, type Series, type TimeSeries } from './series.ts'
 
 const DAY_MS = 86_400_000
 const AXIS_CHARACTER_PX = 6.5
@@ -21,7 +21,7 @@ export class Plot {
     const options: uPlot.Options = {
       ...size(),
       ms: 1,
-      padding: [8, 20, 0, 0],
+      padding: [8, 24, 0, 0],
       legend: { show: false },
       cursor: { y: false, drag: { x: false, y: false }, points: { size: 7 } },
       hooks: { setCursor: [({ cursor }) => onCursor(cursor.idx ?? undefined)] },
@@ -64,7 +64,8 @@ export class Plot {
     return [
       {
         ...shared,
-        size: 24,
+        size: 26,
+        gap: 9,
         space: 80,
         grid: { show: false },
         values: (_plot, ticks, _axis, _space, stepMs) => ticks.map((ms) => formatTick(ms, stepMs)),
@@ -76,7 +77,7 @@ export class Plot {
         // Binary units need binary steps to give round labels.
         incrs: () => (format(2 ** 20).includes('iB') ? POWERS_OF_TWO : DECIMAL_STEPS),
         values: (_, ticks) => ticks.map(format),
-        size: (_, labels) => 10 + AXIS_CHARACTER_PX * Math.max(2, ...(labels ?? []).map(({ length }) => length)),
+        size: (_, labels) => 10 + AXIS_CHARACTER_PX * Math.max(3, ...(labels ?? []).map(({ length }) => length)),
       },
     ]
   }
@@ -90,7 +91,7 @@ function lineOptions(series: Series, index: number): uPlot.Series {
     width: 1.5,
     points: { show: false, size: 4, fill: stroke, filter: (plot, line) => isolatedPoints(plot.data[line] ?? []) },
     ...(series.fill && { fill: stroke.replace(')', ', 0.12)') }),
-    ...(series.dashed && { dash: [4 * devicePixelRatio, 4 * devicePixelRatio] }),
+    ...(isDashed(series, index) && { dash: [4 * devicePixelRatio, 4 * devicePixelRatio] }),
     ...(paths && { paths }),
   }
 }

@@ -24,6 +24,11 @@ export type TimeSeries = Props<{
   rangeMs?: readonly [from: number, to: number]
 }>
 
+/** Series that have to reuse a colour are dashed by default. */
+export function isDashed({ dashed }: Series, index: number): boolean {
+  return dashed ?? index >= COLORS_COUNT
+}
+
 export function colorToken({ color }: Series, index: number): string {
   return color === 0 ? '--neutral' : `--series-${(((color ?? index + 1) - 1) % COLORS_COUNT) + 1}`
 }

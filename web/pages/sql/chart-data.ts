@@ -19,7 +19,7 @@ export function columnKinds({ columns, rows }: Rows): ColumnKind[] {
   return columns.map((name, index) => {
     const has = (type: string): boolean => rows.some((row) => typeof row[index] === type)
     if (has('string') || !has('number')) return 'text'
-    return /^time$|_at$/i.test(name) ? 'time' : 'number'
+    return /^time$|_at$/i.test(name) && rows.every((row) => couldBeTime(row[index])) ? 'time' : 'number'
   })
 }
 
@@ -68,6 +68,11 @@ function lines({ columns, rows }: Rows, time: number, numbers: readonly number[]
     values: times.map((seconds) => line.get(seconds)).map((sample) => sample && sample.sum / sample.count),
   }))
   return { type: 'lines', timesMs: times.map((seconds) => seconds * 1000), series, notes: [...notes] }
+}
+
+/** Accepts the years 1973 to 5138, so that a duration with the alias `time` stays a number. */
+function couldBeTime(cell: Cell | undefined): boolean {
+  return typeof cell !== 'number' || (cell >= 1e8 && cell < 1e11)
 }
 
 function nameOf(parts: readonly (Cell | undefined)[]): string {
