@@ -1,8 +1,8 @@
 // Bundles the web console into dist/web: index.html, and assets whose names contain a hash of their content.
 import { createHash } from 'node:crypto'
-import { existsSync, globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { build, type Plugin } from 'rolldown'
+import { build } from 'rolldown'
 import { collectLicences } from './licences.ts'
 import { buildIfStale, hashFiles } from './stamp.ts'
 import { PACKAGE_FILES } from './vendor.ts'
@@ -19,19 +19,6 @@ const STYLES = [
   'web/styles/*.css',
   'web/**/*.css',
 ]
-
-const importPages: Plugin = {
-  name: 'import-pages',
-  transform: {
-    filter: { id: /web\/app\/sections\.ts$/ },
-    handler: (code) =>
-      code.replaceAll(/importPage\('(\w+)'\)/g, (_, name: string) =>
-        existsSync(`web/pages/${name}/index.tsx`)
-          ? `import('../pages/${name}/index.tsx')`
-          : `Promise.reject('not built')`,
-      ),
-  },
-}
 
 export async function buildWeb(): Promise<void> {
   await buildIfStale('dist/.stamps/web', hashFiles(SOURCES), async () => {
@@ -51,7 +38,6 @@ async function bundle(): Promise<Map<string, string>> {
     tsconfig: false,
     transform: { target: 'es2023', jsx: { runtime: 'automatic', importSource: 'preact' } },
     treeshake: { moduleSideEffects: (id) => id.includes('/node_modules/') },
-    plugins: [importPages],
     onLog: (level, log, report) => report(log.code === 'UNRESOLVED_IMPORT' ? 'error' : level, log),
     write: false,
     output: {

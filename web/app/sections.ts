@@ -9,16 +9,13 @@ export interface Section {
   readonly load: () => Promise<{ Main: FunctionComponent }>
 }
 
-/** The build replaces each call with an import of that folder of web/pages. */
-declare function importPage(folder: string): ReturnType<Section['load']>
-
 export const SECTIONS: readonly Section[] = [
-  { path: '', label: 'Overview', icon: 'overview', load: () => importPage('overview') },
-  { path: 'machines', label: 'Machines', icon: 'machine', load: () => importPage('machines') },
-  { path: 'jobs', label: 'Jobs', icon: 'jobs', load: () => importPage('jobs') },
-  { path: 'files', label: 'Files', icon: 'folder', load: () => importPage('files') },
-  { path: 'people', label: 'People', icon: 'people', load: () => importPage('people') },
-  { path: 'sql', label: 'SQL', icon: 'database', load: () => importPage('sql') },
+  { path: '', label: 'Overview', icon: 'overview', load: () => import('../pages/overview/index.tsx') },
+  { path: 'machines', label: 'Machines', icon: 'machine', load: () => import('../pages/machines/index.tsx') },
+  { path: 'jobs', label: 'Jobs', icon: 'jobs', load: () => import('../pages/jobs/index.tsx') },
+  { path: 'files', label: 'Files', icon: 'folder', load: () => import('../pages/files/index.tsx') },
+  { path: 'people', label: 'People', icon: 'people', load: () => import('../pages/people/index.tsx') },
+  { path: 'sql', label: 'SQL', icon: 'database', load: () => import('../pages/sql/index.tsx') },
 ]
 
 export function findSection(path: string): Section | undefined {
