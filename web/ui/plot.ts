@@ -9,6 +9,13 @@ const DECIMAL_STEPS = Array.from({ length: 32 }, (_, power) =>
   [1, 2, 5].map((step) => Number(`${step}e${power - 12}`)),
 ).flat()
 
+/** uPlot's own steps jump from 1 to 5 minutes, which can leave a chart with a single label. */
+const TIME_STEPS_MS = [
+  ...[1, 2, 5, 10, 15, 30].map((seconds) => seconds * 1_000),
+  ...[1, 2, 5, 10, 15, 30, 60, 120, 180, 360, 720].map((minutes) => minutes * 60_000),
+  ...[1, 2, 4, 7, 15, 30, 60, 90, 180, 365, 730, 1_825, 3_650, 36_500].map((days) => days * DAY_MS),
+]
+
 /** A uPlot canvas in the current theme that fills its element. */
 export class Plot {
   #content: TimeSeries
@@ -66,7 +73,8 @@ export class Plot {
         ...shared,
         size: 26,
         gap: 9,
-        space: 80,
+        space: 70,
+        incrs: TIME_STEPS_MS,
         grid: { show: false },
         values: (_plot, ticks, _axis, _space, stepMs) => ticks.map((ms) => formatTick(ms, stepMs)),
       },
