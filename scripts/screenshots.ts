@@ -22,20 +22,20 @@ const MACHINES = [
 ]
 
 /** The jobs in the order of submission, each after its owner. */
-const JOBS: readonly (readonly [string, object])[] = [
+const JOBS: readonly (readonly [string, { name: string; after?: string[]; [field: string]: unknown }])[] = [
   ['vision', { name: 'prepare-dataset', ...work(15, 200) }],
   ['ops', { name: 'nightly-build', cores: 2, ...work(70, 300) }],
   ['vision', { name: 'train-segmenter', cores: 4, after: ['prepare-dataset'], ...work(7_200, 1_200) }],
   ['ops', { name: 'weekly-report', run: 'cat usage.csv' }],
   ['ops', { name: 'heat-solver', nodes: 2, cores: 2, ...work(7_200, 400) }],
-  ['genomics', { name: 'align-reads', array: '1-48%5', ...work(60, 150) }],
+  ['genomics', { name: 'align-reads', array: '1-48%5', ...work(25, 150) }],
   ['genomics', { name: 'call-variants', cores: 4, after: ['align-reads'], ...work(600, 300) }],
   ['vision', { name: 'notebook', ...work(7_200, 250) }],
   ['ops', { name: 'export-archive', hold: true, ...work(60, 100) }],
-  ['vision', { name: 'learning-rate-sweep', array: '1-12%3', ...work(40, 200) }],
+  ['vision', { name: 'learning-rate-sweep', array: '1-12%3', ...work(15, 200) }],
 ]
 
-const { values } = parseArgs({ options: { minutes: { type: 'string', default: '10' }, keep: { type: 'boolean' } } })
+const { values } = parseArgs({ options: { minutes: { type: 'string', default: '4' }, keep: { type: 'boolean' } } })
 const stop = new AbortController()
 const { signal } = stop
 process.on('SIGINT', () => stop.abort()).on('SIGTERM', () => stop.abort())
@@ -50,9 +50,12 @@ try {
   await first.json('vo', 'role', 'vision', 'admin')
   await first.json('fs', 'mk', 'datasets')
   await first.json('fs', 'put', '-r', join(ROOT, 'examples'), 'datasets:/')
+  const ids = new Map<string, string>()
   for (const [member, job] of JOBS) {
-    const { status, stderr } = await members.get(member)!.runWith({ stdin: JSON.stringify(job) }, 'submit', '-')
+    const stdin = JSON.stringify({ ...job, after: job.after?.map((name) => ids.get(name)) })
+    const { status, stdout, stderr } = await members.get(member)!.runWith({ stdin }, 'submit', '-')
     if (status !== 0) throw new Error(stderr)
+    ids.set(job.name, stdout.trim())
     await sleep((Number(values.minutes) * 60_000) / JOBS.length, undefined, { signal })
   }
   await capture((await first.json('ui', '--print')).url)
