@@ -87,12 +87,13 @@ describe('what needs attention', () => {
       ({ title }) => title,
     )
 
-  test('includes recent failures and long waits, but not held jobs', () => {
+  test('includes recent failures and long waits, but not jobs that wait on purpose', () => {
     const jobs = [
       { name: 'recent', state: 'timeout', endedAtMs: nowMs },
       { name: 'old', state: 'failed', endedAtMs: 1 },
-      { name: 'stuck', state: 'queued', submittedAtMs: nowMs - 600_000 },
-      { name: 'new', state: 'queued', submittedAtMs: nowMs },
+      { name: 'stuck', reason: '', state: 'queued', submittedAtMs: nowMs - 600_000 },
+      { name: 'new', state: 'queued', reason: '', submittedAtMs: 0, waitingSinceMs: nowMs },
+{ name: 'later', state: 'queued', reason: 'starts after job 7m2k is done', submittedAtMs: 0 },
       { name: 'held', state: 'held', submittedAtMs: 0 },
     ]
     expect(titles({ jobs })).toEqual(['recent failed', expect.stringContaining('stuck is still waiting')])

@@ -193,11 +193,14 @@ export function summaryOf(view: JobView, nodes: ApiDependencies['nodes']): JobSu
 function detailsOf({
   array,
   units,
+  state,
+  waitingSinceMs,
   description: { after },
-}: JobView): Pick<JobSummary, 'elements' | 'after' | 'nodes'> {
+}: JobView): Pick<JobSummary, 'elements' | 'after' | 'nodes' | 'waitingSinceMs'> {
   const counts = array?.counts.flatMap((count, code) => (count > 0 ? [[JOB_STATES[code], count]] : []))
   return {
     ...(counts && { elements: Object.fromEntries(counts) }),
+    ...(state === 'queued' && { waitingSinceMs }),
     ...(after && { after: [...after] }),
     nodes: units.slice(0, NODES_LISTED_MAX).flatMap(({ node }) => node ?? []),
   }

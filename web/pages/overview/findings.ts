@@ -121,9 +121,11 @@ function jobFindings(jobs: readonly JobSummary[], nowMs: number): Finding[] {
   const failed = jobs
     .filter(({ state, endedAtMs = 0 }) => FAILED_STATES.includes(state) && nowMs - endedAtMs < FAILED_MS)
     .map((job) => findingOf(job, 'failed'))
+  const waitedMs = (job: JobSummary): number => nowMs - (job.waitingSinceMs ?? job.submittedAtMs)
+  // A reason such as "starts after job X" means that the job waits on purpose.
   const stuck = jobs
-    .filter((job) => isWaiting(job) && nowMs - job.submittedAtMs >= STUCK_MS)
-    .map((job) => findingOf(job, `is still waiting after ${formatDuration(nowMs - job.submittedAtMs)}`))
+    .filter((job) => job.state === 'queued' && !job.reason.startsWith('starts ') && waitedMs(job) >= STUCK_MS)
+    .map((job) => findingOf(job, `is still waiting after ${formatDuration(waitedMs(job))}`))
   return [
     ...merged(failed, `${plural(failed.length, 'job')} failed in the last day`, [['jobs'], { state: 'failed' }]),
     ...merged(stuck, `${plural(stuck.length, 'job')} have waited over ${formatDuration(STUCK_MS)}`, [

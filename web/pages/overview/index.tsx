@@ -15,7 +15,7 @@ export function Main(): JSX.Element {
   const { member } = useSession()
   const listing = useQuery<MachineListing>('/machines')
   const top = useQuery<Top>('/aem/top')
-  const active = useQuery<JobList>('/aem/jobs?reserved=false&limit=10000')
+  const active = useQuery<JobList>('/aem/jobs?reserved=false&details=true&limit=10000')
   const samples = top.data?.nodes ?? []
   return (
     <Page
