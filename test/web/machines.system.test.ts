@@ -14,12 +14,16 @@ describe.skipIf(!hasChromium)('the Overview and Machines pages', { timeout: 240_
   let ui: ConsoleBrowser
   let page: Page
 
-  const button = (name: string, within: Page | Locator = page): Locator => within.getByRole('button', { name, exact: true })
+  const button = (name: string, within: Page | Locator = page): Locator =>
+    within.getByRole('button', { name, exact: true })
   const list = (name: string): Locator => page.getByRole('list', { name, exact: true })
   const table = (name: string): Locator => page.getByRole('table', { name, exact: true })
-  const shows = (text: string | RegExp, within: Page | Locator = page): Promise<void> => within.getByText(text).filter({ visible: true }).first().waitFor()
+  const shows = (text: string | RegExp, within: Page | Locator = page): Promise<void> =>
+    within.getByText(text).filter({ visible: true }).first().waitFor()
   const lists = (...names: string[]): Promise<void> =>
-    expect.poll(async () => (await table('Machines').getByRole('link').allTextContents()).sort(), { timeout: 90_000 }).toEqual(names.sort())
+    expect
+      .poll(async () => (await table('Machines').getByRole('link').allTextContents()).sort(), { timeout: 90_000 })
+      .toEqual(names.sort())
 
   /** Fills in the open dialog and submits it. Waits for `error`, or else for the dialog to close. */
   async function submit(label: string, fields: Record<string, string>, error?: string): Promise<void> {
@@ -44,7 +48,9 @@ describe.skipIf(!hasChromium)('the Overview and Machines pages', { timeout: 240_
     desk.configure(`${CONFIG}sensors:\n${sensors.join('')}`)
     rig.configure(CONFIG)
     foreign.configure(`${CONFIG}labels: ${JSON.stringify({ Site: HOSTILE, note: HOSTILE })}\n`)
-    writeTree(rig.home, { 'bin/nvidia-smi': nvidiaSmi({ [CARDS]: '0, GPU-a, A10 <img onerror=alert(1)>, 24576', [LOADS]: '0, 100, 7' }) })
+    writeTree(rig.home, {
+      'bin/nvidia-smi': nvidiaSmi({ [CARDS]: '0, GPU-a, A10 <img onerror=alert(1)>, 24576', [LOADS]: '0, 100, 7' }),
+    })
     rig.env['PATH'] = `${rig.home}/bin:${rig.env['PATH']}`
     await desk.up()
     ui = await openConsole((await desk.run('ui', '--print')).stdout)
@@ -62,7 +68,10 @@ describe.skipIf(!hasChromium)('the Overview and Machines pages', { timeout: 240_
     await rig.up('--join', (await desk.json('invite', '--self')).ticket)
     foreignDaemon = await foreign.up('--join', (await desk.json('invite')).ticket)
     for (const machine of [desk, rig, foreign]) await machine.untilAlive(3)
-    await until('desk finds the GPU', async () => (await desk.ask('/find', { where: 'FreeGpus == 1' })).nodes.length === 1)
+    await until(
+      'desk finds the GPU',
+      async () => (await desk.ask('/find', { where: 'FreeGpus == 1' })).nodes.length === 1,
+    )
     await runJob({ run: `while [ -d ${rig.home} ]; do sleep 1; done`, cores: 2, memory: '64MiB', gpus: 1 }, 'running')
     await runJob({ run: 'exit 3', where: 'Name == "desk"' }, 'failed')
     await desk.json('alerts', 'add', 'probe', 'Name == "desk"', '--summary', HOSTILE)
@@ -74,7 +83,8 @@ describe.skipIf(!hasChromium)('the Overview and Machines pages', { timeout: 240_
     await ui.goto('/machines')
     await lists('desk', 'rig', HOSTILE)
     const box = page.getByRole('combobox', { name: 'Search machines' })
-    const offers = (text: string): Promise<void> => page.getByRole('listbox').getByRole('option').first().getByText(text, { exact: true }).waitFor()
+    const offers = (text: string): Promise<void> =>
+      page.getByRole('listbox').getByRole('option').first().getByText(text, { exact: true }).waitFor()
     await box.fill('sit')
     await offers('Site')
     await box.press('Tab')
@@ -104,15 +114,19 @@ describe.skipIf(!hasChromium)('the Overview and Machines pages', { timeout: 240_
   test("say why another member's machine cannot be changed", async () => {
     await table('Machines').getByRole('link').press('Enter')
     await shows('Only its owner, bea, can change')
-    for (const name of ['Edit labels', 'Change what it lends', 'Drain']) expect(await button(name).isDisabled()).toBe(true)
+    for (const name of ['Edit labels', 'Change what it lends', 'Drain'])
+      expect(await button(name).isDisabled()).toBe(true)
   })
 
   test('show jobs on the map and what needs attention, and silence an alert', async () => {
     await ui.goto('/')
-    await list('Map of machines').getByRole('link', { name: `${HOSTILE}: 2 cores reserved` }).waitFor()
+    await list('Map of machines')
+      .getByRole('link', { name: `${HOSTILE}: 2 cores reserved` })
+      .waitFor()
     await page.getByRole('img', { name: 'Cores over time' }).waitFor()
     await page.getByRole('button', { name: 'Show more' }).press('Enter')
-    for (const text of [`${HOSTILE} failed`, 'sensor broken', `desk: ${HOSTILE}`]) await shows(text, list('Needs attention'))
+    for (const text of [`${HOSTILE} failed`, 'sensor broken', `desk: ${HOSTILE}`])
+      await shows(text, list('Needs attention'))
     await ui.checkAccessibility()
     const alert = list('Needs attention').getByRole('listitem').filter({ hasText: 'Rule probe' })
     await button('Silence', alert).press('Enter')
@@ -163,17 +177,23 @@ describe.skipIf(!hasChromium)('the Overview and Machines pages', { timeout: 240_
   test('have the changed machine record who changed it', () =>
     until('rig has the record', async () => {
       const { records } = await rig.json('vo', 'audit', '--action', 'node.drain')
-      return records.some(({ member, object, node }: any) => `${member?.name} ${object} ${node?.name}` === 'ada rig rig')
+      return records.some(
+        ({ member, object, node }: any) => `${member?.name} ${object} ${node?.name}` === 'ada rig rig',
+      )
     }))
 
   test('notice a machine that is killed while the page is open, and still show its history', async () => {
     await ui.goto('/')
     await shows('3 of 3')
-    await until('its history has a copy', async () => /its last hour is copied to (desk|rig)/.test(JSON.stringify(await foreign.ask('/doctor'))))
+    await until('its history has a copy', async () =>
+      /its last hour is copied to (desk|rig)/.test(JSON.stringify(await foreign.ask('/doctor'))),
+    )
     await foreign.kill(foreignDaemon)
     await shows('Down', list('Map of machines'))
     await shows('2 of 3')
-    await list('Needs attention').getByRole('link', { name: `${HOSTILE} is down` }).press('Enter')
+    await list('Needs attention')
+      .getByRole('link', { name: `${HOSTILE} is down` })
+      .press('Enter')
     await shows('This machine is down')
     await shows('This is the copy kept by')
     await page.getByRole('img', { name: 'Memory over time' }).waitFor()

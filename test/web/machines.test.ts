@@ -93,7 +93,7 @@ describe('what needs attention', () => {
       { name: 'old', state: 'failed', endedAtMs: 1 },
       { name: 'stuck', reason: '', state: 'queued', submittedAtMs: nowMs - 600_000 },
       { name: 'new', state: 'queued', reason: '', submittedAtMs: 0, waitingSinceMs: nowMs },
-{ name: 'later', state: 'queued', reason: 'starts after job 7m2k is done', submittedAtMs: 0 },
+      { name: 'later', state: 'queued', reason: 'starts after job 7m2k is done', submittedAtMs: 0 },
       { name: 'held', state: 'held', submittedAtMs: 0 },
     ]
     expect(titles({ jobs })).toEqual(['recent failed', expect.stringContaining('stuck is still waiting')])

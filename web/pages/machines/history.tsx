@@ -27,7 +27,7 @@ interface Panel {
 }
 
 const USED: Line = { label: 'Used', color: 1, fill: true }
-const RESERVED: Line = { label: 'Reserved', color: 2, stepped: true }
+const RESERVED: Line = { label: 'Reserved', color: 2, fill: true, stepped: true }
 const CAPACITY: Line = { label: 'Capacity', color: 0, dashed: true, stepped: true }
 const formatRate = (bytes: number): string => `${formatBytes(bytes)}/s`
 

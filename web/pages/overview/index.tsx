@@ -23,7 +23,7 @@ export function Main(): JSX.Element {
       actions={
         member && (
           <Button variant="primary" icon="plus" href={href(['jobs', 'new'])}>
-            Submit a job
+            New job
           </Button>
         )
       }

@@ -102,7 +102,10 @@ const jobSummarySchema = z
     startedAtMs: z.number().optional(),
     endedAtMs: z.number().optional(),
     exitCode: z.int().optional(),
-    waitingSinceMs: z.number().optional().openapi({ description: 'With `details`: when a queued job began to wait for nodes.' }),
+    waitingSinceMs: z
+      .number()
+      .optional()
+      .openapi({ description: 'With `details`: when a queued job began to wait for nodes.' }),
     elements: z
       .partialRecord(z.enum(JOB_STATES), count)
       .optional()
