@@ -8,24 +8,30 @@ export type Values = Record<string, number | undefined>
 /** The shortest period for a new rate. The kernel counts CPU time in ticks of 10 ms, so a shorter one is mostly noise. */
 const PERIOD_MS_MIN = 200
 
+interface Totals {
+  readonly counters: Counters
+  readonly atMs: number
+}
+
 /** Turns running totals into rates. */
 export class Rates {
-  #counters: Counters
-  #atMs: number
-  #rates: Values | undefined
+  /** The totals at the start and the end of the last period. */
+  #start: Totals
+  #end: Totals
+  #rates: Values = {}
 
   /** `atMs` is the monotonic time of the first totals. */
   constructor(counters: Counters, atMs: number) {
-    this.#counters = counters
-    this.#atMs = atMs
+    this.#start = this.#end = { counters, atMs }
   }
 
-  /** Returns the rates since the previous totals, or the previous rates if those totals are too recent. */
+  /** Returns the rates since the previous totals. If those are too recent, their period is extended instead. */
   update(counters: Counters, atMs: number): Values {
-    const periodMs = atMs - this.#atMs
-    if (counters.cpuMs === undefined || periodMs < (this.#rates ? PERIOD_MS_MIN : 1)) return this.#rates ?? {}
+    const start = atMs - this.#end.atMs < PERIOD_MS_MIN ? this.#start : this.#end
+    const periodMs = atMs - start.atMs
+    if (counters.cpuMs === undefined || periodMs < 1) return this.#rates
     const rate = (name: keyof Counters, scale: number): number | undefined => {
-      const growth = (counters[name] ?? NaN) - (this.#counters[name] ?? NaN)
+      const growth = (counters[name] ?? NaN) - (start.counters[name] ?? NaN)
       return growth >= 0 ? Math.round((growth / periodMs) * 1_000) / scale : undefined
     }
     this.#rates = {
@@ -35,8 +41,8 @@ export class Rates {
       'network.receive': rate('receivedBytes', 1),
       'network.send': rate('sentBytes', 1),
     }
-    this.#counters = counters
-    this.#atMs = atMs
+    this.#start = start
+    this.#end = { counters, atMs }
     return this.#rates
   }
 }

@@ -113,6 +113,15 @@ test('a unit that ends between two samples causes no write, yet readers and subs
   expect([frames, recorder.updateAfter(cursor).frames]).toMatchObject([[{ unitId: UNIT.unitId }], []])
 })
 
+test('records the CPU time of a short unit that was sampled as it started', async () => {
+  const machine = new RecordedMachine()
+  machine.units = [{ ...UNIT, elapsedMs: 5, counters: { cpuMs: 0 }, countersAgeMs: 0 }]
+  await machine.step()
+  vi.advanceTimersByTime(95)
+  machine.observer!.ended({ ...UNIT, elapsedMs: 100, counters: { cpuMs: 80 }, countersAgeMs: 0 })
+  expect([...machine.store.rows({ jobId: JOB, names: ['cpu.used'] })]).toMatchObject([{ mean: 0 }, { mean: 0.8 }])
+})
+
 test('an idle GPU is left alone, an allocated one is sampled, and a hung driver only leaves a gap', async () => {
   const machine = new RecordedMachine()
   await machine.step(30)
