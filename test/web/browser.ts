@@ -21,6 +21,13 @@ export const PHONE = { width: 390, height: 844 }
 /** Catches a hang. No test asserts how fast a page is. */
 const HANG_MS = 90_000
 
+/**
+ * axe-core yields to the page between rules, and a live update at that moment causes false findings. With microtasks in
+ * place of its zero timeouts, a run sees one state of the page.
+ */
+const UNINTERRUPTED_AXE = `((setTimeout) => { ${axe.source}
+})((callback, ms, ...rest) => (ms ? setTimeout(callback, ms, ...rest) : queueMicrotask(callback)))`
+
 export interface ConsoleBrowser {
   readonly page: Page
   /** Loads a path of the console and waits for its heading. */
@@ -57,6 +64,7 @@ export async function openConsole(link: string): Promise<ConsoleBrowser> {
       timezoneId: 'UTC',
     })
     context.setDefaultTimeout(HANG_MS)
+    await context.addInitScript(keepClicksOnTarget)
     const page = await context.newPage()
     const problems = await watchForProblems(page)
     await page.goto(href)
@@ -77,6 +85,16 @@ export async function openConsole(link: string): Promise<ConsoleBrowser> {
     await browser.close()
     throw error
   }
+}
+
+/**
+ * Runs in the page. Playwright checks only where the mouse button goes down, so a click would be lost without an error
+ * if a live update moved the control before the button came up.
+ */
+function keepClicksOnTarget(): void {
+  addEventListener('pointerdown', ({ target, pointerId }) => {
+    if (target instanceof Element) target.closest('a, button, summary, [type=checkbox]')?.setPointerCapture(pointerId)
+  })
 }
 
 async function watchForProblems(page: Page): Promise<string[]> {
@@ -125,7 +143,7 @@ async function inEachView(page: Page, visit: (view: 'light' | 'dark' | 'phone') 
 
 async function checkAccessibility(page: Page): Promise<void> {
   await page.waitForFunction(() => document.querySelector('h1') && !document.querySelector('.loading'))
-  if (!(await page.evaluate(() => 'axe' in window))) await page.evaluate(axe.source)
+  if (!(await page.evaluate(() => 'axe' in window))) await page.evaluate(UNINTERRUPTED_AXE)
   await inEachView(page, async (view) => {
     if (view === 'phone') {
       const width = await page.evaluate(() => document.documentElement.scrollWidth)
@@ -136,16 +154,12 @@ async function checkAccessibility(page: Page): Promise<void> {
   })
 }
 
-/** Runs in the page. A live update during a run can cause false findings, so such a run is repeated. */
+/** Runs in the page. */
 async function findViolations(options: axe.RunOptions): Promise<string[]> {
   const engine = Reflect.get(window, 'axe') as typeof axe
-  for (let runsLeft = 5; ; runsLeft--) {
-    let hasChanged = false
-    const changes = new MutationObserver(() => (hasChanged = true))
-    changes.observe(document.body, { childList: true, subtree: true, attributes: true, characterData: true })
-    const { violations } = await engine.run({ ...options, preload: false, resultTypes: ['violations'] })
-    changes.disconnect()
-    if (violations.length === 0 || !hasChanged || runsLeft === 1)
-      return violations.flatMap(({ id, nodes }) => nodes.map((node) => `${id}: ${node.html}\n${node.failureSummary}`))
-  }
+  let hasYielded = false
+  setTimeout(() => (hasYielded = true))
+  const { violations } = await engine.run({ ...options, preload: false, resultTypes: ['violations'] })
+  if (hasYielded) throw new Error('axe-core yielded to the page; update UNINTERRUPTED_AXE')
+  return violations.flatMap(({ id, nodes }) => nodes.map((node) => `${id}: ${node.html}\n${node.failureSummary}`))
 }

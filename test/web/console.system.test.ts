@@ -195,6 +195,19 @@ describe.skipIf(!hasChromium)("the console's shell and SQL page", () => {
     await ui.checkAccessibility()
   })
 
+  test('the harness notices an unlabelled control, and clicks one that moves under the mouse', async () => {
+    const control = await page.evaluateHandle(() => {
+      const added = document.querySelector('main')!.appendChild(document.createElement('button'))
+      added.className = 'button'
+      added.addEventListener('mousedown', () => (added.style.translate = '0 100px'))
+      added.addEventListener('click', () => added.remove())
+      return added
+    })
+    await expect(ui.checkAccessibility()).rejects.toThrow('button-name')
+    await control.click()
+    expect(await control.isVisible()).toBe(false)
+  })
+
   test('the harness notices a violation of the content security policy', async () => {
     await Promise.all([
       page.context().waitForEvent('weberror'),
