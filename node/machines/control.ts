@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto'
 import { boundedJson } from '../../http/index.ts'
-import type { Caller, Fetch, Maintenance, Member, Trust } from '../../overlay/contract/index.ts'
+import type { Caller, Fetch, Maintenance, Member, Nodes, Trust } from '../../overlay/contract/index.ts'
 import { errorFromRecord, parseSignedStatement, RoostError, shape } from '../../overlay/index.ts'
 import type { Attributes, Audit, PeerId } from '../../overlay/index.ts'
 import { decode } from '../codec/index.ts'
@@ -16,6 +16,7 @@ const targetShape = shape.record({ node: shape.peerId, incarnation: shape.option
 
 export interface ControlDependencies extends Pick<SurveyDependencies, 'roster'> {
   readonly network: { readonly self: PeerId; peerFetch(peer: PeerId): Fetch }
+  readonly nodes: Pick<Nodes, 'get'>
   readonly trust: Pick<Trust, 'check' | 'user'>
   readonly audit: Pick<Audit, 'describe'>
   readonly core: Pick<Core, 'label' | 'drain' | 'undrain'>
@@ -136,6 +137,6 @@ export class MachineControl {
   }
 
   #nameOf(node: string): string {
-    return this.#parts.roster.view.nodes.get(node)?.name ?? node
+    return this.#parts.nodes.get(node)?.name ?? this.#parts.roster.view.nodes.get(node)?.name ?? node
   }
 }

@@ -19,6 +19,7 @@ async function setUp(answer = (): Response => Response.json(null)) {
       trust,
       roster: at.vo.roster,
       network: { self: node, peerFetch: () => async () => answer() },
+      nodes: { get: () => ({ name: 'lab-1' }) },
       audit: { describe: () => {} },
       core: { drain: async (request: unknown) => drains.push(request) },
       self: { labels: () => ({}) },
@@ -71,7 +72,7 @@ test('refuses the owner in the roster once the daemon no longer runs as them', a
 })
 
 test.each([
-  ['{"error":{"code":"ROUTE_NOT_FOUND"}}', { code: 'NODE_TOO_OLD' }],
+  ['{"error":{"code":"ROUTE_NOT_FOUND"}}', { code: 'NODE_TOO_OLD', message: expect.stringMatching(/^lab-1 /) }],
   ['{"error":{"code":"DENIED"}}', { code: 'DENIED' }],
   ['{"incarn', { code: 'PEER_UNREACHABLE', certain: false }],
 ])('forwards only for local callers, and reports the reply %s', async (reply, error) => {
