@@ -1,5 +1,5 @@
-import { readFile, rename, writeFile } from 'node:fs/promises'
-import { join } from 'node:path'
+import { mkdir, readFile, rename, writeFile } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
 import { decode, encode } from 'cborg'
 import { DiskCipher } from '../../common/index.ts'
 import type { Host } from '../../overlay/contract/index.ts'
@@ -13,7 +13,7 @@ export class StateFile {
   readonly #log: Host['log']
 
   constructor({ dataDir, runtime, log }: Pick<Host, 'dataDir' | 'runtime' | 'log'>) {
-    this.#path = join(dataDir, 'alerts')
+    this.#path = join(dataDir, 'alerts', 'state')
     this.#cipher = new DiskCipher(runtime.crypto)
     this.#log = log
   }
@@ -32,6 +32,7 @@ export class StateFile {
   }
 
   async write(state: Plain): Promise<void> {
+    await mkdir(dirname(this.#path), { recursive: true, mode: 0o700 })
     await writeFile(`${this.#path}.new`, this.#cipher.encrypt(encode(state)), { mode: 0o600, flush: true })
     await rename(`${this.#path}.new`, this.#path)
   }

@@ -15,7 +15,7 @@ export function startHistory(host: Host): LocalHistory & MonitorPart {
   const { intervalMs } = settings
   const units = host.service<UnitMeters | undefined>('unit-meters')
   const stopping = new AbortController()
-  const database = new HistoryDatabase(join(host.dataDir, 'history.db'), log)
+  const database = new HistoryDatabase(join(host.dataDir, 'history', 'history.db'), log)
   const store = new FrameStore({ database, runtime, log }, settings)
   const isRecording = measure !== undefined && !host.isClient && settings.bytesMax > 0
   const recorder = isRecording ? new Recorder({ runtime, log, measure, gpus, units, store }) : undefined

@@ -14,7 +14,7 @@ const SWEEP_MS = 3_600_000
 
 /** Serves SQL over the grid. The implementation is loaded by the first query. */
 export function startSql(host: Host, history: LocalHistory): MonitorPart {
-  const path = join(host.dataDir, 'published.sqlite')
+  const path = join(host.dataDir, 'sql', 'published.sqlite')
   const stopping = new AbortController()
   let tables: Promise<LocalTables> | undefined
   let coordinator: Promise<Coordinator> | undefined

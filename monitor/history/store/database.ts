@@ -1,4 +1,5 @@
-import { existsSync, renameSync, rmSync } from 'node:fs'
+import { existsSync, mkdirSync, renameSync, rmSync } from 'node:fs'
+import { dirname } from 'node:path'
 import type { DatabaseSync, SQLInputValue, StatementSync } from 'node:sqlite'
 import type { Log, PluginCheck } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
@@ -89,6 +90,7 @@ export class HistoryDatabase {
 
   #open(): DatabaseSync {
     if (this.#isClosed) throw new Error('the daemon is stopping')
+    mkdirSync(dirname(this.#path), { recursive: true, mode: 0o700 })
     const connection = new (loadSqlite().DatabaseSync)(this.#path)
     try {
       // With an exclusive lock, the write-ahead log needs no shared memory, which network file systems lack.

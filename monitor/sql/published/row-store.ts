@@ -1,3 +1,5 @@
+import { mkdirSync } from 'node:fs'
+import { dirname } from 'node:path'
 import { DatabaseSync } from 'node:sqlite'
 import { RoostError } from '../../../overlay/index.ts'
 import type { TableChange, TablePublication } from '../schemas.ts'
@@ -64,6 +66,7 @@ export class RowStore {
     this.#limits = limits
     this.#database = new DatabaseSync(path, { open: false })
     try {
+      mkdirSync(dirname(path), { recursive: true, mode: 0o700 })
       this.#database.open()
       const format = this.#number('PRAGMA user_version')
       if (format > FORMAT) throw new Error('a later version of roost wrote them')

@@ -77,7 +77,7 @@ test('notifies once by each channel after a silence, retries, and hides the targ
     'Subject: [firing] broken on n2',
   ])
   const visible =
-    JSON.stringify(await second.machine.ask('/monitor/alerts')) + read(second, 'data/plugins/monitor/alerts')
+    JSON.stringify(await second.machine.ask('/monitor/alerts')) + read(second, 'data/plugins/monitor/alerts/state')
   expect(visible).not.toMatch(/s3cret|ops@example|ROOST_ALERT/)
   await first.machine.json('alerts', 'rm', 'broken')
 }, 240_000)
