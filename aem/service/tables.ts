@@ -12,6 +12,7 @@ import {
   submittedIdOf,
   viewOf,
   type JobAgent,
+  type JobLogStatus,
   type JobView,
   type LogGroups,
 } from '../protocol/index.ts'
@@ -72,7 +73,8 @@ function jobsTable({ host, agent, logGroups, archive }: TableSources): Table {
     async *rows({ bounds, report }) {
       await logGroups.waitForTakeover()
       for (const log of logGroups.statuses())
-        report({ id: log.home, ...(!log.isControlled && { problem: describeUnavailableLog(log, host) }) })
+        if (log.isControlled || !hasLeftGrid(log, host))
+          report({ id: log.home, ...(!log.isControlled && { problem: describeUnavailableLog(log, host) }) })
       const namesOf = namer(host)
       const rowOf = (view: JobView): TableRow => {
         const job = summaryOf(view, host.nodes)
@@ -102,6 +104,12 @@ function jobsTable({ host, agent, logGroups, archive }: TableSources): Table {
       }
     },
   }
+}
+
+/** Returns whether a job log has gone for good, with its submit node and too many of its replicas for a quorum. */
+function hasLeftGrid({ home, replicas }: JobLogStatus, { trust }: TableSources['host']): boolean {
+  const isRemoved = (node: string): boolean => trust.isNodeRemoved?.(node) === true
+  return isRemoved(home) && 2 * replicas.filter(isRemoved).length >= replicas.length
 }
 
 function unitsTable({ host, agent, launcher }: TableSources): Table {

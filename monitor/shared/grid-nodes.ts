@@ -7,7 +7,7 @@ const FIND_MS = 3_000
  * roster's other nodes are searched for, and count as dead if they are not found.
  */
 export async function gridNodes(
-  { nodes, trust, gateway }: Pick<Host, 'nodes' | 'trust' | 'gateway'>,
+  { self, nodes, trust, gateway }: Pick<Host, 'self' | 'nodes' | 'trust' | 'gateway'>,
   timeoutMs = FIND_MS,
 ): Promise<NodeInfo[]> {
   // Refresh a client's list. If it is offline, every node fails to answer.
@@ -29,7 +29,10 @@ export async function gridNodes(
     addresses: [],
     sequence: 0,
   }))
-  return [...listed.filter(({ id, state }) => state === 'alive' || !trust.isNodeRemoved?.(id)), ...unlisted].sort(
-    (one, other) => (`${one.name} ${one.id}` < `${other.name} ${other.id}` ? -1 : 1),
+  // A live node that the roster does not know yet has just joined.
+  const isNew = ({ id, state }: NodeInfo): boolean => state === 'alive' && !trust.members?.sponsorOf(id)
+  const current = listed.filter((node) => node.id === self || !trust.isNodeRemoved?.(node.id) || isNew(node))
+  return [...current, ...unlisted].sort((one, other) =>
+    `${one.name} ${one.id}` < `${other.name} ${other.id}` ? -1 : 1,
   )
 }

@@ -6,17 +6,21 @@ test('nodes of other cells are asked, forgotten ones count as dead, and removed 
   const node = (id: string, state?: string) => ({ id, name: id, state })
   const host = {
     nodes: {
-      list: () => [node('near', 'alive'), node('removed', 'left')],
+      list: () => [node('near', 'alive'), node('new', 'alive'), node('removed', 'left'), node('revoked', 'alive')],
       find: async () => ({ candidates: [node('far')] }),
     },
     trust: {
-      isNodeRemoved: (id: string) => id === 'removed',
-      members: { nodes: () => [node('near'), node('far'), node('forgotten')] },
+      isNodeRemoved: (id: string) => ['new', 'removed', 'revoked'].includes(id),
+      members: {
+        sponsorOf: (id: string) => (id === 'new' ? undefined : 'member'),
+        nodes: () => [node('near'), node('far'), node('forgotten')],
+      },
     },
   }
   expect(await gridNodes(host as unknown as Host, 1_000)).toMatchObject([
     node('far', 'alive'),
     node('forgotten', 'dead'),
     node('near', 'alive'),
+    node('new', 'alive'),
   ])
 })

@@ -6,7 +6,7 @@ const CATALOGS_AT_ONCE_MAX = 16
 
 /** Returns the SQL table of volumes. It has only what the routes that are open to all members show. */
 export function fileTables(
-  host: Pick<Host, 'trust'>,
+  host: Pick<Host, 'nodes' | 'trust'>,
   files: Pick<Files, 'volumes' | 'volume' | 'health'>,
 ): readonly Table[] {
   async function rowOf(name: string): Promise<TableRow> {
@@ -45,9 +45,11 @@ export function fileTables(
       owner_id: ['TEXT', "The owner's id"],
     }),
     async *rows({ report }) {
-      const { volumes: names, unreachable = [], downNodes = [], isIncomplete } = await files.volumes()
+      const { volumes: names, unreachable = [], isIncomplete } = await files.volumes()
       if (isIncomplete) report({ id: 'the volume directory', problem: 'the search did not finish' })
-      for (const id of downNodes) report({ id, problem: 'it is down, and volumes that only it stores are missing' })
+      for (const { id, state } of host.nodes.list())
+        if (state !== 'alive' && !host.trust.isNodeRemoved?.(id))
+          report({ id, problem: 'it is down, and volumes that only it stores are missing' })
       for (const { name, reason } of unreachable) report({ id: `volume ${name}`, problem: reason })
       const permits = new Semaphore(CATALOGS_AT_ONCE_MAX)
       const reads = names

@@ -171,3 +171,19 @@ test("a killed daemon's query ends, and results name the node in every format", 
   ])
   expect(JSON.parse(json!.stdout)).toMatchObject({ rows: [[2]], isComplete: false, unreached: [{ name: 'n3' }] })
 })
+
+test('results are complete again once the dead node is revoked', async () => {
+  expect(await first.machine.run('vo', 'revoke', third.id, '--force')).toMatchObject({ status: 0 })
+  await expectRows('SELECT count(*) FROM nodes', [[2]])
+  const { unreached }: SqlResult = await second.machine.ask('/monitor/sql', { sql: 'SELECT name FROM volumes' })
+  expect(unreached.map(({ name }) => name)).not.toContain('n3')
+})
+
+test("a machine that enters another grid leaves the old grid's data behind", async () => {
+  const { machine } = second
+  expect(await machine.run('leave')).toMatchObject({ status: 0 })
+  const leftAt = Date.now() / 1_000
+  await machine.up()
+  await expectRows('SELECT count(*) FROM published_columns', [[0]])
+  await expectRows(`SELECT count(*) FROM metrics WHERE time + seconds < ${leftAt - 1}`, [[0]])
+})
