@@ -73,6 +73,8 @@ export interface SqlHandlers {
 
 export function sqlRoutes({ coordinator, published, stopping }: SqlHandlers): MonitorPart {
   const until = (signal: AbortSignal): AbortSignal => AbortSignal.any([signal, stopping])
+  // A followed query never finishes, so a shutdown must not wait for it.
+  const draining = new AbortController()
   const app = createRouter()
   app.openapi(ROUTES.query, async (context) =>
     context.json(await (await coordinator()).query(context.req.valid('json'), until(context.req.raw.signal)), 200),
@@ -83,9 +85,9 @@ export function sqlRoutes({ coordinator, published, stopping }: SqlHandlers): Mo
   app.openapi(ROUTES.follow, ({ req }) =>
     lineStream(req.raw, async function* (signal) {
       try {
-        yield* (await coordinator()).follow(req.valid('json'), until(signal))
+        yield* (await coordinator()).follow(req.valid('json'), AbortSignal.any([signal, draining.signal, stopping]))
       } catch (error) {
-        if (!stopping.aborted) yield { error: asRoostError(error) }
+        if (!draining.signal.aborted && !stopping.aborted) yield { error: asRoostError(error) }
       }
     }),
   )
@@ -103,6 +105,7 @@ export function sqlRoutes({ coordinator, published, stopping }: SqlHandlers): Mo
   })
   return {
     app,
+    drain: () => draining.abort(),
     access: {
       'POST /sql': { callers: LOCAL },
       'POST /sql/explain': { callers: LOCAL },

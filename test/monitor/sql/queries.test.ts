@@ -2,6 +2,7 @@ import { DatabaseSync } from 'node:sqlite'
 import { describe, expect, test } from 'vitest'
 import { ADMITTED_COUNT_MAX, RUNNING_COUNT_MAX } from '../../../monitor/sql/coordinator/coordinator.ts'
 import { AGGREGATES } from '../../../monitor/sql/plan/index.ts'
+import { sqlRoutes } from '../../../monitor/sql/routes.ts'
 import { SCANS_PER_PEER_MAX } from '../../../monitor/sql/scan/index.ts'
 import { PAGE_BYTES_MAX, type Scan } from '../../../monitor/sql/wire.ts'
 import { RoostError } from '../../../overlay/index.ts'
@@ -220,4 +221,22 @@ test('following a table that changes yields the rows that the previous result la
   expect((await next()).rows).toEqual([])
   rows = [{ state: 'queued' }, { state: 'running' }, { state: 'queued' }]
   expect((await next()).rows).toEqual([['running'], ['queued']])
+})
+
+test('a followed query ends as soon as the daemon starts to shut down', async () => {
+  const { coordinator } = new SqlGrid([[]])
+  const { app, drain } = sqlRoutes({
+    coordinator: async () => coordinator,
+    published: () => expect.unreachable(),
+    stopping: never,
+  })
+  const response = await app!.request('/sql/follow', {
+    method: 'POST',
+    headers: { 'content-type': 'application/json' },
+    body: JSON.stringify({ sql: 'SELECT 1', everyMs: 3_600_000 }),
+  })
+  const reader = response.body!.getReader()
+  expect(await reader.read()).toMatchObject({ done: false })
+  drain!()
+  expect(await reader.read()).toMatchObject({ done: true })
 })
