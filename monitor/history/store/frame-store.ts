@@ -58,6 +58,7 @@ export class FrameStore {
   /** Starts as full, so that what an earlier run has left is rolled up. */
   #journalCount = JOURNAL_FRAMES_MAX
   #expiredMs = -Infinity
+  #isEvicting = false
   #problem: RoostError | undefined
 
   constructor(dependencies: Dependencies, limits: { readonly intervalMs: number; readonly bytesMax: number }) {
@@ -161,18 +162,25 @@ export class FrameStore {
           if (frame.atMs >= (filter.sinceMs ?? 0)) yield* rowsOf({ ...frame, owner: source.owner }, segment.stepMs)
   }
 
-  /** Lists the units of a period, in the order in which they started. The minutes narrow down a short period. */
-  #unitsBetween(sinceMs: number, untilMs: number): { id: number }[] {
+  /** Yields the units of a period, in the order in which they started. The minutes narrow down a short period. */
+  *#unitsBetween(sinceMs: number, untilMs: number): Generator<{ id: number }> {
     const oldestMs = this.#database.number('SELECT min(at_ms) FROM frames WHERE is_unit = 1 AND tier = 1') ?? Infinity
     const isShort = Math.min(untilMs, this.#dependencies.runtime.wallMs) - sinceMs < 2 * HOUR_MS
     const tier = isShort && oldestMs <= sinceMs ? 1 : 2
-    return this.#database.query(
-      `SELECT DISTINCT source AS id FROM frames INDEXED BY frames_by_age
-       WHERE is_unit = 1 AND tier = ? AND at_ms BETWEEN ? AND ? ORDER BY source`,
-      tier,
-      floorTo(sinceMs, this.#stepsMs[tier]!),
-      untilMs,
-    )
+    const seen = new Set<number>()
+    for (let after = { atMs: floorTo(sinceMs, this.#stepsMs[tier]!), id: 0 }; ;) {
+      const page = this.#database.query<typeof after>(
+        `SELECT at_ms AS atMs, source AS id FROM frames INDEXED BY frames_by_age
+         WHERE is_unit = 1 AND tier = ? AND (at_ms, source) > (?, ?) AND at_ms <= ?
+         ORDER BY at_ms, source LIMIT ${PAGE_ROWS}`,
+        tier,
+        after.atMs,
+        after.id,
+        untilMs,
+      )
+      for (after of page) if (!seen.has(after.id) && seen.add(after.id)) yield after
+      if (page.length < PAGE_ROWS) return
+    }
   }
 
   #source(column: 'id' | 'unit', value: number | string): Source | undefined {
@@ -197,7 +205,22 @@ export class FrameStore {
       expire(database, this.#stepsMs, runtime.wallMs)
       this.#expiredMs = runtime.nowMs
     }
-    evict(database, this.#bytesMax)
+    if (!this.#isEvicting) this.#evict(evict(database, this.#bytesMax))
+  }
+
+  /** Runs one part of an eviction now, and the others in later turns of the event loop. */
+  #evict(parts: Generator<void, void, void>): void {
+    this.#isEvicting = false
+    if (parts.next().done) return
+    this.#isEvicting = true
+    setTimeout(() => {
+      try {
+        this.#evict(parts)
+      } catch (thrown) {
+        // The next rollup starts again.
+        this.#problem = asRoostError(thrown)
+      }
+    }).unref()
   }
 
   /** Merges the new frames of one source into every tier. */

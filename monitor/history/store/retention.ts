@@ -16,6 +16,9 @@ const TIERS = [
 const FILL_SHARE_MAX = 0.9
 /** The part of a tier that one round of eviction deletes. */
 const EVICTED_SHARE = 0.05
+/** About how many frames are deleted, and how many pages released, before the daemon gets a turn for other work. */
+const TURN_FRAMES_COUNT = 250
+const TURN_PAGES_COUNT = 128
 
 /**
  * Applies the age limits. Age is counted in recorded steps, not by the clock, so that a clock that jumps ahead by
@@ -35,30 +38,40 @@ export function expire(database: HistoryDatabase, stepsMs: readonly number[], wa
 
 /**
  * Applies the size limit by shortening the largest tier, with a bias against fine ones. The node and its units count
- * separately, so that a flood of jobs cannot erase the node's own history.
+ * separately, so that a flood of jobs cannot erase the node's own history. Yields between the parts of a large deletion.
  */
-export function evict(database: HistoryDatabase, bytesMax: number): void {
+export function* evict(database: HistoryDatabase, bytesMax: number): Generator<void, void, void> {
   const pagesMax = (bytesMax * FILL_SHARE_MAX - LOG_BYTES) / PAGE_BYTES
-  const pagesCount = database.number('PRAGMA page_count')!
-  if (pagesCount <= pagesMax) return
-  while (pagesCount - database.number('PRAGMA freelist_count')! > pagesMax) {
+  const pagesCount = (): number => database.number('PRAGMA page_count')!
+  const freeCount = (): number => database.number('PRAGMA freelist_count')!
+  if (pagesCount() <= pagesMax) return
+  while (pagesCount() - freeCount() > pagesMax) {
     const [largest] = database.query<{ isUnit: number; tier: number; count: number }>(
       `SELECT is_unit AS isUnit, tier, count(*) AS count FROM frames
        GROUP BY is_unit, tier ORDER BY count(*) >> tier DESC, tier LIMIT 1`,
     )
     if (!largest) break
-    const { isUnit, tier, count } = largest
-    const lastMs = database.number(
-      'SELECT at_ms FROM frames WHERE is_unit = ? AND tier = ? ORDER BY at_ms LIMIT 1 OFFSET ?',
-      isUnit,
-      tier,
-      Math.floor(count * EVICTED_SHARE),
-    )!
-    const { cutMs } = TIERS[tier]!
-    cut(database, isUnit, tier, floorTo(lastMs, cutMs) + cutMs)
+    yield* shorten(database, largest.isUnit, largest.tier, Math.floor(largest.count * EVICTED_SHARE))
   }
-  database.query('PRAGMA incremental_vacuum')
+  for (let leftCount = freeCount(); leftCount > 0; leftCount -= TURN_PAGES_COUNT) {
+    database.query(`PRAGMA incremental_vacuum(${TURN_PAGES_COUNT})`)
+    if (leftCount > TURN_PAGES_COUNT) yield
+  }
   database.query('PRAGMA wal_checkpoint(TRUNCATE)')
+}
+
+/** Deletes the oldest `count` frames of a tier, and the further ones up to the next boundary. */
+function* shorten(database: HistoryDatabase, isUnit: number, tier: number, count: number): Generator<void, void, void> {
+  const { cutMs } = TIERS[tier]!
+  const boundaryAfter = (offset: number): number => {
+    const sql = 'SELECT at_ms FROM frames WHERE is_unit = ? AND tier = ? ORDER BY at_ms LIMIT 1 OFFSET ?'
+    return floorTo(database.number(sql, isUnit, tier, offset) ?? Infinity, cutMs) + cutMs
+  }
+  for (const endMs = boundaryAfter(count); ; yield) {
+    const beforeMs = Math.min(endMs, boundaryAfter(TURN_FRAMES_COUNT))
+    cut(database, isUnit, tier, beforeMs)
+    if (beforeMs === endMs) return
+  }
 }
 
 /** Deletes the frames before `beforeMs` in a tier and all finer ones, and the sources that have no others. */

@@ -2,7 +2,7 @@ import { cpSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node
 import { join } from 'node:path'
 import { deflateSync } from 'node:zlib'
 import fc from 'fast-check'
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { COPIED_NODES_MAX, DAY_MS, floorTo, HOUR_MS } from '../../../monitor/history/model/index.ts'
 import { openSummaries, summarise } from '../../../monitor/history/store/index.ts'
 import { temporaryDirectory } from '../../node/data/temporary.ts'
@@ -74,6 +74,32 @@ test("a flood of units stays within the size limit, and spares the node's histor
   expect(history.counts()).toEqual([60, 60, 60])
   expect([...history.store.sources({ jobId: `${JOB}_5` })]).toEqual([])
   expect([...history.store.rows({ jobId: `${JOB}_59` })]).toHaveLength(50 * 20)
+})
+
+test('a lowered size limit is applied over many turns, while recording continues', () => {
+  vi.useFakeTimers()
+  onTestFinished(() => void vi.useRealTimers())
+  const [path, bytesMax] = [fileIn(), 2 * 2 ** 20]
+  const values = Object.fromEntries(Array.from({ length: 10 }, (_, index) => [`sensor.value${index}`, index]))
+  const before = new TestHistory({ path }).record(7_000, () => ({ ...values, load: 1 }))
+  before.database.close()
+  const history = new TestHistory({ path, bytesMax })
+  history.runtime.wallMs = before.runtime.wallMs
+  const bytes = (): number => 4_096 * history.database.number('PRAGMA page_count')!
+  history.record(1)
+  expect(bytes()).toBeGreaterThan(bytesMax / 2)
+  vi.advanceTimersToNextTimer()
+  expect(history.record(1).counts()).toEqual([7_002, 7_002, 7_002])
+  vi.runAllTimers()
+  expect(bytes()).toBeLessThan(bytesMax / 2)
+  expect(history.counts()).toEqual([7_002, 7_002, 7_002])
+})
+
+test('each of many units is listed once', () => {
+  const { store } = new TestHistory()
+  const unitIds = Array.from({ length: 600 }, (_, index) => `${JOB}_${index}.1.0`)
+  for (const atMs of [START_MS, START_MS + HOUR_MS]) for (const id of unitIds) store.add(frameOf(atMs, { load: 1 }, id))
+  expect(Array.from(store.sources({}), ({ unitId }) => unitId)).toEqual(unitIds)
 })
 
 test('the files of a database that was never closed hold every sample once', () => {
