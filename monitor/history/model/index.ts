@@ -1,6 +1,6 @@
 export { addFrame, combine, isOfJob, mergeStats, pickStats, rowsOf, SPAN, statOf } from './frame.ts'
 export type { Frame, Stat, Stats } from './frame.ts'
 export type { LocalHistory, MetricRow, RowFilter } from './local-history.ts'
-export { isDeviceMetric, matcherOf, measureOf, MEASURES, type Measure } from './names.ts'
+export { isDeviceMetric, isNodeMetric, matcherOf, measureOf, MEASURES, type Measure } from './names.ts'
 export { DAY_MS, floorTo, HOUR_MS, MINUTE_MS, stepFor, STEPS_MS } from './steps.ts'
 export * from './wire.ts'

@@ -23,6 +23,11 @@ export function isDeviceMetric(name: string): boolean {
   return /^gpu\..+\./.test(name)
 }
 
+/** Returns whether a metric is one that no unit has. */
+export function isNodeMetric(name: string): boolean {
+  return /^(load|units|(sensor|network)\..*|disk\.(used|free)|(cpu|memory|gpu|disk)\.(total|offered|jobs))$/.test(name)
+}
+
 /**
  * Compiles a comma-separated list of names and dotted prefixes, such as `cpu,memory.used`. Case is ignored, and
  * `custom.` and `sensor.` may be left out. An empty list matches every metric.

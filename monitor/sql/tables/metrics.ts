@@ -1,10 +1,6 @@
-import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Host, Table } from '../../../overlay/contract/index.ts'
 import { tableColumns } from '../../../overlay/index.ts'
-import type { LocalHistory } from '../../history/index.ts'
-
-/** The number of rows to skip before other work may run. */
-const TURN_ROWS_COUNT = 1_000
+import { isNodeMetric, type LocalHistory } from '../../history/index.ts'
 
 export function metricsTable(host: Host, history: LocalHistory): Table {
   return {
@@ -25,7 +21,7 @@ export function metricsTable(host: Host, history: LocalHistory): Table {
       node_id: ['TEXT', "The node's id"],
     }),
     position: () => history.latest()[0]?.atMs ?? host.runtime.wallMs,
-    async *rows({ bounds, after, until = Number.MAX_SAFE_INTEGER }) {
+    *rows({ bounds, after, until = Number.MAX_SAFE_INTEGER }) {
       const node = host.nodes.get(host.self)?.name ?? ''
       const excludes = (column: string, value: string): boolean => bounds.get(column)?.values?.includes(value) === false
       if (excludes('node', node) || excludes('node_id', host.self)) return
@@ -34,15 +30,13 @@ export function metricsTable(host: Host, history: LocalHistory): Table {
       // The current interval still changes, so a follower gets it later.
       const untilMs = Math.min(Math.ceil(1_000 * max), after === undefined ? Number.MAX_SAFE_INTEGER : until)
       if (sinceMs > untilMs) return
-      let readCount = 0
-      // The store does not pause while nothing matches, so also read a metric that every sample has.
-      const names = bounds.get('name')?.values?.concat('cpu.reserved')
+      const wanted = bounds.get('name')?.values
+      const scope = wanted?.every(isNodeMetric) ? 'node' : undefined
+      // A scan pauses and reports progress only between rows, so also read a metric that every sample has.
+      const names = wanted?.concat('cpu.reserved')
       const jobIds = bounds.get('job_id')?.values ?? []
-      for (const row of history.rows({ sinceMs, untilMs, names, jobId: jobIds.length === 1 ? jobIds[0] : undefined })) {
-        if (++readCount % TURN_ROWS_COUNT === 0) await nextTurn()
-        // An element's id is that of its array, an underscore and its index.
-        const jobId = row.jobId?.split('_')[0]
-        if (excludes('name', row.name) || excludes('job_id', jobId ?? '')) continue
+      const jobId = jobIds.length === 1 ? jobIds[0] : undefined
+      for (const row of history.rows({ sinceMs, untilMs, names, scope, jobId })) {
         yield {
           time: row.atMs / 1_000,
           node,
@@ -52,7 +46,8 @@ export function metricsTable(host: Host, history: LocalHistory): Table {
           max: row.max,
           samples: row.count,
           seconds: row.stepMs / 1_000,
-          job_id: jobId,
+          // An element's id is that of its array, an underscore and its index.
+          job_id: row.jobId?.split('_')[0],
           unit_id: row.unitId,
           owner: row.owner && (host.trust.members?.get(row.owner)?.name ?? row.owner),
           node_id: host.self,
