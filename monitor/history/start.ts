@@ -1,7 +1,7 @@
 import { join } from 'node:path'
-import type { Host, UnitMeters } from '../../overlay/contract/index.ts'
+import type { Host, NodeInfo, UnitMeters } from '../../overlay/contract/index.ts'
 import { RoostError } from '../../overlay/index.ts'
-import type { MonitorPart } from '../shared/index.ts'
+import { gridNodes, type MonitorPart } from '../shared/index.ts'
 import { metricCopyWire, rowsOf, type Frame, type LocalHistory, type MetricRow } from './model/index.ts'
 import { Recorder, Replicator } from './recording/index.ts'
 import { historyRoutes, type Recording } from './routes.ts'
@@ -22,8 +22,9 @@ export function startHistory(host: Host): LocalHistory & MonitorPart {
   const recording = recorder && { recorder, store, copies: new CopyStore(database, settings) }
   const replicator = recording && exchangeCopies(host, recording)
   const asRows = (frames: readonly Frame[]): MetricRow[] => frames.flatMap((frame) => rowsOf(frame, intervalMs))
+  const allNodes = (): Promise<NodeInfo[]> => gridNodes(host)
   return {
-    ...historyRoutes({ host, runtime, units, intervalMs, recording, stopping: stopping.signal }),
+    ...historyRoutes({ host, allNodes, runtime, units, intervalMs, recording, stopping: stopping.signal }),
     latest: () => asRows(recorder?.latest() ?? []),
     rows: (filter) => (recorder?.latest() ? store.rows(filter) : []),
     subscribe: (listener) => recorder?.subscribe((frames) => listener(asRows(frames))) ?? (() => {}),

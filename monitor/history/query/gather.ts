@@ -19,12 +19,14 @@ const ALL_POINTS_MAX = 30_000
 export interface QueryDependencies extends TargetDependencies {
   readonly runtime: Pick<Runtime, 'wallMs'>
   readonly intervalMs: number
+  /** Returns all nodes of the grid, including those that have been down for long. */
+  readonly allNodes: () => Promise<readonly NodeInfo[]>
 }
 
 /** Collects the history of a target from its nodes, and from the copies of those that do not answer. */
 export async function gather(
-  { host, runtime: { wallMs } }: QueryDependencies,
-  { about, nodes, notFound }: Target,
+  { host, allNodes, runtime: { wallMs } }: QueryDependencies,
+  { about, nodes: listed, isGridWide, notFound }: Target,
   query: HistoryQuery,
   signal: AbortSignal,
 ): Promise<MetricHistory> {
@@ -34,6 +36,7 @@ export async function gather(
   const askedMs = query.sinceMs ?? (query.lastMs === undefined ? undefined : Math.max(0, untilMs - query.lastMs))
   const sinceMs = askedMs ?? (job ? 0 : Math.max(0, untilMs - HOUR_MS))
   if (sinceMs > untilMs) throw new RoostError('USAGE', 'the period starts after it ends')
+  const nodes = isGridWide ? await allNodes() : listed
   const selection: Selection = {
     ...{ job, sinceMs, name: query.name, by: query.by, stepMs: query.stepMs },
     untilMs: query.untilMs ?? wallMs + (about.type === 'grid' ? 0 : SKEW_MS_MAX),

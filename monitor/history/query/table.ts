@@ -1,4 +1,4 @@
-import { addFrame, combine, floorTo, isDeviceMetric, measureOf, stepFor } from '../model/index.ts'
+import { addFrame, combine, floorTo, isDeviceMetric, measureOf, SPAN, stepFor } from '../model/index.ts'
 import type { Excerpt, Frame } from '../model/index.ts'
 import type { MetricHistory, MetricSeries, Selection } from '../schemas.ts'
 import { listNames, tooManyValues } from './excerpt.ts'
@@ -25,6 +25,9 @@ export function tabulate(contributions: readonly Contribution[], selection: Sele
   const coarsestMs = Math.max(selection.stepMs ?? 0, ...filled.map(({ excerpt }) => excerpt.stepMs))
   const stepMs = stepFor(firstMs, lastOf(all), selection.points, coarsestMs)
   const parts = filled.map(({ excerpt, ...part }) => {
+    // A total's count is that of all its units, so `combine` must weight it by its span instead.
+    if (excerpt.frames.every(({ unitId, stats }) => unitId === undefined && SPAN in stats))
+      return { ...part, frames: excerpt.frames.map((frame) => ({ ...frame, atMs: floorTo(frame.atMs, stepMs) })) }
     const steps = new Map<string, Frame>()
     for (const frame of excerpt.frames) addFrame(steps, frame, stepMs)
     return { ...part, frames: [...steps.values()] }

@@ -15,6 +15,8 @@ export interface TargetDependencies {
 export interface Target {
   readonly about: MetricHistory['target']
   readonly nodes: readonly NodeInfo[]
+  /** Set if any node may have a part of it. `nodes` then has only those that the failure detector lists. */
+  readonly isGridWide?: boolean
   readonly hasEnded?: boolean
   /** Set if nothing known has this name. It applies unless a forgotten node has left some history. */
   readonly notFound?: RoostError
@@ -35,7 +37,8 @@ export async function resolveTarget(
   if (job !== undefined) return jobTarget(dependencies, job, signal)
   const nodes = dependencies.host.nodes.list()
   const named = nodes.filter(({ id, name }) => id === text || name === text)
-  if (text === undefined || (target === 'grid' && named.length === 0)) return { about: { type: 'grid' }, nodes }
+  if (text === undefined || (target === 'grid' && named.length === 0))
+    return { about: { type: 'grid' }, nodes, isGridWide: true }
   let failure: RoostError | undefined
   if (named.length === 0 && target !== undefined && JOB_PREFIX.test(target))
     try {
@@ -74,10 +77,15 @@ export async function jobTarget(
     job = await units.findJob(text, signal)
   } catch (thrown) {
     if (!JOB_ID.test(text)) throw thrown
-    return { about: { type: 'job', id: text }, nodes: known, notFound: asRoostError(thrown) }
+    return { about: { type: 'job', id: text }, nodes: known, isGridWide: true, notFound: asRoostError(thrown) }
   }
   const nodes = job.nodes && [...new Set(job.nodes)].map((id) => known.find((node) => node.id === id) ?? unlisted(id))
-  return { about: { type: 'job', id: job.id, name: job.name }, nodes: nodes ?? known, hasEnded: job.hasEnded }
+  return {
+    about: { type: 'job', id: job.id, name: job.name },
+    nodes: nodes ?? known,
+    isGridWide: !nodes,
+    hasEnded: job.hasEnded,
+  }
 }
 
 export function ambiguous(text: string, ids: string[]): RoostError {

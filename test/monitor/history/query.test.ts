@@ -17,13 +17,13 @@ type Behaviour = TestHistory | 'dead' | 'left' | 'unrecorded' | (() => Promise<R
 const idOf = (name: string): string => `12D3KooW${name.repeat(44)}`
 
 /** Connects the history routes of nodes with one-letter names in process, and queries them as a client would. */
-function gridOf(members: Record<string, Behaviour>, wallMs = START_MS + HOUR_MS) {
+function gridOf(members: Record<string, Behaviour>, wallMs = START_MS + HOUR_MS, forgotten: string[] = []) {
   const nodes = Object.entries(members).map(
     ([name, how]) => ({ id: idOf(name), name, state: how === 'dead' || how === 'left' ? how : 'alive' }) as NodeInfo,
   )
   const host: Reach = {
     self: idOf('z'),
-    nodes: { list: () => nodes },
+    nodes: { list: () => nodes.filter(({ name }) => !forgotten.includes(name)) },
     peerFetch: (id) => (url) => serve(members[id.at(-1)!]!, String(url).replace('/monitor', ''), { via: 'peer' }),
   }
   async function serve(how: Behaviour, url: string, caller: Caller): Promise<Response> {
@@ -33,6 +33,7 @@ function gridOf(members: Record<string, Behaviour>, wallMs = START_MS + HOUR_MS)
     const { signal: stopping } = new AbortController()
     const { app } = historyRoutes({
       host,
+      allNodes: async () => nodes,
       runtime: { wallMs },
       intervalMs: 10_000,
       units: undefined,
@@ -53,11 +54,15 @@ function gridOf(members: Record<string, Behaviour>, wallMs = START_MS + HOUR_MS)
 
 const meansOf = ({ series }: MetricHistory): object => Object.fromEntries(series.map(({ name, mean }) => [name, mean]))
 
-/** Returns a history in which each element used one core between two seconds of the first step. */
+/** Returns a history in which each element used one core between two seconds of one step. */
 function withElements(spans: Record<number, [number, number]>): TestHistory {
   const history = new TestHistory()
   for (const [element, [from, to]] of Object.entries(spans)) {
-    const frame = frameOf(START_MS, { 'cpu.used': 1, 'custom.loss': Number(element) }, `${JOB}_${element}.1.0`)
+    const frame = frameOf(
+      START_MS + from * 1_000,
+      { 'cpu.used': 1, 'custom.loss': Number(element) },
+      `${JOB}_${element}.1.0`,
+    )
     frame.stats[SPAN] = [1, START_MS + from * 1_000, START_MS + to * 1_000, START_MS + to * 1_000]
     history.store.add(frame)
   }
@@ -83,6 +88,20 @@ test('the grid adds up resources, averages sensors, and omits a step that a node
   const { ask } = gridOf({ a: node(3, 1), b: node(2, 3) })
   expect(meansOf(await ask(''))).toEqual({ 'cpu.used': [4, 4], 'sensor.Celsius': [2, 2] })
   expect(meansOf(await ask('target=grid&name=celsius'))).toEqual({ 'sensor.Celsius': [2, 2] })
+})
+
+test.each(['', `job=${JOB}`])(
+  'the query "%s" names a dead node that the failure detector has forgotten',
+  async (search) => {
+    const { ask } = gridOf({ a: withElements({ 1: [0, 5] }), b: 'dead' }, undefined, ['b'])
+    expect((await ask(search)).unreached).toMatchObject([{ name: 'b' }])
+  },
+)
+
+test("an array's total is a mean over time, even if a node answers in finer steps than the result has", async () => {
+  const a = withElements({ 1: [0, 10], 2: [0, 10], 3: [0, 10], 4: [10, 20] })
+  const { ask } = gridOf({ a, b: withElements({ 5: [30, 40] }) })
+  expect(await ask(`job=${JOB}&name=cpu&points=2`)).toMatchObject({ stepMs: 30_000, series: [{ mean: [2, 1] }] })
 })
 
 test('units add up only while they run at the same time', async () => {
