@@ -10,6 +10,8 @@ import type { Rule } from './settings.ts'
 const UNKNOWN_MS = 60_000
 /** The shortest duration for a subject that is down. Nodes learn of its return at slightly different times. */
 const DOWN_MS_MIN = 5_000
+/** A longer pause between evaluations means that this node was suspended. It saw nothing, so durations start again. */
+const PAUSE_MS_MAX = 120_000
 /** How long rules are evaluated before the daemon gets to do other work. */
 const SLICE_MS = 20
 
@@ -43,6 +45,7 @@ export class Evaluator {
   readonly #log: Pick<Log, 'info'>
   #nextPending: EntryOf<'pending'>[] = []
   #streaks = new Map<string, Streak>()
+  #evaluatedMs = 0
 
   constructor(runtime: SleepingRuntime, ledger: Ledger, machines: Machines, log: Pick<Log, 'info'>) {
     this.#runtime = runtime
@@ -53,6 +56,7 @@ export class Evaluator {
 
   async evaluate(subjects: readonly Subject[]): Promise<void> {
     const { rules } = this.#ledger.settings
+    if (this.#runtime.nowMs - this.#evaluatedMs > PAUSE_MS_MAX) this.#streaks.clear()
     const before = this.#streaks
     this.#streaks = new Map()
     this.#nextPending = []
@@ -64,6 +68,7 @@ export class Evaluator {
         await this.#runtime.sleep(1)
         sliceEndMs = this.#runtime.nowMs + SLICE_MS
       }
+    this.#evaluatedMs = this.#runtime.nowMs
     this.pending = this.#nextPending
     for (const alert of this.#ledger.list('alert')) {
       const rule = rules.get(alert.ruleKey)

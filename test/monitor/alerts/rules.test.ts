@@ -140,6 +140,20 @@ describe('machine-gone', () => {
     expect(grid.texts).toEqual(['firing machine-gone n0', 'resolved machine-gone n0'])
   })
 
+  test('is not raised against the others by a laptop that goes offline, sleeps and wakes up', async () => {
+    const grid = await AlertGrid.start(3)
+    const { simulation, ids } = grid
+    simulation.network.partition([ids.slice(0, 2), ids.slice(2)])
+    await grid.run(2)
+    simulation.pause(ids[2]!)
+    await grid.run(15)
+    simulation.resume(ids[2]!)
+    await grid.run(0.5)
+    simulation.network.heal()
+    await grid.run(5)
+    expect(grid.texts).toEqual(['firing machine-gone n2', 'resolved machine-gone n2'])
+  })
+
   test('ignores a revoked machine, and one that shut down while another was away', async () => {
     const grid = await AlertGrid.start(4)
     grid.crash(1, 3)
