@@ -7,7 +7,7 @@ export const plugin: Plugin = {
   version: '1',
   needs: [],
   uses: ['files'],
-  provides: ['roost.mail', 'job-tables', 'unit-meters'],
+  provides: ['roost.mail', 'roost.job-tables', 'roost.unit-meters'],
   settings: [
     'accounts',
     'batch',

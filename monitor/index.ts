@@ -6,7 +6,7 @@ export const plugin: Plugin = {
   name: 'monitor',
   version: '1',
   needs: [],
-  uses: ['roost.mail', 'roost.volume-status', 'job-tables', 'file-tables', 'unit-meters'],
+  uses: ['roost.mail', 'roost.volume-status', 'roost.job-tables', 'roost.file-tables', 'roost.unit-meters'],
   provides: [],
   settings: ['alertCommands', 'alertWebhooks', 'alertPrivateWebhooks', 'mail', 'history', 'interval'],
   commands: {

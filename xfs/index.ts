@@ -5,7 +5,7 @@ export const plugin: Plugin = {
   name: 'xfs',
   version: '1',
   needs: [],
-  provides: ['files', 'roost.volume-status', 'file-tables'],
+  provides: ['files', 'roost.volume-status', 'roost.file-tables'],
   settings: ['http', 'port', 'store'],
   commands: {
     words: { fs: 'store and manage files in volumes' },

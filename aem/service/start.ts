@@ -351,8 +351,8 @@ export async function startJobs(host: Host): Promise<RunningPlugin> {
   const running = {
     services: {
       'roost.mail': { command: mailCommand },
-      'job-tables': jobTables({ host, agent, launcher, logGroups, archive, ledger }),
-      'unit-meters': meters,
+      'roost.job-tables': jobTables({ host, agent, launcher, logGroups, archive, ledger }),
+      'roost.unit-meters': meters,
     },
     routes: asRoutes(
       jobRoutes({

@@ -13,7 +13,7 @@ export function startHistory(host: Host): LocalHistory & MonitorPart {
   const { runtime, log, gpus, measure } = host
   const settings = readSettings(host.config)
   const { intervalMs } = settings
-  const units = host.service<UnitMeters | undefined>('unit-meters')
+  const units = host.service<UnitMeters | undefined>('roost.unit-meters')
   const stopping = new AbortController()
   const database = new HistoryDatabase(join(host.dataDir, 'history', 'history.db'), log)
   const store = new FrameStore({ database, runtime, log }, settings)

@@ -19,7 +19,7 @@ export function openLocalTables(host: Host, history: LocalHistory, path: string)
     node: () => ({ node: host.nodes.get(host.self)?.name ?? '', node_id: host.self }),
     memberName: (id) => host.trust.members?.get(id)?.name ?? id,
   })
-  const supplied = ['job-tables', 'file-tables'].flatMap(
+  const supplied = ['roost.job-tables', 'roost.file-tables'].flatMap(
     (name) => host.service<readonly Table[] | undefined>(name) ?? [],
   )
   const builtIn = [

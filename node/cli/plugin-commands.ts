@@ -57,9 +57,13 @@ export async function addPluginCommands(program: Command, session: Session, word
 
 /** Returns the plugin package that provides a command, if any. Errors in the settings are left to the command. */
 export async function packageProviding(word: string, session: Session): Promise<Plugin | undefined> {
-  const isPackage = (name: string): boolean => !Object.hasOwn(session.host.builtInPlugins, name)
-  const owner = (await loadPlugins(session, isPackage).catch(() => [])).find((loaded) => provides(loaded, word))
-  return owner && 'plugin' in owner ? owner.plugin : undefined
+  const { builtInPlugins } = session.host
+  const { LATER_PLUGINS } = await import('../host/index.ts')
+  const mayBePackage = (name: string): boolean => LATER_PLUGINS.has(name) || !Object.hasOwn(builtInPlugins, name)
+  for (const loaded of await loadPlugins(session, mayBePackage).catch(() => []))
+    if ('plugin' in loaded && provides(loaded, word) && loaded.plugin !== (await builtInPlugins[loaded.name]?.()))
+      return loaded.plugin
+  return undefined
 }
 
 /** Registers a plugin's commands. With `word`, the plugin may leave out the others. */

@@ -1,3 +1,3 @@
-export { isDisplaced, loadPlugin, type BuiltInPlugins } from './load.ts'
+export { isDisplaced, LATER_PLUGINS, loadPlugin, type BuiltInPlugins } from './load.ts'
 export { orderByNeeds, type PluginOrder } from './order.ts'
 export { PluginHost, type HostLease, type MakeHost, type PluginState } from './plugin-host.ts'

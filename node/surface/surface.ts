@@ -1,5 +1,5 @@
 import { z, type OpenAPIHono } from '@hono/zod-openapi'
-import { Hono } from 'hono'
+import { Hono, type Handler, type MiddlewareHandler } from 'hono'
 import { bodyLimit } from 'hono/body-limit'
 import type { Caller, Log, RouteBindings, RunningPlugin } from '../../overlay/contract/index.ts'
 import { RoostError } from '../../overlay/index.ts'
@@ -104,18 +104,20 @@ export function createSurface({
         log,
       ),
   })
-  app.use((context, next) =>
-    isShort(context.req.raw) || isStream(context.req, plugins) ? next() : limited(context, next),
-  )
+  const limit: MiddlewareHandler<RouteBindings> = (context, next) =>
+    isShort(context.req.raw) || isStream(context.req, plugins) ? next() : limited(context, next)
+  app.use(limit)
   app.get('/openapi.json', (context) => context.json(describe(described, own, plugins, version)))
   app.get('/metrics', async () => {
     const { contentType, text } = await metrics.render()
     return new Response(text, { headers: { 'content-type': contentType } })
   })
   app.route('/', described)
-  app.all('/:plugin/*', (context) =>
-    toPlugin(context.req.raw, context.req.param('plugin'), context.env, { plugins, log, requireRole }),
-  )
+  const forward: Handler<RouteBindings, '/:plugin/*'> = (context) =>
+    toPlugin(context.req.raw, context.req.param('plugin'), context.env, { plugins, log, requireRole })
+  app.all('/:plugin/*', forward)
+  const pluginsOnly = new Hono<RouteBindings>().onError((error) => errorResponse(error, log))
+  pluginsOnly.use(limit).all('/:plugin/*', forward)
   const ownNames = new Set(app.routes.map(({ path }) => path.split('/')[1]))
   return async (request, caller, chunks) => {
     try {
@@ -124,12 +126,15 @@ export function createSurface({
       const [, , name = ''] = HEAD.exec(request.url) ?? []
       if (isShort(request) && !ownNames.has(name) && plugins.running(name))
         return await toPlugin(request, name, bindings, { plugins, log, requireRole })
-      return await app.fetch(request, bindings)
+      return await (LATER_PATHS.has(name) && plugins.running(name) ? pluginsOnly : app).fetch(request, bindings)
     } catch (error) {
       return errorResponse(error, log)
     }
   }
 }
+
+/** Top-level paths that the first release lacks. A plugin with one of these names keeps its routes. */
+const LATER_PATHS: ReadonlySet<string> = new Set(['console', 'glue2', 'machine-attributes', 'machines'])
 
 /** Captures a URL's origin and first path segment. */
 const HEAD = /^(\w+:\/\/[^/]*)\/([^/?#]*)\/?/

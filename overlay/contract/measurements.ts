@@ -57,7 +57,7 @@ export interface MeteredJob {
   readonly nodes?: readonly PeerId[] | undefined
 }
 
-/** The `unit-meters` service of the job plugin. */
+/** The `roost.unit-meters` service of the job plugin. */
 export interface UnitMeters {
   /** What this node offers to jobs. */
   readonly capacity: { readonly cores: number; readonly memoryBytes: number }

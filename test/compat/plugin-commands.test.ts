@@ -12,7 +12,7 @@ const filesOf = (packageName: string, name: string, configured = packageName): R
   '.config/roost/config.yaml': `plugins: { ${configured}: {} }`,
   [`${MODULES}/${packageName}/package.json`]: '{ "type": "module" }',
   [`${MODULES}/${packageName}/index.js`]: `
-    const words = { history: 'list old notes', ssh: 'edit remote notes', grep: 'search notes', metrics: 'count notes' }
+    const words = { history: 'list old notes', ssh: 'edit remote notes', grep: 'search notes', metrics: 'count notes', ui: 'browse notes' }
     const register = (program, { output }) => {
       for (const word in words)
         program.command(word).option('--context [lines]').action(({ context = 0 }) => output.line(word + ' ' + context))
@@ -38,6 +38,7 @@ test.each([
 
 test.each(['roost-monitor', 'monitor'])('the package %s keeps the plugin name `monitor`', async (packageName) => {
   const [, help] = await run('help', filesOf(packageName, 'monitor'))
+  expect(await run('ui', filesOf(packageName, 'monitor'))).toEqual([0, 'ui 0\n'])
   expect(help).toContain('count notes')
   expect(help).not.toContain(monitor.commands!.words['sql'])
 })

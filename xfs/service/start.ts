@@ -113,7 +113,7 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
     services: {
       files: gridFiles({ ...fileAccess, handles, copies }),
       'roost.volume-status': volumeStatus(volumes, repair),
-      'file-tables': fileTables(pluginHost, files),
+      'roost.file-tables': fileTables(pluginHost, files),
     },
     routes: asRoutes(
       [
