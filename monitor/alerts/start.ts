@@ -39,7 +39,7 @@ export async function startAlerts(host: Host): Promise<MonitorPart> {
   const api = new AlertApi({ host, alerting, authority: ports.authority })
   return {
     ...alertRoutes(host, api),
-    checks: () => [...sender.checks(), ...deliveryChecks(api, trust.user)],
+    checks: () => [...file.checks(), ...sender.checks(), ...deliveryChecks(api, trust.user)],
     async stop() {
       stopWatching?.()
       const timer = setTimeout(() => stopping.abort(), STOP_MS)

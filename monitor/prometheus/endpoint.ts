@@ -34,15 +34,20 @@ export class ScrapeEndpoint {
   #stored: Stored | undefined
   #open: OpenListener | undefined
   #problem: string | undefined
+  #isNewer = false
   #retry: NodeJS.Timeout | undefined
 
   /** Reopens the stored endpoint, if any. A failure is reported by `checks`, and does not stop the plugin. */
   static async restore(parts: Dependencies): Promise<ScrapeEndpoint> {
     const endpoint = new ScrapeEndpoint(parts)
     try {
-      if (existsSync(parts.file)) endpoint.#stored = storedSchema.parse(JSON.parse(await readFile(parts.file, 'utf8')))
+      if (existsSync(parts.file)) {
+        const stored = JSON.parse(await readFile(parts.file, 'utf8')) as { version: number }
+        endpoint.#isNewer = stored.version > 1
+        endpoint.#stored = storedSchema.parse(stored)
+      }
     } catch {
-      endpoint.#fail(`${parts.file} is damaged or from a newer version`)
+      endpoint.#fail(`${parts.file} is ${endpoint.#isNewer ? 'from a newer version of roost' : 'damaged'}`)
     }
     await endpoint.#reopen()
     return endpoint
@@ -69,6 +74,10 @@ export class ScrapeEndpoint {
   /** Opens the endpoint, and reads its certificate again. If that fails, the earlier endpoint stays. */
   change({ listener: given, rotate }: EndpointChange): Promise<EndpointReport> {
     return this.#mutex.run(async () => {
+      if (this.#isNewer)
+        throw new RoostError('CONFLICT', `${this.#parts.file} is from a newer version of roost`, {
+          hint: 'upgrade roost, or discard that endpoint and its token with `roost prometheus off`',
+        })
       const listener = given ?? this.#stored?.listener ?? listenerSchema.parse({})
       const token = (!rotate && this.#stored?.token) || randomBytes(32).toString('hex')
       let open: OpenListener | undefined
@@ -99,6 +108,7 @@ export class ScrapeEndpoint {
 
   #forget(): void {
     this.#stored = undefined
+    this.#isNewer = false
     this.#use(undefined)
   }
 
