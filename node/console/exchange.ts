@@ -70,9 +70,7 @@ export class Exchange {
     this.response.writeHead(status, { 'content-type': 'application/json' }).end(JSON.stringify(value))
   }
 
-  /**
-   * Streams a daemon's response. If that fails, the connection is reset, so that no partial download looks complete.
-   */
+  /** Streams a daemon's response. A failure closes the connection, so that no partial download looks complete. */
   async relay({ status, headers, body }: Response, filename?: string): Promise<void> {
     const { response } = this
     response.writeHead(status, headersForPage(headers, filename))

@@ -3,6 +3,7 @@ import { dirname } from 'node:path'
 import type { DatabaseSync, SQLInputValue, StatementSync } from 'node:sqlite'
 import type { Log, PluginCheck } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
+import { loadSqlite } from '../../shared/index.ts'
 
 const FORMAT = 1
 
@@ -128,16 +129,5 @@ export class HistoryDatabase {
     this.#statements.clear()
     this.#connection?.close()
     this.#connection = undefined
-  }
-}
-
-/** Loads `node:sqlite` without the ExperimentalWarning that early versions of Node.js 24 print. */
-function loadSqlite(): typeof import('node:sqlite') {
-  const { emitWarning } = process
-  process.emitWarning = () => {}
-  try {
-    return process.getBuiltinModule('node:sqlite')
-  } finally {
-    process.emitWarning = emitWarning
   }
 }

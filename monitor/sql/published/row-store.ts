@@ -1,7 +1,8 @@
 import { mkdirSync } from 'node:fs'
 import { dirname } from 'node:path'
-import { DatabaseSync } from 'node:sqlite'
+import type { DatabaseSync } from 'node:sqlite'
 import { RoostError } from '../../../overlay/index.ts'
+import { loadSqlite } from '../../shared/index.ts'
 import type { TableChange, TablePublication } from '../schemas.ts'
 import { foldCase } from '../syntax/index.ts'
 import { NAME } from '../wire.ts'
@@ -64,7 +65,7 @@ export class RowStore {
   constructor(path: string, wallMs: () => number, limits = STORE_LIMITS) {
     this.#wallMs = wallMs
     this.#limits = limits
-    this.#database = new DatabaseSync(path, { open: false })
+    this.#database = new (loadSqlite().DatabaseSync)(path, { open: false })
     try {
       mkdirSync(dirname(path), { recursive: true, mode: 0o700 })
       this.#database.open()

@@ -1,6 +1,7 @@
-import { DatabaseSync } from 'node:sqlite'
+import type { DatabaseSync } from 'node:sqlite'
 import type { Table, TableRead } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
+import { loadSqlite } from '../../shared/index.ts'
 import { quoteName } from '../syntax/index.ts'
 import type { Scan } from '../wire.ts'
 import { boundsOf } from './bounds.ts'
@@ -23,7 +24,7 @@ export async function* evaluateScan(
 ): AsyncGenerator<readonly Row[], void, void> {
   const statements = statementsOf(scan)
   if (!statements) throw new RoostError('SQL_INVALID', 'the scan has an expression that nodes do not evaluate')
-  const database = new DatabaseSync(':memory:', { readBigInts: true, returnArrays: true })
+  const database = new (loadSqlite().DatabaseSync)(':memory:', { readBigInts: true, returnArrays: true })
   try {
     const select = prepareStage(database, scan.table, scan.inputs, statements.select)
     const bounds = boundsOf(scan, (sql) => evaluating(() => database.prepare(`SELECT ${sql}`).get()?.[0]))
