@@ -23,6 +23,6 @@ export function addUiCommand(
     .option('--tls-key <file>', "the certificate's private key")
     .option('--url <url>', "the HTTPS address that browsers use, such as a reverse proxy's")
     .addOption(new Option('--stop', 'close the port and log out all browsers').conflicts(others))
-    .addOption(new Option('--serve', "run a guest's console process").hideHelp())
+    .option('--serve', "internal: run a guest's console process, which `roost ui` starts for you")
     .action(lazily(actions.ui))
 }
