@@ -2,6 +2,7 @@ import { asRoostError, RoostError, type Plain } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { isFinal, sandboxFileOf, sandboxUrl, type JobDescription, type JobFields } from '../../protocol/index.ts'
 import { findJob, shortId } from '../client/index.ts'
+import type { PastJob } from './past-job.ts'
 import { latestRunOf } from './plan.ts'
 
 /**
@@ -37,4 +38,12 @@ export function linkedFilesFor(context: CommandContext, { stage }: JobDescriptio
     return file ? [[name, { url: sandboxUrl(file, latestRunOf(context, file.job)), ...(sha256 && { sha256 }) }]] : []
   })
   return linked.length === 0 ? {} : { stage: { from: Object.fromEntries(linked) } }
+}
+
+/** Lets a job start from the files of its dependencies' reruns, instead of those of the runs that they replace. */
+export function withoutStaleResults(context: CommandContext, past: PastJob): PastJob {
+  const { after = [], stage } = past.description
+  if (!stage.results || after.every(({ job }) => latestRunOf(context, job) === job)) return past
+  const { results: _results, ...rest } = past.raw['stage'] as JobFields
+  return { ...past, raw: { ...past.raw, stage: rest } }
 }

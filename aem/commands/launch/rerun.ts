@@ -18,7 +18,7 @@ import { modifiedMsOf, planFile } from './file-plans.ts'
 import { runInForeground } from './follow.ts'
 import { elementsToRepeat, fetchInputs, fetchItems, fetchPastJob, type PastJob } from './past-job.ts'
 import { checked, recipeOf, submitPlan, type Plan, type Recipe } from './plan.ts'
-import { dependenciesFor, linkedFilesFor } from './rerun-links.ts'
+import { dependenciesFor, linkedFilesFor, withoutStaleResults } from './rerun-links.ts'
 import { planCommand } from './run.ts'
 import { withLogins } from './staging-options.ts'
 
@@ -81,7 +81,7 @@ export async function planRerun(
     return `job ${shortId(past.job.id)} has nothing to repeat${wanted?.length === 0 ? ': nothing has failed' : ''}`
   const base = recipe
     ? await planFromFiles(context, past, { ...recipe, options: combined(recipe.options, overrides) }, items)
-    : await planFromGrid(context, past, overrides)
+    : await planFromGrid(context, deps ? withoutStaleResults(context, past) : past, overrides)
   const { array, wholeArray = array } = readDescription(base.raw)
   if (elements && !wholeArray)
     throw new RoostError('CONFLICT', 'the job file no longer describes an array', {

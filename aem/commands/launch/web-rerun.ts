@@ -3,10 +3,9 @@ import { stringify } from 'yaml'
 import { z } from 'zod'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
-import type { JobFields } from '../../protocol/index.ts'
 import { readActionRequest } from '../client/index.ts'
-import { fetchPastJob, type PastJob } from './past-job.ts'
-import { latestRunOf, submitPlan } from './plan.ts'
+import { fetchPastJob } from './past-job.ts'
+import { submitPlan } from './plan.ts'
 import { planRerun } from './rerun.ts'
 
 const requestSchema = z.object({
@@ -36,7 +35,7 @@ export async function rerunFromPage(context: CommandContext, request: Request): 
   if (past.description.interactive)
     throw new RoostError('USAGE', 'an interactive job needs a terminal', { hint: `use \`roost rerun ${past.id}\`` })
   const options = { same: true, deps, ...(failed && { failed }) } as const
-  const planned = await planRerun(context, deps ? withoutStaleResults(context, past) : past, options)
+  const planned = await planRerun(context, past, options)
   if (typeof planned === 'string') throw new RoostError('CONFLICT', planned, { hint: 'repeat the whole job instead' })
   const text = stringify(planned.plan.raw, { lineWidth: 0 })
   const digest = hash('sha256', text)
@@ -48,12 +47,4 @@ export async function rerunFromPage(context: CommandContext, request: Request): 
   const given = past.description.secrets && secrets
   const submitted = await submitPlan(context, { ...planned.plan, secrets: given, isSelfContained: true })
   return { text, digest, id: submitted.id }
-}
-
-/** Lets a job start from the files of its dependencies' reruns, instead of those of the runs that they replace. */
-function withoutStaleResults(context: CommandContext, past: PastJob): PastJob {
-  const { after = [], stage } = past.description
-  if (!stage.results || after.every(({ job }) => latestRunOf(context, job) === job)) return past
-  const { results: _results, ...rest } = past.raw['stage'] as JobFields
-  return { ...past, raw: { ...past.raw, stage: rest } }
 }

@@ -67,6 +67,16 @@ test('a pipeline is repaired by rerunning its steps from the corrected file', as
   expect(await project.sh(`roost rerun ${b}`)).toMatchObject({ status: 0, stdout: 'fixed\n' })
 })
 
+test("rerun --same starts from the files of a dependency's rerun", async () => {
+  const project = new Project(owner, { source: 'old\n' })
+  const a = (await project.sh("roost submit --wrap 'cp source made'")).stdout.trim()
+  const b = (await project.sh(`roost submit --dependency=afterok:${a} --wrap 'cat made'`)).stdout.trim()
+  expect((await project.sh(`roost wait ${b}`)).status).toBe(0)
+  project.write('source', 'new\n')
+  await project.sh(`roost rerun --detach ${a} && roost rerun --same --detach ${b} && roost wait @last`)
+  expect((await project.sh('roost logs @last')).stdout).toBe('new\n')
+})
+
 test('a Slurm script gets its arguments, its item and the overridden options', async () => {
   const script = '#!/bin/sh\n#SBATCH -J old -o %x-%a.out\necho {} $SLURM_JOB_NAME "$@"\n'
   const project = new Project(owner, { 'job.sh': script, 'a.csv': '' })
