@@ -47,7 +47,7 @@ export async function devDown(session: Session): Promise<void> {
   const dir = devDir(session.host.env)
   const count = await stopGrid(dir, tools(session))
   session.output.document({ dir, stopped: count })
-  session.output.line(`stopped ${count} daemons and removed ${dir}`)
+  session.output.line(`stopped ${count} ${count === 1 ? 'daemon' : 'daemons'} and removed ${dir}`)
 }
 
 /** Implements `roost dev demo [--keep]`. */
