@@ -55,6 +55,8 @@ export class Files {
 
   async make({ name, copiesCount, quorumCount, keyId, ...rest }: NewVolume, member: Member): Promise<VolumeReport> {
     await this.#dependencies.volumes.requireNotLeaderless(name)
+    // The cached list can be arbitrarily old, and the default lasts for the life of the volume.
+    if (copiesCount === undefined) await this.#dependencies.stores.renew()
     const storesCount = (await this.#dependencies.stores.offers()).length
     const copies = copiesCount ?? Math.max(1, Math.min(COPIES_COUNT, storesCount))
     const quorum = quorumCount ?? Math.floor(copies / 2) + 1
