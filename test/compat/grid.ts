@@ -100,12 +100,18 @@ export async function startGrid(grid: Grid, build: Build): Promise<void> {
   await waitForMembers(grid)
 }
 
-/** Waits until every node sees all nodes alive. */
+/**
+ * Waits until every node sees all nodes alive and finds their stores. A node announces itself before its plugins start,
+ * and its store only in a later descriptor.
+ */
 export async function waitForMembers(grid: Grid): Promise<void> {
+  const count = grid.length
   for (const node of grid)
     await until(
-      `${node.name} sees all nodes`,
-      async () => (await node.ask('/status')).nodes.alive === grid.length,
+      `${node.name} sees all nodes and their stores`,
+      async () =>
+        (await node.ask('/status')).nodes.alive === count &&
+        (await node.ask('/find', { where: 'FreeStore > 0', count })).nodes.length === count,
       WAIT_MS_MAX,
     )
 }
