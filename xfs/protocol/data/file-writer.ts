@@ -186,7 +186,7 @@ export class FileWriter {
   async #send(
     volume: VolumeSession,
     bytes: Uint8Array,
-    { path, offers, resumption, signal }: UploadOptions,
+    { path, offers: cached, resumption, signal }: UploadOptions,
   ): Promise<ObjectUpload> {
     const { objects, stores, host } = this.#dependencies
     const sinceMs = host.runtime.nowMs
@@ -200,6 +200,8 @@ export class FileWriter {
       const done = Promise.resolve()
       return { hash: '', bytes: bytes.length, sinceMs, stores: new Map(), enough: done, all: done }
     }
+    // The list may date from before a store joined or came back.
+    const offers = cached.length < quorumCount ? await stores.offersFor(quorumCount) : cached
     const object = cipher.encrypt(bytes)
     const hash = host.hash(object)
     const places = stores.sortHealthyFirst(

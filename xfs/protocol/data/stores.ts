@@ -38,6 +38,12 @@ export class Stores {
     return this.#offers
   }
 
+  /** Returns the stores with free space, after a new search if fewer than `count` are cached. */
+  async offersFor(count: number): Promise<readonly StoreOffer[]> {
+    if (this.#offers.length < count) await this.renew()
+    return this.#offers
+  }
+
   /** Refreshes the list of stores and resolves when that is done. */
   renew(): Promise<void> {
     return (this.#finding ??= this.#find().finally(() => (this.#finding = undefined)))

@@ -64,6 +64,16 @@ test('reports ENOSPC for full stores but not for unreachable ones', async () => 
   expect(await write(few, '/a', 1)).toMatchObject({ code: 'STORES_UNREACHABLE' })
 })
 
+test('searches again if it remembers too few stores for the write quorum', async () => {
+  const fixture = await VolumeFixture.begin()
+  const disks = [...fixture.grid.machines.values()].slice(1).map(({ disk }) => disk)
+  for (const disk of disks) disk.isFull = true
+  await fixture.simulation.run(20_000)
+  expect(await write(fixture, '/a', 1)).toMatchObject({ code: 'ENOSPC' })
+  for (const disk of disks) disk.isFull = false
+  expect(await write(fixture, '/a', 1)).toEqual({ readCount: 1, code: undefined })
+})
+
 test('rejects a revoked capability within a minute, and renews it automatically for permitted members', async () => {
   const fixture = await VolumeFixture.begin()
   await fixture.write('/a')
