@@ -64,9 +64,9 @@ export class LiveGrid {
     this.#tools = { entry: ENTRY, env: process.env, signal: new AbortController().signal, ...tools }
   }
 
-  /** Waits until every daemon finds the stores of all daemons. A write before then may get too few replicas. */
-  async waitForStores(): Promise<void> {
-    const daemons = await this.daemons()
+  /** Waits until the running daemons (default: all) find each other's stores. An earlier write may get too few replicas. */
+  async waitForStores(running?: readonly number[]): Promise<void> {
+    const daemons = (await this.daemons()).filter(({ number }) => running?.includes(number) ?? true)
     for (const { number } of daemons)
       await until(`daemon ${number} finds all stores`, async () => {
         const { nodes } = await this.find(number, 'FreeStore > 0', daemons.length)

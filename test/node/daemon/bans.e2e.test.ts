@@ -25,7 +25,7 @@ afterAll(async () => {
 })
 
 test('a peer that sends garbage is banned and reported by doctor, and the grid keeps working', async () => {
-  await until('they know each other', async () => (await first.names('alive')).length === 2)
+  for (const machine of machines) await machine.untilAlive(2)
   const connection = await connect()
   const stream = await connection.newStream('/roost/grid/1')
   for (let count = 0; count < 100 && stream.status === 'open'; count++)

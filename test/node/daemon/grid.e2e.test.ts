@@ -214,7 +214,7 @@ describe('tickets', () => {
     await new Promise((resolve) => setTimeout(resolve, 1_100))
     expect(await joined(brief)).toMatchObject({ status: 4, stderr: expect.stringContaining('TICKET_EXPIRED') })
 
-    expect(await joined(`${ticket.slice(0, -3)}abc`)).toMatchObject({
+    expect(await joined(`${ticket.slice(0, -3)}${ticket.endsWith('abc') ? 'bbc' : 'abc'}`)).toMatchObject({
       status: 2,
       stderr: expect.stringContaining('TICKET_MALFORMED'),
     })

@@ -42,6 +42,8 @@ test('a policy is set on any node of an admin, applies on all nodes, and survive
   await grid.kill(1)
   await grid.restart(3)
   await reaches(3, EXAMPLE)
+  // The policy arrives with the first handshake, before discovery knows the peer.
+  await grid.waitForStores([2, 3])
 
   const forbidden = { code: 'DENIED', message: expect.stringContaining('100 GiB at most') }
   await expect(write(3, 'old:/after')).rejects.toMatchObject(forbidden)
@@ -52,7 +54,7 @@ test('a policy is set on any node of an admin, applies on all nodes, and survive
   await grid.restart(1)
   const lenient = 'forbid (principal, action == Action::"fs.make", resource);'
   await set(2, lenient)
-  await Promise.all([reaches(2, lenient), reaches(3, lenient)])
+  await Promise.all([1, 2, 3].map((at) => reaches(at, lenient)))
   await write(3, 'old:/after')
 
   await Promise.all([grid.kill(1), grid.kill(3)])
