@@ -177,15 +177,20 @@ async function* resuming<Item>(
   open: () => AsyncIterable<Item>,
   { follow, signal, onBreak, toTimeoutError }: ResumeOptions,
 ): AsyncGenerator<Item, void, void> {
-  for (let lastProgressMs = nowMs(); ;) {
+  for (let brokenAtMs: number | undefined; ;) {
+    const openedMs = nowMs()
     try {
       for await (const item of open()) {
-        lastProgressMs = nowMs()
+        brokenAtMs = undefined
         yield item
       }
       return
     } catch (thrown) {
-      const isTooLong = nowMs() - lastProgressMs > RESUME_WITHIN_MS
+      // A job may be silent for hours. If its stream was open all that time, the outage has only just begun.
+      const wasQuiet = asRoostError(thrown).code === 'CONNECTION_LOST' && nowMs() - openedMs > RESUME_WITHIN_MS
+      if (wasQuiet) brokenAtMs = undefined
+      brokenAtMs ??= nowMs()
+      const isTooLong = nowMs() - brokenAtMs > RESUME_WITHIN_MS
       if (!follow || signal.aborted || !isTransient(thrown)) throw thrown
       if (isTooLong) throw toTimeoutError?.(thrown) ?? thrown
       onBreak?.()
