@@ -1,6 +1,7 @@
 import { mkdir, readdir, rm, rmdir, writeFile } from 'node:fs/promises'
 import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { asRoostError, RoostError } from '../../overlay/index.ts'
 import {
   describeFailedPlugins,
@@ -48,6 +49,10 @@ const RETRYABLE_CODES: readonly string[] = ['PEER_UNREACHABLE', 'CALL_TIMEOUT', 
 /** The lifetime of a dev grid's tickets, which are normally used within a minute. */
 const TICKET_TTL_MS = 600_000
 
+/** How long a new grid may take to discover its daemons, and how often that is checked. */
+const DISCOVERY_MS_MAX = 20_000
+const DISCOVERY_POLL_MS = 100
+
 /**
  * Starts `count` daemons on free loopback ports, each with its own key and data directory. The first creates the grid
  * and the others join with tickets. The grid has its own user identity, so the real user's files are untouched. Throws
@@ -80,6 +85,7 @@ export async function startGrid(dir: string, count: number, tools: DevTools): Pr
       }
     })
     for (const result of await Promise.allSettled(workers)) if (result.status === 'rejected') throw result.reason
+    await waitUntilFound(daemons[0]!, count, tools)
     return await requireGrid(dir)
   } catch (error) {
     await stopGrid(dir, tools).catch(() => {})
@@ -165,6 +171,20 @@ async function startJoining(dir: string, number: number, authority: DevDaemon, t
       // Discard the key, and any credentials from a reply that arrived too late.
       await rm(join(dir, String(number)), { recursive: true, force: true })
     }
+  }
+}
+
+/** Waits until a daemon finds `count` nodes, or warns. A daemon reports that it is up before the others know of it. */
+async function waitUntilFound(daemon: DevDaemon, count: number, tools: DevTools): Promise<void> {
+  const body = JSON.stringify({ where: 'true', count })
+  const init = { method: 'POST', headers: { 'content-type': 'application/json' }, body }
+  const untilMs = performance.now() + DISCOVERY_MS_MAX
+  for (;;) {
+    const { nodes } = (await (await fetchOf(daemon, tools.signal)('/find', init)).json()) as { nodes: unknown[] }
+    if (nodes.length === count) return
+    if (performance.now() > untilMs)
+      return tools.progress(`warning: ${daemon.name} has found only ${nodes.length} of ${count} daemons`, 'warning')
+    await sleep(DISCOVERY_POLL_MS)
   }
 }
 
