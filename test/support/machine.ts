@@ -126,6 +126,11 @@ export class Machine {
     })
   }
 
+  /** Waits until a job's log has three replicas. A node stores its first jobs alone if creating the log is slow. */
+  untilReplicated(id: string): Promise<void> {
+    return until(`job ${id} has three replicas`, async () => (await this.ask(`/aem/jobs/${id}`)).copies === 3)
+  }
+
   /** Starts the daemon as a child process and waits until it is ready. */
   async up(...args: string[]): Promise<ChildProcess> {
     const [program, ...before] = this.#command

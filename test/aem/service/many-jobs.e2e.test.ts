@@ -44,12 +44,13 @@ run: exit 3
 `
   await submit(one.context, jobFile(text))
   const [report, prepare, clean] = one.lines as [string, string, string]
-  await submit(other.context, jobFile(`{ run: "true", after: { job: ${report.slice(0, 12)}, on: failed } }`))
+  await submit(other.context, jobFile(`{ run: "true", after: { job: "${report.slice(0, 12)}", on: failed } }`))
   await submit(other.context, jobFile(`{ run: "true", after: ${report} }`))
   const [cleaning, next] = other.lines as [string, string]
   expect(await statusOf(wait(one.context, [clean]))).toBe(3)
   await expect.poll(async () => (await shown(one, report)).awaited, { timeout: 20_000 }).toEqual({ [clean]: 'failed' })
   expect(await shown(one, report)).toMatchObject({ state: 'queued' })
+  await expect.poll(async () => (await shown(other, next)).state).toBe('queued')
   expect((await shown(other, next)).reason).toBe(`starts after job ${report.slice(0, 10)} is done`)
   writeFileSync(gate, '')
   expect(await statusOf(wait(other.context, [prepare, report, next]))).toBe(0)

@@ -18,6 +18,12 @@ beforeEach(async () => {
     const { machine } = members[name === 'n2' ? 1 : 3]!
     expect((await machine.run('node', 'label', `worker=${name}`)).status).toBe(0)
   }
+  // A descriptor that is still spreading would make a killed node look alive again.
+  for (const machine of machines)
+    await until('both labels have spread', async () => {
+      const { nodes } = await machine.ask('/nodes')
+      return nodes.filter((node: any) => node.attributes.worker === node.name).length === 2
+    })
 })
 afterEach(async () => {
   for (const machine of machines) await machine.end()
@@ -37,6 +43,7 @@ test('a job completes and can be watched from every node after its submit node i
   const id = await submit('run: sleep 6; exit 3\nwhere: worker == "n2"\n')
   const watched = Promise.all(members.slice(1).map(({ machine }) => machine.run('wait', id)))
   await until('it runs', async () => (await stateOf(watching, id)) === 'running')
+  await first.machine.untilReplicated(id)
   await kill(first)
   expect(await watched).toMatchObject([{ status: 3 }, { status: 3 }, { status: 3 }])
   const job = await watching.machine.json('show', id)
@@ -50,6 +57,7 @@ test('the new controller starts a queued job with its input files, and the submi
   const id = await submit('run: test $(wc -w < words) = 3\nwhere: worker == "n4"\nstage: { in: [words] }\n', {
     words: 'one two three',
   })
+  await first.machine.untilReplicated(id)
   await kill(first)
   fourth.daemon = await fourth.machine.up()
   await until('it is done', async () => (await stateOf(second, id)) === 'done', 60_000)
@@ -60,6 +68,7 @@ test('the new controller starts a queued job with its input files, and the submi
 
 test('jobs survive a power failure once a majority is back', async () => {
   const id = await submit('run: exit 4\nwhere: worker == "nobody"\n')
+  await members[0]!.machine.untilReplicated(id)
   for (const member of members) await kill(member)
   const [, ...others] = members as [Member, Member, Member, Member]
   for (const member of others) member.daemon = await member.machine.up()
@@ -75,7 +84,7 @@ test('a node replicates its existing jobs when copies is increased', async () =>
   first.machine.configure('plugins:\n  aem: { users: false, copies: 3 }\n')
   await first.machine.kill(first.daemon, 'SIGTERM')
   first.daemon = await first.machine.up()
-  await until('the job has three replicas', async () => (await first.machine.ask(`/aem/jobs/${id}`)).copies === 3)
+  await first.machine.untilReplicated(id)
   await kill(first)
   await until('others have it', async () => (await stateOf(watching, id)) === 'queued')
 })
@@ -95,7 +104,7 @@ test('a job and its files are replicated once the grid grows to three nodes, and
   const id = submitted.stdout.trim()
   expect((await first.machine.ask(`/aem/jobs/${id}`)).copies).toBe(1)
   third.daemon = await third.machine.up()
-  await until('the job has three replicas', async () => (await second.machine.ask(`/aem/jobs/${id}`)).copies === 3)
+  await second.machine.untilReplicated(id)
   await kill(first)
   fourth.daemon = await fourth.machine.up()
   await until('it is done', async () => (await stateOf(second, id)) === 'done', 60_000)

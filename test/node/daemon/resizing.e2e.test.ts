@@ -31,6 +31,7 @@ test('a job is grown by its owner and shrunk by its own program, even after its 
   })
   await allKnow(0, 1)
 
+  await first.machine.untilReplicated(id)
   await first.machine.kill(first.daemon)
   const { dataDir } = second.machine
   await until('another controls it', async () => (await askRaw(socketOf(dataDir), `/aem/jobs/${id}`)).status === 200)

@@ -22,6 +22,7 @@ test('a daemon paused for longer than a lease loses no job, runs none twice and 
     writeFileSync(path('job.json'), JSON.stringify({ run, ...fields }))
     const { id } = await machine.json('submit', path('job.json'))
     await until(`${name} runs`, () => existsSync(path(`${name}.begun`)))
+    await machine.untilReplicated(id)
     return id
   }
   const begunCount = (name: string): number => readFileSync(path(`${name}.begun`), 'utf8').length

@@ -104,8 +104,10 @@ test('explains why a running job has not grown yet', async () => {
   expect(await headline()).toMatch(
     /^it has been running on .*; 2 more units requested: every known node already runs one of its units$/,
   )
+  // The new node matches but refuses every unit, so the job cannot grow before it is explained.
+  grid.settings = { cores: 0 }
   nodes.push(await grid.add(3))
-  nodes[3]!.attributes = { Cores: 2, FreeCores: 0 }
+  nodes[3]!.attributes = { Cores: 2, FreeCores: 2 }
   expect(await headline()).toMatch(/2 more units requested: 2 nodes requested, 1 node matches$/)
   await cancel(terminal.context, ['@last'], {})
 })
