@@ -2,7 +2,7 @@
 //
 // Baseline: the same pages with 100 rows. Target: a sort, key press or scroll is painted within 200 ms.
 //
-// The jobs are real, held at one daemon. The machines are synthetic: the daemon's listing and query code runs in this
+// The jobs are real, and held. The machines are synthetic: the daemon's listing and query code runs in this
 // process on generated attributes and answers the page's requests, so the search of a real grid is not measured.
 //
 // Options: `--rows N` sets the size, and `--quick` uses a small one.
@@ -11,7 +11,8 @@ import type { Locator, Page } from 'playwright-core'
 import { connect } from '../client.ts'
 import { createRuntime, generateKey } from '../node/keys/index.ts'
 import { MachineList } from '../node/machines/machine-list.ts'
-import { Machine } from '../test/support/machine.ts'
+import type { Machine } from '../test/support/machine.ts'
+import { gridOf } from '../test/support/machines.ts'
 import { hasChromium, openConsole, type ConsoleBrowser } from '../test/web/browser.ts'
 import { header, quick, row, summary, timeMs } from './support/report.ts'
 
@@ -20,6 +21,8 @@ const ROWS = Number(values.rows ?? (quick ? 200 : 10_000))
 const BASELINE_ROWS = 100
 const ROUNDS = quick ? 1 : 5
 const SUBMITTERS_COUNT = 32
+/** A daemon accepts 4,096 signed requests from a member in five minutes. */
+const DAEMON_COUNT = Math.ceil(ROWS / 4_000)
 
 /** Each search matches every second row. */
 const LISTS = [
@@ -33,18 +36,18 @@ if (!hasChromium) {
   process.exit()
 }
 
-const machine = new Machine()
+const machines: Machine[] = []
 let ui: ConsoleBrowser | undefined
 try {
-  await machine.up()
-  const client = await connect({ dataDir: machine.dataDir, userDir: machine.userDir })
-  ui = await openConsole((await machine.json('ui', '--print')).url)
+  await gridOf(DAEMON_COUNT, machines)
+  const clients = await Promise.all(machines.map(({ dataDir, userDir }) => connect({ dataDir, userDir })))
+  ui = await openConsole((await machines[0]!.json('ui', '--print')).url)
   const baselines = new Map<string, number>()
   let submitted = 0
   for (const count of [BASELINE_ROWS, ROWS]) {
     await ui.goto('/sql')
     const submit = async (): Promise<void> => {
-      while (submitted < count) await client.submit({ name: nameOf(submitted++), run: 'true', hold: true })
+      while (submitted < count) await clients[submitted % DAEMON_COUNT]!.submit({ name: nameOf(submitted++), run: 'true', hold: true })
     }
     await Promise.all(Array.from({ length: SUBMITTERS_COUNT }, submit))
     await serveMachines(ui.page, count)
@@ -58,7 +61,7 @@ try {
   ui.expectNoProblems()
 } finally {
   await ui?.close()
-  await machine.end()
+  await Promise.all(machines.map((machine) => machine.end()))
 }
 
 /** Returns names in a scrambled order, because sorting sorted rows is cheap. */
