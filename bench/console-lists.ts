@@ -47,7 +47,8 @@ try {
   for (const count of [BASELINE_ROWS, ROWS]) {
     await ui.goto('/sql')
     const submit = async (): Promise<void> => {
-      while (submitted < count) await clients[submitted % DAEMON_COUNT]!.submit({ name: nameOf(submitted++), run: 'true', hold: true })
+      while (submitted < count)
+        await clients[submitted % DAEMON_COUNT]!.submit({ name: nameOf(submitted++), run: 'true', hold: true })
     }
     await Promise.all(Array.from({ length: SUBMITTERS_COUNT }, submit))
     await serveMachines(ui.page, count)
