@@ -32,6 +32,7 @@ export const SETTING_KEYS = {
     flag: undefined,
     about: 'programs to advertise in `Software` if they are installed',
   },
+  discovery: { env: undefined, flag: undefined, about: 'cell size and layout interval, for experiments' },
   'log-level': { env: 'ROOST_LOG_LEVEL', flag: '--log-level', about: 'debug, info, warn or error' },
 } as const satisfies Record<string, { env: string | undefined; flag: string | undefined; about: string }>
 

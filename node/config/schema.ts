@@ -74,6 +74,13 @@ export const layerSchema = z.strictObject({
     )
     .optional(),
   software: z.array(z.string().min(1).max(256)).max(1024).optional(),
+  discovery: z
+    .strictObject({
+      'cell-size': z.int('expected a whole number').min(8, 'must be at least 8').max(512, 'must be at most 512'),
+      'layout-interval': duration('20s'),
+    })
+    .partial()
+    .optional(),
   'log-level': z.enum(['debug', 'info', 'warn', 'error']).optional(),
 })
 

@@ -51,6 +51,7 @@ export async function loadSettings(sources: SettingsSources): Promise<Settings> 
 
   const first = <Key extends keyof Layer>(key: Key): Layer[Key] =>
     layers.find((layer) => layer[key] !== undefined)?.[key]
+  const discovery = first('discovery')
   return {
     ...(context && { context: context.name }),
     dataDir: first('data') ?? paths.dataDir,
@@ -66,6 +67,7 @@ export async function loadSettings(sources: SettingsSources): Promise<Settings> 
     labels: mergeByName(layers.map((layer) => layer.labels)),
     sensors: sensorsOf(layers),
     software: first('software') ?? DEFAULT_SOFTWARE,
+    ...(discovery && { discovery: { cellSize: discovery['cell-size'], layoutIntervalMs: discovery['layout-interval'] } }),
     logLevel: first('log-level') ?? 'info',
   }
 }

@@ -1,4 +1,4 @@
-import { createDiscovery, DAEMON_PROBE_TIMEOUTS, type Discovery, type DiscoveryEvent } from '../../overlay/index.ts'
+import { createDiscovery, DAEMON_PROBE_TIMEOUTS, selectionOptionsFor, type Discovery, type DiscoveryEvent } from '../../overlay/index.ts'
 import type { Log } from '../../overlay/contract/index.ts'
 import type { Network } from '../net/index.ts'
 import type { JoinedGrid } from './grid.ts'
@@ -8,7 +8,7 @@ import { startClientDiscovery, type ClientDiscovery } from '../gateway/index.ts'
 import type { DaemonOptions } from './options.ts'
 
 interface DiscoveryParts {
-  readonly options: Pick<DaemonOptions, 'name' | 'isClient' | 'plugins' | 'ticket'>
+  readonly options: Pick<DaemonOptions, 'name' | 'isClient' | 'plugins' | 'ticket' | 'discovery'>
   readonly contacts: JoinedGrid['contacts']
   readonly self: SelfDescription
   readonly stateStore: NodeStateStore
@@ -60,8 +60,10 @@ async function startGossip({ options, contacts, self, stateStore, network, log }
       kept: await stateStore.discovery(),
       sampling: { cycleMs: SHUFFLE_MS },
       membership: DAEMON_PROBE_TIMEOUTS,
+      selection: selectionOptionsFor(options.discovery),
     },
   )
+  network.useAddresses((peer) => discovery.addressesOf(peer))
   // A lost connection is the first sign of a killed daemon. Conversely, a silent peer may have a dead connection.
   network.onLost((peer) => discovery.requestProbe(peer))
   discovery.watch(({ id, state }) => {

@@ -1,4 +1,4 @@
-import type { Discovery } from '../../overlay/index.ts'
+import type { Discovery, SelectionState } from '../../overlay/index.ts'
 import type { Network } from '../net/index.ts'
 import type { DaemonGroups } from '../replica/index.ts'
 import type { MetricsRegistry } from '../surface/index.ts'
@@ -12,7 +12,7 @@ export function observe(
     discovery,
     applications,
     groups,
-  }: { network: Network; discovery: Discovery; applications: DaemonApplications; groups: DaemonGroups },
+  }: { network: Network; discovery: Discovery & { readonly selectionState?: SelectionState }; applications: DaemonApplications; groups: DaemonGroups },
 ): void {
   metrics.addSource('net', () => network.metrics())
   metrics.addSource('directory', () => applications.metrics())
@@ -22,4 +22,15 @@ export function observe(
     for (const { state } of discovery.list()) counts[`nodes_${state}`]++
     return counts
   })
+  metrics.addSource('discovery', () => (discovery.selectionState ? tableMetrics(discovery.selectionState) : {}))
+}
+
+function tableMetrics(state: SelectionState): Record<string, number> {
+  return {
+    estimated_nodes_count: Math.round(state.nodeCount),
+    home_cell_nodes_count: state.homeCount,
+    descriptors_count: state.descriptorCount,
+    groupings_count: state.isLayoutUsed ? state.groupings.length : 0,
+    layout_epoch: state.epoch,
+  }
 }

@@ -1,4 +1,4 @@
-import type { AttributeValue } from '../../overlay/index.ts'
+import type { AttributeValue, CellSettings } from '../../overlay/index.ts'
 import type { SensorOptions } from '../sensors/index.ts'
 import type { OfferChange } from '../lending/index.ts'
 
@@ -35,6 +35,7 @@ export interface DaemonOptions {
   readonly sensors: Readonly<Record<string, SensorOptions>>
   /** Programs to look for on the PATH and advertise in `Software`. */
   readonly software: readonly string[]
+  readonly discovery?: CellSettings
   readonly logLevel: 'debug' | 'info' | 'warn' | 'error'
   /** JSON lines, or human-readable lines for a terminal. */
   readonly logFormat: 'json' | 'pretty'

@@ -310,6 +310,10 @@ class Libp2pNetwork implements Network {
     void this.#keepalive.ping(this.#connectionsWith(peer), MOVED_TIMEOUT_MS)
   }
 
+  useAddresses(source: (peer: PeerId) => readonly string[] | undefined): void {
+    this.#dialer.useAddresses(source)
+  }
+
   async connect(peer: PeerId): Promise<void> {
     if (peer !== this.self) await this.#dialer.connect(peer)
   }
@@ -405,6 +409,7 @@ class Libp2pNetwork implements Network {
       ...Object.fromEntries(this.#counters.entries()),
       ...this.#scorer.metrics(),
       ...this.#driver.protocolMetrics,
+      address_lookups: this.#dialer.lookupCount,
       connections_count: this.#node.libp2p.getConnections().length,
       streams_count: this.#node.libp2p.getConnections().reduce((sum, { streams }) => sum + streams.length, 0),
       admitted_peers_count: this.#gate.peers().length,

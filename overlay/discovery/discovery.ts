@@ -126,6 +126,8 @@ export interface GossipDiscovery extends Discovery {
   registrationsDue(): readonly VerifiedRegistration[]
   /** Has a peer probed immediately, after a lost connection or a failed request. */
   requestProbe(peer: PeerId): void
+  /** Returns the addresses of any node in the local tables. Gossip sends to such nodes without calling `onAddress`. */
+  addressesOf(peer: PeerId): readonly string[] | undefined
   /** Returns the secure sample, or the Cyclon view until there is one. */
   sampled(): readonly Descriptor[]
   /** Returns the Cyclon view, which adapts quickly to failures but can be captured by colluding nodes. */
@@ -138,6 +140,8 @@ export interface GossipDiscovery extends Discovery {
 export interface SelectionState {
   /** The grid's size, estimated from the home cell. */
   readonly nodeCount: number
+  /** The number of nodes in the home cell. */
+  readonly homeCount: number
   /** The number of descriptor entries, summed over all tables. */
   readonly descriptorCount: number
   /** The number of queries answered for other nodes. */
@@ -341,10 +345,15 @@ class MountedDiscovery implements GossipDiscovery {
     else this.#selection.requestProbe(peer, this.#selectionEnv)
   }
 
+  addressesOf(peer: PeerId): readonly string[] | undefined {
+    return (this.#descriptorOf(peer) ?? this.#selection.cells.held().find((held) => held.peer === peer))?.addresses
+  }
+
   get selectionState(): SelectionState {
     const layout = this.#selection.newestLayout
     return {
       nodeCount: this.#selection.estimatedNodeCount(),
+      homeCount: this.#selection.cells.home.grouping.cell.count,
       descriptorCount: this.#selection.cells.entryCount,
       answeredCount: this.#answerer.answeredCount,
       layout: layout === undefined ? 0 : layoutId(layout),

@@ -6,6 +6,7 @@ export {
   type DiscoveryEvent,
   type DiscoveryOptions,
   type GossipDiscovery,
+  type SelectionState,
 } from './discovery.ts'
 export type {
   Candidate,

@@ -22,7 +22,7 @@ const FALSE_ALARM_SHARE = 1e-12
 /** The accepted probability that a layout's own sample, which is drawn once, is unrepresentative. */
 const BAD_LAYOUT_SHARE = 1e-6
 
-/** The minimum sample size for any conclusion. A layout that claims a smaller sample is treated as having this size. */
+/** The default minimum sample size. A layout that claims a smaller sample is treated as having this size. */
 const SAMPLE_COUNT_MIN = 64
 const ASKED_WEIGHT_MIN = 8
 
@@ -96,10 +96,10 @@ export function isWorthMoving(
   layout: Layout,
   sample: Sample,
   popularity: Popularity,
-  limits: GroupingLimits = GROUPING_DEFAULTS,
+  limits: GroupingLimits & { readonly sampleCountMin?: number } = GROUPING_DEFAULTS,
 ): boolean {
   const descriptors = sample.descriptors()
-  if (descriptors.length < SAMPLE_COUNT_MIN) return false
+  if (descriptors.length < (limits.sampleCountMin ?? SAMPLE_COUNT_MIN)) return false
   const unsure = unsureIn(descriptors)
   if (layout.groupings.flat().some((name) => unsure.has(name))) return true
   return driftOf(layout, sample) > 0 || wouldServeBetter(layout, descriptors, popularity, limits)

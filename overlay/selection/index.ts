@@ -18,7 +18,7 @@ export { TombstoneRing, GONE_COUNT_MAX } from './tombstone-ring.ts'
 export { Grouping, slotOf } from './grouping.ts'
 export { LayoutManager, type Table, type Verdict } from './layout-manager.ts'
 export { selectionWire, type CellName, type Claim, type SelectionMessage } from './messages.ts'
-export { SELECTION_DEFAULTS, type SelectionOptions } from './options.ts'
+export { SELECTION_DEFAULTS, selectionOptionsFor, type CellSettings, type SelectionOptions } from './options.ts'
 export { PlanCache } from './plans.ts'
 export { ALL_COUNT, questionWire, type Answer, type Question, type Referral, type Region } from './question.ts'
 export {

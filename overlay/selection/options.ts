@@ -73,3 +73,27 @@ export const SELECTION_DEFAULTS: SelectionOptions = {
   groupingCount: 4,
   attributesPerGrouping: 4,
 }
+
+/** The discovery settings that an operator can change. They should be the same on all nodes. */
+export interface CellSettings {
+  /** The size above which a home cell splits. */
+  readonly cellSize?: number | undefined
+  /** The minimum time between layouts. */
+  readonly layoutIntervalMs?: number | undefined
+}
+
+/** Returns the options that follow from an operator's settings. */
+export function selectionOptionsFor({
+  cellSize = SELECTION_DEFAULTS.cellCountMax,
+  layoutIntervalMs = SELECTION_DEFAULTS.layoutRestMs,
+}: CellSettings = {}): Partial<SelectionOptions> {
+  return {
+    cellCountMax: cellSize,
+    cellCountMin: Math.ceil(cellSize / 4),
+    // A grid that has just outgrown one cell must be able to supply the sample.
+    sampleCountMin: Math.min(SELECTION_DEFAULTS.sampleCountMin, Math.ceil(cellSize * 0.75)),
+    layoutRestMs: layoutIntervalMs,
+    layoutRetireMs: Math.min(SELECTION_DEFAULTS.layoutRetireMs, layoutIntervalMs),
+    layoutSettleMs: Math.min(SELECTION_DEFAULTS.layoutSettleMs, layoutIntervalMs / 2),
+  }
+}

@@ -115,6 +115,8 @@ export interface Network extends ProtocolHost {
   checkReach(): Promise<Reach>
   /** Replaces the known addresses of a peer. Invalid multiaddrs are skipped. */
   know(peer: PeerId, addresses: readonly string[]): void
+  /** Sets a source of further addresses, which is consulted before each dial. */
+  useAddresses(source: (peer: PeerId) => readonly string[] | undefined): void
   /** Ensures an admitted connection to a peer. Rejects with `PEER_UNREACHABLE`, `NOT_ADMITTED` or `CREDENTIAL_...`. */
   connect(peer: PeerId): Promise<void>
   /** Closes all connections to a peer. It may reconnect if `Admission.check` accepts it. */

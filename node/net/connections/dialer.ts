@@ -48,6 +48,8 @@ export class Dialer {
   readonly #isNear: (host: string) => boolean
   readonly #remoteBans: RemoteBans
   readonly #known = new Map<PeerId, readonly Multiaddr[]>()
+  #source: (peer: PeerId) => readonly string[] | undefined = () => undefined
+  #lookupCount = 0
 
   constructor(libp2p: Libp2p, gate: Gate, { versions, requireNotBanned, isNear, nowMs, peerName }: DialerDependencies) {
     this.#peerName = peerName
@@ -68,6 +70,16 @@ export class Dialer {
     this.#known.set(peer, parsed)
     if (this.#known.size > KNOWN_PEERS_COUNT_MAX) this.#known.delete(this.#known.keys().next().value!)
     return before !== undefined && before.join() !== parsed.join()
+  }
+
+  /** Sets a source of further addresses, which is consulted before each dial. */
+  useAddresses(source: (peer: PeerId) => readonly string[] | undefined): void {
+    this.#source = source
+  }
+
+  /** The number of dials that had to rely on the peer store and the DHT. */
+  get lookupCount(): number {
+    return this.#lookupCount
   }
 
   /** Returns the addresses last passed to `know` for a peer. */
@@ -147,9 +159,11 @@ export class Dialer {
   }
 
   async #dial(peer: PeerId, force: boolean): Promise<Connection> {
-    const addresses = this.#known.get(peer)
-    if (addresses === undefined)
+    const addresses = this.#addressesToDial(peer)
+    if (addresses.length === 0) {
+      this.#lookupCount++
       return await this.#dialBy(peer, peerIdFromString(peer), { force, timeoutMs: LOOKUP_MS })
+    }
     const near = addresses.filter((address) => this.#mayBeNear(address.toString()))
     if (near.length > 0 && addresses.some((address) => isRelayed(address.toString()))) {
       const neighbour = await this.#dialBy(peer, near, { force, timeoutMs: NEAR_MS }).catch(() => undefined)
@@ -158,6 +172,13 @@ export class Dialer {
       return await this.#dialBy(peer, others, { force, timeoutMs: SETUP_TIMEOUT_MS })
     }
     return await this.#dialBy(peer, [...addresses], { force, timeoutMs: SETUP_TIMEOUT_MS })
+  }
+
+  /** Returns the recorded addresses and the source's, because either may be out of date. */
+  #addressesToDial(peer: PeerId): readonly Multiaddr[] {
+    const listed = (this.#source(peer) ?? []).flatMap((address) => parseAddress(peer, address))
+    const all = [...(this.#known.get(peer) ?? []), ...listed]
+    return [...new Map(all.map((address) => [address.toString(), address])).values()].slice(0, ADDRESSES_COUNT_MAX)
   }
 
   async #dialBy(

@@ -84,6 +84,8 @@ export class Driver {
   readonly #sent = new LastEncoded()
   /** Bytes sent, by versioned protocol id. */
   readonly #sentBytes = new Map<string, number>()
+  /** Bytes of requests and replies sent, by versioned protocol id. */
+  readonly #callBytes = new Map<string, number>()
   readonly #openCallCounts = new Map<string, number>()
   readonly #cancelledCallCounts = new Map<string, number>()
   #isStopped = false
@@ -104,14 +106,13 @@ export class Driver {
     return [...this.#peers.values()].reduce((sum, { link }) => sum + link.waitingBytes, 0)
   }
 
-  /**
-   * Per-protocol metrics: pending and cancelled calls, and message bytes. RPC bytes appear only in the overall total.
-   */
+  /** Per-protocol metrics: pending and cancelled calls, and the bytes of messages and of RPCs. */
   get protocolMetrics(): Readonly<Record<string, number>> {
     return {
       ...sumByProtocol(this.#openCallCounts, (protocol) => `grid_open_${protocol}_calls_count`),
       ...sumByProtocol(this.#cancelledCallCounts, (protocol) => `grid_cancelled_${protocol}_calls`),
       ...sumByProtocol(this.#sentBytes, (protocol) => `grid_sent_${protocol}_bytes`),
+      ...sumByProtocol(this.#callBytes, (protocol) => `grid_rpc_${protocol}_bytes`),
     }
   }
 
@@ -260,6 +261,7 @@ export class Driver {
       )
     if (to === this.#dependencies.runtime.self) return await this.#answerSelf(wire.id, body, options)
     const frameOf = (id: number): Uint8Array => encodeEnvelope({ channel: wire.id, kind: 'request', id, body })
+    addTo(this.#callBytes, wire.id, body.length)
     addTo(this.#openCallCounts, wire.id, 1)
     try {
       return await this.#peer(to).link.call(frameOf, options)
@@ -366,6 +368,7 @@ export class Driver {
     let answer: Pick<Envelope, 'kind' | 'body'>
     try {
       answer = { kind: 'reply', body: await this.#answered(from, channel, body) }
+      addTo(this.#callBytes, channel, answer.body.length)
     } catch (thrown) {
       if (!(thrown instanceof RoostError)) {
         counters.add('grid_handler_errors')
