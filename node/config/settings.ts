@@ -67,7 +67,9 @@ export async function loadSettings(sources: SettingsSources): Promise<Settings> 
     labels: mergeByName(layers.map((layer) => layer.labels)),
     sensors: sensorsOf(layers),
     software: first('software') ?? DEFAULT_SOFTWARE,
-    ...(discovery && { discovery: { cellSize: discovery['cell-size'], layoutIntervalMs: discovery['layout-interval'] } }),
+    ...(discovery && {
+      discovery: { cellSize: discovery['cell-size'], layoutIntervalMs: discovery['layout-interval'] },
+    }),
     logLevel: first('log-level') ?? 'info',
   }
 }

@@ -1,4 +1,10 @@
-import { createDiscovery, DAEMON_PROBE_TIMEOUTS, selectionOptionsFor, type Discovery, type DiscoveryEvent } from '../../overlay/index.ts'
+import {
+  createDiscovery,
+  DAEMON_PROBE_TIMEOUTS,
+  selectionOptionsFor,
+  type Discovery,
+  type DiscoveryEvent,
+} from '../../overlay/index.ts'
 import type { Log } from '../../overlay/contract/index.ts'
 import type { Network } from '../net/index.ts'
 import type { JoinedGrid } from './grid.ts'

@@ -12,7 +12,12 @@ export function observe(
     discovery,
     applications,
     groups,
-  }: { network: Network; discovery: Discovery & { readonly selectionState?: SelectionState }; applications: DaemonApplications; groups: DaemonGroups },
+  }: {
+    network: Network
+    discovery: Discovery & { readonly selectionState?: SelectionState }
+    applications: DaemonApplications
+    groups: DaemonGroups
+  },
 ): void {
   metrics.addSource('net', () => network.metrics())
   metrics.addSource('directory', () => applications.metrics())

@@ -99,7 +99,8 @@ export class LayoutManager {
     if (this.#sample.count < sampleCountMin) return undefined
     if (newest !== undefined && runtime.nowMs - newest.adoptedAtMs < layoutRestMs) return undefined
     if (runtime.rng.real() * nodeCount >= PROPOSER_COUNT) return undefined
-    if (newest !== undefined && !isWorthMoving(newest.layout, this.#sample, this.#popularity, this.#options)) return undefined
+    if (newest !== undefined && !isWorthMoving(newest.layout, this.#sample, this.#popularity, this.#options))
+      return undefined
     const fields = {
       sample: this.#sample,
       popularity: this.#popularity,
