@@ -1,5 +1,8 @@
 import { type Codec, Simulation } from './engine/index.ts'
+import { moduleFileOf } from './modules.ts'
 import { drawsFor } from './population/index.ts'
+import type { DiscoveryProtocol } from './protocols/index.ts'
+import { userFailure } from './scenario/custom.ts'
 import type { Scenario, Sections } from './scenario/index.ts'
 import { type GivenSettings, readSettings, SETTING_NAMES, settingsInForce } from './settings.ts'
 
@@ -12,6 +15,8 @@ export interface PlayOptions {
   readonly codecMode: 'plain' | 'strict' | Codec
   /** Settings as typed on the command line. The scenario's defaults apply to the rest. */
   readonly given: GivenSettings
+  /** The protocol that `given.protocol` names, if a script supplies it as an object. */
+  readonly protocol?: DiscoveryProtocol | undefined
   progress(text: string): void
 }
 
@@ -40,13 +45,19 @@ export interface Report {
 export async function play(scenario: Scenario, options: PlayOptions): Promise<Report> {
   const { nodesCount, seed, codecMode, given, progress } = options
   const replay = replayLine(scenario.name, options)
-  const { settings, network } = readSettings(scenario, given, { seed, nodesCount })
+  const { settings, network } = readSettings(scenario, given, options)
   progress(`replay: ${replay}`)
+  if (settings.reuse?.obstacle) progress(`--reuse has no effect with ${settings.reuse.obstacle}`)
   const simulation = new Simulation({ seed, replay, codecMode, ...network })
   const startedMs = performance.now()
   const cpuBefore = process.cpuUsage()
   const samples = drawsFor(seed, 'story')
-  const sections = await scenario.play({ simulation, nodesCount, settings, samples, progress })
+  const sections = await scenario
+    .play({ simulation, nodesCount, settings, network, samples, progress })
+    .catch((thrown: unknown) => {
+      const usesModule = [scenario.name, given.protocol ?? ''].some((name) => moduleFileOf(name) !== undefined)
+      throw usesModule ? userFailure(thrown, replay) : thrown
+    })
   const cpu = process.cpuUsage(cpuBefore)
   return {
     scenario: scenario.name,
@@ -71,7 +82,7 @@ function replayLine(name: string, { nodesCount, seed, codecMode, given }: Omit<P
     (setting) => ` --${setting} ${shellWord(given[setting]!)}`,
   )
   const how = codecMode === 'plain' ? '' : codecMode === 'strict' ? ' --strict' : ' --codec'
-  return `roost sim run ${name} --nodes ${nodesCount} --seed ${seed}${set.join('')}${how}`
+  return `roost sim run ${shellWord(name)} --nodes ${nodesCount} --seed ${seed}${set.join('')}${how}`
 }
 
 /** Quotes a string as one shell word, if necessary. */

@@ -2,9 +2,13 @@ import { nearest, RoostError } from '../overlay/error/index.ts'
 import { SAMPLING_ATTACKS, type AttackName } from './adversary/index.ts'
 import { readChurn } from './churn/index.ts'
 import { type Latency, parseLatency } from './engine/index.ts'
+import { loadDefault, moduleFileOf } from './modules.ts'
 import { readInput, readPopulation } from './population/index.ts'
+import { type DiscoveryProtocol, PROTOCOL_NAMES, readProtocol } from './protocols/index.ts'
 import { generateQueries, readQueries, readWant, type SimulatedQuery } from './queries/index.ts'
 import type { Scenario, SettingName, Settings } from './scenario/index.ts'
+import { checkedScenario } from './scenario/custom.ts'
+import { readReuse } from './scenario/reuse/reuse.ts'
 import { syntheticWorkload, readWorkload } from './workload/index.ts'
 
 /** The scenario flags of `roost sim run`, with their help texts. */
@@ -39,6 +43,14 @@ export const SETTINGS: Readonly<Record<SettingName, { readonly value: string; re
     help: 'gossip (the real protocols) or oracle (a much faster stand-in)',
   },
   start: { value: 'how', help: 'grown (from a few hundred nodes) or established (all nodes start with full tables)' },
+  protocol: {
+    value: 'name',
+    help: `discovery protocol to measure: ${PROTOCOL_NAMES.join(', ')}, or your own MODULE.mjs`,
+  },
+  reuse: {
+    value: 'path',
+    help: 'start from the grid saved in this FILE or DIRECTORY/; if it is missing, grow and save it',
+  },
 }
 
 export const SETTING_NAMES = Object.keys(SETTINGS) as readonly SettingName[]
@@ -59,7 +71,11 @@ export interface ReadSettings {
 export function readSettings(
   scenario: Scenario,
   given: GivenSettings,
-  { seed, nodesCount }: { readonly seed: number; readonly nodesCount: number },
+  {
+    seed,
+    nodesCount,
+    protocol,
+  }: { readonly seed: number; readonly nodesCount: number; readonly protocol?: DiscoveryProtocol | undefined },
 ): ReadSettings {
   for (const name of SETTING_NAMES) if (given[name] !== undefined) refuseUnused(scenario, name)
   const textOf = (name: SettingName): string | undefined => given[name] ?? (scenario.settings[name] || undefined)
@@ -105,6 +121,7 @@ export function readSettings(
     faults: read('faults', (text) => readShare('--faults', text, { max: FAULTS_SHARE_MAX })),
     discovery: read('discovery', (text) => readEither('--discovery', text, 'gossip', 'oracle')),
     start: read('start', (text) => readEither('--start', text, 'grown', 'established')),
+    protocol: read('protocol', (text) => readNamed('--protocol', () => readProtocol(text, protocol))),
   }
   if (settings.discovery === 'oracle' && given.start !== undefined)
     throw usage('--start applies only to gossip and cannot be combined with --discovery oracle')
@@ -112,7 +129,13 @@ export function readSettings(
     latency: read('latency', (text) => readNamed('--latency', () => parseLatency(text))),
     lossShare: read('loss', (text) => readShare('--loss', text, { max: LOSS_SHARE_MAX })),
   }
-  return { settings: withoutUndefined(settings), network: withoutUndefined(network) }
+  const otherProtocol = typeof settings.protocol === 'object' ? `--protocol ${textOf('protocol')}` : undefined
+  const roostOnly = settings.start === 'established' ? '--start established' : settings.attackers && '--attackers'
+  if (otherProtocol && roostOnly)
+    throw usage(`${roostOnly} applies only to roost and cannot be combined with ${otherProtocol}`)
+  const grownOn = { latency: textOf('latency') ?? 'default', lossShare: network.lossShare ?? 0 }
+  const reuse = read('reuse', (text) => readReuse(text, grownOn, otherProtocol ?? roostOnly))
+  return { settings: withoutUndefined({ ...settings, reuse }), network: withoutUndefined(network) }
 }
 
 /** Returns the given and default settings as text, omitting those that have no effect in this run. */
@@ -206,10 +229,16 @@ function refuseUnused(scenario: Scenario, name: SettingName): void {
   })
 }
 
-/** Looks up a scenario. Throws `USAGE`, suggesting the closest name, if there is none. */
+/** Validates a scenario and returns it with its type. Throws `USAGE` if a field is missing, unknown or invalid. */
+export function defineScenario(scenario: Scenario): Scenario {
+  return checkedScenario(scenario, SETTING_NAMES)
+}
+
+/** Looks up a scenario or loads its module. Throws `USAGE`, suggesting the closest name, if there is none. */
 export function findScenario(scenarios: ReadonlyMap<string, Scenario>, name: string): Scenario {
   const scenario = scenarios.get(name)
   if (scenario !== undefined) return scenario
+  if (moduleFileOf(name) !== undefined) return { ...loadDefault(name, defineScenario), name }
   const names = [...scenarios.keys()]
   const guess = nearest(name, names)
   throw new RoostError('USAGE', `unknown scenario "${name}"`, {

@@ -123,6 +123,8 @@ export interface GossipDiscovery extends Discovery {
    * `registrationsDue` of all nodes.
    */
   settle(known: KnownGrid, registrations: RegistrationTable): void
+  /** Returns this node's tables, which a later simulation can pass to `settle`. */
+  known(): KnownGrid
   registrationsDue(): readonly VerifiedRegistration[]
   /** Has a peer probed immediately, after a lost connection or a failed request. */
   requestProbe(peer: PeerId): void
@@ -333,6 +335,10 @@ class MountedDiscovery implements GossipDiscovery {
     this.#selection.settle(known, this.#selectionEnv)
     this.#secureSampling.settle(registrations, this.#secureSamplingEnv)
     this.#watchHome()
+  }
+
+  known(): KnownGrid {
+    return this.#selection.known()
   }
 
   registrationsDue(): readonly VerifiedRegistration[] {

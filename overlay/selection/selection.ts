@@ -163,6 +163,14 @@ export class Selection implements Protocol<SelectionMessage, SelectionTimer, Sel
     for (const [index, cell] of this.#cells.all.entries()) cell.settleAmong(cells[index]!, env)
   }
 
+  /** Returns the tables of the newest layout in the form that `settle` takes. */
+  known(): KnownGrid {
+    const cells = [this.#home, ...(this.#layouts.newest?.cells ?? [])].map(
+      ({ grouping: { depth, cell, contacts } }) => ({ depth, members: cell, contacts: contacts.descriptors() }),
+    )
+    return { layout: this.newestLayout, cells, sample: this.sampled() }
+  }
+
   /** Spreads this node's new descriptor in all its cells. */
   announce(descriptor: Descriptor, env: SelectionEnv): void {
     for (const cell of this.#cells.all) cell.announce(descriptor, env)

@@ -20,7 +20,7 @@ export {
 export type { Network, NetworkOptions } from './network.ts'
 export type { Mount, NodeHost } from './node.ts'
 export type { Codec } from './codec-mode.ts'
-export { AWAY, Simulation, type NodeOptions, type SimulationOptions } from './simulation.ts'
+export { AWAY, Simulation, type NodeOptions, type SentMessage, type SimulationOptions } from './simulation.ts'
 export type { Traffic } from './traffic.ts'
 export {
   collectByHeapSize,

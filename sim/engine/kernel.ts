@@ -72,6 +72,8 @@ export class Kernel {
   answersOpen = 0
   /** Whether any node has ever served RPCs. */
   usesRpc = false
+  /** Observes every payload that is sent. */
+  tap: ((wireId: string, payload: unknown, from: number, to: number) => void) | undefined
   readonly #channelOf = new Map<string, Channel>()
   /** The sender of the message being handled, or empty between messages. */
   #senderId: PeerId = ''
@@ -145,7 +147,8 @@ export class Kernel {
   }
 
   /** Adds a payload to a channel's traffic: the value itself in `plain` mode, otherwise a packet. */
-  measure({ meter }: Channel, payload: unknown): void {
+  measure({ meter, wireId }: Channel, payload: unknown, from: number, to: number): void {
+    this.tap?.(wireId, payload, from, to)
     if (this.codecMode === undefined) meter.sample(payload)
     else meter.count((payload as Packet).bytesCount)
   }

@@ -83,7 +83,7 @@ export class ProtocolEnv extends RngStream implements Env<unknown, unknown, unkn
       kernel.counts.refused++
       return
     }
-    kernel.measure(this.#channel, payload)
+    kernel.measure(this.#channel, payload, this.#index, target)
     if (target >= 0) kernel.transmit(KIND.message, this.#index, target, this.#channel.number, packHashes(payload))
     else {
       kernel.counts.sent++

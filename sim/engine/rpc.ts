@@ -150,7 +150,7 @@ class Call extends PendingPromise {
     const timeout: CallEnd = { call: this, code: 'CALL_TIMEOUT', certain: false, to }
     kernel.schedule(KIND.callEnd, node.index, timeoutMs, channel, timeout)
     const arriving: RequestEvent = { call: this, packet }
-    kernel.measure(kernel.channels[channel]!, packet)
+    kernel.measure(kernel.channels[channel]!, packet, node.index, target.index)
     kernel.transmit(KIND.request, node.index, target.index, channel, arriving)
   }
 
@@ -264,7 +264,12 @@ export class RpcDispatcher {
         ? { error: codecMode.pack(outcome.error, ERROR_BYTES_MAX) }
         : outcome
     const returning: ReplyEvent = { call, outcome: packed }
-    this.#kernel.measure(this.#kernel.channels[channel]!, 'error' in packed ? packed.error : packed.reply)
+    this.#kernel.measure(
+      this.#kernel.channels[channel]!,
+      'error' in packed ? packed.error : packed.reply,
+      node.index,
+      caller.index,
+    )
     this.#kernel.transmit(KIND.reply, node.index, caller.index, channel, returning)
   }
 

@@ -10,8 +10,9 @@ import { type Counts, describeTime, Kernel, type Watch } from './kernel.ts'
 import { drawPeerId } from './peer-ids.ts'
 import { Network, NODES_MAX, type NetworkOptions } from './network.ts'
 import { type Mount, type SharedNodeState, NodeState } from './node.ts'
-import { encodingMode, strictMode, type Codec } from './codec-mode.ts'
+import { encodingMode, strictMode, type Codec, type Packet } from './codec-mode.ts'
 import { KIND } from './queue/rows.ts'
+import { plainBytes, plainOf } from './size.ts'
 import type { Traffic } from './traffic.ts'
 
 export interface SimulationOptions extends NetworkOptions {
@@ -29,6 +30,15 @@ export interface SimulationOptions extends NetworkOptions {
   readonly eventsPendingMax?: number
   /** The command line that reproduces this run. */
   readonly replay?: string
+}
+
+/** A message, request or reply. The nodes are indexes into `ids`; `to` is -1 for an unknown peer. */
+export interface SentMessage {
+  readonly wireId: string
+  readonly from: number
+  readonly to: number
+  /** The exact size in CBOR. */
+  readonly bytes: number
 }
 
 /** Options for `addNode`. */
@@ -100,6 +110,21 @@ export class Simulation {
   /** Returns the traffic sent so far, by wire id. In `plain` mode, bytes are estimated from a sample. */
   traffic(): ReadonlyMap<string, Traffic> {
     return new Map(this.#kernel.channels.map(({ wireId, meter }) => [wireId, meter.read()]))
+  }
+
+  /** Calls a listener for everything that is sent from now on, even if the network drops it. */
+  onSend(listener: (message: SentMessage) => void): void {
+    const { codecMode, tap: earlier } = this.#kernel
+    this.#kernel.tap = (wireId, payload, from, to) => {
+      earlier?.(wireId, payload, from, to)
+      const bytes = codecMode === undefined ? plainBytes(plainOf(payload)) : (payload as Packet).bytesCount
+      listener({ wireId, from, to, bytes })
+    }
+  }
+
+  /** Runs promise callbacks after every event from now on, for protocols that resolve promises in `receive` or `wake`. */
+  drainAfterEveryEvent(): void {
+    this.#kernel.answersOpen++
   }
 
   /** The number of pending events. */

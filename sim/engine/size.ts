@@ -12,10 +12,23 @@ export function plainBytes(value: unknown): number {
     case 'undefined':
       return 1
     case 'object':
-      return value === null ? 1 : objectBytes(value)
+      return value === null
+        ? 1
+        : 'addresses' in value && 'attributes' in value
+          ? descriptorBytes(value)
+          : objectBytes(value)
     default:
       throw new TypeError(`a ${typeof value} is not a plain value`)
   }
+}
+
+/** The sizes of descriptors and profiles, which never change and make up most of the traffic. */
+const descriptorSizes = new WeakMap<object, number>()
+
+function descriptorBytes(descriptor: object): number {
+  let bytes = descriptorSizes.get(descriptor)
+  if (bytes === undefined) descriptorSizes.set(descriptor, (bytes = objectBytes(descriptor)))
+  return bytes
 }
 
 function objectBytes(value: object): number {

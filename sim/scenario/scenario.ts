@@ -1,8 +1,9 @@
 import type { Rng } from '../../overlay/env/index.ts'
 import type { AttackName } from '../adversary/index.ts'
 import type { Churn } from '../churn/index.ts'
-import type { Simulation } from '../engine/index.ts'
+import type { NetworkOptions, Simulation } from '../engine/index.ts'
 import type { Population } from '../population/index.ts'
+import type { ChosenProtocol } from '../protocols/index.ts'
 import type { SimulatedQuery } from '../queries/index.ts'
 import type { WorkloadJob } from '../workload/index.ts'
 
@@ -35,6 +36,8 @@ export type SettingName =
   | 'faults'
   | 'discovery'
   | 'start'
+  | 'protocol'
+  | 'reuse'
 
 /** The parsed settings of a run. A setting is always present if the scenario has a default for it. */
 export interface Settings {
@@ -48,6 +51,18 @@ export interface Settings {
   readonly faults?: number
   readonly discovery?: 'gossip' | 'oracle'
   readonly start?: Start
+  readonly protocol?: ChosenProtocol | 'roost'
+  readonly reuse?: Reuse
+}
+
+/** Where a grown grid is saved. */
+export interface Reuse {
+  readonly path: string
+  readonly isDirectory: boolean
+  /** The run's `--latency` and `--loss`, which a saved grid must share. */
+  readonly network: { readonly latency: string; readonly lossShare: number }
+  /** The flag that prevents reuse in this run, if any. */
+  readonly obstacle: string | undefined
 }
 
 /** Whether a grid grows from a few hundred nodes, or starts at full size with the state of an hour's gossip. */
@@ -58,6 +73,8 @@ export interface ScenarioContext {
   readonly simulation: Simulation
   readonly nodesCount: number
   readonly settings: Settings
+  /** The network options with which the simulation was created. */
+  readonly network?: NetworkOptions
   /** A random stream for measurements, such as sampling nodes. Drawing from it does not affect the trace. */
   readonly samples: Rng
   /** Prints a progress line. */

@@ -92,6 +92,7 @@ export class BatchRunner {
     const { meter, number } = this.#channel
     if (meter.isSampleDue()) meter.measure(this.batch.messageOf(words, 0))
     const to = this.#nodeAt(batchIndex)
+    kernel.tap?.(this.#channel.wireId, this.batch.messageOf(words, 0), from, to)
     for (let copies = kernel.countSend(from, to); copies > 0; copies--)
       kernel.carry(KIND.compact, from, to, number, this.#messages.write(words, count))
   }

@@ -1,6 +1,6 @@
 import type { Descriptor } from '../../../overlay/descriptor/index.ts'
 import type { Rng } from '../../../overlay/env/index.ts'
-import { KEY_BITS, prefixMatches } from '../../../overlay/layout/index.ts'
+import { KEY_BITS } from '../../../overlay/layout/index.ts'
 import { SLOT_BITS, SLOT_SIZE } from '../../../overlay/selection/contacts.ts'
 import { Cell, type KnownCell } from '../../../overlay/selection/index.ts'
 
@@ -14,8 +14,6 @@ interface Cut {
 /** Divides all nodes of one grouping into cells as the protocol would: by halving until no cell is too large. */
 export class CellPartition {
   readonly #sorted: readonly Descriptor[]
-  /** The input index of each node in `#sorted`. */
-  readonly #order: readonly number[]
   /** The nodes' keys, unsigned and ascending. */
   readonly #keys: Uint32Array
   /** Each node's cell, by input index. */
@@ -24,7 +22,6 @@ export class CellPartition {
   constructor(nodes: readonly Descriptor[], keyOf: (node: Descriptor) => number, countMax: number) {
     const keys = Uint32Array.from(nodes, keyOf)
     const order = Array.from(nodes.keys()).sort((one, other) => keys[one]! - keys[other]!)
-    this.#order = order
     this.#sorted = order.map((index) => nodes[index]!)
     this.#keys = Uint32Array.from(order, (index) => keys[index]!)
     this.#cut(order, 0, order.length, 0, countMax)
@@ -41,17 +38,6 @@ export class CellPartition {
       Array.from({ length: Math.min(end - start, SLOT_SIZE) }, () => this.#sorted[start + rng.below(end - start)]!),
     )
     return { depth, members, contacts }
-  }
-
-  /** Returns the members of the cell that contains a key, or undefined if it is empty. */
-  cellAround(key: number): Cell | undefined {
-    const place = this.#placeOf(key >>> 0)
-    for (const near of [place, place - 1]) {
-      const at = this.#order[near]
-      if (at !== undefined && prefixMatches(key, this.#keys[near]!, this.#cuts[at]!.depth))
-        return this.#cuts[at]!.members
-    }
-    return undefined
   }
 
   #cut(order: readonly number[], start: number, end: number, depth: number, countMax: number): void {

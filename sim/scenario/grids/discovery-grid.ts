@@ -1,13 +1,12 @@
-import type { Attributes } from '../../../overlay/attributes/index.ts'
 import { DescriptorChecker } from '../../../overlay/descriptor/index.ts'
 import { createDiscovery, type GossipDiscovery } from '../../../overlay/discovery/index.ts'
 import { Interning, type Runtime } from '../../../overlay/env/index.ts'
 import type { Slice } from '../../../overlay/secure-sampling/index.ts'
-import { ExpressionCache } from '../../../overlay/live/index.ts'
+import { ExpressionCache, liveWire } from '../../../overlay/live/index.ts'
 import { DAEMON_PROBE_TIMEOUTS } from '../../../overlay/membership/index.ts'
 import { LayoutChecker } from '../../../overlay/layout/index.ts'
 import { SAMPLING_DEFAULTS, SamplingBatch } from '../../../overlay/sampling/index.ts'
-import { PlanCache, type Block } from '../../../overlay/selection/index.ts'
+import { PlanCache, questionWire, type Block } from '../../../overlay/selection/index.ts'
 import type { Infiltration } from '../../adversary/index.ts'
 import {
   collectByHeapSize,
@@ -18,20 +17,26 @@ import {
 } from '../../engine/index.ts'
 import type { AttackedViews } from '../../metrics/index.ts'
 import type { Population } from '../../population/index.ts'
-import { GridNodes, type Seed } from './grid-nodes.ts'
+import type { FindRequest, Found } from '../../protocols/index.ts'
+import type { Seed } from './grid-nodes.ts'
 import { numberedColumns } from './numbered-columns.ts'
+import { FIND_MS_MAX, QueryGrid } from './query-grid.ts'
 
 export interface GridOptions {
   readonly population: Population
   /** Whether nodes persist their state, because they will restart. */
   readonly keepsDisks?: boolean
+  /** Whether a restart draws seeds that it does not need, to use the same random numbers as other protocols. */
+  readonly alwaysDrawsSeeds?: boolean
   readonly infiltration?: Infiltration | undefined
   /** Called at every start of a node. It may mount further protocols. */
   readonly onStart?: (index: number, discovery: GossipDiscovery, host: NodeHost) => void
 }
 
 /** A grid that runs the daemon's full discovery stack. Node i is machine i of the population. */
-export class DiscoveryGrid extends GridNodes {
+export class DiscoveryGrid extends QueryGrid {
+  readonly findMsMax = FIND_MS_MAX
+  readonly queryWires = [questionWire.id, liveWire.id]
   /** Counts rejected messages by protocol and reason. */
   readonly refusals = new Map<string, number>()
   readonly #options: GridOptions
@@ -50,13 +55,11 @@ export class DiscoveryGrid extends GridNodes {
    * them.
    */
   readonly #batch: SamplingBatch | undefined
-  readonly #attributes: Attributes[] = []
-  readonly #addresses: (readonly string[])[] = []
   readonly #discoveries: (GossipDiscovery | undefined)[] = []
   #runtime: Runtime | undefined
 
   constructor(simulation: Simulation, options: GridOptions) {
-    super(simulation)
+    super(simulation, options.population)
     this.#options = options
     if (!options.infiltration)
       this.#batch = new SamplingBatch({ viewSize: SAMPLING_DEFAULTS.viewSize, nodesCountMax: NODES_COUNT_MAX })
@@ -76,7 +79,7 @@ export class DiscoveryGrid extends GridNodes {
     }
   }
 
-  isAttacker(index: number): boolean {
+  override isAttacker(index: number): boolean {
     return this.#options.infiltration?.isAttacker(index) ?? false
   }
 
@@ -97,8 +100,14 @@ export class DiscoveryGrid extends GridNodes {
     this.#discoveries[index] = undefined
   }
 
-  attributesAt(index: number): Attributes {
-    return (this.#attributes[index] ??= this.#options.population.machine(index).attributes)
+  override async find(index: number, { where, count, timeoutMs }: FindRequest): Promise<Found> {
+    const { candidates, explanation } = await this.discoveryAt(index).find({ where, count }, { timeoutMs })
+    const { contactCount, roundTripCount, askedCount } = explanation
+    return { peers: candidates.map(({ id }) => id), contactCount, roundTripCount, checkCount: askedCount }
+  }
+
+  override storedCounts(): number[] {
+    return this.up.map((index) => this.discoveryAt(index).selectionState.descriptorCount)
   }
 
   /** Returns the discovery service of a node, which must be up. */
@@ -106,15 +115,12 @@ export class DiscoveryGrid extends GridNodes {
     return this.#discoveries[index]!
   }
 
-  protected override addressesOf(index: number): readonly string[] {
-    return (this.#addresses[index] ??= [`/ip4/10.${index >> 16}.${(index >> 8) & 255}.${index & 255}/tcp/4001`])
-  }
-
   protected override mount(index: number, host: NodeHost, drawSeeds: () => readonly Seed[]): void {
     const { population, keepsDisks = false, infiltration, onStart } = this.#options
     this.#runtime ??= host.runtime
     const kept = keepsDisks ? host.disk.read('discovery') : undefined
     const { name, attributes } = population.machine(index)
+    const seeds = kept === undefined || this.#options.alwaysDrawsSeeds ? drawSeeds() : []
     const discovery = createDiscovery(
       {
         host: infiltration?.hostOf(index, host) ?? host,
@@ -128,7 +134,7 @@ export class DiscoveryGrid extends GridNodes {
         name,
         addresses: this.addressesOf(index),
         attributes,
-        seeds: kept === undefined ? drawSeeds() : [],
+        seeds: kept === undefined ? seeds : [],
         kept,
         membership: DAEMON_PROBE_TIMEOUTS,
         ...this.#shared,

@@ -1,17 +1,17 @@
-import type { Candidate, FindResult } from '../../../overlay/discovery/index.ts'
-import { shuffle } from '../../../overlay/env/index.ts'
+import { type PeerId, shuffle } from '../../../overlay/env/index.ts'
 import { asRoostError, type RoostError } from '../../../overlay/error/index.ts'
 import { mean, quantile } from '../../metrics/index.ts'
+import { describeThrown } from '../../modules.ts'
+import type { Found } from '../../protocols/index.ts'
 import { type SimulatedQuery, WANT_ALL } from '../../queries/index.ts'
 import { CYCLE_MS, STEP_COUNT, progressReporter } from '../phases/cycles.ts'
-import type { DiscoveryGrid } from '../grids/discovery-grid.ts'
+import type { QueryGrid } from '../grids/query-grid.ts'
 import type { ScenarioContext } from '../scenario.ts'
 
 /** Queries are expected to find any node that has been up this long. */
 const SETTLED_MS = 2 * CYCLE_MS
 const ASKERS_DRAWN = 8
-/** The base timeout of a query. `WANTED_MS` is added per node wanted, because each match is contacted to confirm it. */
-export const FIND_MS_MAX = 10_000
+/** A query's timeout grows by this much per node wanted, because each match is contacted to confirm it. */
 const WANTED_MS = 1
 
 /** The outcome of one query. */
@@ -23,6 +23,8 @@ export interface Outcome {
   /** The number of nodes asked for descriptors. `roundTripCount` counts the sequential rounds. */
   readonly contactCount: number
   readonly roundTripCount: number
+  /** The number of candidates asked to confirm that they match. */
+  readonly checkCount: number
   /** The number of correct results. `wrongCount` counts those that do not match, were down or are duplicates. */
   readonly rightCount: number
   readonly wrongCount: number
@@ -42,7 +44,7 @@ export class QueryRunner {
   /** Queries whose node crashed before they finished. */
   lostCount = 0
   readonly #context: ScenarioContext
-  readonly #grid: DiscoveryGrid
+  readonly #grid: QueryGrid
   readonly #truths = new Map<SimulatedQuery, Truth>()
   /** Queries that are scheduled but have not started. */
   #plannedCount = 0
@@ -50,7 +52,7 @@ export class QueryRunner {
   readonly #open = new Set<() => boolean>()
   #failure: RoostError | undefined
 
-  constructor(context: ScenarioContext, grid: DiscoveryGrid) {
+  constructor(context: ScenarioContext, grid: QueryGrid) {
     this.#context = context
     this.#grid = grid
   }
@@ -93,7 +95,7 @@ export class QueryRunner {
       return this.#plannedCount === 0
     }
     const { simulation } = this.#context
-    const boundMs = 2 * this.#timeoutMs(WANT_ALL)
+    const boundMs = 2 * Math.max(CYCLE_MS, this.#timeoutMs(WANT_ALL))
     const endMs = simulation.nowMs + boundMs
     const report = progressReporter(this.#context)
     while (!(await simulation.until(isOver, CYCLE_MS / STEP_COUNT))) {
@@ -109,11 +111,7 @@ export class QueryRunner {
   requireSound(): void {
     const { simulation } = this.#context
     const failure = this.#failure
-    simulation.require(
-      'queries on live nodes do not fail',
-      failure === undefined,
-      `${failure?.message} (${failure?.code})`,
-    )
+    simulation.require('queries on live nodes do not fail', failure === undefined, describeThrown(failure))
     const wrong = this.outcomes.find(({ wrongCount }) => wrongCount > 0)
     const words = `${wrong?.wrongCount} wrong answers to ${wrong?.question.where}`
     simulation.require('query results are live and match', wrong === undefined, words)
@@ -124,36 +122,33 @@ export class QueryRunner {
     const aliveMs = this.#grid.sinceMs(asker)
     const isThere = (): boolean => this.#grid.isUp(asker) && this.#grid.sinceMs(asker) === aliveMs
     this.#open.add(isThere)
-    this.#grid
-      .discoveryAt(asker)
-      .find({ where: query.where, count: query.count }, { timeoutMs: this.#timeoutMs(query.count) })
-      .then(
-        (result) => {
-          this.outcomes.push(this.#score(result, query, { cycle, startedMs }))
-          this.#open.delete(isThere)
-        },
-        (thrown: unknown) => {
-          // A failure is a bug only if the querying node is still up.
-          if (isThere()) this.#failure ??= asRoostError(thrown)
-          if (this.#open.delete(isThere)) this.lostCount++
-        },
-      )
+    this.#grid.find(asker, { where: query.where, count: query.count, timeoutMs: this.#timeoutMs(query.count) }).then(
+      (result) => {
+        this.outcomes.push(this.#score(result, query, { cycle, startedMs }))
+        this.#open.delete(isThere)
+      },
+      (thrown: unknown) => {
+        // A failure is a bug only if the querying node is still up.
+        if (isThere()) this.#failure ??= asRoostError(thrown)
+        if (this.#open.delete(isThere)) this.lostCount++
+      },
+    )
   }
 
   #timeoutMs(wantedCount: number): number {
-    return FIND_MS_MAX + WANTED_MS * Math.min(wantedCount, this.#grid.upCount)
+    return this.#grid.findMsMax + WANTED_MS * Math.min(wantedCount, this.#grid.upCount)
   }
 
   #score(
-    { candidates, explanation }: FindResult,
+    { peers, contactCount, roundTripCount, checkCount = 0 }: Found,
     query: SimulatedQuery,
     { cycle, startedMs }: { readonly cycle: number; readonly startedMs: number },
   ): Outcome {
     const grid = this.#grid
     const right = new Set<number>()
     let wrongCount = 0
-    for (const candidate of candidates) {
-      const index = this.#rightIndex(candidate, query, startedMs)
+    for (const peer of peers) {
+      const index = this.#rightIndex(peer, query, startedMs)
       if (index === undefined || right.has(index)) wrongCount++
       else right.add(index)
     }
@@ -171,8 +166,9 @@ export class QueryRunner {
       question: query,
       cycle,
       tookMs: this.#context.simulation.nowMs - startedMs,
-      contactCount: explanation.contactCount,
-      roundTripCount: explanation.roundTripCount,
+      contactCount,
+      roundTripCount,
+      checkCount,
       rightCount: right.size,
       wrongCount,
       liveCount,
@@ -183,7 +179,7 @@ export class QueryRunner {
   }
 
   /** Returns a candidate's index if it matches and was up at some time during the query. */
-  #rightIndex({ id }: Candidate, query: SimulatedQuery, startedMs: number): number | undefined {
+  #rightIndex(id: PeerId, query: SimulatedQuery, startedMs: number): number | undefined {
     const index = this.#grid.indexOf(id)
     if (index < 0 || !query.isMatch(this.#grid.attributesAt(index))) return undefined
     return this.#grid.isUp(index) || this.#grid.sinceMs(index) >= startedMs ? index : undefined
@@ -213,6 +209,7 @@ export function isSatisfied({ question: query, rightCount, settledCount, settled
 export function summariseQueries(outcomes: readonly Outcome[]): {
   readonly queries: number
   readonly contacts: { readonly mean: number; readonly p50: number; readonly p99: number }
+  readonly contactsWithChecks: { readonly mean: number; readonly p50: number; readonly p99: number }
   readonly roundTrips: { readonly p50: number; readonly p99: number }
   readonly findMs: { readonly p50: number; readonly p99: number }
   readonly recall: number | null
@@ -221,12 +218,14 @@ export function summariseQueries(outcomes: readonly Outcome[]): {
   readonly wrong: number
 } {
   const contacts = outcomes.map(({ contactCount }) => contactCount)
+  const asked = outcomes.map(({ contactCount, checkCount }) => contactCount + checkCount)
   const roundTrips = outcomes.map(({ roundTripCount }) => roundTripCount)
   const tookMs = outcomes.map((outcome) => outcome.tookMs)
   const forAll = outcomes.filter(({ question: query }) => query.count >= WANT_ALL)
   return {
     queries: outcomes.length,
     contacts: { mean: mean(contacts), p50: quantile(contacts, 0.5), p99: quantile(contacts, 0.99) },
+    contactsWithChecks: { mean: mean(asked), p50: quantile(asked, 0.5), p99: quantile(asked, 0.99) },
     roundTrips: { p50: quantile(roundTrips, 0.5), p99: quantile(roundTrips, 0.99) },
     findMs: { p50: quantile(tookMs, 0.5), p99: quantile(tookMs, 0.99) },
     recall: shareOf(forAll, 'liveRightCount', 'liveCount'),

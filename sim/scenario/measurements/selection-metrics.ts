@@ -1,6 +1,7 @@
 import type { Simulation } from '../../engine/index.ts'
 import { mean, quantile, variation } from '../../metrics/index.ts'
 import type { DiscoveryGrid } from '../grids/discovery-grid.ts'
+import type { QueryGrid } from '../grids/query-grid.ts'
 import { summariseQueries, type QueryRunner } from './query-runner.ts'
 import type { Section } from '../scenario.ts'
 import { Series } from './series.ts'
@@ -8,65 +9,42 @@ import { TrafficGauge } from './traffic.ts'
 
 /** Measures resource selection: the cost and quality of queries, and the traffic and state needed to serve them. */
 export class SelectionMetrics {
-  readonly #grid: DiscoveryGrid
+  readonly #grid: QueryGrid
   readonly #queries: QueryRunner
-  readonly #gauge: TrafficGauge
-  /** The requests that each node had answered when measuring began, by index. */
-  readonly #answeredBefore = new Map<number, number>()
+  readonly #gauge: Pick<TrafficGauge, 'take'>
   /** The measurements taken at the end of each cycle. */
   readonly #cycles: Readonly<Record<string, number>>[] = []
 
-  constructor(simulation: Simulation, grid: DiscoveryGrid, queries: QueryRunner) {
+  constructor(grid: QueryGrid, queries: QueryRunner, gauge: Pick<TrafficGauge, 'take'>) {
     this.#grid = grid
     this.#queries = queries
-    this.#gauge = new TrafficGauge(simulation, 'selection')
-    for (const index of grid.up) this.#answeredBefore.set(index, answeredBy(grid, index))
+    this.#gauge = gauge
   }
 
-  /** Records a cycle. Call it at the cycle's end. */
-  measure(): void {
+  /** Records a cycle. Call it at the cycle's end. `more` has values for further series. */
+  measure(more: Readonly<Record<string, number>> = {}): void {
     const { upCount } = this.#grid
     const bytesPerNode = upCount === 0 ? 0 : this.#gauge.take() / upCount
-    const states = this.#states()
+    const states = this.#grid.storedCounts()
     this.#cycles.push({
       up: upCount,
       bytesPerNodePerCycle: bytesPerNode,
       stateDescriptorsP50: quantile(states, 0.5),
       stateDescriptorsMax: quantile(states, 1),
-      loadCv: variation(this.#loads()),
+      ...more,
     })
   }
 
   /** The report section. Read it after all queries have finished. */
   get section(): Section {
-    const states = this.#states()
-    const loads = this.#loads()
+    const states = this.#grid.storedCounts()
     return {
       ...summariseQueries(this.#queries.outcomes),
       askersLost: this.#queries.lostCount,
       bytesPerNodePerCycle: mean(this.#cycles.map((cycle) => cycle['bytesPerNodePerCycle']!)),
       stateDescriptors: { p50: quantile(states, 0.5), max: quantile(states, 1) },
-      loadCv: variation(loads),
-      loadCvChance: mean(loads) === 0 ? 0 : 1 / Math.sqrt(mean(loads)),
-      groupings: this.#groupings(),
       series: this.#series(),
     }
-  }
-
-  /** Returns the number of requests that each live node has answered since measuring began. */
-  #loads(): number[] {
-    return this.#grid.up.map((index) => answeredBy(this.#grid, index) - (this.#answeredBefore.get(index) ?? 0))
-  }
-
-  #states(): number[] {
-    return this.#grid.up.map((index) => this.#grid.discoveryAt(index).selectionState.descriptorCount)
-  }
-
-  #groupings(): string {
-    const [first] = this.#grid.up
-    if (first === undefined) return ''
-    const { groupings } = this.#grid.discoveryAt(first).selectionState
-    return groupings.map((attributes) => attributes.join('+')).join(' ')
   }
 
   /** Builds the series, attributing each query to the cycle in which it started. */
@@ -91,6 +69,45 @@ export class SelectionMetrics {
       })
     }
     return series.document
+  }
+}
+
+/** Adds the measurements that only roost has: its layout, and how evenly it spreads queries. */
+export class CellSelectionMetrics extends SelectionMetrics {
+  readonly #grid: DiscoveryGrid
+  /** The requests that each node had answered when measuring began, by index. */
+  readonly #answeredBefore = new Map<number, number>()
+
+  constructor(simulation: Simulation, grid: DiscoveryGrid, queries: QueryRunner) {
+    super(grid, queries, new TrafficGauge(simulation, 'selection'))
+    this.#grid = grid
+    for (const index of grid.up) this.#answeredBefore.set(index, answeredBy(grid, index))
+  }
+
+  override measure(): void {
+    super.measure({ loadCv: variation(this.#loads()) })
+  }
+
+  override get section(): Section {
+    const loads = this.#loads()
+    return {
+      ...super.section,
+      loadCv: variation(loads),
+      loadCvChance: mean(loads) === 0 ? 0 : 1 / Math.sqrt(mean(loads)),
+      groupings: this.#groupings(),
+    }
+  }
+
+  /** Returns the number of requests that each live node has answered since measuring began. */
+  #loads(): number[] {
+    return this.#grid.up.map((index) => answeredBy(this.#grid, index) - (this.#answeredBefore.get(index) ?? 0))
+  }
+
+  #groupings(): string {
+    const [first] = this.#grid.up
+    if (first === undefined) return ''
+    const { groupings } = this.#grid.discoveryAt(first).selectionState
+    return groupings.map((attributes) => attributes.join('+')).join(' ')
   }
 }
 

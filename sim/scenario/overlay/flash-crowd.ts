@@ -2,7 +2,7 @@ import { DiscoveryRun } from './discovery-run.ts'
 import { recoveryCycles } from './partition.ts'
 import { RECOVERY_CYCLES } from './recovery.ts'
 import type { Scenario } from '../scenario.ts'
-import { SELECTION_SETTINGS } from './selection.ts'
+import { SELECTION_SETTINGS, startDiscovery } from './selection.ts'
 
 /** A small grid grows to 20 times its size in an instant. */
 export const flashCrowd: Scenario = {
@@ -14,7 +14,7 @@ export const flashCrowd: Scenario = {
   async play(context) {
     const { nodesCount, settings } = context
     const firstCount = Math.max(FIRST_COUNT_MIN, Math.floor(nodesCount / CROWD_FACTOR))
-    const run = await DiscoveryRun.begin(context, firstCount)
+    const run = await startDiscovery(context, firstCount)
     await run.play({
       onStart(cycle) {
         if (cycle !== 1) return
@@ -22,12 +22,10 @@ export const flashCrowd: Scenario = {
         context.progress(`${nodesCount - firstCount} nodes join at once`)
       },
     })
-    if (settings.cycles! >= RECOVERY_CYCLES) run.requireConnected()
+    if (run instanceof DiscoveryRun && settings.cycles! >= RECOVERY_CYCLES) run.requireConnected()
     return {
       'flash-crowd': { firstCount, crowdCount: nodesCount - firstCount, ...recoveryCycles(run, 1) },
-      selection: run.selectionSection,
-      membership: run.membership.section,
-      sampling: run.sampling.section,
+      ...run.sections,
     }
   },
 }

@@ -7,7 +7,15 @@ export const membership: Scenario = {
   name: 'membership',
   summary: 'some nodes fail; measures detection time and false positives',
   nodes: { min: 4, max: 50_000, default: 500 },
-  settings: { start: 'grown', cycles: '20', kill: '0.05@5', churn: '', latency: 'uniform:20-100', loss: '0.01' },
+  settings: {
+    start: 'grown',
+    cycles: '20',
+    kill: '0.05@5',
+    churn: '',
+    latency: 'uniform:20-100',
+    loss: '0.01',
+    reuse: '',
+  },
 
   async play(context) {
     // There are no queries, but a few attributes give the nodes realistic cells.

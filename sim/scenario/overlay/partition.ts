@@ -1,8 +1,9 @@
 import { shuffle } from '../../../overlay/env/index.ts'
 import { DiscoveryRun } from './discovery-run.ts'
+import type { QueryRun } from './query-run.ts'
 import { RECOVERY_CYCLES } from './recovery.ts'
 import type { Scenario } from '../scenario.ts'
-import { SELECTION_SETTINGS } from './selection.ts'
+import { SELECTION_SETTINGS, startDiscovery } from './selection.ts'
 
 /** The network splits into two halves and heals. Measures whether and how soon the halves find each other again. */
 export const partition: Scenario = {
@@ -13,7 +14,7 @@ export const partition: Scenario = {
 
   async play(context) {
     const { simulation, settings } = context
-    const run = await DiscoveryRun.begin(context)
+    const run = await startDiscovery(context)
     const splitCycle = 1 + Math.floor(settings.cycles! / 6)
     const healCycle = Math.max(splitCycle + 1, Math.floor(settings.cycles! / 2))
     await run.play({
@@ -28,19 +29,17 @@ export const partition: Scenario = {
         }
       },
     })
-    if (settings.cycles! >= healCycle + RECOVERY_CYCLES) run.requireConnected()
+    if (run instanceof DiscoveryRun && settings.cycles! >= healCycle + RECOVERY_CYCLES) run.requireConnected()
     return {
       partition: { splitCycle, healCycle, ...recoveryCycles(run, healCycle) },
-      selection: run.selectionSection,
-      membership: run.membership.section,
-      sampling: run.sampling.section,
+      ...run.sections,
     }
   },
 }
 
 /** Returns the first cycles, from `fromCycle` on, in which the views are connected and queries reach 99% recall. */
 export function recoveryCycles(
-  run: DiscoveryRun,
+  run: QueryRun,
   fromCycle: number,
 ): { readonly connectedCycle: number | null; readonly foundCycle: number | null } {
   const found = run.queries.outcomes
@@ -50,8 +49,9 @@ export function recoveryCycles(
     ({ settledCount, settledRightCount }) => settledRightCount < FOUND_SHARE * settledCount,
   )
   const foundCycle = lastIncomplete === undefined ? fromCycle : lastIncomplete.cycle + 1
+  const views = run instanceof DiscoveryRun ? run.sampling.series : undefined
   return {
-    connectedCycle: run.sampling.series.firstCycle('components', (count) => count === 1, fromCycle) ?? null,
+    connectedCycle: views?.firstCycle('components', (count) => count === 1, fromCycle) ?? null,
     foundCycle: found.length === 0 || foundCycle > found.at(-1)!.cycle ? null : foundCycle,
   }
 }

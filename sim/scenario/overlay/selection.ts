@@ -1,4 +1,9 @@
-import { DiscoveryRun } from './discovery-run.ts'
+import { RoostError } from '../../../overlay/error/index.ts'
+import { ProtocolGrid } from '../grids/protocol-grid.ts'
+import { startCount } from '../phases/churn.ts'
+import { grow } from '../phases/growth.ts'
+import { DiscoveryRun, GROWTH } from './discovery-run.ts'
+import { QueryRun } from './query-run.ts'
 import type { Scenario, Sections, ScenarioContext } from '../scenario.ts'
 
 /** The default settings of all scenarios that run queries. */
@@ -13,7 +18,12 @@ export const SELECTION_SETTINGS = {
   churn: '',
   kill: '',
   attackers: '',
+  protocol: '',
+  reuse: '',
 } as const
+
+/** The settings that `startDiscovery` reads, with the defaults of the scenario `selection`. */
+export const DISCOVERY_SETTINGS = { ...SELECTION_SETTINGS, cycles: '20', start: 'grown' } as const
 
 /**
  * Runs the daemon's full discovery stack, and measures the cost and quality of queries on tables maintained by gossip.
@@ -22,7 +32,7 @@ export const selection: Scenario = {
   name: 'selection',
   summary: 'users query the grid; measures cost and recall',
   nodes: { min: 4, max: 200_000, default: 1_000 },
-  settings: { ...SELECTION_SETTINGS, cycles: '20', start: 'grown' },
+  settings: DISCOVERY_SETTINGS,
   play: playSelection,
 }
 
@@ -36,11 +46,27 @@ export const churn: Scenario = {
 }
 
 async function playSelection(context: ScenarioContext): Promise<Sections> {
-  const run = await DiscoveryRun.begin(context)
+  const run = await startDiscovery(context)
   await run.play()
-  return {
-    selection: run.selectionSection,
-    membership: run.membership.section,
-    sampling: run.sampling.section,
-  }
+  return run.sections
 }
+
+/**
+ * Builds a settled grid that runs the protocol chosen with `--protocol`. Its size defaults to the number of nodes that are
+ * up when the run starts.
+ */
+export async function startDiscovery(context: ScenarioContext, nodesCount = startCount(context)): Promise<QueryRun> {
+  const { protocol = 'roost', population, cycles } = context.settings
+  if (population === undefined || cycles === undefined)
+    throw new RoostError('USAGE', 'startDiscovery needs the settings population and cycles', {
+      hint: "add ...DISCOVERY_SETTINGS to the scenario's settings",
+    })
+  if (protocol === 'roost') return await DiscoveryRun.begin(context, nodesCount)
+  const grid = new ProtocolGrid(context, protocol)
+  const { settleCycles = SETTLE_CYCLES } = protocol.definition
+  await grow(context, grid, nodesCount, { ...GROWTH, settleCycles })
+  return new QueryRun(context, grid)
+}
+
+/** The default time for another protocol to settle after the last join. */
+const SETTLE_CYCLES = 12

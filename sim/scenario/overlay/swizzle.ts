@@ -3,7 +3,7 @@ import { DiscoveryRun } from './discovery-run.ts'
 import { RECOVERY_CYCLES } from './recovery.ts'
 import { recoveryCycles } from './partition.ts'
 import type { Scenario } from '../scenario.ts'
-import { SELECTION_SETTINGS } from './selection.ts'
+import { SELECTION_SETTINGS, startDiscovery } from './selection.ts'
 
 /**
  * Disconnects some nodes one by one, then reconnects them in a different order. The shifting partitions find bugs that
@@ -18,7 +18,7 @@ export const swizzle: Scenario = {
 
   async play(context) {
     const { simulation, settings } = context
-    const run = await DiscoveryRun.begin(context)
+    const run = await startDiscovery(context)
     const stopping = run.grid.draw(Math.floor(run.grid.upCount * STOPPED_SHARE))
     const reviving = shuffle([...stopping], simulation.rng)
     const phaseCycles = Math.max(1, Math.floor(settings.cycles! / 4))
@@ -37,12 +37,10 @@ export const swizzle: Scenario = {
       },
     })
     const healedCycle = 2 * phaseCycles
-    if (settings.cycles! >= healedCycle + RECOVERY_CYCLES) run.requireConnected()
+    if (run instanceof DiscoveryRun && settings.cycles! >= healedCycle + RECOVERY_CYCLES) run.requireConnected()
     return {
       swizzle: { stoppedCount: stopping.length, healedCycle, ...recoveryCycles(run, healedCycle) },
-      selection: run.selectionSection,
-      membership: run.membership.section,
-      sampling: run.sampling.section,
+      ...run.sections,
     }
   },
 }

@@ -9,13 +9,16 @@ import {
 } from '../../../overlay/secure-sampling/index.ts'
 import {
   groupingKeys,
+  KEY_BITS,
   Popularity,
+  prefixMatches,
   proposeLayout,
   Sample,
   SAMPLE_COUNT_MAX,
   type Layout,
 } from '../../../overlay/layout/index.ts'
-import { SELECTION_DEFAULTS, type Cell } from '../../../overlay/selection/index.ts'
+import { SELECTION_DEFAULTS, type KnownGrid } from '../../../overlay/selection/index.ts'
+import { drawsFor } from '../../population/index.ts'
 import { CellPartition } from '../grids/cell-partition.ts'
 import { runCycles } from './cycles.ts'
 import type { DiscoveryGrid } from '../grids/discovery-grid.ts'
@@ -29,7 +32,7 @@ const { cellCountMax, groupingCellShare, groupingCount, attributesPerGrouping } 
  * growth, the slowest phase of a large run.
  */
 export async function establish(context: ScenarioContext, grid: DiscoveryGrid, count: number): Promise<void> {
-  const { rng } = context.simulation
+  const rng = drawsFor(context.simulation.seed, 'tables')
   context.progress(`starting ${count} nodes with converged tables`)
   while (grid.nodesCount < count) grid.add()
   const everyone = grid.up.map((index) => grid.discoveryAt(index).own())
@@ -41,13 +44,25 @@ export async function establish(context: ScenarioContext, grid: DiscoveryGrid, c
     (_attributes, index) =>
       new CellPartition(everyone, (node) => groupingKeys(layout!, node)[index]!, cellCountMax * groupingCellShare),
   )
-  const registrations = new CellRegistrations(home)
-  for (const { peer } of everyone)
-    for (const registration of grid.discoveryAt(grid.indexOf(peer)).registrationsDue()) registrations.add(registration)
-  for (const [at, { peer }] of everyone.entries()) {
-    const cells = [home, ...cuts].map((cut) => cut.knownTo(at, rng))
-    const known = { layout, cells, sample: draw(everyone, rng) }
-    grid.discoveryAt(grid.indexOf(peer)).settle(known, registrations.of(cells[0]!.members))
+  await settleAll(context, grid, everyone, (at) => ({
+    layout,
+    cells: [home, ...cuts].map((cut) => cut.knownTo(at, rng)),
+    sample: draw(everyone, rng),
+  }))
+}
+
+/** Gives each node the tables for its position in `everyone` and its home cell's registrations, then lets gossip settle. */
+export async function settleAll(
+  context: ScenarioContext,
+  grid: DiscoveryGrid,
+  everyone: readonly Descriptor[],
+  knownTo: (at: number) => KnownGrid,
+): Promise<void> {
+  const nodes = everyone.map(({ peer }) => grid.discoveryAt(grid.indexOf(peer)))
+  const registrations = new CellRegistrations(nodes.flatMap((node) => node.registrationsDue()))
+  for (const [at, node] of nodes.entries()) {
+    const known = knownTo(at)
+    node.settle(known, registrations.around(keyOf(node.own()), known.cells[0]!.depth))
     // Yield, so that each node's events are delivered now instead of piling up.
     await undefined
   }
@@ -56,24 +71,22 @@ export async function establish(context: ScenarioContext, grid: DiscoveryGrid, c
 
 /** The secure peer sampling registrations of each home cell. */
 class CellRegistrations {
-  readonly #home: CellPartition
-  readonly #books = new Map<Cell, RegistrationTable>()
+  readonly #all: readonly { readonly key: number; readonly registration: VerifiedRegistration }[]
+  readonly #books = new Map<string, RegistrationTable>()
 
-  constructor(home: CellPartition) {
-    this.#home = home
+  constructor(all: readonly VerifiedRegistration[]) {
+    this.#all = all.map((registration) => ({ key: registrationKey(registration.key, registration.term), registration }))
   }
 
-  add(registration: VerifiedRegistration): void {
-    const cell = this.#home.cellAround(registrationKey(registration.key, registration.term))
-    if (cell !== undefined) this.of(cell).put(registration)
-  }
-
-  of(cell: Cell): RegistrationTable {
+  /** Returns the registrations of the cell whose keys share `depth` bits with `ownKey`. */
+  around(ownKey: number, depth: number): RegistrationTable {
+    const cell = (ownKey >>> 0).toString(2).padStart(KEY_BITS, '0').slice(0, depth)
     let book = this.#books.get(cell)
     if (book === undefined) {
       book = new RegistrationTable(new Terms(SECURE_SAMPLING_DEFAULTS), {
         countMax: SECURE_SAMPLING_DEFAULTS.registrationCountMax,
       })
+      for (const { key, registration } of this.#all) if (prefixMatches(key, ownKey, depth)) book.put(registration)
       this.#books.set(cell, book)
     }
     return book
@@ -82,11 +95,15 @@ class CellRegistrations {
 
 /** Returns a layout as a node would have proposed it an hour ago. */
 function layoutOf(everyone: readonly Descriptor[], rng: Rng, runtime: Runtime): Layout {
-  const { self, crypto, nowMs, wallMs } = runtime
   const met = new Sample()
   for (const descriptor of sample(everyone, LAYOUT_SAMPLE_COUNT, rng)) met.add(descriptor)
   const options = { sample: met, popularity: new Popularity(), epoch: 1, groupingCount, attributesPerGrouping }
-  return proposeLayout(options, { self, crypto, rng: runtime.rng, nowMs, wallMs: wallMs - LAYOUT_AGE_MS })
+  return proposeLayout(options, anHourAgo(runtime))
+}
+
+/** Returns a runtime for signing a layout that is old enough for queries to use at once. */
+export function anHourAgo({ self, crypto, rng, nowMs, wallMs }: Runtime): Runtime {
+  return { self, crypto, rng, nowMs, wallMs: wallMs - LAYOUT_AGE_MS }
 }
 
 /** Samples descriptors with replacement. */

@@ -36,12 +36,6 @@ test('each node gets its whole cell and contacts for every other level', () => {
     expect(levelsOf(contacts)).toEqual(levelsOf(nodes.filter((node) => !members.includes(node))))
   }
   expect(depths.size).toBeGreaterThan(2)
-  // An unused key belongs to its neighbours' cell or to an empty one.
-  for (let tries = 0; tries < 200; tries++) {
-    const key = rng.next() | 0
-    const around = keys.findIndex((own, at) => commonPrefix(own, key) >= cut.knownTo(at, rng).depth)
-    expect(cut.cellAround(key)).toBe(around < 0 ? undefined : cut.knownTo(around, rng).members)
-  }
 })
 
 test('nodes with identical keys form one cell, even above the size limit', () => {

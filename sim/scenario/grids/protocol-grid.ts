@@ -1,0 +1,120 @@
+import { type PeerId, shape } from '../../../overlay/env/index.ts'
+import { ExpressionCache, Live, liveWire, matches } from '../../../overlay/live/index.ts'
+import type { NodeHost } from '../../engine/index.ts'
+import { callable, checkFields } from '../../modules.ts'
+import {
+  type ChosenProtocol,
+  type Deployment,
+  type DiscoveryNode,
+  type FindRequest,
+  type Found,
+  type NodeContext,
+  REPLY_MS,
+  type ServerContext,
+} from '../../protocols/index.ts'
+import { WANT_ALL } from '../../queries/index.ts'
+import type { ScenarioContext } from '../scenario.ts'
+import type { Seed } from './grid-nodes.ts'
+import { FIND_MS_MAX, QueryGrid } from './query-grid.ts'
+
+const SAMPLE_COUNT_MAX = 1_000
+/** The server has a fixed id, so that the machines draw the same ids as under any other protocol. */
+const SERVER_ID = '12D3KooWServer'.padEnd(52, '1')
+const FOUND_FIELDS = {
+  peers: shape.list(shape.peerId, WANT_ALL),
+  contactCount: shape.real,
+  roundTripCount: shape.real,
+  checkCount: shape.optional(shape.real),
+}
+
+/** A grid that runs a baseline or a user's protocol. */
+export class ProtocolGrid extends QueryGrid {
+  readonly findMsMax: number
+  readonly queryWires: readonly string[]
+  readonly #deployment: Deployment
+  readonly #expressions = new ExpressionCache()
+  readonly #nodes: (DiscoveryNode | undefined)[] = []
+  /** The server, if any. It is the simulation's first node, which shifts the machines by one. */
+  #server: Pick<DiscoveryNode, 'storedCount'> | undefined
+
+  constructor(context: ScenarioContext, { definition, parameters }: ChosenProtocol) {
+    const { simulation, nodesCount, settings } = context
+    super(simulation, settings.population!)
+    this.findMsMax = definition.timeoutMs ?? FIND_MS_MAX
+    this.queryWires = [liveWire.id, ...(definition.queryWires ?? [])]
+    this.#deployment = definition.setup({
+      nodesCount,
+      parameters,
+      sample: Array.from({ length: Math.min(nodesCount, SAMPLE_COUNT_MAX) }, (_, index) => this.attributesAt(index)),
+      queries: (settings.queries ?? []).map(({ where }) => where),
+    })
+    checkFields('setup()', this.#deployment, { startNode: callable, startServer: shape.optional(callable) })
+    simulation.drainAfterEveryEvent()
+    if (this.#deployment.startServer !== undefined) this.#addServer(context)
+  }
+
+  override async find(index: number, query: FindRequest): Promise<Found> {
+    const found = await this.#nodes[index]!.find(query)
+    checkFields('find()', found, FOUND_FIELDS)
+    return found
+  }
+
+  override storedCounts(): number[] {
+    return [this.#server, ...this.#nodes].flatMap((node) => node?.storedCount() ?? [])
+  }
+
+  override crash(index: number): void {
+    super.crash(index)
+    this.#nodes[index] = undefined
+  }
+
+  override idAt(index: number): PeerId {
+    return super.idAt(this.#server === undefined ? index : index + 1)
+  }
+
+  override indexOf(id: PeerId): number {
+    return this.#server === undefined ? super.indexOf(id) : Math.max(-1, super.indexOf(id) - 1)
+  }
+
+  protected override mount(index: number, host: NodeHost, drawSeeds: () => readonly Seed[]): void {
+    const node = this.#deployment.startNode({
+      ...this.#contextOf(host),
+      profile: { peer: host.self, addresses: this.addressesOf(index), attributes: this.attributesAt(index) },
+      seeds: drawSeeds().map(({ peer }) => peer),
+      server: this.#server && SERVER_ID,
+      confirm: this.#serveConfirmations(index, host),
+    })
+    checkFields('startNode()', node, { find: callable, storedCount: callable })
+    this.#nodes[index] = node
+  }
+
+  #contextOf(host: NodeHost): ServerContext {
+    return { host, matches: (where, attributes) => matches(this.#expressions.parse(where), attributes, host.runtime) }
+  }
+
+  /** Mounts roost's own service for confirming results, so that it costs every protocol the same. */
+  #serveConfirmations(index: number, host: NodeHost): NodeContext['confirm'] {
+    const attributes = { static: this.attributesAt(index), dynamic: {} }
+    const live = new Live({ runtime: host.runtime, expressions: this.#expressions, measure: () => attributes })
+    const env = host.serve(liveWire, live)
+    return async (peer, where) => {
+      if (peer === host.self) return live.answer(peer, { where }).type === 'match'
+      const reply = await env.call(peer, { where }, { timeoutMs: REPLY_MS }).catch(() => undefined)
+      return reply?.type === 'match'
+    }
+  }
+
+  #addServer({ simulation, network }: ScenarioContext): void {
+    simulation.addNode({
+      id: SERVER_ID,
+      mount: (host) => (this.#server = this.#deployment.startServer!(this.#contextOf(host))),
+    })
+    checkFields('startServer()', this.#server, { storedCount: callable })
+    if (typeof network?.latency !== 'object') return
+    // Keep each machine at its usual place in the network, and put the server next to the first.
+    const between = network.latency.bind(simulation.seed)
+    simulation.network.latency = {
+      bind: () => (from, to, rng) => between(Math.max(0, from - 1), Math.max(0, to - 1), rng),
+    }
+  }
+}

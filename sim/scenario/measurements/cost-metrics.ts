@@ -1,0 +1,66 @@
+import type { SentMessage, Simulation } from '../../engine/index.ts'
+import type { QueryGrid } from '../grids/query-grid.ts'
+import { CYCLE_MS } from '../phases/cycles.ts'
+import type { Section } from '../scenario.ts'
+
+/**
+ * Measures the encoded size of every message, in the same way for any protocol. Upkeep counts during the measured cycles.
+ * Queries count until the last one ends, so that a slow protocol does not look cheap.
+ */
+export class CostMetrics {
+  readonly #grid: QueryGrid
+  /** The bytes that each node has sent and received, by its index in the simulation. */
+  readonly #nodeBytes = new Map<number, number>()
+  #cyclesLeft: number
+  readonly #seconds: number
+  #nodeSeconds = 0
+  #upkeepBytes = 0
+  #queryBytes = 0
+  #queryMessages = 0
+  #takenBytes = 0
+
+  constructor(simulation: Simulation, grid: QueryGrid, cycles: number) {
+    this.#grid = grid
+    this.#cyclesLeft = cycles
+    this.#seconds = (cycles * CYCLE_MS) / 1_000
+    simulation.onSend((message) => this.#count(message, message.to >= 0 && simulation.isUpAt(message.to)))
+  }
+
+  /** Records a cycle. Call it at the cycle's end. */
+  measure(): void {
+    this.#cyclesLeft--
+    this.#nodeSeconds += (this.#grid.upCount * CYCLE_MS) / 1_000
+  }
+
+  /** Returns the bytes of upkeep since the last call. */
+  take(): number {
+    const bytes = this.#upkeepBytes - this.#takenBytes
+    this.#takenBytes = this.#upkeepBytes
+    return bytes
+  }
+
+  section(queriesCount: number): Section {
+    const busiestBytes = [...this.#nodeBytes.values()].reduce((most, bytes) => Math.max(most, bytes), 0)
+    return {
+      sentBytesPerNodePerSecond: ratio(this.#upkeepBytes + this.#queryBytes, this.#nodeSeconds),
+      upkeepBytesPerNodePerSecond: ratio(this.#upkeepBytes, this.#nodeSeconds),
+      busiestNodeBytesPerSecond: busiestBytes / this.#seconds,
+      bytesPerQuery: ratio(this.#queryBytes, queriesCount),
+      messagesPerQuery: ratio(this.#queryMessages, queriesCount),
+    }
+  }
+
+  #count({ wireId, from, to, bytes }: SentMessage, isReceived: boolean): void {
+    if (this.#grid.queryWires.includes(wireId)) {
+      this.#queryBytes += bytes
+      this.#queryMessages++
+    } else if (this.#cyclesLeft > 0) this.#upkeepBytes += bytes
+    else return
+    for (const node of isReceived ? [from, to] : [from])
+      this.#nodeBytes.set(node, (this.#nodeBytes.get(node) ?? 0) + bytes)
+  }
+}
+
+function ratio(part: number, whole: number): number | null {
+  return whole === 0 ? null : part / whole
+}

@@ -1,0 +1,77 @@
+import type { QueryGrid } from '../grids/query-grid.ts'
+import { CostMetrics } from '../measurements/cost-metrics.ts'
+import { QueryRunner } from '../measurements/query-runner.ts'
+import { SelectionMetrics } from '../measurements/selection-metrics.ts'
+import { beginChurn } from '../phases/churn.ts'
+import { runCycles } from '../phases/cycles.ts'
+import type { ScenarioContext, Sections } from '../scenario.ts'
+
+export interface RunHooks {
+  /** Called before each cycle, numbered from 1. */
+  readonly onStart?: (cycle: number) => void
+  /** Called after each cycle. */
+  readonly onEnd?: (cycle: number) => void
+}
+
+/**
+ * Applies the configured churn, kills and queries to a settled grid, and measures each cycle. They are drawn from the
+ * scenario's random stream, which protocols never use, so every protocol meets the same events at the same times.
+ */
+export class QueryRun<Grid extends QueryGrid = QueryGrid> {
+  readonly grid: Grid
+  readonly queries: QueryRunner
+  protected readonly context: ScenarioContext
+  #selection: SelectionMetrics | undefined
+  #cost: CostMetrics | undefined
+
+  constructor(context: ScenarioContext, grid: Grid) {
+    this.context = context
+    this.grid = grid
+    this.queries = new QueryRunner(context, grid)
+  }
+
+  /** Runs all cycles and waits for outstanding queries. */
+  async play({ onStart, onEnd }: RunHooks = {}): Promise<void> {
+    const { grid, context, queries } = this
+    const { simulation, settings } = context
+    const cycles = settings.cycles!
+    const churn = beginChurn(context, grid, cycles)
+    const askFor = queries.planFor(cycles)
+    // Measuring every message slows a run down, so it is done only for comparisons.
+    if (settings.protocol !== undefined) this.#cost = new CostMetrics(simulation, grid, cycles)
+    const selection = (this.#selection = this.measureSelection())
+    await runCycles(context, {
+      count: cycles,
+      what: `${grid.upCount} nodes`,
+      onStart(cycle) {
+        if (cycle === settings.kill?.cycle) {
+          const killedCount = grid.kill(settings.kill.share)
+          context.progress(`killed ${killedCount} nodes, ${grid.upCount} remain`)
+        }
+        askFor(cycle)
+        onStart?.(cycle)
+      },
+      onStep: () => churn.onStep(),
+      onEnd: (cycle) => {
+        onEnd?.(cycle)
+        this.#cost?.measure()
+        selection.measure()
+        queries.requireSound()
+      },
+    })
+    await queries.finish()
+  }
+
+  /** The measurements. Read them after `play`. */
+  get sections(): Sections {
+    const { outcomes, lostCount } = this.queries
+    return {
+      ...(this.#selection && { selection: this.#selection.section }),
+      ...(this.#cost && { cost: this.#cost.section(outcomes.length + lostCount) }),
+    }
+  }
+
+  protected measureSelection(): SelectionMetrics {
+    return new SelectionMetrics(this.grid, this.queries, this.#cost!)
+  }
+}
