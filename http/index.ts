@@ -13,3 +13,4 @@ export {
   requireEncrypted,
   type Endpoint,
 } from './listener.ts'
+export { lineStream } from './line-stream.ts'

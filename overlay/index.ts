@@ -1,6 +1,7 @@
 export * from './attributes/index.ts'
 export * from './audit/index.ts'
 export * from './classad/index.ts'
+export * from './conditions/index.ts'
 export * from './descriptor/index.ts'
 export * from './directory/index.ts'
 export * from './discovery/index.ts'

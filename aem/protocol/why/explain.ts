@@ -1,17 +1,9 @@
-import type { PeerId, Runtime } from '../../../overlay/index.ts'
+import type { Coverage, PeerId, Runtime } from '../../../overlay/index.ts'
 import type { Shortfall } from '../model/index.ts'
 import { needsOf, unitSizeOf, type JobDescription } from '../jobspec/index.ts'
 import { conditionsOf, type Wanted } from './condition.ts'
 import { groupVerdicts, type Group } from './group.ts'
-import {
-  headlineOf,
-  isMatching,
-  relaxationOf,
-  talliesOf,
-  type Coverage,
-  type Relaxation,
-  type Tally,
-} from './headline.ts'
+import { headlineOf, isMatching, relaxationOf, talliesOf, type Relaxation, type Tally } from './headline.ts'
 import { verdictOf, type NodeFacts, type VerdictKind } from './verdict.ts'
 
 /** An explanation of why a job is not running, covering every node that was checked. */

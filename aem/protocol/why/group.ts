@@ -1,7 +1,13 @@
-import type { PeerId } from '../../../overlay/index.ts'
+import {
+  extremes,
+  foundIn,
+  NAMES_SHOWN_MAX,
+  numberText,
+  valueText,
+  type Condition,
+  type PeerId,
+} from '../../../overlay/index.ts'
 import { countText } from '../base/index.ts'
-import { NAMES_SHOWN_MAX, foundIn, type Condition } from './condition.ts'
-import { numberText, valueText } from './text.ts'
 import type { Verdict, VerdictKind } from './verdict.ts'
 
 /** The nodes that share one reason. */
@@ -78,10 +84,3 @@ function spreadText(members: readonly Verdict[], name: string, condition: Condit
 
 /** The maximum number of distinct values shown for a group. */
 const VALUES_SHOWN_MAX = 3
-
-export function extremes(numbers: readonly number[]): [low: number, high: number] {
-  return [
-    numbers.reduce((low, number) => Math.min(low, number), Infinity),
-    numbers.reduce((high, number) => Math.max(high, number), -Infinity),
-  ]
-}

@@ -1,18 +1,9 @@
-import { attributeOf, KNOWN_ATTRIBUTES, knownAttribute, nearest, resolvedName } from '../../../overlay/index.ts'
+import { unmetText, type Condition, type Coverage } from '../../../overlay/index.ts'
 import { countText, listText, spanText } from '../base/index.ts'
 import { arranged, unarrangedText } from '../jobspec/index.ts'
-import { foundIn, type Condition, type Wanted } from './condition.ts'
-import { extremes } from './group.ts'
+import { type Wanted } from './condition.ts'
 import { pauseOf } from './pause.ts'
-import { numberText, valueText } from './text.ts'
 import type { Verdict, VerdictKind } from './verdict.ts'
-
-/** How much of the grid was checked. */
-export interface Coverage {
-  readonly nodesCount: number
-  /** False if only a sample of the nodes was checked. */
-  readonly isWhole: boolean
-}
 
 /** A condition whose removal would let enough nodes match. */
 export interface Relaxation {
@@ -121,7 +112,15 @@ export function shortfallOf(
 ): string {
   const unmet = [...conditions.keys()].filter((index) => verdicts.every((verdict) => verdict.failed.includes(index)))
   if (unmet.length > 0)
-    return listText(unmet.slice(0, UNMET_SHOWN_MAX).map((index) => unmetText(verdicts, conditions[index]!, coverage)))
+    return listText(
+      unmet.slice(0, UNMET_SHOWN_MAX).map((index) =>
+        unmetText(
+          verdicts.map(({ node }) => node.attributes),
+          conditions[index]!,
+          coverage,
+        ),
+      ),
+    )
   const parts = [
     `${countText(wanted.nodes, 'node')} requested, ${countText(matchingCount, 'node matches', 'nodes match')}`,
   ]
@@ -146,52 +145,6 @@ function denialTexts(verdicts: readonly Verdict[]): string[] {
 
 /** The maximum number of unsatisfiable conditions named in the headline. */
 const UNMET_SHOWN_MAX = 3
-
-/** Describes a condition that every node fails: `no node has Memory >= 512GiB; the largest has 64GiB`. */
-function unmetText(verdicts: readonly Verdict[], condition: Condition, coverage: Coverage): string {
-  const { text, names, comparison } = condition
-  const subject = coverage.isWhole ? 'no node' : `none of the ${coverage.nodesCount} sampled nodes`
-  const unknownNames = names.filter((name) =>
-    verdicts.every(({ node }) => attributeOf(node.attributes, name) === undefined),
-  )
-  const [unknown] = unknownNames.filter((name) => knownAttribute(resolvedName(name)) === undefined)
-  if (unknown !== undefined && !condition.isImplied) {
-    const guess = nearest(unknown, [...KNOWN_ATTRIBUTES.map(({ name }) => name), ...labelsOf(verdicts)])
-    return `${subject} satisfies \`${text}\` or has the attribute ${unknown}${guess === undefined ? '' : ` (did you mean ${guess}?)`}`
-  }
-  if (comparison === undefined) return `${subject} satisfies \`${text}\``
-  return `${subject} has ${text}${offerText(verdicts, condition, comparison)}`
-}
-
-/** Describes the values that come closest to satisfying a comparison. */
-function offerText(
-  verdicts: readonly Verdict[],
-  condition: Condition,
-  { name, operator }: NonNullable<Condition['comparison']>,
-): string {
-  const values = verdicts
-    .map(({ node }) => foundIn(node.attributes, name, condition))
-    .filter((value) => value !== undefined)
-  if (values.length === 0) return `, and none reports ${name}`
-  const numbers = values.filter((value) => typeof value === 'number')
-  if (numbers.length === values.length && operator !== '==' && operator !== '!=') {
-    const [low, high] = extremes(numbers)
-    const isAtLeast = operator === '>' || operator === '>='
-    return `; the ${isAtLeast ? 'largest' : 'smallest'} has ${numberText(name, isAtLeast ? high : low)}`
-  }
-  const texts = [...new Set(values.map((value) => valueText(name, value)))]
-  return `; found ${listText(texts.slice(0, OFFERS_SHOWN_MAX))}${texts.length > OFFERS_SHOWN_MAX ? ', and more' : ''}`
-}
-
-const OFFERS_SHOWN_MAX = 4
-
-/** Returns the attribute names of a sample of nodes, for spelling suggestions. */
-function labelsOf(verdicts: readonly Verdict[]): string[] {
-  const names = verdicts.slice(0, LABELLED_COUNT_MAX).flatMap(({ node }) => Object.keys(node.attributes))
-  return [...new Set(names)]
-}
-
-const LABELLED_COUNT_MAX = 100
 
 /** Explains why the matching nodes are not available yet. */
 function waitText(matching: readonly Verdict[], missingCount: number, wallMs: number): string {

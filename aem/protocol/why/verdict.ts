@@ -1,12 +1,21 @@
-import { attributeOf, type Attributes, type PeerId, type Runtime } from '../../../overlay/index.ts'
+import {
+  isStaticOn,
+  valuesFor,
+  valueText,
+  type Condition,
+  attributeOf,
+  type Attributes,
+  type PeerId,
+  type Runtime,
+} from '../../../overlay/index.ts'
 import { bytesText, countText, spanText } from '../base/index.ts'
 import { gpusText } from '../jobspec/index.ts'
 import { inTheWayText } from '../reservations/index.ts'
 import { fits, UNLIMITED_MS, gpuShortage, minus } from '../scheduling/index.ts'
 import { availableAtMs, demandIn, type CapacityReport } from './capacity-report.ts'
-import { valuesFor, type Condition, type Wanted } from './condition.ts'
+import { type Wanted } from './condition.ts'
 import { pauseOf } from './pause.ts'
-import { closingText, valueText } from './text.ts'
+import { closingText } from './text.ts'
 
 /** The information about one node from which its verdict is derived. */
 export interface NodeFacts {
@@ -131,11 +140,7 @@ const UNREACHABLE: Readonly<Record<NodeFacts['state'], string>> = {
 
 /** Returns whether a condition can be evaluated. Dynamic values are known only for nodes that replied. */
 export function isKnowable(condition: Condition, { hasAnswered, attributes }: NodeFacts): boolean {
-  if (hasAnswered) return true
-  if (condition.isLive) return false
-  const announced = attributeOf(attributes, 'Dynamic')
-  const live = Array.isArray(announced) ? announced.map((name) => name.toLowerCase()) : []
-  return !condition.names.some((name) => live.includes(name.toLowerCase()))
+  return hasAnswered || isStaticOn(condition, attributes)
 }
 
 function conditionText(condition: Condition, { attributes }: NodeFacts): string {
