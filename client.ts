@@ -11,6 +11,8 @@ import {
   keyringOf,
   nativeResponse,
   signAsUser,
+  watchStream,
+  type WatchEvent,
   type FindEvent,
   type FindQuery,
 } from './node/client/index.ts'
@@ -20,7 +22,7 @@ import type { Fetch, SignedStatement } from './overlay/contract/index.ts'
 import type { Plain } from './overlay/index.ts'
 
 export { RoostError } from './overlay/index.ts'
-export type { FindEvent, FindQuery } from './node/client/index.ts'
+export type { FindEvent, FindQuery, WatchEvent } from './node/client/index.ts'
 export type { SqlResult, MetricEvent, MetricHistory } from './monitor/index.ts'
 export type { SignedStatement } from './overlay/contract/index.ts'
 
@@ -52,6 +54,11 @@ export interface RoostClient extends FileBytes {
    * search.
    */
   find(query: FindQuery, options?: { readonly signal?: AbortSignal }): AsyncIterable<FindEvent>
+  /**
+   * Yields machines as they start and stop matching, beginning with the current matches. It continues across restarts
+   * of the daemon. Leaving the loop ends the query.
+   */
+  watch(query: { readonly where: string }, options?: { readonly signal?: AbortSignal }): AsyncIterable<WatchEvent>
   /**
    * Signs and submits a job or a reservation in the format of a job file. Resolves once it
    * is stored. `volumes` lists the volumes that the job may use on the user's behalf. It defaults to, and must include,
@@ -112,6 +119,7 @@ export async function connect(options: ConnectOptions = {}): Promise<RoostClient
     files: hc<FileApp>('http://roost/xfs', { fetch: signingFetch }),
     metrics: (await loadMetricClient())(fetch),
     find: (query, findOptions) => findStream(fetch, query, findOptions),
+    watch: (query, watchOptions) => watchStream(fetch, query, watchOptions),
     submit: async (description, { directory, yes, volumes, secrets } = {}) => {
       const submitJob = await loadSubmitJob()
       let chosen: Promise<string> | undefined

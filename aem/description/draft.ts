@@ -1,6 +1,6 @@
 import { posix } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
-import { asRoostError, parseExpression, RoostError, type ErrorCode, type Plain } from '../../overlay/index.ts'
+import { asRoostError, parseUserExpression, RoostError, type ErrorCode, type Plain } from '../../overlay/index.ts'
 import { readDescription, type FieldPath } from '../protocol/index.ts'
 import { where, type JobInput, type JobText } from './job-text.ts'
 import type { Position } from './position.ts'
@@ -109,10 +109,10 @@ export class Draft {
   /** Adds a condition to the job's `where` expression. */
   require(expression: string, origin: Origin): void {
     try {
-      parseExpression(expression)
+      parseUserExpression(expression)
     } catch (thrown) {
-      const { code, message } = asRoostError(thrown)
-      throw this.fault(origin, message, { code })
+      const { code, message, hint } = asRoostError(thrown)
+      throw this.fault(origin, message, { code, hint })
     }
     this.#conditions.push(expression)
     if (!this.#origins.has('where')) this.#origins.set('where', origin)

@@ -7,7 +7,7 @@ import {
   isError,
   KNOWN_ATTRIBUTES,
   nearest,
-  parseExpression,
+  parseUserExpression,
   referencedNames,
   RoostError,
   type Attributes,
@@ -55,7 +55,7 @@ export function checkRule(
         })
     })
   for (const text of clear === undefined ? [when] : [when, clear]) {
-    const expression = parseExpression(text)
+    const expression = parseUserExpression(text)
     const external = referencedNames(expression)
     const isExternal = (name: string): boolean =>
       [name, ...name.split('.', 1)].some((one) => external.has(one.toLowerCase()))

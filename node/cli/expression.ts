@@ -1,8 +1,8 @@
-import { parseExpression, RoostError, type Expression, type ParseOptions } from '../../overlay/index.ts'
+import { parseUserExpression, RoostError, type Expression, type ParseOptions } from '../../overlay/index.ts'
 
 /** Parses an expression. A syntax error carries the source text, so that a caret can mark the column. */
 export function checkExpression(text: string, options?: ParseOptions): Expression {
-  return withSource(text, () => parseExpression(text, options))
+  return withSource(text, () => parseUserExpression(text, options))
 }
 
 /** Runs a parser, and adds the source text and file name to any error. */

@@ -7,7 +7,7 @@ export const OTHER_COMMANDS = 'Other commands:'
 const GROUPS: Readonly<Record<string, readonly string[]>> = {
   'Jobs:': ['run', 'submit', 'ps', 'logs', 'show', 'why', 'wait', 'get', 'cancel', 'rerun', 'exec', 'ssh'],
   'Files:': ['fs'],
-  'Machines:': ['nodes', 'find', 'top', 'node'],
+  'Machines:': ['nodes', 'find', 'attributes', 'top', 'node'],
   'Monitoring:': ['ui', 'metrics', 'sql', 'alerts', 'prometheus'],
   'Setup and administration:': ['up', 'down', 'status', 'doctor', 'invite', 'join', 'leave', 'context', 'net', 'vo'],
   'Job control:': [

@@ -5,6 +5,7 @@ import {
   addAccountCommands,
   addAuditCommands,
   addContextCommands,
+  addFindCommands,
   addGridPolicyCommands,
   addMembershipCommands,
   addNodeCommands,
@@ -147,17 +148,7 @@ export function createProgram(session: Session): Command {
     .addHelpText('after', examples('nodes', 'nodes --format glue2 >grid.ldif'))
     .action(lazily(actions.nodes))
   addNodeCommands(program, lazily, examples)
-  program
-    .command('find')
-    .description('find live nodes that match an expression')
-    .addHelpText('after', examples("find 'Cores >= 8 && Memory >= 16GiB'", 'find true --rank FreeMemory -n 3'))
-    .argument('<expression>', "such as 'Cores >= 8 && Memory >= 16GiB'")
-    .option('-n, --count <number>', 'maximum number of results', '20')
-    .option('--rank <expression>', 'sort by this expression, highest first')
-    .option('--timeout <duration>', 'time limit for the search', '5s')
-    .option('--explain', 'show the search plan and statistics')
-    .option('--stream', 'with --json, print one line per node as it responds, then a summary')
-    .action(lazily(actions.find))
+  addFindCommands(program, lazily, examples)
   program
     .command('expr')
     .description('evaluate an expression, for example to test a query')

@@ -17,3 +17,4 @@ export {
 export { stopDaemon, waitUntilGone } from './stop-daemon.ts'
 export { nativeResponse } from './socket-response.ts'
 export { jobFetch } from './job-fetch.ts'
+export { watchStream, type WatchEvent } from './watch.ts'

@@ -18,7 +18,7 @@ export class Intake {
   #isClosed = false
 
   /**
-   * The number of in-flight requests. Streams with `follow=true` are excluded, because clients resume them elsewhere.
+   * The number of in-flight requests. Standing queries and streams with `follow=true` are excluded, because clients resume them.
    */
   get inFlightCount(): number {
     return this.#inFlightCount
@@ -61,7 +61,7 @@ function isAllowedDuringShutdown({ method, url = '' }: IncomingMessage): boolean
 }
 
 function isFollowing({ url = '' }: IncomingMessage): boolean {
-  return new URLSearchParams(url.split('?')[1]).get('follow') === 'true'
+  return url.startsWith('/find/watch?') || new URLSearchParams(url.split('?')[1]).get('follow') === 'true'
 }
 
 /**

@@ -1,9 +1,12 @@
-import type { ControlDependencies, SurveyDependencies } from '../machines/index.ts'
+import type { ControlDependencies, SearchDependencies, SurveyDependencies } from '../machines/index.ts'
 import type { Network } from '../net/index.ts'
 import type { MachineSurface } from '../surface/index.ts'
 import type { Vo } from '../vo/index.ts'
 
-type Dependencies = Omit<ControlDependencies & SurveyDependencies, 'roster' | 'trust' | 'runtime'> & {
+type Dependencies = Omit<
+  ControlDependencies & SearchDependencies & SurveyDependencies,
+  'roster' | 'trust' | 'runtime'
+> & {
   readonly vo: Vo
   readonly network: Network
 }
@@ -12,8 +15,9 @@ type Dependencies = Omit<ControlDependencies & SurveyDependencies, 'roster' | 't
 export function lazyMachines({ vo: { roster, trust }, ...parts }: Dependencies): () => Promise<MachineSurface> {
   let loading: Promise<MachineSurface> | undefined
   return () =>
-    (loading ??= import('../machines/index.ts').then(({ MachineControl, MachineList }) => ({
+    (loading ??= import('../machines/index.ts').then(({ MachineControl, MachineList, MachineSearch }) => ({
       list: new MachineList({ nodes: parts.nodes, runtime: parts.network.runtime, roster }),
+      search: new MachineSearch(parts),
       control: new MachineControl({ ...parts, roster, trust }),
     })))
 }

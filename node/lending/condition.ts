@@ -5,7 +5,7 @@ import {
   functionNames,
   isError,
   nearest,
-  parseExpression,
+  parseUserExpression,
   referencedNames,
   RoostError,
   scopeOf,
@@ -59,7 +59,7 @@ export interface Condition {
 export function parseCondition(text: string): Condition {
   if (text.length > CONDITION_CHARS_MAX) throw invalid(`it is longer than ${CONDITION_CHARS_MAX} characters`)
   // Spaces replace the quotes around a day, so that errors keep their columns.
-  const expression = parseExpression(text.replace(QUOTED_DAY, ' $1 '))
+  const expression = parseUserExpression(text.replace(QUOTED_DAY, ' $1 '))
   const parts = partsOf(expression)
   for (const part of parts) {
     if (part.kind === 'attribute') requireKnown('name', part.name, [...NAMES, ...Object.keys(DAY_NUMBERS)])

@@ -47,7 +47,8 @@ export class MachineList {
   }
 
   async vocabulary(): Promise<QueryVocabulary> {
-    return vocabularyOf((await this.#survey.read()).machines.map(({ attributes }) => attributes))
+    const { machines, isComplete } = await this.#survey.read()
+    return { ...vocabularyOf(machines.map(({ attributes }) => attributes)), isComplete }
   }
 
   /** Predicts why a change would fail. The machine itself decides. */

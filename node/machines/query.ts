@@ -11,7 +11,7 @@ import {
   knownAttribute,
   matchesGlob,
   nearest,
-  parseExpression,
+  parseUserExpression,
   RoostError,
   scopeOf,
   unknownNames,
@@ -43,7 +43,7 @@ export async function selectMachines(
     return { machines: named(typed.split(/[\s,]+/).filter(Boolean), machines) }
   let query: Expression
   try {
-    query = parseExpression(text)
+    query = parseUserExpression(text)
   } catch (error) {
     // A name can contain any character.
     const found = machines.filter(({ name }) => name.toLowerCase().includes(typed))

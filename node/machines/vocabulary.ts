@@ -6,6 +6,7 @@ import {
   type AttributeValue,
 } from '../../overlay/index.ts'
 import type { QueryVocabulary } from '../surface/index.ts'
+import { DESCRIPTIONS } from './descriptions.ts'
 
 const ATTRIBUTES_COUNT_MAX = 500
 /** How many of an attribute's values are counted, and how many of the most common ones are offered. */
@@ -19,15 +20,25 @@ type Entry = Omit<QueryVocabulary['attributes'][number], 'values'> & { readonly 
 /** Returns the built-in attributes and these machines' labels, each with its values as ClassAd literals. */
 export function vocabularyOf(machines: readonly Attributes[]): QueryVocabulary {
   const entries = new Map<string, Entry>(
-    KNOWN_ATTRIBUTES.map(({ name, kind, unit }) => [name.toLowerCase(), { name, kind, unit, counts: new Map() }]),
+    KNOWN_ATTRIBUTES.map(({ name, kind, unit, dynamic }) => [
+      name.toLowerCase(),
+      { name, kind, unit, description: DESCRIPTIONS[name], isLive: dynamic, machineCount: 0, counts: new Map() },
+    ]),
   )
   for (const attributes of machines)
     for (const [name, value] of Object.entries(attributes)) {
       const key = name.toLowerCase()
       if (!entries.has(key) && entries.size < ATTRIBUTES_COUNT_MAX)
-        entries.set(key, { name, kind: kindOf(value), counts: new Map() })
+        entries.set(key, {
+          name,
+          kind: kindOf(value),
+          isLive: [attributes['Dynamic']].flat().includes(name),
+          counts: new Map(),
+        })
       const entry = entries.get(key)
-      if (entry) countValue(entry, value)
+      if (!entry) continue
+      entry.machineCount = (entry.machineCount ?? 0) + 1
+      countValue(entry, value)
     }
   for (const key of INTERNAL_KEYS) entries.delete(key)
   const attributes = Array.from(entries.values(), ({ counts, ...entry }) => ({

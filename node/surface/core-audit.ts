@@ -5,6 +5,8 @@ const READ: RouteAudit = { when: 'refused' }
 /** How the core routes appear in the audit log. A request that adds to the roster is described by its statements. */
 export const CORE_AUDIT: AuditTable = {
   'POST /find': READ,
+  'POST /find/diagnosis': READ,
+  'POST /find/summary': READ,
   'POST /net/check': READ,
   'POST /machines/{id}/inspect': READ,
   'PUT /labels': { action: 'node.label', fields: ['set', 'remove'] },

@@ -14,7 +14,9 @@ export function valueText(name: string, value: AttributeValue): string {
 /** Formats a number, as a size such as `64GiB` if the attribute is in bytes. */
 export function numberText(name: string, value: number): string {
   if (knownAttribute(resolvedName(name))?.unit !== 'bytes' || !Number.isSafeInteger(value)) return String(value)
-  return bytesText(value)
+  const text = bytesText(value)
+  // A size that was written in decimal units is shown in them.
+  return text.startsWith('about') && value % 1e9 === 0 ? `${value / 1e9}GB` : text
 }
 
 /** Formats a comparison, with units on sizes. */

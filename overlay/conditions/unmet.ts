@@ -1,4 +1,11 @@
-import { attributeOf, KNOWN_ATTRIBUTES, knownAttribute, resolvedName, type Attributes } from '../attributes/index.ts'
+import {
+  attributeOf,
+  KNOWN_ATTRIBUTES,
+  knownAttribute,
+  resolvedName,
+  suggestExpression,
+  type Attributes,
+} from '../attributes/index.ts'
 import { nearest } from '../error/index.ts'
 import { foundIn, type Condition } from './condition.ts'
 import { listText, numberText, valueText } from './text.ts'
@@ -18,8 +25,11 @@ export function unmetText(machines: readonly Attributes[], condition: Condition,
     machines.every((attributes) => attributeOf(attributes, name) === undefined),
   )
   const [unknown] = unknownNames.filter((name) => knownAttribute(resolvedName(name)) === undefined)
+  const guess = unknown && nearest(unknown, [...KNOWN_ATTRIBUTES.map(({ name }) => name), ...labelsOf(machines)])
+  const isWritten = !condition.isImplied && !condition.found && !text.endsWith('...')
+  const suggestion = isWritten && !guess && suggestExpression(text, machines)
+  if (suggestion) return `${subject} satisfies \`${text}\` (did you mean \`${suggestion}\`?)`
   if (unknown !== undefined && !condition.isImplied) {
-    const guess = nearest(unknown, [...KNOWN_ATTRIBUTES.map(({ name }) => name), ...labelsOf(machines)])
     return `${subject} satisfies \`${text}\` or has the attribute ${unknown}${guess === undefined ? '' : ` (did you mean ${guess}?)`}`
   }
   if (comparison === undefined) return `${subject} satisfies \`${text}\``

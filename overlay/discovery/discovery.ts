@@ -13,7 +13,7 @@ import {
   type VerifiedRegistration,
   type Slice,
 } from '../secure-sampling/index.ts'
-import { ExpressionCache, Live, liveWire } from '../live/index.ts'
+import { ExpressionCache, Live, liveWire, LongPolls, type LiveReply } from '../live/index.ts'
 import {
   isGone,
   Membership,
@@ -56,6 +56,7 @@ import { readStoredState, type StoredState } from './stored-state.ts'
 import type { FindOptions, FindResult, NodeInfo, Nodes, Query } from './nodes.ts'
 import { attributesToDescribe, Offers } from './offers.ts'
 import type { SearchOptions } from './search.ts'
+import type { WatchOptions } from './standing-query.ts'
 
 export interface DiscoveryDependencies {
   readonly host: ProtocolHost
@@ -112,6 +113,8 @@ export interface Discovery extends Nodes {
   leave(): void
   /** Returns the state to persist for the next run. */
   kept(): Plain
+  /** Reports nodes as they start and stop matching, until the signal aborts. Absent on a client. */
+  watchQuery?(where: string, options: WatchOptions): Promise<void>
 }
 
 /** Discovery on a node that takes part in gossip, which a client does not. */
@@ -274,7 +277,11 @@ class MountedDiscovery implements GossipDiscovery {
     this.#answerer = new Answerer({ selection: this.#selection, runtime, plans, densityOf })
     this.#membershipEnv = host.mount(membershipWire, this.#membership, (event) => this.#onMembership(event))
     this.#selectionEnv = host.mount(selectionWire, this.#selection, (event) => this.#onSelection(event))
-    const liveEnv = host.serve(liveWire, live)
+    let longPolls: LongPolls | undefined
+    const liveEnv = host.serve(liveWire, {
+      answer: (from, request): LiveReply | Promise<LiveReply> =>
+        (request.waitWhile ? (longPolls ??= new LongPolls(live, liveEnv)) : live).answer(from, request),
+    })
     const questionEnv = host.serve(questionWire, this.#answerer)
     const { search } = options
     this.#createFinder = () =>
@@ -406,6 +413,10 @@ class MountedDiscovery implements GossipDiscovery {
 
   find(query: Query, options: FindOptions): Promise<FindResult> {
     return (this.#finder ??= this.#createFinder()).find(query, options)
+  }
+
+  watchQuery(where: string, options: WatchOptions): Promise<void> {
+    return (this.#finder ??= this.#createFinder()).watch(where, options, (listener) => this.watch(listener))
   }
 
   /** Measures this node's attributes, and updates the descriptor if the set of dynamic labels has changed. */

@@ -13,9 +13,10 @@ import {
 import { planQuery, type Plan } from '../layout/index.ts'
 import { RateLimit } from '../sampling/index.ts'
 import { LocalSource } from './local-source.ts'
-import type { Candidate, FindOptions, FindResult, Query } from './nodes.ts'
+import type { Candidate, FindOptions, FindResult, Nodes, Query } from './nodes.ts'
 import { Search, SEARCH_DEFAULTS, type Match, type SearchOptions } from './search.ts'
 import type { CandidateSource } from './source.ts'
+import { StandingQuery, WatchBudget, type WatchOptions } from './standing-query.ts'
 
 /** The maximum number of nodes per query, more than any simulated grid has. */
 const WANTED_COUNT_MAX = 1_000_000
@@ -44,6 +45,7 @@ export class Finder {
   readonly #options: SearchOptions
   /** Paces all searches together, because exceeding a peer's rate limit eventually leads to a ban. */
   readonly #pace = new RateLimit(LIVE_PACE)
+  #watchBudget: WatchBudget | undefined
 
   constructor(dependencies: FinderDependencies, options: Partial<SearchOptions> = {}) {
     this.#dependencies = dependencies
@@ -56,11 +58,12 @@ export class Finder {
     const { onCandidate = () => {}, among } = options
     if (among === undefined) onAsked(plan)
     const isRanked = query.rank !== undefined
+    const request: LiveRequest = { where: query.where, ...(query.rank !== undefined && { rank: query.rank }) }
     const candidates: Candidate[] = []
     const search = new Search(
       {
         source: this.#sourceFor(options),
-        ask: this.#askFor(query),
+        ask: (candidate, limits) => this.#ask(candidate, request, limits),
         sleep: (delayMs) => callEnv.sleep(delayMs),
         nowMs: () => callEnv.nowMs,
         onMatch: (descriptor, reply) => {
@@ -87,6 +90,19 @@ export class Finder {
     return { candidates: best, rejections, explanation }
   }
 
+  /** Runs a standing query. `watchHome` subscribes to changes in the home cell. */
+  async watch(where: string, options: WatchOptions, watchHome: Nodes['watch']): Promise<void> {
+    const plan = this.#readQuery({ where, count: 1 })
+    this.#dependencies.onAsked(plan)
+    const budget = (this.#watchBudget ??= new WatchBudget())
+    return new StandingQuery(
+      { ...this.#dependencies, budget, watchHome, ask: this.#ask.bind(this) },
+      where,
+      plan,
+      options,
+    ).run()
+  }
+
   /** Validates a query locally and plans it. */
   #readQuery({ where, rank, count }: Query): Plan {
     if (!Number.isInteger(count) || count < 1 || count > WANTED_COUNT_MAX)
@@ -109,16 +125,12 @@ export class Finder {
     return new LocalSource(descriptors, callEnv)
   }
 
-  #askFor({ where, rank }: Query): (candidate: Descriptor, limits: CallOptions) => Promise<LiveReply> {
+  async #ask({ peer, addresses }: Descriptor, request: LiveRequest, limits: CallOptions): Promise<LiveReply> {
     const { callEnv, live, onAddress } = this.#dependencies
-    const request: LiveRequest = { where, ...(rank !== undefined && { rank }) }
-    return async ({ peer, addresses }, limits) => {
-      if (peer === callEnv.self) return live.answer(peer, request)
-      while (!limits.signal?.aborted && !this.#pace.allows(peer, callEnv.nowMs))
-        await callEnv.sleep(LIVE_PACE.intervalMs)
-      onAddress(peer, addresses)
-      return callEnv.call(peer, request, limits)
-    }
+    if (peer === callEnv.self) return live.answer(peer, request)
+    while (!limits.signal?.aborted && !this.#pace.allows(peer, callEnv.nowMs)) await callEnv.sleep(LIVE_PACE.intervalMs)
+    onAddress(peer, addresses)
+    return callEnv.call(peer, request, limits)
   }
 }
 

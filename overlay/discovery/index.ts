@@ -23,3 +23,4 @@ export type {
 export { SEARCH_DEFAULTS, type SearchOptions } from './search.ts'
 export type { CandidateSource, CandidateStream, SeekOptions, SourceStats } from './source.ts'
 export { explainSearch } from './explanation-text.ts'
+export type { MatchEvent } from './standing-query.ts'

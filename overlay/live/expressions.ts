@@ -1,4 +1,5 @@
-import { parseExpression, type Expression } from '../classad/index.ts'
+import { parseUserExpression } from '../attributes/index.ts'
+import type { Expression } from '../classad/index.ts'
 
 /** The size of the cache. The oldest entry is evicted first. */
 const EXPRESSION_COUNT_MAX = 128
@@ -11,7 +12,7 @@ export class ExpressionCache {
   parse(text: string): Expression {
     let expression = this.#parsed.get(text)
     if (expression === undefined) {
-      expression = parseExpression(text)
+      expression = parseUserExpression(text)
       if (this.#parsed.size >= EXPRESSION_COUNT_MAX) this.#parsed.delete(this.#parsed.keys().next().value!)
       this.#parsed.set(text, expression)
     }

@@ -9,3 +9,4 @@ export {
   type LiveDependencies,
 } from './live.ts'
 export { LIVE_EXPRESSION_CHARS_MAX, liveWire, type LiveReply, type LiveRequest } from './messages.ts'
+export { LONG_POLL_MS, LongPolls } from './long-polls.ts'

@@ -5,6 +5,8 @@ import { shape, type CallWire } from '../env/index.ts'
 export interface LiveRequest {
   readonly where: string
   readonly rank?: string
+  /** Asks the node to delay its reply while it would have this type. A node may ignore it, as the first release does. */
+  readonly waitWhile?: LiveReply['type']
 }
 
 export type LiveReply =
@@ -16,7 +18,11 @@ export const LIVE_EXPRESSION_CHARS_MAX = 16_384
 const MESSAGE_BYTES_MAX = 2 * 3 * (LIVE_EXPRESSION_CHARS_MAX + ATTRIBUTES_CHARS_MAX)
 
 const expression = shape.text(LIVE_EXPRESSION_CHARS_MAX)
-const readRequest = shape.record({ where: expression, rank: shape.optional(expression) })
+const readRequest = shape.record({
+  where: expression,
+  rank: shape.optional(expression),
+  waitWhile: shape.optional(shape.oneOf('match', 'no-match')),
+})
 const readReply = shape.union({
   match: shape.record({ attributes: readAttributes, dynamic: readAttributes, rank: shape.real }),
   'no-match': shape.record({}),

@@ -1,4 +1,4 @@
-import { parseExpression } from '../../overlay/classad/index.ts'
+import { parseUserExpression } from '../../overlay/attributes/index.ts'
 import { seededRng, type Runtime } from '../../overlay/env/index.ts'
 import { asRoostError, RoostError } from '../../overlay/error/index.ts'
 import { matches } from '../../overlay/live/index.ts'
@@ -24,7 +24,8 @@ export function readQueries(text: string, file: string, want: number): Simulated
     try {
       queries.push(readLine(line, want))
     } catch (thrown) {
-      throw malformed(file, index + 1, asRoostError(thrown).message)
+      const { message, hint, data } = asRoostError(thrown)
+      throw malformed(file, index + 1, data?.['suggestion'] ? `${message}; ${hint}` : message)
     }
   }
   if (queries.length === 0) throw malformed(file, 1, 'the file contains no query')
@@ -33,7 +34,7 @@ export function readQueries(text: string, file: string, want: number): Simulated
 
 /** Creates a query whose ground truth comes from evaluating the expression on each machine. */
 export function queryOf(where: string, count: number): SimulatedQuery {
-  const expression = parseExpression(where)
+  const expression = parseUserExpression(where)
   return { where, count, isMatch: (attributes) => matches(expression, attributes, FIXED_RUNTIME) }
 }
 

@@ -710,7 +710,11 @@ export const goldenProtocols: readonly GoldenProtocol[] = [
   ...alertProtocols,
   ...rosterProtocols,
   ...sqlProtocols,
-  { name: 'live-1-request', parse: liveWire.parseRequest, examples: { request: liveRequest } },
+  {
+    name: 'live-1-request',
+    parse: liveWire.parseRequest,
+    examples: { request: liveRequest, 'long-poll': { where: 'FreeCores > 0', waitWhile: 'no-match' } },
+  },
   { name: 'live-1-reply', parse: liveWire.parseReply, examples: liveReply },
   { name: 'applications-1-request', parse: applicationsWire.parseRequest, examples: applicationRequest },
   { name: 'applications-1-reply', parse: applicationsWire.parseReply, examples: applicationReply },

@@ -1,6 +1,7 @@
 export { addAccountCommands } from './account.ts'
 export { addAuditCommands } from './audit.ts'
 export { addContextCommands } from './context.ts'
+export { addFindCommands } from './find.ts'
 export { addNodeCommands } from './node.ts'
 export { addGridPolicyCommands } from './policy.ts'
 export { addUiCommand } from './ui.ts'

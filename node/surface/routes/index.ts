@@ -48,6 +48,14 @@ export {
 } from './gateway-routes.ts'
 export { handoverRoutes, type HandoverReport, type HandoverRequest } from './handover-routes.ts'
 export { lendingRoutes, type LendingSurface } from './lending-routes.ts'
+export {
+  watchLineSchema,
+  type AttributeSummary,
+  type Diagnosis,
+  type SearchSurface,
+  type SummaryRequest,
+  type WatchLine,
+} from './search-routes.ts'
 export { machineRoutes, type MachineSurface } from './machine-routes.ts'
 export {
   machineChangeSchema,

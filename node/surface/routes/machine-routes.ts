@@ -3,8 +3,10 @@ import type { Caller, RouteBindings } from '../../../overlay/contract/index.ts'
 import { machineDetailSchema, machineListSchema, machineSettingsSchema, vocabularySchema } from './machine-schemas.ts'
 import type { MachineDetail, MachineListing, MachineSettings, QueryVocabulary } from './machine-schemas.ts'
 import { json, refuseInvalid } from './openapi.ts'
+import { searchRoutes, type SearchSurface } from './search-routes.ts'
 
 export interface MachineSurface {
+  readonly search: SearchSurface
   readonly list: {
     search(text: string): Promise<MachineListing>
     get(nameOrId: string, caller: Caller): Promise<MachineDetail>
@@ -84,5 +86,6 @@ export function machineRoutes(load: () => Promise<MachineSurface>): OpenAPIHono<
       const signed = new Uint8Array(await context.req.arrayBuffer())
       return context.json(await control.handle(verb, context.req.valid('param').id, signed, context.env.caller), 200)
     })
+  app.route('/', searchRoutes(load))
   return app
 }

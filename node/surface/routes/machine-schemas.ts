@@ -60,10 +60,14 @@ export const vocabularySchema = z.object({
       name: z.string(),
       kind: z.string(),
       unit: z.string().optional(),
+      description: z.string().optional(),
+      isLive: z.boolean().optional().openapi({ description: 'Whether it is measured during each query.' }),
+      machineCount: z.int().optional(),
       values: z.array(z.object({ literal: z.string(), count: z.int() })),
     }),
   ),
   functions: z.array(z.string()),
+  isComplete: z.boolean().optional(),
 })
 
 export const machineSettingsSchema = maintenanceSchema

@@ -78,7 +78,7 @@ describe('invalid input', () => {
   })
 
   test('a missing argument points to the help', async () => {
-    expect(await run(['find'])).toMatchObject({ status: 2, stderr: expect.stringContaining('see `roost help find`') })
+    expect(await run(['expr'])).toMatchObject({ status: 2, stderr: expect.stringContaining('see `roost help expr`') })
   })
 
   test('an expression error is reported locally, with a caret under the column', async () => {

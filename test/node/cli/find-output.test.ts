@@ -1,6 +1,6 @@
 import { describe, expect, test, vi } from 'vitest'
 import { explainSearch } from '../../../overlay/index.ts'
-import { summaryOf } from '../../../node/cli/commands/find.ts'
+import { summaryOf } from '../../../node/cli/commands/find/find.ts'
 import { TableStream } from '../../../node/cli/table-stream.ts'
 import type { Output } from '../../../overlay/contract/index.ts'
 

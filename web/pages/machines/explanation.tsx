@@ -23,6 +23,7 @@ export function QueryError({ id, query, error }: { id: string; query: string; er
             </code>
           </span>
         )}
+        {at >= 0 && error.hint?.startsWith('did you mean') && <div>{error.hint}</div>}
       </Notice>
     </div>
   )

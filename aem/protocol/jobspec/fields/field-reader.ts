@@ -1,4 +1,4 @@
-import { asRoostError, nearest, parseExpression, RoostError } from '../../../../overlay/index.ts'
+import { asRoostError, nearest, parseUserExpression, RoostError } from '../../../../overlay/index.ts'
 
 /** The keys and list indexes that lead to a value in a description. */
 export type FieldPath = readonly (string | number)[]
@@ -107,12 +107,13 @@ export class FieldReader {
     if (text === undefined) return undefined
     try {
       // Trim, so that an unexpected end is reported after the last token and not on an empty line.
-      parseExpression(text.trimEnd())
+      parseUserExpression(text.trimEnd())
     } catch (thrown) {
       const error = asRoostError(thrown)
       const path = [...this.#path, name]
       throw new RoostError(error.code, `${path.join('.')}: ${error.message}`, {
         cause: error,
+        hint: error.hint,
         data: { ...error.data, path },
         ...(error.line !== undefined && { line: error.line }),
         ...(error.column !== undefined && { column: error.column }),

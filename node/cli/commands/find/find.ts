@@ -1,0 +1,150 @@
+import type { Command } from 'commander'
+import { asRoostError, explainSearch, functionNames, suggestExpression } from '../../../../overlay/index.ts'
+import { findStream } from '../../../client/index.ts'
+import type {
+  AttributeSummary,
+  Diagnosis,
+  FindLine,
+  FindReply,
+  FindRequest,
+  FoundNode,
+  SummaryRequest,
+} from '../../../surface/index.ts'
+import type { Flags } from '../../action.ts'
+import { checkExpression } from '../../expression.ts'
+import { parseCount, parseDurationMs } from '../../quantity.ts'
+import { send } from '../../request.ts'
+import type { Session } from '../../session.ts'
+import { TableStream } from '../../table-stream.ts'
+import { checkAttributeNames, Columns, OWN_COLUMNS } from './columns.ts'
+import { namesIn, whereOf } from './query.ts'
+import { showDiagnosis, showSummary } from './reports.ts'
+import { watch } from './watch.ts'
+
+const COUNT_MAX = 100_000
+const TIMEOUT_MS_MAX = 600_000
+/** The default time limit of a search for all matches. */
+const LIST_ALL_MS = 60_000
+
+/**
+ * `roost find [EXPR]`: prints live nodes as they respond, or best first with `--rank`. Finding none is not an error.
+ * `--json` prints one document; adding `--stream` prints one line per node and a final summary.
+ */
+export async function find(session: Session, words: readonly string[], flags: Flags, program: Command): Promise<void> {
+  const command = program.commands.find((one) => one.name() === 'find')
+  const isDefault = (flag: string): boolean => command?.getOptionValueSource(flag) === 'default'
+  const { rank, summary } = flags
+  const where = whereOf(words.length > 0 ? words.join(' ') : undefined, flags)
+  if (typeof rank === 'string') checkExpression(rank, { functions: functionNames() })
+  const wantsAll = summary !== undefined || (words.length === 0 && isDefault('count'))
+  const count = wantsAll ? COUNT_MAX : parseCount(String(flags['count']), '--count', { min: 1, max: COUNT_MAX })
+  const timeoutMs =
+    wantsAll && isDefault('timeout')
+      ? LIST_ALL_MS
+      : Math.min(parseDurationMs(String(flags['timeout']), '--timeout'), TIMEOUT_MS_MAX)
+  if (typeof summary === 'string') return summarize(session, { where, attribute: summary, timeoutMs })
+  const picked = namesIn(flags['columns'], '--columns')
+  const attributes = picked.filter((name) => !OWN_COLUMNS.includes(name.toLowerCase()))
+  await checkAttributeNames(session, '--columns', attributes, flags['watch'] === true)
+  const columns = new Columns(picked, rank !== undefined)
+  if (flags['watch'] === true) return watch(session, where, columns, () => diagnose(session, where))
+  const request: FindRequest = { where, ...(typeof rank === 'string' && { rank }), count, timeoutMs }
+  const { output } = session
+  if (output.json && flags['stream'] !== true) {
+    const reply = await send<FindReply>(session, 'POST', '/find', request)
+    const nodes = reply.nodes.map((node) => columns.narrow(node))
+    return output.document({ ...reply, nodes, ...(isEmpty(reply) && (await diagnose(session, where))) })
+  }
+  const { end, foundCount } = await showNodes(session, request, columns)
+  output.progress(summaryOf(end, foundCount))
+  if (
+    foundCount === count &&
+    isDefault('count') &&
+    (!end.explanation.complete || end.explanation.confirmedCount > count)
+  )
+    output.progress('there may be more; raise the limit with -n')
+  if (flags['explain'] === true) for (const line of explainSearch(end.explanation)) output.line(line)
+  output.record({ ...end, ...(isEmpty(end) && (await diagnose(session, where))) })
+  // A mistake can also match too much, as `Memory > 4` does.
+  const suggestion = foundCount > 0 && suggestExpression(where)
+  if (suggestion) output.progress(`did you mean \`${suggestion}\`?`)
+}
+
+type End = Extract<FindLine, { type: 'end' }>
+
+function isEmpty({ explanation }: Pick<End, 'explanation'>): boolean {
+  return explanation.confirmedCount === 0 && explanation.reason !== 'deadline'
+}
+
+/** Prints nodes as they arrive, including those received before a failure or Ctrl-C. */
+async function showNodes(
+  session: Session,
+  request: FindRequest,
+  columns: Columns,
+): Promise<{ end: End; foundCount: number }> {
+  const table = new TableStream<FoundNode>(session.output, columns.headers, (nodes) =>
+    columns.rowsOf(
+      request.rank
+        ? nodes
+        : nodes.toSorted((one, other) => one.name.localeCompare(other.name, 'en', { numeric: true })),
+    ),
+  )
+  let foundCount = 0
+  let end: End | undefined
+  try {
+    for await (const line of findStream(session.fetch, request)) {
+      if (line.type === 'end') end = line
+      else {
+        foundCount++
+        if (session.output.json) session.output.record(columns.narrow(line))
+        else table.add(line)
+      }
+    }
+  } finally {
+    table.flush()
+  }
+  return { end: end!, foundCount }
+}
+
+async function summarize(session: Session, request: SummaryRequest): Promise<void> {
+  const { output } = session
+  await checkAttributeNames(session, '--summary', [request.attribute])
+  const summary = await send<AttributeSummary>(session, 'POST', '/find/summary', request)
+  if (summary.machineCount > 0) showSummary(output, summary)
+  else output.progress('no machine matches')
+  output.document({ ...summary, ...(summary.machineCount === 0 && (await diagnose(session, request.where))) })
+  if (!summary.isComplete) output.progress('some machines did not answer in time and are not counted', 'warning')
+}
+
+/** Prints why nothing matches, and returns it for JSON output. The search has succeeded even if this fails. */
+async function diagnose(session: Session, where: string): Promise<{ diagnosis?: Diagnosis }> {
+  try {
+    const diagnosis = await send<Diagnosis>(session, 'POST', '/find/diagnosis', { where })
+    showDiagnosis(session.output, diagnosis)
+    return { diagnosis }
+  } catch (thrown) {
+    if (session.signal.aborted) throw thrown
+    session.output.progress(`cannot explain why nothing matches: ${asRoostError(thrown).message}`)
+    return {}
+  }
+}
+
+/** Summarises how many machines matched a search, and why the others did not. */
+export function summaryOf(
+  {
+    rejected,
+    explanation,
+  }: { readonly rejected: End['rejected']; readonly explanation: Pick<End['explanation'], 'reason'> },
+  count: number,
+): string {
+  const { static: unfit, dynamic: busy, silent } = rejected
+  if (count + busy + silent === 0 && unfit > 1 && explanation.reason !== 'deadline')
+    return `none of the ${unfit} machines match`
+  return [
+    `${count} found`,
+    ...(unfit > 0 ? [`${unfit} ${unfit === 1 ? 'does' : 'do'} not match`] : []),
+    ...(busy > 0 ? [`${busy} ${busy === 1 ? 'does' : 'do'} not match right now`] : []),
+    ...(silent > 0 ? [`${silent} did not answer`] : []),
+    ...(explanation.reason === 'deadline' ? ['the search timed out'] : []),
+  ].join('; ')
+}

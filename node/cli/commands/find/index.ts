@@ -1,0 +1,2 @@
+export { listAttributes } from './attributes.ts'
+export { find } from './find.ts'

@@ -1,0 +1,105 @@
+import { PassThrough } from 'node:stream'
+import { boundedLines, lineStream } from '../../http/index.ts'
+import type { Fetch } from '../../overlay/contract/index.ts'
+import {
+  asRoostError,
+  errorFromRecord,
+  parseUserExpression,
+  RoostError,
+  type Discovery,
+  type PeerId,
+  type Runtime,
+} from '../../overlay/index.ts'
+import {
+  watchLineSchema,
+  type AttributeSummary,
+  type Core,
+  type Diagnosis,
+  type SearchSurface,
+  type SummaryRequest,
+} from '../surface/index.ts'
+import { diagnose } from './diagnosis.ts'
+import { distributionOf } from './distribution.ts'
+
+const SUMMARY_COUNT_MAX = 20_000
+const HEARTBEAT_MS = 10_000
+/** A reader that falls this far behind is disconnected, and gets the current matches when it connects again. */
+const UNREAD_COUNT_MAX = 25_000
+
+export interface SearchDependencies {
+  readonly nodes: Pick<Discovery, 'list' | 'find' | 'watchQuery'>
+  readonly network: { readonly runtime: Runtime; peerFetch(peer: PeerId): Fetch }
+  readonly core: Pick<Core, 'gateway'>
+}
+
+/** Explains, summarises and watches searches for machines. */
+export class MachineSearch implements SearchSurface {
+  readonly #parts: SearchDependencies
+
+  constructor(parts: SearchDependencies) {
+    this.#parts = parts
+  }
+
+  diagnose(where: string, signal: AbortSignal): Promise<Diagnosis> {
+    return diagnose({ nodes: this.#parts.nodes, runtime: this.#parts.network.runtime }, where, signal)
+  }
+
+  async summarize({ where, attribute, timeoutMs }: SummaryRequest, signal: AbortSignal): Promise<AttributeSummary> {
+    const { candidates, explanation } = await this.#parts.nodes.find(
+      { where, count: SUMMARY_COUNT_MAX },
+      { timeoutMs, signal },
+    )
+    const machines = candidates.map(({ attributes }) => attributes)
+    return { ...distributionOf(attribute, machines), isComplete: explanation.complete && explanation.silentCount === 0 }
+  }
+
+  watch(where: string, request: Request): Response {
+    parseUserExpression(where)
+    return lineStream(request, (signal) => this.#lines(where, signal))
+  }
+
+  async *#lines(where: string, signal: AbortSignal): AsyncGenerator<unknown> {
+    const lines = new PassThrough({ objectMode: true })
+    const write = (event: object): void => {
+      if (lines.writableLength >= UNREAD_COUNT_MAX) lines.end()
+      if (lines.writable) lines.write({ ...event, atMs: Date.now() })
+    }
+    const ended = new AbortController()
+    const options = { signal: AbortSignal.any([signal, ended.signal]), onEvent: write }
+    const heartbeat = setInterval(() => write({ type: 'heartbeat' }), HEARTBEAT_MS)
+    void (this.#parts.nodes.watchQuery?.(where, options) ?? this.#watchAtGateway(where, options.signal, write))
+      .catch((thrown: unknown) => write({ type: 'error', error: asRoostError(thrown).toJSON() }))
+      .finally(() => lines.end())
+    try {
+      yield* lines
+    } finally {
+      clearInterval(heartbeat)
+      ended.abort()
+    }
+  }
+
+  /** Has a client's gateway run the query. */
+  async #watchAtGateway(where: string, signal: AbortSignal, write: (event: object) => void): Promise<void> {
+    const { network, core } = this.#parts
+    try {
+      const response = await network.peerFetch(await core.gateway())(
+        `http://peer/find/watch?${new URLSearchParams({ where }).toString()}`,
+        { signal },
+      )
+      if (response.status === 404)
+        throw new RoostError('NODE_TOO_OLD', "this client's gateway cannot run standing queries", {
+          hint: 'upgrade roost on the gateway that `roost status` names',
+        })
+      for await (const text of boundedLines(response)) {
+        const value = JSON.parse(text) as { error?: unknown }
+        if (value.error) throw errorFromRecord(value.error)
+        const line = watchLineSchema.parse(value)
+        if (line.type !== 'heartbeat') write(line)
+      }
+    } catch (cause) {
+      throw cause instanceof RoostError
+        ? cause
+        : new RoostError('CONNECTION_LOST', 'lost the connection to the gateway', { cause })
+    }
+  }
+}
