@@ -20,7 +20,7 @@ export class DelayedNetwork {
       'link set lo up',
       `addr add ${ROUTER_ADDRESS}/32 dev lo`,
       'tuntap add delay mode tun',
-      'link set delay up txqueuelen 50000',
+      'link set delay up txqueuelen 10000',
       'route add default dev delay table 100',
       'route add blackhole default',
     ])
