@@ -82,7 +82,8 @@ export function createProgram(session: Session): Command {
   program
     .command('doctor')
     .description('diagnose problems on this machine and suggest fixes')
-    .addHelpText('after', examples('doctor'))
+    .addHelpText('after', examples('doctor', 'doctor --grid'))
+    .option('--grid', 'check all nodes, and list their problems')
     .action(lazily(actions.doctor))
   const net = program
     .command('net')
@@ -213,10 +214,23 @@ export function createProgram(session: Session): Command {
     .action(lazily(actions.devKill))
   dev
     .command('restart')
-    .description('restart daemon K')
+    .description('restart daemon K on the same port')
     .addHelpText('after', examples('dev restart 2'))
     .argument('<k>')
     .action(lazily(actions.devRestart))
+  dev
+    .command('add')
+    .description('add daemons to the dev grid')
+    .addHelpText('after', examples('dev add', 'dev add -n 2'))
+    .option('-n, --count <number>', 'number of daemons', '1')
+    .action(lazily(actions.devAdd))
+  dev
+    .command('partition')
+    .description('cut the network between groups of daemons, or restore it')
+    .addHelpText('after', examples('dev partition 3', 'dev partition 1,2 3,4', 'dev partition --heal'))
+    .argument('[side...]', 'daemon numbers, separated by commas; the remaining daemons form another side')
+    .option('--heal', 'end the partition')
+    .action(lazily(actions.devPartition))
   dev
     .command('down')
     .description('stop the dev grid and delete its data')

@@ -194,6 +194,10 @@ export class DaemonCore implements Core {
     return describeReach(await this.#parts.network.checkReach(), this.#parts)
   }
 
+  block(peers: readonly string[]): void {
+    this.#parts.network.block(peers)
+  }
+
   shutdown(): void {
     this.#parts.stop('shutdown')
   }

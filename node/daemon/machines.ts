@@ -1,10 +1,10 @@
-import type { ControlDependencies, SearchDependencies, SurveyDependencies } from '../machines/index.ts'
+import type { ControlDependencies, SearchDependencies, GridHealthDependencies } from '../machines/index.ts'
 import type { Network } from '../net/index.ts'
 import type { MachineSurface } from '../surface/index.ts'
 import type { Vo } from '../vo/index.ts'
 
 type Dependencies = Omit<
-  ControlDependencies & SearchDependencies & SurveyDependencies,
+  ControlDependencies & SearchDependencies & GridHealthDependencies,
   'roster' | 'trust' | 'runtime'
 > & {
   readonly vo: Vo
@@ -15,9 +15,10 @@ type Dependencies = Omit<
 export function lazyMachines({ vo: { roster, trust }, ...parts }: Dependencies): () => Promise<MachineSurface> {
   let loading: Promise<MachineSurface> | undefined
   return () =>
-    (loading ??= import('../machines/index.ts').then(({ MachineControl, MachineList, MachineSearch }) => ({
+    (loading ??= import('../machines/index.ts').then(({ GridHealth, MachineControl, MachineList, MachineSearch }) => ({
       list: new MachineList({ nodes: parts.nodes, runtime: parts.network.runtime, roster }),
       search: new MachineSearch(parts),
+      health: new GridHealth({ ...parts, runtime: parts.network.runtime, roster }),
       control: new MachineControl({ ...parts, roster, trust }),
     })))
 }

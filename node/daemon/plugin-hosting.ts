@@ -85,6 +85,7 @@ export async function leaseHost(
     log: dependencies.log.child({ plugin: plugin.name }),
     runtime: network.runtime,
     surroundings: network.runtime,
+    isBlocked: (peer) => network.isBlocked(peer),
     ...(dependencies.gateway && { isClient: true, gateway: dependencies.gateway }),
     nodes: {
       list: () => nodes.list(),

@@ -2,8 +2,9 @@ import { lstat, mkdir, readFile, rename, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { Mutex, RoostError } from '../../overlay/index.ts'
-import { isSameProcess, type ProcessIdentity } from '../client/index.ts'
+import { isSameProcess, socketFetch, type ProcessIdentity } from '../client/index.ts'
 import type { Environment } from '../config/index.ts'
+import { SOCKET_NAME } from '../data/index.ts'
 
 /** A daemon of a dev grid. Its data directory outlives the process, so that it can be restarted. */
 export interface DevDaemon {
@@ -20,6 +21,8 @@ export interface DevDaemon {
 export interface DevGrid {
   readonly version: 1
   readonly daemons: readonly DevDaemon[]
+  /** The daemon numbers on each side of the current partition, if there is one. */
+  readonly sides?: readonly (readonly number[])[]
 }
 
 /** Returns the dev grid's directory: `ROOST_DEV_DIR`, or a per-user temporary directory. */
@@ -62,9 +65,9 @@ export async function writeGrid(dir: string, grid: DevGrid): Promise<void> {
 /** Adds or updates a daemon in the state file. Concurrent calls within one process are serialised. */
 export function recordDaemon(dir: string, daemon: DevDaemon): Promise<void> {
   return mutex.run(async () => {
-    const daemons = (await readGrid(dir))?.daemons ?? []
-    const others = daemons.filter(({ number }) => number !== daemon.number)
-    await writeGrid(dir, { version: 1, daemons: [...others, daemon].toSorted((one, two) => one.number - two.number) })
+    const grid = await readGrid(dir)
+    const others = (grid?.daemons ?? []).filter(({ number }) => number !== daemon.number)
+    await writeGrid(dir, { ...grid, version: 1, daemons: [...others, daemon].toSorted((one, two) => one.number - two.number) })
   })
 }
 
@@ -77,6 +80,32 @@ export function isRunning(daemon: DevDaemon): boolean {
 /** Returns the running daemon with the lowest number. */
 export async function firstRunning(dir: string): Promise<DevDaemon | undefined> {
   return (await readGrid(dir))?.daemons.find(isRunning)
+}
+
+export async function requireGrid(dir: string): Promise<DevGrid> {
+  const grid = await readGrid(dir)
+  if (grid) return grid
+  throw new RoostError('DAEMON_UNREACHABLE', `there is no dev grid in ${dir}`, {
+    hint: 'start one: `roost dev up -n 3`',
+  })
+}
+
+export async function daemonOf(dir: string, number: number): Promise<DevDaemon> {
+  const grid = await requireGrid(dir)
+  const daemon = grid.daemons.find((other) => other.number === number)
+  if (daemon) return daemon
+  throw new RoostError('NODE_NOT_FOUND', `the dev grid has no daemon ${number}`, {
+    hint: `its daemons are ${grid.daemons.map((other) => other.number).join(', ')}`,
+  })
+}
+
+export function fetchOf(daemon: DevDaemon, signal: AbortSignal): ReturnType<typeof socketFetch> {
+  const unreachableHint = restartHint(daemon.number)
+  return socketFetch(join(daemon.dataDir, SOCKET_NAME), { signal, unreachableHint })
+}
+
+export function restartHint(number: number): string {
+  return `start it again: \`roost dev restart ${number}\``
 }
 
 /**

@@ -7,17 +7,16 @@ import {
   describeFailedPlugins,
   describeProcess,
   requestInvite,
-  socketFetch,
   startDaemon,
   stopDaemon,
   waitUntilGone,
   type ProcessIdentity,
 } from '../client/index.ts'
 import type { Environment } from '../config/index.ts'
-import { SOCKET_NAME } from '../data/index.ts'
 import { compileCacheVariable } from './compile-cache.ts'
-import { isRunning, recordDaemon, readGrid, writeGrid, type DevDaemon, type DevGrid } from './grid-file.ts'
+import { daemonOf, fetchOf, isRunning, recordDaemon, readGrid, requireGrid, restartHint, writeGrid, type DevDaemon, type DevGrid } from './grid-file.ts'
 import { killOrphanedUnits } from './orphaned-units.ts'
+import { applyPartition } from './partition.ts'
 
 /** The dependencies and options for managing a dev grid. */
 export interface DevTools {
@@ -93,6 +92,27 @@ export async function startGrid(dir: string, count: number, tools: DevTools): Pr
   }
 }
 
+/** Adds daemons to a running grid, and waits until it finds them. */
+export async function addDaemons(dir: string, count: number, tools: DevTools): Promise<DevDaemon[]> {
+  const { daemons, sides } = await requireGrid(dir)
+  const running = daemons.filter(isRunning)
+  const [inviter] = running
+  const lastNumber = daemons.at(-1)?.number ?? 0
+  if (!inviter) throw new RoostError('CONFLICT', 'no daemon of the dev grid is running', { hint: restartHint(1) })
+  if (sides)
+    throw new RoostError('CONFLICT', 'the dev grid is partitioned', { hint: 'run `roost dev partition --heal` first' })
+  if (lastNumber + count > DAEMON_COUNT_MAX)
+    throw new RoostError('USAGE', `a dev grid can have ${DAEMON_COUNT_MAX} daemons, and this one has ${lastNumber}`)
+  const added: DevDaemon[] = []
+  for (let number = lastNumber + 1; number <= lastNumber + count; number++) {
+    const daemon = await startJoining(dir, number, inviter, tools)
+    await recordDaemon(dir, daemon)
+    added.push(daemon)
+  }
+  await waitUntilFound(inviter, running.length + count, tools)
+  return added
+}
+
 /** Kills a daemon with SIGKILL and waits for it to exit. */
 export async function killDaemon(dir: string, number: number): Promise<DevDaemon> {
   const daemon = await daemonOf(dir, number)
@@ -109,6 +129,8 @@ export async function restartDaemon(dir: string, number: number, tools: DevTools
   if (isRunning(before)) await stop(before, tools)
   const daemon = await start(dir, number, [], tools)
   await recordDaemon(dir, daemon)
+  const grid = await requireGrid(dir)
+  if (grid.sides) await applyPartition(grid, tools.signal)
   return daemon
 }
 
@@ -209,11 +231,6 @@ async function ticket(dir: string, authority: DevDaemon, tools: DevTools): Promi
   return reply.ticket
 }
 
-function fetchOf(daemon: DevDaemon, signal: AbortSignal): ReturnType<typeof socketFetch> {
-  const unreachableHint = restartHint(daemon.number)
-  return socketFetch(join(daemon.dataDir, SOCKET_NAME), { signal, unreachableHint })
-}
-
 async function refuseRunning(dir: string): Promise<void> {
   const grid = await readGrid(dir)
   const running = grid?.daemons.filter(isRunning) ?? []
@@ -257,23 +274,6 @@ async function clear(dir: string, grid: DevGrid): Promise<void> {
   await rmdir(dir).catch(() => {})
 }
 
-async function requireGrid(dir: string): Promise<DevGrid> {
-  const grid = await readGrid(dir)
-  if (grid) return grid
-  throw new RoostError('DAEMON_UNREACHABLE', `there is no dev grid in ${dir}`, {
-    hint: 'start one: `roost dev up -n 3`',
-  })
-}
-
-async function daemonOf(dir: string, number: number): Promise<DevDaemon> {
-  const grid = await requireGrid(dir)
-  const daemon = grid.daemons.find((other) => other.number === number)
-  if (daemon) return daemon
-  throw new RoostError('NODE_NOT_FOUND', `the dev grid has no daemon ${number}`, {
-    hint: `its daemons are ${grid.daemons.map((other) => other.number).join(', ')}`,
-  })
-}
-
 function userDir(dir: string): string {
   return join(dir, 'user')
 }
@@ -282,6 +282,3 @@ function configFile(dir: string): string {
   return join(dir, 'config.yaml')
 }
 
-function restartHint(number: number): string {
-  return `start it again: \`roost dev restart ${number}\``
-}

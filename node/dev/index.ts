@@ -1,5 +1,6 @@
 export { devDir, type DevDaemon, type DevGrid, firstRunning, isRunning, readGrid } from './grid-file.ts'
 export {
+  addDaemons,
   DAEMON_COUNT_MAX,
   killDaemon,
   replaceDaemon,
@@ -8,5 +9,6 @@ export {
   stopGrid,
   type DevTools,
 } from './grid.ts'
+export { partitionGrid } from './partition.ts'
 export { runDemo } from './demo.ts'
 export { copyExample } from './example.ts'

@@ -1,4 +1,4 @@
 export { MachineControl, type ControlDependencies } from './control.ts'
 export { MachineList } from './machine-list.ts'
-export type { SurveyDependencies } from './survey.ts'
+export { GridHealth, type GridHealthDependencies } from './grid-health.ts'
 export { MachineSearch, type SearchDependencies } from './search.ts'

@@ -330,6 +330,14 @@ class Libp2pNetwork implements Network {
     if (peer !== this.self) this.#scorer.penalize(peer, refusal.protocol, refusal.reason)
   }
 
+  block(peers: readonly PeerId[]): void {
+    this.#scorer.block(peers)
+  }
+
+  isBlocked(peer: PeerId): boolean {
+    return this.#scorer.isBlocked(peer)
+  }
+
   cutOffs(): readonly Ban[] {
     return this.#scorer.cutOffs()
   }

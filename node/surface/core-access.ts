@@ -18,6 +18,8 @@ export const CORE_ACCESS: AccessTable = {
   'POST /gateway/search': { callers: ['peer'] },
 
   // All machines. A machine accepts a signed request only from its owner.
+  'GET /doctor/grid': { callers: LOCAL },
+  'GET /doctor/shared': { callers: LOCAL_OR_PEER },
   'GET /machines': { callers: LOCAL },
   'GET /machines/{id}': { callers: LOCAL },
   'GET /machine-attributes': { callers: LOCAL },
@@ -35,6 +37,7 @@ export const CORE_ACCESS: AccessTable = {
   'DELETE /maintenance': { callers: ['owner'] },
   'GET /doctor': { callers: ['owner'] },
   'POST /net/check': { callers: ['owner'] },
+  'PUT /net/blocked': { callers: ['owner'], console: false },
   'POST /shutdown': { callers: ['owner'], console: false },
   'POST /leave': { callers: ['owner'], console: false },
 

@@ -9,6 +9,7 @@ export const CORE_AUDIT: AuditTable = {
   'POST /find/summary': READ,
   'POST /net/check': READ,
   'POST /machines/{id}/inspect': READ,
+  'PUT /net/blocked': { action: 'net.block', fields: ['peers'] },
   'PUT /labels': { action: 'node.label', fields: ['set', 'remove'] },
   'POST /maintenance': { action: 'node.drain', fields: ['reason', 'atMs', 'forMs'] },
   'DELETE /maintenance': { action: 'node.undrain' },

@@ -14,6 +14,7 @@ import {
   glueRoutes,
   handoverRoutes,
   lendingRoutes,
+  healthRoutes,
   machineRoutes,
   policyRoutes,
   quotaRoutes,
@@ -85,6 +86,7 @@ export function createSurface({
 }: SurfaceDependencies): Surface {
   const described = withOwnRoutes(ownRoutes(core, applications, vo, lending, policies, quotas))
   described.route('/', machineRoutes(machines))
+  described.route('/', healthRoutes(async () => (await machines()).health))
   described.route('/', auditRoutes(audit))
   described.route('/', consoleRoutes(webConsole))
   const app = new Hono<RouteBindings>()

@@ -50,6 +50,8 @@ export interface RunningPlugin {
   readonly routes?: Routes
   /** Returns additional health checks for `roost doctor`. */
   checks?(): readonly PluginCheck[]
+  /** Returns the health checks that need to ask other nodes. It should take at most a few seconds. */
+  gridChecks?(): Promise<readonly PluginCheck[]>
   /** Stops accepting new work before shutdown. Work in progress has a few seconds until `stop` is called. */
   drain?(): void
   /** Stops the plugin and resolves when all acknowledged data is on disk. Called once, in reverse start order. */
@@ -110,6 +112,8 @@ export interface Host extends ProtocolHost {
   readonly log: Log
   /** Whether this machine is a client. It is then not in `nodes.list()`, hosts no replicas and serves no peers. */
   readonly isClient?: boolean
+  /** Returns whether `roost dev partition` has cut off a peer. Only plugins with their own sockets need to check. */
+  isBlocked?(peer: PeerId): boolean
   /** On a client, returns the node that acts for it. Throws `PEER_UNREACHABLE` while the client is offline. */
   readonly gateway?: () => Promise<PeerId>
   readonly nodes: Nodes

@@ -39,6 +39,7 @@ import { TemporaryUrls } from './temporary-urls.ts'
 import { VolumeMaintenance } from './maintenance.ts'
 import { maintenanceRoutes } from './maintenance-routes.ts'
 import { catalogCreatorOf, catalogRoutes } from './catalog-routes.ts'
+import { checkVolumes } from './volume-checks.ts'
 import { volumeStatus } from './volume-status.ts'
 import { followHandovers } from './handovers.ts'
 
@@ -128,6 +129,7 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
       ],
       transport.routes,
     ),
+    gridChecks: () => checkVolumes(volumes, repair, stores),
     async stop() {
       await transfers.stop()
       await temporaryUrls.close()

@@ -25,7 +25,7 @@ interface Channel {
 }
 
 export interface ChannelsDependencies {
-  readonly host: Pick<Host, 'nodes' | 'runtime'>
+  readonly host: Pick<Host, 'isBlocked' | 'nodes' | 'runtime'>
   /** Asks a peer for the port and key of its listener. */
   readonly askInvitation: (peer: PeerId, signal: AbortSignal) => Promise<Invitation>
 }
@@ -49,6 +49,7 @@ export class Channels {
     body: Uint8Array,
     signal: AbortSignal,
   ): Promise<Uint8Array | undefined> {
+    if (this.#dependencies.host.isBlocked?.(peer)) return undefined
     const frame = { head: writeRequest(request), body }
     const answer = isSmallPut(request, body.length)
       ? await this.#channelTo(peer).smallPuts.ask(frame, signal)

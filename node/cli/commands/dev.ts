@@ -1,9 +1,12 @@
 import { resolve } from 'node:path'
+import { RoostError } from '../../../overlay/index.ts'
 import {
+  addDaemons,
   copyExample,
   DAEMON_COUNT_MAX,
   devDir,
   killDaemon,
+  partitionGrid,
   restartDaemon,
   runDemo,
   startGrid,
@@ -40,6 +43,27 @@ export async function devKill(session: Session, [k]: readonly string[]): Promise
 export async function devRestart(session: Session, [k]: readonly string[]): Promise<void> {
   const dir = devDir(session.host.env)
   printDaemons(session, dir, [await restartDaemon(dir, daemonNumber(k!), tools(session))])
+}
+
+/** Implements `roost dev add [-n N]`. */
+export async function devAdd(session: Session, _args: readonly string[], flags: Flags): Promise<void> {
+  const dir = devDir(session.host.env)
+  const count = parseCount(String(flags['count']), '--count', { min: 1, max: DAEMON_COUNT_MAX })
+  printDaemons(session, dir, await addDaemons(dir, count, tools(session)))
+}
+
+/** Implements `roost dev partition SIDE... | --heal`. */
+export async function devPartition({ host, output, signal }: Session, args: readonly string[], flags: Flags): Promise<void> {
+  const isHealing = flags['heal'] === true
+  if (isHealing === args.length > 0)
+    throw new RoostError('USAGE', 'name the daemons to cut off, or use --heal, but not both', {
+      hint: 'for example: `roost dev partition 3`',
+    })
+  const listed = args.map((side) => side.split(',').map(daemonNumber))
+  const sides = await partitionGrid(devDir(host.env), listed, signal)
+  output.document({ sides })
+  if (isHealing) output.line('all daemons can reach each other again')
+  else output.line(`partitioned the grid into ${sides.join(' | ')}; end this with \`roost dev partition --heal\``)
 }
 
 /** Implements `roost dev down`. */

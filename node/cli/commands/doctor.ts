@@ -1,13 +1,15 @@
 import { asRoostError, EXIT } from '../../../overlay/index.ts'
+import { printable } from '../../../terminal/index.ts'
 import { chosenDaemonIn } from '../../data/index.ts'
-import type { DoctorReply, SessionsReport } from '../../surface/index.ts'
+import type { DoctorReply, GridDoctorReply, Status, SessionsReport } from '../../surface/index.ts'
+import type { Flags } from '../action.ts'
 import { QuietExit } from '../failure.ts'
 import { get } from '../request.ts'
 import type { Session } from '../session.ts'
 import { localChecks, type Check } from './doctor-checks.ts'
 
 /** `roost doctor`: prints the local checks, then the daemon's. Exits with 1 if any check failed. */
-export async function doctor(session: Session): Promise<void> {
+export async function doctor(session: Session, _args: readonly string[], flags: Flags): Promise<void> {
   const location = await session.location()
   const settings = await session.settings()
   const shared = chosenDaemonIn(location.dataDir)
@@ -23,6 +25,7 @@ export async function doctor(session: Session): Promise<void> {
   // The daemon's check replaces a local check of the same name.
   const reported = new Set(daemon.checks.map((check) => check.name))
   const checks = [...local.filter((check) => !reported.has(check.name)), ...daemon.checks]
+  if (flags['grid']) return doctorGrid(session, shared ? [] : checks)
   session.output.document({ checks })
   const rows = checks.map(({ name, state, detail }) => ({ state, check: name, detail }))
   session.output.table(rows, ['state', 'check', 'detail'])
@@ -30,6 +33,25 @@ export async function doctor(session: Session): Promise<void> {
   if (toDo.length > 0) session.output.line('')
   for (const line of new Set(toDo.map(({ name, hint }) => `${name}: ${hint}`))) session.output.line(line)
   if (checks.some((check) => check.state === 'failed')) throw new QuietExit(EXIT.failed)
+}
+
+/** Prints the problems of every node. `own` has this machine's checks in full, unless the user is a guest. */
+async function doctorGrid(session: Session, own: Check[]): Promise<void> {
+  const { output } = session
+  const self = await get<Status>(session, '/status')
+  const reply = await get<GridDoctorReply>(session, '/doctor/grid')
+  const others = reply.nodes.filter(({ id }) => id !== self.id)
+  const nodes = own.length > 0 ? [{ id: self.id, name: self.name, checks: own }, ...others] : reply.nodes
+  output.document({ nodes })
+  const rows = nodes.flatMap(({ name: node, checks }) => {
+    const problems = checks.filter(({ state }) => state !== 'ok')
+    const shown: Check[] = problems.length > 0 ? problems : [{ name: 'all', state: 'ok', detail: 'no problems' }]
+    return shown.map(({ name, hint = '', ...rest }) => ({ node, check: name, hint, ...rest }))
+  })
+  output.table(rows, ['node', 'state', 'check', 'detail'])
+  const hints = new Set(rows.flatMap(({ check, hint }) => (hint ? `${check}: ${hint}` : [])))
+  for (const line of hints.size > 0 ? ['', ...hints] : []) output.line(printable(line))
+  if (rows.some(({ state }) => state === 'failed')) throw new QuietExit(EXIT.failed)
 }
 
 async function daemonChecks(

@@ -16,7 +16,7 @@ export function checkCertificate(
   }: { authorityName: string | undefined; wallMs: number },
 ): DoctorReply['checks'][number] {
   const name = 'certificate'
-  const date = new Date(expiresAtMs).toUTCString().split(' ').slice(1, 4).join(' ')
+  const date = dateOf(expiresAtMs)
   if (expiresAtMs - wallMs > WARN_BEFORE_MS) return { name, state: 'ok', detail: `valid until ${date}` }
   const restart = 'restart the daemon to renew it: `roost down && roost up --detach`'
   if (expiresAtMs > wallMs) {
@@ -25,4 +25,26 @@ export function checkCertificate(
   }
   const rejoin = `run \`roost invite\` on ${authorityName}, then \`roost down && roost join TICKET\` here`
   return { name, state: 'failed', detail: `expired on ${date}`, hint: isAuthority ? restart : rejoin }
+}
+
+/** Renewal is attempted hourly, so after this long it has failed several times. */
+const OVERDUE_MS = 6 * 3_600_000
+
+/** Warns if the certificate of this node or its user should have been renewed by now. */
+export function checkRenewal(
+  dueAtMs: number,
+  context: { authorityName: string | undefined; usesAuthority: boolean; canSelfSign: boolean; wallMs: number },
+): DoctorReply['checks'] {
+  const { authorityName = 'the machine that created the grid', usesAuthority, canSelfSign, wallMs } = context
+  if (wallMs - dueAtMs < OVERDUE_MS) return []
+  const cause = usesAuthority ? `check that ${authorityName} is up` : "look for `renew` in the daemon's log"
+  const outlook = canSelfSign
+    ? 'this node signs its own certificate five days before expiry'
+    : 'this node drops out of the grid when its certificate expires'
+  const detail = `overdue since ${dateOf(dueAtMs)}`
+  return [{ name: 'renewal', state: 'warning', detail, hint: `${cause}; without a renewal, ${outlook}` }]
+}
+
+function dateOf(wallMs: number): string {
+  return new Date(wallMs).toUTCString().split(' ').slice(1, 4).join(' ')
 }

@@ -1,11 +1,12 @@
 import { statfs } from 'node:fs/promises'
-import type { Discovery, PeerId } from '../../../overlay/index.ts'
-import type { DoctorReply, Status } from '../../surface/index.ts'
+import type { Discovery } from '../../../overlay/index.ts'
+import type { DoctorReply } from '../../surface/index.ts'
 import type { PluginHost } from '../../host/index.ts'
 import { mismatchHint, nameOf, versionsText, type Network } from '../../net/index.ts'
 import type { QuotaAdmin } from '../../quota/index.ts'
 import type { Vo } from '../../vo/index.ts'
-import { checkCertificate } from './certificate-check.ts'
+import { checkCertificate, checkRenewal } from './certificate-check.ts'
+import { checkClock } from './clock-check.ts'
 import { checkMembership } from './membership-check.ts'
 import type { RosterLink } from '../membership/index.ts'
 import { checkReach, type NetCheckDependencies } from './net-check.ts'
@@ -26,14 +27,6 @@ export interface HealthDependencies extends NetCheckDependencies {
   readonly about: { readonly dataDir: string }
 }
 
-/** The number of peers to compare clocks with. The median of a few shows whether the local clock is the wrong one. */
-const CLOCK_PEERS_COUNT = 5
-const CLOCK_MS_MAX = 2_000
-
-/** The clock skew at which the health check warns. Less is harmless: certificates and tickets tolerate 2 minutes. */
-const CLOCK_OFF_MS_WARN = 30_000
-const CLOCK_OFF_MS_FAIL = 120_000
-
 const FREE_BYTES_WARN = 1024 ** 3
 /** The free space below which the disk check fails, because the database cannot write and jobs cannot store output. */
 const FREE_BYTES_FAIL = 16 * 1024 ** 2
@@ -47,10 +40,16 @@ export async function checkHealth(parts: HealthDependencies): Promise<DoctorRepl
       ...checkBans(parts),
       checkRefusals(parts),
       ...checkVersions(parts),
-      await checkClock(parts),
+      ...(await checkClock(parts)),
       await checkDisk(parts),
       checkCertificate(parts.vo, {
         authorityName: parts.discovery.get(parts.vo.authorityPeer)?.name,
+        wallMs: Date.now(),
+      }),
+      ...checkRenewal(parts.vo.certificates.renewAtMs, {
+        authorityName: parts.discovery.get(parts.vo.authorityPeer)?.name,
+        canSelfSign: parts.vo.roster.view.standingOf('node', parts.network.self) === 'active',
+        usesAuthority: parts.vo.roster.view.trustsAuthority && !parts.vo.isAuthority,
         wallMs: Date.now(),
       }),
       ...checkMembership(
@@ -59,7 +58,7 @@ export async function checkHealth(parts: HealthDependencies): Promise<DoctorRepl
         parts.link.outdated().map((id) => parts.discovery.get(id)?.name ?? id),
       ),
       ...(await parts.quotas.checks()),
-      ...checkPlugins(parts),
+      ...(await checkPlugins(parts)),
       ...checkSensors(parts),
     ],
   }
@@ -122,42 +121,6 @@ function checkVersions({ discovery, network }: HealthDependencies): Check[] {
   }))
 }
 
-async function checkClock({ discovery, network }: HealthDependencies): Promise<Check> {
-  const peers = discovery
-    .list()
-    .filter(({ id, state }) => id !== network.self && state === 'alive')
-    .slice(0, CLOCK_PEERS_COUNT)
-  const offsets = (await Promise.all(peers.map(({ id }) => clockOffsetMs(network, id)))).filter(
-    (offset) => offset !== undefined,
-  )
-  if (offsets.length === 0) return { name: 'clock', state: 'ok', detail: 'no peers to compare with' }
-  const median = offsets.toSorted((a, b) => a - b)[Math.floor(offsets.length / 2)]!
-  const detail = `${median >= 0 ? 'behind' : 'ahead of'} the median of ${offsets.length} peers by ${(Math.abs(median) / 1000).toFixed(1)} s`
-  const off = Math.abs(median)
-  if (off < CLOCK_OFF_MS_WARN) return { name: 'clock', state: 'ok', detail }
-  return {
-    name: 'clock',
-    state: off < CLOCK_OFF_MS_FAIL ? 'warning' : 'failed',
-    detail,
-    hint: 'synchronise the clock, for example with NTP; certificates and signed requests depend on it',
-  }
-}
-
-/**
- * Returns how far a peer's clock is ahead of ours, corrected by half the round trip, or undefined if it does not
- * answer.
- */
-async function clockOffsetMs(network: Network, peer: PeerId): Promise<number | undefined> {
-  try {
-    const sentMs = Date.now()
-    const response = await network.peerFetch(peer)('http://peer/status', { signal: AbortSignal.timeout(CLOCK_MS_MAX) })
-    const { wallMs } = (await response.json()) as Status
-    return Number.isFinite(wallMs) ? wallMs - (sentMs + Date.now()) / 2 : undefined
-  } catch {
-    return undefined
-  }
-}
-
 async function checkDisk({ about }: HealthDependencies): Promise<Check> {
   const { bavail, bsize } = await statfs(about.dataDir)
   const detail = `${((bavail * bsize) / 1024 ** 3).toFixed(1)} GiB free in ${about.dataDir}`
@@ -167,7 +130,7 @@ async function checkDisk({ about }: HealthDependencies): Promise<Check> {
 }
 
 /** Reports each plugin's state, its unknown settings and its own health checks. */
-function checkPlugins({ plugins }: HealthDependencies): Check[] {
+async function checkPlugins({ plugins }: HealthDependencies): Promise<Check[]> {
   const states = plugins
     .states()
     .map(({ name, state, error }): Check =>
@@ -181,7 +144,10 @@ function checkPlugins({ plugins }: HealthDependencies): Check[] {
     .flatMap(({ name, warnings = [] }) =>
       warnings.map((detail): Check => ({ name: `settings ${name}`, state: 'warning', detail, hint })),
     )
-  return [...states, ...settings, ...plugins.all().flatMap(({ running }) => running.checks?.() ?? [])]
+  const own = await Promise.all(
+    plugins.all().map(async ({ running }) => [...(running.checks?.() ?? []), ...((await running.gridChecks?.()) ?? [])]),
+  )
+  return [...states, ...settings, ...own.flat()]
 }
 
 function checkSensors({ sensors }: HealthDependencies): Check[] {

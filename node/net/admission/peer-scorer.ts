@@ -25,6 +25,7 @@ export class PeerScorer {
   readonly #dependencies: PeerScorerDependencies
   readonly #scores = new PeerScores()
   readonly #refusedCounts = new Map<string, number>()
+  #blocked = new Set<PeerId>()
 
   constructor(dependencies: PeerScorerDependencies) {
     this.#dependencies = dependencies
@@ -44,8 +45,19 @@ export class PeerScorer {
     disconnect(peer, `banned: ${ban.reason}`)
   }
 
+  /** Replaces the set of peers that are treated as unreachable. */
+  block(peers: readonly PeerId[]): void {
+    this.#blocked = new Set(peers)
+    for (const peer of peers) this.#dependencies.disconnect(peer, 'blocked')
+  }
+
+  isBlocked(peer: PeerId): boolean {
+    return this.#blocked.has(peer)
+  }
+
   /** Throws `NOT_ADMITTED`, with the remaining time, if a peer is banned. On the wire, `isCutOff` marks a ban. */
   requireNotBanned(peer: PeerId): void {
+    if (this.isBlocked(peer)) throw new RoostError('PEER_UNREACHABLE', `${peer} is on the other side of a test partition`)
     const nowMs = this.#dependencies.nowMs()
     const ban = this.#scores.banOf(peer, nowMs)
     if (ban === undefined) return

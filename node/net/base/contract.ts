@@ -119,6 +119,9 @@ export interface Network extends ProtocolHost {
   useAddresses(source: (peer: PeerId) => readonly string[] | undefined): void
   /** Ensures an admitted connection to a peer. Rejects with `PEER_UNREACHABLE`, `NOT_ADMITTED` or `CREDENTIAL_...`. */
   connect(peer: PeerId): Promise<void>
+  /** Treats exactly these peers as unreachable, to test a partition. */
+  block(peers: readonly PeerId[]): void
+  isBlocked(peer: PeerId): boolean
   /** Closes all connections to a peer. It may reconnect if `Admission.check` accepts it. */
   disconnect(peer: PeerId, reason: string): void
   /**

@@ -56,12 +56,15 @@ export interface Core {
   doctor(): Promise<DoctorReply>
   /** Asks peers whether they can reach this node. */
   netCheck(): Promise<NetCheck>
+  /** Treats exactly these peers as unreachable until the daemon restarts. */
+  block(peers: readonly string[]): void
   /** Stops the daemon after the response has been sent. */
   shutdown(): void
   /** Stops the daemon and removes its grid membership, after the response has been sent. */
   leave(): void
 }
 
+const blockedSchema = z.object({ peers: z.array(z.string().max(128)).max(1_024) })
 const findReply = json(findReplySchema, 'The matching nodes, best rank first')
 /**
  * The responses of the node search route. The type shows only the JSON document. Clients read the streaming form with
@@ -160,6 +163,13 @@ const routes = {
     summary: 'Ask peers to test whether this node is reachable',
     responses: json(netCheckSchema, 'Reach'),
   }),
+  block: createRoute({
+    method: 'put',
+    path: '/net/blocked',
+    summary: 'Treat peers as unreachable until the daemon restarts, to test a partition',
+    request: body(blockedSchema),
+    responses: json(blockedSchema, 'The blocked peers'),
+  }),
   shutdown: createRoute({
     method: 'post',
     path: '/shutdown',
@@ -210,6 +220,11 @@ export function coreRoutes(core: Core) {
     })
     .openapi(routes.netCheck, async (context) => {
       return context.json(await core.netCheck(), 200)
+    })
+    .openapi(routes.block, (context) => {
+      const { peers } = context.req.valid('json')
+      core.block(peers)
+      return context.json({ peers }, 200)
     })
     .openapi(routes.shutdown, (context) => {
       core.shutdown()

@@ -105,3 +105,5 @@ export {
   type VoSurface,
 } from './vo-routes.ts'
 export { glueRoutes } from './glue-routes.ts'
+export { doctorReplySchema } from './core-schemas.ts'
+export { healthRoutes, type GridDoctorReply } from './health-routes.ts'

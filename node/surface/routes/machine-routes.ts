@@ -4,8 +4,10 @@ import { machineDetailSchema, machineListSchema, machineSettingsSchema, vocabula
 import type { MachineDetail, MachineListing, MachineSettings, QueryVocabulary } from './machine-schemas.ts'
 import { json, refuseInvalid } from './openapi.ts'
 import { searchRoutes, type SearchSurface } from './search-routes.ts'
+import type { HealthSurface } from './health-routes.ts'
 
 export interface MachineSurface {
+  readonly health: HealthSurface
   readonly search: SearchSurface
   readonly list: {
     search(text: string): Promise<MachineListing>

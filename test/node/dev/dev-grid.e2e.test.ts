@@ -101,10 +101,40 @@ describe('a dev grid', () => {
       stderr: expect.stringContaining('dev restart 3'),
     })
     await statesBecome({ 'dev-1': 'alive', 'dev-2': 'alive', 'dev-3': 'dead' })
-    const id = grid().daemons[2]!.id
+    const checked = await run(['doctor', '--grid'])
+    expect(checked).toMatchObject({ status: 1, stdout: expect.stringMatching(/dev-3 +failed +daemon +down/) })
+    const { id, address } = grid().daemons[2]!
     expect((await run(['dev', 'restart', '3'])).status).toBe(0)
-    expect(grid().daemons[2]!.id).toBe(id)
+    expect(grid().daemons[2]).toMatchObject({ id, address })
     await statesBecome({ 'dev-1': 'alive', 'dev-2': 'alive', 'dev-3': 'alive' })
+  })
+
+  test('stays partitioned across a restart, until it is healed', async () => {
+    expect(JSON.parse((await run(['dev', 'partition', '3', '--json'])).stdout)).toEqual({ sides: [[3], [1, 2]] })
+    await statesBecome({ 'dev-1': 'alive', 'dev-2': 'alive', 'dev-3': 'dead' })
+    expect((await run(['dev', 'restart', '3'])).status).toBe(0)
+    const alone = await run(['find', 'true', '--json', '--data', join(dir, '3')])
+    expect(JSON.parse(alone.stdout).nodes).toMatchObject([{ name: 'dev-3' }])
+    expect(await run(['dev', 'add'])).toMatchObject({ status: 7, stderr: expect.stringContaining('--heal') })
+    for (const sides of [[], ['1,2,3'], ['1', '1'], ['2', '--heal']])
+      expect((await run(['dev', 'partition', ...sides])).status).toBe(2)
+    expect((await run(['dev', 'partition', '--heal'])).status).toBe(0)
+    await statesBecome({ 'dev-1': 'alive', 'dev-2': 'alive', 'dev-3': 'alive' })
+  })
+
+  test("checks all nodes, warns about a volume with few copies, and keeps other owners' paths private", async () => {
+    expect((await run(['fs', 'mk', 'thin', '--copies', '1'])).status).toBe(0)
+    const report = async () => (await run(['doctor', '--grid'])).stdout
+    await expect.poll(report, { timeout: 45_000 }).toMatch(/volume thin +keeps 1 copy, but the grid could hold 3/)
+    const { nodes } = JSON.parse((await run(['doctor', '--grid', '--json'])).stdout)
+    expect(nodes).toMatchObject([{ name: 'dev-1' }, { name: 'dev-2' }, { name: 'dev-3' }])
+    expect(nodes[1].checks).toContainEqual(expect.objectContaining({ name: 'disk' }))
+    expect(JSON.stringify(nodes.slice(1))).not.toContain(home)
+  })
+
+  test('grows by a daemon', async () => {
+    expect(JSON.parse((await run(['dev', 'add', '--json'])).stdout).daemons).toMatchObject([{ number: 4 }])
+    await statesBecome({ 'dev-1': 'alive', 'dev-2': 'alive', 'dev-3': 'alive', 'dev-4': 'alive' })
   })
 
   test('rejects an unknown daemon number', async () => {

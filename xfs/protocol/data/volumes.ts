@@ -110,12 +110,17 @@ export class Volumes {
 
   /** Returns the volumes whose catalogs this node leads, each with its local replica. */
   led(): readonly { readonly volume: Volume; readonly catalog: Catalog }[] {
+    return this.hosted('leader')
+  }
+
+  /** Returns the volumes whose catalogs have a replica on this node, optionally only in the given role. */
+  hosted(as?: GroupState['role']): readonly { readonly volume: Volume; readonly catalog: Catalog }[] {
     const newest = new Map(this.#catalogs.flatMap((catalog) => (catalog.volume ? [[catalog.volume.id, catalog]] : [])))
     this.#catalogs = this.#catalogs.filter((catalog) => !catalog.volume || newest.get(catalog.volume.id) === catalog)
-    const led = this.#host.groups.list().filter(({ kind, role }) => kind === VOLUMES_KIND && role === 'leader')
+    const groups = this.#host.groups.list().filter(({ kind, role }) => kind === VOLUMES_KIND && role === (as ?? role))
     return [...newest.values()].flatMap((catalog) => {
       const name = volumeNameOf(catalog.volume!.id)
-      return led.some((group) => group.name === name) ? [{ volume: this.of(name), catalog }] : []
+      return groups.some((group) => group.name === name) ? [{ volume: this.of(name), catalog }] : []
     })
   }
 
