@@ -51,12 +51,13 @@ function scheduleNodes(simulation: Simulation, { nodes, settings }: Trace): Read
       membership: DAEMON_PROBE_TIMEOUTS,
       selection: selectionOptionsFor(settings),
     }
-    simulation.act(joinedMs, () =>
+    const join = (): PeerId =>
       simulation.addNode({
         id,
         mount: (host) => void discoveries.set(id, createDiscovery({ host, onAddress: () => {} }, options)),
-      }),
-    )
+      })
+    if (id === first.id) join()
+    else simulation.act(joinedMs, join)
     if (diedMs !== undefined) simulation.act(diedMs, () => simulation.crash(id))
   }
   return discoveries

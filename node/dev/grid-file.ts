@@ -67,7 +67,11 @@ export function recordDaemon(dir: string, daemon: DevDaemon): Promise<void> {
   return mutex.run(async () => {
     const grid = await readGrid(dir)
     const others = (grid?.daemons ?? []).filter(({ number }) => number !== daemon.number)
-    await writeGrid(dir, { ...grid, version: 1, daemons: [...others, daemon].toSorted((one, two) => one.number - two.number) })
+    await writeGrid(dir, {
+      ...grid,
+      version: 1,
+      daemons: [...others, daemon].toSorted((one, two) => one.number - two.number),
+    })
   })
 }
 

@@ -14,7 +14,18 @@ import {
 } from '../client/index.ts'
 import type { Environment } from '../config/index.ts'
 import { compileCacheVariable } from './compile-cache.ts'
-import { daemonOf, fetchOf, isRunning, recordDaemon, readGrid, requireGrid, restartHint, writeGrid, type DevDaemon, type DevGrid } from './grid-file.ts'
+import {
+  daemonOf,
+  fetchOf,
+  isRunning,
+  recordDaemon,
+  readGrid,
+  requireGrid,
+  restartHint,
+  writeGrid,
+  type DevDaemon,
+  type DevGrid,
+} from './grid-file.ts'
 import { killOrphanedUnits } from './orphaned-units.ts'
 import { applyPartition } from './partition.ts'
 
@@ -281,4 +292,3 @@ function userDir(dir: string): string {
 function configFile(dir: string): string {
   return join(dir, 'config.yaml')
 }
-

@@ -86,7 +86,10 @@ export function createSurface({
 }: SurfaceDependencies): Surface {
   const described = withOwnRoutes(ownRoutes(core, applications, vo, lending, policies, quotas))
   described.route('/', machineRoutes(machines))
-  described.route('/', healthRoutes(async () => (await machines()).health))
+  described.route(
+    '/',
+    healthRoutes(async () => (await machines()).health),
+  )
   described.route('/', auditRoutes(audit))
   described.route('/', consoleRoutes(webConsole))
   const app = new Hono<RouteBindings>()

@@ -6,7 +6,9 @@ const COPIES_ADVISED = 3
 
 /** Warns about volumes with fewer copies than the grid could hold, among those whose catalog is on this node. */
 export async function checkVolumes(volumes: Volumes, repair: Repair, stores: Stores): Promise<PluginCheck[]> {
-  const local = volumes.hosted().flatMap(({ volume: { name }, catalog: { volume } }) => (volume ? { ...volume, name } : []))
+  const local = volumes
+    .hosted()
+    .flatMap(({ volume: { name }, catalog: { volume } }) => (volume ? { ...volume, name } : []))
   const mayGrow = local.some(({ copiesCount }) => copiesCount < COPIES_ADVISED)
   if (mayGrow) await stores.renew()
   const possibleCount = mayGrow ? Math.min(COPIES_ADVISED, (await stores.offers()).length) : 0

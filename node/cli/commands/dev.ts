@@ -53,7 +53,11 @@ export async function devAdd(session: Session, _args: readonly string[], flags: 
 }
 
 /** Implements `roost dev partition SIDE... | --heal`. */
-export async function devPartition({ host, output, signal }: Session, args: readonly string[], flags: Flags): Promise<void> {
+export async function devPartition(
+  { host, output, signal }: Session,
+  args: readonly string[],
+  flags: Flags,
+): Promise<void> {
   const isHealing = flags['heal'] === true
   if (isHealing === args.length > 0)
     throw new RoostError('USAGE', 'name the daemons to cut off, or use --heal, but not both', {

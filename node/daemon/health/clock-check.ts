@@ -48,7 +48,9 @@ export function judgeClocks(readings: readonly ClockReading[]): Check[] {
     ]
   if (votesFor(0) === votesFor(rival.offsetMs)) {
     const detail = `the clock of ${rival.name} is ${describeOffset(rival.offsetMs)} this one; either may be wrong`
-    return [{ name: 'clock', state: 'warning', detail, hint: `run \`date\` on both, and correct the wrong one, ${why}` }]
+    return [
+      { name: 'clock', state: 'warning', detail, hint: `run \`date\` on both, and correct the wrong one, ${why}` },
+    ]
   }
   const state = Math.abs(rival.offsetMs) < SKEW_MS_FAIL ? 'warning' : 'failed'
   const detail = `${describeOffset(-rival.offsetMs)} ${votesFor(rival.offsetMs)} of ${readings.length} peers`

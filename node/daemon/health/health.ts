@@ -145,7 +145,9 @@ async function checkPlugins({ plugins }: HealthDependencies): Promise<Check[]> {
       warnings.map((detail): Check => ({ name: `settings ${name}`, state: 'warning', detail, hint })),
     )
   const own = await Promise.all(
-    plugins.all().map(async ({ running }) => [...(running.checks?.() ?? []), ...((await running.gridChecks?.()) ?? [])]),
+    plugins
+      .all()
+      .map(async ({ running }) => [...(running.checks?.() ?? []), ...((await running.gridChecks?.()) ?? [])]),
   )
   return [...states, ...settings, ...own.flat()]
 }

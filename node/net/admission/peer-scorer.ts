@@ -57,7 +57,8 @@ export class PeerScorer {
 
   /** Throws `NOT_ADMITTED`, with the remaining time, if a peer is banned. On the wire, `isCutOff` marks a ban. */
   requireNotBanned(peer: PeerId): void {
-    if (this.isBlocked(peer)) throw new RoostError('PEER_UNREACHABLE', `${peer} is on the other side of a test partition`)
+    if (this.isBlocked(peer))
+      throw new RoostError('PEER_UNREACHABLE', `${peer} is on the other side of a test partition`)
     const nowMs = this.#dependencies.nowMs()
     const ban = this.#scores.banOf(peer, nowMs)
     if (ban === undefined) return

@@ -29,7 +29,8 @@ test('gives the commands that replace an expired certificate', () => {
 
 test('warns once a renewal has been overdue for hours', () => {
   const context = { authorityName: 'm1', usesAuthority: true, canSelfSign: false }
-  const checkAt = (time: string) => checkRenewal(Date.parse('2027-01-20T12:00Z'), { ...context, wallMs: Date.parse(time) })
+  const checkAt = (time: string) =>
+    checkRenewal(Date.parse('2027-01-20T12:00Z'), { ...context, wallMs: Date.parse(time) })
   expect(checkAt('2027-01-20T13:30Z')).toEqual([])
   expect(checkAt('2027-01-21')).toMatchObject([
     { state: 'warning', detail: 'overdue since 20 Jan 2027', hint: expect.stringContaining('check that m1 is up') },
