@@ -1,0 +1,76 @@
+import { describe, expect, test } from 'vitest'
+import { simulate, type SimulateOptions } from '../../../sim/library.ts'
+import { syntheticPopulation } from '../../../sim/population/index.ts'
+import { CellSpace } from '../../../sim/protocols/xtreemos/cell-space.ts'
+import { generateQueries } from '../../../sim/queries/index.ts'
+import type { summariseQueries } from '../../../sim/scenario/measurements/query-runner.ts'
+
+const SMALL = { nodes: 60, cycles: 3, queries: 20, share: 0.2, population: 'uniform:3' }
+
+async function measure(options: SimulateOptions): Promise<ReturnType<typeof summariseQueries>> {
+  const { sections } = await simulate('selection', { ...SMALL, ...options })
+  return sections['selection'] as ReturnType<typeof summariseQueries>
+}
+
+describe.each(['xtreemos', 'random-walk', 'central'])('%s', (protocol) => {
+  test('finds the matches, and asks fewer nodes if it needs only some', async () => {
+    const all = await measure({ protocol, want: 'all' })
+    const some = await measure({ protocol, want: 2 })
+    expect(all.recall).toBeGreaterThanOrEqual(protocol === 'random-walk' ? 0.98 : 1)
+    expect(some.satisfied).toBe(1)
+    expect(some.contactsWithChecks.mean).toBeLessThan(all.contactsWithChecks.mean / 2)
+  })
+
+  test('works on skewed machines under churn and message loss', async () => {
+    const { recallSettled } = await measure({ protocol, want: 'all', population: 'synthetic', churn: 0.05, loss: 0.01 })
+    expect(recallSettled).toBeGreaterThan(0.9)
+  })
+
+  test('loses results in a partition and recovers', async () => {
+    const { sections } = await simulate('partition', { ...SMALL, nodes: 16, cycles: 40, protocol })
+    expect(sections['selection']!['recall']).toBeLessThan(1)
+    expect(sections['partition']!['foundCycle']).toEqual(expect.any(Number))
+  })
+
+  test('gives the same results if messages are frozen, so nodes share no state through them', async () => {
+    const options = { ...SMALL, nodes: 10, protocol, latency: 'coordinates:50' }
+    expect((await simulate('churn', { ...options, strict: true })).sections).toEqual((await simulate('churn', options)).sections)
+  })
+})
+
+test('xtreemos visits few nodes beyond the matches of a one-dimensional range', async () => {
+  const { contacts, recall } = await measure({ protocol: 'xtreemos', population: 'uniform:1', constrain: 1, want: 'all' })
+  expect(recall).toBe(1)
+  expect(contacts.mean).toBeLessThan(SMALL.nodes * SMALL.share + 3)
+})
+
+test("xtreemos never prunes a match's cell, and prunes most others", () => {
+  const population = syntheticPopulation(1)
+  const sample = Array.from({ length: 100 }, (_, index) => population.machine(index).attributes)
+  const queries = generateQueries({ population, nodesCount: 100, seed: 1, queriesCount: 20, constrainCount: 2, share: 0.1, want: 1 })
+  const space = new CellSpace({ sample: sample.slice(0, 50), queries: queries.map(({ where }) => where) }, 3)
+  for (const { where, isMatch } of queries) {
+    for (const match of sample.filter(isMatch))
+      expect(sample.every((origin) => space.overlaps(where, match, space.slotBetween(origin, match)))).toBe(true)
+    expect(sample.filter((machine) => space.overlaps(where, machine, space.ownSlot)).length).toBeLessThan(60)
+  }
+})
+
+test("the central index counts its server's state and traffic", async () => {
+  const { sections } = await simulate('selection', { ...SMALL, protocol: 'central:heartbeatMs=1000' })
+  // A heartbeat has 16 bytes.
+  expect(sections['cost']!['upkeepBytesPerNodePerSecond']).toBe(16)
+  expect(sections['cost']!['busiestNodeBytesPerSecond']).toBeGreaterThan(16 * SMALL.nodes)
+  expect(sections['selection']!['stateDescriptors']).toEqual({ p50: 1, max: SMALL.nodes })
+})
+
+test.each([
+  [{ protocol: 'xtremos' }, 'unknown protocol "xtremos"', 'did you mean xtreemos?'],
+  [{ protocol: 'central:beat=1' }, 'no parameter "beat"', 'central:heartbeatMs=5000'],
+  [{ protocol: 'roost:view=1' }, 'no parameter "view"', 'no parameters'],
+  [{ protocol: 'random-walk:view=8:walkers=1.5' }, '"1.5" is not a whole number from 1 to 1000', 'walkers=16'],
+  [{ protocol: 'central', attackers: 0.1 }, '--attackers applies only to roost', 'help'],
+  [{ protocol: 'central', start: 'established' }, '--start established applies only to roost', 'help'],
+])('refuses %o', async (options, message, hint) => {
+  await expect(measure(options)).rejects.toMatchObject({ code: 'USAGE', message: expect.stringContaining(message), hint: expect.stringContaining(hint) })
+})
