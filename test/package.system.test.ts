@@ -84,6 +84,13 @@ test('includes the simulator', async () => {
   })
 })
 
+test("runs a user's protocol and scenario from the command line and from a script", async () => {
+  await run(app, 'cp', '-r', join(installed, 'examples/sim'), 'study')
+  const args = ['study/outage.mjs', '--protocol', 'study/flood.mjs', '--nodes', '20', '--seed', '1', '--json']
+  expect(JSON.parse(await roost('sim', 'run', ...args))).toMatchObject({ selection: { wrong: 0 }, outage: {} })
+  expect((await run(app, 'node_modules/.bin/node', 'study/compare.mjs')).stdout).toMatch(/^flood: recall \d/m)
+})
+
 test.runIf(machines && queries)("answers real queries on simulated Grid'5000 machines", () => {
   const args = [
     '--nodes',
@@ -110,11 +117,14 @@ test('every bundled package loads', async () => {
   expect((await run(vendor, join(app, 'node_modules/.bin/node'), '--eval', script, ...files)).stdout).toBe('loaded\n')
 })
 
-test('ships complete types for the client and the plugin contract', () => {
+test('ships complete types for the client, the simulator and the plugin contract', () => {
   writeFileSync(
     join(app, 'typed.ts'),
     `import type { CommandModule } from 'roost-grid'
     import { connect } from 'roost-grid/client'
+    import { defineProtocol } from 'roost-grid/sim'
+    // @ts-expect-error: setup must return startNode
+    defineProtocol({ name: 'mine', setup: () => ({}) })
     const status = await (await (await connect()).core.status.$get()).json()
     // @ts-expect-error: a name is a string
     export const name: number = status.name

@@ -1,4 +1,4 @@
-import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, describe, expect, test } from 'vitest'
@@ -24,7 +24,11 @@ function scenarioWith(fields: string): string {
 
 test('the example protocol finds every match, and its latency is exactly that of its timer', async () => {
   const { sections } = await simulate('selection', { ...SMALL, protocol: join(folder, 'flood.mjs:hops=9') })
-  expect(sections['selection']).toMatchObject({ recall: 1, contacts: { mean: 19 }, findMs: { p99: expect.closeTo(1_000) } })
+  expect(sections['selection']).toMatchObject({
+    recall: 1,
+    contacts: { mean: 19 },
+    findMs: { p99: expect.closeTo(1_000) },
+  })
 })
 
 test('the example scenario runs with any protocol, and its replay command names the module', async () => {
@@ -33,6 +37,16 @@ test('the example scenario runs with any protocol, and its replay command names 
   expect(sections['outage']!['failedMachines']).toBeGreaterThan(0)
   expect(sections['selection']).toMatchObject({ recallSettled: 1 })
   expect(replay).toContain(`roost sim run ${file} --nodes 20`)
+})
+
+test("the guide's protocol runs, and the guide explains each of its costs", async () => {
+  const guide = readFileSync(join(import.meta.dirname, '../../docs/guides/experiments.md'), 'utf8')
+  const { sections } = await simulate('selection', {
+    ...SMALL,
+    protocol: moduleWith(/```js\n(.*?)```/s.exec(guide)![1]!),
+  })
+  expect(sections['selection']!['recall']).toBeGreaterThan(0)
+  for (const field of Object.keys(sections['cost']!)) expect(guide).toContain(`\`${field}\``)
 })
 
 test('loads TypeScript with a byte order mark and CRLF', async () => {
@@ -59,7 +73,9 @@ test.each([
 
 test('refuses a missing module, a scenario in place of a protocol, and a misspelt option', async () => {
   await expect(simulate('./absent.mjs')).rejects.toThrow('cannot load ./absent.mjs: no such file')
-  await expect(simulate('churn', { ...SMALL, protocol: join(folder, 'outage.mjs') })).rejects.toThrow('protocol.setup: expected a function')
+  await expect(simulate('churn', { ...SMALL, protocol: join(folder, 'outage.mjs') })).rejects.toThrow(
+    'protocol.setup: expected a function',
+  )
   await expect(simulate('churn', { node: 5 } as object)).rejects.toMatchObject({ hint: 'did you mean nodes?' })
 })
 
@@ -81,6 +97,9 @@ describe('a bug in a protocol fails the run', () => {
       name: 'buggy',
       setup: () => ({ startNode: (node) => ({ find: ({ where }) => find(node, where), storedCount: () => 0 }) }),
     })
-    await expect(simulate('selection', { ...SMALL, protocol })).rejects.toMatchObject({ code: 'SIMULATION_VIOLATION', message: expect.stringContaining(message) })
+    await expect(simulate('selection', { ...SMALL, protocol })).rejects.toMatchObject({
+      code: 'SIMULATION_VIOLATION',
+      message: expect.stringContaining(message),
+    })
   })
 })

@@ -34,12 +34,19 @@ describe.each(['xtreemos', 'random-walk', 'central'])('%s', (protocol) => {
 
   test('gives the same results if messages are frozen, so nodes share no state through them', async () => {
     const options = { ...SMALL, nodes: 10, protocol, latency: 'coordinates:50' }
-    expect((await simulate('churn', { ...options, strict: true })).sections).toEqual((await simulate('churn', options)).sections)
+    expect((await simulate('churn', { ...options, strict: true })).sections).toEqual(
+      (await simulate('churn', options)).sections,
+    )
   })
 })
 
 test('xtreemos visits few nodes beyond the matches of a one-dimensional range', async () => {
-  const { contacts, recall } = await measure({ protocol: 'xtreemos', population: 'uniform:1', constrain: 1, want: 'all' })
+  const { contacts, recall } = await measure({
+    protocol: 'xtreemos',
+    population: 'uniform:1',
+    constrain: 1,
+    want: 'all',
+  })
   expect(recall).toBe(1)
   expect(contacts.mean).toBeLessThan(SMALL.nodes * SMALL.share + 3)
 })
@@ -47,7 +54,15 @@ test('xtreemos visits few nodes beyond the matches of a one-dimensional range', 
 test("xtreemos never prunes a match's cell, and prunes most others", () => {
   const population = syntheticPopulation(1)
   const sample = Array.from({ length: 100 }, (_, index) => population.machine(index).attributes)
-  const queries = generateQueries({ population, nodesCount: 100, seed: 1, queriesCount: 20, constrainCount: 2, share: 0.1, want: 1 })
+  const queries = generateQueries({
+    population,
+    nodesCount: 100,
+    seed: 1,
+    queriesCount: 20,
+    constrainCount: 2,
+    share: 0.1,
+    want: 1,
+  })
   const space = new CellSpace({ sample: sample.slice(0, 50), queries: queries.map(({ where }) => where) }, 3)
   for (const { where, isMatch } of queries) {
     for (const match of sample.filter(isMatch))
@@ -72,5 +87,9 @@ test.each([
   [{ protocol: 'central', attackers: 0.1 }, '--attackers applies only to roost', 'help'],
   [{ protocol: 'central', start: 'established' }, '--start established applies only to roost', 'help'],
 ])('refuses %o', async (options, message, hint) => {
-  await expect(measure(options)).rejects.toMatchObject({ code: 'USAGE', message: expect.stringContaining(message), hint: expect.stringContaining(hint) })
+  await expect(measure(options)).rejects.toMatchObject({
+    code: 'USAGE',
+    message: expect.stringContaining(message),
+    hint: expect.stringContaining(hint),
+  })
 })

@@ -46,7 +46,13 @@ test.each([
 ])('every protocol and kind of start meets the same machines, failures and queries if nodes are %s', async (_, how) => {
   const expected = await conditionsOf({ churn: how })
   expect(expected.queries).toHaveLength(12)
-  for (const options of [{ protocol: 'xtreemos' }, { protocol: 'random-walk' }, { protocol: 'central' }, { start: 'established' }, { reuse: folder }])
+  for (const options of [
+    { protocol: 'xtreemos' },
+    { protocol: 'random-walk' },
+    { protocol: 'central' },
+    { start: 'established' },
+    { reuse: folder },
+  ])
     expect(await conditionsOf({ churn: how, ...options }), JSON.stringify(options)).toEqual(expected)
   expect(await conditionsOf({ churn: how, protocol: 'central', seed: 2 })).not.toEqual(expected)
 })

@@ -30,8 +30,12 @@ test('a later run skips growth and repeats the first exactly', async () => {
 
 test('a directory keeps one grid for all runs that grow alike', async () => {
   const reuse = join(folder, 'new/grids/')
-  for (const options of [{}, { churn: 0.1, want: 2, loss: 0 }, { seed: 2 }, { protocol: 'central', seed: 3 }]) await run({ reuse, ...options })
-  expect(readdirSync(reuse).sort()).toEqual([expect.stringMatching(/^12-nodes-seed-1-/), expect.stringMatching(/^12-nodes-seed-2-/)])
+  for (const options of [{}, { churn: 0.1, want: 2, loss: 0 }, { seed: 2 }, { protocol: 'central', seed: 3 }])
+    await run({ reuse, ...options })
+  expect(readdirSync(reuse).sort()).toEqual([
+    expect.stringMatching(/^12-nodes-seed-1-/),
+    expect.stringMatching(/^12-nodes-seed-2-/),
+  ])
 })
 
 test.each([
