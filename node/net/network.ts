@@ -58,6 +58,8 @@ import { Reachability } from './nat/index.ts'
 
 /** The maximum number of grid streams per connection. One is in use, and a second exists while it is being replaced. */
 const GRID_STREAMS_COUNT_MAX = 4
+/** How long a new connection counts as still being set up. */
+const HANDSHAKE_MS_MAX = 5_000
 /** The maximum number of join streams per connection: one for the join and one for a retry. */
 const JOIN_STREAMS_COUNT_MAX = 2
 /** The maximum number of roster pulls per connection: one in use, and earlier ones that are still closing. */
@@ -184,6 +186,8 @@ class Libp2pNetwork implements Network {
       counters,
       versions,
       open: (peer) => this.#dialer.open(peer, GRID_PROTOCOL, GRID_STREAMS_COUNT_MAX),
+      isHandshaking: (peer) =>
+ this.#connectionsWith(peer).some(({ timeline }) => Date.now() - timeline.open < HANDSHAKE_MS_MAX),
       penalize,
     })
     this.#directory = new DhtDirectory({ self, crypto, vo, dht, records, counters, log })

@@ -321,7 +321,7 @@ class CellStream implements CandidateStream {
       lacking: Math.max(0, this.#target - this.#given.size) + this.#reserveCount,
     }
     try {
-      const limits = { timeoutMs: Math.min(leftMs, SILENT_MS), signal: this.#options.signal }
+      const limits = { timeoutMs: Math.min(leftMs, SILENT_MS), excludesHandshake: true, signal: this.#options.signal }
       const answer = await callEnv.call(peer, question, limits)
       // A node that cannot answer for its cell yet is still a candidate, and may be its only member.
       if (answer.type === 'not-ready') this.#emitCandidates(peer, [contact])

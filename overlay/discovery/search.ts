@@ -208,7 +208,7 @@ export class Search {
   async #ask(candidate: Descriptor): Promise<void> {
     const { ask, nowMs } = this.#dependencies
     const question = this.#open.add(candidate.peer, nowMs())
-    const limits = { timeoutMs: this.#options.silentMs, signal: this.#abort }
+    const limits = { timeoutMs: this.#options.silentMs, excludesHandshake: true, signal: this.#abort }
     const answer = await ask(candidate, limits).catch(asRoostError)
     this.#open.close(question)
     if (this.#isOver) return

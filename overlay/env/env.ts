@@ -72,6 +72,11 @@ export interface Protocol<Message, Timer, Event> {
 export interface CallOptions {
   /** How long to wait for the reply. The call then fails with `CALL_TIMEOUT` and an unknown outcome. */
   readonly timeoutMs: number
+  /**
+   * Whether the timeout starts only once a new connection is ready, provided that the peer responds to the dial. A
+   * handshake takes six round trips, so a short timeout would otherwise fail for every new peer on a slow link.
+   */
+  readonly excludesHandshake?: boolean
   /** Aborts the call, which then fails with `CANCELLED` and an unknown outcome. */
   readonly signal?: AbortSignalLike
 }

@@ -54,6 +54,8 @@ export interface DriverDependencies {
   readonly versions: Versions
   /** Opens a grid stream to an admitted peer. Rejects with a `RoostError`. */
   readonly open: (peer: PeerId) => Promise<{ stream: Stream; connection: Connection }>
+  /** Returns whether a peer has just responded to a dial. */
+  readonly isHandshaking: (peer: PeerId) => boolean
   /** Counts a rejected message against a peer. */
   readonly penalize: (peer: PeerId, protocol: string, reason: string) => void
 }
@@ -299,6 +301,7 @@ export class Driver {
       self: runtime.self,
       counters,
       open: () => open(id),
+      isHandshaking: () => this.#dependencies.isHandshaking(id),
       onFrame: (frame) => this.#take(id, peer, frame),
       onUnreadable: (error) => this.#malformed(id, 'grid', reasonOf(error, 'unreadable')),
       onStalled: () => {

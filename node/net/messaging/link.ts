@@ -38,6 +38,8 @@ export interface LinkDependencies {
   readonly counters: Counters
   /** Opens a stream to the peer on an admitted connection. Rejects with a `RoostError`. */
   readonly open: () => Promise<{ stream: Stream; connection: Connection }>
+  /** Returns whether the peer has just responded to a dial. */
+  readonly isHandshaking: () => boolean
   /** Receives a frame from the peer. The bytes are valid only during the call. */
   readonly onFrame: (frame: Uint8Array) => void
   /** Called when a stream was aborted because of invalid framing. */
@@ -61,6 +63,8 @@ interface OpenCall {
    * gracefully while ours is still opening. The peer already has our new lane and will reply on it.
    */
   lane: Lane | 'between' | undefined
+  /** When the request was sent, if it had to wait for a stream. */
+  dequeuedMs?: number
   /** Resolves or rejects the call. */
   settle(outcome: { readonly body: Uint8Array } | { readonly error: RoostError }): void
 }
@@ -107,7 +111,7 @@ export class Link {
   /**
    * Sends the request that `makeFrame` builds for a new id, and returns the reply. See `CallEnv.call` for the errors.
    */
-  call(makeFrame: (id: number) => Uint8Array, { timeoutMs, signal }: CallOptions): Promise<Uint8Array> {
+  call(makeFrame: (id: number) => Uint8Array, { timeoutMs, signal, excludesHandshake }: CallOptions): Promise<Uint8Array> {
     if (this.#calls.size >= CALLS_OPEN_MAX) return Promise.reject(this.#busy())
     const id = this.#nextId++
     const frame = makeFrame(id)
@@ -121,7 +125,12 @@ export class Link {
         else reject(outcome.error)
         this.#maybeIdle()
       }
-      const stopTimer = after(timeoutMs, () => settle({ error: this.#late(timeoutMs, call.lane !== undefined) }))
+      const onTimeout = (): void => {
+        const graceMs = excludesHandshake ? this.#handshakeGraceMs(call, timeoutMs) : 0
+        if (graceMs > 0) stopTimer = after(graceMs, onTimeout)
+        else settle({ error: this.#late(timeoutMs, call.lane !== undefined) })
+      }
+      let stopTimer = after(timeoutMs, onTimeout)
       const onAbort = (): void => settle({ error: cancelled(this.#name) })
       const call: OpenCall = { lane: undefined, settle }
       this.#calls.set(id, call)
@@ -148,6 +157,12 @@ export class Link {
     this.#waitingBytes = 0
     for (const call of [...this.#calls.values()]) call.settle({ error: reason })
     for (const lane of [...this.#lanes]) lane.frames.abort(reason)
+  }
+
+  /** Returns how much longer a call may wait if the time spent on a handshake does not count. */
+  #handshakeGraceMs({ lane, dequeuedMs = -Infinity }: OpenCall, timeoutMs: number): number {
+    if (lane === undefined) return this.#dependencies.isHandshaking() ? timeoutMs : 0
+    return dequeuedMs + timeoutMs - performance.now()
   }
 
   #put(frame: Uint8Array, call: number | undefined): boolean {
@@ -214,6 +229,7 @@ export class Link {
       const continues =
         call.lane === 'between' || (call.lane === previous && previous && this.#isSimultaneous(previous, lane))
       if (continues) call.lane = lane
+      else if (call.lane === undefined) call.dequeuedMs = performance.now()
     }
     if (previous?.isOurs) previous.frames.close()
     const waiting = this.#waiting

@@ -54,7 +54,7 @@ interface LocalNode {
  * `call`, or `PROTOCOL_UNKNOWN`.
  */
 export async function callWithNegotiation<Request, Reply>(
-  { to, request, versions, timeoutMs, signal }: VersionedCall<Request, Reply>,
+  { to, request, versions, timeoutMs, ...options }: VersionedCall<Request, Reply>,
   { self, nowMs, chosen }: LocalNode,
   call: (id: string, payload: Plain, limits: CallOptions) => Promise<Uint8Array>,
 ): Promise<{ readonly id: string; readonly reply: Uint8Array }> {
@@ -65,7 +65,7 @@ export async function callWithNegotiation<Request, Reply>(
     const id = chosen.choose(to, ids)
     const payload = versions.find((version) => version.id === id)!.expressRequest(request)
     if (payload === undefined) throw new RoostError('PROTOCOL_UNKNOWN', `${id} does not support this request`)
-    const limits = { timeoutMs: Math.max(1, deadlineMs - nowMs()), ...(signal !== undefined && { signal }) }
+    const limits = { ...options, timeoutMs: Math.max(1, deadlineMs - nowMs()) }
     try {
       return { id, reply: await call(id, payload, limits) }
     } catch (thrown) {

@@ -3,7 +3,7 @@ import type { Libp2p, Stream } from '@libp2p/interface'
 import { encode } from '../../../../node/codec/index.ts'
 import { FRAME_BYTES_MAX, encodeEnvelope } from '../../../../node/net/framing/envelope.ts'
 import { CALLS_OPEN_MAX, WAITING_BYTES_MAX } from '../../../../node/net/messaging/link.ts'
-import { SCORE_DEFAULTS, weightOf, type RoostError } from '../../../../overlay/index.ts'
+import { SCORE_DEFAULTS, weightOf, type CallOptions, type RoostError } from '../../../../overlay/index.ts'
 import { Probe, noteWire, questionWire } from '../../../suite/env-probe.ts'
 import { TestGrid, until, passwordAdmission } from '../grid.ts'
 import type { TestNode } from '../grid.ts'
@@ -40,6 +40,20 @@ describe('the stream to a peer', () => {
       expect((await Promise.all(calls)).map(({ text }) => text)).toEqual(calls.map((_, index) => String(index)))
       await grid.stop()
     }
+  })
+
+  test('can outlast the timeout of a call that excludes the handshake', async () => {
+    const [checking, allowed] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+    const check = async () => (checking.resolve(), await allowed.promise, { untilMs: Date.now() + 3_600_000 })
+    const [caller, slow] = [await grid.add(), await grid.add({ admission: { ...passwordAdmission('friend'), check } })]
+    const [env] = [caller, slow].map(({ network }) => network.serve(questionWire, echo))
+    const call = (options: CallOptions) => env!.call(slow.network.self, { text: 'a' }, options)
+    const first = call(PATIENT)
+    await checking.promise
+    const excluding = call({ timeoutMs: 2_000, excludesHandshake: true })
+    await expect(call({ timeoutMs: 2_100 })).rejects.toMatchObject({ code: 'PEER_UNREACHABLE' })
+    allowed.resolve()
+    expect(await Promise.all([first, excluding])).toEqual([{ text: 'a' }, { text: 'a' }])
   })
 
   test('works when both nodes dial at once', async () => {
