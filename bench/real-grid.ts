@@ -36,16 +36,20 @@ const real: RealRun = flags.load
 if (flags.save) writeFileSync(flags.save, JSON.stringify(real))
 
 const { trace, observations, metrics, packetBytes } = real
-const simulated: Map<string, number>[] = []
-for (const seed of SEEDS) simulated.push(figuresOf(trace, await replay(trace, seed)))
+const simulated = { tcp: [] as Map<string, number>[], instant: [] as Map<string, number>[] }
+for (const connections of ['tcp', 'instant'] as const)
+  for (const seed of SEEDS) simulated[connections].push(figuresOf(trace, await replay(trace, { seed, connections })))
 
 const format = (value: number): string => value.toLocaleString('en', { maximumSignificantDigits: 3 })
-console.log('\n| Measure | Daemons | Simulator (range) | Difference |\n| --- | --- | --- | --- |')
+console.log(
+  '\n| Measure | Daemons | Simulator, `tcp` (range) | Difference | Simulator, `instant` |\n| --- | --- | --- | --- | --- |',
+)
 for (const [label, value] of figuresOf(trace, observations)) {
-  const values = simulated.map((figures) => figures.get(label)!)
+  const values = simulated.tcp.map((figures) => figures.get(label)!)
   const range = `${format(Math.min(...values))} to ${format(Math.max(...values))}`
   const difference = (value / mean(values) - 1).toLocaleString('en', { style: 'percent', signDisplay: 'exceptZero' })
-  console.log(`| ${label} | ${format(value)} | ${format(mean(values))} (${range}) | ${difference} |`)
+  const instant = format(mean(simulated.instant.map((figures) => figures.get(label)!)))
+  console.log(`| ${label} | ${format(value)} | ${format(mean(values))} (${range}) | ${difference} | ${instant} |`)
 }
 const rate = (total = 0): string => format(total / nodeSecondsOf(trace))
 console.log(`

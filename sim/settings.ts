@@ -36,6 +36,10 @@ export const SETTINGS: Readonly<Record<SettingName, { readonly value: string; re
     help: 'message delay in ms: constant:MS, uniform:MIN-MAX, or coordinates:MEAN (by distance)',
   },
   loss: { value: 'share', help: 'share of messages that are dropped' },
+  connections: {
+    value: 'model',
+    help: 'instant (the default), or tcp: new peers cost a handshake, and dead nodes are silent',
+  },
   workload: { value: 'jobs', help: 'a COUNT of jobs to generate, or a FILE.swf in Standard Workload Format' },
   faults: { value: 'share', help: 'share of the nodes that suffer a fault in each cycle' },
   discovery: {
@@ -128,6 +132,7 @@ export function readSettings(
   const network = {
     latency: read('latency', (text) => readNamed('--latency', () => parseLatency(text))),
     lossShare: read('loss', (text) => readShare('--loss', text, { max: LOSS_SHARE_MAX })),
+    connections: read('connections', (text) => readEither('--connections', text, 'instant', 'tcp')),
   }
   const otherProtocol = typeof settings.protocol === 'object' ? `--protocol ${textOf('protocol')}` : undefined
   const roostOnly = settings.start === 'established' ? '--start established' : settings.attackers && '--attackers'

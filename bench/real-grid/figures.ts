@@ -23,6 +23,7 @@ export function figuresOf(trace: Trace, { answers, bytes, tables }: Observations
   ] as const) {
     const latencies = select(count).map(({ elapsedMs }) => elapsedMs)
     figures.set(`Contacts for ${wanted}, mean`, mean(select(count).map(({ contactCount }) => contactCount)))
+    figures.set(`Latency for ${wanted}, mean (ms)`, mean(latencies))
     figures.set(`Latency for ${wanted}, median (ms)`, quantile(latencies, 0.5))
     figures.set(`Latency for ${wanted}, 95th percentile (ms)`, quantile(latencies, 0.95))
   }

@@ -1,12 +1,19 @@
 import { decode, encode } from '../../node/codec/index.ts'
 import { createDiscovery, DAEMON_PROBE_TIMEOUTS, selectionOptionsFor } from '../../overlay/index.ts'
 import type { GossipDiscovery, PeerId } from '../../overlay/index.ts'
-import { constantLatency, Simulation } from '../../sim/engine/index.ts'
+import { constantLatency, Simulation, type SimulationOptions } from '../../sim/engine/index.ts'
 import { FIND_TIMEOUT_MS, whereOf, type Answer, type Observations, type Trace } from './trace.ts'
 
 /** Repeats a real run in the simulator: the same nodes join, die and ask the same queries at the same times. */
-export async function replay(trace: Trace, seed: number): Promise<Observations> {
-  const simulation = new Simulation({ seed, latency: constantLatency(trace.delayMs), codecMode: { encode, decode } })
+export async function replay(
+  trace: Trace,
+  options: Pick<SimulationOptions, 'seed' | 'connections'>,
+): Promise<Observations> {
+  const simulation = new Simulation({
+    ...options,
+    latency: constantLatency(trace.delayMs),
+    codecMode: { encode, decode },
+  })
   const discoveries = scheduleNodes(simulation, trace)
   const answers: Answer[] = []
   for (const query of trace.queries)

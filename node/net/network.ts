@@ -187,7 +187,7 @@ class Libp2pNetwork implements Network {
       versions,
       open: (peer) => this.#dialer.open(peer, GRID_PROTOCOL, GRID_STREAMS_COUNT_MAX),
       isHandshaking: (peer) =>
- this.#connectionsWith(peer).some(({ timeline }) => Date.now() - timeline.open < HANDSHAKE_MS_MAX),
+        this.#connectionsWith(peer).some(({ timeline }) => Date.now() - timeline.open < HANDSHAKE_MS_MAX),
       penalize,
     })
     this.#directory = new DhtDirectory({ self, crypto, vo, dht, records, counters, log })

@@ -141,8 +141,13 @@ export class Kernel {
     return copies
   }
 
+  /** Returns how long a message must wait for its connection. */
+  handshakeTicks(from: number, to: number): number {
+    return this.network.connections?.waitTicks(from, to, this.clock.nowTicks) ?? 0
+  }
+
   carry(kind: number, from: number, to: number, channel: number, payload: unknown): void {
-    const atTicks = this.clock.nowTicks + this.network.travelTicks(from, to)
+    const atTicks = this.clock.nowTicks + this.handshakeTicks(from, to) + this.network.travelTicks(from, to)
     this.queue.add(atTicks, kind, to, Math.abs(this.incarnations.at(to)), from, channel, payload)
   }
 

@@ -2,6 +2,7 @@ import assert from 'node:assert'
 import type { PeerId } from '../../overlay/env/index.ts'
 import { type RngStream, rngFor } from './rng.ts'
 import { delayTicks, TICKS_PER_MS } from './clock.ts'
+import { Connections } from './connections.ts'
 import { uniformLatency, type Latency, type LatencyByIndex } from './latency.ts'
 import type { Roster } from './roster.ts'
 
@@ -12,6 +13,11 @@ export interface NetworkOptions {
   readonly lossShare?: number
   /** The share of messages that arrive twice, with independent delays. Default: 0. */
   readonly duplicateShare?: number
+  /**
+   * With `tcp`, the first message between two nodes waits for a handshake, and calls to a dead node time out, as after
+   * a power cut. With `instant`, the default, connections cost nothing and a dead node refuses calls.
+   */
+  readonly connections?: 'instant' | 'tcp'
 }
 
 /**
@@ -19,6 +25,7 @@ export interface NetworkOptions {
  * network has its own random stream.
  */
 export class Network {
+  readonly connections: Connections | undefined
   readonly #rng: RngStream
   readonly #roster: Roster
   readonly #seed: number
@@ -40,6 +47,7 @@ export class Network {
     this.#rng = rngFor(seed, 'network')
     this.#roster = roster
     this.#seed = seed
+    if (options.connections === 'tcp') this.connections = new Connections((from, to) => this.travelTicks(from, to))
     this.latency = options.latency ?? uniformLatency({ minMs: 20, maxMs: 100 })
     this.lossShare = options.lossShare ?? 0
     this.duplicateShare = options.duplicateShare ?? 0

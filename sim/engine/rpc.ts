@@ -1,6 +1,7 @@
 import assert from 'node:assert'
 import type { CallEnv, CallOptions, CallWire, Crypto, PeerId, Rng, Service } from '../../overlay/env/index.ts'
 import { asRoostError, errorFromRecord, RoostError, type ErrorRecord } from '../../overlay/error/index.ts'
+import { TICKS_PER_MS } from './clock.ts'
 import type { Kernel } from './kernel.ts'
 import type { NodeState } from './node.ts'
 import type { Packet } from './codec-mode.ts'
@@ -61,7 +62,7 @@ export class ServiceEnv implements CallEnv<unknown, unknown> {
     if (!this.isAlive || options.signal?.aborted)
       return Promise.reject(new RoostError('CANCELLED', `the call to ${to} was cancelled before it was sent`))
     return new Promise((resolve, reject) => {
-      new Call(this, resolve, reject, options.signal).set(this.#kernel, to, request, options.timeoutMs)
+      new Call(this, resolve, reject, options.signal).set(this.#kernel, to, request, options)
     })
   }
 
@@ -130,7 +131,7 @@ class Call extends PendingPromise {
     signal?.addEventListener('abort', this.#abort)
   }
 
-  set(kernel: Kernel, to: PeerId, request: unknown, timeoutMs: number): void {
+  set(kernel: Kernel, to: PeerId, request: unknown, { timeoutMs, excludesHandshake }: CallOptions): void {
     const { node, wire } = this.env
     const channel = kernel.channelOf(wire.id).number
     let packet = request
@@ -144,11 +145,13 @@ class Call extends PendingPromise {
     const target = kernel.find(to)
     if (target === undefined || !target.isUp) {
       const unreachable: CallEnd = { call: this, code: 'PEER_UNREACHABLE', certain: true, to }
-      kernel.schedule(KIND.callEnd, node.index, Math.min(UNREACHABLE_AFTER_MS, timeoutMs), channel, unreachable)
+      const afterMs = kernel.network.connections ? timeoutMs : Math.min(UNREACHABLE_AFTER_MS, timeoutMs)
+      kernel.schedule(KIND.callEnd, node.index, afterMs, channel, unreachable)
       return
     }
     const timeout: CallEnd = { call: this, code: 'CALL_TIMEOUT', certain: false, to }
-    kernel.schedule(KIND.callEnd, node.index, timeoutMs, channel, timeout)
+    const graceMs = excludesHandshake ? kernel.handshakeTicks(node.index, target.index) / TICKS_PER_MS : 0
+    kernel.schedule(KIND.callEnd, node.index, timeoutMs + graceMs, channel, timeout)
     const arriving: RequestEvent = { call: this, packet }
     kernel.measure(kernel.channels[channel]!, packet, node.index, target.index)
     kernel.transmit(KIND.request, node.index, target.index, channel, arriving)

@@ -356,6 +356,7 @@ export class Simulation {
     if (!node.isUp) return
     this.#kernel.noteFault(node, FAULT.end)
     this.#kernel.rpc.leave(node, how)
+    this.network.connections?.closeAll(node.index)
     node.end()
   }
 

@@ -32,6 +32,7 @@ export type SettingName =
   | 'attackers'
   | 'latency'
   | 'loss'
+  | 'connections'
   | 'workload'
   | 'faults'
   | 'discovery'

@@ -111,7 +111,10 @@ export class Link {
   /**
    * Sends the request that `makeFrame` builds for a new id, and returns the reply. See `CallEnv.call` for the errors.
    */
-  call(makeFrame: (id: number) => Uint8Array, { timeoutMs, signal, excludesHandshake }: CallOptions): Promise<Uint8Array> {
+  call(
+    makeFrame: (id: number) => Uint8Array,
+    { timeoutMs, signal, excludesHandshake }: CallOptions,
+  ): Promise<Uint8Array> {
     if (this.#calls.size >= CALLS_OPEN_MAX) return Promise.reject(this.#busy())
     const id = this.#nextId++
     const frame = makeFrame(id)

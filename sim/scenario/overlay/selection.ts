@@ -15,6 +15,7 @@ export const SELECTION_SETTINGS = {
   want: '50',
   latency: 'uniform:20-100',
   loss: '',
+  connections: '',
   churn: '',
   kill: '',
   attackers: '',
