@@ -292,8 +292,10 @@ export class SamplingBatch implements BatchedProtocol<SamplingMessage, SamplingT
 
   #describe(message: Int32Array, at: number): Descriptor[] {
     const first = at + MESSAGE.entries
-    const entries = message.subarray(first, first + message[at + MESSAGE.count]!)
-    return Array.from(entries, (entry) => this.peerTable.at(entry & NUMBER_MASK))
+    const descriptors: Descriptor[] = []
+    for (let entry = first; entry < first + message[at + MESSAGE.count]!; entry++)
+      descriptors.push(this.peerTable.at(message[entry]! & NUMBER_MASK))
+    return descriptors
   }
 }
 

@@ -60,10 +60,18 @@ export class Views {
 
   /** Returns the peer numbers in a view. */
   numbers(row: number): number[] {
-    return Array.from(
-      { length: this.words[row + ROW.count]! },
-      (_, index) => this.words[slotOf(row, index)]! & NUMBER_MASK,
-    )
+    const numbers: number[] = []
+    const end = slotOf(row, this.words[row + ROW.count]!)
+    for (let slot = slotOf(row, 0); slot < end; slot++) numbers.push(this.words[slot]! & NUMBER_MASK)
+    return numbers
+  }
+
+  /** Copies the batch indexes of a view's peers to `into[at]`, and returns the end offset. */
+  copyIndexes(row: number, into: Uint32Array, at: number): number {
+    const { words } = this
+    const count = words[row + ROW.count]!
+    for (let index = 0; index < count; index++) into[at + index] = (words[slotOf(row, index)]! & NUMBER_MASK) >> 1
+    return at + count
   }
 
   descriptors(row: number): Descriptor[] {

@@ -9,6 +9,8 @@ import {
 } from '../../overlay/sampling/index.ts'
 import { Attacker, Collusion, type AttackName } from '../adversary/index.ts'
 import { inlineWholeEvents, ignoreEvents, type NodeHost, type Simulation } from '../engine/index.ts'
+import type { ViewGraph } from '../metrics/index.ts'
+import { BatchGraphReader } from './batch-graph.ts'
 import { shortestDescriptor } from './shortest-descriptor.ts'
 
 export interface SamplingGridOptions {
@@ -35,6 +37,7 @@ export class SamplingGrid {
   /** The simulation's index of this grid's first node. The others follow it. */
   readonly #firstPlace: number
   readonly #descriptors: Descriptor[] = []
+  readonly #graphReader = new BatchGraphReader()
   readonly #samplings: (Sampling | undefined)[] = []
 
   constructor(simulation: Simulation, options: SamplingGridOptions) {
@@ -69,6 +72,11 @@ export class SamplingGrid {
   /** Returns the indexes in a node's view. An attacker's view is empty. */
   viewOf(index: number): readonly number[] {
     return (this.#samplings[index]?.view() ?? []).map(({ peer }) => this.#simulation.indexOf(peer) - this.#firstPlace)
+  }
+
+  /** Returns the graph of all views. The grid must have no attackers, because the batch numbers them differently. */
+  graph(): ViewGraph {
+    return this.#graphReader.read(this.#batch, this)
   }
 
   crash(index: number): void {

@@ -8,18 +8,25 @@ export interface Graph {
   readonly targets: Uint32Array
 }
 
+export interface ViewGraph extends Graph {
+  readonly unknownPeerCount: number
+}
+
 /** The views of a grid whose nodes are numbered from 0. */
 export interface Views {
   readonly nodesCount: number
   readonly isUp: (node: number) => boolean
   /** Returns the nodes in a node's view. A negative index is a peer that does not exist. */
   readonly viewOf: (node: number) => readonly number[]
+  /** Builds the graph faster than `viewOf` allows. */
+  readonly graph?: () => ViewGraph
   /** Returns how many leading entries of a view are being handed over in a shuffle. */
   readonly lentCountOf?: (node: number) => number
 }
 
 /** Builds the graph of all live nodes' views, and counts the links to peers that do not exist. */
-export function graphOf({ nodesCount, isUp, viewOf }: Views): Graph & { readonly unknownPeerCount: number } {
+export function graphOf({ nodesCount, isUp, viewOf, graph }: Views): ViewGraph {
+  if (graph !== undefined) return graph()
   const offsets = new Uint32Array(nodesCount + 1)
   let targets = new Uint32Array(Math.max(16, nodesCount * 24))
   let count = 0
@@ -37,41 +44,62 @@ export function graphOf({ nodesCount, isUp, viewOf }: Views): Graph & { readonly
   return { nodesCount, offsets, targets: targets.subarray(0, count), unknownPeerCount }
 }
 
-/** Selects links. `index` is the link's position in the source node's view. */
-export type Counts = (node: number, target: number, index: number) => boolean
-
-/** Returns the selected links as an undirected graph, with sorted neighbours and no duplicates. */
-export function undirected({ nodesCount, offsets, targets }: Graph, counts: Counts = () => true): Graph {
-  const forEachLink = (take: (node: number, target: number) => void): void => {
-    for (let node = 0; node < nodesCount; node++)
-      for (let at = offsets[node]!; at < offsets[node + 1]!; at++)
-        if (counts(node, targets[at]!, at - offsets[node]!)) take(node, targets[at]!)
-  }
-  const starts = new Uint32Array(nodesCount + 1)
-  forEachLink((node, target) => {
-    starts[node + 1]!++
-    starts[target + 1]!++
-  })
-  for (let node = 0; node < nodesCount; node++) starts[node + 1]! += starts[node]!
-  const both = new Uint32Array(starts[nodesCount]!)
-  const ends = starts.slice()
-  // Store each link at both ends. The lists are sorted and deduplicated below.
-  forEachLink((node, target) => {
-    both[ends[node]!++] = target
-    both[ends[target]!++] = node
-  })
-  const result = new Uint32Array(nodesCount + 1)
+/** Returns the links to the nodes that are marked in `up`, without each node's first `skipCountOf(node)` links. */
+export function liveLinks(
+  { nodesCount, offsets, targets }: Graph,
+  up: Uint8Array,
+  skipCountOf?: (node: number) => number,
+): Graph {
+  const kept = new Uint32Array(targets.length)
+  const ends = new Uint32Array(nodesCount + 1)
   let count = 0
   for (let node = 0; node < nodesCount; node++) {
-    const own = both.subarray(starts[node], starts[node + 1]).sort()
-    let before = -1
-    for (const neighbour of own) {
-      if (neighbour !== before) both[count++] = neighbour
-      before = neighbour
-    }
-    result[node + 1] = count
+    if (up[node] === 1)
+      for (let at = offsets[node]! + (skipCountOf?.(node) ?? 0), end = offsets[node + 1]!; at < end; at++)
+        if (up[targets[at]!] === 1) kept[count++] = targets[at]!
+    ends[node + 1] = count
   }
-  return { nodesCount, offsets: result, targets: both.subarray(0, count) }
+  return { nodesCount, offsets: ends, targets: kept.subarray(0, count) }
+}
+
+/** Returns the number of links that lead to each node. */
+export function inDegreesOf({ nodesCount, targets }: Graph): Uint32Array {
+  const degrees = new Uint32Array(nodesCount)
+  for (let at = 0; at < targets.length; at++) degrees[targets[at]!]!++
+  return degrees
+}
+
+/** Returns a graph with each link stored once at both of its ends. */
+export function undirected(graph: Graph): Graph {
+  const { nodesCount, offsets, targets } = graph
+  const inDegrees = inDegreesOf(graph)
+  const starts = new Uint32Array(nodesCount + 1)
+  for (let node = 0; node < nodesCount; node++)
+    starts[node + 1] = starts[node]! + inDegrees[node]! + offsets[node + 1]! - offsets[node]!
+  const both = new Uint32Array(starts[nodesCount]!)
+  const ends = starts.slice()
+  for (let node = 0; node < nodesCount; node++)
+    for (let at = offsets[node]!, end = offsets[node + 1]!; at < end; at++) {
+      both[ends[node]!++] = targets[at]!
+      both[ends[targets[at]!]!++] = node
+    }
+  return deduplicate({ nodesCount, offsets: starts, targets: both })
+}
+
+/** Removes repeated links. It overwrites the given graph's targets. */
+function deduplicate({ nodesCount, offsets, targets }: Graph): Graph {
+  const ends = new Uint32Array(nodesCount + 1)
+  const lastSource = new Int32Array(nodesCount).fill(-1)
+  let count = 0
+  for (let node = 0; node < nodesCount; node++) {
+    for (let at = offsets[node]!, end = offsets[node + 1]!; at < end; at++) {
+      const target = targets[at]!
+      if (lastSource[target] !== node) targets[count++] = target
+      lastSource[target] = node
+    }
+    ends[node + 1] = count
+  }
+  return { nodesCount, offsets: ends, targets: targets.subarray(0, count) }
 }
 
 function grown(array: Uint32Array<ArrayBuffer>, countMin: number): Uint32Array<ArrayBuffer> {

@@ -1,6 +1,7 @@
 export { clustering } from './clustering.ts'
 export { componentSizes } from './components.ts'
-export { graphOf, undirected, type Graph, type Views } from './graph.ts'
+export { criticalT, meanInterval, type MeanInterval } from './confidence.ts'
+export { graphOf, undirected, type Graph, type ViewGraph, type Views } from './graph.ts'
 export { pathLength } from './path-length.ts'
 export { deviation, mean, quantile, variation } from './statistics.ts'
 export { measureShape, measureViews, type AttackedViews, type ShapeMetrics, type ViewMetrics } from './views.ts'

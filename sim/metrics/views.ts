@@ -1,7 +1,7 @@
 import type { Rng } from '../../overlay/env/index.ts'
 import { clustering } from './clustering.ts'
 import { componentSizes } from './components.ts'
-import { graphOf, undirected, type Graph, type Views } from './graph.ts'
+import { graphOf, inDegreesOf, liveLinks, undirected, type Graph, type Views } from './graph.ts'
 import { pathLength } from './path-length.ts'
 
 /** Metrics of the live nodes' views that are cheap enough to compute every cycle. */
@@ -28,6 +28,9 @@ export interface ShapeMetrics {
   /** The clustering coefficient of a random graph with the same numbers of nodes and links. */
   readonly clusteringRandom: number
   readonly pathLength: number
+  /** The half-widths of the 95% confidence intervals, or 0 if a metric was not sampled. */
+  readonly clusteringError: number
+  readonly pathLengthError: number
 }
 
 export interface AttackedViews extends Views {
@@ -36,22 +39,17 @@ export interface AttackedViews extends Views {
 
 /** Computes the cheap metrics. Pass `all` to reuse a graph already built from `views`. */
 export function measureViews(views: AttackedViews, all = graphOf(views)): ViewMetrics {
-  const inDegrees = new Uint32Array(views.nodesCount)
-  let [upCount, deadCount, degreeSum] = [0, 0, 0]
-  for (const target of all.targets) {
-    inDegrees[target]!++
-    if (!views.isUp(target)) deadCount++
+  const up = upMarksOf(views)
+  const inDegrees = inDegreesOf(all)
+  let [upCount, degreeSum, squares] = [0, 0, 0]
+  for (let node = 0; node < up.length; node++) {
+    upCount += up[node]!
+    degreeSum += up[node]! * inDegrees[node]!
   }
-  for (let node = 0; node < views.nodesCount; node++)
-    if (views.isUp(node)) {
-      upCount++
-      degreeSum += inDegrees[node]!
-    }
+  const deadCount = all.targets.length - degreeSum
   const meanDegree = upCount === 0 ? 0 : degreeSum / upCount
-  let squares = 0
-  for (let node = 0; node < views.nodesCount; node++)
-    if (views.isUp(node)) squares += (inDegrees[node]! - meanDegree) ** 2
-  const sizes = componentSizes(deadCount === 0 ? all : onlyUp(all, views), (node) => views.isUp(node))
+  for (let node = 0; node < up.length; node++) if (up[node] === 1) squares += (inDegrees[node]! - meanDegree) ** 2
+  const sizes = componentSizes(deadCount === 0 ? all : liveLinks(all, up), (node) => up[node] === 1)
   return {
     inDegreeSd: upCount === 0 ? 0 : Math.sqrt(squares / upCount),
     deadLinkShare: all.targets.length === 0 ? 0 : deadCount / all.targets.length,
@@ -68,26 +66,23 @@ export function measureViews(views: AttackedViews, all = graphOf(views)): ViewMe
  * almost as much as a random graph of 100,000 nodes has.
  */
 export function measureShape(views: Views, rng: Rng, all: Graph = graphOf(views)): ShapeMetrics {
-  const { isUp, lentCountOf = () => 0 } = views
-  const graph = undirected(all, (node, target, index) => isUp(target) && index >= lentCountOf(node))
+  const graph = undirected(liveLinks(all, upMarksOf(views), views.lentCountOf))
   const upNodes: number[] = []
   for (let node = 0; node < views.nodesCount; node++) if (views.isUp(node)) upNodes.push(node)
+  const [triangles, paths] = [clustering(graph, rng), pathLength(graph, upNodes, rng)]
   return {
-    clustering: clustering(graph, rng),
+    clustering: triangles.value,
+    clusteringError: triangles.error,
     clusteringRandom: upNodes.length < 2 ? 0 : graph.targets.length / upNodes.length / (upNodes.length - 1),
-    pathLength: pathLength(graph, upNodes, rng),
+    pathLength: paths.value,
+    pathLengthError: paths.error,
   }
 }
 
-function onlyUp({ nodesCount, offsets, targets }: Graph, { isUp }: Views): Graph {
-  const kept = new Uint32Array(targets.length)
-  const ends = new Uint32Array(nodesCount + 1)
-  let count = 0
-  for (let node = 0; node < nodesCount; node++) {
-    for (let at = offsets[node]!; at < offsets[node + 1]!; at++) if (isUp(targets[at]!)) kept[count++] = targets[at]!
-    ends[node + 1] = count
-  }
-  return { nodesCount, offsets: ends, targets: kept.subarray(0, count) }
+function upMarksOf({ nodesCount, isUp }: Views): Uint8Array {
+  const up = new Uint8Array(nodesCount)
+  for (let node = 0; node < nodesCount; node++) if (isUp(node)) up[node] = 1
+  return up
 }
 
 function measureAttack(

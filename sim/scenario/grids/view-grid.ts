@@ -1,7 +1,7 @@
 import { DescriptorChecker } from '../../../overlay/descriptor/index.ts'
 import { Sampling, SamplingBatch, samplingWire, type SamplingEvent } from '../../../overlay/sampling/index.ts'
 import { collectEarly, inlineWholeEvents, ignoreEvents, type NodeHost, type Simulation } from '../../engine/index.ts'
-import { ADDRESSES, shortestDescriptor } from '../../grid/index.ts'
+import { ADDRESSES, BatchGraphReader, shortestDescriptor } from '../../grid/index.ts'
 import type { Views } from '../../metrics/index.ts'
 import { GridNodes, type Seed } from './grid-nodes.ts'
 
@@ -10,12 +10,12 @@ export class ViewGrid extends GridNodes {
   readonly #keepsDisks: boolean
   readonly #checker = new DescriptorChecker({ countMax: CHECKED_COUNT_MAX })
   readonly #batch = new SamplingBatch({ nodesCountMax: NODES_COUNT_MAX })
+  readonly #graphReader = new BatchGraphReader()
   readonly #samplings: (Sampling | undefined)[] = []
 
   constructor(simulation: Simulation, options: { readonly keepsDisks: boolean }) {
     super(simulation)
     this.#keepsDisks = options.keepsDisks
-    collectEarly()
     inlineWholeEvents()
   }
 
@@ -24,6 +24,8 @@ export class ViewGrid extends GridNodes {
       nodesCount: this.nodesCount,
       isUp: (index) => this.isUp(index),
       viewOf: (index) => this.#samplings[index]!.view().map(({ peer }) => this.indexOf(peer)),
+      // The batch numbers nodes in the order in which they start, as the grid does.
+      graph: () => this.#graphReader.read(this.#batch, this),
       lentCountOf: (index) => this.#samplings[index]!.lentCount,
     }
   }
@@ -38,6 +40,7 @@ export class ViewGrid extends GridNodes {
   }
 
   protected override mount(index: number, host: NodeHost, drawSeeds: () => readonly Seed[]): void {
+    if (index === LARGE_NODES_COUNT) collectEarly()
     const kept = this.#keepsDisks ? host.disk.read('sampling') : undefined
     const { runtime } = host
     // Round the sequence number like the expiry, so that two starts in one millisecond produce the same descriptor.
@@ -54,6 +57,8 @@ export class ViewGrid extends GridNodes {
   }
 }
 
+/** From this size on, memory matters more than the time that frequent garbage collection takes. */
+const LARGE_NODES_COUNT = 200_000
 const CHECKED_COUNT_MAX = 1 << 20
 /**
  * The capacity of the sampling batch. It exceeds the number of nodes ever added, even with churn. Unused capacity takes

@@ -2,8 +2,8 @@ import { type AttackedViews, graphOf, measureShape, measureViews } from '../../m
 import type { Section, ScenarioContext } from '../scenario.ts'
 import { Series } from './series.ts'
 
-/** How many times per run a large grid's clustering and path length are measured, which takes longer than a cycle. */
-const SHAPE_COUNT = 20
+/** How many times per run a large grid's clustering and path length are measured. Each costs about one cycle. */
+const SHAPE_COUNT = 10
 /** Up to this many nodes, clustering and path length are measured every cycle. */
 const SHAPE_NODES_MAX = 2_000
 
@@ -43,8 +43,10 @@ export class SamplingMetrics {
     return {
       inDegreeSd: last('inDegreeSd'),
       clustering: last('clustering'),
+      clusteringError: last('clusteringError'),
       clusteringRandom: last('clusteringRandom'),
       pathLength: last('pathLength'),
+      pathLengthError: last('pathLengthError'),
       deadLinkShare: last('deadLinkShare'),
       components: last('components'),
       outsideLargest: last('outsideLargest'),

@@ -8,6 +8,6 @@ export function viewsOf(grid: SamplingGrid, simulation: Simulation): AttackedVie
     nodesCount: grid.nodesCount,
     isUp: (index) => simulation.isUpAt(index),
     viewOf: (index) => grid.viewOf(index).map((target: number | undefined) => target ?? -1),
-    isAttacker: (index) => grid.isAttacker(index),
+    ...(grid.collusion ? { isAttacker: (index: number) => grid.isAttacker(index) } : { graph: () => grid.graph() }),
   }
 }

@@ -44,7 +44,8 @@ export function progressReporter({ simulation, progress }: ScenarioContext): (ho
     const sinceMs = performance.now() - reportedMs
     if (sinceMs < PROGRESS_INTERVAL_MS) return
     const { events } = simulation.counts
-    progress(`${howFar}, ${Math.round((events - reportedEvents) / sinceMs)},000 events per second`)
+    const rate = 1_000 * Math.round((events - reportedEvents) / sinceMs)
+    progress(`${howFar}, ${rate.toLocaleString('en-US')} events per second`)
     reportedMs = performance.now()
     reportedEvents = events
   }

@@ -40,27 +40,27 @@ function ring(count: number, reach: number): number[][] {
 describe('known graphs', () => {
   test('a complete graph is one clique at distance one', () => {
     const complete = graph(ring(6, 5))
-    expect(clustering(complete, rng)).toBe(1)
-    expect(pathLength(complete, [0, 1, 2, 3, 4, 5], rng)).toBe(1)
+    expect(clustering(complete, rng).value).toBe(1)
+    expect(pathLength(complete, [0, 1, 2, 3, 4, 5], rng).value).toBe(1)
     expect(componentSizes(complete, () => true)).toEqual([6])
   })
 
   test('a ring has no triangles, and a mean path of a quarter of its length', () => {
     const circle = graph(ring(101, 1))
-    expect(clustering(circle, rng)).toBe(0)
+    expect(clustering(circle, rng).value).toBe(0)
     // Each distance from 1 to 50 occurs twice.
-    expect(pathLength(circle, [...Array.from({ length: 101 }).keys()], rng)).toBe(25.5)
+    expect(pathLength(circle, [...Array.from({ length: 101 }).keys()], rng).value).toBe(25.5)
   })
 
   test('a ring with links to the next two nodes has a clustering of 0.5', () => {
     // Watts and Strogatz: 3(k - 2) / 4(k - 1) with k = 4 neighbours.
-    expect(clustering(graph(ring(50, 2)), rng)).toBe(0.5)
+    expect(clustering(graph(ring(50, 2)), rng).value).toBe(0.5)
   })
 
   test('a star has no triangles and a mean path of almost 2', () => {
     const star = graph([[], [0], [0], [0], [0]])
-    expect(clustering(star, rng)).toBe(0)
-    expect(pathLength(star, [0, 1, 2, 3, 4], rng)).toBeCloseTo((4 * 1 + 4 * (1 + 3 * 2)) / 20)
+    expect(clustering(star, rng).value).toBe(0)
+    expect(pathLength(star, [0, 1, 2, 3, 4], rng).value).toBeCloseTo((4 * 1 + 4 * (1 + 3 * 2)) / 20)
   })
 
   test('duplicate and reverse links count once', () => {
@@ -99,7 +99,7 @@ describe('views of a grid', () => {
 
   test('an empty grid has zero metrics', () => {
     expect(measureViews(viewsOf([]))).toMatchObject({ components: 0, outsideLargest: 0 })
-    expect(measureShape(viewsOf([[]], [0]), rng)).toEqual({ clustering: 0, clusteringRandom: 0, pathLength: 0 })
+    expect(measureShape(viewsOf([[]], [0]), rng)).toEqual({ clustering: 0, clusteringRandom: 0, pathLength: 0, clusteringError: 0, pathLengthError: 0 })
   })
 
   test('a link that is being handed over makes no triangle', () => {
