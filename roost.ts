@@ -67,6 +67,7 @@ async function run(): Promise<void> {
     runDaemon: async (options) => (await import('./node/main.ts')).runDaemon(options, version()),
     runSimulator: async (simArgs) =>
       (await import('./sim/index.ts')).runSimCommand(simArgs, {
+        entry: fileURLToPath(import.meta.url),
         loadCodec: () => import('./node/codec/index.ts'),
       }),
   })

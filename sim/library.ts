@@ -21,6 +21,7 @@ export {
   type ServerContext,
 } from './protocols/index.ts'
 export { WANT_ALL } from './queries/index.ts'
+export type { ReportStyle } from './report/index.ts'
 export type { Scenario, ScenarioContext, Section, Sections } from './scenario/index.ts'
 export type { QueryRun } from './scenario/overlay/query-run.ts'
 export { DISCOVERY_SETTINGS, startDiscovery } from './scenario/overlay/selection.ts'

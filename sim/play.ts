@@ -4,7 +4,7 @@ import { drawsFor } from './population/index.ts'
 import type { DiscoveryProtocol } from './protocols/index.ts'
 import { userFailure } from './scenario/custom.ts'
 import type { Scenario, Sections } from './scenario/index.ts'
-import { type GivenSettings, readSettings, SETTING_NAMES, settingsInForce } from './settings.ts'
+import { type GivenSettings, type ReadSettings, readSettings, SETTING_NAMES, settingsInForce } from './settings.ts'
 
 export interface PlayOptions {
   readonly nodesCount: number
@@ -17,6 +17,8 @@ export interface PlayOptions {
   readonly given: GivenSettings
   /** The protocol that `given.protocol` names, if a script supplies it as an object. */
   readonly protocol?: DiscoveryProtocol | undefined
+  /** The result of `readSettings`, if the caller has already validated the run. */
+  readonly read?: ReadSettings
   progress(text: string): void
 }
 
@@ -45,7 +47,7 @@ export interface Report {
 export async function play(scenario: Scenario, options: PlayOptions): Promise<Report> {
   const { nodesCount, seed, codecMode, given, progress } = options
   const replay = replayLine(scenario.name, options)
-  const { settings, network } = readSettings(scenario, given, options)
+  const { settings, network } = options.read ?? readSettings(scenario, given, options)
   progress(`replay: ${replay}`)
   if (settings.reuse?.obstacle) progress(`--reuse has no effect with ${settings.reuse.obstacle}`)
   const simulation = new Simulation({ seed, replay, codecMode, ...network })
@@ -77,7 +79,15 @@ export async function play(scenario: Scenario, options: PlayOptions): Promise<Re
 }
 
 /** Returns the command line that reproduces a run. */
-function replayLine(name: string, { nodesCount, seed, codecMode, given }: Omit<PlayOptions, 'progress'>): string {
+export function replayLine(
+  name: string,
+  {
+    nodesCount,
+    seed,
+    codecMode,
+    given,
+  }: Pick<PlayOptions, 'nodesCount' | 'seed' | 'given'> & { readonly codecMode: string | Codec },
+): string {
   const set = SETTING_NAMES.filter((setting) => given[setting] !== undefined).map(
     (setting) => ` --${setting} ${shellWord(given[setting]!)}`,
   )
@@ -86,7 +96,7 @@ function replayLine(name: string, { nodesCount, seed, codecMode, given }: Omit<P
 }
 
 /** Quotes a string as one shell word, if necessary. */
-function shellWord(text: string): string {
+export function shellWord(text: string): string {
   return /^[\w@%+=:,./#-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`
 }
 

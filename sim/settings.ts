@@ -9,6 +9,7 @@ import { generateQueries, readQueries, readWant, type SimulatedQuery } from './q
 import type { Scenario, SettingName, Settings } from './scenario/index.ts'
 import { checkedScenario } from './scenario/custom.ts'
 import { readReuse } from './scenario/reuse/reuse.ts'
+import { parseShare } from './share.ts'
 import { syntheticWorkload, readWorkload } from './workload/index.ts'
 
 /** The scenario flags of `roost sim run`, with their help texts. */
@@ -186,15 +187,20 @@ export function readCount(
   return value
 }
 
+/** Parses `--nodes`, which defaults to the scenario's size. */
+export function readNodes(scenario: Scenario, text: string | undefined): number {
+  return text === undefined ? scenario.nodes.default : readCount('--nodes', text, scenario.nodes)
+}
+
 function readShare(
   flag: string,
   text: string,
   { max = 1, isZeroAllowed = true }: { readonly max?: number; readonly isZeroAllowed?: boolean } = {},
 ): number {
-  const value = /^(\d+\.?\d*|\.\d+)(e-?\d+)?$/i.test(text) ? Number(text) : Number.NaN
+  const value = parseShare(text)
   if (!(value >= 0 && value <= max) || (value === 0 && !isZeroAllowed))
     throw usage(
-      `${flag}: "${text}" is not a share ${isZeroAllowed ? 'from' : 'above'} 0 ${isZeroAllowed ? 'to' : 'and at most'} ${max}`,
+      `${flag}: "${text}" is not a share ${isZeroAllowed ? 'from' : 'above'} 0 ${isZeroAllowed ? 'to' : 'and at most'} ${max} (${100 * max}%)`,
     )
   return value
 }

@@ -537,6 +537,16 @@ export const ERROR_CODES = {
     meaning: 'no transfer has this id',
     hint: "list this machine's transfers with `roost fs transfers`",
   },
+  SIMULATION_TOO_LARGE: {
+    exit: EXIT.failed,
+    meaning: 'a simulation is estimated to need more memory than the machine has',
+    hint: 'use fewer --nodes, try anyway with --force, or use larger machines with `roost sim sweep --on-grid`',
+  },
+  SWEEP_FAILED: {
+    exit: EXIT.failed,
+    meaning: 'some runs of a sweep failed or could not be saved',
+    hint: 'the other runs are saved; fix the cause and repeat the command',
+  },
   SIMULATION_VIOLATION: {
     exit: EXIT.failed,
     meaning: 'a simulation violated an invariant',

@@ -1,5 +1,6 @@
 import { nearest, RoostError } from '../../overlay/error/index.ts'
 import { readInput } from '../population/index.ts'
+import { parseShare } from '../share.ts'
 import { knownSystem, readSystem, SYSTEM_NAMES, type SystemChurn } from './systems.ts'
 import { readTrace, type Session } from './trace.ts'
 
@@ -16,12 +17,12 @@ export type Churn =
 const CHURN_SHARE_MAX = 0.2
 
 /**
- * Parses `--churn`: a share (`0.01`), a measured system (`skype06`), a file of fitted distributions (`fits.json`,
+ * Parses `--churn`: a share (`1%`), a measured system (`skype06`), a file of fitted distributions (`fits.json`,
  * `fits.json#Skype06`, `fits.json#Skype06:gamma`) or a trace (`sessions.csv`). Throws `USAGE` for anything else, with
  * file and line if a file is invalid.
  */
 export function readChurn(text: string): Churn {
-  if (/^[-+.\d]/.test(text) && Number.isFinite(Number(text))) return { kind: 'share', share: readShare(text) }
+  if (!Number.isNaN(parseShare(text.trim()))) return { kind: 'share', share: readShare(text) }
   const system = knownSystem(text)
   if (system !== undefined) return { kind: 'system', ...system }
   const fits = /^(?<file>.*\.json)(#(?<system>[^:]*)(:(?<fit>.*))?)?$/i.exec(text)
@@ -37,7 +38,10 @@ export function readChurn(text: string): Churn {
 }
 
 function readShare(text: string): number {
-  const share = Number(text)
+  const share = parseShare(text.trim())
   if (share >= 0 && share <= CHURN_SHARE_MAX) return share
-  throw new RoostError('USAGE', `--churn: ${text} is not a share of the nodes from 0 to ${CHURN_SHARE_MAX}`)
+  throw new RoostError(
+    'USAGE',
+    `--churn: ${text} is not a share of the nodes from 0 to ${CHURN_SHARE_MAX} (${100 * CHURN_SHARE_MAX}%)`,
+  )
 }

@@ -1,5 +1,5 @@
 import type { Rng } from '../../overlay/env/index.ts'
-import { marginOfError, type Sampled } from './confidence.ts'
+import { marginOf, meanInterval, type Sampled } from './confidence.ts'
 import type { Graph } from './graph.ts'
 import { mean } from './statistics.ts'
 
@@ -22,7 +22,7 @@ export function clustering(graph: Graph, rng: Rng): Sampled {
     const degree = offsets[node + 1]! - offsets[node]!
     if (degree >= 2) coefficients.push((2 * linksAmongNeighbours(graph, node, marks)) / (degree * (degree - 1)))
   }
-  return { value: mean(coefficients), error: isSampled ? marginOfError(coefficients) : 0 }
+  return { value: mean(coefficients), error: isSampled ? marginOf(meanInterval(coefficients)) : 0 }
 }
 
 /** Counts the links between a node's neighbours. `marks` is scratch space that is all zeros before and after. */
@@ -33,7 +33,8 @@ function linksAmongNeighbours({ offsets, targets }: Graph, node: number, marks: 
   for (let at = start; at < end; at++) {
     const neighbour = targets[at]!
     marks[neighbour] = 0
-    for (let its = offsets[neighbour]!, last = offsets[neighbour + 1]!; its < last; its++) links += marks[targets[its]!]!
+    for (let its = offsets[neighbour]!, last = offsets[neighbour + 1]!; its < last; its++)
+      links += marks[targets[its]!]!
   }
   return links
 }

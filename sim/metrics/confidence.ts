@@ -30,9 +30,8 @@ export function meanInterval(values: readonly number[]): MeanInterval {
   return { n, mean: centre, sd, low: centre - error, high: centre + error }
 }
 
-/** Returns the half-width of the confidence interval of a mean, or 0 for fewer than two values. */
-export function marginOfError(values: readonly number[]): number {
-  const { mean: centre, high } = meanInterval(values)
+/** Returns the half-width of an interval, or 0 if there is none. */
+export function marginOf({ mean: centre, high }: MeanInterval): number {
   return (high ?? centre) - centre
 }
 

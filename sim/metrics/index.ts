@@ -1,6 +1,6 @@
 export { clustering } from './clustering.ts'
 export { componentSizes } from './components.ts'
-export { criticalT, meanInterval, type MeanInterval } from './confidence.ts'
+export { criticalT, marginOf, meanInterval, type MeanInterval } from './confidence.ts'
 export { graphOf, undirected, type Graph, type ViewGraph, type Views } from './graph.ts'
 export { pathLength } from './path-length.ts'
 export { deviation, mean, quantile, variation } from './statistics.ts'

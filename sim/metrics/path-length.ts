@@ -1,5 +1,5 @@
 import type { Rng } from '../../overlay/env/index.ts'
-import { marginOfError, type Sampled } from './confidence.ts'
+import { marginOf, meanInterval, type Sampled } from './confidence.ts'
 import type { Graph } from './graph.ts'
 import { mean } from './statistics.ts'
 
@@ -23,13 +23,14 @@ export function pathLength(graph: Graph, candidates: readonly number[], rng: Rng
   const isExact = candidates.length <= length
   const sources = isExact ? candidates : Array.from({ length }, () => candidates[rng.below(candidates.length)]!)
   const reaches: Reach[] = []
-  for (let at = 0; at < sources.length; at += WORD_BITS) reaches.push(...search(graph, sources.slice(at, at + WORD_BITS)))
+  for (let at = 0; at < sources.length; at += WORD_BITS)
+    reaches.push(...search(graph, sources.slice(at, at + WORD_BITS)))
   const meanCount = mean(reaches.map(({ count }) => count))
   if (meanCount === 0) return { value: 0, error: 0 }
   const value = mean(reaches.map(({ sum }) => sum)) / meanCount
   // Sources in different components reach different numbers of nodes, so this is the error of a ratio estimator.
   const residuals = reaches.map(({ sum, count }) => (sum - value * count) / meanCount)
-  return { value, error: isExact ? 0 : marginOfError(residuals) }
+  return { value, error: isExact ? 0 : marginOf(meanInterval(residuals)) }
 }
 
 /** Searches breadth first from up to 32 sources, which share each pass over the links. */

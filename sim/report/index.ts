@@ -1,1 +1,17 @@
-export { documentOf, metricsOf, linesOf } from './text.ts'
+export { csvOf } from './csv.ts'
+export { declaredLabel, labelOf, sectionOf, styleOf } from './labels/index.ts'
+export { type Outline, type PlotData, plotsCsv, type Table } from './outline.ts'
+export {
+  capitalised,
+  commonScale,
+  lowered,
+  numberText,
+  quantityText,
+  rangeText,
+  scaleFor,
+  titleOf,
+} from './quantity.ts'
+export { documentOf, outlineOf, settingsTable } from './run-outline.ts'
+export type { Label, ReportStyle, Values } from './style.ts'
+export { textOf } from './text.ts'
+export { headlinesOf, valuesOf } from './values.ts'

@@ -1,71 +1,68 @@
-import type { Report } from '../play.ts'
-import type { Scenario, Section } from '../scenario/index.ts'
-import { CHARTS } from './charts.ts'
 import { escapeHtml } from './minimal-dom.ts'
-import { plotOf, type SeriesLists } from './plot.ts'
-import { metricsOf, SERIES, shown } from './text.ts'
+import { type Outline, plotCsv, type PlotData, type Table } from './outline.ts'
+import { svgOf } from './plot.ts'
+import { capitalised } from './quantity.ts'
 
-/**
- * Renders a run as a self-contained HTML page without scripts or external resources. It shows the settings, the replay
- * command, and each section's metrics and plots. It supports dark mode and printing.
- */
-export function pageOf(report: Report, { name, summary }: Scenario): string {
-  const { sections, settings, replay, ...run } = report
-  const title = `roost sim: ${name}, ${report.nodes} nodes, seed ${report.seed}`
-  const set = Object.entries(settings).map(([flag, text]): Row => [`--${flag}`, text])
-  const took = Object.entries(run).map(([metric, value]): Row => [metric, shown(value)])
-  const parts = Object.entries(sections).map(([part, section]) => sectionOf(part, section))
+/** Renders a report as a self-contained HTML page without scripts. It supports dark mode and printing. */
+export function pageOf({ title, summary, findings, headlines, notes, plots, tables, replay }: Outline): string {
   return `<!doctype html>
 <html lang="en">
 <head>
 <meta charset="utf-8">
 <meta name="viewport" content="width=device-width, initial-scale=1">
 <meta name="color-scheme" content="light dark">
-<title>${escapeHtml(title)}</title>
+<title>roost sim ${escapeHtml(title)}</title>
 <style>${CSS}</style>
 </head>
 <body>
 <header>
-<h1>${escapeHtml(name)}</h1>
-<p>${escapeHtml(summary)}</p>
-<p>To run it again: <code>${escapeHtml(replay)}</code></p>
+<h1>${escapeHtml(title)}</h1>
+<p class="note">${escapeHtml(capitalised(summary))}</p>
 </header>
-<section>
-<h2>The run</h2>
-<div class="tables">
-${tableOf('Settings', set)}
-${tableOf('Summary', took)}
+<main>
+<h2>Findings</h2>
+<ul class="findings">${findings.map((sentence) => `<li>${escapeHtml(sentence)}</li>`).join('')}</ul>
+${headlines.columns ? tableOf(headlines) : cardsOf(headlines)}
+<p class="note">${escapeHtml(notes.join(' ')).replaceAll(/`(.+?)`/g, '<code>$1</code>')}</p>
+<h2>Plots</h2>
+<div class="plots">
+${plots.map(figureOf).join('\n')}
 </div>
-</section>
-${parts.join('\n')}
+<h2>Details</h2>
+<p>To repeat: <code>${escapeHtml(replay)}</code></p>
+<div class="tables">
+${tables.map(tableOf).join('\n')}
+</div>
+</main>
 </body>
 </html>
 `
 }
 
-type Row = readonly [name: string, value: string]
-
-function sectionOf(name: string, section: Section): string {
-  const rows = metricsOf(section).map(([metric, value]): Row => [metric, shown(value)])
-  const series = section[SERIES] as SeriesLists | undefined
-  const plots = (series === undefined ? [] : (CHARTS[name] ?? [])).flatMap((chart) => {
-    const svg = plotOf(chart, series!)
-    return svg === undefined ? [] : [`<div class="plot"><h3>${escapeHtml(chart.title)}</h3>${svg}</div>`]
-  })
-  return `<section>
-<h2>${escapeHtml(name)}</h2>
-${tableOf('Metrics', rows)}
-<div class="plots">
-${plots.join('\n')}
-</div>
-</section>`
+function cardsOf({ rows }: Table): string {
+  const cards = rows.map(
+    ([label = '', value = '']) => `<div><dt>${escapeHtml(label)}</dt><dd>${escapeHtml(value)}</dd></div>`,
+  )
+  return `<dl>${cards.join('')}</dl>`
 }
 
-function tableOf(caption: string, rows: readonly Row[]): string {
+function figureOf(plot: PlotData): string {
+  const file = `${plot.title.toLowerCase().replaceAll(/[^a-z\d]+/g, '-')}.csv`
+  const link = `<a download="${file}" href="data:text/csv;charset=utf-8,${encodeURIComponent(plotCsv(plot))}">Download CSV</a>`
+  return `<section class="plot"><header><h3>${escapeHtml(plot.title)}</h3>${link}</header>${svgOf(plot)}</section>`
+}
+
+function tableOf({ title, columns, rows }: Table): string {
+  if (rows.length === 0) return ''
+  const head = columns
+    ? `<thead><tr>${columns.map((name) => `<th scope="col">${escapeHtml(name)}</th>`).join('')}</tr></thead>`
+    : ''
   const lines = rows.map(
-    ([name, value]) => `<tr><th scope="row">${escapeHtml(name)}</th><td>${escapeHtml(value)}</td></tr>`,
+    ([label = '', ...cells]) =>
+      `<tr><th scope="row">${escapeHtml(label)}</th>${cells.map((cell) => `<td>${escapeHtml(cell)}</td>`).join('')}</tr>`,
   )
-  return `<table><caption>${escapeHtml(caption)}</caption><tbody>${lines.join('')}</tbody></table>`
+  const table = `<table><caption>${escapeHtml(title)}</caption>${head}<tbody>${lines.join('')}</tbody></table>`
+  return columns ? `<div class="wide" tabindex="0">${table}</div>` : table
 }
 
 const CSS = `
@@ -73,20 +70,35 @@ const CSS = `
 @media (prefers-color-scheme: dark) { :root { --ink: #e6e6e6; --paper: #161616; --line: #3a3a3a; --soft: #222; } }
 body { margin: 2rem auto; max-width: 72rem; padding: 0 1rem; font: 15px/1.5 system-ui, sans-serif; color: var(--ink); background: var(--paper); }
 h1, h2, h3 { line-height: 1.2; }
-h2 { margin-top: 2.5rem; border-bottom: 1px solid var(--line); padding-bottom: 0.3rem; }
+h1 { margin-bottom: 0; overflow-wrap: anywhere; }
+h2 { margin-top: 2rem; border-bottom: 1px solid var(--line); padding-bottom: 0.3rem; }
 h3 { font-size: 1rem; margin: 0 0 0.5rem; }
 code { background: var(--soft); padding: 0.15em 0.4em; overflow-wrap: anywhere; }
-table { border-collapse: collapse; margin: 1rem 0; font-variant-numeric: tabular-nums; }
+table { width: 100%; border-collapse: collapse; margin: 1rem 0; font-variant-numeric: tabular-nums; }
 caption { text-align: left; font-weight: 600; padding-bottom: 0.3rem; }
 th, td { text-align: left; padding: 0.15rem 1.5rem 0.15rem 0; border-bottom: 1px solid var(--line); font-weight: 400; vertical-align: top; }
 td { overflow-wrap: anywhere; }
-.tables { display: flex; flex-wrap: wrap; align-items: start; gap: 0 4rem; }
-.plots { display: grid; grid-template-columns: repeat(auto-fill, minmax(min(100%, 30rem), 1fr)); gap: 2rem; }
+thead th { font-weight: 600; vertical-align: bottom; }
+dl { display: grid; grid-template-columns: repeat(auto-fill, minmax(min(45%, 16rem), 1fr)); gap: 0.75rem; }
+dl div { background: var(--soft); padding: 0.6rem 0.9rem; border-radius: 6px; }
+dd { margin: 0; font-size: 1.4rem; font-weight: 600; }
+.findings { font-size: 1.05rem; padding-left: 1.2rem; }
+.findings li { margin-bottom: 0.3rem; }
+.note { opacity: 0.8; font-size: 0.9rem; }
+.wide { grid-column: 1 / -1; overflow-x: auto; font-size: 0.85rem; }
+.wide td, .wide tbody th { white-space: nowrap; }
+.wide td, .wide th { padding-right: 0.9rem; }
+.plots, .tables { display: grid; grid-template-columns: repeat(auto-fill, minmax(min(100%, 30rem), 1fr)); gap: 1.5rem 3rem; align-items: start; }
+.plot header { display: flex; justify-content: space-between; gap: 1rem; }
+.plot a { font-size: 0.85rem; white-space: nowrap; }
+.plot figure > div { font-size: 12px; min-height: 0; margin: 0; }
 .plot { break-inside: avoid; }
 .plot figure { margin: 0; }
 @media print {
   :root { --ink: #000; --paper: #fff; --line: #bbb; --soft: #fff; }
   body { margin: 0; max-width: none; font-size: 10pt; }
+  .plot a { display: none; }
+  .wide td, .wide tbody th { white-space: normal; }
   h2 { break-after: avoid; }
   table { break-inside: avoid; }
   .plots { grid-template-columns: 1fr 1fr; gap: 1rem; }

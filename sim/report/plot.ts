@@ -1,54 +1,148 @@
 import * as Plot from '@observablehq/plot'
-import type { Chart } from './charts.ts'
 import { MinimalDocument } from './minimal-dom.ts'
+import type { PlotData, PlotPoint } from './outline.ts'
+import { quantityText, scaleFor, titleOf } from './quantity.ts'
+import { extentOf } from './text.ts'
 
-export type SeriesLists = Readonly<Record<string, readonly (number | null)[]>>
-
-const WIDTH_PX = 520
-const HEIGHT_PX = 240
-/** Longer series are downsampled to this many points, which is invisible at the plot's width. */
+const WIDTH_PX = 540
+const HEIGHT_PX = 250
+const BAR_PX = 30
+const CHAR_PX = 7
+/** The horizontal offset between the error bars of different lines, which would otherwise hide each other. */
+const DODGE_PX = 5
+/** Longer series are thinned to this many points, which is invisible at the plot's width. Exports have all points. */
 const POINT_COUNT_MAX = 1_000
-/** A palette that is safe for red-green colour blindness, on white and on black. */
-const COLOURS = ['#3b7ddd', '#e08214', '#4d9f6f', '#b04a9c']
+/** Lines of up to this many points get markers. */
+const MARKER_COUNT_MAX = 30
+/** An axis whose values span at least this factor is logarithmic. */
+const LOG_FACTOR = 50
+/** Colours that are legible on white and on black. Lines also differ in their dashes or markers. */
+const COLOURS = ['#3b7ddd', '#e08214', '#4d9f6f', '#b04a9c', '#888888', '#56b4e9', '#c9493a', '#a89a1c']
+const DASHES = ['none', '6 3', '2 3']
 
-/** Renders a plot as SVG. Returns undefined if there are no values or all are 0. */
-export function plotOf({ title, unit, lines }: Chart, series: SeriesLists): string | undefined {
-  const cycles = series['cycle'] ?? []
-  const step = Math.ceil(cycles.length / POINT_COUNT_MAX)
-  const points = Object.entries(lines).flatMap(([metric, name]) =>
-    (series[metric] ?? []).flatMap((value, at) =>
-      value === null || at % step !== 0 ? [] : [{ cycle: cycles[at]!, value, name }],
-    ),
+/** Renders a plot as SVG, with a legend if it has named lines. */
+export function svgOf(plot: PlotData): string {
+  const [words, unit] = plot.axis
+  const [name, size] = scaleFor(extentOf(plot.points.map(({ value }) => value))[1], unit)
+  const points = bounded(plot).map(({ value, low, high, ...rest }) => ({
+    ...rest,
+    value: value / size,
+    low: (low ?? value) / size,
+    high: (high ?? value) / size,
+  }))
+  const label = titleOf([words, name])
+  return String(
+    Plot.plot({
+      document: new MinimalDocument() as unknown as NonNullable<Plot.PlotOptions['document']>,
+      width: WIDTH_PX,
+      marginBottom: 42,
+      style: { background: 'none', fontSize: '12px' },
+      ariaLabel: plot.title,
+      ...(plot.kind === 'bars' ? bars(plot, points, label) : lines(plot, points, label)),
+    }),
   )
-  if (points.every(({ value }) => value === 0)) return undefined
-  const names = Object.values(lines).filter((name) => points.some((point) => point.name === name))
-  const metric = Plot.plot({
-    document: new MinimalDocument() as unknown as NonNullable<Plot.PlotOptions['document']>,
-    width: WIDTH_PX,
-    height: HEIGHT_PX,
-    marginLeft: 56,
-    style: { background: 'none', fontSize: '12px' },
-    x: { label: 'cycle', ...(cycles.length <= 12 && { ticks: cycles.length }) },
-    y: { label: unit, grid: true, ticks: 5, tickFormat: tick, ...rangeOf(points) },
-    color: { domain: names, range: COLOURS.slice(0, names.length), legend: true },
-    marks: [
-      Plot.lineY(points, { x: 'cycle', y: 'value', stroke: 'name', strokeWidth: 1.6, clip: true }),
-      ...(points.length <= 2 * names.length ? [Plot.dot(points, { x: 'cycle', y: 'value', fill: 'name' })] : []),
-    ],
-    ariaLabel: title,
-  })
-  return String(metric)
 }
 
-/** Chooses the y range. It starts at 0, except for shares near 1 such as 0.9987, which need a zoomed axis. */
-function rangeOf(points: readonly { readonly value: number }[]): Pick<Plot.ScaleOptions, 'domain' | 'nice' | 'zero'> {
-  const least = points.reduce((min, { value }) => Math.min(min, value), Infinity)
-  const most = points.reduce((max, { value }) => Math.max(max, value), -Infinity)
-  if (least < 0.5 || most > 1) return { nice: true, zero: true }
-  return { domain: [Math.min(0.95, Math.floor(least * 20) / 20), 1] }
+type Scaled = PlotPoint & { readonly low: number; readonly high: number }
+
+/** Cuts intervals off where the quantity ends: at 0, and for shares at 100%. */
+function bounded({ points, axis: [, unit] }: PlotData): PlotPoint[] {
+  const [least, most] = extentOf(points.map(({ value }) => value))
+  return points.map((point) => ({
+    ...point,
+    low: Math.max(least < 0 ? -Infinity : 0, point.low ?? point.value),
+    high: Math.min(unit === 'share' && most <= 1 ? 1 : Infinity, point.high ?? point.value),
+  }))
+}
+
+function bars(plot: PlotData, points: Scaled[], label: string): Plot.PlotOptions {
+  const text = plot.points.map(({ value }) => quantityText(value, plot.axis[1]))
+  return {
+    height: 50 + BAR_PX * points.length,
+    marginLeft: Math.min(WIDTH_PX / 2, 16 + CHAR_PX * Math.max(...points.map(({ x }) => String(x).length))),
+    marginRight: 70,
+    x: { label, labelAnchor: 'center', labelArrow: 'none', grid: true, ticks: 5, tickFormat: tick },
+    y: { label: null, domain: points.map(({ x }) => x), type: 'band', padding: 0.25 },
+    marks: [
+      Plot.barX(points, { x: 'value', y: 'x', fill: COLOURS[0]! }),
+      Plot.text(points, { x: 'value', y: 'x', text, textAnchor: 'start', dx: 5 }),
+    ],
+  }
+}
+
+function lines(plot: PlotData, points: Scaled[], label: string): Plot.PlotOptions {
+  const groups = Map.groupBy(points, ({ line }) => line)
+  const domain = [...(plot.lines ?? groups.keys())]
+  const events = [...(plot.events ?? [])]
+  const isMeans = plot.kind === 'means'
+  const legend = domain.some((line) => line !== '')
+  return {
+    height: HEIGHT_PX,
+    marginLeft: 60,
+    marginTop: 30,
+    x: { labelAnchor: 'center', labelArrow: 'none', ...xScale(plot) },
+    y: { labelArrow: 'none', grid: true, ticks: 5, tickFormat: tick, ...yScale(plot, points, label) },
+    color: { type: 'ordinal', domain, range: COLOURS, legend: legend && !isMeans },
+    ...(isMeans && { symbol: { domain, legend } }),
+    marks: [
+      events.length === 0
+        ? []
+        : [
+            Plot.ruleX(events, { x: 'x', strokeOpacity: 0.5, strokeDasharray: '3 3' }),
+            Plot.text(events, { x: 'x', text: 'name', frameAnchor: 'bottom', textAnchor: 'start', dx: 4, dy: -6 }),
+          ],
+      [...groups.values()].map((own, at) =>
+        isMeans ? meanMarks(own, DODGE_PX * (at - (groups.size - 1) / 2)) : seriesMarks(own, at),
+      ),
+    ],
+  }
+}
+
+function seriesMarks(all: Scaled[], index: number): Plot.Markish[] {
+  const points = all.filter((_, at) => at % Math.ceil(all.length / POINT_COUNT_MAX) === 0)
+  const isSampled = points.some(({ low, high }) => low < high)
+  return [
+    isSampled ? Plot.areaY(points, { x: 'x', y1: 'low', y2: 'high', fill: 'line', fillOpacity: 0.2 }) : null,
+    Plot.line(points, { x: 'x', y: 'value', stroke: 'line', strokeDasharray: DASHES[index % DASHES.length]! }),
+    points.length <= MARKER_COUNT_MAX ? Plot.dot(points, { x: 'x', y: 'value', fill: 'line', r: 2 }) : null,
+  ]
+}
+
+function meanMarks(points: Scaled[], dx: number): Plot.Markish[] {
+  const isNumeric = typeof points[0]!.x === 'number'
+  return [
+    isNumeric ? Plot.line(points, { x: 'x', y: 'value', stroke: 'line', sort: 'x', dx }) : null,
+    Plot.ruleX(points, { x: 'x', y1: 'low', y2: 'high', stroke: 'line', strokeWidth: 1.5, dx }),
+    Plot.dot(points, { x: 'x', y: 'value', fill: 'line', symbol: 'line', r: 4, dx }),
+  ]
+}
+
+function xScale({ kind, xTitle: label, points }: PlotData): Plot.ScaleOptions {
+  const values = [...new Set(points.map(({ x }) => x))]
+  if (typeof values[0] === 'string') return { label, type: 'point', domain: values }
+  const [least, most] = extentOf(values.map(Number))
+  if (kind === 'series') return { label, zero: true, ticks: Math.min(10, most), tickFormat: tick }
+  const scale = { inset: 24, tickFormat: tick, ...(values.length <= 6 && { ticks: values }) }
+  return isWide(least, most) ? { ...scale, type: 'log', label: `${label}, log scale` } : { ...scale, label }
+}
+
+/** Chooses the y range. It starts at 0, except for shares near 100% and for means of very different sizes. */
+function yScale({ kind, axis: [, unit] }: PlotData, points: readonly Scaled[], label: string): Plot.ScaleOptions {
+  const [least, most] = extentOf(points.flatMap(({ low, high }) => [low, high]))
+  if (unit === 'share' && least >= 50 && most <= 100)
+    return { label, domain: [Math.min(95, 5 * Math.floor(least / 5)), 100] }
+  if (kind === 'means' && unit !== 'share' && isWide(least, most)) {
+    const [first, last] = [Math.floor(Math.log10(least)), Math.ceil(Math.log10(most))]
+    const ticks = Array.from({ length: last - first + 1 }, (_, at) => 10 ** (first + at))
+    return { label: `${label}, log scale`, type: 'log', domain: [10 ** first, 10 ** last], ticks }
+  }
+  return least === 0 && most === 0 ? { label, domain: [0, 1] } : { label, nice: 5, zero: true }
+}
+
+function isWide(least: number, most: number): boolean {
+  return least > 0 && most >= LOG_FACTOR * least
 }
 
 function tick(value: number): string {
-  const [scale, unit] = Math.abs(value) >= 1e6 ? [1e6, 'M'] : Math.abs(value) >= 1e3 ? [1e3, 'k'] : [1, '']
-  return `${Number((value / scale).toPrecision(4))}${unit}`
+  return value.toLocaleString('en-US', { maximumSignificantDigits: 6, notation: value >= 1e6 ? 'compact' : 'standard' })
 }

@@ -6,7 +6,17 @@ import type { Scenario, Sections } from './scenario.ts'
 const TEXT_CHARS_MAX = 4_096
 const text = shape.text(TEXT_CHARS_MAX)
 const count = shape.integer(1)
-const object = shape.record({})
+
+const REPORT_FIELDS = {
+  labels: shape.optional(shape.table(label, { countMax: 1_000, keyCharsMax: TEXT_CHARS_MAX })),
+  headlines: shape.optional(shape.list(text, 64)),
+  findings: shape.optional(callable),
+}
+
+function label(value: unknown, path: string): void {
+  if (shape.list(text, 2)(value, path).length < 2)
+    throw shape.malformed(path, "words and a unit, such as ['Lookup time', 'ms']")
+}
 
 const SCENARIO_FIELDS = {
   play: callable,
@@ -14,7 +24,7 @@ const SCENARIO_FIELDS = {
   summary: text,
   nodes: shape.record({ min: count, max: count, default: count }),
   settings: shape.table(text, { countMax: 64, keyCharsMax: TEXT_CHARS_MAX }),
-  report: shape.optional(object),
+  report: shape.optional(shape.record({})),
 }
 
 /** The fields of `--json` output that a section of the same name would hide. */
@@ -36,6 +46,7 @@ const RUN_FIELDS = [
 /** Validates a user's scenario, and returns a copy that also validates its results. Throws `USAGE`. */
 export function checkedScenario(scenario: Scenario, settingNames: readonly string[]): Scenario {
   checkDefinition('scenario', scenario, SCENARIO_FIELDS)
+  checkDefinition('scenario.report', scenario.report ?? {}, REPORT_FIELDS)
   refuseUnknown('scenario.settings', scenario.settings, settingNames)
   return { ...scenario, play: async (context) => checkSections(await scenario.play(context)) }
 }

@@ -5,6 +5,7 @@ import type { NetworkOptions, Simulation } from '../engine/index.ts'
 import type { Population } from '../population/index.ts'
 import type { ChosenProtocol } from '../protocols/index.ts'
 import type { SimulatedQuery } from '../queries/index.ts'
+import type { ReportStyle } from '../report/index.ts'
 import type { WorkloadJob } from '../workload/index.ts'
 
 /** A script of events for a simulated grid, with its measurements. */
@@ -15,6 +16,7 @@ export interface Scenario {
   readonly nodes: { readonly min: number; readonly max: number; readonly default: number }
   /** The supported settings, with defaults as typed on the command line. An empty string means off by default. */
   readonly settings: Readonly<Partial<Record<SettingName, string>>>
+  readonly report?: ReportStyle
   /** Runs the scenario. Rejects with `SIMULATION_VIOLATION` if an invariant fails. */
   play(context: ScenarioContext): Promise<Sections>
 }

@@ -1,5 +1,6 @@
 import { type Env, type PeerId, type Protocol, sample, shape, type Wire } from '../../overlay/env/index.ts'
 import type { Simulation } from '../engine/index.ts'
+import { Series } from './measurements/series.ts'
 import type { Scenario } from './scenario.ts'
 
 /**
@@ -29,16 +30,24 @@ export const smoke: Scenario = {
       { everyMs: GOSSIP_MS },
     )
     simulation.act(0, () => gossips.get(simulation.ids[0]!)!.learn(RUMOUR))
-    await simulation.run(3 * GOSSIP_MS)
+    const series = new Series()
+    // Count once per round, because scanning all nodes after every event would cost more than the run.
+    const runRounds = async (roundCount: number): Promise<void> => {
+      for (let round = 0; round < roundCount; round++) {
+        await simulation.run(GOSSIP_MS)
+        series.add(simulation.nowMs / GOSSIP_MS, { informedShare: knowingCount() / nodesCount })
+      }
+    }
+    await runRounds(3)
     progress(`${knowingCount()} of ${nodesCount} nodes have the rumour; crashing some`)
 
     const unlucky = sample(simulation.ids.slice(1), Math.floor(nodesCount * CRASH_SHARE), rng)
     for (const id of unlucky) simulation.crash(id)
-    await simulation.run(2 * GOSSIP_MS)
+    await runRounds(2)
     for (const id of unlucky) simulation.restart(id)
     const restartedAtMs = simulation.nowMs
 
-    await waitFor(simulation, () => knowingCount() === nodesCount)
+    while (knowingCount() < nodesCount && simulation.nowMs < restartedAtMs + WAIT_MS_MAX) await runRounds(1)
     const outcome = `${knowingCount()} of ${nodesCount} nodes have the rumour`
     progress(outcome)
     simulation.require('the rumour reaches all nodes', knowingCount() === nodesCount, outcome)
@@ -48,6 +57,7 @@ export const smoke: Scenario = {
         spreadMs: simulation.nowMs - restartedAtMs,
         sentCount: simulation.counts.sent,
         lostCount: simulation.counts.lost,
+        series: series.document,
       },
     }
   },
@@ -119,11 +129,6 @@ function addGossips(simulation: Simulation, nodesCount: number): Map<PeerId, Gos
     })
   }
   return gossips
-}
-
-/** Polls `done` once per round, because scanning all nodes after every event would cost more than the run. */
-async function waitFor(simulation: Simulation, done: () => boolean): Promise<void> {
-  for (let waitedMs = 0; waitedMs < WAIT_MS_MAX && !done(); waitedMs += GOSSIP_MS) await simulation.run(GOSSIP_MS)
 }
 
 function count<Item>(items: Iterable<Item>, is: (item: Item) => boolean): number {

@@ -6,6 +6,7 @@ import { afterAll, afterEach, describe, expect, test, vi } from 'vitest'
 import * as codec from '../../node/codec/index.ts'
 import { runSimCommand } from '../../sim/index.ts'
 import { SCENARIOS } from '../../sim/scenario/index.ts'
+import { readSettings } from '../../sim/settings.ts'
 
 const launcher = join(import.meta.dirname, '../../roost')
 const folder = mkdtempSync(join(tmpdir(), 'roost-sim-'))
@@ -24,7 +25,7 @@ async function sim(...args: string[]): Promise<{ status: number; stdout: string;
   let [stdout, stderr] = ['', '']
   vi.spyOn(process.stdout, 'write').mockImplementation((text) => ((stdout += String(text)), true))
   vi.spyOn(process.stderr, 'write').mockImplementation((text) => ((stderr += String(text)), true))
-  const status = await runSimCommand(args, { loadCodec: () => Promise.resolve(codec) })
+  const status = await runSimCommand(args, { entry: `${launcher}.ts`, loadCodec: () => Promise.resolve(codec) })
   vi.restoreAllMocks()
   return { status, stdout, stderr }
 }
@@ -66,8 +67,8 @@ test('the replay command has the given settings, and the document adds the defau
 
 test('prints text without --json', async () => {
   const { stdout } = await sim('run', 'smoke', '--nodes', '20', '--seed', '7')
-  expect(stdout).toMatch(/^ {2}traceHash +[0-9a-f]{16}$/m)
-  expect(stdout).toMatch(/^smoke\n {2}crashedCount +2$/m)
+  expect(stdout).toMatch(/^ {2}Trace hash +[0-9a-f]{16}$/m)
+  expect(stdout).toMatch(/^Rumour\n {2}Nodes that crashed +2$/m)
 })
 
 test('--report writes an HTML page', async () => {
@@ -77,6 +78,57 @@ test('--report writes an HTML page', async () => {
   expect(readFileSync(page, 'utf8')).toContain('<!doctype html>')
 })
 
+test('--csv writes the data of the plots', async () => {
+  const csv = join(folder, 'run.csv')
+  const { stdout } = await sim(
+    'run',
+    'sampling',
+    '--nodes',
+    '30',
+    '--cycles',
+    '3',
+    '--seed',
+    '1',
+    '--csv',
+    csv,
+    '--json',
+  )
+  expect(readFileSync(csv, 'utf8')).toContain(`,3,Length,hops,${JSON.parse(stdout).sampling.pathLength},,\n`)
+})
+
+test('every share can be written as a percentage', () => {
+  const read = (text: string): unknown => {
+    const size = { seed: 1, nodesCount: 500 }
+    const given = { churn: text, loss: text, share: text, kill: `${text}@2`, attackers: `${text}:push`, queries: '2' }
+    const both = [
+      readSettings(SCENARIOS.get('churn')!, given, size),
+      readSettings(SCENARIOS.get('files')!, { faults: text }, size),
+    ]
+    return JSON.stringify(both)
+  }
+  expect(read('0.7%')).toEqual(read('0.007'))
+  expect(read('7%')).not.toEqual(read('0.007'))
+})
+
+test('a run or sweep that exceeds the memory limit is refused before it starts, unless forced', async () => {
+  const limited = (...args: string[]): ReturnType<typeof sim> => {
+    vi.spyOn(process, 'constrainedMemory').mockReturnValue(1e9)
+    return sim(...args, 'sampling', '--nodes', '1000000')
+  }
+  for (const command of ['run', 'sweep'])
+    expect(await limited(command)).toMatchObject({
+      status: 1,
+      stdout: '',
+      stderr: expect.stringContaining('SIMULATION_TOO_LARGE'),
+    })
+  expect(await limited('run', '--force', '--dry-run')).toMatchObject({
+    status: 0,
+    stdout: expect.stringMatching(/^estimate: about [\d.]+ min and [\d.]+ GB of memory/),
+    stderr: expect.stringContaining('warning: the run needs about'),
+  })
+})
+
+const SWEEP = ['sweep', 'churn', '--state', join(folder, 'state'), '--queries', '1']
 const SELECTION = ['run', 'selection', '--nodes', '10']
 
 describe('invalid input fails with USAGE, exit status 2 and nothing on stdout', () => {
@@ -138,6 +190,28 @@ describe('invalid input fails with USAGE, exit status 2 and nothing on stdout', 
     ['two codec modes', ['run', 'smoke', '--codec', '--strict'], 'use only one of them'],
     ['a report in a missing directory', ['run', 'smoke', '--report', '/nowhere/run.html'], '--report: cannot write'],
     ['a report path that is a directory', ['run', 'smoke', '--report', folder], '--report: cannot write'],
+    ['a percentage that is too large', ['run', 'churn', '--churn', '21%'], 'from 0 to 0.2 (20%)'],
+    ['an output that is an input', ['run', 'churn', '--churn', late, '--csv', late], 'is also an input'],
+    ['two outputs in one file', [...SWEEP, '--csv', late, '--report', late], 'is also the file of --report'],
+    ['--vary without values', [...SWEEP, '--vary', 'churn'], 'expected NAME=VALUE,VALUE'],
+    ['a misspelt --vary', [...SWEEP, '--vary', 'chrun=0'], 'did you mean churn?'],
+    ['varied seeds', [...SWEEP, '--vary', 'seed=1,2'], 'use --seeds'],
+    ['an empty value', [...SWEEP, '--vary', 'churn=0,'], 'a value is empty'],
+    ['a repeated value', [...SWEEP, '--vary', 'churn=0.01,1%'], '1% repeats another value'],
+    ['a setting varied twice', [...SWEEP, '--vary', 'churn=0', '--vary', 'churn=1%'], 'varied twice'],
+    ['a fixed setting that is varied', [...SWEEP, '--vary', 'queries=1,2'], '--queries is also given'],
+    [
+      'an invalid last point',
+      [...SWEEP, '--vary', 'cycles=9,3', '--vary', 'kill=5%@1,5%@5'],
+      'at cycles=3 kill=5%@5: ',
+    ],
+    ['an unknown protocol in a sweep', [...SWEEP, '--vary', 'protocol=roost,centrl'], 'at protocol=centrl: '],
+    ['an empty start in a sweep', [...SWEEP, '--vary', `churn=0,${late}`], 'no node is up at second 0'],
+    ['a sweep over a device', [...SWEEP, '--population', '/dev/null'], 'is not a regular file'],
+    ['too many runs', [...SWEEP, '--vary', 'churn=0,1%', '--seeds', '6000'], 'the sweep has 12000 runs'],
+    ['an unknown metric', [...SWEEP, '--metric', 'recal'], 'no number named recal'],
+    ['--where without a grid', [...SWEEP, '--where', 'true'], '--where requires --on-grid'],
+    ['a state directory that is a file', [...SWEEP, '--state', late], 'cannot save results in'],
     ['an unknown flag', ['run', 'smoke', '--frob'], "unknown option '--frob'"],
     ['no scenario', ['run'], "missing required argument 'scenario'"],
     ['an unknown command', ['walk'], "unknown command 'walk'"],
@@ -183,6 +257,7 @@ test('ctrl-c ends a run with 130 and nothing on stdout', async () => {
   })
   child.kill('SIGINT')
   expect(await status).toBe(130)
+  expect(stderr).toMatch(/^estimate: about .* of memory$/m)
   expect(stderr).toContain('interrupted')
   expect(stdout).toBe('')
 })

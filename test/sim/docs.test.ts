@@ -51,7 +51,7 @@ test.each(commands)('%s is a valid command', (line) => {
     const [flag, value] = [flags[at]!.slice(2), flags[at + 1]!]
     if (flag === 'nodes') nodesCount = Number(value)
     else if (SETTING_NAMES.some((setting) => setting === flag) && !/\.(csv|jsonl?)$/.test(value)) given[flag] = value
-    else expect(['seed', 'json', 'report', 'population', 'queries', 'churn']).toContain(flag)
+    else expect(['seed', 'json', 'report', 'csv', 'population', 'queries', 'churn']).toContain(flag)
   }
   expect(nodesCount).toBeLessThanOrEqual(scenario.nodes.max)
   expect(() => readSettings(scenario, given, { seed: 1, nodesCount })).not.toThrow()

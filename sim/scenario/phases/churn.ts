@@ -15,7 +15,10 @@ export interface ChurnDriver {
 export type ChurnTarget = Pick<GridNodes, 'nodesCount' | 'upCount' | 'draw' | 'add' | 'crash' | 'restart'>
 
 /** Returns the number of nodes that are up when churn starts. Throws `USAGE` if a trace starts with none. */
-export function startCount({ nodesCount, settings: { churn } }: ScenarioContext): number {
+export function startCount({
+  nodesCount,
+  settings: { churn },
+}: Pick<ScenarioContext, 'nodesCount' | 'settings'>): number {
   if (churn?.kind !== 'trace') return nodesCount
   const { present } = machinesOf(churn.nodes, nodesCount)
   if (present.length > 0) return present.length

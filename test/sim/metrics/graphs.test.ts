@@ -3,7 +3,9 @@ import { drawsFor } from '../../../sim/population/index.ts'
 import {
   clustering,
   componentSizes,
+  criticalT,
   graphOf,
+  meanInterval,
   measureShape,
   measureViews,
   pathLength,
@@ -99,7 +101,13 @@ describe('views of a grid', () => {
 
   test('an empty grid has zero metrics', () => {
     expect(measureViews(viewsOf([]))).toMatchObject({ components: 0, outsideLargest: 0 })
-    expect(measureShape(viewsOf([[]], [0]), rng)).toEqual({ clustering: 0, clusteringRandom: 0, pathLength: 0, clusteringError: 0, pathLengthError: 0 })
+    expect(measureShape(viewsOf([[]], [0]), rng)).toEqual({
+      clustering: 0,
+      clusteringRandom: 0,
+      pathLength: 0,
+      clusteringError: 0,
+      pathLengthError: 0,
+    })
   })
 
   test('a link that is being handed over makes no triangle', () => {
@@ -119,7 +127,43 @@ describe('views of a grid', () => {
   })
 })
 
+test('the errors of sampled metrics cover the true values about 95% of the time', () => {
+  // Half of the nodes are in triangles, and half in squares.
+  const next = (node: number, size: number): number => node - (node % size) + ((node + 1) % size)
+  const nodes = Array.from({ length: 2_400 }, (_, node) => node)
+  const shapes = graph(nodes.map((node) => [next(node, node < 1_200 ? 3 : 4)]))
+  const draws = drawsFor(3, 'story')
+  for (const [truth, measure] of [
+    [0.5, () => clustering(shapes, draws)],
+    [(2 + 4) / (2 + 3), () => pathLength(shapes, nodes, draws)],
+  ] as const) {
+    const covering = Array.from({ length: 300 }, measure).filter(({ value, error }) => Math.abs(value - truth) <= error)
+    expect(Math.abs(covering.length / 300 - 0.95)).toBeLessThan(0.04)
+  }
+})
+
 describe('statistics', () => {
+  test.each([
+    [1, 12.706],
+    [2, 4.303],
+    [4, 2.776],
+    [9, 2.262],
+    [30, 2.042],
+    [10_000, 1.96],
+  ])('the critical t for %d degrees of freedom is %d', (degrees, value) =>
+    expect(criticalT(degrees)).toBeCloseTo(value, 3),
+  )
+
+  test('a confidence interval uses the sample deviation, and needs two values', () => {
+    expect(meanInterval([1, 2, 3, 4, 5])).toMatchObject({
+      mean: 3,
+      low: expect.closeTo(1.037, 3),
+      high: expect.closeTo(4.963, 3),
+    })
+    expect(meanInterval([0.1, 0.1, 0.1])).toEqual({ n: 3, mean: 0.1, sd: 0, low: 0.1, high: 0.1 })
+    expect(meanInterval([7])).toEqual({ n: 1, mean: 7, sd: null, low: null, high: null })
+  })
+
   test('a quantile is the value of the nearest rank', () => {
     const values = [5, 1, 4, 2, 3]
     expect([0, 0.2, 0.5, 0.99, 1].map((share) => quantile(values, share))).toEqual([1, 1, 3, 5, 5])

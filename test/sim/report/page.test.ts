@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { play } from '../../../sim/play.ts'
+import { outlineOf } from '../../../sim/report/index.ts'
 import { pageOf } from '../../../sim/report/page.ts'
 import { SCENARIOS } from '../../../sim/scenario/index.ts'
 
@@ -8,19 +9,20 @@ const scenario = SCENARIOS.get('churn')!
 test('the report is self-contained and shows the settings, replay command, metrics and plots', async () => {
   const given = { cycles: '3', queries: '6', share: '0.3', churn: '0.1' }
   const report = await play(scenario, { nodesCount: 16, seed: 1, codecMode: 'plain', given, progress: () => {} })
-  const page = pageOf(report, scenario)
+  const page = pageOf(outlineOf(report, scenario))
   expect(page).toContain(report.replay)
   expect(page).toContain(report.traceHash)
   for (const [name, text] of Object.entries(report.settings)) {
     expect(page).toContain(`--${name}`)
     expect(page).toContain(text)
   }
-  for (const part of ['selection', 'membership', 'sampling']) expect(page).toContain(`<h2>${part}</h2>`)
+  for (const part of ['Queries', 'Failure detection', 'Peer sampling'])
+    expect(page).toContain(`<caption>${part}</caption>`)
   const plots = page.match(/<svg class="plot[^]*?<\/svg>/g)!
   expect(plots.length).toBeGreaterThan(5)
   for (const plot of plots) {
-    expect(plot, 'a line').toMatch(/<path stroke="#[0-9a-f]{6}" d="M[^"]*L/)
-    expect(plot, 'its axis').toContain('cycle →')
+    expect(plot, 'a line').toMatch(/<path stroke="#[0-9a-f]{6}" d="M[^"]*[LZ]/)
+    expect(plot, 'its axis').toContain('Time (cycles of 5 s)')
     expect(plot).not.toContain('NaN')
     expect(plot, 'plain numbers on the axes').not.toMatch(/\dm<\/text>/)
   }
@@ -32,21 +34,23 @@ test('the report is self-contained and shows the settings, replay command, metri
 
 test('the report escapes user input', () => {
   const page = pageOf(
-    {
-      scenario: 'churn',
-      seed: 1,
-      nodes: 4,
-      settings: { population: '<script>alert(1)</script>.csv' },
-      replay: `roost sim run churn --population '<b>"&'`,
-      wallMs: 1,
-      cpuMs: 1,
-      peakRssBytes: 1,
-      virtualMs: 1,
-      events: 1,
-      traceHash: '0'.repeat(16),
-      sections: { selection: { recall: null, queries: 0, series: { cycle: [1, 2], recall: [null, null] } } },
-    },
-    scenario,
+    outlineOf(
+      {
+        scenario: 'churn',
+        seed: 1,
+        nodes: 4,
+        settings: { population: '<script>alert(1)</script>.csv' },
+        replay: `roost sim run churn --population '<b>"&'`,
+        wallMs: 1,
+        cpuMs: 1,
+        peakRssBytes: 1,
+        virtualMs: 1,
+        events: 1,
+        traceHash: '0'.repeat(16),
+        sections: { selection: { recall: null, queries: 0, series: { cycle: [1, 2], recall: [null, null] } } },
+      },
+      scenario,
+    ),
   )
   expect(page).toContain('&lt;script&gt;alert(1)&lt;/script&gt;.csv')
   expect(page).not.toContain('<script')

@@ -58,6 +58,17 @@ withCluster(cluster, whyNoSlurm(), () => {
     expect(status, stderr).toBe(0)
   })
 
+  test('perform the runs of a simulator sweep', async () => {
+    const machine = new Machine({ SLURM_CONF: process.env['SLURM_CONF']! })
+    onTestFinished(() => machine.end())
+    machine.configure('plugins: { aem: { batch: { system: slurm, partition: main } } }')
+    await machine.up()
+    const sweep = ['sim', 'sweep', 'smoke', '--nodes', '20', '--seeds', '2']
+    const onGrid = await machine.json(...sweep, '--on-grid', '--where', 'BatchSystem == "slurm"')
+    expect(onGrid.points).toMatchObject([{ runs: 2 }])
+    expect(onGrid).toEqual(await machine.json(...sweep, '--fresh'))
+  })
+
   test('support exec, with and without a terminal', async () => {
     const started = await startBatchLauncher('slurm')
     const order = orderFor('sleep 300', { env: { COLOUR: "it's red" } })

@@ -1,0 +1,3 @@
+export { examples, type Session, type SimCommandHost, usage } from './flags.ts'
+export { addRun } from './run.ts'
+export { addSweep } from './sweep.ts'

@@ -1,0 +1,106 @@
+import { randomBytes } from 'node:crypto'
+import type { Command } from 'commander'
+import { asRoostError } from '../../overlay/error/index.ts'
+import { checkFit, type Cost, estimateCost, LONG_MS, memoryOfMachine, roughText } from '../estimate/index.ts'
+import { play, type PlayOptions } from '../play.ts'
+import { documentOf, outlineOf, plotsCsv, textOf, valuesOf } from '../report/index.ts'
+import { SCENARIOS } from '../scenario/index.ts'
+import { findScenario, readCount, readNodes, readSettings, settingsInForce } from '../settings.ts'
+import { inputsOf, outcomeLine, type Run, type Task, WORKER_COMMAND } from '../sweep/index.ts'
+import { addScenarioFlags, examples, givenIn, modeIn, type ScenarioFlags, type SimCommandHost, usage } from './flags.ts'
+import { checkOutputs, progress, writeOutput, writePage } from './output.ts'
+
+export function addRun(program: Command, host: SimCommandHost): void {
+  const run = program
+    .command('run')
+    .description('run a scenario; `roost sim list --json` shows the flags and defaults of each one')
+    .option(
+      '--seed <number>',
+      'random seed; the same seed repeats a run exactly (default: a new seed, which is printed)',
+    )
+    .option('--csv <file>', 'write the data of all plots to this file')
+  addScenarioFlags(run)
+    .addHelpText(
+      'after',
+      examples(
+        'run massacre --nodes 10000 --kill 50%@10 --seed 7',
+        'run selection --population synthetic --want all --report run.html',
+        'run jobs --nodes 20 --workload 200 --json',
+      ),
+    )
+    .action((name: string) => runScenario(name, run.optsWithGlobals(), host))
+  program
+    .command(WORKER_COMMAND, { hidden: true })
+    .argument('<run>')
+    .action((json: string) => runForSweep(JSON.parse(json) as Run, host))
+}
+
+async function runScenario(name: string, flags: ScenarioFlags, host: SimCommandHost): Promise<void> {
+  const scenario = findScenario(SCENARIOS, name)
+  const seed =
+    flags.seed === undefined
+      ? randomBytes(4).readUInt32LE()
+      : readCount('--seed', flags.seed, { min: 0, max: Number.MAX_SAFE_INTEGER })
+  const task = {
+    scenario: name,
+    nodes: readNodes(scenario, flags.nodes),
+    seed,
+    given: givenIn(flags),
+    mode: modeIn(flags),
+  }
+  const options = await optionsOf(task, host)
+  const read = readSettings(scenario, task.given, options)
+  checkOutputs({ '--report': flags.report, '--csv': flags.csv }, inputsOf(task))
+
+  const cost = estimateCost({
+    ...task,
+    settings: settingsInForce(scenario, task.given),
+    isChecked: task.mode !== 'plain',
+  })
+  if (flags.dryRun)
+    process.stdout.write(`${flags.json ? JSON.stringify({ estimate: cost ?? null }) : estimateText(cost)}\n`)
+  const warnings = cost ? checkFit('the run', cost, memoryOfMachine(), flags.force ?? false) : []
+  if (!flags.dryRun && cost && cost.timeMs >= LONG_MS) progress(estimateText(cost))
+  for (const warning of warnings) progress(warning)
+  if (flags.dryRun) return
+
+  const report = await play(scenario, { ...options, read, progress })
+  const outline = outlineOf(report, scenario)
+  try {
+    if (flags.csv !== undefined) writeOutput(flags.csv, plotsCsv(outline.plots))
+    if (flags.report !== undefined) await writePage(flags.report, outline)
+  } finally {
+    process.stdout.write(flags.json ? `${JSON.stringify(documentOf(report))}\n` : textOf(outline))
+  }
+}
+
+function estimateText(cost: Cost | undefined): string {
+  if (cost === undefined) return 'no estimate: the cost of a module is not known'
+  return `estimate: about ${roughText(cost.timeMs, 'ms')} and ${roughText(cost.memoryBytes, 'bytes')} of memory`
+}
+
+/** Performs one run of a sweep and prints its outcome. A local worker exits as soon as its sweep has. */
+async function runForSweep({ key, task }: Pick<Run, 'key' | 'task'>, host: SimCommandHost): Promise<void> {
+  if (process.connected === false) return
+  process.once('disconnect', () => process.exit(1))
+  // The channel must not keep a run alive that awaits something that never happens.
+  process.channel?.unref()
+  try {
+    const options = { ...(await optionsOf(task, host)), progress: (): void => {} }
+    const { sections, traceHash, cpuMs, peakRssBytes } = await play(findScenario(SCENARIOS, task.scenario), options)
+    process.stdout.write(outcomeLine(key, { values: valuesOf(sections), traceHash, cpuMs, peakRssBytes }))
+  } catch (thrown) {
+    const { message, code } = asRoostError(thrown)
+    process.stdout.write(outcomeLine(key, { error: `${message} (${code})` }))
+    throw thrown
+  }
+}
+
+async function optionsOf(
+  { nodes, seed, given, mode }: Task,
+  host: SimCommandHost,
+): Promise<Omit<PlayOptions, 'progress'>> {
+  const codecMode = mode === 'codec' ? await host.loadCodec?.() : mode
+  if (codecMode === undefined) throw usage('--codec: no codec is available')
+  return { nodesCount: nodes, seed, given, codecMode }
+}

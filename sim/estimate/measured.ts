@@ -1,0 +1,1 @@
+export const MEASURED: Readonly<Record<string, readonly { nodes: number; timeMs: number; memoryBytes: number }[]>> = {}

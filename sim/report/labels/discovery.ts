@@ -1,0 +1,225 @@
+import type { Finding, SectionStyle } from '../style.ts'
+
+const RECOVERY_LABELS = {
+  connectedCycle: ['Cycle in which the grid was connected', 'count'],
+  foundCycle: ['Cycle from which recall was at least 99%', 'count'],
+} as const
+
+/** Describes a section about recovery from the fault that the sentence `fault` reports. */
+function recovery(section: string, fault: string, style: SectionStyle): SectionStyle {
+  const findings: readonly Finding[] = [
+    fault,
+    [
+      `The grid was connected in cycle {${section}.connectedCycle}, and queries found at least 99% of the settled matches from cycle {${section}.foundCycle} on.`,
+      `The grid was connected in cycle {${section}.connectedCycle}, but queries had not reached 99% recall when the run ended.`,
+      `Queries found at least 99% of the settled matches from cycle {${section}.foundCycle} on.`,
+      'Queries had not reached 99% recall when the run ended.',
+    ],
+  ]
+  return {
+    ...style,
+    labels: { ...style.labels, ...RECOVERY_LABELS },
+    headlines: [`${section}.connectedCycle`, `${section}.foundCycle`],
+    findings: () => findings,
+  }
+}
+
+/** The sections about queries and membership. */
+export const DISCOVERY_SECTIONS: Readonly<Record<string, SectionStyle>> = {
+  selection: {
+    title: 'Queries',
+    labels: {
+      queries: ['Queries answered', 'count'],
+      contacts: ['Contacts per query', 'nodes'],
+      contactsWithChecks: ['Contacts with liveness checks', 'nodes'],
+      roundTrips: ['Round trips per query', 'count'],
+      findMs: ['Query latency', 'ms'],
+      recall: ['Recall of all live matches', 'share'],
+      recallSettled: ['Recall of settled nodes', 'share'],
+      satisfied: ['Satisfied queries', 'share'],
+      wrong: ['Wrong results', 'count'],
+      askersLost: ['Queries whose origin died', 'count'],
+      bytesPerNodePerCycle: ['Selection traffic per node and cycle', 'bytes'],
+      stateDescriptors: ['State per node', 'descriptors'],
+      loadCv: ['Coefficient of variation of query load', 'ratio'],
+      loadCvChance: ['Coefficient of variation of random load', 'ratio'],
+      groupings: ['Attributes of the groupings', 'text'],
+    },
+    headlines: [
+      'selection.satisfied',
+      'selection.recallSettled',
+      'selection.contacts.mean',
+      'selection.findMs.p50',
+      'selection.stateDescriptors.p50',
+    ],
+    findings: (values) => [
+      [
+        'Of {selection.queries} queries, {selection.satisfied} were satisfied; they found {selection.recallSettled} of the settled matches (nodes up for two cycles) and {selection.recall} of all live ones.',
+        'Of {selection.queries} queries, {selection.satisfied} found as many machines as they wanted, or all settled matches.',
+        'No query was answered.',
+      ],
+      values['selection.queries'] !== 0 &&
+        `${values['selection.contacts.mean'] === 0 ? 'Queries took all candidates from local tables' : 'A query contacted {selection.contacts.mean} on average'}, with a median latency of {selection.findMs.p50} (99th percentile: {selection.findMs.p99}).`,
+    ],
+    charts: [
+      {
+        title: 'Query results',
+        axis: ['Share', 'share'],
+        lines: {
+          satisfied: 'satisfied queries',
+          recallSettled: 'recall of settled nodes',
+          recall: 'recall of all nodes',
+        },
+      },
+      {
+        title: 'Contacts per query',
+        axis: ['Contacts', 'nodes'],
+        lines: { contactsMean: 'mean', contactsP99: '99th percentile' },
+      },
+      { title: 'Selection traffic', axis: ['Sent per node and cycle', 'bytes'], lines: { bytesPerNodePerCycle: '' } },
+      {
+        title: 'State per node',
+        axis: ['State', 'descriptors'],
+        lines: { stateDescriptorsP50: 'median', stateDescriptorsMax: 'maximum' },
+      },
+    ],
+  },
+  cost: {
+    title: 'Traffic of all protocols',
+    labels: {
+      sentBytesPerNodePerSecond: ['Total traffic per node', 'bytes/s'],
+      upkeepBytesPerNodePerSecond: ['Maintenance traffic per node', 'bytes/s'],
+      busiestNodeBytesPerSecond: ['Traffic of the busiest node', 'bytes/s'],
+      bytesPerQuery: ['Traffic per query', 'bytes'],
+      messagesPerQuery: ['Messages per query', 'count'],
+    },
+    headlines: [
+      'selection.contactsWithChecks.mean',
+      'cost.sentBytesPerNodePerSecond',
+      'cost.busiestNodeBytesPerSecond',
+    ],
+    findings: () => [
+      'A node sent {cost.sentBytesPerNodePerSecond} on average, and the busiest one sent and received {cost.busiestNodeBytesPerSecond}.',
+    ],
+  },
+  membership: {
+    title: 'Failure detection',
+    labels: {
+      detections: ['Detections by all observers', 'count'],
+      detectMs: ['Detection time', 'ms'],
+      falsePositives: ['False positives', 'count'],
+      bytesPerNodePerSecond: ['Membership traffic per node', 'bytes/s'],
+    },
+    headlines: ['membership.detectMs.p50', 'membership.bytesPerNodePerSecond', 'membership.falsePositives'],
+    findings: (values) => [
+      'Failures were detected after a median of {membership.detectMs.p50} (99th percentile: {membership.detectMs.p99}).',
+      values['membership.falsePositives'] === 0
+        ? 'Failure detection cost {membership.bytesPerNodePerSecond} per node, and no live node was declared dead.'
+        : 'Failure detection cost {membership.bytesPerNodePerSecond} per node, and {membership.falsePositives} of its verdicts named a node that was alive or only cut off.',
+    ],
+    charts: [
+      { title: 'Live nodes', axis: ['Nodes', 'count'], lines: { up: '' } },
+      {
+        title: 'Detection time',
+        axis: ['Time since the failure', 'ms'],
+        lines: { detectMsP50: 'median', detectMsP99: '99th percentile' },
+      },
+      {
+        title: 'Detections',
+        axis: ['Per cycle, by all observers', 'count'],
+        lines: { detections: 'correct', falsePositives: 'false positives' },
+      },
+      { title: 'Membership traffic', axis: ['Sent per node', 'bytes/s'], lines: { bytesPerNodePerSecond: '' } },
+    ],
+  },
+  partition: recovery(
+    'partition',
+    'The network was split from cycle {partition.splitCycle} until cycle {partition.healCycle}.',
+    {
+      title: 'Partition',
+      labels: {
+        splitCycle: ['Cycle of the split', 'count'],
+        healCycle: ['Cycle in which the network healed', 'count'],
+      },
+      events: { splitCycle: 'split', healCycle: 'healed' },
+    },
+  ),
+  'flash-crowd': recovery(
+    'flash-crowd',
+    'In cycle 1, {flash-crowd.crowdCount} nodes joined a grid of {flash-crowd.firstCount}.',
+    {
+      title: 'Flash crowd',
+      labels: { firstCount: ['Nodes at the start', 'count'], crowdCount: ['Nodes that joined at once', 'count'] },
+    },
+  ),
+  swizzle: recovery(
+    'swizzle',
+    'One by one, {swizzle.stoppedCount} nodes were cut off; the last returned in cycle {swizzle.healedCycle}.',
+    {
+      title: 'Shifting partitions',
+      labels: {
+        stoppedCount: ['Nodes cut off', 'count'],
+        healedCycle: ['Cycle in which the last node returned', 'count'],
+      },
+      events: { healedCycle: 'healed' },
+    },
+  ),
+  overlay: {
+    title: 'Convergence',
+    labels: {
+      joinMs: ['Time to agree after joining', 'ms'],
+      joinAgreement: ['Nodes that agreed after joining', 'share'],
+      killedCount: ['Nodes killed', 'count'],
+      detectMs: ['Time to agree after the failure', 'ms'],
+      lossAgreement: ['Nodes that agreed after the failure', 'share'],
+      recall: ['Recall', 'share'],
+      wrongCount: ['Wrong results', 'count'],
+      findMs: ['Query latency', 'ms'],
+      returnMs: ['Time to agree after the return', 'ms'],
+      returnAgreement: ['Nodes that agreed after the return', 'share'],
+      refusedCount: ['Messages rejected', 'count'],
+      messagesPerNodePerSecond: ['Message rate per node', 'messages/s'],
+    },
+    headlines: ['overlay.joinMs', 'overlay.detectMs', 'overlay.returnMs', 'overlay.recall'],
+    findings: () => [
+      [
+        'All nodes agreed on the live set {overlay.joinMs} after joining, {overlay.detectMs} after {overlay.killedCount} of them failed, and {overlay.returnMs} after those returned.',
+        'The nodes did not converge in time: {overlay.joinAgreement} knew the live set after joining, {overlay.lossAgreement} after the failure and {overlay.returnAgreement} after the return.',
+      ],
+      'After the failure, a query found {overlay.recall} of the matches in {overlay.findMs}.',
+    ],
+    charts: [
+      {
+        title: 'Time until all nodes agree',
+        axis: ['Time', 'ms'],
+        bars: {
+          'overlay.joinMs': 'after joining',
+          'overlay.detectMs': 'after the failure',
+          'overlay.returnMs': 'after the return',
+        },
+      },
+    ],
+  },
+  smoke: {
+    title: 'Rumour',
+    labels: {
+      crashedCount: ['Nodes that crashed', 'count'],
+      spreadMs: ['Time from restart to full coverage', 'ms'],
+      sentCount: ['Messages sent', 'count'],
+      lostCount: ['Messages lost', 'count'],
+    },
+    headlines: ['smoke.spreadMs', 'smoke.sentCount', 'smoke.lostCount'],
+    findings: () => [
+      'The rumour reached every node unaltered, {smoke.spreadMs} after {smoke.crashedCount} of them restarted.',
+      'That took {smoke.sentCount} messages, of which the network lost {smoke.lostCount}.',
+    ],
+    charts: [
+      {
+        title: 'Nodes that have the rumour',
+        axis: ['Nodes', 'share'],
+        lines: { informedShare: '' },
+        xTitle: 'Time (s)',
+      },
+    ],
+  },
+}

@@ -1,0 +1,1 @@
+export { declaredLabel, labelOf, sectionOf, styleOf } from './lookup.ts'

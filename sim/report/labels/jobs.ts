@@ -1,0 +1,61 @@
+import type { BarChart, Label, SectionStyle } from '../style.ts'
+
+const SCHEDULE_LABELS = {
+  ran: ['Jobs completed', 'count'],
+  waitMs: ['Waiting time', 'ms'],
+  slowdown: ['Bounded slowdown', 'ratio'],
+  utilisation: ['Utilisation', 'share'],
+  makespanMs: ['Makespan', 'ms'],
+  fairness: ["Jain's fairness index", 'ratio'],
+} as const
+
+export const FAULT_LABELS = {
+  crashes: ['Crashes', 'count'],
+  pauses: ['Pauses', 'count'],
+  clockJumps: ['Clock jumps', 'count'],
+  partitions: ['Partitions', 'count'],
+} as const
+
+function comparison(title: string, axis: Label, field: string): BarChart {
+  return {
+    title,
+    axis,
+    bars: { [`jobs.${field}`]: 'roost', [`easy.${field}`]: 'central EASY', [`fcfs.${field}`]: 'central FCFS' },
+  }
+}
+
+/** The sections about scheduling. */
+export const JOB_SECTIONS: Readonly<Record<string, SectionStyle>> = {
+  jobs: {
+    title: 'Jobs',
+    labels: {
+      ...SCHEDULE_LABELS,
+      ...FAULT_LABELS,
+      submitted: ['Jobs submitted', 'count'],
+      cores: ['Size of the grid', 'cores'],
+      powerCuts: ['Power cuts', 'count'],
+      isolations: ['Nodes cut off', 'count'],
+      departures: ['Nodes that left', 'count'],
+      homes: ['Submit nodes', 'count'],
+      boards: ['Replicated job logs', 'count'],
+      fenced: ['Units stopped by lease expiry', 'count'],
+      takeovers: ['Controller failovers', 'count'],
+    },
+    headlines: ['jobs.waitMs.mean', 'jobs.waitMs.p99', 'jobs.utilisation', 'jobs.slowdown.mean', 'jobs.fairness'],
+    findings: () => [
+      'Of {jobs.submitted} jobs, {jobs.ran} completed on {jobs.cores}; no unit ran twice at once, and no core was allocated twice.',
+      'Jobs waited {jobs.waitMs.mean} on average and {jobs.waitMs.p99} at the 99th percentile, against {easy.waitMs.mean} and {easy.waitMs.p99} under a central EASY scheduler without faults.',
+      'Utilisation was {jobs.utilisation}, against {easy.utilisation}.',
+    ],
+    charts: [
+      comparison('Mean waiting time', ['Time', 'ms'], 'waitMs.mean'),
+      comparison('99th percentile of waiting time', ['Time', 'ms'], 'waitMs.p99'),
+      comparison('Utilisation', ['Busy cores', 'share'], 'utilisation'),
+      comparison('Makespan', ['Time', 'ms'], 'makespanMs'),
+      { title: 'Jobs', axis: ['Jobs', 'count'], lines: { waiting: 'waiting', running: 'running' } },
+      { title: 'Busy cores', axis: ['Cores', 'share'], lines: { busyShare: '' } },
+    ],
+  },
+  fcfs: { title: 'Central scheduler, first come first served', labels: SCHEDULE_LABELS },
+  easy: { title: 'Central scheduler, EASY backfill', labels: SCHEDULE_LABELS },
+}

@@ -1,0 +1,48 @@
+import type { Sections } from '../scenario/index.ts'
+import { sectionOf, styleOf } from './labels/index.ts'
+import type { ReportStyle, Values } from './style.ts'
+
+/** The field of a section that holds its per-cycle series. */
+export const SERIES = 'series'
+const HEADLINE_COUNT_MAX = 8
+
+/** Lists a run's scalar results by path. Lists and series are omitted. */
+export function valuesOf(sections: Sections): Values {
+  const values: Record<string, number | string | null> = {}
+  const add = (path: string, value: unknown): void => {
+    if (typeof value === 'number') values[path] = Number.isFinite(value) ? value : null
+    else if (value === null || value === undefined) values[path] = null
+    else if (typeof value !== 'object') values[path] = String(value)
+    else if (!Array.isArray(value))
+      for (const [name, part] of Object.entries(value)) if (name !== SERIES) add(`${path}.${name}`, part)
+  }
+  for (const [name, section] of Object.entries(sections)) add(name, section)
+  for (const path of Object.keys(values)) if (isPlaceholder(path, values)) values[path] = null
+  return values
+}
+
+/** Reports whether a released JSON field holds -1 or 0 in place of a value. Averaging those would bias a sweep. */
+function isPlaceholder(path: string, values: Values): boolean {
+  if (path.startsWith('overlay.')) return values[path] === -1
+  if (path.startsWith('replica.takeoverMs.')) return values['replica.takeovers'] === 0
+  return /^selection\.(contacts|roundTrips|findMs)/.test(path) && values['selection.queries'] === 0
+}
+
+/** Returns the sections of these paths, most important first. Peer sampling is background to the other protocols. */
+export function leadingSections(paths: readonly string[]): string[] {
+  const sections = [...new Set(paths.map(sectionOf))]
+  const background = sections.includes('membership') || sections.includes('attack') ? 'sampling' : ''
+  const rank = (section: string): number => (section === 'membership' ? 1 : 0)
+  return sections.filter((section) => section !== background).sort((one, other) => rank(one) - rank(other))
+}
+
+/** Chooses the headline results among the paths that have a number. */
+export function headlinesOf(paths: readonly string[], style: ReportStyle = {}): string[] {
+  const ofSection = (section: string): readonly string[] => {
+    const { labels, headlines = [] } = styleOf(section)
+    return labels ? headlines : paths.filter((path) => sectionOf(path) === section)
+  }
+  const wanted = style.headlines ?? leadingSections(paths).flatMap(ofSection)
+  const present = [...new Set(wanted)].filter((path) => paths.includes(path))
+  return (present.length > 0 ? present : paths).slice(0, style.headlines?.length || HEADLINE_COUNT_MAX)
+}

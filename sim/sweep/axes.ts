@@ -1,0 +1,59 @@
+import { basename } from 'node:path'
+import { capitalised, type Label, lowered } from '../report/index.ts'
+import { plainValue } from '../share.ts'
+import type { Axis, Point } from './plan.ts'
+
+/** The labels of the settings, with the unit of their numeric values. */
+const LABELS: Readonly<Partial<Record<string, Label>>> = {
+  nodes: ['Grid size', 'nodes'],
+  cycles: ['Duration', 'cycles'],
+  churn: ['Churn', '% per cycle'],
+  kill: ['Mass failure', ''],
+  queries: ['Query load', 'queries'],
+  constrain: ['Query width', 'attributes'],
+  share: ['Query selectivity', '%'],
+  want: ['Result size', 'machines'],
+  attackers: ['Attackers', '%'],
+  latency: ['Message delay', ''],
+  loss: ['Message loss', '%'],
+  workload: ['Workload', 'jobs'],
+  faults: ['Fault rate', '% per cycle'],
+}
+
+export function isNumeric({ values }: Axis): boolean {
+  return values.every((value) => typeof plainValue(value) === 'number')
+}
+
+export function axisLabel(axis: Axis): Label {
+  const [words, unit] = LABELS[axis.name] ?? [capitalised(axis.name), '']
+  return [words, isNumeric(axis) ? unit : '']
+}
+
+/** Returns a numeric value in the unit of its axis. */
+export function axisNumber({ name }: Axis, value: string): number {
+  return Number((Number(plainValue(value)) * (isPercent(name) ? 100 : 1)).toPrecision(12))
+}
+
+/** Formats a value: `1%`, `2,000`, or a name. A file loses its directory unless that tells it from another. */
+export function valueText(axis: Axis, value: string): string {
+  if (typeof plainValue(value) === 'number')
+    return (
+      axisNumber(axis, value).toLocaleString('en-US', { maximumSignificantDigits: 12 }) +
+      (isPercent(axis.name) ? '%' : '')
+    )
+  return axis.values.filter((other) => basename(other) === basename(value)).length > 1 ? value : basename(value)
+}
+
+/** Names a point by some of its values: `churn 1%, 500 nodes`. */
+export function pointName(axes: readonly Axis[], values: Point['values']): string {
+  const nameOf = (axis: Axis): string => {
+    const text = valueText(axis, values[axis.name]!)
+    if (axis.name === 'protocol') return text
+    return axis.name === 'nodes' ? `${text} nodes` : `${lowered(axisLabel(axis)[0])} ${text}`
+  }
+  return axes.map(nameOf).join(', ')
+}
+
+function isPercent(name: string): boolean {
+  return LABELS[name]?.[1].startsWith('%') ?? false
+}

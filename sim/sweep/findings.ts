@@ -1,0 +1,102 @@
+import { marginOf, meanInterval } from '../metrics/index.ts'
+import { capitalised, labelOf, lowered, quantityText, rangeText } from '../report/index.ts'
+import { axisLabel, axisNumber, isNumeric, pointName, valueText } from './axes.ts'
+import type { Axis, Point } from './plan.ts'
+import type { PointSummary, Summary } from './summary.ts'
+
+/** The limits on the comparisons per axis, and on the results that one sentence names in each direction. */
+const COMPARISON_COUNT_MAX = 4
+const CHANGE_COUNT_MAX = 3
+
+interface Change {
+  readonly isHigher: boolean
+  readonly text: string
+}
+
+/**
+ * Says what each varied setting changed. It compares the extremes of a numeric setting, or each other value with the
+ * first. The remaining settings stay at their largest or first value, because an average over them describes no run.
+ */
+export function findingsOf(summary: Summary, headlines: readonly string[]): string[] {
+  const { axes, points, seeds, failures } = summary
+  const varied = axes.filter(({ values }) => values.length > 1)
+  const compared = varied.flatMap((axis) => compareAlong(axis, varied, summary, headlines))
+  const sentences = [
+    failures.length > 0 &&
+      `${failures.length} of ${points.length * seeds.length} runs failed and are left out, which may bias the means.`,
+    ...(compared.length > 0 ? compared : describePoint(summary, headlines)),
+    seeds.length === 1 && 'With one seed there are no confidence intervals, and any difference may be chance.',
+  ]
+  return sentences.filter((sentence) => sentence !== false)
+}
+
+function meanText({ scenario }: Summary, { metrics }: PointSummary, path: string): string {
+  const metric = metrics[path]
+  return quantityText(metric?.mean ?? null, labelOf(path, scenario.report)[1], metric && marginOf(metric))
+}
+
+function describePoint(summary: Summary, headlines: readonly string[]): string[] {
+  const point = summary.points.find(({ results }) => results.size > 0)
+  if (point === undefined) return []
+  const means = headlines
+    .slice(0, 4)
+    .map((path) => `${lowered(labelOf(path, summary.scenario.report)[0])} ${meanText(summary, point, path)}`)
+  const where = summary.axes.length > 0 ? ` with ${pointName(summary.axes, point.values)}` : ''
+  return [`The means over ${quantityText(point.results.size, 'seeds')}${where} were: ${listOf(means) || 'none'}.`]
+}
+
+function compareAlong(axis: Axis, varied: readonly Axis[], summary: Summary, headlines: readonly string[]): string[] {
+  const others = varied.filter((other) => other !== axis)
+  const held: Point['values'] = Object.fromEntries(
+    others.map((other) => [other.name, ordered(other).at(isNumeric(other) ? -1 : 0)!]),
+  )
+  const [first, ...rest] = ordered(axis).flatMap((value) =>
+    summary.points.filter(
+      ({ values, results }) =>
+        results.size > 0 && values[axis.name] === value && others.every(({ name }) => values[name] === held[name]),
+    ),
+  )
+  if (first === undefined) return []
+  const context = others.length > 0 ? `with ${pointName(others, held)}, ` : ''
+  return (isNumeric(axis) ? rest.slice(-1) : rest.slice(0, COMPARISON_COUNT_MAX)).map((second) => {
+    const [from, to] = [first, second].map(({ values }) => valueText(axis, values[axis.name]!))
+    const cause = `${isNumeric(axis) ? 'increasing' : 'changing'} the ${lowered(axisLabel(axis)[0])} from ${from} to ${to}`
+    const changes = headlines.flatMap((path) => changeOf(path, first, second, summary) ?? [])
+    const effects = [...Map.groupBy(changes, ({ isHigher }) => isHigher)].map(([isHigher, own]) => {
+      const more = own.length > CHANGE_COUNT_MAX ? [quantityText(own.length - CHANGE_COUNT_MAX, 'other results')] : []
+      return `${isHigher ? 'raised' : 'lowered'} ${listOf([...own.slice(0, CHANGE_COUNT_MAX).map(({ text }) => text), ...more])}`
+    })
+    return capitalised(
+      `${context}${cause} ${effects.join('. It ') || 'had no effect on the headline results that these seeds can show'}.`,
+    )
+  })
+}
+
+/** Describes how a result differs between two points, if a t-test on the differences by seed is significant. */
+function changeOf(
+  path: string,
+  first: PointSummary,
+  second: PointSummary,
+  { seeds, scenario }: Summary,
+): Change | undefined {
+  const differences = seeds.flatMap((seed) => {
+    const [before, after] = [first, second].map(({ results }) => results.get(seed)?.values[path])
+    return typeof before === 'number' && typeof after === 'number' ? [after - before] : []
+  })
+  const { mean, low, high } = meanInterval(differences)
+  if (seeds.length === 1 ? mean === 0 : (low ?? 0) <= 0 && (high ?? 0) >= 0) return undefined
+  const [words, unit] = labelOf(path, scenario.report)
+  const [before, after] = [first.metrics[path]!.mean, second.metrics[path]!.mean]
+  if (quantityText(before, unit) === quantityText(after, unit)) return undefined
+  return { isHigher: after > before, text: `${lowered(words)} (${rangeText(before, after, unit)})` }
+}
+
+function ordered(axis: Axis): readonly string[] {
+  return isNumeric(axis)
+    ? axis.values.toSorted((one, other) => axisNumber(axis, one) - axisNumber(axis, other))
+    : axis.values
+}
+
+function listOf(items: readonly string[]): string {
+  return new Intl.ListFormat('en-GB').format(items)
+}

@@ -1,0 +1,106 @@
+import { nearest, RoostError } from '../../overlay/error/index.ts'
+import { type Cost, estimateCost } from '../estimate/index.ts'
+import type { Scenario } from '../scenario/index.ts'
+import { startCount } from '../scenario/phases/churn.ts'
+import { type GivenSettings, readNodes, readSettings, settingsInForce } from '../settings.ts'
+import { plainValue } from '../share.ts'
+import { fileIn, refusePipes } from './inputs.ts'
+
+/** The limit on a sweep's runs, which is also the largest array job. */
+export const RUN_COUNT_MAX = 10_000
+
+/** One `--vary`. */
+export interface Axis {
+  readonly name: string
+  readonly values: readonly string[]
+}
+
+/** The parameters of one run, as sent to a worker. */
+export interface Task {
+  readonly scenario: string
+  readonly nodes: number
+  readonly seed: number
+  readonly given: GivenSettings
+  readonly mode: 'plain' | 'strict' | 'codec'
+}
+
+/** One combination of the varied settings. */
+export interface Point {
+  readonly values: Readonly<Record<string, string>>
+  readonly task: Omit<Task, 'seed'>
+  readonly cost: Cost | undefined
+}
+
+export interface Sweep {
+  readonly scenario: Scenario
+  readonly axes: readonly Axis[]
+  /** The flags that all runs share, including `nodes`. */
+  readonly fixed: Readonly<Record<string, string>>
+  readonly seeds: readonly number[]
+  readonly mode: Task['mode']
+}
+
+/** Parses the `--vary` flags. Throws `USAGE` for unknown, repeated or fixed settings, and repeated or empty values. */
+export function readAxes(texts: readonly string[], scenario: Scenario, fixed: Sweep['fixed']): Axis[] {
+  const names = ['nodes', ...Object.keys(scenario.settings).filter((name) => name !== 'reuse')]
+  const axes: Axis[] = []
+  for (const text of texts) {
+    const refusal = (problem: string, hint: string): RoostError =>
+      new RoostError('USAGE', `--vary ${text}: ${problem}`, { hint })
+    const [, name = '', list] = /^(?:--)?([^=]+?)\s*=(.*)$/s.exec(text) ?? []
+    if (list === undefined) throw refusal('expected NAME=VALUE,VALUE', 'for example, --vary nodes=500,2000')
+    if (/^seeds?$/.test(name)) throw refusal('seeds are not a setting', 'use --seeds COUNT, and --seed for the first')
+    if (!names.includes(name)) {
+      const guess = nearest(name, names)
+      throw refusal(
+        `the scenario ${scenario.name} has no setting "${name}"`,
+        guess ? `did you mean ${guess}?` : `you can vary ${names.join(', ')}`,
+      )
+    }
+    if (name in fixed) throw refusal(`--${name} is also given`, 'remove one of them')
+    if (axes.some((axis) => axis.name === name))
+      throw refusal(`${name} is varied twice`, 'list all its values in one --vary')
+    const values = list.split(/(?<!\\),/).map((value) => value.replaceAll('\\,', ',').trim())
+    if (values.includes('')) throw refusal('a value is empty', 'separate the values by single commas, without spaces')
+    const twice = values.find((value, at) => values.findIndex((other) => plainValue(other) === plainValue(value)) < at)
+    if (twice !== undefined) throw refusal(`${twice} repeats another value`, 'list each value once')
+    axes.push({ name, values })
+  }
+  return axes
+}
+
+/** Lists all combinations, with the last axis changing fastest. Throws `USAGE` if any of them is invalid. */
+export function pointsOf({ scenario, axes, fixed, seeds, mode }: Sweep): Point[] {
+  const runCount = axes.reduce((count, { values }) => count * values.length, seeds.length)
+  if (runCount > RUN_COUNT_MAX)
+    throw new RoostError('USAGE', `the sweep has ${runCount} runs, but the limit is ${RUN_COUNT_MAX}`, {
+      hint: 'use fewer values or seeds',
+    })
+  let combinations: Point['values'][] = [{}]
+  for (const { name, values } of axes)
+    combinations = combinations.flatMap((others) => values.map((value) => ({ ...others, [name]: value })))
+  // A module's default settings may name files, which must be hashed and sent like the others.
+  const files = Object.fromEntries(Object.entries(scenario.settings).filter(([name, text]) => fileIn(name, text)))
+  return combinations.map((values) => {
+    try {
+      const { nodes: text, ...given } = { ...files, ...fixed, ...values }
+      refusePipes(given)
+      const nodes = readNodes(scenario, text)
+      startCount({ nodesCount: nodes, ...readSettings(scenario, given, { seed: seeds[0]!, nodesCount: nodes }) })
+      const size = { scenario: scenario.name, nodes }
+      const cost = estimateCost({ ...size, settings: settingsInForce(scenario, given), isChecked: mode !== 'plain' })
+      return { values, task: { ...size, given, mode }, cost }
+    } catch (cause) {
+      if (!(cause instanceof RoostError) || axes.length === 0) throw cause
+      cause.message = `at ${pointText(values)}: ${cause.message}`
+      throw cause
+    }
+  })
+}
+
+/** Formats settings as `churn=0.01 nodes=500`. */
+export function pointText(values: Readonly<Record<string, string | number>>): string {
+  return Object.entries(values)
+    .map((pair) => pair.join('='))
+    .join(' ')
+}

@@ -1,0 +1,143 @@
+import { marginOf } from '../metrics/index.ts'
+import { shellWord } from '../play.ts'
+import {
+  commonScale,
+  headlinesOf,
+  labelOf,
+  numberText,
+  type Outline,
+  type PlotData,
+  quantityText,
+  sectionOf,
+  settingsTable,
+  styleOf,
+  type Table,
+  titleOf,
+} from '../report/index.ts'
+import { settingsInForce } from '../settings.ts'
+import { axisLabel, axisNumber, isNumeric, pointName, valueText } from './axes.ts'
+import { findingsOf } from './findings.ts'
+import { type Axis, pointText } from './plan.ts'
+import type { Summary } from './summary.ts'
+
+/** A plot with more lines is split, so that each line has its own colour and marker. */
+const LINE_COUNT_MAX = 6
+
+/** Describes a sweep. `metrics` replaces the scenario's headlines, and `isFull` adds tables of all other results. */
+export function sweepOutline(
+  summary: Summary,
+  { metrics, isFull }: { readonly metrics: readonly string[]; readonly isFull: boolean },
+): Outline {
+  const { scenario, points, seeds, paths, axes, fixed, failures } = summary
+  const headlines = headlinesOf(paths, metrics.length > 0 ? { headlines: metrics } : scenario.report)
+  const settings = Object.entries({
+    nodes: String(scenario.nodes.default),
+    ...settingsInForce(scenario, fixed),
+    ...fixed,
+  })
+  const sections = isFull ? [...Map.groupBy(paths, sectionOf)] : []
+  return {
+    title: `${scenario.name}: sweep of ${quantityText(points.length, 'points')}, ${quantityText(seeds.length, 'seeds')} each`,
+    summary: scenario.summary,
+    findings: findingsOf(summary, headlines),
+    headlines: meansTable(
+      seeds.length > 1 ? 'Means with 95% confidence intervals' : 'Headline numbers',
+      headlines,
+      summary,
+    ),
+    notes: seeds.length > 1 ? NOTES : [],
+    plots: headlines.flatMap((path) => plotsOf(path, summary)),
+    tables: [
+      {
+        title: 'Failed runs',
+        rows: failures.flatMap(({ values, seed, error, replay }) => [
+          [pointText({ ...values, seed }), error],
+          ['to repeat', replay],
+        ]),
+      },
+      ...sections.map(([section, own]) => meansTable(styleOf(section).title, own, summary)),
+      settingsTable(Object.fromEntries(settings.filter(([flag]) => !axes.some(({ name }) => name === flag)))),
+    ],
+    replay: replayOf(summary),
+  }
+}
+
+const NOTES = [
+  "± and error bars are 95% confidence intervals over seeds (Student's t); without them, all seeds agreed.",
+  'n counts the runs with a value, if some had none.',
+  'Findings name differences that pass a paired t-test at the 5% level, uncorrected for multiple comparisons.',
+]
+
+function meansTable(title: string, paths: readonly string[], summary: Summary): Table {
+  const { axes, points } = summary
+  return {
+    title,
+    columns: ['Result', ...points.map(({ values }) => pointName(axes, values) || 'Mean')],
+    rows: paths.map((path) => meansRow(path, summary)),
+  }
+}
+
+function meansRow(path: string, { points, scenario, seeds }: Summary): string[] {
+  const [words, unit] = labelOf(path, scenario.report)
+  const scale = commonScale(
+    points.flatMap(({ metrics }) => metrics[path]?.mean ?? []),
+    unit,
+  )
+  const cells = points.map(({ metrics: { [path]: metric } }) =>
+    metric
+      ? numberText(metric.mean, scale, marginOf(metric)) + (metric.n < seeds.length ? ` (n = ${metric.n})` : '')
+      : 'n/a',
+  )
+  return [titleOf([words, scale[0]]), ...cells]
+}
+
+/** Plots a result against the first numeric setting, with a line for each combination of the others. */
+function plotsOf(path: string, { axes, points, scenario }: Summary): PlotData[] {
+  const axis = labelOf(path, scenario.report)
+  const plot = { kind: 'means', title: axis[0], axis } as const
+  const varied = axes.filter(({ values }) => values.length > 1)
+  const across: Axis | undefined = varied.find(isNumeric) ?? varied[0]
+  if (across === undefined) {
+    const bySeed = [...points[0]!.results].filter(([, { values }]) => typeof values[path] === 'number')
+    return [
+      {
+        ...plot,
+        xTitle: 'Seed',
+        points: bySeed.map(([seed, { values }]) => ({ x: String(seed), line: '', value: Number(values[path]) })),
+      },
+    ]
+  }
+  const others = varied.filter((other) => other !== across)
+  const all = points.flatMap(({ values, metrics }) => {
+    const metric = metrics[path]
+    const x = (isNumeric(across) ? axisNumber : valueText)(across, values[across.name]!)
+    return metric
+      ? [{ x, line: pointName(others, values), value: metric.mean, low: metric.low, high: metric.high }]
+      : []
+  })
+  const lines = [...new Set(points.map(({ values }) => pointName(others, values)))]
+  const parts = Map.groupBy(all, ({ line }) => Math.floor(lines.indexOf(line) / LINE_COUNT_MAX))
+  return [...parts].map(([part, own]) => ({
+    ...plot,
+    ...(parts.size > 1 && { title: `${plot.title}, part ${part + 1}` }),
+    xTitle: titleOf(axisLabel(across)),
+    lines: lines.slice(part * LINE_COUNT_MAX, (part + 1) * LINE_COUNT_MAX),
+    points: own.sort((one, other) => lines.indexOf(one.line) - lines.indexOf(other.line)),
+  }))
+}
+
+function replayOf({ scenario, axes, fixed, seeds, mode }: Summary): string {
+  const words = [
+    scenario.name,
+    ...axes.flatMap(({ name, values }) => [
+      '--vary',
+      `${name}=${values.map((value) => value.replaceAll(',', '\\,')).join()}`,
+    ]),
+    ...Object.entries({ ...fixed, seed: seeds[0], seeds: seeds.length }).flatMap(([name, text]) => [
+      `--${name}`,
+      String(text),
+    ]),
+    ...(mode === 'plain' ? [] : [`--${mode}`]),
+  ]
+  return `roost sim sweep ${words.map(shellWord).join(' ')}`
+}

@@ -1,0 +1,146 @@
+import { mkdtempSync, readdirSync, rmSync, truncateSync, utimesSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { setImmediate } from 'node:timers/promises'
+import { afterAll, expect, test, vi } from 'vitest'
+import type { Outline, Values } from '../../../sim/report/index.ts'
+import { pageOf } from '../../../sim/report/page.ts'
+import { SCENARIOS } from '../../../sim/scenario/index.ts'
+import {
+  meansCsv,
+  type Outcome,
+  outcomeLine,
+  parseOutcome,
+  pointsOf,
+  readAxes,
+  ResultStore,
+  type Run,
+  RunKeys,
+  runPool,
+  summarise,
+  type Summary,
+  sweepOutline,
+  type Task,
+} from '../../../sim/sweep/index.ts'
+
+const folder = mkdtempSync(join(tmpdir(), 'roost-sweep-'))
+afterAll(() => rmSync(folder, { recursive: true }))
+
+const RESULT = { values: {}, traceHash: 'ab', cpuMs: 1, peakRssBytes: 1 }
+const TASK: Task = { scenario: 'churn', nodes: 10, seed: 1, given: {}, mode: 'plain' }
+
+function file(name: string, text: string): string {
+  writeFileSync(join(folder, name), text)
+  return join(folder, name)
+}
+
+/** Summarises a sweep whose results come from a function. A run without values has failed. */
+function summaryOf(vary: string[], seeds: number[], measure: (task: Task) => Values | undefined): Summary {
+  const scenario = SCENARIOS.get('churn')!
+  const sweep = { scenario, axes: readAxes(vary, scenario, {}), fixed: { queries: '1' }, seeds, mode: 'plain' } as const
+  const runs = pointsOf(sweep).flatMap((point) =>
+    seeds.map((seed) => ({ key: '', point, task: { ...point.task, seed } })),
+  )
+  const outcomeOf = (values?: Values): Outcome => (values ? { ...RESULT, values } : { error: '<broken>' })
+  return summarise(sweep, runs, new Map(runs.map((run) => [run, outcomeOf(measure(run.task))])))
+}
+
+const outlineOf = (summary: Summary): Outline => sweepOutline(summary, { metrics: [], isFull: true })
+
+test('findings name consistent differences and ignore noise', () => {
+  const summary = summaryOf(['churn=5%,0', 'nodes=10,20'], [1, 2, 3], ({ given, seed }) => ({
+    'selection.findMs.p50': 100 * seed + (given.churn === '0' ? 0 : 30),
+    'selection.contacts.mean': given.churn === '0' ? 4 : [1, 9, 5][seed - 1]!,
+  }))
+  const outline = outlineOf(summary)
+  expect(outline.findings).toEqual([
+    'With 20 nodes, increasing the churn from 0% to 5% raised median query latency (200 to 230 ms).',
+    'With churn 5%, increasing the grid size from 10 to 20 had no effect on the headline results that these seeds can show.',
+  ])
+  expect(meansCsv(summary)).toMatch(
+    /^0\.05,10,selection\.findMs\.p50,Median query latency,ms,3,230,100(\.0+\d)?,-18\.41\d+,478\.41\d+$/m,
+  )
+  expect(pageOf(outline)).toContain('Churn (% per cycle)')
+})
+
+test('failed runs and missing values are counted, and not averaged as 0', () => {
+  const summary = summaryOf([], [1, 2, 3], ({ seed }) =>
+    seed === 1 ? undefined : { 'selection.satisfied': seed === 2 ? null : 1 },
+  )
+  const outline = outlineOf(summary)
+  expect(outline.findings[0]).toContain('1 of 3 runs failed')
+  expect(outline.headlines.rows).toEqual([['Satisfied queries (%)', '100 (n = 1)']])
+  expect(pageOf(outline)).toMatch(/&lt;broken&gt;.*roost sim run churn --nodes 500 --seed 1 --queries 1/)
+})
+
+test('a sweep with one seed or no results says so', () => {
+  const once = summaryOf(['want=5,all'], [1], () => ({ 'selection.satisfied': 1 }))
+  expect(pageOf(outlineOf(once))).toContain('With one seed there are no confidence intervals')
+  expect(pageOf(outlineOf(summaryOf(['nodes=10,20'], [1], () => undefined)))).toContain('2 of 2 runs failed')
+})
+
+test('a key covers the parameters, the code, the inputs and what modules import', () => {
+  const entry = file('roost.js', "import './chunk.js'")
+  const protocol = `${file('mine.mjs', "import './helper.mjs'")}:hops=2`
+  const task = {
+    ...TASK,
+    given: { protocol, population: file('machines.csv', ''), churn: `${file('fits.json', '')}#a`, loss: '1%' },
+  }
+  const keyOf = (change: Partial<Task> = {}): string => new RunKeys(entry).keyOf({ ...task, ...change })
+  for (const name of ['chunk.js', 'helper.mjs']) file(name, '')
+  expect(keyOf({ given: { ...task.given, loss: '0.01' } })).toBe(keyOf())
+  for (const change of [
+    { seed: 2 },
+    { nodes: 11 },
+    { mode: 'strict' },
+    { scenario: 'selection' },
+    { given: { ...task.given, loss: '2%' } },
+  ] as const)
+    expect(keyOf(change)).not.toBe(keyOf())
+  for (const name of ['chunk.js', 'helper.mjs', 'machines.csv', 'fits.json']) {
+    const keys = new RunKeys(entry)
+    const before = keys.keyOf(task)
+    file(name, 'edited')
+    expect(keyOf(), name).not.toBe(before)
+    expect(() => keys.requireUnchanged()).toThrow(`${name} changed during the sweep`)
+  }
+})
+
+test('the store ignores damaged files and prunes unused ones', () => {
+  vi.stubEnv('XDG_CACHE_HOME', folder)
+  const store = new ResultStore()
+  vi.unstubAllEnvs()
+  store.open([])
+  for (const key of ['torn', 'old', 'used']) store.write(key, RESULT)
+  truncateSync(join(store.directory, 'torn'), 40)
+  for (const key of ['old', 'used']) utimesSync(join(store.directory, key), 0, 0)
+  new ResultStore(store.directory).open([])
+  expect(readdirSync(store.directory)).toHaveLength(3)
+  store.open(['used'])
+  expect(['torn', 'old', 'used'].map((key) => store.read(key))).toEqual([undefined, undefined, RESULT])
+})
+
+test("a worker's outcome must be well-formed and belong to its run", () => {
+  expect(parseOutcome('a', `noise${outcomeLine('a', RESULT)}noise`)).toEqual(RESULT)
+  expect(parseOutcome('b', outcomeLine('a', RESULT))).toBeUndefined()
+  expect(parseOutcome('a', outcomeLine('a', { ...RESULT, values: { 'a.b': {} as never } }))).toBeUndefined()
+})
+
+test.each([
+  { limit: 'cores', estimate: 1, peak: 1, most: 4 },
+  { limit: 'memory', estimate: 4, peak: 4, most: 2 },
+  { limit: 'memory that fits no run', estimate: 20, peak: 20, most: 1 },
+  { limit: 'measured memory', estimate: 20, peak: 3, most: 3 },
+])('the pool is limited by $limit', async ({ estimate, peak, most }) => {
+  const point = { values: {}, task: TASK, cost: { timeMs: 1, memoryBytes: estimate } }
+  const runs = Array.from({ length: 8 }, (): Run => ({ key: '', point, task: TASK }))
+  const counts: number[] = []
+  let runningCount = 0
+  await runPool(runs, { jobCount: 4, memoryBytes: 10 }, async () => {
+    counts.push(++runningCount)
+    await setImmediate()
+    runningCount--
+    return { ...RESULT, peakRssBytes: peak }
+  })
+  expect([counts.length, Math.max(...counts)]).toEqual([8, most])
+})
