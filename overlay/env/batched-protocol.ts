@@ -17,6 +17,8 @@ export interface BatchedProtocol<Message, Timer, Event> {
    */
   readonly words: Int32Array
   hostWordsAt(batchIndex: number): number
+  /** Starts a node. A host may call this instead of the member's `start`. */
+  startAt?(batchIndex: number, env: BatchEnv<Timer, Event>): void
   /** Delivers the message at `words[at]` to a node. The words are valid only during the call. */
   receiveAt(batchIndex: number, words: Int32Array, at: number, env: BatchEnv<Timer, Event>): void
   wakeAt(batchIndex: number, timer: Timer, env: BatchEnv<Timer, Event>): void

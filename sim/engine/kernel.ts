@@ -207,8 +207,7 @@ export class Kernel {
     const nested = this.#inHandler
     this.#inHandler = true
     channel.mount(env.node.index, env, protocol)
-    protocol.start(env)
-    this.#joinBatch(env, channel, protocol)
+    if (!this.#startInBatch(env, channel, protocol)) protocol.start(env)
     this.#inHandler = nested
     if (!nested) this.#flush()
   }
@@ -227,12 +226,17 @@ export class Kernel {
     this.trace.note(this.clock.nowTicks, KIND.fault, node.index, node.index, what)
   }
 
-  /** Hands a node to the batch runner if its protocol is batched and the mode is `plain`. A channel has one batch. */
-  #joinBatch(env: ProtocolEnv, channel: Channel, protocol: Protocol<unknown, unknown, unknown>): void {
+  /** Starts a node in the channel's one batch if its protocol is batched and the mode is `plain`. Returns whether it did. */
+  #startInBatch(env: ProtocolEnv, channel: Channel, protocol: Protocol<unknown, unknown, unknown>): boolean {
     const { batch, batchIndex } = protocol as Partial<BatchMember<unknown, unknown, unknown>>
-    if (batch === undefined || batchIndex === undefined || this.codecMode !== undefined) return
+    if (batch === undefined || batchIndex === undefined || this.codecMode !== undefined) return false
     channel.batch ??= new BatchRunner(this, channel, batch, env)
-    if (channel.batch.batch === batch) channel.batch.add(batchIndex, env)
+    if (channel.batch.batch !== batch) return false
+    // A host without a listener needs no callbacks, so even the node's first messages can be compact.
+    if (env.hasListener || batch.startAt === undefined) protocol.start(env)
+    else batch.startAt(batchIndex, env)
+    channel.batch.add(batchIndex, env)
+    return true
   }
 
   #deliver(target: number, origin: number, channel: number, payload: unknown): void {
