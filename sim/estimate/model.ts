@@ -47,7 +47,7 @@ export const MODELS = {
   },
   selection: {
     command: 'selection',
-    sizes: [30, 300, 1_000],
+    sizes: [30, 300],
     cycles: 20,
     setupCycles: 40,
     nodeBytes: 55_000,
