@@ -29,6 +29,10 @@ test.runIf(process.env['ROOST_TEST_STRICT'])('the machine has the tools for test
   expect(whyUnavailable(['curl', 'setpriv', 'ss', 'ssh-agent', 'ssh-keygen', 'taskset'])).toBeUndefined()
 })
 
+test.runIf(process.env['ROOST_TEST_STRICT'])('the machine has nginx and tinyproxy', () => {
+  expect(whyUnavailable(['nginx', 'tinyproxy'])).toBeUndefined()
+})
+
 test.runIf(process.env['ROOST_TEST_STRICT'])('the machine has Chromium', () => {
   expect(hasChromium).toBe(true)
 })

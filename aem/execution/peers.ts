@@ -49,10 +49,10 @@ export class PeersFiles {
   }
 }
 
-/** Returns the host of the first direct address, preferring one that is not loopback. */
+/** Returns the host of the first direct TCP address, preferring one that is not loopback. */
 export function hostIn(addresses: readonly string[]): string | undefined {
   const hosts = addresses
-    .filter((address) => !address.includes('/p2p-circuit'))
+    .filter((address) => !/\/p2p-circuit|\/tcp\/\d+(\/tls)?\/ws/.test(address))
     .flatMap((address) => /^\/(?:ip4|ip6|dns|dns4|dns6)\/([^/]+)\//.exec(address)?.[1] ?? [])
   return hosts.find((host) => !isLoopback(host)) ?? hosts[0]
 }

@@ -28,6 +28,7 @@ export async function startObjectNode(directory: string, capacityBytes: number):
   const host = {
     self: network.self,
     runtime: network.runtime,
+    peerPort: network.peerPort,
     peerFetch: (peer: PeerId) => network.peerFetch(peer),
     nodes: { get: (id: PeerId) => ({ id, addresses: known.get(id) ?? [] }) as unknown as NodeInfo } as Host['nodes'],
   }

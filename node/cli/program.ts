@@ -65,6 +65,7 @@ export function createProgram(session: Session): Command {
     .addOption(setting('listen', '<addresses>'))
     .addOption(setting('port', '<number>'))
     .addOption(setting('announce', '<addresses>'))
+    .option('--mdns', SETTING_KEYS.mdns.about)
     .addOption(setting('api-port', '<number>'))
     .addOption(setting('log-level', '<level>'))
     .option('--detach', 'run in the background, and return once the daemon is ready')
@@ -87,13 +88,19 @@ export function createProgram(session: Session): Command {
     .action(lazily(actions.doctor))
   const net = program
     .command('net')
-    .description('diagnose network connectivity')
-    .addHelpText('after', examples('net check'))
+    .description('diagnose and restore network connectivity')
+    .addHelpText('after', examples('net check', 'net connect lab-2'))
   net
     .command('check')
     .description('check whether other nodes can reach this one, and suggest fixes')
     .addHelpText('after', examples('net check'))
     .action(lazily(actions.checkNet))
+  net
+    .command('connect')
+    .description('connect to a node of this grid whose address has changed')
+    .argument('<address>', 'HOST, HOST:PORT or wss://HOST/PATH')
+    .addHelpText('after', examples('net connect lab-2', 'net connect 192.0.2.7:7667'))
+    .action(lazily(actions.connectNet))
 
   program
     .command('join')
@@ -110,6 +117,7 @@ export function createProgram(session: Session): Command {
     .addOption(setting('listen', '<addresses>'))
     .addOption(setting('port', '<number>'))
     .addOption(setting('announce', '<addresses>'))
+    .option('--mdns', SETTING_KEYS.mdns.about)
     .addOption(setting('api-port', '<number>'))
     .action(lazily(actions.join))
   program

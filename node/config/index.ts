@@ -14,3 +14,5 @@ export {
   selectContext,
   type Context,
 } from './contexts.ts'
+export { parsePeerAddress } from './announce.ts'
+export { DEFAULT_PORT } from './defaults.ts'

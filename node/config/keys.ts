@@ -12,8 +12,9 @@ export const SETTING_KEYS = {
   announce: {
     env: 'ROOST_ANNOUNCE',
     flag: '--announce',
-    about: 'HOST:PORT addresses at which other nodes reach this one, for example behind NAT',
+    about: 'HOST:PORT addresses or wss:// URLs at which other nodes reach this one, for example behind NAT',
   },
+  mdns: { env: 'ROOST_MDNS', flag: '--mdns', about: "find the grid's nodes on the local network by multicast DNS" },
   'api-port': {
     env: 'ROOST_API_PORT',
     flag: '--api-port',

@@ -20,7 +20,9 @@ const duration = (min: string): z.ZodType<number, string> =>
 const announceAddress = z.string().transform((text, context) => {
   const address = parseAnnounceAddress(text)
   if (address !== undefined) return address
-  context.addIssue(`expected a public HOST:PORT such as grid.example.org:7667 or [2001:db8::7]:7667, got "${text}"`)
+  context.addIssue(
+    `expected a public HOST:PORT such as grid.example.org:7667 or [2001:db8::7]:7667, or a short URL such as wss://grid.example.org/roost, got "${text}"`,
+  )
   return z.NEVER
 })
 
@@ -57,6 +59,7 @@ export const layerSchema = z.strictObject({
   announce: z
     .preprocess(asList, z.array(announceAddress).max(ANNOUNCE_COUNT_MAX, `at most ${ANNOUNCE_COUNT_MAX} addresses`))
     .optional(),
+  mdns: z.boolean('expected true or false').optional(),
   'api-port': port.optional(),
   ui: z
     .strictObject({ listen: ipAddress, port, url: z.string(), 'tls-cert': path, 'tls-key': path })

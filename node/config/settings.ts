@@ -61,6 +61,7 @@ export async function loadSettings(sources: SettingsSources): Promise<Settings> 
     listen: first('listen') ?? DEFAULT_LISTEN,
     port: first('port') ?? DEFAULT_PORT,
     announce: first('announce') ?? [],
+    ...(first('mdns') && { mdns: true }),
     apiPort: first('api-port') ?? 0,
     ...(first('ui') && { ui: first('ui') }),
     plugins: pluginsOf(layers, sources.pluginNames),
@@ -133,6 +134,8 @@ function convert(key: SettingKey, text: string, warn?: Warn): unknown {
     case 'port':
     case 'api-port':
       return /^\d+$/.test(text) ? Number(text) : text
+    case 'mdns':
+      return /^(true|1|yes|on)$/i.test(text) || (/^(false|0|no|off)$/i.test(text) ? false : text)
     case 'announce':
     case 'listen':
     case 'software':

@@ -15,11 +15,12 @@ import type {
   MaintenanceRequest,
   MaintenanceWindows,
   NetCheck,
+  NetConnection,
   NodeReport,
   PolicyReport,
   Status,
 } from '../surface/index.ts'
-import { checkHealth, describeReach, type HealthDependencies } from './health/index.ts'
+import { checkHealth, checkNetwork, describeReach, type HealthDependencies } from './health/index.ts'
 import type { MaintenancePlan } from './maintenance.ts'
 import type { SelfDescription } from './self-description.ts'
 import { forwardInvite, issuesFor, issueWithDeputies } from './membership/index.ts'
@@ -64,6 +65,7 @@ export class DaemonCore implements Core {
     const { discovery, network, vo, plugins, maintenance, lending, about } = this.#parts
     const nodes = { alive: 0, suspect: 0, dead: 0, left: 0 }
     for (const { state } of discovery.list()) nodes[state]++
+    const unreachedPeers = this.#parts.reconnection.unreached()
     return {
       id: network.self,
       name: discovery.own().name,
@@ -74,6 +76,7 @@ export class DaemonCore implements Core {
       dataDir: about.dataDir,
       addresses: [...network.addresses()],
       reach: describeReach(network.reach(), this.#parts).state,
+      ...(unreachedPeers.length > 0 && { unreachedPeers }),
       api: about.api(),
       ...(this.#parts.client && { isClient: true, gateway: this.#parts.client.lastGateway?.name }),
       grid: {
@@ -190,8 +193,12 @@ export class DaemonCore implements Core {
     return this.#parts.vo.knownMembers()
   }
 
-  async netCheck(): Promise<NetCheck> {
-    return describeReach(await this.#parts.network.checkReach(), this.#parts)
+  netCheck(): Promise<NetCheck> {
+    return checkNetwork(this.#parts)
+  }
+
+  netConnect(address: string): Promise<NetConnection> {
+    return this.#parts.reconnection.connect(address)
   }
 
   block(peers: readonly string[]): void {

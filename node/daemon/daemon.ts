@@ -32,6 +32,7 @@ import { startPeriodicTasks } from './periodic-tasks.ts'
 import { openApiListeners, type ApiListeners } from './api-listeners.ts'
 import { clientSurface, readClientMode, saveClientMode } from '../gateway/index.ts'
 import { drain, runCleanups, type DrainedParts } from './shutdown.ts'
+import { Reconnection } from './reconnect/index.ts'
 
 /** The owner of replica groups' publications. It is not a valid plugin name, so it cannot collide with one. */
 const GROUPS_OWNER = 'roost:groups'
@@ -196,7 +197,10 @@ async function start(
   const enrolment = new Enrolment({ vo, nodeKey, network, discovery })
   const guests = new SharedListener({ audit, data, vo, runtime, nodeName: options.name, enrolment, intake, log })
   const sessions = new DaemonSessions({ vo, link, network, discovery, enrolment, guests })
+  const reconnection = new Reconnection({ options, network, discovery, vo, addressBook, log })
+  cleanups.push(await reconnection.start())
   const core = new DaemonCore({
+    reconnection,
     quotas: quota.admin,
     client,
     link,

@@ -4,7 +4,7 @@ import type { Log } from '../../overlay/contract/index.ts'
 import { parseLabel } from '../config/index.ts'
 import type { DataDirectory } from '../data/index.ts'
 import { openUser, rawPrivateKey, type Key } from '../keys/index.ts'
-import { createNetwork, type Admission, type Network } from '../net/index.ts'
+import { createNetwork, type Admission, type Network, type NetworkOptions } from '../net/index.ts'
 import { createVo, isLoginRequest, joinWithTicket, loadVo, type Vo, type VoDependencies } from '../vo/index.ts'
 import type { DaemonOptions } from './options.ts'
 import { AddressBook, RosterLink } from './membership/index.ts'
@@ -77,6 +77,7 @@ export async function enterGrid(
         listen: options.listen.map((address) => multiaddrOf(address, port)),
         announce: options.announce ?? [],
         store: data.db,
+        proxy: proxyOf(process.env),
         isClient: options.isClient === true,
       },
       { admission, runtime, vo: () => entered().fingerprint, log, peerName },
@@ -107,7 +108,7 @@ export async function enterGrid(
       .catch((error: unknown) => log.warn({ error }, 'failed to fetch the roster; will retry'))
   }
   const deputies = options.ticket === undefined ? undefined : (parseTicket(options.ticket).deputies ?? [])
-  addressBook.enter(vo.fingerprint, options.port === 0 ? pickedPortOf(network, options) : 0, deputies)
+  addressBook.enter(vo.fingerprint, options.port === 0 ? (network.peerPort.endpoints()[0]?.port ?? 0) : 0, deputies)
   return { vo, network, link, addressBook, labels, contacts: contactsOf(vo, addressBook) }
 }
 
@@ -142,8 +143,7 @@ function multiaddrOf(address: string, port: number): string {
   return `/${address.includes(':') ? 'ip6' : 'ip4'}/${address}/tcp/${port}`
 }
 
-/** Returns the port of the first listener, or 0 if there is none. */
-function pickedPortOf(network: Network, { announce = [] }: DaemonOptions): number {
-  const own = network.addresses().filter((address) => !announce.some((announced) => address.startsWith(announced)))
-  return Number(own.map((address) => /^\/ip[46]\/[^/]+\/tcp\/(\d+)\/p2p\/\w+$/.exec(address)?.[1]).find(Boolean) ?? 0)
+function proxyOf(env: NodeJS.ProcessEnv): NetworkOptions['proxy'] {
+  const url = env['https_proxy'] || env['HTTPS_PROXY']
+  return url ? { url, exemptions: env['no_proxy'] || env['NO_PROXY'] || '' } : undefined
 }

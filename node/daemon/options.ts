@@ -17,6 +17,8 @@ export interface DaemonOptions {
   readonly port: number
   /** Multiaddrs to advertise in tickets and descriptors, ahead of the addresses of this machine's interfaces. */
   readonly announce?: readonly string[]
+  /** Whether to find the grid's nodes on the local network by multicast DNS. */
+  readonly mdns?: boolean
   /** The loopback port of the HTTP API. 0 picks a free one. */
   readonly apiPort: number
   /** A ticket to redeem at start-up. Without a ticket or saved credentials, the daemon creates a new grid. */

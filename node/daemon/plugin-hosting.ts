@@ -131,6 +131,10 @@ export async function leaseHost(
         },
       }
     },
+    peerPort: {
+      endpoints: () => network.peerPort.endpoints(),
+      serveTls: (accept) => track(network.peerPort.serveTls(accept)),
+    },
     peerFetch: (peer) =>
       peer === network.self
         ? async (input, init) => (await dependencies.surface)(new Request(input, init), { via: 'peer', peer })

@@ -3,6 +3,7 @@ import { asRoostError, DescriptorOwner, EXIT, RoostError, shape } from '../../ov
 import type { Contact, Descriptor, Discovery, PeerId, Plain, Runtime } from '../../overlay/index.ts'
 import type { FindOptions, FindResult, NodeInfo, Query } from '../../overlay/contract/index.ts'
 import type { GatewaySearch, GatewayView } from '../surface/index.ts'
+import { staggered } from '../../common/index.ts'
 
 /** How long a list of nodes is used without asking again. Each refresh costs a command one round trip. */
 export const FRESH_MS = 2_000
@@ -86,6 +87,18 @@ export class ClientDiscovery implements Discovery {
     if (peer === this.#gateway) this.#refreshedAtMs = -Infinity
   }
 
+  introduce(contact: Contact): void {
+    this.#contacts = [contact, ...this.#contacts.filter(({ peer }) => peer !== contact.peer)].slice(
+      0,
+      CONTACTS_COUNT_MAX,
+    )
+    this.#failedAtMs.delete(contact.peer)
+    // A refresh in progress may have given up on this node already.
+    this.gateway()
+      .catch(() => this.gateway())
+      .catch(() => {})
+  }
+
   list(): readonly NodeInfo[] {
     return [...this.#nodes.values()]
   }
@@ -147,7 +160,8 @@ export class ClientDiscovery implements Discovery {
 
   async #connect(): Promise<PeerId> {
     const { runtime, onAddress, store } = this.#parts
-    const { peer, view } = await firstAnswer(this.#candidates().slice(0, ASKED_COUNT_MAX), (one) => this.#ask(one))
+    const attempts = this.#candidates().map((one) => () => this.#ask(one))
+    const { peer, view } = await staggered(attempts.slice(0, ASKED_COUNT_MAX), STAGGER_MS)
     const nodes = view.nodes.filter(({ id }) => id !== runtime.self)
     for (const { id, addresses } of nodes) onAddress(id, addresses)
     this.#setNodes(nodes.map((node) => ({ ...node, sinceMs: runtime.nowMs - node.sinceMs })))
@@ -196,22 +210,6 @@ export class ClientDiscovery implements Discovery {
       if (state !== node.state || sequence !== node.sequence) for (const listener of this.#listeners) listener(node)
     }
   }
-}
-
-/** Asks peers in order until one answers, without waiting long for any (as in Happy Eyeballs, RFC 8305). */
-async function firstAnswer<Answer>(peers: readonly PeerId[], ask: (peer: PeerId) => Promise<Answer>): Promise<Answer> {
-  const attempts: Promise<Answer>[] = []
-  for (const peer of peers) {
-    const attempt = ask(peer)
-    attempts.push(attempt)
-    const { promise: next, resolve: moveOn } = Promise.withResolvers<undefined>()
-    const timer = setTimeout(() => moveOn(undefined), STAGGER_MS)
-    attempt.catch(() => moveOn(undefined))
-    const answer = await Promise.race([Promise.any(attempts).catch(() => undefined), next])
-    clearTimeout(timer)
-    if (answer !== undefined) return answer
-  }
-  return Promise.any(attempts)
 }
 
 function explainFailure(cause: unknown): RoostError {

@@ -9,7 +9,7 @@ const NODE_ONLY =
 /** Requests that would give a misleading answer, such as an empty list, while the grid is out of reach. */
 const NEEDS_GRID = /^\/(?:aem|xfs|monitor|nodes|machines|machine-attributes|find|glue2|applications|invites)(?:\/|$)/
 /** Requests that also work offline. */
-const USES_GRID = /^\/(?:vo|doctor|net|leave)(?:\/|$)/
+const USES_GRID = /^\/(?:vo|doctor|net\/check|leave)(?:\/|$)/
 
 /** Adapts the HTTP API to a client: it serves no peers, and connects to the grid before a request that needs it. */
 export function clientSurface(surface: Surface, discovery: ClientDiscovery, log: Log): Surface {

@@ -1,4 +1,5 @@
 export {
+  describeAddress,
   mismatchHint,
   nameOf,
   versionsText,

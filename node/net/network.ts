@@ -15,7 +15,7 @@ import type {
   Runtime,
   Wire,
 } from '../../overlay/index.ts'
-import type { Events, Fetch, JobDirectory } from '../../overlay/contract/index.ts'
+import type { Events, Fetch, JobDirectory, PeerPort } from '../../overlay/contract/index.ts'
 import { ClosestPeers, DhtDirectory, PeerPruner, prefersJobValue, validateJobValue } from './dht/index.ts'
 import {
   Counters,
@@ -23,12 +23,20 @@ import {
   Subnets,
   Versions,
   type VersionMismatch,
+  type ConnectionPath,
   type Network,
   type NetworkDependencies,
   type NetworkOptions,
   type Reach,
 } from './base/index.ts'
-import { Dialer, SUSPECT_TIMEOUT_MS, Keepalive, MOVED_TIMEOUT_MS, SleepDetector } from './connections/index.ts'
+import {
+  connectAt,
+  Dialer,
+  SUSPECT_TIMEOUT_MS,
+  Keepalive,
+  MOVED_TIMEOUT_MS,
+  SleepDetector,
+} from './connections/index.ts'
 import { Driver, GRID_PROTOCOL } from './messaging/index.ts'
 import {
   answerPull,
@@ -54,7 +62,8 @@ import {
 } from './streams/index.ts'
 import { makeGridNode, startGridNode, type GridNode, type GridNodeDependencies } from './stack/index.ts'
 import { GossipEvents, guardPubsub } from './pubsub/index.ts'
-import { Reachability } from './nat/index.ts'
+import { followBestPath, FORWARD_PROTOCOL, Forwarding, Reachability } from './nat/index.ts'
+import { pathOf } from './transport/index.ts'
 
 /** The maximum number of grid streams per connection. One is in use, and a second exists while it is being replaced. */
 const GRID_STREAMS_COUNT_MAX = 4
@@ -95,9 +104,14 @@ export async function createNetwork(options: NetworkOptions, dependencies: Netwo
     counters,
     // Only called after the node has started, when `network` is defined.
     isReachable: () => network.isReachable,
+    aroundDial: (peer, dial) => network.forwarding.around(peer, dial),
     isNear: (host) => subnets.isNear(host),
   })
-  const network: Libp2pNetwork = new Libp2pNetwork(node, { gate, scorer, counters, versions, subnets }, dependencies)
+  const network: Libp2pNetwork = new Libp2pNetwork(
+    node,
+    { gate, scorer, counters, versions, subnets, isClient: options.isClient === true },
+    dependencies,
+  )
   try {
     await network.start(options, dependencies)
     return network
@@ -110,7 +124,7 @@ export async function createNetwork(options: NetworkOptions, dependencies: Netwo
 async function makeNode(
   options: NetworkOptions,
   { runtime: { crypto }, vo }: NetworkDependencies,
-  parts: Pick<GridNodeDependencies, 'gate' | 'counters' | 'isReachable' | 'isNear'>,
+  parts: Pick<GridNodeDependencies, 'gate' | 'counters' | 'isReachable' | 'isNear' | 'aroundDial'>,
 ): Promise<GridNode> {
   try {
     return await makeGridNode(options, {
@@ -127,6 +141,7 @@ async function makeNode(
 class Libp2pNetwork implements Network {
   readonly self: PeerId
   readonly runtime: Runtime
+  readonly forwarding: Forwarding
   readonly #node: GridNode
   readonly #gate: Gate
   readonly #scorer: PeerScorer
@@ -139,6 +154,7 @@ class Libp2pNetwork implements Network {
   readonly #httpServer: HttpServer
   readonly #httpClient: HttpClient
   readonly #tunnels: TunnelServer
+  readonly #forwardedTunnels: TunnelServer
   readonly #closest: ClosestPeers
   readonly #joinServer: JoinServer
   readonly #reachability: Reachability
@@ -156,6 +172,7 @@ class Libp2pNetwork implements Network {
       readonly counters: Counters
       readonly versions: Versions
       readonly subnets: Subnets
+      readonly isClient: boolean
     },
     { admission, runtime, vo, log, peerName = (peer) => peer }: NetworkDependencies,
   ) {
@@ -175,6 +192,7 @@ class Libp2pNetwork implements Network {
     this.#dialer = new Dialer(libp2p, gate, {
       peerName,
       versions,
+      aroundDial: (peer, dial) => this.forwarding.around(peer, dial),
       requireNotBanned: (peer) => scorer.requireNotBanned(peer),
       isNear: (host) => subnets.isNear(host),
       nowMs: () => runtime.nowMs,
@@ -202,6 +220,21 @@ class Libp2pNetwork implements Network {
       open: (peer) => this.#dialer.open(peer, HTTP_PROTOCOL, SOCKETS_PER_PEER_MAX),
     })
     this.#tunnels = new TunnelServer(counters, penalize)
+    this.forwarding = new Forwarding({
+      self,
+      gate,
+      isClient: parts.isClient,
+      dialer: this.#dialer,
+      transport: node.transport,
+      isReachable: () => this.isReachable,
+    })
+    // The counters of tunnels describe applications, so these are not added to them.
+    this.#forwardedTunnels = new TunnelServer(new Counters(), penalize)
+    this.#forwardedTunnels.serve((_peer, request) => this.forwarding.answer(request))
+    followBestPath(node, gate, (peer) => {
+      this.#driver.leaveRelay(peer)
+      this.#httpClient.retire(peer)
+    })
     this.#closest = new ClosestPeers(dht, () => runtime.nowMs)
     this.#joinServer = new JoinServer({ admission, counters, log })
     this.#reachability = new Reachability({
@@ -269,6 +302,11 @@ class Libp2pNetwork implements Network {
       this.#gate.handler((stream, connection) => this.#tunnels.accept(stream, connection)),
       streams(TUNNELS_PER_PEER_MAX),
     )
+    await libp2p.handle(
+      FORWARD_PROTOCOL,
+      this.#gate.handler((stream, connection) => this.#forwardedTunnels.accept(stream, connection)),
+      streams(TUNNELS_PER_PEER_MAX),
+    )
     await startGridNode(libp2p, listen)
     for (const protocol of await dropUndeclaredProtocols(libp2p))
       log.error({ protocol }, 'not serving a protocol that does not declare who may use it')
@@ -306,6 +344,23 @@ class Libp2pNetwork implements Network {
 
   checkReach(): Promise<Reach> {
     return this.#reachability.check()
+  }
+
+  checkUrls(): ReturnType<Network['checkUrls']> {
+    return this.#reachability.checkUrls()
+  }
+
+  get peerPort(): PeerPort {
+    return this.#node.transport
+  }
+
+  paths(): ReadonlyMap<PeerId, ConnectionPath> {
+    const bestLast = this.#gate.connections().toSorted((one, other) => Number(one.direct) - Number(other.direct))
+    return new Map(bestLast.map((connection) => [connection.remotePeer.toString(), pathOf(connection)]))
+  }
+
+  connectAt(address: string): Promise<PeerId> {
+    return connectAt(this.#node.libp2p, this.#gate, address)
   }
 
   know(peer: PeerId, addresses: readonly string[]): void {
@@ -431,6 +486,7 @@ class Libp2pNetwork implements Network {
       grid_waiting_bytes: this.#driver.waitingBytes,
       http_served_sockets_count: this.#httpServer.socketsCount,
       tunnels_served_count: this.#tunnels.count,
+      forwarded_connections_count: this.#forwardedTunnels.count,
       http_asked_peers_count: this.#httpClient.poolsCount,
       ...this.#events.metrics(),
       relayed_peers_count: this.#node.libp2p.services.relay.reservations.size,
@@ -455,6 +511,8 @@ class Libp2pNetwork implements Network {
     this.#gate.stop()
     this.#httpServer.stop()
     this.#tunnels.stop()
+    this.#forwardedTunnels.stop()
+    this.#node.transport.abort()
     this.#closest.stop()
     await this.#httpClient.stop()
     await this.#node.libp2p.stop()

@@ -38,6 +38,7 @@ export const CORE_ACCESS: AccessTable = {
   'GET /doctor': { callers: ['owner'] },
   'POST /net/check': { callers: ['owner'] },
   'PUT /net/blocked': { callers: ['owner'], console: false },
+  'POST /net/connect': { callers: ['owner'] },
   'POST /shutdown': { callers: ['owner'], console: false },
   'POST /leave': { callers: ['owner'], console: false },
 

@@ -16,6 +16,7 @@ export const CORE_AUDIT: AuditTable = {
   'PUT /node/offer': { action: 'node.offer', fields: 'all' },
   'POST /node/pause': { action: 'node.pause', fields: ['forMs'] },
   'DELETE /node/pause': { action: 'node.resume' },
+  'POST /net/connect': { action: 'net.connect', fields: ['address'] },
   'POST /shutdown': { action: 'node.down' },
   'POST /leave': { action: 'vo.leave' },
 

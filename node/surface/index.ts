@@ -59,6 +59,7 @@ export {
   type MembersReport,
   type PermissionsReport,
   type NetCheck,
+  type NetConnection,
   type NodePolicyChange,
   type NodePolicyReport,
   type NodeReport,

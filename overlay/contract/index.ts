@@ -55,6 +55,7 @@ export type {
   Plugin,
   PluginCheck,
   PluginCommands,
+  PeerPort,
   RouteBindings,
   Routes,
   RunningPlugin,

@@ -52,6 +52,8 @@ export interface RunningPlugin {
   checks?(): readonly PluginCheck[]
   /** Returns the health checks that need to ask other nodes. It should take at most a few seconds. */
   gridChecks?(): Promise<readonly PluginCheck[]>
+  /** Tests the connections that the plugin opens by itself, for `roost net check`. */
+  checkNetwork?(): Promise<readonly PluginCheck[]>
   /** Stops accepting new work before shutdown. Work in progress has a few seconds until `stop` is called. */
   drain?(): void
   /** Stops the plugin and resolves when all acknowledged data is on disk. Called once, in reverse start order. */
@@ -139,6 +141,7 @@ export interface Host extends ProtocolHost {
    * The remote side sees this node as the caller.
    */
   peerFetch(peer: PeerId): Fetch
+  readonly peerPort?: PeerPort
   /**
    * Serves the routes that jobs may use on a Unix socket for one unit, replacing any file at `path`. The path must be
    * at most 103 bytes long and in a directory private to this user. Applications that the unit published before a
@@ -168,4 +171,15 @@ export interface Metrics {
   counter(name: string, help: string): { add(count?: number): void }
   /** Registers a gauge. `read` is called on each request to `/metrics`. */
   gauge(name: string, help: string, read: () => number): void
+}
+
+/** The TCP port on which the daemon listens for other nodes. */
+export interface PeerPort {
+  /** Returns the bound addresses, which may be wildcards. A client has none. */
+  endpoints(): readonly { readonly host: string; readonly port: number }[]
+  /**
+   * Passes `accept` each `net.Socket` that starts with a TLS handshake. These have not passed admission, so the plugin
+   * must authenticate and limit them. Throws if another plugin serves them. Returns a function that stops it.
+   */
+  serveTls(accept: (socket: object) => void): () => void
 }

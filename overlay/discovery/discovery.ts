@@ -115,6 +115,8 @@ export interface Discovery extends Nodes {
   kept(): Plain
   /** Reports nodes as they start and stop matching, until the signal aborts. Absent on a client. */
   watchQuery?(where: string, options: WatchOptions): Promise<void>
+  /** Contacts a node now, even if others are known. This merges two parts of a grid that have lost each other. */
+  introduce(contact: Contact): void
 }
 
 /** Discovery on a node that takes part in gossip, which a client does not. */
@@ -335,6 +337,11 @@ class MountedDiscovery implements GossipDiscovery {
   seed(contacts: readonly Contact[]): void {
     this.#seeds = [...this.#seeds, ...contacts].slice(-SEED_COUNT_MAX)
     this.#sampling.seed(contacts, this.#samplingEnv)
+  }
+
+  introduce(contact: Contact): void {
+    this.seed([contact])
+    this.#sampling.greet(contact, this.#samplingEnv)
   }
 
   settle(known: KnownGrid, registrations: RegistrationTable): void {

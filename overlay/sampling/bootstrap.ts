@@ -91,6 +91,11 @@ export class Bootstrap {
       this.#sendHello(batchIndex, number, env)
   }
 
+  greet(batchIndex: number, contact: Contact, env: SamplingBatchEnv): void {
+    const number = this.#views.peerTable.meet(contact)
+    if (isPeer(number)) this.#sendHello(batchIndex, number, env)
+  }
+
   /** Returns whether a reply matches a pending hello message, and clears that entry if so. */
   isAnswered(batchIndex: number, round: number, from: number): boolean {
     const { words } = this.#views

@@ -62,6 +62,12 @@ export class Sampling implements BatchMember<SamplingMessage, SamplingTimer, Sam
     bootstrap.start(this.batchIndex, this.#networkEnvFor(env), { resetBackoff: true })
   }
 
+  /** Sends a hello message to a contact, whatever the view holds. */
+  greet(contact: Contact, env: SamplingEnv): void {
+    this.#batch.ensureCapacity(1)
+    this.#batch.bootstrap.greet(this.batchIndex, contact, this.#networkEnvFor(env))
+  }
+
   /** Adds a peer found by another protocol to the passive view. */
   remember(descriptor: Descriptor, env: SamplingEnv): void {
     const { passiveViews } = this.#batch

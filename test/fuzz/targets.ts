@@ -53,6 +53,7 @@ import { drawPeerId } from '../../sim/engine/peer-ids.ts'
 import { SimulatedCrypto } from '../../sim/engine/crypto.ts'
 import { goldenProtocols } from '../golden/examples.ts'
 import { loginOf } from '../overlay/roster/signers.ts'
+import { holePunchWire } from '../../node/net/hole-punch.ts'
 
 /** A parser of untrusted bytes. */
 
@@ -93,6 +94,7 @@ export const WIRES: readonly (Wire<any> | CallWire<any, any>)[] = [
   metricCopyWire,
   alertsWire,
   dialBackWire,
+  holePunchWire,
   scanWire,
   auditWire,
   charterWire,
@@ -109,6 +111,7 @@ export const PROTOCOLS_WITHOUT_WIRE: Readonly<Record<string, string>> = {
   '/roost/join/1': 'join-1-request, join-1-reply, login-claim',
   '/roost/roster-pull/1': 'the pull and page of roster-1, with the certificates of admission-1',
   '/roost/tunnel/1': 'tunnel-1; the rest of the stream is opaque',
+  '/roost/forward/1': 'forward-1; the rest of the stream is a libp2p connection',
   '/roost/http/1': 'parsed by node:http; test/node/daemon/wire.e2e.test.ts sends it malformed input',
   '/roost/kad/1': 'parsed by kad-dht; job-record covers its values',
 }
@@ -129,6 +132,7 @@ export const TARGETS: readonly Target[] = [
         ]
   }),
   ofGolden('admission-1', CREDENTIALS_BYTES_MAX),
+  ofGolden('forward-1', TUNNEL_HEAD_BYTES_MAX),
   ofGolden('tunnel-1', TUNNEL_HEAD_BYTES_MAX),
   ofGolden('join-1-request', JOIN_BYTES_MAX),
   ofGolden('join-1-reply', JOIN_BYTES_MAX),

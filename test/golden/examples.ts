@@ -64,6 +64,8 @@ import {
   type CatalogQuery,
   type CatalogReply,
 } from '../../xfs/protocol/index.ts'
+import { holePunchWire } from '../../node/net/hole-punch.ts'
+import { forwardRequestShape } from '../../node/net/nat/forwarding.ts'
 
 /** One message of each type. The compiler asks for an example of every type that a union gets. */
 type Examples<Message extends { readonly type: string }> = {
@@ -722,6 +724,21 @@ export const goldenProtocols: readonly GoldenProtocol[] = [
   { name: 'replica-entries-1', parse: (value) => readEntry(value, 'entry'), examples: entries },
   { name: 'replica-call-1-request', parse: replicaCallWire.parseRequest, examples: replicaRequest },
   { name: 'replica-call-1-reply', parse: replicaCallWire.parseReply, examples: replicaReply },
+  {
+    name: 'hole-punch-1-request',
+    parse: holePunchWire.parseRequest,
+    examples: { request: { host: '192.0.2.7', port: 40_001 } },
+  },
+  {
+    name: 'hole-punch-1-reply',
+    parse: holePunchWire.parseReply,
+    examples: { reply: { host: '2001:db8::7', port: 40_002 } },
+  },
+  {
+    name: 'forward-1',
+    parse: (value) => forwardRequestShape(value, 'request'),
+    examples: { request: { to: '12D3KooWJAqFFM7mT2mVnXRYmVn5eMdUTPyQvWFfBKbDfDkNJDbX' } },
+  },
   { name: 'tunnel-1', parse: parseTunnelRequest, examples: { request: tunnelRequest } },
   { name: 'admission-1', parse: parsePresented, examples: { presented } },
   { name: 'join-1-request', parse: parseJoinRequest, examples: joinRequest },

@@ -54,8 +54,8 @@ export class TestInternet {
     return this.#host(namespace)
   }
 
-  /** Adds a host behind its own NAT router. */
-  hiddenHost(): TestHost {
+  /** Adds a host behind its own NAT router. A symmetric NAT picks a new external port for each connection. */
+  hiddenHost({ isSymmetric = false } = {}): TestHost {
     const router = this.#add('router')
     const namespace = this.#add('hidden')
     this.#join(router)
@@ -66,13 +66,23 @@ export class TestInternet {
     inside(router, 'sysctl', '-qw', 'net.ipv4.ip_forward=1')
     const rules = `
       table ip home {
-        chain out { type nat hook postrouting priority srcnat; oifname "eth" masquerade; }
+        chain out { type nat hook postrouting priority srcnat; oifname "eth" masquerade ${isSymmetric ? 'fully-random' : ''}; }
         chain through { type filter hook forward priority filter; policy drop;
           iifname "inner" accept; ct state established,related accept; }
         chain in { type filter hook input priority filter; iifname "eth" ct state new drop; }
       }`
     inside(router, 'nft', rules)
     return this.#host(namespace)
+  }
+
+  /** Gives a host a firewall that silently drops new TCP connections in one direction, except to one port. */
+  allowOnly({ through }: TestHost, hook: 'input' | 'output', port: number): void {
+    const rules = `
+      table inet firewall {
+        chain only { type filter hook ${hook} priority filter;
+          ip daddr 127.0.0.1 accept; tcp flags == syn tcp dport != ${port} drop; }
+      }`
+    inside(through.at(-1)!, 'nft', rules)
   }
 
   /** Silently drops all traffic between two sets of public hosts until `heal` is called. */
@@ -98,11 +108,12 @@ export class TestInternet {
     inside(this.#hub, 'ip', 'link', 'set', portOf(number), isIn ? 'up' : 'down')
   }
 
-  /** Replaces a public host's addresses, like a new DHCP lease and IPv6 prefix. */
-  readdress({ through, number }: TestHost): void {
+  /** Replaces a public host's addresses, like a new DHCP lease and IPv6 prefix. Returns the IPv4 one. */
+  readdress({ through, number }: TestHost): string {
     const namespace = through.at(-1)!
     inside(namespace, 'ip', 'addr', 'flush', 'dev', 'eth', 'scope', 'global')
     address(namespace, number + RENUMBERED)
+    return addressOf({ number: number + RENUMBERED })
   }
 
   end(): void {
@@ -144,6 +155,11 @@ function sweep(): void {
   }
 }
 
+/** Returns a public host's IPv4 address. */
+export function addressOf({ number }: Pick<TestHost, 'number'>): string {
+  return `192.0.2.${number}`
+}
+
 function portOf(number: number): string {
   return `port${number}`
 }
@@ -152,7 +168,7 @@ function portOf(number: number): string {
 const RENUMBERED = 100
 
 function address(namespace: string, number: number): void {
-  inside(namespace, 'ip', 'addr', 'add', `192.0.2.${number}/24`, 'dev', 'eth')
+  inside(namespace, 'ip', 'addr', 'add', `${addressOf({ number })}/24`, 'dev', 'eth')
   inside(namespace, 'ip', 'addr', 'add', `2001:db8::${number}/64`, 'dev', 'eth', 'nodad')
 }
 

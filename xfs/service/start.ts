@@ -130,6 +130,7 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
       transport.routes,
     ),
     gridChecks: () => checkVolumes(volumes, repair, stores),
+    checkNetwork: () => transport.checkPaths(),
     async stop() {
       await transfers.stop()
       await temporaryUrls.close()
@@ -173,10 +174,10 @@ function sleeperOf(signal: AbortSignal): DataHost['sleep'] {
   }
 }
 
-/** Returns the port for object transfers. The default is any free port; a fixed one helps with firewalls. */
+/** Returns the separate port for object transfers, or 0 if they use only the peer port. */
 function portOf({ config: { port = 0 } }: Host): number {
   if (Number.isInteger(port) && (port as number) >= 0 && (port as number) < 65_536) return port as number
-  throw new RoostError('CONFIG_MALFORMED', 'plugins.xfs.port must be a port number, or 0 for any free port')
+  throw new RoostError('CONFIG_MALFORMED', 'plugins.xfs.port must be a port number, or 0 for the peer port')
 }
 
 /** Returns the configured store capacity. With 0, this node stores no objects. */

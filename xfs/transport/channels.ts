@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util'
 import type { Host } from '../../overlay/contract/index.ts'
 import { asRoostError, errorFromRecord, Semaphore, type PeerId } from '../../overlay/index.ts'
 import { type ObjectRequest } from '../protocol/index.ts'
@@ -5,10 +6,11 @@ import { isSmallPut } from './batch.ts'
 import { Connection } from './connection.ts'
 import type { Frame } from './frame.ts'
 import { KEY_LIFETIME_MS } from './connection-keys.ts'
-import { hostsOf } from './hosts.ts'
+import { endpointsOf, type ObjectEndpoint } from './hosts.ts'
 import { writeRequest, type Invitation } from './message.ts'
 import { SmallPuts } from './small-puts.ts'
 import { CONNECTIONS_PER_PEER_MAX, REQUEST_MS } from './parameters.ts'
+import { staggered } from '../../common/index.ts'
 
 /**
  * How long a connection is reused. Its key has at least half of its lifetime left, and the peer closes it on expiry.
@@ -16,12 +18,16 @@ import { CONNECTIONS_PER_PEER_MAX, REQUEST_MS } from './parameters.ts'
 const CONNECTION_MS_MAX = KEY_LIFETIME_MS / 2 - REQUEST_MS
 /** How long to use libp2p for a peer whose listener is unreachable before trying the listener again. */
 const FALLBACK_MS = 300_000
+/** How long one of a peer's addresses is tried before the next one is tried as well. */
+const STAGGER_MS = 500
 
 interface Channel {
   readonly semaphore: Semaphore
   readonly smallPuts: SmallPuts
   readonly idle: { readonly connection: Connection; readonly openedMs: number }[]
   fallbackUntilMs: number
+  /** The endpoint that answered last, which is tried first. */
+  preferred?: ObjectEndpoint
 }
 
 export interface ChannelsDependencies {
@@ -113,11 +119,20 @@ export class Channels {
     const invitation = await askInvitation(peer, signal).catch(() => undefined)
     if (invitation === undefined) return undefined
     const openedMs = host.runtime.nowMs
-    for (const address of hostsOf(host.nodes.get(peer)?.addresses ?? [])) {
-      const connection = await Connection.open(address, invitation).catch(() => undefined)
-      if (connection !== undefined) return { connection, openedMs }
+    const rank = (endpoint: ObjectEndpoint): number => Number(!isDeepStrictEqual(endpoint, channel.preferred))
+    const attempts = endpointsOf(host.nodes.get(peer)?.addresses ?? [], invitation)
+      .sort((one, other) => rank(one) - rank(other))
+      .map((endpoint) => async () => ({
+        endpoint,
+        connection: await Connection.open(endpoint.host, { ...invitation, port: endpoint.port }),
+      }))
+    try {
+      const { endpoint, connection } = await staggered(attempts, STAGGER_MS, (late) => late.connection.close())
+      channel.preferred = endpoint
+      return { connection, openedMs }
+    } catch {
+      channel.fallbackUntilMs = host.runtime.nowMs + FALLBACK_MS
+      return undefined
     }
-    channel.fallbackUntilMs = host.runtime.nowMs + FALLBACK_MS
-    return undefined
   }
 }

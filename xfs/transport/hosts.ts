@@ -1,14 +1,30 @@
-/** Matches a TCP multiaddr such as `/ip4/10.0.0.7/tcp/4510/p2p/...`, unless it uses a relay. */
-const DIRECT = /^\/(?:ip4|ip6|dns|dns4|dns6)\/([^/]+)\/tcp\/\d+(?!.*\/p2p-circuit)/
+import type { Invitation } from './message.ts'
+
+/** Matches a plain TCP multiaddr such as `/ip4/10.0.0.7/tcp/4510/p2p/...`: no relay and no WebSocket. */
+const DIRECT = /^\/(?:ip4|ip6|dns|dns4|dns6)\/([^/]+)\/tcp\/(\d+)(?:\/p2p\/\w+)?$/
 
 const HOSTS_COUNT_MAX = 4
 
-/** Returns the hosts in a node's multiaddrs that can be reached without a relay. */
-export function hostsOf(addresses: readonly string[]): readonly string[] {
-  const hosts = addresses.flatMap((address) => DIRECT.exec(address)?.[1] ?? [])
-  return [...new Set(hosts)].slice(0, HOSTS_COUNT_MAX)
+export interface ObjectEndpoint {
+  readonly host: string
+  readonly port: number
 }
 
-export function isLoopback(address: string): boolean {
-  return /^\/(ip4\/127\.|ip6\/::1\/)/.test(address)
+/**
+ * Returns where to reach a node's listener, best first. The peer port comes from the multiaddrs, because a router may
+ * forward it from another number.
+ */
+export function endpointsOf(
+  addresses: readonly string[],
+  { port, via }: Pick<Invitation, 'port' | 'via'>,
+): ObjectEndpoint[] {
+  const shared = addresses
+    .flatMap((address) => {
+      const [, host, digits] = DIRECT.exec(address) ?? []
+      return host === undefined ? [] : [{ host, port: Number(digits) }]
+    })
+    .slice(0, HOSTS_COUNT_MAX)
+  if (via === 'peer-port') return shared
+  const separate = [...new Set(shared.map(({ host }) => host))].map((host) => ({ host, port }))
+  return via === 'both-ports' ? [...separate, ...shared] : separate
 }

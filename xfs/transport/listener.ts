@@ -1,4 +1,5 @@
-import type { AddressInfo } from 'node:net'
+import { once } from 'node:events'
+import { createServer as createTcpServer, type AddressInfo, type Server as TcpServer, type Socket } from 'node:net'
 import { createServer, type Server, type TLSSocket } from 'node:tls'
 import type { Host } from '../../overlay/contract/index.ts'
 import { asRoostError, free, RoostError, type PeerId } from '../../overlay/index.ts'
@@ -6,7 +7,6 @@ import { readBatch } from './batch.ts'
 import { Buffers } from './buffers.ts'
 import { readHead, writeFrames } from './frame.ts'
 import { ConnectionKeys, type ConnectionKey } from './connection-keys.ts'
-import { isLoopback } from './hosts.ts'
 import { SocketReader } from './socket-reader.ts'
 import type { LocalObjects } from '../protocol/index.ts'
 import type { Invitation } from './message.ts'
@@ -21,7 +21,7 @@ const CONNECTIONS_OF_PEER_MAX = 2 * CONNECTIONS_PER_PEER_MAX
 const IDLE_MS = 2 * REQUEST_MS
 
 export interface ListenerDependencies {
-  readonly host: Pick<Host, 'self' | 'runtime' | 'nodes'> & Partial<Pick<Host, 'trust'>>
+  readonly host: Pick<Host, 'self' | 'runtime' | 'peerPort'> & Partial<Pick<Host, 'trust'>>
   readonly own: LocalObjects
 }
 
@@ -34,9 +34,14 @@ export class Listener {
   readonly #sockets = new Map<TLSSocket, PeerId>()
   readonly #buffers = new Buffers()
   readonly #unwatch: (() => void) | undefined
-  #listening: Promise<Server> | undefined
+  /** All TCP sockets, including those that are still in the TLS handshake. */
+  readonly #accepted = new Set<Socket>()
+  readonly #separateServers: TcpServer[] = []
+  #tls: Server | undefined
+  #unshare: (() => void) | undefined
+  #listening: Promise<number> | undefined
 
-  /** Port 0 selects any free port. */
+  /** Serves on the host's peer port, and also on `port` unless it is 0. A host without a peer port gets a loopback port. */
   constructor(dependencies: ListenerDependencies, { port }: { readonly port: number }) {
     const { runtime } = dependencies.host
     this.#dependencies = dependencies
@@ -47,42 +52,58 @@ export class Listener {
 
   /** Issues a connection key to a peer. The first call starts the server. */
   async invite(peer: PeerId): Promise<Invitation> {
-    this.#listening ??= this.#listen()
-    const server = await this.#listening.catch((cause: unknown) => {
-      this.#listening = undefined
-      throw new RoostError('PORT_TAKEN', `cannot listen for object transfers on port ${this.#port}`, { cause })
-    })
+    const { peerPort } = this.#dependencies.host
+    this.#unshare ??= peerPort?.serveTls((socket) => this.#accept(socket as Socket))
     const { identity, key } = this.#keys.issue(peer)
-    return { port: (server.address() as AddressInfo).port, identity, key }
+    const [shared] = peerPort?.endpoints() ?? []
+    if (shared && [0, shared.port].includes(this.#port)) return { port: shared.port, via: 'peer-port', identity, key }
+    const port = await (this.#listening ??= this.#listenSeparately())
+    return { port, ...(shared && { via: 'both-ports' }), identity, key }
   }
 
   async close(): Promise<void> {
     this.#unwatch?.()
-    const server = await this.#listening?.catch(() => undefined)
-    for (const socket of this.#sockets.keys()) socket.destroy()
-    await new Promise<unknown>((resolve) => (server === undefined ? resolve(undefined) : server.close(resolve)))
+    this.#unshare?.()
+    await this.#listening?.catch(() => undefined)
+    for (const socket of [...this.#sockets.keys(), ...this.#accepted]) socket.destroy()
+    for (const server of this.#separateServers) server.close()
   }
 
-  async #listen(): Promise<Server> {
-    const { nodes, self } = this.#dependencies.host
+  /** Listens on the same addresses as the peer port, and returns the port. */
+  async #listenSeparately(): Promise<number> {
+    let port = this.#port
+    try {
+      for (const { host } of this.#dependencies.host.peerPort?.endpoints() ?? [{ host: '127.0.0.1' }]) {
+        const server = createTcpServer({ noDelay: true }, (socket) => this.#accept(socket)).unref()
+        this.#separateServers.push(server)
+        await once(server.listen({ host, port, ipv6Only: host.includes(':') }), 'listening')
+        port = (server.address() as AddressInfo).port
+      }
+      return port
+    } catch (cause) {
+      for (const server of this.#separateServers.splice(0)) server.close()
+      this.#listening = undefined
+      throw new RoostError('PORT_TAKEN', `cannot listen for object transfers on port ${port}`, { cause })
+    }
+  }
+
+  #accept(socket: Socket): void {
+    if (this.#accepted.size >= CONNECTIONS_COUNT_MAX) return void socket.destroy()
+    this.#accepted.add(socket.once('close', () => this.#accepted.delete(socket)))
+    this.#tls ??= this.#createTlsServer()
+    this.#tls.emit('connection', socket)
+  }
+
+  #createTlsServer(): Server {
     const pskCallback = (socket: TLSSocket, identity: string): Uint8Array | null => {
       const issued = this.#keys.find(identity)
       if (issued !== undefined) this.#keyOf.set(socket, issued)
       return issued?.key ?? null
     }
-    const server = createServer({ ...TLS, noDelay: true, handshakeTimeout: HANDSHAKE_MS, pskCallback }, (socket) => {
+    const server = createServer({ ...TLS, handshakeTimeout: HANDSHAKE_MS, pskCallback }, (socket) => {
       void this.#serve(socket)
     })
-    server.maxConnections = CONNECTIONS_COUNT_MAX
-    server.on('tlsClientError', (_error, socket) => socket.destroy())
-    // If the node only listens on loopback, do not expose this port either.
-    const addresses = nodes.get(self)?.addresses ?? []
-    const host = addresses.length > 0 && addresses.every(isLoopback) ? '127.0.0.1' : undefined
-    await new Promise<void>((resolve, reject) => {
-      server.once('error', reject)
-      server.listen({ port: this.#port, host }, resolve)
-    })
-    return server.unref()
+    return server.on('tlsClientError', (_error, socket) => socket.destroy())
   }
 
   /** Serves batches in sequence until the peer disconnects, sends an invalid frame, or its key expires. */

@@ -39,19 +39,26 @@ function read(capability: string): Plain {
 /** The port and pre-shared key that a peer needs in order to connect to the listener. */
 export interface Invitation {
   readonly port: number
+  /** Whether `port` is the peer port, or one in addition to it. The first release serves objects only on its own port. */
+  readonly via?: 'peer-port' | 'both-ports'
   readonly identity: string
   readonly key: Uint8Array
 }
 
-const invitationShape = shape.record({ port: shape.integer(1, 65_535), identity: shape.text(64), key: shape.text(64) })
+const invitationShape = shape.record({
+  port: shape.integer(1, 65_535),
+  via: shape.optional(shape.oneOf('peer-port', 'both-ports')),
+  identity: shape.text(64),
+  key: shape.text(64),
+})
 
-export function writeInvitation({ port, identity, key }: Invitation): shape.ShapeOf<typeof invitationShape> {
-  return { port, identity, key: Buffer.from(key).toString('base64url') }
+export function writeInvitation({ key, ...rest }: Invitation): shape.ShapeOf<typeof invitationShape> {
+  return { ...rest, key: Buffer.from(key).toString('base64url') }
 }
 
 export function parseInvitation(value: unknown): Invitation {
-  const { port, identity, key } = invitationShape(value, 'invitation')
-  return { port, identity, key: Buffer.from(key, 'base64url') }
+  const { key, ...rest } = invitationShape(value, 'invitation')
+  return { ...rest, key: Buffer.from(key, 'base64url') }
 }
 
 /** Buffers an HTTP body. Stops with `MESSAGE_TOO_LARGE` as soon as it exceeds the size of an object. */

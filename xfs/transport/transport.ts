@@ -1,5 +1,5 @@
 import type { Hono } from 'hono'
-import type { Host, RouteBindings } from '../../overlay/contract/index.ts'
+import type { Host, PluginCheck, RouteBindings } from '../../overlay/contract/index.ts'
 import { GridObjects, LocalObjects, type CheckCapability, type Objects, type ObjectStore } from '../protocol/index.ts'
 import { objectHash } from '../store/index.ts'
 import { Channels } from './channels.ts'
@@ -9,7 +9,7 @@ import { objectRoutes } from './routes.ts'
 import { createRequestSender } from './request-sender.ts'
 
 export interface TransportDependencies {
-  readonly host: Pick<Host, 'self' | 'runtime' | 'peerFetch' | 'nodes'>
+  readonly host: Pick<Host, 'self' | 'runtime' | 'peerFetch' | 'peerPort' | 'nodes'>
   readonly store: ObjectStore
   readonly check: CheckCapability
 }
@@ -18,10 +18,11 @@ export interface Transport {
   readonly objects: Objects
   /** The object routes. They must be mounted at the plugin's root, `/xfs`. */
   readonly routes: Hono<RouteBindings>
+  checkPaths(): Promise<PluginCheck[]>
   close(): Promise<void>
 }
 
-/** Starts exchanging objects with other nodes. `port` is the listener's port; 0 selects any free one. */
+/** Starts exchanging objects with other nodes. `port` is a port to listen on besides the peer port, or 0. */
 export function startTransport(dependencies: TransportDependencies, { port = 0 } = {}): Transport {
   const { host } = dependencies
   const own = new LocalObjects(dependencies)
@@ -35,6 +36,7 @@ export function startTransport(dependencies: TransportDependencies, { port = 0 }
       ask: createRequestSender({ host, channels, routes }),
     }),
     routes: objectRoutes({ self: host.self, own, listener }),
+    checkPaths: async () => (await import('./path-check.ts')).checkPaths(host, routes),
     async close() {
       channels.close()
       await listener.close()

@@ -29,6 +29,7 @@ export const actions = {
   repeat: async () => (await import('./history.ts')).repeat,
   find: async () => (await import('./find/index.ts')).find,
   listAttributes: async () => (await import('./find/index.ts')).listAttributes,
+  connectNet: async () => (await import('./net.ts')).connectNet,
   checkNet: async () => (await import('./net.ts')).checkNet,
   publishApplication: async () => (await import('./app.ts')).publishApplication,
   findApplications: async () => (await import('./app.ts')).findApplications,

@@ -1,8 +1,9 @@
 import { EXIT } from '../../../overlay/index.ts'
-import type { NetCheck } from '../../surface/index.ts'
+import type { NetCheck, NetConnection } from '../../surface/index.ts'
 import { printAddresses } from '../addresses.ts'
 import { QuietExit } from '../failure.ts'
 import type { Session } from '../session.ts'
+import { send } from '../request.ts'
 
 /** `roost net check`: asks peers to dial this node. Exits with the unreachable status if the node is cut off. */
 export async function checkNet(session: Session): Promise<void> {
@@ -16,9 +17,36 @@ export async function checkNet(session: Session): Promise<void> {
   for (const { name, answer, host } of report.witnesses)
     output.line(`peer       ${name}: ${ANSWERS[answer]}${host === undefined ? '' : `, sees it as ${host}`}`)
   if (report.relayedPeersCount > 0) output.line(`relays for ${report.relayedPeersCount} nodes`)
-  if (report.hint !== undefined) output.line(`\nreach: ${report.hint}`)
+  const { connections = [], checks = [] } = report
+  for (const [path, peers] of Map.groupBy(connections, (connection) => connection.path))
+    output.line(
+      `connected  ${PATHS[path]}: ${peers
+        .map(({ name }) => name)
+        .sort()
+        .join(', ')}`,
+    )
+  for (const { name, detail } of checks) output.line(`${name.padEnd(10)} ${detail}`)
+  const hints = [{ name: 'reach', hint: report.hint }, ...checks].flatMap(({ name, hint }) =>
+    hint ? `${name}: ${hint}` : [],
+  )
+  if (hints.length > 0) for (const line of new Set(['', ...hints])) output.line(line)
   if (report.state === 'cut-off') throw new QuietExit(EXIT.unreachable)
 }
+
+/** Implements `roost net connect`. */
+export async function connectNet(session: Session, [address]: readonly string[]): Promise<void> {
+  const node = await send<NetConnection>(session, 'POST', '/net/connect', { address })
+  session.output.document(node)
+  session.output.line(`connected to ${node.name} at ${node.address}`)
+}
+
+const PATHS = {
+  tcp: 'directly',
+  websocket: 'by WebSocket',
+  proxy: 'through the HTTP proxy',
+  punched: 'directly, by hole punching',
+  relayed: 'through a relay',
+} as const
 
 const ANSWERS: Readonly<Record<NetCheck['witnesses'][number]['answer'], string>> = {
   reached: 'reached this node',

@@ -18,6 +18,10 @@ export async function status(session: Session): Promise<void> {
   else output.line(`member   until ${new Date(grid.certificateNotAfterMs).toISOString()}`)
   output.line(`nodes    ${nodes.alive} alive, ${nodes.suspect} suspect, ${nodes.dead} dead, ${nodes.left} left`)
   output.line(`reach    ${report.reach}${report.reach === 'cut-off' ? '; run `roost net check` for advice' : ''}`)
+  if (report.unreachedPeers)
+    output.line(
+      `warning  cannot reach any other node (${report.unreachedPeers.join(', ')}); if they have moved, run \`roost net connect HOST[:PORT]\``,
+    )
   if (report.isClient) output.line(`gateway  ${report.gateway ?? 'none: this client is offline'}`)
   else printAddresses(output, report.addresses, 9)
   if (!report.isClient) printMaintenance(session, report.maintenance, report.pause)

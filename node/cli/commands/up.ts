@@ -67,6 +67,7 @@ export async function startDetached(session: Session, settings: Settings, flags:
       ...(typeof flags['join'] === 'string' ? ['--join', FROM_ENVIRONMENT] : []),
       ...given(flags, ['grid', ...SETTING_FLAGS, ...OFFER_FLAGS]).flatMap(([name, text]) => [`--${name}`, text]),
       ...(flags['client'] ? ['--client'] : []),
+      ...(flags['mdns'] ? ['--mdns'] : []),
       // The daemon has a different working directory.
       ...(globals.config === undefined ? [] : ['--config', resolve(globals.config)]),
       ...(globals.verbose ? ['--verbose'] : []),
@@ -96,7 +97,10 @@ export async function ownSettings(session: Session, flags: Flags): Promise<Setti
     throw new RoostError('USAGE', 'ROOST_DEV_DIR is set, so this shell uses a dev grid', {
       hint: 'use `roost dev up` or `roost dev restart K`, or unset ROOST_DEV_DIR',
     })
-  return session.settings(Object.fromEntries(given(flags, SETTING_FLAGS)))
+  return session.settings({
+    ...Object.fromEntries(given(flags, SETTING_FLAGS)),
+    ...(flags['mdns'] === true && { mdns: 'true' }),
+  })
 }
 
 /** Returns the name and value of each of these flags that was given. Commander stores them under camel-case names. */

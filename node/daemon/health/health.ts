@@ -12,6 +12,7 @@ import type { RosterLink } from '../membership/index.ts'
 import { checkReach, type NetCheckDependencies } from './net-check.ts'
 import type { Sensors } from '../../sensors/index.ts'
 import { checkRefusals } from './refusals.ts'
+import { checkPeers } from './peer-check.ts'
 
 type Check = DoctorReply['checks'][number]
 
@@ -72,26 +73,6 @@ function checkListening({ network }: HealthDependencies): Check {
     state: 'failed',
     detail: 'no address that other nodes can dial',
     hint: 'set `listen` to an address of this machine',
-  }
-}
-
-function checkPeers({ discovery, network }: HealthDependencies): Check {
-  const others = discovery.list().filter(({ id }) => id !== network.self)
-  const alive = others.filter(({ state }) => state === 'alive').length
-  const detail = `${alive} of ${others.length} other nodes alive, ${network.connected().length} connected`
-  if (others.length === 0)
-    return {
-      name: 'peers',
-      state: 'ok',
-      detail: 'this is the only node in the grid',
-      hint: 'run `roost invite` to add another machine',
-    }
-  if (alive > 0) return { name: 'peers', state: 'ok', detail }
-  return {
-    name: 'peers',
-    state: 'failed',
-    detail,
-    hint: "check this machine's network, and that the other nodes' ports are open",
   }
 }
 

@@ -1,2 +1,2 @@
 export { checkHealth, type HealthDependencies } from './health.ts'
-export { describeReach } from './net-check.ts'
+export { checkNetwork, describeReach } from './net-check.ts'

@@ -2,23 +2,62 @@ import type { Discovery, PeerId } from '../../../overlay/index.ts'
 import type { Network, Reach } from '../../net/index.ts'
 import type { DoctorReply, NetCheck } from '../../surface/index.ts'
 import type { ClientDiscovery } from '../../gateway/index.ts'
+import type { PluginHost } from '../../host/index.ts'
+import type { Reconnection } from '../reconnect/index.ts'
+
+type Check = DoctorReply['checks'][number]
 
 export interface NetCheckDependencies {
   readonly discovery: Discovery
   readonly network: Network
+  readonly reconnection: Reconnection
   /** Set on a client. */
   readonly client?: ClientDiscovery | undefined
 }
 
+/** Tests the peer port, the announced URLs and the plugins' own connections, for `roost net check`. */
+export async function checkNetwork(parts: NetCheckDependencies & { readonly plugins: PluginHost }): Promise<NetCheck> {
+  const { network, plugins, reconnection } = parts
+  const [reach, urls, ...ofPlugins] = await Promise.all([
+    network.checkReach(),
+    network.checkUrls(),
+    ...plugins.all().map(async ({ running }) => running.checkNetwork?.() ?? []),
+  ])
+  const ofUrls = urls.map(({ url, problem }): Check =>
+    problem === undefined
+      ? { name: 'url', state: 'ok', detail: `${url} accepts WebSockets` }
+      : {
+          name: 'url',
+          state: 'warning',
+          detail: `${url} fails from this machine: ${problem}`,
+          hint: 'check the reverse proxy; see docs/operations/networks.md',
+        },
+  )
+  return {
+    ...describeReach(reach, parts),
+    connections: [...network.paths()].map(([id, path]) => ({ id, name: reconnection.nameOf(id), path })),
+    checks: [...checkPort(reach, parts), ...ofUrls, ...ofPlugins.flat()],
+  }
+}
+
+function checkPort({ witnesses }: Reach, { network, reconnection }: NetCheckDependencies): Check[] {
+  const [endpoint] = network.peerPort.endpoints()
+  const names = witnesses.filter(({ answer }) => answer === 'not-reached').map(({ peer }) => reconnection.nameOf(peer))
+  if (endpoint === undefined || names.length === 0) return []
+  return [{ name: 'port', state: 'warning', detail: `TCP port ${endpoint.port} is blocked for ${names.join(', ')}` }]
+}
+
 /** Describes how other nodes reach this one, with a hint if that could be improved. */
-export function describeReach(reach: Reach, { discovery, network, client }: NetCheckDependencies): NetCheck {
+export function describeReach(
+  reach: Reach,
+  { discovery, network, client, reconnection }: NetCheckDependencies,
+): NetCheck {
   if (client) return describeClient(client.lastGateway?.name)
   const nameOf = (id: PeerId): string => discovery.get(id)?.name ?? id
-  const othersCount = discovery.list().filter(({ id, state }) => id !== network.self && state !== 'left').length
   const { addresses, relays, witnesses, relayedPeersCount } = reach
   // A node that knows of peers but has no connection is cut off, even if it has never reached any.
-  const isLost = othersCount > 0 && network.connected().length === 0
-  const state = isLost ? 'cut-off' : reach.state
+  const isLost = reconnection.unreached().length > 0
+  const state = isLost ? 'cut-off' : network.connected().length === 0 ? 'unknown' : reach.state
   return {
     state,
     ...describeState({ ...reach, state }, isLost, relays.map(nameOf)),
@@ -35,11 +74,14 @@ export function describeReach(reach: Reach, { discovery, network, client }: NetC
 }
 
 /** Reports reachability as a `roost doctor` check. */
-export function checkReach(parts: NetCheckDependencies): DoctorReply['checks'][number] {
-  const { state, detail, hint } = describeReach(parts.network.reach(), parts)
+export function checkReach(parts: NetCheckDependencies): Check {
+  const reach = parts.network.reach()
+  const { state, detail, hint } = describeReach(reach, parts)
+  // A node that has had no peer since it started may just be the first one up.
+  const severity = reach.state === 'unknown' && !parts.client ? 'warning' : 'failed'
   return {
     name: 'reach',
-    state: state === 'cut-off' ? 'failed' : 'ok',
+    state: state === 'cut-off' ? severity : 'ok',
     detail: `${state}: ${detail}`,
     ...(hint !== undefined && { hint }),
   }
@@ -74,7 +116,7 @@ function describeState(
       return isLost
         ? {
             detail: 'no other node is connected',
-            hint: "check this machine's network and its outbound firewall rules",
+            hint: "check this machine's network and its outbound firewall rules; if the other nodes have moved, run `roost net connect HOST[:PORT]`",
           }
         : {
             detail: 'other nodes cannot dial this node, and no relay is available',

@@ -73,7 +73,8 @@ export class Gate {
   readonly #admittedListeners = new Set<(peer: PeerId) => void>()
   readonly #lostListeners = new Set<(peer: PeerId) => void>()
   readonly #connectionListeners = new Set<(connection: Connection) => void>()
-  readonly #probed = new Set<string>()
+  /** The address of each probe in progress. Several may have the same one. */
+  readonly #probed: string[] = []
   #sweep: NodeJS.Timeout | undefined
   #peerStore: PeerStore | undefined
   #joinsOpenCount = 0
@@ -163,16 +164,18 @@ export class Gate {
 
   /** Runs a reachability probe. Meanwhile, connections to `address` skip admission, and the caller must close them. */
   async whileProbing<Result>(address: string, probe: () => Promise<Result>): Promise<Result> {
-    this.#probed.add(address)
+    this.#probed.push(address)
     try {
       return await probe()
     } finally {
-      this.#probed.delete(address)
+      this.#probed.splice(this.#probed.indexOf(address), 1)
     }
   }
 
   isProbe(connection: Connection): boolean {
-    return connection.direction === 'outbound' && this.#probed.has(connection.remoteAddr.toString().split('/p2p/')[0]!)
+    return (
+      connection.direction === 'outbound' && this.#probed.includes(connection.remoteAddr.toString().split('/p2p/')[0]!)
+    )
   }
 
   /** Returns whether admission has failed for a connection. */

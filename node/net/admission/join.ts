@@ -2,7 +2,14 @@ import type { Connection, Libp2p, Stream } from '@libp2p/interface'
 import { multiaddr } from '@multiformats/multiaddr'
 import { RoostError, asRoostError } from '../../../overlay/index.ts'
 import type { PeerId, Plain } from '../../../overlay/index.ts'
-import { abortConnection, SETUP_TIMEOUT_MS, type Admission, type Counters } from '../base/index.ts'
+import {
+  abortConnection,
+  describeAddress,
+  describeDialError,
+  SETUP_TIMEOUT_MS,
+  type Admission,
+  type Counters,
+} from '../base/index.ts'
 import { Exchange } from '../framing/index.ts'
 import type { Log } from '../../../overlay/contract/index.ts'
 
@@ -103,7 +110,10 @@ async function dialFirst(libp2p: Libp2p, addresses: readonly string[]): Promise<
       causes.push(thrown)
     }
   }
-  throw new RoostError('PEER_UNREACHABLE', `cannot connect to ${addresses.join(', ') || 'a node without addresses'}`, {
+  const failures = addresses.map(
+    (address, index) => `${describeAddress(address)} (${describeDialError(causes[index])})`,
+  )
+  throw new RoostError('PEER_UNREACHABLE', `cannot connect to ${failures.join(', ') || 'a node without addresses'}`, {
     cause: causes.length === 1 ? causes[0] : new AggregateError(causes),
     hint: 'check that the inviting machine is up and that no firewall blocks it; behind NAT it needs the `announce` setting',
   })

@@ -1,7 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Duplex } from 'node:stream'
 import type { Level } from 'level'
-import type { Events, Fetch, JobDirectory, Log } from '../../../overlay/contract/index.ts'
+import type { Events, Fetch, JobDirectory, Log, PeerPort } from '../../../overlay/contract/index.ts'
 import type { Ban, PeerId, Plain, ProtocolHost, Runtime } from '../../../overlay/index.ts'
 import type { VersionMismatch } from './versions.ts'
 
@@ -49,7 +49,17 @@ export interface NetworkOptions {
   readonly store?: string | Level<string, Uint8Array>
   /** Overrides for `RELAY_LIMITS`. They apply while this node is reachable and relays for nodes that are not. */
   readonly relay?: Partial<RelayLimits>
+  readonly proxy?: ProxySettings | undefined
 }
+
+/** The values of `https_proxy` and `no_proxy`. */
+export interface ProxySettings {
+  readonly url: string
+  readonly exemptions: string
+}
+
+/** How a connection reaches its peer. `proxy` is TCP or a WebSocket through this node's HTTP proxy. */
+export type ConnectionPath = 'tcp' | 'websocket' | 'proxy' | 'punched' | 'relayed'
 
 /** Limits on relaying for members. `JoinRelay` has stricter ones for non-members. */
 export interface RelayLimits {
@@ -105,6 +115,7 @@ export interface NetworkDependencies {
 export interface Network extends ProtocolHost {
   readonly directory: JobDirectory
   readonly events: Events
+  readonly peerPort: PeerPort
   /** Returns the multiaddrs that peers can dial, each ending in `/p2p/<self>`. */
   addresses(): readonly string[]
   /** Calls `listener` when `addresses()` changes. Returns a function that unsubscribes. */
@@ -113,6 +124,15 @@ export interface Network extends ProtocolHost {
   reach(): Reach
   /** Asks peers to dial back and returns the reachability. Takes several seconds if the node is unreachable. */
   checkReach(): Promise<Reach>
+  /** Opens each WebSocket URL that this node announces, and returns why it failed, if it did. */
+  checkUrls(): Promise<{ readonly url: string; readonly problem: string | undefined }[]>
+  /** Returns how each connected peer is reached. */
+  paths(): ReadonlyMap<PeerId, ConnectionPath>
+  /**
+   * Ensures an admitted connection to whichever node listens at a multiaddr, and returns that node. Rejects like
+   * `connect`, or with `USAGE` if it is this node.
+   */
+  connectAt(address: string): Promise<PeerId>
   /** Replaces the known addresses of a peer. Invalid multiaddrs are skipped. */
   know(peer: PeerId, addresses: readonly string[]): void
   /** Sets a source of further addresses, which is consulted before each dial. */

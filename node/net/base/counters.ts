@@ -42,6 +42,8 @@ export type CounterName =
   | 'gate_excess_streams'
   | 'gate_silent_connections'
   | 'reach_straightened_connections'
+  | 'reach_punched_connections'
+  | 'reach_failed_punches'
   | 'relay_strangers'
   | 'join_requests'
   | 'join_refused_requests'

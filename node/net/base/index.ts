@@ -1,8 +1,10 @@
 export { abortConnection } from './abort-connection.ts'
-export { dnsNameOf, hostOf, isRelayed, outwardAddresses } from './addresses.ts'
+export { dnsNameOf, hostOf, isLoopback, isRelayed, outwardAddresses } from './addresses.ts'
 export type {
   Admission,
   Admitted,
+  ConnectionPath,
+  ProxySettings,
   Network,
   NetworkDependencies,
   NetworkOptions,
@@ -16,3 +18,12 @@ export { openStream } from './open-stream.ts'
 export { isPrivate, Subnets } from './subnets.ts'
 export { SETUP_TIMEOUT_MS } from './timeouts.ts'
 export { mismatchHint, nameOf, Versions, versionsText, type VersionMismatch } from './versions.ts'
+export {
+  authorityOf,
+  describeAddress,
+  describeDialError,
+  endpointOf,
+  isWebSocket,
+  tcpAddress,
+  type Endpoint,
+} from './endpoint.ts'

@@ -4,7 +4,15 @@ import { multiaddr } from '@multiformats/multiaddr'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { RoostError, asRoostError } from '../../../overlay/index.ts'
 import type { PeerId } from '../../../overlay/index.ts'
-import { abortConnection, hostOf, isRelayed, openStream, SETUP_TIMEOUT_MS, type Versions } from '../base/index.ts'
+import {
+  abortConnection,
+  hostOf,
+  isRelayed,
+  isWebSocket,
+  openStream,
+  SETUP_TIMEOUT_MS,
+  type Versions,
+} from '../base/index.ts'
 import type { Gate } from '../admission/index.ts'
 import { RemoteBans } from './remote-bans.ts'
 
@@ -23,7 +31,7 @@ export const ADDRESSES_COUNT_MAX = 16
  */
 const LOOKUP_MS = 3_000
 /**
- * The timeout for local-subnet addresses before relays are tried. A real neighbour answers immediately, but the address
+ * The timeout for local-subnet addresses before relays and URLs. A real neighbour answers immediately, but the address
  * may belong to another network with the same numbering.
  */
 const NEAR_MS = 1_500
@@ -37,6 +45,8 @@ export interface DialerDependencies {
   /** Returns whether a host is in a local subnet. */
   readonly isNear: (host: string) => boolean
   readonly nowMs: () => number
+  /** Wraps each dial; see `Forwarding.around`. */
+  readonly aroundDial: (peer: PeerId, dial: () => Promise<Connection>) => Promise<Connection>
 }
 
 export class Dialer {
@@ -46,17 +56,23 @@ export class Dialer {
   readonly #requireNotBanned: (peer: PeerId) => void
   readonly #peerName: (peer: PeerId) => string
   readonly #isNear: (host: string) => boolean
+  readonly #aroundDial: DialerDependencies['aroundDial']
   readonly #remoteBans: RemoteBans
   readonly #known = new Map<PeerId, readonly Multiaddr[]>()
   #source: (peer: PeerId) => readonly string[] | undefined = () => undefined
   #lookupCount = 0
 
-  constructor(libp2p: Libp2p, gate: Gate, { versions, requireNotBanned, isNear, nowMs, peerName }: DialerDependencies) {
+  constructor(
+    libp2p: Libp2p,
+    gate: Gate,
+    { versions, requireNotBanned, isNear, nowMs, peerName, aroundDial }: DialerDependencies,
+  ) {
     this.#peerName = peerName
     this.#remoteBans = new RemoteBans(nowMs)
     this.#versions = versions
     this.#libp2p = libp2p
     this.#gate = gate
+    this.#aroundDial = aroundDial
     this.#requireNotBanned = requireNotBanned
     this.#isNear = isNear
   }
@@ -88,7 +104,7 @@ export class Dialer {
   }
 
   /** Returns an admitted connection. Rejects with `PEER_UNREACHABLE` or with either side's admission error. */
-  async connect(peer: PeerId): Promise<Connection> {
+  async connect(peer: PeerId, { mayForward = true } = {}): Promise<Connection> {
     const open = this.#gate.connectionTo(peer)
     if (open !== undefined) return open
     try {
@@ -97,9 +113,11 @@ export class Dialer {
       throw this.#unreachable(peer, cause)
     }
     this.#remoteBans.requireNone(peer)
-    let connection = await this.#dial(peer, false)
+    const dial = (force: boolean): Promise<Connection> =>
+      mayForward ? this.#aroundDial(peer, () => this.#dial(peer, force)) : this.#dial(peer, force)
+    let connection = await dial(false)
     // libp2p may have reused a connection that was rejected before one side had valid credentials.
-    if (this.#gate.isRefused(connection)) connection = await this.#dial(peer, true)
+    if (this.#gate.isRefused(connection)) connection = await dial(true)
     try {
       await this.#gate.admitted(connection)
       return connection
@@ -165,7 +183,7 @@ export class Dialer {
       return await this.#dialBy(peer, peerIdFromString(peer), { force, timeoutMs: LOOKUP_MS })
     }
     const near = addresses.filter((address) => this.#mayBeNear(address.toString()))
-    if (near.length > 0 && addresses.some((address) => isRelayed(address.toString()))) {
+    if (near.length > 0 && addresses.map(String).some((address) => isRelayed(address) || isWebSocket(address))) {
       const neighbour = await this.#dialBy(peer, near, { force, timeoutMs: NEAR_MS }).catch(() => undefined)
       if (neighbour !== undefined) return neighbour
       const others = addresses.filter((address) => !near.includes(address))
@@ -199,7 +217,7 @@ export class Dialer {
 
   #mayBeNear(address: string): boolean {
     const host = hostOf(address)
-    return !isRelayed(address) && host !== undefined && this.#isNear(host)
+    return !isRelayed(address) && !isWebSocket(address) && host !== undefined && this.#isNear(host)
   }
 }
 

@@ -210,6 +210,11 @@ export class Driver {
     else this.#peer(connection.remotePeer.toString()).link.accept(stream, connection)
   }
 
+  /** Moves a peer's messages to its new direct connection. */
+  leaveRelay(peer: PeerId): void {
+    this.#peers.get(peer)?.link.leaveRelay()
+  }
+
   stop(): void {
     this.#isStopped = true
     for (const wireId of [...this.#supported.keys()]) this.unmount(wireId)

@@ -154,6 +154,12 @@ export class Link {
     if (current === undefined || this.#yieldsTo(current, lane)) this.#use(lane)
   }
 
+  /** Replaces a relayed stream. Only the side with the smaller id does so, because its stream wins a tie. */
+  leaveRelay(): void {
+    const isRelayed = this.#writable()?.connection.direct === false
+    if (isRelayed && !this.#isOpening && this.#dependencies.self < this.#peer) void this.#open()
+  }
+
   /** Closes the link and fails its pending calls with `reason`. */
   stop(reason: RoostError): void {
     this.#waiting = []

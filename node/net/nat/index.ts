@@ -1,1 +1,3 @@
 export { Reachability } from './reachability.ts'
+export { FORWARD_PROTOCOL, Forwarding } from './forwarding.ts'
+export { followBestPath } from './path-changes.ts'

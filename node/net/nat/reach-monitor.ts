@@ -38,6 +38,8 @@ export interface ReachDependencies {
   readonly peers: () => readonly DirectPeer[]
   /** Returns whether any peer is connected, including through a relay. */
   readonly isConnected: () => boolean
+  /** Returns whether a peer has connected by WebSocket. That proves a way in that dial-backs cannot test. */
+  readonly isReachedByUrl?: () => boolean
   readonly isNear: (host: string) => boolean
   /** Returns a string that changes when this machine moves to another network. */
   readonly networkLocation: () => string
@@ -113,7 +115,8 @@ export class ReachMonitor {
     const { nowMs, relays, ports, onTick, isConnected } = this.#dependencies
     const selected = this.#selectPeers()
     if (selected.length > 0 || isConnected()) this.#firstPeerMs ??= nowMs()
-    if (selected.length > 0) {
+    if (this.#dependencies.isReachedByUrl?.()) this.#decide(true)
+    else if (selected.length > 0) {
       if (ports().length === 0) this.#decide(false)
       else if (this.#isDue(selected)) void this.check()
     }
@@ -172,7 +175,7 @@ export class ReachMonitor {
     if (answered.length === 0) return
     this.#results = dialBacks
     this.#checkedIn = networkLocation
-    this.#decide(balance(dialBacks) > 0)
+    this.#decide(balance(dialBacks) > 0 || this.#dependencies.isReachedByUrl?.() === true)
   }
 
   async #requestDialBack(peer: PeerId, ports: readonly number[]): Promise<DialBackResult> {

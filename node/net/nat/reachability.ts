@@ -6,6 +6,10 @@ import type { CallEnv, PeerId, Runtime } from '../../../overlay/index.ts'
 import type { Log } from '../../../overlay/contract/index.ts'
 import {
   dnsNameOf,
+  endpointOf,
+  isWebSocket,
+  tcpAddress,
+  type Network,
   hostOf,
   isRelayed,
   outwardAddresses,
@@ -23,13 +27,13 @@ import type { GridNode } from '../stack/index.ts'
 import { ReachMonitor } from './reach-monitor.ts'
 import type { DirectPeer } from './reach-monitor.ts'
 import { Relays } from './relays.ts'
+import { HolePuncher } from './hole-puncher.ts'
+import { pathOf } from '../transport/index.ts'
 
 /**
  * Adapts the node to its reachability. A reachable node is a DHT server and a relay. An unreachable node makes
  * reservations at relays, advertises their addresses, and tries to dial back directly when a peer connects through one.
- *
- * This connection reversal is the only NAT traversal in use. libp2p's dcutr ignores private addresses, and needs both
- * sides to dial from their listening ports, which the TCP transport does not do.
+ * If neither node can be dialed, they try hole punching.
  */
 
 /** The timeout for a dial-back request: one dial per port in sequence, plus the round trip. */
@@ -58,6 +62,7 @@ export class Reachability {
   readonly #listeners = new Set<(addresses: readonly string[]) => void>()
   #calls: CallEnv<DialBackRequest, DialBackReply> | undefined
   #announced: readonly string[] = []
+  #puncher: HolePuncher | undefined
   #advertised = ''
   #usesRelays = true
   #networkLocation = ''
@@ -81,6 +86,8 @@ export class Reachability {
       log,
       peers: () => this.#directPeers(),
       isConnected: () => gate.peers().length > 0,
+      isReachedByUrl: () =>
+        gate.connections().some((one) => one.direction === 'inbound' && pathOf(one) === 'websocket'),
       isNear: (host) => subnets.isNear(host),
       networkLocation: () => subnets.own(),
       ports: () => this.#ports(),
@@ -104,10 +111,10 @@ export class Reachability {
     const service = new DialBack({
       nowMs: () => runtime.nowMs,
       hostOf: (peer) => this.#hostOf(peer),
-      answersAt: (peer, host, port) =>
-        dialer.answersAt(peer, `/${host.includes(':') ? 'ip6' : 'ip4'}/${host}/tcp/${port}`, DIAL_BACK_MS),
+      answersAt: (peer, host, port) => dialer.answersAt(peer, tcpAddress({ host, port }), DIAL_BACK_MS),
     })
     this.#calls = driver.serve(dialBackWire, service)
+    this.#puncher = new HolePuncher(this.#parts)
     gate.onConnection((connection) => this.#upgradeToDirect(connection))
     // kad-dht would keep a peer that has switched to client mode until a query to it fails.
     node.libp2p.addEventListener('peer:update', ({ detail: { peer, previous } }) => {
@@ -135,7 +142,7 @@ export class Reachability {
     const seen = this.#monitor
       .seenAt()
       .filter(({ host }) => !isOutdated(host))
-      .map(({ host, port }) => `/${host.includes(':') ? 'ip6' : 'ip4'}/${host}/tcp/${port}/p2p/${self}`)
+      .map(({ host, port }) => `${tcpAddress({ host, port })}/p2p/${self}`)
     const elsewhere = this.#monitor.isReachable === false ? this.#relays.addresses() : seen
     return [...new Set([...this.#announced, ...outwardAddresses([...elsewhere, ...direct])])].slice(
       0,
@@ -156,6 +163,16 @@ export class Reachability {
   async check(): Promise<Reach> {
     await this.#monitor.check()
     return this.report()
+  }
+
+  checkUrls(): ReturnType<Network['checkUrls']> {
+    const endpoints = this.#announced.flatMap((address) => endpointOf(address) ?? [])
+    const { transport } = this.#parts.node
+    return Promise.all(
+      endpoints.flatMap(({ url, ...tcp }) =>
+        url === undefined ? [] : transport.probe({ ...tcp, url }).then((problem) => ({ url, problem })),
+      ),
+    )
   }
 
   report(): Reach {
@@ -185,6 +202,7 @@ export class Reachability {
   }
 
   #refresh(): void {
+    this.#puncher?.tick()
     const networkLocation = this.#parts.subnets.own()
     if (networkLocation !== this.#networkLocation) {
       this.#networkLocation = networkLocation
@@ -209,14 +227,17 @@ export class Reachability {
   }
 
   #ports(): number[] {
-    const ports = [...this.#announced, ...this.#direct()].flatMap((address) => /\/tcp\/(\d+)/.exec(address)?.[1] ?? [])
+    const ports = this.#direct()
+      .filter((address) => !isWebSocket(address))
+      .flatMap((address) => /\/tcp\/(\d+)/.exec(address)?.[1] ?? [])
     return [...new Set(ports.map(Number))].slice(0, DIAL_BACK_PORTS_COUNT_MAX)
   }
 
+  /** Leaves out punched connections, which do not show that either side can be dialed. */
   #directPeers(): DirectPeer[] {
     return this.#parts.gate
       .connections()
-      .filter((connection) => connection.direct)
+      .filter((connection) => connection.direct && pathOf(connection) !== 'punched')
       .flatMap(({ remotePeer, remoteAddr, direction, timeline }) => {
         const host = hostOf(remoteAddr.toString()) ?? dnsNameOf(remoteAddr.toString())
         if (host === undefined) return []

@@ -2,7 +2,7 @@ import { peerIdFromString } from '@libp2p/peer-id'
 import { multiaddr } from '@multiformats/multiaddr'
 import type { PeerId } from '../../../overlay/index.ts'
 import type { Log } from '../../../overlay/contract/index.ts'
-import { isRelayed, outwardAddresses } from '../base/index.ts'
+import { isRelayed, isWebSocket, outwardAddresses } from '../base/index.ts'
 import type { ReservationStore, ReservedDetail } from '../stack/index.ts'
 
 /**
@@ -116,7 +116,10 @@ export class Relays {
   #reserved({ relay, details }: ReservedDetail): void {
     const { self, onChange } = this.#dependencies
     const direct = details.reservation.addrs.map((bytes) => multiaddr(bytes).toString()).filter((it) => !isRelayed(it))
-    const addresses = outwardAddresses(direct)
+    const outward = outwardAddresses(direct)
+    // Some peers can use only TCP and others only a URL, so start with one of each.
+    const firsts = [outward.find((address) => !isWebSocket(address)), direct.find(isWebSocket)]
+    const addresses = [...new Set([...firsts.filter((address) => address !== undefined), ...outward])]
       .slice(0, ADDRESSES_PER_RELAY_MAX)
       .map((address) => `${address}/p2p-circuit/p2p/${self}`)
     this.#held.set(relay.toString(), addresses)

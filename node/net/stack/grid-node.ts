@@ -5,18 +5,19 @@ import { gossipsub } from '@libp2p/gossipsub'
 import type { GossipSub } from '@libp2p/gossipsub'
 import { identify } from '@libp2p/identify'
 import type { Identify } from '@libp2p/identify'
-import type { Libp2p } from '@libp2p/interface'
+import type { Connection, Libp2p } from '@libp2p/interface'
 import { kadDHT, passthroughMapper } from '@libp2p/kad-dht'
 import { noise } from '@libp2p/noise'
 import { ping } from '@libp2p/ping'
 import type { Ping } from '@libp2p/ping'
-import { tcp } from '@libp2p/tcp'
+import { multiaddr } from '@multiformats/multiaddr'
 import { yamux } from '@libp2p/yamux'
 import { LevelDatastore } from 'datastore-level'
 import { createLibp2p } from 'libp2p'
 import { RoostError } from '../../../overlay/index.ts'
 import {
   compareAddresses,
+  isRelayed,
   SETUP_TIMEOUT_MS,
   type Counters,
   type NetworkOptions,
@@ -39,6 +40,7 @@ import { patchMuxers } from './muxer-patches.ts'
 import { noiseCrypto } from './noise-crypto.ts'
 import type { ReservationStore } from './reservation-store.ts'
 import { batchWindowUpdates, coalesceWrites } from './write-coalescing.ts'
+import { SocketTransport } from '../transport/index.ts'
 
 /** Configures the libp2p node. The settings are based on measurements. */
 
@@ -62,8 +64,6 @@ const STREAM_WINDOW_BYTES_MAX = 1_048_576
 const STREAM_WRITE_BYTES_MAX = 4_194_304
 /** The maximum number of concurrent pings per connection. A busy peer may be pinged again before it has answered. */
 const PINGS_COUNT_MAX = 8
-/** TCP dial options. `net.connect` honours the timeout, although the transport's types omit it. */
-const TCP_DIAL = { noDelay: true, timeout: 5_000 }
 
 /**
  * The default relay limits. A relay carries each byte twice. Connections between members are long-lived but carry
@@ -95,6 +95,7 @@ export interface GridServices extends Record<string, unknown> {
 export interface GridNode {
   readonly libp2p: Libp2p<GridServices>
   readonly records: RecordStore
+  readonly transport: SocketTransport
   /** This node's relay reservations. */
   readonly reservations: ReservationStore
   /** Closes the database if this node opened it. */
@@ -110,12 +111,14 @@ export interface GridNodeDependencies {
   /** Returns whether this node is reachable and can therefore act as a relay. */
   readonly isReachable: () => boolean
   readonly isNear: (host: string) => boolean
+  /** Wraps the DHT's dials; see `Forwarding.around`. */
+  readonly aroundDial: (peer: string, dial: () => Promise<Connection>) => Promise<Connection>
 }
 
 /** Creates the libp2p node without starting it, so it has no sockets or timers yet. */
 export async function makeGridNode(
-  { privateKey, listen, announce = [], store, relay, isClient = false }: NetworkOptions,
-  { gate, counters, validate, prefer, isReachable, isNear }: GridNodeDependencies,
+  { privateKey, listen, announce = [], store, relay, proxy, isClient = false }: NetworkOptions,
+  { gate, counters, validate, prefer, isReachable, isNear, aroundDial }: GridNodeDependencies,
 ): Promise<GridNode> {
   const limits = { ...RELAY_LIMITS, ...relay }
   const joinRelay = new JoinRelay(gate, counters)
@@ -123,20 +126,30 @@ export async function makeGridNode(
   const datastore = store === undefined ? undefined : new LevelDatastore(store)
   let records: RecordStore | undefined
   if (typeof store === 'string') await datastore!.open()
+  let sockets: SocketTransport | undefined
+  const key = privateKeyFromRaw(privateKey)
+  const self = `/p2p/${key.publicKey.toString()}`
   const libp2p = await createLibp2p<GridServices>({
     start: false,
-    privateKey: privateKeyFromRaw(privateKey),
-    addresses: { listen: [...listen], appendAnnounce: [...announce] },
+    privateKey: key,
+    addresses: {
+      listen: [...listen],
+      // libp2p would withhold an interface's public address until AutoNAT, which roost does not run, has confirmed it.
+      announceFilter: () =>
+        [...new Set([...announce, ...sockets!.addresses().map(String)])].map((one) => multiaddr(one + self)),
+    },
     ...(datastore !== undefined && { datastore }),
     peerStore: NO_PEER_EXPIRY,
     transports: [
-      tcp({ dialOpts: TCP_DIAL }),
+      (components) => (sockets = new SocketTransport(components, proxy)),
       (components) => {
         const transport = circuitRelayTransport({
           maxInboundStopStreams: RELAYED_STREAMS_COUNT_MAX,
           maxOutboundStopStreams: RELAYED_STREAMS_COUNT_MAX,
         })(gate.guard(components))
         reservations = (transport as unknown as { reservationStore: ReservationStore }).reservationStore
+        // libp2p does not recognise a relayed address if the relay's URL has a path.
+        transport.dialFilter = (addresses) => addresses.filter((address) => isRelayed(address.toString()))
         return transport
       },
     ],
@@ -194,7 +207,15 @@ export async function makeGridNode(
       dht: (components) => {
         records = new RecordStore(components.datastore, prefer, counters)
         const { datastore: guarded } = records
-        const components_ = override(gate.guard(components), 'datastore', guarded)
+        const { connectionManager: manager } = components
+        const forwarded = override(manager, 'openConnection', (peer, options) =>
+          aroundDial(String(peer), () => manager.openConnection(peer, options)),
+        )
+        const components_ = override(
+          gate.guard(override(components, 'connectionManager', forwarded)),
+          'datastore',
+          guarded,
+        )
         return kadDHT({
           protocol: KAD_PROTOCOL,
           // The default mapper drops private addresses, which many grids use.
@@ -222,9 +243,12 @@ export async function makeGridNode(
     },
   })
   cachePeers(libp2p.peerStore)
+  // libp2p takes a connection for direct if the relay's URL has a path.
+  libp2p.addEventListener('connection:open', ({ detail }) => (detail.direct = !isRelayed(String(detail.remoteAddr))))
   return {
     libp2p,
     records: records!,
+    transport: sockets!,
     reservations: reservations!,
     closeStore: async () => {
       if (typeof store === 'string') await datastore!.close()

@@ -9,7 +9,7 @@ import type { ConnectionEncrypter, StreamMuxer } from '@libp2p/interface'
  * These patches rely on libp2p internals. If those change, the patches have no effect and only performance suffers.
  */
 
-/** The parts of a TCP connection (`@libp2p/tcp`, socket-to-conn) that are patched. */
+/** The parts of a `DuplexConnection` that are patched. */
 interface TcpConnection {
   readonly socket?: Partial<Pick<Socket, 'cork' | 'uncork'>>
   sendData?(data: unknown): unknown

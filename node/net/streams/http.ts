@@ -183,6 +183,12 @@ export class HttpClient {
     }
   }
 
+  /** Makes further requests to a peer open new streams. Requests in progress finish on their own. */
+  retire(peer: PeerId): void {
+    void this.#pools.get(peer)?.close()
+    this.#pools.delete(peer)
+  }
+
   get poolsCount(): number {
     return this.#pools.size
   }
@@ -200,11 +206,7 @@ export class HttpClient {
     this.#pools.delete(peer)
     const pool = known ?? this.#makePool(peer, PoolClass)
     this.#pools.set(peer, pool)
-    if (this.#pools.size > POOLS_COUNT_MAX) {
-      const [oldest, oldestPool] = this.#pools.entries().next().value!
-      this.#pools.delete(oldest)
-      void oldestPool.close()
-    }
+    if (this.#pools.size > POOLS_COUNT_MAX) this.retire(this.#pools.keys().next().value!)
     return pool
   }
 

@@ -10,6 +10,7 @@ import {
   maintenanceRequestSchema,
   maintenanceSchema,
   netCheckSchema,
+  netConnectionSchema,
   nodeSchema,
   policyRequestSchema,
   policySchema,
@@ -23,6 +24,7 @@ import {
   type MaintenanceRequest,
   type MaintenanceWindows,
   type NetCheck,
+  type NetConnection,
   type NodeReport,
   type PolicyReport,
   type Status,
@@ -58,6 +60,7 @@ export interface Core {
   netCheck(): Promise<NetCheck>
   /** Treats exactly these peers as unreachable until the daemon restarts. */
   block(peers: readonly string[]): void
+  netConnect(address: string): Promise<NetConnection>
   /** Stops the daemon after the response has been sent. */
   shutdown(): void
   /** Stops the daemon and removes its grid membership, after the response has been sent. */
@@ -170,6 +173,17 @@ const routes = {
     request: body(blockedSchema),
     responses: json(blockedSchema, 'The blocked peers'),
   }),
+  netConnect: createRoute({
+    method: 'post',
+    path: '/net/connect',
+    summary: 'Connect to a node of this grid at a given address',
+    request: body(
+      z.object({
+        address: z.string().max(4_096).openapi({ description: 'HOST, HOST:PORT, a WebSocket URL or a multiaddr.' }),
+      }),
+    ),
+    responses: json(netConnectionSchema, 'The node that answered'),
+  }),
   shutdown: createRoute({
     method: 'post',
     path: '/shutdown',
@@ -226,6 +240,9 @@ export function coreRoutes(core: Core) {
       core.block(peers)
       return context.json({ peers }, 200)
     })
+    .openapi(routes.netConnect, async (context) =>
+      context.json(await core.netConnect(context.req.valid('json').address), 200),
+    )
     .openapi(routes.shutdown, (context) => {
       core.shutdown()
       return context.json({ stopping: true as const }, 200)

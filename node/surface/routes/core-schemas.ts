@@ -109,6 +109,10 @@ export const statusSchema = z
     dataDir: z.string(),
     addresses: z.array(z.string()),
     reach: reachStateSchema,
+    unreachedPeers: z
+      .array(z.string())
+      .optional()
+      .openapi({ description: 'Names of up to 16 other nodes, present if this node reaches none at all.' }),
     isClient: z.boolean().optional().openapi({ description: 'True if this machine joined with `--client`.' }),
     gateway: z.string().optional().openapi({ description: "The name of a connected client's gateway." }),
     api: z.string().openapi({ description: 'The loopback URL. Its bearer token is in the data directory.' }),
@@ -241,9 +245,24 @@ export const netCheckSchema = z
         host: z.string().optional().openapi({ description: "This node's IP address as seen by the peer." }),
       }),
     ),
+    connections: z
+      .array(
+        z.object({
+          id: z.string(),
+          name: z.string(),
+          path: z.enum(['tcp', 'websocket', 'proxy', 'punched', 'relayed']),
+        }),
+      )
+      .optional(),
+    checks: doctorReplySchema.shape.checks.optional(),
   })
   .openapi('NetCheck')
 
+export const netConnectionSchema = z
+  .object({ id: z.string(), name: z.string(), address: z.string() })
+  .openapi('NetConnection')
+
+export type NetConnection = z.infer<typeof netConnectionSchema>
 export type NetCheck = z.infer<typeof netCheckSchema>
 export type Status = z.infer<typeof statusSchema>
 export type MaintenanceRequest = z.infer<typeof maintenanceRequestSchema>

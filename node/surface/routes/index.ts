@@ -35,6 +35,7 @@ export type {
   MaintenanceRequest,
   MaintenanceWindows,
   NetCheck,
+  NetConnection,
   NodeReport,
   PolicyReport,
   Status,

@@ -34,7 +34,7 @@ describe.skipIf(whyNot !== undefined)('nodes behind NAT', () => {
 
   test('are full members through relays and survive the loss of a relay', { timeout: 120_000 }, async () => {
     const [alpha, beta] = [named('alpha', internet.publicHost()), named('beta', internet.publicHost())]
-    const [homeHost, hutHost] = [internet.hiddenHost(), internet.hiddenHost()]
+    const [homeHost, hutHost] = [internet.hiddenHost({ isSymmetric: true }), internet.hiddenHost()]
     const [home, hut] = [named('home', homeHost), named('hut', hutHost)]
     const alphaDaemon = await alpha.up()
     const tickets = await Promise.all([beta, home, hut].map(async () => (await alpha.json('invite')).ticket))

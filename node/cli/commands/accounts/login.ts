@@ -21,6 +21,7 @@ const DAEMON_FLAGS = [
   'listen',
   'port',
   'announce',
+  'mdns',
   'apiPort',
   'client',
   'cores',

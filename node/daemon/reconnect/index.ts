@@ -1,0 +1,1 @@
+export { Reconnection, RECONNECT_HINT } from './reconnection.ts'

@@ -1,0 +1,115 @@
+import { duplexPair, type Duplex } from 'node:stream'
+import type { Connection } from '@libp2p/interface'
+import { staggered } from '../../../common/index.ts'
+import { RoostError, shape, type PeerId } from '../../../overlay/index.ts'
+import type { Gate } from '../admission/index.ts'
+import { isLoopback, isRelayed } from '../base/index.ts'
+import type { Dialer } from '../connections/index.ts'
+import { openTunnel, TUNNELS_PER_PEER_MAX } from '../streams/index.ts'
+import { pathOf, type SocketTransport } from '../transport/index.ts'
+
+/**
+ * Forwarding lets a node that can dial only part of the grid reach the rest, as through an SSH jump host. Circuit relay
+ * cannot do that: it reaches only nodes with a reservation, and a node that its neighbours can dial makes none.
+ *
+ * The caller opens a tunnel to a forwarder, which opens a second one to the target. Both run on admitted connections,
+ * and the request names a node, never an address. The two ends then run a handshake and admission of their own.
+ */
+export const FORWARD_PROTOCOL = '/roost/forward/1'
+
+export const forwardRequestShape = shape.record({ to: shape.peerId })
+
+/** How long an ordinary dial runs alone. It gets longer if the peer has relays of its own, which should be used. */
+const HEAD_START_MS = 500
+const RELAYED_HEAD_START_MS = 3_000
+const FORWARDERS_COUNT_MAX = 2
+
+export interface ForwardingDependencies {
+  readonly self: PeerId
+  readonly isClient: boolean
+  readonly gate: Gate
+  readonly dialer: Dialer
+  readonly transport: SocketTransport
+  readonly isReachable: () => boolean
+}
+
+export class Forwarding {
+  readonly #parts: ForwardingDependencies
+  /** The connections that are being set up, by target. Concurrent dials share them. */
+  readonly #pending = new Map<PeerId, Promise<Connection>>()
+
+  constructor(parts: ForwardingDependencies) {
+    this.#parts = parts
+  }
+
+  /** Runs `dial`, and also tries forwarders if it fails or is slow. Rejects with the error of `dial`. */
+  async around(peer: PeerId, dial: () => Promise<Connection>): Promise<Connection> {
+    const forwarders = this.#forwardersTo(peer)
+    if (forwarders.length === 0) return dial()
+    const hasRelays = this.#parts.dialer.addressesOf(peer)?.some((address) => isRelayed(address.toString()))
+    return staggered(
+      [dial, () => this.#connect(peer, forwarders)],
+      hasRelays ? RELAYED_HEAD_START_MS : HEAD_START_MS,
+    ).catch(({ errors }: AggregateError) => Promise.reject(errors[0]))
+  }
+
+  /** Answers an admitted peer's request, as the target or as the forwarder. */
+  async answer(request: unknown): Promise<Duplex> {
+    const { self, isClient, dialer, transport } = this.#parts
+    const { to } = forwardRequestShape(request, 'request')
+    if (to !== self) {
+      if (isClient) throw new RoostError('DENIED', 'this machine is a client, which serves no other nodes')
+      return this.#tunnel(await dialer.connect(to, { mayForward: false }), to)
+    }
+    const [stream, tunnelEnd] = duplexPair()
+    stream.once('close', () => tunnelEnd.destroy())
+    tunnelEnd.once('close', () => stream.destroy())
+    transport.accept({ stream, path: 'relayed' }, '/p2p-circuit').catch(() => {})
+    return tunnelEnd
+  }
+
+  /** Returns the connections that cross a proxy or, unless this node is reachable, perhaps a firewall. */
+  #forwardersTo(peer: PeerId): Connection[] {
+    const { gate, isReachable } = this.#parts
+    const dialed = gate
+      .connections()
+      .filter(({ direction, remotePeer }) => direction === 'outbound' && remotePeer.toString() !== peer)
+    const proxied = dialed.filter((connection) => ['websocket', 'proxy'].includes(pathOf(connection)))
+    const plain = isReachable()
+      ? []
+      : dialed.filter((one) => pathOf(one) === 'tcp' && !isLoopback(String(one.remoteAddr)))
+    return [...new Map([...proxied, ...plain].map((one) => [String(one.remotePeer), one])).values()].slice(
+      0,
+      FORWARDERS_COUNT_MAX,
+    )
+  }
+
+  async #connect(peer: PeerId, forwarders: readonly Connection[]): Promise<Connection> {
+    const { gate, transport } = this.#parts
+    const known = gate.connectionTo(peer) ?? this.#pending.get(peer)
+    if (known !== undefined) return known
+    const attempts = forwarders.map((forwarder) => async () => {
+      const stream = await this.#tunnel(forwarder, peer)
+      return transport.initiate(
+        { stream, path: 'relayed' },
+        `/p2p/${String(forwarder.remotePeer)}/p2p-circuit/p2p/${peer}`,
+      )
+    })
+    const connecting = staggered(attempts, RELAYED_HEAD_START_MS)
+    void connecting
+      .then((connection) => gate.admitted(connection))
+      .catch(() => {})
+      .then(() => this.#pending.delete(peer))
+    this.#pending.set(peer, connecting)
+    return connecting
+  }
+
+  async #tunnel(connection: Connection, to: PeerId): Promise<Duplex> {
+    const stream = await connection.newStream(FORWARD_PROTOCOL, {
+      signal: this.#parts.transport.deadline(),
+      runOnLimitedConnection: true,
+      maxOutboundStreams: TUNNELS_PER_PEER_MAX,
+    })
+    return openTunnel(stream, connection.remotePeer.toString(), { to })
+  }
+}

@@ -1,0 +1,126 @@
+import { setMaxListeners } from 'node:events'
+import type { Socket } from 'node:net'
+import { serviceCapabilities, transportSymbol } from '@libp2p/interface'
+import type {
+  ComponentLogger,
+  Connection,
+  DialTransportOptions,
+  Listener,
+  Transport,
+  Upgrader,
+} from '@libp2p/interface'
+import { multiaddr, type Multiaddr } from '@multiformats/multiaddr'
+import type { PeerPort } from '../../../overlay/contract/index.ts'
+import { describeDialError, endpointOf, SETUP_TIMEOUT_MS, type Endpoint, type ProxySettings } from '../base/index.ts'
+import { openEndpoint, type OpenedStream } from './connect.ts'
+import { DuplexConnection } from './duplex-connection.ts'
+import { PortListener } from './port-listener.ts'
+
+interface Components {
+  readonly logger: ComponentLogger
+  readonly upgrader: Upgrader
+}
+
+/**
+ * The libp2p transport for TCP and WebSockets. libp2p's own transports each need a port to themselves, and cannot use a
+ * socket from a proxy or a hole punch. Every stream passes through libp2p's upgrader, and so through the gate.
+ */
+export class SocketTransport implements Transport, PeerPort {
+  readonly [transportSymbol] = true
+  readonly [Symbol.toStringTag] = 'roost-sockets'
+  readonly [serviceCapabilities] = ['@libp2p/transport']
+  readonly #components: Components
+  readonly #proxy: ProxySettings | undefined
+  readonly #listeners: PortListener[] = []
+  readonly #stopping = new AbortController()
+  #acceptTls: ((socket: Socket) => void) | undefined
+
+  constructor(components: Components, proxy: ProxySettings | undefined) {
+    this.#components = components
+    this.#proxy = proxy
+    setMaxListeners(Infinity, this.#stopping.signal)
+  }
+
+  /** Aborts the handshakes in progress. libp2p closes the listeners and the established connections. */
+  abort(): void {
+    this.#stopping.abort()
+  }
+
+  /** Returns a signal that aborts after a time, or when the node stops. */
+  deadline(timeoutMs: number = SETUP_TIMEOUT_MS): AbortSignal {
+    const late = new AbortController()
+    setTimeout(() => late.abort(), timeoutMs).unref()
+    return AbortSignal.any([this.#stopping.signal, late.signal])
+  }
+
+  endpoints(): Endpoint[] {
+    return this.#listeners.flatMap(({ endpoint }) => endpoint ?? [])
+  }
+
+  /** Returns the multiaddr of every interface on which this node listens. */
+  addresses(): Multiaddr[] {
+    return this.#listeners.flatMap((listener) => listener.getAddrs())
+  }
+
+  serveTls(accept: (socket: Socket) => void): () => void {
+    if (this.#acceptTls) throw new Error('another plugin already serves TLS on the peer port')
+    this.#acceptTls = accept
+    return () => (this.#acceptTls = undefined)
+  }
+
+  createListener(): Listener {
+    const listener = new PortListener({
+      libp2p: (opened, from) => this.accept(opened, from),
+      tls: (socket) => (this.#acceptTls ? this.#acceptTls(socket) : socket.destroy()),
+    })
+    this.#listeners.push(listener)
+    return listener
+  }
+
+  listenFilter(addresses: Multiaddr[]): Multiaddr[] {
+    return this.dialFilter(addresses)
+  }
+
+  dialFilter(addresses: Multiaddr[]): Multiaddr[] {
+    return addresses.filter((address) => endpointOf(address.toString()) !== undefined)
+  }
+
+  async dial(address: Multiaddr, { signal }: DialTransportOptions): Promise<Connection> {
+    const to = address.toString()
+    return this.initiate(await openEndpoint(endpointOf(to)!, this.#proxy, signal), to, signal)
+  }
+
+  /** Opens and closes a stream to an endpoint. Returns the reason if that fails. */
+  probe(endpoint: Endpoint): Promise<string | undefined> {
+    return openEndpoint(endpoint, this.#proxy, this.deadline()).then(
+      ({ stream }) => void stream.destroy(),
+      describeDialError,
+    )
+  }
+
+  /** Runs the dialer's handshake on a stream. If the multiaddr `to` ends in a peer id, the peer must prove it. */
+  initiate(opened: OpenedStream, to: string, signal: AbortSignal = this.deadline()): Promise<Connection> {
+    return this.#upgrade(opened, to, 'outbound', (raw) => this.#components.upgrader.upgradeOutbound(raw, { signal }))
+  }
+
+  /** Runs the listener's handshake on a stream. */
+  accept(opened: OpenedStream, from: string): Promise<void> {
+    const { signal } = this.#stopping
+    return this.#upgrade(opened, from, 'inbound', (raw) => this.#components.upgrader.upgradeInbound(raw, { signal }))
+  }
+
+  async #upgrade<Result>(
+    { stream, path }: OpenedStream,
+    address: string,
+    direction: Connection['direction'],
+    upgrade: (raw: DuplexConnection) => Promise<Result>,
+  ): Promise<Result> {
+    try {
+      const log = this.#components.logger.forComponent('roost:connection')
+      return await upgrade(new DuplexConnection(stream, path, { remoteAddr: multiaddr(address), direction, log }))
+    } catch (thrown) {
+      stream.destroy(thrown as Error)
+      throw thrown
+    }
+  }
+}

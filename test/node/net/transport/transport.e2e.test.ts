@@ -1,0 +1,110 @@
+import { once } from 'node:events'
+import { connect, type Socket } from 'node:net'
+import { text } from 'node:stream/consumers'
+import { afterEach, describe, expect, test } from 'vitest'
+import { HANDSHAKES_COUNT_MAX } from '../../../../node/net/transport/port-listener.ts'
+import type { Network } from '../../../../node/net/index.ts'
+import { findFreePort } from '../../../support/ports.ts'
+import { passwordAdmission, TestGrid, until } from '../grid.ts'
+
+const grid = new TestGrid()
+afterEach(() => grid.stop())
+
+const add = async (options?: Parameters<TestGrid['add']>[0]): Promise<Network> => (await grid.add(options)).network
+const portOf = ({ peerPort }: Network): number => peerPort.endpoints()[0]!.port
+const tcpOf = (network: Network): string => `/ip4/127.0.0.1/tcp/${portOf(network)}`
+const urlOf = (network: Network): string => `${tcpOf(network)}/ws/http-path/a%2Fb`
+
+async function expectDownload(from: Network, to: Network): Promise<void> {
+  const bytes = Buffer.alloc(8_000_000, 'abcdefg')
+  from.serveHttp((_request, response) => response.end(bytes))
+  const response = await to.peerFetch(from.self)('http://peer/')
+  expect(bytes.equals(await response.bytes())).toBe(true)
+}
+
+describe('the peer port', () => {
+  test.each([
+    ['tcp', tcpOf],
+    ['websocket', urlOf],
+  ])('admits only members by %s', async (path, addressOf) => {
+    const [server, member, outsider] = [await add(), await add(), await add({ admission: passwordAdmission('foe') })]
+    expect(await member.connectAt(addressOf(server))).toBe(server.self)
+    expect(member.paths().get(server.self)).toBe(path)
+    await expectDownload(server, member)
+    await expect(outsider.connectAt(addressOf(server))).rejects.toMatchObject({ code: 'CREDENTIAL_INVALID' })
+    await expect(server.connectAt(addressOf(server))).rejects.toThrow("this node's own address")
+    expect(server.connected()).toEqual([member.self])
+  })
+
+  test.each([
+    ['GET /status HTTP/1.1\r\nHost: x\r\n\r\n', 'HTTP/1.1 426'],
+    ['GET / HTTP/1.1\r\nHost: x\r\nConnection: upgrade\r\nUpgrade: websocket\r\nOrigin: null\r\n\r\n', 'HTTP/1.1 403'],
+    ['GET / HTTP/1.1\r\nHost: x\r\nConnection: upgrade\r\nUpgrade: websocket\r\n\r\n', 'HTTP/1.1 400'],
+    ['SSH-2.0-OpenSSH\r\n', 'HTTP/1.1 400'],
+    ['\x16', ''],
+  ])('answers %j with %j and closes', async (request, status) => {
+    const socket = connect(portOf(await add()), '127.0.0.1')
+    socket.write(request)
+    expect((await text(socket)).slice(0, 12)).toBe(status)
+  })
+
+  test('makes room for a member when it is full of silent connections', async () => {
+    const [server, member] = [await add(), await add()]
+    const silent: Socket[] = []
+    while (silent.length < HANDSHAKES_COUNT_MAX) {
+      silent.push(connect(portOf(server), '127.0.0.1').on('error', () => {}))
+      await once(silent.at(-1)!, 'connect')
+    }
+    await member.connect(server.self)
+    await until('the oldest is closed', () => silent[0]!.closed)
+    expect(silent.at(-1)!.closed).toBe(false)
+  })
+})
+
+describe('a node that reaches only one URL', () => {
+  async function start(admission = passwordAdmission('friend')): Promise<Record<'hub' | 'inner' | 'outer', Network>> {
+    const [hub, inner, outer] = [await add(), await add({ admission, listen: [] }), await add({ listen: [] })]
+    await inner.connect(hub.self)
+    outer.know(inner.self, [`/ip4/127.0.0.1/tcp/${await findFreePort()}`])
+    await outer.connectAt(urlOf(hub))
+    return { hub, inner, outer }
+  }
+
+  test('is forwarded to other nodes until the forwarder stops', async () => {
+    const { hub, inner, outer } = await start()
+    await expectDownload(inner, outer)
+    await expectDownload(outer, inner)
+    expect(outer.paths().get(inner.self)).toBe('relayed')
+    expect(hub.metrics()['forwarded_connections_count']).toBe(1)
+    await hub.stop()
+    await until('both ends notice', () => inner.connected().length + outer.connected().length === 0)
+  })
+
+  test("must pass the target's own admission", async () => {
+    const admission = passwordAdmission('friend')
+    const { hub, inner, outer } = await start({
+      ...admission,
+      check: (peer, presented, pull) => admission.check(peer, peer === grid.nodes[0]!.network.self && presented, pull),
+    })
+    await expect(outer.connect(inner.self)).rejects.toMatchObject({ code: 'CREDENTIAL_INVALID' })
+    expect(inner.connected()).toEqual([hub.self])
+    await until('the tunnel is closed', () => hub.metrics()['forwarded_connections_count'] === 0)
+  })
+
+  test('is dialed through a relay whose URL has a path, and gets events after that relay stops', async () => {
+    const [hub, outer, caller] = [await add(), await add({ listen: [] }), await add()]
+    await outer.connectAt(urlOf(hub))
+    await until('it has a relay', () => outer.reach().state === 'relayed')
+    outer.know(caller.self, [])
+    caller.know(outer.self, [`${urlOf(hub)}/p2p/${hub.self}/p2p-circuit/p2p/${outer.self}`])
+    const received = new Set<unknown>()
+    caller.events.subscribe('key', { near: outer.self }, (_, event) => received.add(event))
+    const untilDelivered = (event: string): Promise<void> =>
+      until(event, () => outer.events.publish('key', event).then(() => received.has(event)))
+    await untilDelivered('before')
+    await outer.connectAt(tcpOf(caller))
+    await hub.stop()
+    await untilDelivered('after')
+    expect([...caller.paths()]).toEqual([[outer.self, 'tcp']])
+  })
+})
