@@ -80,7 +80,7 @@ const [JOB_COUNT, JOB_SHARE] = [1_000, 0.7]
 
 /** Estimates a run's cost. Returns undefined for a scenario or protocol from a module. */
 export function estimateCost({ scenario, nodes, settings, isChecked }: RunSize): Cost | undefined {
-  const protocol = settings['protocol']?.split(':')[0] ?? 'roost'
+  const protocol = settings['protocol']?.split(':')[0] || 'roost'
   const name = protocol === 'roost' ? (ALIASES.get(scenario) ?? scenario) : protocol
   if (!Object.hasOwn(MEASURED, name)) return undefined
   const model: Model = MODELS[name as keyof typeof MODELS]

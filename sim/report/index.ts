@@ -11,7 +11,7 @@ export {
   scaleFor,
   titleOf,
 } from './quantity.ts'
-export { documentOf, outlineOf, settingsTable } from './run-outline.ts'
+export { baselineNotes, documentOf, outlineOf, settingsTable } from './run-outline.ts'
 export type { Label, ReportStyle, Values } from './style.ts'
 export { textOf } from './text.ts'
 export { headlinesOf, valuesOf } from './values.ts'

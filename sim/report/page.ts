@@ -17,7 +17,7 @@ export function pageOf({ title, summary, findings, headlines, notes, plots, tabl
 <body>
 <header>
 <h1>${escapeHtml(title)}</h1>
-<p class="note">${escapeHtml(capitalised(summary))}</p>
+<p class="note">${escapeHtml(capitalised(summary))}. To repeat:<br><code>${escapeHtml(replay)}</code></p>
 </header>
 <main>
 <h2>Findings</h2>
@@ -29,7 +29,6 @@ ${headlines.columns ? tableOf(headlines) : cardsOf(headlines)}
 ${plots.map(figureOf).join('\n')}
 </div>
 <h2>Details</h2>
-<p>To repeat: <code>${escapeHtml(replay)}</code></p>
 <div class="tables">
 ${tables.map(tableOf).join('\n')}
 </div>
@@ -52,7 +51,27 @@ function figureOf(plot: PlotData): string {
   return `<section class="plot"><header><h3>${escapeHtml(plot.title)}</h3>${link}</header>${svgOf(plot)}</section>`
 }
 
+/** A table with more columns of values is split, so that it fits a screen or a sheet of paper. */
+const COLUMN_COUNT_MAX = 6
+
 function tableOf({ title, columns, rows }: Table): string {
+  if (columns === undefined) return tablePartOf({ title, rows })
+  const length = Math.ceil((columns.length - 1) / COLUMN_COUNT_MAX)
+  const width = Math.ceil((columns.length - 1) / length)
+  return Array.from({ length }, (_, part) => {
+    const cut = ([label = '', ...cells]: readonly string[]): string[] => [
+      label,
+      ...cells.slice(part * width, (part + 1) * width),
+    ]
+    return tablePartOf({
+      title: part === 0 ? title : `${title}, continued`,
+      columns: cut(columns),
+      rows: rows.map(cut),
+    })
+  }).join('\n')
+}
+
+function tablePartOf({ title, columns, rows }: Table): string {
   if (rows.length === 0) return ''
   const head = columns
     ? `<thead><tr>${columns.map((name) => `<th scope="col">${escapeHtml(name)}</th>`).join('')}</tr></thead>`
@@ -91,9 +110,9 @@ dd { margin: 0; font-size: 1.4rem; font-weight: 600; }
 .plots, .tables { display: grid; grid-template-columns: repeat(auto-fill, minmax(min(100%, 30rem), 1fr)); gap: 1.5rem 3rem; align-items: start; }
 .plot header { display: flex; justify-content: space-between; gap: 1rem; }
 .plot a { font-size: 0.85rem; white-space: nowrap; }
-.plot figure > div { font-size: 12px; min-height: 0; margin: 0; }
+.plot figure > div { font-size: 12px; min-height: 0; margin: 0.3rem 0 0; justify-content: center; }
 .plot { break-inside: avoid; }
-.plot figure { margin: 0; }
+.plot figure { margin: 0; display: flex; flex-direction: column-reverse; }
 @media print {
   :root { --ink: #000; --paper: #fff; --line: #bbb; --soft: #fff; }
   body { margin: 0; max-width: none; font-size: 10pt; }

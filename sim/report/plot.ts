@@ -18,6 +18,7 @@ const MARKER_COUNT_MAX = 30
 const LOG_FACTOR = 50
 /** Colours that are legible on white and on black. Lines also differ in their dashes or markers. */
 const COLOURS = ['#3b7ddd', '#e08214', '#4d9f6f', '#b04a9c', '#888888', '#56b4e9', '#c9493a', '#a89a1c']
+const MARKERS = ['circle', 'square', 'triangle', 'diamond', 'star', 'wye']
 const DASHES = ['none', '6 3', '2 3']
 
 /** Renders a plot as SVG, with a legend if it has named lines. */
@@ -79,17 +80,17 @@ function lines(plot: PlotData, points: Scaled[], label: string): Plot.PlotOption
   return {
     height: HEIGHT_PX,
     marginLeft: 60,
-    marginTop: 30,
+    marginTop: 36,
     x: { labelAnchor: 'center', labelArrow: 'none', ...xScale(plot) },
     y: { labelArrow: 'none', grid: true, ticks: 5, tickFormat: tick, ...yScale(plot, points, label) },
     color: { type: 'ordinal', domain, range: COLOURS, legend: legend && !isMeans },
-    ...(isMeans && { symbol: { domain, legend } }),
+    ...(isMeans && { symbol: { domain, range: MARKERS, legend } }),
     marks: [
       events.length === 0
         ? []
         : [
             Plot.ruleX(events, { x: 'x', strokeOpacity: 0.5, strokeDasharray: '3 3' }),
-            Plot.text(events, { x: 'x', text: 'name', frameAnchor: 'bottom', textAnchor: 'start', dx: 4, dy: -6 }),
+            Plot.text(events, { x: 'x', text: 'name', frameAnchor: 'top', dy: -14 }),
           ],
       [...groups.values()].map((own, at) =>
         isMeans ? meanMarks(own, DODGE_PX * (at - (groups.size - 1) / 2)) : seriesMarks(own, at),

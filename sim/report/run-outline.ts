@@ -1,4 +1,4 @@
-import { describeThrown } from '../modules.ts'
+import { describeThrown, moduleFileOf } from '../modules.ts'
 import type { Report } from '../play.ts'
 import type { Scenario } from '../scenario/index.ts'
 import { labelOf, sectionOf, styleOf } from './labels/index.ts'
@@ -21,6 +21,7 @@ export function documentOf({ sections, ...run }: Report): object {
 
 /** Describes one run: what was found, then plots, then every result. */
 export function outlineOf(report: Report, { name, summary, report: style = {} }: Scenario): Outline {
+  const { protocol } = report.settings
   const values = valuesOf(report.sections)
   const paths = Object.keys(values).filter((path) => ![...ERRORS.values()].includes(path))
   const headlines = headlinesOf(
@@ -30,11 +31,11 @@ export function outlineOf(report: Report, { name, summary, report: style = {} }:
   const rowOf = (path: string): string[] => [labelOf(path, style)[0], resultText(path, values, style)]
   const sections = [...Map.groupBy(paths, sectionOf)]
   return {
-    title: `${name}: ${quantityText(report.nodes, 'nodes')}, seed ${report.seed}`,
+    title: `${name}${protocol ? ` with ${protocol}` : ''}: ${quantityText(report.nodes, 'nodes')}, seed ${report.seed}`,
     summary,
     findings: findingsOf(values, headlines, style),
     headlines: { title: 'Headline numbers', rows: headlines.map(rowOf) },
-    notes: notesOf(report, values),
+    notes: [...notesOf(report, values), ...baselineNotes([protocol])],
     plots: plotsOf(report, values, { ...style, headlines }),
     tables: [
       ...sections.map(([section, own]) => ({ title: styleOf(section).title, rows: own.map(rowOf) })),
@@ -43,6 +44,12 @@ export function outlineOf(report: Report, { name, summary, report: style = {} }:
     ],
     replay: report.replay,
   }
+}
+
+/** Returns a note about the origin of the baselines, if any of these values of `--protocol` names one. */
+export function baselineNotes(protocols: readonly (string | undefined)[]): string[] {
+  const hasBaseline = protocols.some((text) => text && text !== 'roost' && moduleFileOf(text) === undefined)
+  return hasBaseline ? ["The baseline protocols are roost's re-implementations, not their authors' code."] : []
 }
 
 export function settingsTable(settings: Readonly<Record<string, string>>): Table {

@@ -4,7 +4,7 @@ import type { ReportStyle, Values } from './style.ts'
 
 /** The field of a section that holds its per-cycle series. */
 export const SERIES = 'series'
-const HEADLINE_COUNT_MAX = 8
+const HEADLINE_COUNT_MAX = 9
 
 /** Lists a run's scalar results by path. Lists and series are omitted. */
 export function valuesOf(sections: Sections): Values {

@@ -24,7 +24,7 @@ export function findingsOf(summary: Summary, headlines: readonly string[]): stri
   const sentences = [
     failures.length > 0 &&
       `${failures.length} of ${points.length * seeds.length} runs failed and are left out, which may bias the means.`,
-    ...(compared.length > 0 ? compared : describePoint(summary, headlines)),
+    ...(compared.length > 0 ? [...describeRange(summary, headlines), ...compared] : describePoint(summary, headlines)),
     seeds.length === 1 && 'With one seed there are no confidence intervals, and any difference may be chance.',
   ]
   return sentences.filter((sentence) => sentence !== false)
@@ -33,6 +33,17 @@ export function findingsOf(summary: Summary, headlines: readonly string[]): stri
 function meanText({ scenario }: Summary, { metrics }: PointSummary, path: string): string {
   const metric = metrics[path]
   return quantityText(metric?.mean ?? null, labelOf(path, scenario.report)[1], metric && marginOf(metric))
+}
+
+/** States the range of the two leading results, which matters even if no setting changed them. */
+function describeRange({ points, scenario }: Summary, headlines: readonly string[]): string[] {
+  const ranges = headlines.slice(0, 2).map((path) => {
+    const [words, unit] = labelOf(path, scenario.report)
+    const means = points.flatMap(({ metrics }) => metrics[path]?.mean ?? [])
+    const range = rangeText(Math.min(...means), Math.max(...means), unit)
+    return `${lowered(words)} ${range.includes(' to ') ? 'ranged from' : 'stayed at'} ${range}`
+  })
+  return ranges.length === 0 ? [] : [`Across the points, ${ranges.join(', and ')}.`]
 }
 
 function describePoint(summary: Summary, headlines: readonly string[]): string[] {
@@ -88,7 +99,7 @@ function changeOf(
   const [words, unit] = labelOf(path, scenario.report)
   const [before, after] = [first.metrics[path]!.mean, second.metrics[path]!.mean]
   if (quantityText(before, unit) === quantityText(after, unit)) return undefined
-  return { isHigher: after > before, text: `${lowered(words)} (${rangeText(before, after, unit)})` }
+  return { isHigher: after > before, text: `${lowered(words)} from ${rangeText(before, after, unit)}` }
 }
 
 function ordered(axis: Axis): readonly string[] {

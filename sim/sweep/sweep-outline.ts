@@ -1,6 +1,7 @@
 import { marginOf } from '../metrics/index.ts'
 import { shellWord } from '../play.ts'
 import {
+  baselineNotes,
   commonScale,
   headlinesOf,
   labelOf,
@@ -45,7 +46,10 @@ export function sweepOutline(
       headlines,
       summary,
     ),
-    notes: seeds.length > 1 ? NOTES : [],
+    notes: [
+      ...(seeds.length > 1 ? NOTES : []),
+      ...baselineNotes(points.map(({ values }) => values['protocol'] ?? fixed['protocol'])),
+    ],
     plots: headlines.flatMap((path) => plotsOf(path, summary)),
     tables: [
       {

@@ -64,7 +64,7 @@ export const DISCOVERY_SECTIONS: Readonly<Record<string, SectionStyle>> = {
     charts: [
       {
         title: 'Query results',
-        axis: ['Share', 'share'],
+        axis: ['Queries or matches', 'share'],
         lines: {
           satisfied: 'satisfied queries',
           recallSettled: 'recall of settled nodes',
@@ -94,6 +94,7 @@ export const DISCOVERY_SECTIONS: Readonly<Record<string, SectionStyle>> = {
       messagesPerQuery: ['Messages per query', 'count'],
     },
     headlines: [
+      'selection.stateDescriptors.max',
       'selection.contactsWithChecks.mean',
       'cost.sentBytesPerNodePerSecond',
       'cost.busiestNodeBytesPerSecond',

@@ -45,7 +45,7 @@ export const JOB_SECTIONS: Readonly<Record<string, SectionStyle>> = {
     findings: () => [
       'Of {jobs.submitted} jobs, {jobs.ran} completed on {jobs.cores}; no unit ran twice at once, and no core was allocated twice.',
       'Jobs waited {jobs.waitMs.mean} on average and {jobs.waitMs.p99} at the 99th percentile, against {easy.waitMs.mean} and {easy.waitMs.p99} under a central EASY scheduler without faults.',
-      'Utilisation was {jobs.utilisation}, against {easy.utilisation}.',
+      'Utilisation was {jobs.utilisation}, against {easy.utilisation} under EASY.',
     ],
     charts: [
       comparison('Mean waiting time', ['Time', 'ms'], 'waitMs.mean'),

@@ -54,7 +54,8 @@ test('findings name consistent differences and ignore noise', () => {
   }))
   const outline = outlineOf(summary)
   expect(outline.findings).toEqual([
-    'With 20 nodes, increasing the churn from 0% to 5% raised median query latency (200 to 230 ms).',
+    'Across the points, mean contacts per query ranged from 4 to 5 nodes, and median query latency ranged from 200 to 230 ms.',
+    'With 20 nodes, increasing the churn from 0% to 5% raised median query latency from 200 to 230 ms.',
     'With churn 5%, increasing the grid size from 10 to 20 had no effect on the headline results that these seeds can show.',
   ])
   expect(meansCsv(summary)).toMatch(
